@@ -75,7 +75,7 @@ func (m *Meta) leafCommands() []*command {
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
-		newSnapshotSave(m), newSnapshotRestore(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
+		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m), newOperatorNetwork(m), newOperatorNetworkSet(m),
@@ -108,25 +108,20 @@ func commandGroups(m *Meta) []*commandGroup {
 		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
 			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
 			example:     "$ cube operator raft list-peers"},
-		{meta: m, name: "operator backup", synopsis: "List, create and restore verified backups",
+		{meta: m, name: "operator backup", synopsis: "Back up and restore the cluster's state",
 			description: `
-If the servers have a backup block, the leader regularly saves a snapshot to a directory or an S3-compatible store, and
-checks that it can be restored. Backups don't contain volumes or logs.`,
+A backup contains the cluster's state, but no volumes or logs. You can save one to a file at any time. If the servers
+have a backup block, the leader also writes backups to a directory or an S3-compatible store, and verifies them.`,
 			example: "$ cube operator backup list"},
 		{meta: m, name: "operator notify", synopsis: "Test notification webhooks",
 			description: `
 If the servers have a notify block, the leader posts a message to a webhook when a deployment, an instance, a node or a
 backup fails.`,
 			example: "$ cube operator notify test"},
-		{meta: m, name: "operator snapshot", synopsis: "Save and restore the cluster's state",
-			description: `
-A snapshot contains the cluster state: jobs, allocations, nodes and evaluations. It does not contain logs, volumes or
-image layers.`,
-			example: "$ cube operator snapshot save cube.snap"},
 		{meta: m, name: "operator trust", synopsis: "Manage the root certificate and invitations",
 			description: "Machines identify each other by certificates, which Cube issues and renews automatically.",
 			example:     "$ cube operator trust status"},
-		{meta: m, name: "operator", synopsis: "Manage Raft peers, certificates and snapshots",
+		{meta: m, name: "operator", synopsis: "Check, back up and repair the cluster",
 			description: "Commands for cluster operators.",
 			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "deployment", synopsis: "Inspect, promote, pause and fail deployments",

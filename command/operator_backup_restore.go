@@ -3,6 +3,9 @@ package command
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
+	"regexp"
 
 	"cube/api"
 )
@@ -10,18 +13,24 @@ import (
 func newBackupRestore(m *Meta) *command {
 	var r restoreFlags
 	return &command{
-		meta: m, name: "operator backup restore", args: "<latest|name>", min: 1, max: 1,
+		meta: m, name: "operator backup restore", args: "<latest|name|file>", min: 1, max: 1, predict: predictFiles,
+		readsInput:  true,
 		mayLoseData: true,
 		synopsis:    "Restore the cluster's state from a backup",
 		description: `
 Replaces the state of the cluster with a backup. All changes made after the backup are lost, except for access control
-changes. If the backup is damaged, nothing is changed.
+changes. If the backup is damaged or uses a newer format, nothing is changed.
+
+"latest" and the names from 'cube operator backup list' select a backup in the servers' stores. Anything else is a file
+on this computer, or - for standard input.
 
 If all servers are lost, start a new server with the same backup block, and restore "latest" with the old cluster's
-recovery key. "latest" ignores the backups that the new, empty cluster has written in the meantime.`,
+recovery key. "latest" ignores the backups that the new, empty cluster has written in the meantime. A file needs
+the key too, but no backup block. The old nodes then reconnect on their own.`,
 		example: `
 $ cube operator backup restore -recovery-key key.txt latest
-$ cube operator backup restore cube-20270104-130000-5e7e850c-0`,
+$ cube operator backup restore cube-20270104-130000-5e7e850c-0
+$ cube operator backup restore cube.snap`,
 		flags: r.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := r.prepare(s)
@@ -29,6 +38,13 @@ $ cube operator backup restore cube-20270104-130000-5e7e850c-0`,
 				return err
 			}
 			name := args[0]
+			if !isStoredBackup(name) {
+				return r.confirmAndRestore(s, backupFile(ctx, s, cluster, name))
+			}
+			if info, err := os.Stat(name); err == nil && !info.IsDir() {
+				return fmt.Errorf("%s could be a stored backup or the file with that name. "+
+					"For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
+			}
 			if name == "latest" {
 				if name, err = findLatestBackup(ctx, s, cluster); err != nil {
 					return failed(err, "finding the latest backup")
@@ -37,6 +53,12 @@ $ cube operator backup restore cube-20270104-130000-5e7e850c-0`,
 			return r.confirmAndRestore(s, storedBackup(ctx, s, cluster, name))
 		},
 	}
+}
+
+// isStoredBackup only looks at the form of the argument. If it fell back from one source to the other, a mistake could
+// restore the wrong state.
+func isStoredBackup(name string) bool {
+	return name == "latest" || regexp.MustCompile(`^cube-\d{8}-\d{6}-[0-9a-f]{8}-\d+$`).MatchString(name)
 }
 
 // findLatestBackup returns the name of the latest backup. It also prints the backup's details for the user to confirm.
@@ -55,7 +77,7 @@ func findLatestBackup(ctx context.Context, s *session, c api.Cluster) (string, e
 }
 
 func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) restoreSource {
-	return restoreSource{kind: "backup", name: name, question: "Replace the cluster state with this backup?",
+	return restoreSource{name: name,
 		restore: func(confirm func() error, o api.RestoreOptions) error {
 			err := confirm()
 			if err == nil {
@@ -64,6 +86,27 @@ func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) r
 			}
 			if err != nil {
 				return failed(err, "restoring %q", name)
+			}
+			return nil
+		}}
+}
+
+// backupFile returns a source that uploads the file at path, or standard input if path is "-".
+func backupFile(ctx context.Context, s *session, c api.Cluster, path string) restoreSource {
+	return restoreSource{name: path, once: path == "-",
+		restore: func(confirm func() error, o api.RestoreOptions) (err error) {
+			body := io.NopCloser(s.Stdin)
+			if path != "-" {
+				if body, err = openFile(path); err != nil {
+					return failed(err, "reading backup file %q", path)
+				}
+			}
+			defer body.Close()
+			if err = confirm(); err == nil {
+				err = c.RestoreSnapshot(ctx, body, o, s.writeMeta())
+			}
+			if err != nil {
+				return failed(err, "restoring %q", path)
 			}
 			return nil
 		}}

@@ -6,16 +6,16 @@ import (
 	"io"
 )
 
-func newSnapshotSave(m *Meta) *command {
+func newBackupSave(m *Meta) *command {
 	return &command{
-		meta: m, name: "operator snapshot save", args: "<file>", min: 1, max: 1, predict: predictFiles,
+		meta: m, name: "operator backup save", args: "<file>", min: 1, max: 1, predict: predictFiles,
 		synopsis: "Save the cluster's state to a file",
 		description: `
-Saves the state of the cluster to a file. Use - for standard output. The file is created only when the snapshot is
-complete. Secrets in the snapshot are encrypted, but job definitions are not.
+Saves the state of the cluster to a file. Use - for standard output. The file is created only when the backup is
+complete. Secrets in the backup are encrypted, but job definitions are not.
 
-To restore the snapshot on new servers, you also need the key from 'cube operator recovery-key'.`,
-		example: "$ cube operator snapshot save cube.snap",
+To restore the backup on new servers, you also need the key from 'cube operator recovery-key'.`,
+		example: "$ cube operator backup save cube.snap",
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
 			if err != nil {
@@ -23,20 +23,20 @@ To restore the snapshot on new servers, you also need the key from 'cube operato
 			}
 			body, err := cluster.SaveSnapshot(ctx)
 			if err != nil {
-				return failed(err, "saving a snapshot")
+				return failed(err, "saving a backup")
 			}
 			defer body.Close()
 			if args[0] == "-" {
 				if _, err := io.Copy(s.Stdout, body); err != nil {
-					return failed(err, "saving a snapshot")
+					return failed(err, "saving a backup")
 				}
 				return nil
 			}
 			n, err := saveFile(args[0], body)
 			if err != nil {
-				return failed(err, "saving snapshot to %q", args[0])
+				return failed(err, "saving backup to %q", args[0])
 			}
-			fmt.Fprintf(s.Stdout, "Saved snapshot to %s (%d bytes)\n", printable(args[0]), n)
+			fmt.Fprintf(s.Stdout, "Saved backup to %s (%d bytes)\n", printable(args[0]), n)
 			s.print("To restore it on new servers, you need the key from 'cube operator recovery-key'. " +
 				"Store the key separately.\n")
 			return nil

@@ -20,28 +20,28 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 	c.snapshot = []byte("everything")
 	p := newTerminal(t, c)
 	file := filepath.Join(t.TempDir(), "cube.snap")
-	p.cube(0, "operator", "snapshot", "save", file)
+	p.cube(0, "operator", "backup", "save", file)
 	info, err := os.Stat(file)
 	if err != nil || info.Size() != 10 || info.Mode().Perm() != 0o600 {
 		t.Fatalf("%+v, %v", info, err)
 	}
 	p.shows("(10 bytes)")
 
-	p.cube(1, "operator", "snapshot", "restore", file)
+	p.cube(1, "operator", "backup", "restore", file)
 	p.complains("this action cannot be undone. Use -yes to confirm in non-interactive mode")
 	p.columns, p.rows = 80, 24
 	p.stdin.WriteString("n\n")
-	p.cube(1, "operator", "snapshot", "restore", file)
+	p.cube(1, "operator", "backup", "restore", file)
 	p.complains("cancelled, nothing was changed")
 	if c.restored != nil {
 		t.Fatal("restored although the answer was no")
 	}
 	p.stdin.WriteString("yes\n")
-	p.cube(0, "operator", "snapshot", "restore", file)
+	p.cube(0, "operator", "backup", "restore", file)
 	if string(c.restored) != "everything" {
 		t.Errorf("restored %q", c.restored)
 	}
-	p.cube(1, "operator", "snapshot", "restore", "-yes", t.TempDir())
+	p.cube(1, "operator", "backup", "restore", "-yes", t.TempDir())
 	p.complains("is a directory")
 }
 
@@ -64,7 +64,7 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	const warning = "Warning: " + lostWithoutKey + ". If you have the key, use -recovery-key.\n" +
-		"Restore the snapshot without the key? [y/N] "
+		"Restore the backup without the key? [y/N] "
 	for _, c := range []struct {
 		flags, typed   string
 		code           int
@@ -72,15 +72,15 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 	}{
 		{"", "y\nn\n", 1, warning, ""},
 		{"", "y\n\n", 1, warning, ""},
-		{"", "y\ny\n", 0, warning + "Restored snapshot", "everything"},
+		{"", "y\ny\n", 0, warning + "Restored backup", "everything"},
 		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or use -without-recovery-key", ""},
-		{"-yes -without-recovery-key", "", 0, "Restored snapshot", "everything"},
+		{"-yes -without-recovery-key", "", 0, "Restored backup", "everything"},
 	} {
 		cluster := otherCluster{newFakeCluster()}
 		p := newTerminal(t, cluster)
 		p.columns, p.rows = 80, 24
 		p.meta.Stdin = iotest.OneByteReader(strings.NewReader(c.typed)) // a terminal never delivers two lines at once
-		p.cube(c.code, append(strings.Fields("operator snapshot restore "+c.flags), file)...)
+		p.cube(c.code, append(strings.Fields("operator backup restore "+c.flags), file)...)
 		out := p.stdout.String() + p.stderr.String()
 		if !strings.Contains(out, c.want) || string(cluster.restored) != c.restored {
 			t.Errorf("%+v: restored %q, and printed:\n%s", c, cluster.restored, out)
@@ -92,7 +92,7 @@ func TestSnapshotToStandardOutput(t *testing.T) {
 	c := newFakeCluster()
 	c.snapshot = []byte("everything")
 	p := newTerminal(t, c)
-	p.cube(0, "operator", "snapshot", "save", "-")
+	p.cube(0, "operator", "backup", "save", "-")
 	if p.stdout.String() != "everything" {
 		t.Errorf("stdout: %q", p.stdout.String())
 	}
@@ -106,14 +106,14 @@ func TestSnapshotReplacesOnlyFiles(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.cube(1, "operator", "snapshot", "save", pipe)
+	p.cube(1, "operator", "backup", "save", pipe)
 	p.complains("not a regular file. Use - for standard output")
 	if info, err := os.Stat(pipe); err != nil || info.Mode().Type() != os.ModeNamedPipe {
 		t.Errorf("the pipe is %v now, %v", info, err)
 	}
-	p.cube(1, "operator", "snapshot", "save", dir)
+	p.cube(1, "operator", "backup", "save", dir)
 	p.complains("is a directory")
-	p.cube(1, "operator", "snapshot", "save", filepath.Join(dir, "nowhere", "x"))
+	p.cube(1, "operator", "backup", "save", filepath.Join(dir, "nowhere", "x"))
 	p.complains("nowhere/x\": no such file or directory")
 }
 
@@ -128,7 +128,7 @@ func (brokenStream) SaveSnapshot(context.Context) (io.ReadCloser, error) {
 func TestInterruptedSnapshotLeavesNoFile(t *testing.T) {
 	p := newTerminal(t, brokenStream{newFakeCluster()})
 	dir := t.TempDir()
-	p.cube(1, "operator", "snapshot", "save", filepath.Join(dir, "cube.snap"))
+	p.cube(1, "operator", "backup", "save", filepath.Join(dir, "cube.snap"))
 	p.complains("the connection broke")
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)

@@ -42,7 +42,7 @@ func refusedText(f format, refused []api.RefusedClient) string {
 			printable(f.id(c.ClusterID)))
 	}
 	b.WriteString("To replace this cluster with a backup of the other one, run " +
-		"'cube operator snapshot restore -recovery-key FILE SNAPSHOT'.\nTo move a client to this cluster instead, " +
+		"'cube operator backup restore -recovery-key FILE BACKUP'.\nTo move a client to this cluster instead, " +
 		"restart it once with -new-identity. This stops its instances and keeps its volumes.\n")
 	return b.String()
 }

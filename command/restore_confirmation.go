@@ -8,18 +8,17 @@ import (
 	"cube/api"
 )
 
-// restoreFlags holds the flags of the commands that replace the cluster's state.
+// restoreFlags holds the flags of 'cube operator backup restore'.
 type restoreFlags struct {
 	yes     bool
 	keyFile string
 	options api.RestoreOptions
 }
 
-// restoreSource is a snapshot file or a backup.
+// restoreSource is a backup in a file or in a store.
 type restoreSource struct {
-	kind, name string
-	question   string
-	once       bool // true if the source can only be read once
+	name string
+	once bool // true if the source can only be read once
 	// restore calls confirm and then sends the request. It must not retry: the restore may have succeeded despite an
 	// error, so the user has to decide.
 	restore func(confirm func() error, o api.RestoreOptions) error
@@ -30,7 +29,7 @@ func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.StringVar(&r.keyFile, "recovery-key", "",
 		"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
-		"Restore another cluster's snapshot without its secrets and certificates.")
+		"Restore another cluster's backup without its secrets and certificates.")
 }
 
 // prepare reads the recovery key and returns the cluster to restore.
@@ -48,7 +47,8 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 // confirmAndRestore prompts for confirmation and restores the source. It prompts again if the recovery key is required
 // but missing.
 func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
-	err := from.restore(func() error { return s.confirm(r.yes, from.question) }, r.options)
+	err := from.restore(func() error { return s.confirm(r.yes, "Replace the cluster state with this backup?") },
+		r.options)
 	withoutKey := r.options.WithoutKey
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
@@ -57,12 +57,12 @@ func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 				noKey), "restoring %q", from.name)
 		}
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
-		err = from.restore(func() error { return s.confirm(r.yes, "Restore the "+from.kind+" without the key?") },
+		err = from.restore(func() error { return s.confirm(r.yes, "Restore the backup without the key?") },
 			api.RestoreOptions{WithoutKey: true})
 		withoutKey = true
 	}
 	if err == nil {
-		fmt.Fprintf(s.Stdout, "Restored %s %s\n", from.kind, printable(from.name))
+		fmt.Fprintf(s.Stdout, "Restored backup %s\n", printable(from.name))
 	}
 	if err == nil && withoutKey {
 		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of "+

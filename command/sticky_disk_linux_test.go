@@ -179,9 +179,9 @@ func TestReplacementReturnsToItsStickyDisk(t *testing.T) {
 func TestRestoreAsksBeforeItForgetsAStickyDisk(t *testing.T) {
 	withStickyData(t, fakeTask("queue", stickyDisk), func(u user, _, _ *cubetest.Agent) {
 		file := filepath.Join(t.TempDir(), "snapshot")
-		u.types(0, "operator", "snapshot", "save", file)
+		u.types(0, "operator", "backup", "save", file)
 		u.types(0, "node", "drain", "n1")
-		u.types(1, "operator", "snapshot", "restore", "-yes", file)
+		u.types(1, "operator", "backup", "restore", "-yes", file)
 		u.complains("sticky disk is on n2", "add -accept-loss queue")
 	})
 }
@@ -198,12 +198,12 @@ func TestStickyDiskSurvivesARestore(t *testing.T) {
 				if c.leaves {
 					u.types(0, "node", "eligibility", "-disable", "n1")
 				}
-				u.types(0, "operator", "snapshot", "save", file)
+				u.types(0, "operator", "backup", "save", file)
 				u.types(0, "node", "eligibility", "-enable", "n1")
 				for range c.restarts {
 					u.types(0, "task", "restart", "queue")
 				}
-				u.types(0, "operator", "snapshot", "restore", "-yes", file)
+				u.types(0, "operator", "backup", "restore", "-yes", file)
 				u.waits(2 * time.Minute)
 				u.c.Runs("queue", 1, time.Second)
 				u.queueHasItsData()

@@ -259,7 +259,7 @@ func (o *operator) rebuildServers() {
 	o.pause(2)
 	o.excuseForgottenEdits()
 	o.excuseForgottenCopies()
-	line := fmt.Sprintf("operator snapshot restore -recovery-key %s/key %s", o.dir, o.snapshotFile())
+	line := fmt.Sprintf("operator backup restore -recovery-key %s/key %s", o.dir, o.snapshotFile())
 	if s := o.enter(line); s.refused() {
 		o.fail("can't rebuild the servers: %s", s.err)
 	}

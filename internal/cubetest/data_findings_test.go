@@ -37,7 +37,7 @@ func (o *operator) dataOf(a *app) dataset {
 func TestVersionNumberIsUsedAgainAfterRestore(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.must(o.edit(db, func(f *taskFile) { f.edit = "undone" }))
-		o.must("operator snapshot restore " + o.snapshotFile())
+		o.must("operator backup restore " + o.snapshotFile())
 		o.must("volume create -node " + o.dataOf(db).machine + " other_db") // That node remembers the first version 2.
 		o.must(o.edit(db, func(f *taskFile) { f.source = "other" }))
 		if got := o.dataOf(db).name; got != "other_db" {
@@ -125,7 +125,7 @@ func TestRestoreUndoesTheRenamingOfAJob(t *testing.T) {
 		o.handOver(db)
 		before := o.dataOf(db)
 		o.must("volume move db-data_db -to " + machineAfter(before.machine))
-		o.must("operator snapshot restore " + o.snapshotFile())
+		o.must("operator backup restore " + o.snapshotFile())
 		if !db.settled || db.job != "db" || !continues(o.dataOf(db).rows, before.rows) {
 			o.fail("the old job doesn't run with the data:\n%s", o.cube("status db").out)
 		}
@@ -332,7 +332,7 @@ func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
 		o.must("volume restore -to " + second.Name + " db-data_db latest")
 		o.strike(second, poweredOff)
 		o.strike(first, poweredOff)
-		o.must("operator snapshot restore " + o.snapshotFile()) // The servers forget what the second copy replaces.
+		o.must("operator backup restore " + o.snapshotFile()) // The servers forget what the second copy replaces.
 		o.pause(60)
 		o.must("volume restore -to " + machineAfter(second.Name) + " db-data_db latest")
 		o.rebuildServers()
@@ -364,7 +364,7 @@ func TestRestoreDoesNotVouchForACutOffWriter(t *testing.T) {
 		o.must("volume move db-data_db -to " + second.Name)
 		o.strike(second, cutOff)
 		o.pause(60)
-		o.insist("operator snapshot restore " + o.snapshotFile()) // In the snapshot, the node is ready.
+		o.insist("operator backup restore " + o.snapshotFile()) // In the snapshot, the node is ready.
 		o.pause(5)
 		o.refuses("volume release -node "+second.Name+" db-data_db", "-machine-is-off "+second.Name)
 	})

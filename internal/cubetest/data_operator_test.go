@@ -294,7 +294,7 @@ func (o *operator) clusterCommands() []action {
 		{2, func(a *app) { o.try("node eligibility -enable %s", o.machine(a).Name) }},
 		{1, func(*app) { o.try("rebalance -detach"); o.try("rebalance -cancel") }},
 		{2, func(*app) { o.saveCluster() }},
-		{1, func(*app) { o.try("operator snapshot restore %s", o.snapshotFile()) }},
+		{1, func(*app) { o.try("operator backup restore %s", o.snapshotFile()) }},
 		{1, func(*app) { o.try("operator backup restore latest") }},
 		{2, o.removeNode},
 	}
@@ -315,7 +315,7 @@ func (o *operator) snapshotFile() string { return filepath.Join(o.dir, "snapshot
 
 func (o *operator) saveCluster() {
 	o.enter("operator backup now")
-	if !o.enter("operator snapshot save " + o.snapshotFile()).refused() {
+	if !o.enter("operator backup save " + o.snapshotFile()).refused() {
 		o.saved = o.factsNow()
 	}
 }

@@ -45,7 +45,7 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 			leave(o, db)
 			o.must("stop db")
 			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
-			o.must("operator snapshot restore " + o.snapshotFile())
+			o.must("operator backup restore " + o.snapshotFile())
 		},
 		"renamed job and removed node": func(o *operator, db *app) {
 			o.consents = true
@@ -61,7 +61,7 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 		"cluster restore": func(o *operator, db *app) {
 			leave(o, db)
 			o.must("task restart db")
-			o.must("operator snapshot restore " + o.snapshotFile())
+			o.must("operator backup restore " + o.snapshotFile())
 		},
 		"drain and new servers": func(o *operator, db *app) {
 			o.consents = true
@@ -78,7 +78,7 @@ func TestSharedVolumeNeverHasTwoWriters(t *testing.T) {
 			leave(o, db)
 			o.must("stop -purge db")
 			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
-			o.must("operator snapshot restore " + o.snapshotFile())
+			o.must("operator backup restore " + o.snapshotFile())
 		},
 		"scaling up from 0": func(o *operator, db *app) {
 			o.must("task scale db 0")

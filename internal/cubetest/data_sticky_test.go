@@ -45,7 +45,7 @@ func (o *operator) stickyCommands() []action {
 		{2, func(a *app) { o.strikeAtHandover("node drain -detach " + o.machine(a).Name) }},
 		{1, func(a *app) { o.strikeAtHandover("task scale -detach " + a.job + " 2") }},
 		{1, func(a *app) { o.strikeAtHandover(update(a) + " -detach") }},
-		{3, func(*app) { o.try("operator snapshot restore %s", o.snapshotFile()) }},
+		{3, func(*app) { o.try("operator backup restore %s", o.snapshotFile()) }},
 		{6, func(a *app) { o.follow(o.cube("status " + a.job).suggestions()) }},
 	}...)
 }

@@ -157,9 +157,9 @@ func (v *victim) commands(t *testing.T) {
 		{[]string{"node", "eligibility", "-disable", "zzzz"}, `no node matches "zzzz" (name or ID prefix)`},
 		{[]string{"operator", "raft", "remove-peer", "zzzz"},
 			"no Raft peer matches"},
-		{[]string{"operator", "snapshot", "save", dir}, "is a directory"},
-		{[]string{"operator", "snapshot", "save", path("no/where")}, "no such file or directory"},
-		{[]string{"operator", "snapshot", "restore", path("empty")}, "Use -yes to confirm in non-interactive mode"},
+		{[]string{"operator", "backup", "save", dir}, "is a directory"},
+		{[]string{"operator", "backup", "save", path("no/where")}, "no such file or directory"},
+		{[]string{"operator", "backup", "restore", path("empty")}, "Use -yes to confirm in non-interactive mode"},
 		{[]string{"operator", "raft", "recover", "-yes", "-data-dir", dir}, "is not a server data directory"},
 	}
 	for _, c := range cases {

@@ -361,7 +361,7 @@ func (v *victim) snapshots(t *testing.T) {
 	at := []string{"CUBE_ADDR=" + v.client.bind}
 	dir := t.TempDir()
 	path := filepath.Join(dir, "cube.snap")
-	if s := cli(t, nil, at, "operator", "snapshot", "save", path); s.code != 0 {
+	if s := cli(t, nil, at, "operator", "backup", "save", path); s.code != 0 {
 		t.Fatalf("save: %+v", s)
 	}
 	whole, err := os.ReadFile(path)
@@ -385,7 +385,7 @@ func (v *victim) snapshots(t *testing.T) {
 			if err := os.WriteFile(bad, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			cli(t, nil, at, "operator", "snapshot", "restore", "-yes", bad).complains(t,
+			cli(t, nil, at, "operator", "backup", "restore", "-yes", bad).complains(t,
 				"failed to restore snapshot")
 			v.unharmed(t, "a damaged snapshot")
 		})

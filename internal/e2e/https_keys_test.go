@@ -28,7 +28,7 @@ import (
 func (f *fleet) saveSnapshot() string {
 	f.t.Helper()
 	dir := f.t.TempDir()
-	f.does("operator", "snapshot", "save", filepath.Join(dir, "cube.snap"))
+	f.does("operator", "backup", "save", filepath.Join(dir, "cube.snap"))
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		f.t.Errorf("want only the snapshot, got %v, %v", files, err)
 	}

@@ -354,7 +354,7 @@ func (f *httpsFleet) customCertificateAndRestore() {
 	f.does("task", "stop", "shop")
 	f.does("certificate", "delete", "mine")
 	f.notServed(httpsEdge1, "shop.custom.test")
-	f.does("operator", "snapshot", "restore", "-yes", snapshot)
+	f.does("operator", "backup", "restore", "-yes", snapshot)
 	f.served("shop.custom.test", "")
 	if f.served("web.test", newer) != saved {
 		f.t.Error("the snapshot's certificate did not return")
@@ -383,8 +383,8 @@ func (f *httpsFleet) restoreOnNewServers() {
 	f.startServers("new")
 	f.eventually("the new servers vote", 20*time.Second, f.voters)
 	f.says(1, "its secrets (db) and its custom certificates (mine)",
-		"operator", "snapshot", "restore", "-yes", snapshot)
-	f.does("operator", "snapshot", "restore", "-yes", "-recovery-key", key, snapshot)
+		"operator", "backup", "restore", "-yes", snapshot)
+	f.does("operator", "backup", "restore", "-yes", "-recovery-key", key, snapshot)
 	f.eventually("the old nodes are back", time.Minute, func() error { return f.nodesReady(2) })
 
 	// A new instance and an edge that has dropped its certificates can only get their secrets from the new servers.

@@ -80,15 +80,15 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 
 	// Simulate losing the server, and restore its snapshot on a new one.
 	key, snapshot := write(t, "key", f.does("operator", "recovery-key")), filepath.Join(t.TempDir(), "cube.snap")
-	f.does("operator", "snapshot", "save", snapshot)
+	f.does("operator", "backup", "save", snapshot)
 	f.servers[0].end(t, syscall.SIGKILL)
 	if err := os.RemoveAll(filepath.Join(f.servers[0].dir, "server")); err != nil {
 		t.Fatal(err)
 	}
 	f.servers[0].start(t)
 	ready(0)
-	f.says(1, "must be accepted again", "operator", "snapshot", "restore", "-yes", snapshot)
-	f.does("operator", "snapshot", "restore", "-yes", "-recovery-key", key, snapshot)
+	f.says(1, "must be accepted again", "operator", "backup", "restore", "-yes", snapshot)
+	f.does("operator", "backup", "restore", "-yes", "-recovery-key", key, snapshot)
 	ready(2)
 
 	code = f.codeOf(f.elsewhere("s2", "127.0.150.5", "-server", "-join", "127.0.150.1"))

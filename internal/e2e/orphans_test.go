@@ -68,13 +68,13 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 	t.Cleanup(replaced.close)
 	f := newAlone(t, "127.0.121.4")
 	agent, snapshot := f.servers[0], filepath.Join(t.TempDir(), "snapshot")
-	f.does("operator", "snapshot", "save", snapshot)
+	f.does("operator", "backup", "save", snapshot)
 	agent.reinstall(t)
 	f.eventually("the new node is ready", time.Minute, func() error { return f.nodesReady(1) })
 	f.learnID()
 	replaced.id = f.id
 	orphan := f.runPinned(agent.name)
-	f.does("operator", "snapshot", "restore", "-yes", "-without-recovery-key", snapshot)
+	f.does("operator", "backup", "restore", "-yes", "-without-recovery-key", snapshot)
 	f.comesToSay(time.Minute, "Refused 1 client", "node", "status")
 
 	agent.end(t, syscall.SIGTERM)
@@ -93,9 +93,9 @@ func TestPortHolderAfterRestore(t *testing.T) {
 	}
 	f := newAlone(t, "127.0.121.3")
 	node, snapshot := f.servers[0].name, filepath.Join(t.TempDir(), "snapshot")
-	f.does("operator", "snapshot", "save", snapshot)
+	f.does("operator", "backup", "save", snapshot)
 	holder := f.runPinned(node)
-	f.does("operator", "snapshot", "restore", "-yes", snapshot)
+	f.does("operator", "backup", "restore", "-yes", snapshot)
 	f.comesToSay(time.Minute, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
 	f.comesToSay(time.Minute, "1 of 1 instances healthy", "task", "status", "other")
 	if running := docker(t, "ps", "--format={{.Names}}"); strings.Contains(running, holder) {

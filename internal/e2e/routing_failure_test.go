@@ -184,12 +184,12 @@ func TestRoutingAfterRestore(t *testing.T) {
 	r.deploy(w)
 	caller := r.deploy(workload{name: "caller", task: on("n3")})[0]
 	snapshot := filepath.Join(t.TempDir(), "cube.snap")
-	r.does("operator", "snapshot", "save", snapshot)
+	r.does("operator", "backup", "save", snapshot)
 	r.replace(&w)
 	r.deploy(later)
 	r.responds(http.StatusOK, 2*time.Second, r.calling(caller, w.name), r.calling(caller, later.name))
 
-	r.does("operator", "snapshot", "restore", "-yes", snapshot)
+	r.does("operator", "backup", "restore", "-yes", snapshot)
 	r.responds(http.StatusNotFound, 5*time.Second, r.outside(later, "/work?")...)
 	r.awaitUnknown(caller, later.name)
 	instances := r.serving(w)

@@ -191,7 +191,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	}
 	places["audit log"] = f.says(0, "secret.get", "audit", "-json")
 	snapshot := filepath.Join(t.TempDir(), "cube.snap")
-	f.does("operator", "snapshot", "save", snapshot)
+	f.does("operator", "backup", "save", snapshot)
 	readTree(places, snapshot)
 	places["process arguments"] = processArguments()
 	readTree(places, node.dir) // raw_exec deletes its files when the instance stops

@@ -204,8 +204,8 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	s3.start(t)
 	u.replicates(3, "")
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	u.comesToSay(time.Minute, "", "operator", "snapshot", "save", snapshot)
-	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", snapshot)
+	u.comesToSay(time.Minute, "", "operator", "backup", "save", snapshot)
+	u.comesToSay(time.Minute, "", "operator", "backup", "restore", "-yes", snapshot)
 	u.replicates(3, "")
 
 	t.Log("Until the last server is upgraded, the others can go back")
@@ -221,8 +221,8 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	t.Log("An old server cannot join until it is upgraded")
 	// A restore discards the log, so the server would receive the state as a snapshot.
 	newSnapshot := filepath.Join(t.TempDir(), "new-snapshot")
-	u.comesToSay(time.Minute, "", "operator", "snapshot", "save", newSnapshot)
-	u.comesToSay(time.Minute, "", "operator", "snapshot", "restore", "-yes", newSnapshot)
+	u.comesToSay(time.Minute, "", "operator", "backup", "save", newSnapshot)
+	u.comesToSay(time.Minute, "", "operator", "backup", "restore", "-yes", newSnapshot)
 	late.start(t)
 	u.servers = append(u.servers, late)
 	u.agentLogs(late, fmt.Sprintf("must agree on FSM version %d", fsm.LatestVersion+1))
@@ -252,7 +252,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	}
 	u.startWith(s1, binary)
 	u.leader()
-	restore := []string{"operator", "snapshot", "restore", "-yes", "-recovery-key", write(t, "key", key.Key)}
+	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", write(t, "key", key.Key)}
 	bothVersions := regexp.MustCompile(`unsupported (format|FSM version) \d+ \(.*supports up to \d+\)`)
 	if out := u.says(1, "", append(restore, newSnapshot)...); !bothVersions.MatchString(out) {
 		t.Errorf("the error doesn't name both versions: %s", out)

@@ -64,7 +64,7 @@ func TestVolumeMove(t *testing.T) {
 	f.does("task", "scale", "db", "1")
 	runsOn("n1")
 	backup := filepath.Join(t.TempDir(), "backup")
-	f.does("operator", "snapshot", "save", backup)
+	f.does("operator", "backup", "save", backup)
 
 	const advice = "cube volume move -from n1 -to <node> dbdata"
 	if _, out := f.cube("sim", "drain", "n1"); !strings.Contains(out, advice) {
@@ -94,7 +94,7 @@ func TestVolumeMove(t *testing.T) {
 	f.comesToSay(patience, "(empty)", "volume", "create", "-node", "n1", "dbdata")
 
 	// According to the snapshot, the instance runs on n1.
-	f.does("operator", "snapshot", "restore", "-yes", backup)
+	f.does("operator", "backup", "restore", "-yes", backup)
 	runsOn("n2")
 
 	f.says(1, "stop the job first", "volume", "release", "dbdata")
