@@ -146,7 +146,7 @@ func printAllocation(s *session, f format, report *allocationReport, used usage)
 		s.print("\n" +
 			s.style.paint(faint,
 				"Restarted "+countOf(a.Restarts,
-					"time")+". 'cube alloc logs "+f.id(a.ID)+"' also shows the logs of earlier runs") + "\n")
+					"time")+". 'cube logs -alloc "+f.id(a.ID)+"' also shows the logs of earlier runs") + "\n")
 	}
 }
 

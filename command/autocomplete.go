@@ -67,6 +67,10 @@ func (c *command) AutocompleteFlags() complete.Flags {
 			flags["-"+f.Name] = complete.PredictDirs("*")
 		case f.Name == "namespace":
 			flags["-"+f.Name] = predictNamespaces(c.meta)
+		case f.Name == "alloc":
+			flags["-"+f.Name] = predictAllocations(c.meta)
+		case f.Name == "eval":
+			flags["-"+f.Name] = predictEvaluations(c.meta)
 		case f.Name == "access":
 			flags["-"+f.Name] = complete.PredictSet(api.AccessModes()...)
 		case f.Name == "log-level":

@@ -17,7 +17,7 @@ func TestNamesAndIDsAreCompletedFromTheCluster(t *testing.T) {
 			"task status": {"w", "web"}, "stop": {"sh", "shop"}, "node status": {"6e31", c.nodes[0].ID},
 			"node eligibility": {"", "n1"}, "node drain": {"", "n1"},
 			"operator raft remove-peer": {"", "s2"}, "alloc logs": {web[:4], web},
-			"eval status": {"", c.text.Format(c.evals[1].ID)},
+			"task explain -evals": {"", c.text.Format(c.evals[1].ID)},
 		} {
 			got := commands[name].(*command).AutocompleteArgs().Predict(complete.Args{Last: want.typed})
 			if !slices.Contains(got, want.first) {

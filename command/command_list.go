@@ -56,7 +56,7 @@ func (m *Meta) leafCommands() []*command {
 		newTaskInspect(m), newTaskTag(m), newTaskRevert(m),
 		newTaskScale(m), newTaskRestart(m), newTaskDispatch(m), newTaskConvert(m), newTaskFmt(m), newTaskInit(m),
 		newTaskStatus(m), newTaskStop(m), newTaskLogs(m), newTaskExec(m), newTaskCp(m), newTaskPortForward(m),
-		newAllocStatus(m), newAllocLogs(m), newAllocStop(m),
+		newAllocStatus(m), newAllocStop(m),
 		newAccessGrant(m), newAccessRevoke(m), newAccessList(m), newAccessWhy(m), newAccessWhoAmI(m),
 		newAudit(m), newAuditVerify(m),
 		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m), newRoute(m), newService(m),
@@ -73,7 +73,7 @@ func (m *Meta) leafCommands() []*command {
 		newNodeRename(m), newRouteMaintenance(m), newRouteLogs(m),
 		newServerMembers(m), newServerLeave(m), newServerRestartLock(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
-		newEvalStatus(m), newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
+		newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
 		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newNotifyTest(m),
@@ -227,9 +227,5 @@ Servers store the cluster's state and schedule instances. Three servers tolerate
 To add a server, run 'cube agent -server -join HOST' on its machine, and accept the code that it prints. To make a
 client a server too, restart its agent with both -server and -client. Its instances keep running.`,
 			example: "$ cube server members"},
-		{meta: m, name: "eval", synopsis: "Inspect the scheduler's evaluations",
-			description: `
-The scheduler evaluates a job whenever a change affects it. An evaluation records the cause and the result.`,
-			example: "$ cube eval status"},
 	}
 }

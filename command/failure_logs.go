@@ -176,7 +176,7 @@ func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*
 		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output from "+name), tails[i])
 	}
 	if more > 0 {
-		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube alloc logs'\n", moreFailing(more))
+		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube logs -alloc ID'\n", moreFailing(more))
 	}
 }
 

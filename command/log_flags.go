@@ -9,7 +9,7 @@ import (
 	"cube/api"
 )
 
-// logFlags holds the flags shared by the log commands.
+// logFlags holds the flags that select log lines.
 type logFlags struct {
 	follow         bool
 	tail           int

@@ -66,7 +66,7 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 	case logmerge.NoticeLimit:
 		hint = ". Use -instance to select a different instance"
 	case logmerge.NoticeLost:
-		hint = fmt.Sprintf(". To see its final output, run 'cube alloc logs %s'", format{}.id(n.ID))
+		hint = fmt.Sprintf(". To see its final output, run 'cube logs -alloc %s'", format{}.id(n.ID))
 	}
 	fmt.Fprintln(p.Stderr, printable(n.Message)+hint)
 }

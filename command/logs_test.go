@@ -178,13 +178,13 @@ func TestAllocLogsAreUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
 		id := populated(c)
 		c.logStdout(id, "\x1b[31mred\x1b[0m \x00 bytes")
-		p.cube(0, "alloc", "logs", id)
+		p.cube(0, "logs", "-alloc", id)
 		if got, want := p.stdout.String(), "\x1b[31mred\x1b[0m \x00 bytes\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		p.stdout = buffer{}
 		p.columns, p.rows = 80, 24
-		p.cube(0, "alloc", "logs", id)
+		p.cube(0, "logs", "-alloc", id)
 		if got, want := p.stdout.String(), "\x1b[31mred\x1b[0m \\x00 bytes\x1b[0m\n"; got != want {
 			t.Errorf("on a terminal got %q, want %q", got, want)
 		}

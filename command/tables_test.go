@@ -145,7 +145,7 @@ func TestGoldenOutput(t *testing.T) {
 		"node_status_verbose": "node status n1 -verbose",
 		"node_status_n2":      "node status n2",
 		"alloc_status":        "alloc status",
-		"eval_status":         "eval status",
+		"eval_status":         "task explain -evals",
 		"server_members":      "server members",
 		"raft_list_peers":     "operator raft list-peers",
 	} {
@@ -296,7 +296,7 @@ func TestOneAllocationAndOneEvaluationByPrefix(t *testing.T) {
 		p.cube(0, "alloc", "status", id[:5])
 		golden(t, "alloc_status_one", p.stdout.String())
 		p.stdout = buffer{}
-		p.cube(0, "eval", "status", c.text.Format(c.evals[1].ID)[:8])
+		p.cube(0, "task", "explain", "-eval", c.text.Format(c.evals[1].ID)[:8])
 		golden(t, "eval_status_one", p.stdout.String())
 	})
 }
@@ -368,7 +368,7 @@ func TestTablesFitTheTerminal(t *testing.T) {
 
 func TestJSONAndTemplates(t *testing.T) {
 	for _, line := range []string{
-		"task status", "task status web", "node status", "node status n1", "alloc status", "eval status",
+		"task status", "task status web", "node status", "node status n1", "alloc status", "task explain -evals",
 		"server members", "operator raft list-peers",
 	} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
@@ -451,8 +451,8 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"node drain n1 -cancel -message x":  "-cancel cannot be combined with -message",
 		"alloc status nope":                 `Error: no allocation matches the ID prefix "nope"`,
 		"alloc stop nope":                   `Error: no allocation matches the ID prefix "nope"`,
-		"alloc logs nope":                   `Error: no allocation matches the ID prefix "nope"`,
-		"eval status nope":                  `Error: no evaluation matches the ID prefix "nope"`,
+		"logs -alloc nope":                  `Error: no allocation matches the ID prefix "nope"`,
+		"task explain -eval nope":           `Error: no evaluation matches the ID prefix "nope"`,
 		"operator raft remove-peer":         `missing argument: this command requires <server>`,
 		"operator raft remove-peer nope":    `no Raft peer matches "nope"`,
 		"operator raft remove-peer 8c1d":    "matches 2 servers",

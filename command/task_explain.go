@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -18,9 +19,10 @@ const maxListedNodes = 12
 
 func newTaskExplain(m *Meta) *command {
 	var read readFlags
-	var node string
+	var node, evaluation string
+	var evaluations bool
 	return &command{
-		meta: m, name: "task explain", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		meta: m, name: "task explain", args: "[name]", max: 1, predict: predictJobs,
 		jobArg:   true,
 		synopsis: "Explain where instances can and cannot run",
 		description: `
@@ -28,41 +30,66 @@ Lists and scores the nodes that can run another instance of each task, and expla
 If no node qualifies, shows what the closest match is missing. Also shows why each existing instance was
 placed. If there are many nodes, they are grouped by reason. To check one node in detail, use -node.
 
-Scores reflect the current state of the cluster, not its state at placement time.`,
+Scores reflect the current state of the cluster, not its state at placement time. For that, see the evaluations: the
+scheduler records one whenever a change affects a job. A blocked evaluation waits until there is enough capacity.`,
 		example: `
 $ cube task explain web
-$ cube task explain -node n2 web`,
+$ cube task explain -node n2 web
+$ cube task explain -evals web
+$ cube task explain -eval 6265b573`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.BoolVar(&read.verbose, "verbose", false, "Show full IDs and exact times, and list every node.")
 			f.StringVar(&node, "node", "", "Show the result of each filter for this `node` (name or ID prefix).")
+			f.BoolVar(&evaluations, "evals", false, "List the evaluations of the job, or of all jobs, newest first.")
+			f.StringVar(&evaluation, "eval", "",
+				"Instead of a job, show the cause and the result of the evaluation with this `ID` or ID prefix.")
+			f.BoolVar(&read.stale, "stale", false, "With -eval or -evals, allow any server to answer.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
-				return err
+			switch {
+			case evaluation != "" && (len(args) > 0 || evaluations || node != ""):
+				return errors.New("-eval cannot be combined with a name, -evals or -node")
+			case evaluation != "":
+				return explainEvaluation(ctx, s, &read, evaluation)
+			case evaluations && node != "":
+				return errors.New("-evals cannot be combined with -node")
+			case evaluations:
+				return listEvaluations(ctx, s, &read, args)
+			case len(args) == 0:
+				return errors.New("missing argument: this command requires <name>, -evals or -eval")
+			case read.stale:
+				return errors.New("-stale requires -evals or -eval")
 			}
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			job, task := splitName(args[0])
-			d, err := cluster.ExplainJob(ctx, job)
-			if err == nil && node != "" {
-				node, err = resolveNode(ctx, cluster, node)
-			}
-			if err == nil {
-				err = selectTaskAndNode(d, task, node)
-			}
-			if err != nil {
-				return failed(err, "explaining %q", args[0])
-			}
-			if done, err := read.emit(s, d); done {
-				return err
-			}
-			printDiagnosis(s, read.format(s), d, node != "")
-			return nil
+			return explainJob(ctx, s, &read, args[0], node)
 		},
 	}
+}
+
+func explainJob(ctx context.Context, s *session, read *readFlags, name, node string) error {
+	if err := read.check(); err != nil {
+		return err
+	}
+	cluster, err := s.cluster()
+	if err != nil {
+		return err
+	}
+	job, task := splitName(name)
+	d, err := cluster.ExplainJob(ctx, job)
+	if err == nil && node != "" {
+		node, err = resolveNode(ctx, cluster, node)
+	}
+	if err == nil {
+		err = selectTaskAndNode(d, task, node)
+	}
+	if err != nil {
+		return failed(err, "explaining %q", name)
+	}
+	if done, err := read.emit(s, d); done {
+		return err
+	}
+	printDiagnosis(s, read.format(s), d, node != "")
+	return nil
 }
 
 // selectTaskAndNode filters the diagnosis by task and node ID. Empty arguments match everything.

@@ -10,40 +10,30 @@ import (
 	"cube/api/wording"
 )
 
-func newEvalStatus(m *Meta) *command {
-	var read readFlags
-	all := readAndShow(&read, "listing evaluations",
-		func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.EvaluationView, error) {
-			all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListEvaluations)
-			return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.inNamespace(e.Job) }), err
-		}, printEvaluationList)
-	one := readAndShow(&read, "reading evaluation %q",
-		func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.EvaluationView, error) {
-			evaluation := func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
-				return c.Evaluation(ctx, args[0], q)
+// listEvaluations lists the evaluations of the job in args, or of all jobs if args is empty.
+func listEvaluations(ctx context.Context, s *session, read *readFlags, args []string) error {
+	return readAndShow(read, "listing evaluations",
+		func(ctx context.Context, s *session, c api.Cluster, args []string) ([]*api.EvaluationView, error) {
+			if len(args) == 0 {
+				all, err := queryList(ctx, s, read, c, api.CapRead, c.ListEvaluations)
+				return slices.DeleteFunc(all, func(e *api.EvaluationView) bool { return !s.inNamespace(e.Job) }), err
 			}
-			return query(ctx, s, &read, evaluation)
-		}, printEvaluation)
-	return &command{
-		meta: m, name: "eval status", args: "[evaluation]", max: 1, predict: predictEvaluations,
-		namespaced: true,
-		synopsis:   "List evaluations or show an evaluation's status",
-		description: `
-Lists evaluations, newest first. With an evaluation ID or ID prefix, shows its cause, how many instances were placed
-and stopped, and why others were not placed.
+			job, _ := splitName(args[0])
+			return query(ctx, s, read,
+				func(ctx context.Context, q api.Query) ([]*api.EvaluationView, api.ReadMeta, error) {
+					return c.JobEvaluations(ctx, job, q)
+				})
+		}, printEvaluationList)(ctx, s, args)
+}
 
-A blocked evaluation waits until there is enough capacity. Cube retries it when resources become free or a node joins.`,
-		example: `
-$ cube eval status
-$ cube eval status 6265b573`,
-		flags: read.declare,
-		run: func(ctx context.Context, s *session, args []string) error {
-			if len(args) == 1 {
-				return one(ctx, s, args)
-			}
-			return all(ctx, s, args)
-		},
-	}
+func explainEvaluation(ctx context.Context, s *session, read *readFlags, id string) error {
+	return readAndShow(read, "reading evaluation %q",
+		func(ctx context.Context, s *session, c api.Cluster, _ []string) (*api.EvaluationView, error) {
+			return query(ctx, s, read,
+				func(ctx context.Context, q api.Query) (*api.EvaluationView, api.ReadMeta, error) {
+					return c.Evaluation(ctx, id, q)
+				})
+		}, printEvaluation)(ctx, s, []string{id})
 }
 
 func printEvaluationList(s *session, f format, evals []*api.EvaluationView) {

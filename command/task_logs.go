@@ -12,8 +12,9 @@ func newTaskLogs(m *Meta) *command {
 	var o logFlags
 	var instance int
 	var release bool
+	var allocation string
 	return &command{
-		meta: m, name: "task logs", args: "<name>", min: 1, max: 1, predict: predictJobs,
+		meta: m, name: "task logs", args: "[name]", max: 1, predict: predictJobs,
 		jobArg:   true,
 		synopsis: "Show a task's logs",
 		description: `
@@ -27,14 +28,23 @@ In that case it exits with 1, unless -f is set.`,
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
-$ cube task logs web -part proxy`,
+$ cube task logs web -part proxy
+$ cube task logs -alloc 3afe8858`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			f.BoolVar(&release, "release", false, "Show the latest run of the release step.")
+			f.StringVar(&allocation, "alloc", "", "Instead of a job, show the instance with this `ID` or ID prefix, "+
+				"even if it has been replaced. Its lines have no prefix.")
 			instance = -1
 			f.Var((*slotFlag)(&instance), "instance", "Show only the instance with this `number`.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
+			switch {
+			case allocation == "" && len(args) == 0:
+				return errors.New("missing argument: this command requires <name> or -alloc")
+			case allocation != "" && (len(args) > 0 || release || instance >= 0):
+				return errors.New("-alloc cannot be combined with a name, -instance or -release")
+			}
 			request, err := o.request(s.Now())
 			if err != nil {
 				return err
@@ -42,6 +52,9 @@ $ cube task logs web -part proxy`,
 			cluster, err := s.cluster()
 			if err != nil {
 				return err
+			}
+			if allocation != "" {
+				return allocationLogs(ctx, s, cluster, allocation, request)
 			}
 			job, task := splitName(args[0])
 			if release {

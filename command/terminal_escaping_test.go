@@ -40,7 +40,7 @@ func TestAttackLogOutput(t *testing.T) {
 	for _, a := range c.allocs {
 		c.output[a.ID] = &fakeOutput{lines: []fakeLine{{text: hostileOutput}}, ended: true}
 	}
-	for _, args := range [][]string{{"task", "logs", "web"}, {"alloc", "logs", c.allocs[0].ID}} {
+	for _, args := range [][]string{{"task", "logs", "web"}, {"logs", "-alloc", c.allocs[0].ID}} {
 		p := newTerminal(t, c)
 		p.columns, p.rows = 80, 24
 		p.cube(0, args...)

@@ -62,7 +62,7 @@ func TestDrainAfterFailedDeployment(t *testing.T) {
 		}
 		if s.Drain == nil || s.Drain.Stage != api.DrainComplete {
 			_, why := f.cube("task", "explain", "web")
-			_, evals := f.cube("eval", "status", "-json")
+			_, evals := f.cube("task", "explain", "-evals", "-json")
 			return fmt.Errorf("%q\n%s\n%s", s.Lines(), why, evals)
 		}
 		return nil

@@ -118,7 +118,7 @@ func TestSidecars(t *testing.T) {
 
 	// The poststop hook runs after all others have ended.
 	f.says(0, "", "task", "stop", "web")
-	if out := f.says(0, "", "alloc", "logs", "-part", "tidy", "-stdout", id); strings.Count(out, "out ") != 2 {
+	if out := f.says(0, "", "logs", "-part", "tidy", "-stdout", "-alloc", id); strings.Count(out, "out ") != 2 {
 		t.Errorf("the poststop hook did not run exactly once:\n%s", out)
 	}
 	f.eventually("all containers have ended", 10*time.Second, func() error { return f.parts() })
