@@ -194,7 +194,9 @@ type Servers interface {
 	Leader(ctx context.Context) (*Leader, error)
 	Members(ctx context.Context) ([]Member, error)
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
-	RemovePeer(ctx context.Context, id string, w WriteMeta) error
+	// RemovePeer removes a server and revokes its key. A leader first transfers leadership, and a running server shuts
+	// down once it learns of its removal. If the server or r.Node can't be removed, neither is.
+	RemovePeer(ctx context.Context, id string, r ServerRemoval, w WriteMeta) error
 	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.
 	Leave(ctx context.Context) error
 	// AcquireRestartLock acquires the restart lock for the server that receives the request. The lock is released when

@@ -265,6 +265,14 @@ type NodeRemoval struct {
 	Force bool `json:",omitempty"`
 }
 
+// ServerRemoval contains the options for removing a server.
+type ServerRemoval struct {
+	// Node is the full ID of a node to remove together with the server.
+	Node string `json:",omitempty"`
+	// Force removes that node even if that would cause instances to start on other nodes.
+	Force bool `json:",omitempty"`
+}
+
 // Attribute looks up a node attribute for use in constraints and interpolation. Valid names are node.id, node.name,
 // node.datacenter, node.address, attr.KEY and meta.KEY. ok is false if the node has no such attribute.
 func (n *Node) Attribute(name string) (value string, ok bool) {

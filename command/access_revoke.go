@@ -96,11 +96,7 @@ func printKeptAccess(s *session, who string, kept api.Sponsored) {
 		rows.add(f.id(i.ID), string(i.Role)+" invitation", "cube operator trust revoke-invite "+f.id(i.ID))
 	}
 	for _, m := range kept.Machines {
-		remove := "cube node remove "
-		if m.Role == api.RoleServer {
-			remove = "cube operator raft remove-peer "
-		}
-		rows.add(m.Name, string(m.Role), remove+f.id(m.ID))
+		rows.add(m.Name, string(m.Role), "cube node remove "+f.id(m.ID))
 	}
 	s.print("\nThese got their access from " + printable(who) + ", and keep it:\n")
 	s.print(rows.render(s.style, 0)) // A command must not be cut off.

@@ -71,6 +71,8 @@ func (c *command) AutocompleteFlags() complete.Flags {
 			flags["-"+f.Name] = predictAllocations(c.meta)
 		case f.Name == "eval":
 			flags["-"+f.Name] = predictEvaluations(c.meta)
+		case f.Name == "only":
+			flags["-"+f.Name] = complete.PredictSet(string(api.RoleClient), string(api.RoleServer))
 		case f.Name == "access":
 			flags["-"+f.Name] = complete.PredictSet(api.AccessModes()...)
 		case f.Name == "log-level":
@@ -183,6 +185,10 @@ func predictNodes(m *Meta) complete.Predictor {
 		}
 		return append(names.Predict(a), ids.Predict(a)...) // Return both lists and let the shell filter them by prefix.
 	})
+}
+
+func predictMachines(m *Meta) complete.Predictor {
+	return complete.PredictOr(predictNodes(m), predictPeers(m))
 }
 
 func predictPeers(m *Meta) complete.Predictor {

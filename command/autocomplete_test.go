@@ -16,7 +16,7 @@ func TestNamesAndIDsAreCompletedFromTheCluster(t *testing.T) {
 		for name, want := range map[string]struct{ typed, first string }{
 			"task status": {"w", "web"}, "stop": {"sh", "shop"}, "node status": {"6e31", c.nodes[0].ID},
 			"node eligibility": {"", "n1"}, "node drain": {"", "n1"},
-			"operator raft remove-peer": {"", "s2"}, "alloc logs": {web[:4], web},
+			"node remove": {"", "s2"}, "alloc logs": {web[:4], web},
 			"task explain -evals": {"", c.text.Format(c.evals[1].ID)},
 		} {
 			got := commands[name].(*command).AutocompleteArgs().Predict(complete.Args{Last: want.typed})

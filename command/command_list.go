@@ -71,10 +71,10 @@ func (m *Meta) leafCommands() []*command {
 		newImagePush(m), newImageList(m), newImageDelete(m),
 		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
 		newNodeRename(m), newRouteMaintenance(m), newRouteLogs(m),
-		newServerMembers(m), newServerLeave(m), newServerRestartLock(m),
+		newServerMembers(m), newServerRestartLock(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
-		newRaftListPeers(m), newRaftRemovePeer(m), newRaftRecover(m),
+		newRaftListPeers(m), newRaftRecover(m),
 		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
@@ -105,7 +105,7 @@ func commandGroups(m *Meta) []*commandGroup {
 		{meta: m, name: "operator network", synopsis: "Show and change the private network",
 			description: "Tasks reach each other over a private network, which works without any settings.",
 			example:     "$ cube operator network status"},
-		{meta: m, name: "operator raft", synopsis: "List and remove Raft peers",
+		{meta: m, name: "operator raft", synopsis: "List Raft peers and recover a lost quorum",
 			description: "Raft peers are the servers that store the cluster's state and vote on changes.",
 			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "operator backup", synopsis: "Back up and restore the cluster's state",
@@ -225,7 +225,8 @@ server = "ns1.example.com".`,
 Servers store the cluster's state and schedule instances. Three servers tolerate one failure, and two tolerate none.
 
 To add a server, run 'cube agent -server -join HOST' on its machine, and accept the code that it prints. To make a
-client a server too, restart its agent with both -server and -client. Its instances keep running.`,
+client a server too, restart its agent with both -server and -client. Its instances keep running. To remove a server,
+use 'cube node remove'.`,
 			example: "$ cube server members"},
 	}
 }

@@ -1122,7 +1122,7 @@ func (c *fakeCluster) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 	return c.peers, c.begin("RaftPeers", api.Query{})
 }
 
-func (c *fakeCluster) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
+func (c *fakeCluster) RemovePeer(_ context.Context, id string, _ api.ServerRemoval, w api.WriteMeta) error {
 	if err := c.begin("RemovePeer", api.Query{}); err != nil {
 		return err
 	}

@@ -2,45 +2,117 @@ package command
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 
 	"cube/api"
 )
 
+// machineRemoval holds the flags of 'cube node remove'.
+type machineRemoval struct {
+	only       api.Role // empty for all roles
+	force, yes bool
+}
+
 func newNodeRemove(m *Meta) *command {
 	var read readFlags
-	var removal api.NodeRemoval
+	var r machineRemoval
 	return &command{
-		meta: m, name: "node remove", args: "<node>", min: 1, max: 1, predict: predictNodes,
+		meta: m, name: "node remove", args: "<machine>", min: 1, max: 1, predict: predictMachines,
 		mayLoseData: true,
-		synopsis:    "Remove a node and revoke its access",
+		readsInput:  true,
+		synopsis:    "Remove a client or server and revoke its access",
 		description: `
-Removes a node from the cluster, along with the records of its instances. The machine is disconnected and can only
-rejoin as a new node, with -new-identity. Its volumes are not deleted, and Cube recognizes them if it rejoins.
+Removes a machine from the cluster, whether it is a client, a server or both. If one of its roles can't be removed,
+neither is. <machine> is a name, an ID or an ID prefix. If a new machine has the same name as the old one, the name
+refers to the old one. With -force, you must specify the ID in that case.
 
-If a new node has the same name as the old one, the name refers to the old node. With -force, you must specify the
-node's ID.
+A client is disconnected, and the records of its instances are deleted. It can only rejoin with -new-identity. Its
+volumes are not deleted, and Cube recognizes them if it rejoins.
+
+Only an administrator can remove a server, and only if the others still have a quorum. A running server hands over
+leadership, and its agent shuts down. To add it again, delete only DATA-DIR/server and start it with -join. Keep
+DATA-DIR/client, which holds the machine's volumes.
 
 To retire a running machine, drain it first. To cut off a compromised machine immediately, use -force. Cube replaces
 its instances on other nodes. The removed agent stops its local instances as soon as a server rejects the connection,
 but don't rely on that if the machine is compromised.`,
 		example: `
 $ cube node remove n2
-$ cube node remove -force 5e7e850c`,
+$ cube node remove -force 5e7e850c
+$ cube node remove -only server m3`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
-			f.BoolVar(&removal.Force, "force", false,
+			f.BoolVar(&r.force, "force", false,
 				"Remove the node even if that causes its instances to start on other nodes.")
+			f.BoolVar(&r.yes, "yes", false, "Do not ask before removing the server of a running machine.")
+			f.Func("only", "Remove only this `role`: client or server.", func(value string) error {
+				if r.only = api.Role(value); r.only != api.RoleClient && r.only != api.RoleServer {
+					return errors.New("must be client or server")
+				}
+				return nil
+			})
 		},
-		run: readAndShow(&read, "removing node %q",
-			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.NodeView, error) {
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
-					return c.RemoveNode(ctx, args[0], removal, w)
-				})
-			},
-			func(s *session, f format, n *api.NodeView) {
-				fmt.Fprintf(s.Stdout, "Removed node %s (%s)\n", printable(n.Name), f.id(n.ID))
-			}),
+		run: readAndShow(&read, "removing %q", r.run, printRemovedMachine),
+	}
+}
+
+func (r *machineRemoval) run(ctx context.Context, s *session, c api.Cluster, args []string) (machine, error) {
+	if r.only == api.RoleClient {
+		return r.removeClient(ctx, s, c, args[0])
+	}
+	all, err := listMachines(ctx, c, r.only == api.RoleServer)
+	if err != nil {
+		return machine{}, err
+	}
+	switch m, err := chooseMachine(all, args[0], r.force); {
+	case err != nil:
+		return m, err
+	case m.Server != nil:
+		return m, r.removeServer(ctx, s, c, m)
+	case m.NodeView != nil:
+		return r.removeClient(ctx, s, c, m.ID)
+	case r.only == api.RoleServer:
+		return m, api.Errorf(api.CodeNotFound, "no server matches %.40q (name or ID prefix)", args[0])
+	}
+	return r.removeClient(ctx, s, c, args[0])
+}
+
+func (r *machineRemoval) removeClient(ctx context.Context, s *session, c api.Cluster, name string) (machine, error) {
+	n, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.NodeView, error) {
+		return c.RemoveNode(ctx, name, api.NodeRemoval{Force: r.force}, w)
+	})
+	return machine{NodeView: n}, err
+}
+
+// removeServer removes both roles in one request, so that a refusal leaves both in place.
+func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Cluster, m machine) (err error) {
+	removal := api.ServerRemoval{Force: r.force}
+	if m.NodeView != nil {
+		removal.Node = m.ID
+	}
+	// The user may have meant a dead machine that has been removed already, and whose replacement has the same name.
+	if m.running() {
+		if err = s.confirm(r.yes, printable("The machine is still running. Remove "+m.describe()+"?")); err != nil {
+			err = fmt.Errorf("the machine with %s is still running: %w", m.describe(), err)
+		}
+	}
+	if err == nil {
+		_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+			return struct{}{}, c.RemovePeer(ctx, m.Server.ID, removal, w)
+		})
+	}
+	if m.NodeView != nil && api.CodeOf(err) == api.CodeForbidden {
+		return fmt.Errorf("%w. To remove the node but keep the server, use -only client", err)
+	}
+	return err
+}
+
+func printRemovedMachine(s *session, _ format, m machine) {
+	s.print(printable("Removed "+m.describe()) + "\n")
+	if m.Server != nil {
+		s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run " +
+			"'cube operator trust rotate' and change your secrets.\n")
 	}
 }

@@ -453,9 +453,9 @@ func TestUnknownAndAmbiguousNames(t *testing.T) {
 		"alloc stop nope":                   `Error: no allocation matches the ID prefix "nope"`,
 		"logs -alloc nope":                  `Error: no allocation matches the ID prefix "nope"`,
 		"task explain -eval nope":           `Error: no evaluation matches the ID prefix "nope"`,
-		"operator raft remove-peer":         `missing argument: this command requires <server>`,
-		"operator raft remove-peer nope":    `no Raft peer matches "nope"`,
-		"operator raft remove-peer 8c1d":    "matches 2 servers",
+		"node remove":                       `missing argument: this command requires <server>`,
+		"node remove nope":                  `no Raft peer matches "nope"`,
+		"node remove 8c1d":                  "matches 2 servers",
 		"operator raft recover -data-dir=x": "action cannot be undone. Use -yes to confirm in non-interactive mode",
 	} {
 		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {

@@ -201,7 +201,7 @@ func (u *uninstaller) describeData(named bool) (lines []string) {
 func (u *uninstaller) printResult(s *session) {
 	s.print("Removed Cube from this machine\n")
 	if u.Server && !u.last && u.leaving == nil {
-		s.print("If the cluster still lists the server, run this on another one: cube operator raft remove-peer NAME\n")
+		s.print("If the cluster still lists the server, run this on another one: cube node remove NAME\n")
 	}
 	if u.Client && !u.last {
 		s.print(fmt.Sprintf("Once the node shows as down, run this on a server: cube node remove %.8s\n",

@@ -362,7 +362,7 @@ func (e *echo) Members(context.Context) ([]api.Member, error) {
 func (e *echo) RaftPeers(context.Context) ([]api.RaftPeer, error) {
 	return []api.RaftPeer{{ID: "s1", Voter: true}}, e.err
 }
-func (e *echo) RemovePeer(_ context.Context, id string, w api.WriteMeta) error {
+func (e *echo) RemovePeer(_ context.Context, id string, _ api.ServerRemoval, w api.WriteMeta) error {
 	e.sent, e.write = id, w
 	return e.err
 }

@@ -46,12 +46,12 @@ func (h *handler) serverRoutes(service api.Servers) []Route {
 			return p, err
 		}),
 	}, {
-		Pattern: "POST /v1/operator/raft/peers/{id}/remove", summary: "Remove a dead server",
+		Pattern: "POST /v1/operator/raft/peers/{id}/remove", summary: "Remove a server",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.remove",
-		signature: service.RemovePeer,
-		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, service.RemovePeer(ctx, httpio.Param(r, "id"), m)
-		}),
+		handler: writeOptions("id",
+			func(ctx context.Context, id string, r api.ServerRemoval, m api.WriteMeta) (struct{}, error) {
+				return struct{}{}, service.RemovePeer(ctx, id, r, m)
+			}),
 	}, {
 		Pattern: "POST /v1/operator/leave", summary: "Make this server leave the cluster",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "server.leave", forwarding: neverForward,

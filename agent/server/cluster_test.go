@@ -248,11 +248,11 @@ func TestLeaveKeepsMajority(t *testing.T) {
 		}
 		cubetest.WantCode(t, leader.Membership.Leave(ctx), api.CodeForbidden)
 		cubetest.WantCode(t, other.Membership.Leave(ctx), api.CodeForbidden)
-		cubetest.WantCode(t, leader.Membership.RemovePeer(ctx, other.ID(), api.WriteMeta{}), api.CodeForbidden)
+		cubetest.WantCode(t, leader.Membership.RemovePeer(ctx, other.ID(), api.ServerRemoval{}, api.WriteMeta{}), api.CodeForbidden)
 		if _, self, _ := leader.Replica.LeaderInfo(); !self {
 			t.Error("the leader transferred leadership although it could not leave")
 		}
-		if err := leader.Membership.RemovePeer(ctx, lost.ID(), api.WriteMeta{}); err != nil {
+		if err := leader.Membership.RemovePeer(ctx, lost.ID(), api.ServerRemoval{}, api.WriteMeta{}); err != nil {
 			t.Errorf("failed to remove a dead server: %v", err)
 		}
 		if err := other.Membership.Leave(ctx); err != nil {

@@ -175,7 +175,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 
-// Run runs the server until ctx is done, a call to Leave succeeds, or a fatal error occurs, such as a stalled disk or a
+// Run runs the server until ctx is done, the server is removed, or a fatal error occurs, such as a stalled disk or a
 // log entry that can't be applied. The given handler serves requests from other agents.
 //
 // On shutdown, the server first transfers leadership so that its peers don't have to wait for an election timeout. It
@@ -205,6 +205,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.Backups.MarkDisks,
 		s.Status.RefreshNodeLoss,
 		s.Membership.WatchMembers,
+		s.Membership.WatchRemoval,
 		func(ctx context.Context) error { return s.Membership.AcceptConnections(ctx, handler) },
 	} {
 		g.Go(func() error { return work(run) })

@@ -34,8 +34,8 @@ func (c *Client) RaftPeers(ctx context.Context) ([]api.RaftPeer, error) {
 }
 
 // RemovePeer implements api.Servers.
-func (c *Client) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
-	_, err := post[struct{}](ctx, c, expand("/v1/operator/raft/peers/{id}/remove", id), struct{}{}, w)
+func (c *Client) RemovePeer(ctx context.Context, id string, r api.ServerRemoval, w api.WriteMeta) error {
+	_, err := post[struct{}](ctx, c, expand("/v1/operator/raft/peers/{id}/remove", id), r, w)
 	return err
 }
 

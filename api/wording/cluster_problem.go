@@ -101,7 +101,7 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 			Summary: "Server is unhealthy",
 			Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
 			Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run "+
-				"'cube operator raft remove-peer %s'.", s.Name)}
+				"'cube node remove %s'.", s.Name)}
 		if s.Voter && c.Spare == 0 {
 			p.Reason += " If another server fails, the cluster will stop accepting changes."
 		}

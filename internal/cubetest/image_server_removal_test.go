@@ -37,7 +37,7 @@ func TestServerWithLastCopyCannotLeave(t *testing.T) {
 
 		const refusal = "server s2 may have the last copy of image"
 		c.expect(leaving.API().Leave(t.Context()), refusal)
-		c.expect(staying.API().RemovePeer(t.Context(), leaving.ServerID(), api.WriteMeta{}), refusal)
+		c.expect(staying.API().RemovePeer(t.Context(), leaving.ServerID(), api.ServerRemoval{}, api.WriteMeta{}), refusal)
 
 		c.expect(os.Remove(obstacle), "")
 		c.Eventually("s1 has copied the image", 5*time.Minute, func(ctx context.Context) error {
@@ -97,6 +97,6 @@ func TestDeadServerWithLastCopyCanBeRemoved(t *testing.T) {
 		dead := c.Servers[2]
 		dead.Crash()
 		time.Sleep(time.Minute) // virtual time, in which gossip reports the failure
-		c.expect(c.Leader().API().RemovePeer(t.Context(), dead.ServerID(), api.WriteMeta{}), "")
+		c.expect(c.Leader().API().RemovePeer(t.Context(), dead.ServerID(), api.ServerRemoval{}, api.WriteMeta{}), "")
 	})
 }

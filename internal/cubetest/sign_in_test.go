@@ -194,7 +194,7 @@ func TestBrowserTokensEnd(t *testing.T) {
 		c.Leader()
 		c.wantSignedIn("while its server is down", browser, true)
 		time.Sleep(time.Minute)
-		s.check(s.API().RemovePeer(ctx, id, api.WriteMeta{}))
+		s.check(s.API().RemovePeer(ctx, id, api.ServerRemoval{}, api.WriteMeta{}))
 		time.Sleep(10 * time.Second)
 		c.wantSignedIn("after removing its server", browser, false)
 	})

@@ -92,7 +92,7 @@ type fault struct {
 
 func faults() []fault {
 	return []fault{
-		{"warning server s3", "cannot connect", "'cube operator raft remove-peer s3'", func(c cluster) {
+		{"warning server s3", "cannot connect", "'cube node remove s3'", func(c cluster) {
 			c.s3.Server, c.s3.Facts = api.ServerStatus{Name: "s3", Trouble: "cannot connect"}, nil
 			c.s3.Error = "refused"
 			c.s2.Facts.Unreachable = []string{c.s3.ID}
@@ -130,7 +130,7 @@ func faults() []fault {
 		{"warning voters ", "", "'cube server invite'", func(c cluster) {
 			c.Servers, c.Status.Voters = c.Servers[:1], 1
 		}},
-		{"warning voters ", "failure tolerance: 1", "'cube server leave'", func(c cluster) { c.Status.Voters = 4 }},
+		{"warning voters ", "failure tolerance: 1", "remove -only server", func(c cluster) { c.Status.Voters = 4 }},
 		{"warning shared-machine s2 s3", "", "'cube server invite'", func(c cluster) { c.s3.Facts.BootID = "boot-s2" }},
 		{"error server-network s2", "s3 at s3:5556", "port 5556", func(c cluster) {
 			c.s2.Facts.Unreachable = []string{c.s3.ID}

@@ -21,15 +21,15 @@ func checkVoters(f *Facts, found *findings) {
 	case voters > 0 && voters%2 == 0:
 		found.add(warning("Even number of servers",
 			"The extra server doesn't improve fault tolerance and adds another point of failure.",
-			"Run three or five servers. "+addServer+" To remove one, run 'cube server leave' on it."),
+			"Run three or five servers. "+addServer+" To remove one, run 'cube node remove -only server NAME'."),
 			"", "%d servers, failure tolerance: %d", voters, (voters-1)/2)
 	}
 }
 
 func checkSharedMachine(f *Facts, found *findings) {
 	shared := warning("Servers share a machine", "If that machine fails, the cluster loses its quorum.",
-		"Add a server on another machine with 'cube server invite', then run 'cube server leave' on one of "+
-			"the listed servers.")
+		"Add a server on another machine with 'cube server invite', then remove one of the listed servers with "+
+			"'cube node remove -only server NAME'.")
 	voters := slices.DeleteFunc(responding(f.Servers), func(s *Machine) bool { return !s.Server.Voter })
 	count := map[string]int{}
 	for _, s := range voters {

@@ -130,7 +130,7 @@ func TestAttackRemovedServer(t *testing.T) {
 		leader := cubetest.LeaderOf(servers...)
 		removed := cubetest.Successors(servers, leader)[0]
 		open := rest.NewTransportClient(removed.Peers.Transport(leader.ID()))
-		cubetest.WantCode(t, open.RemovePeer(cubetest.AsOwner(), removed.ID(), api.WriteMeta{}), "")
+		cubetest.WantCode(t, open.RemovePeer(cubetest.AsOwner(), removed.ID(), api.ServerRemoval{}, api.WriteMeta{}), "")
 		time.Sleep(time.Second)
 		if _, _, err := open.ListJobs(cubetest.AsOwner(), api.Query{}); err == nil {
 			t.Error("a removed server can still use its session")

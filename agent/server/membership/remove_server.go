@@ -23,7 +23,7 @@ import (
 const leaveTimeout = 15 * time.Second
 
 // RemovePeer implements api.Servers. id may be a server ID, a unique ID prefix or an address.
-func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) error {
+func (s *Service) RemovePeer(ctx context.Context, id string, r api.ServerRemoval, w api.WriteMeta) error {
 	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return err
 	}
@@ -35,6 +35,9 @@ func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) er
 	}
 	if len(found) == 0 { // a server may have been accepted but never added to the configuration
 		if m, err := s.FindMemberKey(api.RoleServer, id); err == nil && !s.replica.InConfiguration(m.ID) {
+			if err := s.removeNode(r, w); err != nil {
+				return err
+			}
 			return s.RevokeMember(m.ID, w)
 		}
 		return api.Errorf(api.CodeNotFound, "no Raft peer matches %.40q. Check 'cube operator raft list-peers'", id)
@@ -44,13 +47,17 @@ func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) er
 		return err
 	}
 	if string(peer.ID) == s.replica.ID() {
-		return api.Errorf(api.CodeInvalid, "server %s is the leader: run 'cube server leave' on that server instead",
-			peer.ID)
+		return s.stepDown()
 	}
 	if err := s.checkQuorumWithout(string(peer.ID)); err != nil {
 		return err
 	}
 	if err := s.images.CheckImagesWithout(ctx, peer.ID); err != nil {
+		return err
+	}
+	// Only the state machine knows whether the node may go, so this comes after the server's checks and before its
+	// removal.
+	if err := s.removeNode(r, w); err != nil {
 		return err
 	}
 	// Record the decision first, so that the next leader can finish the removal if the current leader fails.
@@ -67,14 +74,77 @@ func (s *Service) RemovePeer(ctx context.Context, id string, w api.WriteMeta) er
 	return err
 }
 
-// Leave implements api.Servers. The server transfers leadership and is removed from the cluster by the new leader,
-// after which Run returns.
-func (s *Service) Leave(ctx context.Context) error {
+// removeNode removes the node that goes with a server, unless an earlier attempt has done so.
+func (s *Service) removeNode(r api.ServerRemoval, w api.WriteMeta) error {
+	if r.Node == "" {
+		return nil
+	}
+	snapshot := s.replica.Snapshot()
+	key := snapshot.MemberKey(r.Node)
+	var body fsm.Body
+	var name string
+	switch n := snapshot.Node(r.Node); {
+	case n != nil:
+		body, name = &fsm.RemoveNode{Node: n.ID, Force: r.Force}, n.Name
+	case key == nil || key.Role != api.RoleClient:
+		return api.Errorf(api.CodeNotFound, "no node has the ID %.40q", r.Node)
+	case key.Revoked:
+		return nil
+	default: // The node has been offline for so long that only its key remains.
+		body, name = &fsm.RevokeMember{ID: key.ID}, key.Name
+	}
+	w.RequestID = "" // Otherwise, the server's removal would be taken for a duplicate.
+	if w = auditlog.About(w, name, auditlog.Fields("id", r.Node)); w.Audit != nil {
+		w.Audit.Action = "node.remove"
+	}
+	_, err := s.replica.Apply(body, replica.UserOrigin(w))
+	return err
+}
+
+// stepDown hands the leader's own removal to its successor. If all goes well, it returns CodeNotLeader, so that the
+// request is forwarded.
+func (s *Service) stepDown() error {
+	if err := s.checkCanLeave(); err != nil {
+		return err
+	}
+	s.replica.TransferLeadership()
+	return api.Errorf(api.CodeNotLeader, "server %s can only be removed once another server leads", s.replica.Name())
+}
+
+// WatchRemoval closes Left if this server is removed while it runs. It returns then, or when ctx is done. A server that
+// has missed its removal keeps running, and logs that the others refuse it.
+func (s *Service) WatchRemoval(ctx context.Context) error {
+	wasMember := false
+	for {
+		changed := s.replica.LeaderChanged() // A removed server no longer hears from the leader.
+		_, _, known := s.replica.LeaderInfo()
+		wasMember = wasMember || known
+		key := s.replica.Snapshot().MemberKey(s.replica.ID())
+		if wasMember && key != nil && (key.Leaving || key.Revoked) && !s.replica.InConfiguration(key.ID) {
+			break
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
+			return nil
+		}
+	}
+	if signal.Pause(ctx, leaveTimeout) { // The response to the removal may have to pass through this server.
+		s.leaveOnce.Do(func() { close(s.leaving) })
+	}
+	return nil
+}
+
+func (s *Service) checkCanLeave() error {
 	if s.replica.OtherVoters() == 0 {
 		return api.Errorf(api.CodeForbidden,
 			"this server is the only voter and cannot leave the cluster: stop the agent instead")
 	}
-	if err := s.checkQuorumWithout(s.replica.ID()); err != nil {
+	return s.checkQuorumWithout(s.replica.ID())
+}
+
+// Leave implements api.Servers. The server transfers leadership and is removed from the cluster by the new leader,
+// after which Run returns.
+func (s *Service) Leave(ctx context.Context) error {
+	if err := s.checkCanLeave(); err != nil {
 		return err
 	}
 	w := auditlog.About(api.WriteMeta{Audit: api.AuditFrom(ctx)}, s.replica.Name(), "")
@@ -106,7 +176,7 @@ func (s *Service) checkQuorumWithout(id string) error {
 	}
 	if alive <= voters/2 {
 		return api.Errorf(api.CodeForbidden, "only %d of the remaining %d servers are alive, which is not a majority. "+
-			"Start the other servers, or remove lost servers with 'cube operator raft remove-peer'", alive, voters)
+			"Start the other servers, or remove lost servers with 'cube node remove'", alive, voters)
 	}
 	return nil
 }
@@ -118,7 +188,7 @@ func (s *Service) leave(ctx context.Context) error {
 		leader, self, known := s.replica.LeaderInfo()
 		if known && !self {
 			cluster := rest.NewTransportClient(s.peers.Transport(leader.ID))
-			err := cluster.RemovePeer(ctx, s.replica.ID(), api.WriteMeta{})
+			err := cluster.RemovePeer(ctx, s.replica.ID(), api.ServerRemoval{}, api.WriteMeta{})
 			if err == nil {
 				return nil
 			}

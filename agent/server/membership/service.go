@@ -55,7 +55,7 @@ type Service struct {
 	leaveOnce sync.Once
 }
 
-// New returns the service. The caller must run AcceptConnections and WatchMembers, and then call Wait.
+// New returns the service. The caller must run AcceptConnections, WatchMembers and WatchRemoval, and then call Wait.
 func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
 	keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service, images *images.Service, cfg Config,
 	logger hclog.Logger) *Service {
@@ -81,7 +81,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 	l.Go(servers.Run)
 }
 
-// Left returns a channel that is closed once a call to Leave has succeeded.
+// Left returns a channel that is closed once this server has left or been removed.
 func (s *Service) Left() <-chan struct{} { return s.leaving }
 
 // Wait waits for the goroutines that renew certificates and close revoked connections.

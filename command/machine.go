@@ -1,0 +1,154 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// machine is a node, a server, or both. The cluster knows them as separate members with different IDs.
+type machine struct {
+	*api.NodeView
+	Server *api.RaftPeer `json:",omitempty"`
+}
+
+func (m machine) running() bool {
+	return m.NodeView != nil && m.Connected || m.Server != nil && m.Server.Alive
+}
+
+func (m machine) named(name string) bool {
+	if name == "" {
+		return false
+	}
+	return m.NodeView != nil && m.Name == name || m.Server != nil && (m.Server.Name == name || m.Server.Address == name)
+}
+
+func (m machine) ids() (ids []string) {
+	if m.NodeView != nil {
+		ids = append(ids, m.ID)
+	}
+	if m.Server != nil {
+		ids = append(ids, m.Server.ID)
+	}
+	return ids
+}
+
+func (m machine) describe() string {
+	var roles []string
+	if m.NodeView != nil {
+		roles = append(roles, fmt.Sprintf("node %s (%s)", m.Name, format{}.id(m.ID)))
+	}
+	if m.Server != nil {
+		roles = append(roles, fmt.Sprintf("server %s (%s)", m.Server.Name, format{}.id(m.Server.ID)))
+	}
+	return strings.Join(roles, " and ")
+}
+
+// listMachines includes the members of which only a key is known: servers that never became peers, and nodes that have
+// been offline for long.
+func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machine, error) {
+	trust, _, err := c.TrustStatus(ctx, api.Query{})
+	if err != nil {
+		return nil, err
+	}
+	servers, err := c.RaftPeers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	nodes, _, err := c.ListNodes(ctx, api.Query{})
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range trust.Offline {
+		switch {
+		case slices.ContainsFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID }):
+		case k.Role == api.RoleServer:
+			servers = append(servers, api.RaftPeer{ID: k.ID, Name: k.Name})
+		case !slices.ContainsFunc(nodes, func(n *api.NodeView) bool { return n.ID == k.ID }):
+			nodes = append(nodes, &api.NodeView{Node: api.Node{ID: k.ID, Name: k.Name, Status: api.NodeDown}})
+		}
+	}
+	if onlyServers {
+		return pairRoles(servers, nil, nil), nil
+	}
+	members, err := c.Members(ctx)
+	return pairRoles(servers, nodes, members), err
+}
+
+// pairRoles puts each server together with the node on its machine.
+func pairRoles(servers []api.RaftPeer, nodes []*api.NodeView, members []api.Member) (all []machine) {
+	paired := map[*api.NodeView]bool{}
+	for _, server := range servers {
+		n := nodeOfServer(server, nodes, members)
+		paired[n] = true
+		all = append(all, machine{n, &server})
+	}
+	for _, n := range nodes {
+		if !paired[n] {
+			all = append(all, machine{NodeView: n})
+		}
+	}
+	return all
+}
+
+// nodeOfServer returns nil if the server has no node, or if it is unclear which. Gossip names the node of an agent that
+// has both roles, but it forgets dead agents, and a machine can also run two agents. Then the name and the address
+// must match, and both must be up or down, because a replacement can have the same name and address.
+func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Member) *api.NodeView {
+	host, _, _ := net.SplitHostPort(server.Address) // A server that never became a peer has no address.
+	matches := func(n *api.NodeView) bool {
+		return n.Name == server.Name && (n.Address == host || n.Address == "") && n.Connected == server.Alive
+	}
+	for _, m := range members {
+		if m.Role == api.RoleServer && m.ID == server.ID && m.NodeID != "" {
+			// If only the server is dead, the node has since been restarted without it.
+			matches = func(n *api.NodeView) bool { return n.ID == m.NodeID && (server.Alive || !n.Connected) }
+		}
+	}
+	found := slices.DeleteFunc(slices.Clone(nodes), func(n *api.NodeView) bool { return !matches(n) })
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}
+
+// chooseMachine looks up a machine by ID, name or ID prefix. Among machines with the same name, it chooses the one that
+// has stopped, unless force is set. It returns the zero value if no server is among the candidates, because the servers
+// know best which node a name refers to.
+func chooseMachine(all []machine, text string, force bool) (machine, error) {
+	var found, prefixed []machine
+	for _, m := range all {
+		switch {
+		case slices.Contains(m.ids(), text):
+			return m, nil
+		case m.named(text):
+			found = append(found, m)
+		case slices.ContainsFunc(m.ids(), func(id string) bool { return text != "" && strings.HasPrefix(id, text) }):
+			prefixed = append(prefixed, m)
+		}
+	}
+	// A node chooses its own name, so a name must not hide an ID in the form that commands print.
+	const printedID = 8
+	if len(found) > 0 && len(text) < printedID {
+		prefixed = nil
+	}
+	found = append(found, prefixed...)
+	switch stopped := slices.DeleteFunc(slices.Clone(found), machine.running); {
+	case !slices.ContainsFunc(found, func(m machine) bool { return m.Server != nil }):
+		return machine{}, nil
+	case len(found) == 1:
+		return found[0], nil
+	case len(stopped) == 1 && len(prefixed) == 0 && !force:
+		return stopped[0], nil
+	}
+	var choices []string
+	for _, m := range found {
+		choices = append(choices, m.ids()[0]+" for "+m.describe())
+	}
+	return machine{}, api.Errorf(api.CodeAmbiguous, "%q matches %d machines. Use an ID: %s", text, len(found),
+		api.FirstOf(choices, 10))
+}
