@@ -20,7 +20,7 @@ func unknownCommand(m *Meta, parent string, args, known []string) {
 
 // foreignGroups maps Nomad's command groups to their Cube equivalents.
 var foreignGroups = map[string]string{
-	"job": "task", "allocation": "alloc", "evaluation": "eval", "client": "node", "var": "secret",
+	"job": "task", "allocation": "alloc", "client": "node", "var": "secret",
 }
 
 // foreignCommands maps Compose and Nomad commands to their Cube equivalents. Single-word keys also match after "cube
@@ -37,6 +37,11 @@ var foreignCommands = map[string]string{
 	"deployments": "deployment list", "monitor": "events",
 	"alloc list": "task status", "alloc ls": "task status", "alloc exec": "task exec", "alloc restart": "task restart",
 	"deployment unblock": "deployment resume", "server status": "server members",
+	"alloc logs": "logs -alloc ID", "eval": "task explain -evals", "evaluation": "task explain -evals",
+	"eval status": "task explain -eval ID", "operator snapshot": "operator backup",
+	"operator snapshot save": "operator backup save", "operator snapshot restore": "operator backup restore",
+	"server leave": "node remove", "server force-leave": "node remove", "server remove": "node remove",
+	"operator raft remove-peer": "node remove",
 }
 
 // foreignVerbs maps the verbs that Docker and Nomad use in many command groups to Cube's. The first one that exists in
@@ -56,6 +61,11 @@ var foreignVerbs = map[string][]string{
 // without their parent, and typos.
 func suggest(commands map[string]runner, parent string, args, known []string) string {
 	word := args[0]
+	if len(args) > 1 { // Cube may lack the whole group.
+		if command := foreignCommands[parent+word+" "+args[1]]; command != "" {
+			return command
+		}
+	}
 	if noun := foreignGroups[word]; noun != "" && parent == "" {
 		if len(args) == 1 || strings.HasPrefix(args[1], "-") {
 			return noun

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,7 +58,7 @@ func filling(t *testing.T, name string) string {
 		}
 		return "```\n" + strings.TrimSpace(string(b)) + "\n```\n"
 	}
-	m := newTerminal(t, newFakeCluster()).meta
+	m := newTerminal(t, nil).meta
 	m.Agent = newAgentCommand
 	commands := m.commands()
 	var index, out strings.Builder
@@ -84,7 +85,7 @@ func ownHelp(help string) string {
 }
 
 func TestHelp(t *testing.T) {
-	m := newTerminal(t, newFakeCluster()).meta
+	m := newTerminal(t, nil).meta
 	for name, c := range m.commands() {
 		help := c.Help()
 		for _, want := range []string{"Usage: cube " + name + " ", "Example:\n\n      $ cube "} {
@@ -103,5 +104,18 @@ func TestHelp(t *testing.T) {
 		if s := c.Synopsis(); s == "" || len(s) > 50 || strings.HasSuffix(s, ".") {
 			t.Errorf("the synopsis of %s: %q", name, s)
 		}
+	}
+}
+
+func TestTopHelpListsEachCommandOnce(t *testing.T) {
+	m := newTerminal(t, nil).meta
+	m.addAgentCommands()
+	var listed []string
+	for _, section := range helpSections() {
+		listed = append(listed, section.commands...)
+	}
+	slices.Sort(listed)
+	if diff := cmp.Diff(subcommands(m.commands(), ""), listed); diff != "" {
+		t.Errorf("update helpSections (-missing +surplus):\n%s", diff)
 	}
 }

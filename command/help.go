@@ -3,7 +3,6 @@ package command
 import (
 	"flag"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -12,16 +11,31 @@ import (
 // helpWidth is the width of the help text.
 const helpWidth = 80
 
-// topHelp returns the top-level help text, which lists the common commands first.
+// helpSection is a heading in the top-level help, and the commands under it.
+type helpSection struct {
+	title    string
+	commands []string
+}
+
+// helpSections groups the top-level commands by purpose, the daily ones first. A test fails if one is missing.
+func helpSections() []helpSection {
+	return []helpSection{
+		{"Common commands", append(commonCommands(), "ui")},
+		{"Deploy apps", []string{"task", "deployment", "image", "secret", "volume", "route", "certificate"}},
+		{"See what is happening", []string{"cluster", "top", "events", "alloc", "service"}},
+		{"Manage machines", []string{"agent", "node", "server", "rebalance", "sim", "operator"}},
+		{"Control access", []string{"login", "logout", "access", "token", "namespace", "audit"}},
+		{"This installation", []string{"version", "uninstall"}},
+	}
+}
+
+// topHelp returns the top-level help text.
 func topHelp(commands map[string]runner) string {
 	var b strings.Builder
 	b.WriteString("Usage: cube [-version] [-help] [-autocomplete-(un)install] <command> [args]\n")
-	common := append(commonCommands(), "agent")
-	other := slices.DeleteFunc(subcommands(commands, ""), func(name string) bool {
-		return slices.Contains(common, name)
-	})
-	writeGroup(&b, "Common commands", common, commands)
-	writeGroup(&b, "Other commands", other, commands)
+	for _, section := range helpSections() {
+		writeGroup(&b, section.title, section.commands, commands)
+	}
 	return b.String()
 }
 
