@@ -61,18 +61,66 @@ func filling(t *testing.T, name string) string {
 	m := newTerminal(t, nil).meta
 	m.Agent = newAgentCommand
 	commands := m.commands()
-	var index, out strings.Builder
-	index.WriteString("| command | description |\n|---|---|\n")
-	for _, full := range sortedKeys(commands) {
-		c := commands[full]
-		if _, isNoun := c.(*commandGroup); isNoun || !strings.Contains(full, " ") && commands["task "+full] != nil {
+	helps, uses := map[string][]string{}, map[string]int{}
+	for name, c := range commands {
+		if _, isNoun := c.(*commandGroup); isNoun || !strings.Contains(name, " ") && commands["task "+name] != nil {
 			continue
 		}
-		anchor := strings.ReplaceAll("cube "+full, " ", "-")
-		fmt.Fprintf(&index, "| [`cube %s`](#%s) | %s |\n", full, anchor, c.Synopsis())
-		fmt.Fprintf(&out, "### cube %s\n\n%s.\n\n```\n%s\n```\n\n", full, c.Synopsis(), ownHelp(c.Help()))
+		helps[name] = strings.Split(ownHelp(c.Help()), "\n\n")
+		for _, paragraph := range helps[name] {
+			uses[paragraph]++
+		}
 	}
-	return index.String() + "\n" + out.String()
+	shared := sharedOptions(uses)
+	var index, options, out strings.Builder
+	index.WriteString("| command | description |\n|---|---|\n")
+	for _, name := range sortedKeys(helps) {
+		anchor, synopsis := strings.ReplaceAll("cube "+name, " ", "-"), commands[name].Synopsis()
+		fmt.Fprintf(&index, "| [`cube %s`](#%s) | %s |\n", name, anchor, synopsis)
+		fmt.Fprintf(&out, "### cube %s\n\n%s.\n\n```\n%s\n```\n\n", name, synopsis, abridge(helps[name], shared))
+	}
+	for _, name := range sortedKeys(shared) {
+		options.WriteString(shared[name] + "\n")
+	}
+	return index.String() + "\n## Shared options\n\n```\n" + options.String() + "```\n\n" + out.String()
+}
+
+// optionName returns the option that a paragraph of help describes, or "".
+func optionName(paragraph string) string {
+	if m := regexp.MustCompile(`^  (-[a-z-]+)(=\S+)?\n    `).FindStringSubmatch(paragraph); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// sharedOptions returns the most common description of each option, if at least three commands use it.
+func sharedOptions(uses map[string]int) map[string]string {
+	shared := map[string]string{}
+	for _, paragraph := range sortedKeys(uses) {
+		if name := optionName(paragraph); name != "" && uses[paragraph] > max(2, uses[shared[name]]) {
+			shared[name] = paragraph
+		}
+	}
+	return shared
+}
+
+// abridge joins the paragraphs of a command's help, but only names the shared options.
+func abridge(paragraphs []string, shared map[string]string) string {
+	var own, names []string
+	for _, paragraph := range paragraphs {
+		if name := optionName(paragraph); name != "" && shared[name] == paragraph {
+			names = append(names, name)
+		} else {
+			own = append(own, paragraph)
+		}
+	}
+	if strings.HasSuffix(own[len(own)-1], " Options:") {
+		own = own[:len(own)-1]
+	}
+	if len(names) > 0 {
+		own = append(own, "  Shared options: "+strings.Join(names, ", "))
+	}
+	return strings.Join(own, "\n\n")
 }
 
 // ownHelp returns a command's help without the general options, which the page only describes once.

@@ -53,6 +53,9 @@ func helpToMarkdown(help string) string {
 			out = append(out, "## Example")
 		case strings.HasSuffix(first, " Options:"):
 			out = append(out, "## Options")
+		case strings.HasPrefix(first, "  Shared options:"):
+			_, names, _ := strings.Cut(paragraph, ":")
+			out = append(out, "[Shared options](#shared-options): "+helpProse(names))
 		case strings.HasPrefix(first, "      $ "):
 			out = append(out, "```console\n"+unindent(paragraph)+"\n```")
 		case strings.HasPrefix(first, "      "):
