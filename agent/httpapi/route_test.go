@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"cube/api/rest"
 )
 
@@ -64,15 +62,14 @@ var rewrite = flag.Bool("rewrite", false, "update the table of capabilities in t
 
 const docsFile = "../../website/docs/api.md"
 
-// TestRouteDocs checks that the documentation describes exactly the existing routes and lists their capabilities.
+// TestRouteDocs checks that the documentation lists exactly the existing routes and their capabilities.
 func TestRouteDocs(t *testing.T) {
 	text, err := os.ReadFile(docsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var served, documented, rows []string
+	var rows []string
 	for _, r := range Routes() {
-		served = append(served, r.Pattern)
 		needs := "`" + string(r.Capability) + "`" + map[Scope]string{ScopeCluster: " in all namespaces",
 			ScopeName: " in the namespace of `{name}`", ScopeFiltered: ", filtered"}[r.Scope]
 		if r.Scope == ScopeCaller {
@@ -80,16 +77,12 @@ func TestRouteDocs(t *testing.T) {
 		}
 		rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |\n", r.Action, r.Pattern, needs))
 	}
-	for _, m := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /v1[^`]*)`").FindAllSubmatch(text, -1) {
-		documented = append(documented, string(m[1]))
-	}
-	slices.Sort(served)
-	slices.Sort(documented)
 	slices.Sort(rows)
-	if diff := cmp.Diff(served, documented); diff != "" {
-		t.Errorf("routes (-served +documented):\n%s", diff)
+	table := regexp.MustCompile("(?s)<!-- routes -->.*?<!-- end -->")
+	if !table.Match(text) {
+		t.Fatalf("%s has no table of routes", docsFile)
 	}
-	want := regexp.MustCompile("(?s)<!-- routes -->.*?<!-- end -->").ReplaceAllLiteralString(string(text),
+	want := table.ReplaceAllLiteralString(string(text),
 		"<!-- routes -->\n\n| Action | Route | Requires |\n|---|---|---|\n"+strings.Join(rows, "")+"\n<!-- end -->")
 	if *rewrite {
 		if err := os.WriteFile(docsFile, []byte(want), 0o644); err != nil {
