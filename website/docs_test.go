@@ -117,7 +117,7 @@ func TestSearch(t *testing.T) {
 	for query, want := range map[string]string{
 		"how do I add machines": "/docs/add-a-machine", "cron": "/docs/scheduled-jobs", "Secrets": "/docs/secrets",
 		"depends_on": "/docs/task-file#depends_on", "cube node drain": "/docs/commands/node-drain",
-		"lost server": "/docs/recovery", "systemd": "/docs/operating#start-agents-with-systemd", "https": "/docs/https",
+		"lost server": "/docs/recovery", "systemd": "/docs/install#start-agents-with-systemd", "https": "/docs/https",
 		"rollb": "/docs/updates", "kubernetes": "/docs/comparison#kubernetes-and-k3s",
 		"uninstall":      "/docs/daily-tasks#uninstall-cube-from-a-machine",
 		"github actions": "/docs/ci#github-actions-pipeline", "port forward": "/docs/commands/task-port-forward",

@@ -50,7 +50,6 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/troubleshooting.md",
 		"website/docs/namespaces.md",
 		"website/docs/nodes.md",
-		"website/docs/operating.md",
 		"website/docs/add-a-machine.md",
 		"website/docs/backup.md",
 		"website/docs/notifications.md",

@@ -13,7 +13,7 @@ import (
 // TestTraefikGuide checks that converting the guide's Compose file produces the same port and route as the task shown
 // next to it.
 func TestTraefikGuide(t *testing.T) {
-	page, err := os.ReadFile("../../website/docs/from-traefik.md")
+	page, err := os.ReadFile("../../website/docs/converting.md")
 	if err != nil {
 		t.Fatal(err)
 	}

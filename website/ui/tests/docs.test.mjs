@@ -39,7 +39,7 @@ test('a phone without JavaScript can navigate and search', async (t) => {
   await page.getByRole('searchbox').fill('systemd');
   await page.keyboard.press('Enter');
   await page.getByRole('link', { name: 'Start agents with systemd' }).click();
-  await page.waitForURL('**/docs/operating#start-agents-with-systemd');
+  await page.waitForURL('**/docs/install#start-agents-with-systemd');
   const { y } = await page.getByRole('heading', { name: 'Start agents with systemd' }).boundingBox();
   assert.ok(y >= 60 && y < 200, `the heading is at ${y} px, not just below the header`);
 });
