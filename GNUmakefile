@@ -90,6 +90,7 @@ build: ## build bin/cube
 .PHONY: generate
 generate: ## update the state machine's checksums and golden files, and the generated parts of the docs
 	$(GO) test ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|RouteDocs|Docs)$$' -rewrite
+	$(GO) test ./website -run '^TestIndex$$' -rewrite
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64

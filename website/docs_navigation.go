@@ -1,8 +1,8 @@
 package website
 
-// navigation lists every page in docs/, in reading order. The sidebar, the start page and the links to the previous and
-// next page are all built from it. The list is returned by a function so that nothing is allocated until the docs are
-// first requested.
+// navigation lists every page in docs/, in reading order. The sidebar, the start page, docs/README.md and the links to
+// the previous and next page are all built from it. The list is returned by a function so that nothing is allocated
+// until the docs are first requested.
 func navigation() []group {
 	return []group{
 		{Title: "Start here", entries: []entry{

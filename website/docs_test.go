@@ -51,7 +51,7 @@ func TestEveryLinkWorks(t *testing.T) {
 	}
 	files, _ := fs.Glob(embedded, "docs/*.md")
 	for _, file := range files {
-		if bodies["/"+strings.TrimSuffix(file, ".md")] == "" {
+		if file != indexFile && bodies["/"+strings.TrimSuffix(file, ".md")] == "" {
 			t.Errorf("add %s to the navigation in docs_navigation.go", file)
 		}
 	}
