@@ -96,6 +96,9 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	}
 	if err != nil {
 		a.closeListeners()
+		if a.pool != nil {
+			_ = a.pool.Close() // Only the first error matters.
+		}
 		return nil, err
 	}
 	a.metrics = a.newExporter()
