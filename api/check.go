@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // HealthStatus is the result of an instance's health checks. It is HealthUnknown for instances that are not running.
@@ -240,10 +242,10 @@ func (c *Check) validateTimes() error {
 	case c.Interval < minInterval || c.Interval > maxTimeout:
 		return outOfRange("interval", minInterval, maxTimeout, c.Interval)
 	case c.Timeout <= 0:
-		return errorAt("timeout", "timeout must be positive, got %s", Brief(c.Timeout))
+		return errorAt("timeout", "timeout must be positive, got %s", brief.Duration(c.Timeout))
 	case c.Timeout > c.Interval:
 		return errorAt("timeout", "timeout must not be longer than interval (%s), got %s",
-			Brief(c.Interval), Brief(c.Timeout))
+			brief.Duration(c.Interval), brief.Duration(c.Timeout))
 	case c.StartPeriod < 0 || c.StartPeriod > maxTimeout:
 		return outOfRange("start_period", 0, maxTimeout, c.StartPeriod)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Dependency makes a task wait for another task in the same job. New placements and updates are held until every
@@ -94,7 +96,7 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 		return notOneOf("condition", d.Condition, DependConditions()...)
 	case d.Timeout != 0 && d.Timeout < time.Second:
 		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait indefinitely",
-			Brief(d.Timeout))
+			brief.Duration(d.Timeout))
 	case d.Condition == DependComplete && j.Type != JobBatch:
 		return errorAt("condition", "condition \"complete\" is only allowed in batch jobs: a %s job never completes",
 			j.Type)

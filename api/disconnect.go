@@ -3,6 +3,8 @@ package api
 import (
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Values of Disconnect.Reconcile, which selects the instance to keep when a node reconnects after its instance was
@@ -65,7 +67,7 @@ func (d Disconnect) validate() error {
 		return nil
 	case d.LostAfter < 0 || d.LostAfter > 0 && d.LostAfter < time.Second || d.LostAfter > MaxLostAfter:
 		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; remove it to replace "+
-			"instances as soon as their node goes down", Brief(d.LostAfter))
+			"instances as soon as their node goes down", brief.Duration(d.LostAfter))
 	case !slices.Contains(ReconcileModes(), d.Reconcile):
 		return notOneOf("reconcile", d.Reconcile, ReconcileModes()...)
 	case !d.Tolerated() && !d.Replace:
@@ -80,8 +82,8 @@ func (d Disconnect) validate() error {
 		return outOfRange("stop_on_client_after", MinStopOnClientAfter, MaxLostAfter, d.StopOnClientAfter)
 	case d.Tolerated() && d.StopOnClientAfter >= d.LostAfter:
 		return errorAt("stop_on_client_after", "stop_on_client_after must be less than lost_after (%s), got %s: "+
-			"otherwise, an instance could still be running when its replacement starts", Brief(d.LostAfter),
-			Brief(d.StopOnClientAfter))
+			"otherwise, an instance could still be running when its replacement starts", brief.Duration(d.LostAfter),
+			brief.Duration(d.StopOnClientAfter))
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 // DrainStage indicates how far a node drain has progressed.
@@ -69,9 +71,9 @@ func (r *DrainRequest) Check() error {
 	case r.Deadline < 0:
 		return Errorf(CodeInvalid,
 			"deadline must be positive, such as 1h, got %s. To drain the node immediately, use -force",
-			Brief(r.Deadline))
+			brief.Duration(r.Deadline))
 	case r.Deadline > MaxDrainDeadline:
-		return Errorf(CodeInvalid, "deadline must be at most 1 year, got %s", Brief(r.Deadline))
+		return Errorf(CodeInvalid, "deadline must be at most 1 year, got %s", brief.Duration(r.Deadline))
 	case r.Deadline > 0 && r.Force:
 		return Errorf(CodeInvalid, "deadline is not allowed with -force, which stops all instances immediately")
 	}

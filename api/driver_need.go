@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"cube/api/brief"
 )
 
 // These attributes of a DriverInfo are lists, separated by commas.
@@ -52,7 +54,7 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 	d, enabled := n.Drivers[need.Driver]
 	switch usable := d.Detected && d.Healthy; {
 	case !usable && d.Reason != "":
-		return NewReason(ReasonText, Shorten(d.Reason, maxNodeText))
+		return NewReason(ReasonText, brief.Text(d.Reason, maxNodeText))
 	case !enabled && TraitsOf(need.Driver).Program:
 		return NewReason(ReasonDriverOff, driverSetting(need.Driver), need.Namespace)
 	case !d.Detected:
@@ -68,7 +70,7 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 	case need.Attribute == AttributeRuntimes:
 		return NewReason(ReasonRuntimeMissing, need.Value)
 	case need.Attribute == AttributeJavaVersions:
-		return NewReason(ReasonJavaMissing, need.Value, Shorten(d.Attributes[need.Attribute], maxNodeText))
+		return NewReason(ReasonJavaMissing, need.Value, brief.Text(d.Attributes[need.Attribute], maxNodeText))
 	}
 	return NewReason(ReasonKVMMissing)
 }

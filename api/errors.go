@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Code classifies an Error and determines its HTTP status. See Code.HTTPStatus.
@@ -207,7 +209,7 @@ func formatLimit(value any) string {
 	case isDuration && d == year:
 		return "1 year"
 	case isDuration:
-		return Brief(d)
+		return brief.Duration(d)
 	}
 	return fmt.Sprint(value)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // AllNamespaces is the Namespace of a grant that applies to the whole cluster.
@@ -75,7 +77,7 @@ type GrantRequest struct {
 func (r *GrantRequest) Check() error {
 	if r.For < 0 || r.For > maxGrantDuration {
 		return Errorf(CodeInvalid, "grant duration must be positive and at most 10 years, got %s",
-			Brief(r.For))
+			brief.Duration(r.For))
 	}
 	if err := r.Role.Check(); err != nil {
 		return err

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"cube/api/brief"
 )
 
 // RuntimeRoots returns the name prefixes of the variables that the client interpolates when an instance starts. All
@@ -200,5 +202,5 @@ func suggestVariables(name string, known []string) string {
 	if len(same) == 0 {
 		same = known
 	}
-	return "known variables are " + FirstOf(same, 5)
+	return "known variables are " + brief.List(same, 5)
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"slices"
 	"strings"
+
+	"cube/api/brief"
 )
 
 // RestartRequest is a request to replace a job's instances without changing their specification.
@@ -106,7 +108,7 @@ func (j *Job) instances(task string, slots []int) string {
 	for i, slot := range slots {
 		names[i] = InstanceName(j.Name, task, uint32(slot))
 	}
-	return FirstOf(names, 3)
+	return brief.List(names, 3)
 }
 
 // Pending returns the unfinished restarts to carry over to the job's next version. The callback reports whether a

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 const (
@@ -150,6 +152,6 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 		}
 	}
 	for _, text := range texts {
-		*text = Shorten(*text, maxFactText)
+		*text = brief.Text(*text, maxFactText)
 	}
 }

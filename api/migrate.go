@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Migrate controls how instances are migrated off a draining node.
@@ -54,10 +56,10 @@ func (t *Task) validateMigrate() error {
 		return outOfRange("min_healthy_time", 0, maxTimeout, m.MinHealthyTime)
 	case m.HealthyDeadline < 0 || m.HealthyDeadline > maxDeadline:
 		return errorAt("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
-			Brief(maxDeadline), Brief(m.HealthyDeadline))
+			brief.Duration(maxDeadline), brief.Duration(m.HealthyDeadline))
 	case m.HealthyDeadline > 0 && deadline <= minHealthy:
 		return errorAt("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
-			Brief(minHealthy), Brief(deadline))
+			brief.Duration(minHealthy), brief.Duration(deadline))
 	}
 	return nil
 }

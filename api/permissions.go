@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Permissions is a snapshot of what a caller is allowed to do, taken when a request arrives. It is immutable. The zero
@@ -129,7 +131,7 @@ func (p *Permissions) roles() string {
 	case 1:
 		return "only the role " + held[0]
 	}
-	return "only the roles " + FirstOf(held, 3)
+	return "only the roles " + brief.List(held, 3)
 }
 
 // Includes reports whether p allows everything that the given grants allow.

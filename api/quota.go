@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"cube/api/brief"
 )
 
 // Quota limits the total resources that a namespace's instances may reserve. A nil field means no limit.
@@ -159,7 +161,7 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 	}
 	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with "+
 		"'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
-		cmp.Or(Shorten(strings.Join(*q.Hosts, ", "), maxKey), "none"))
+		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
 }
 
 // IsMovedBy reports whether replacing this instance with one of the given version and size amounts to migrating it off

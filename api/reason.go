@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Reason explains why an event occurred or why an operation is blocked. It is a list of codes, each with its own
@@ -59,7 +61,7 @@ func NewReason(code ReasonCode, args ...any) Reason {
 	for _, arg := range args {
 		b.WriteByte(argStart)
 		if d, ok := arg.(time.Duration); ok {
-			arg = Brief(d)
+			arg = brief.Duration(d)
 		}
 		escaper.WriteString(&b, cleanArg(fmt.Sprint(arg)))
 	}
@@ -79,7 +81,7 @@ func cleanArg(s string) string {
 		}
 		return r
 	}, strings.ToValidUTF8(s, "?"))
-	return Shorten(strings.TrimSpace(s), MaxReasonArg)
+	return brief.Text(strings.TrimSpace(s), MaxReasonArg)
 }
 
 // JoinReasons concatenates reasons.
@@ -147,7 +149,7 @@ func limitReason(r Reason, size, depth int) Reason {
 		}
 		args := make([]any, len(part.Args))
 		for i, arg := range part.Args {
-			part.Args[i] = Shorten(arg, room)
+			part.Args[i] = brief.Text(arg, room)
 			if nested, ok := AsReason(arg); ok {
 				part.Args[i] = string(limitReason(nested, room, depth-1))
 			}

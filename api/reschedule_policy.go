@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Values of Reschedule.DelayFunction, which defines how the delay grows from one replacement to the next.
@@ -103,11 +105,11 @@ func (r Reschedule) validate(t *Task) error {
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)
 	case r.Attempts < 0 && r.Delay < minInterval:
-		return errorAt("delay", "delay must be at least %s when attempts are unlimited, got %s", Brief(minInterval),
-			Brief(r.Delay))
+		return errorAt("delay", "delay must be at least %s when attempts are unlimited, got %s", brief.Duration(minInterval),
+			brief.Duration(r.Delay))
 	case r.MaxDelay < r.Delay || r.MaxDelay > maxTimeout:
-		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
-			Brief(maxTimeout), Brief(r.MaxDelay))
+		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", brief.Duration(r.Delay),
+			brief.Duration(maxTimeout), brief.Duration(r.MaxDelay))
 	case !slices.Contains(DelayFunctions(), r.DelayFunction):
 		return notOneOf("delay_function", r.DelayFunction, DelayFunctions()...)
 	case r.Attempts != 0 && t.Restart.Mode != RestartFail && t.MaxRunDuration == 0:

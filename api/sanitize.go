@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"cube/api/brief"
 )
 
 // What a node sends may be damaged or forged. The functions in this file turn it into values that can be stored,
@@ -95,7 +97,7 @@ func (n *Node) Sanitize() {
 	}
 	limitAmounts(maxNodeAmount, &n.Resources.CPU, &n.Resources.Memory, &n.Resources.Disk)
 	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID} {
-		*label = Shorten(*label, maxNodeLabel)
+		*label = brief.Text(*label, maxNodeLabel)
 	}
 }
 

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"time"
+
+	"cube/api/brief"
 )
 
 // TokenKind specifies who holds a token and how it expires.
@@ -154,7 +156,7 @@ func (r *TokenRequest) Complete(kind TokenKind) error {
 	}
 	if r.For < time.Second || r.For > limit {
 		return Errorf(CodeInvalid, "the lifetime must be between 1 second and %d days, got %s", limit/(24*time.Hour),
-			Brief(r.For))
+			brief.Duration(r.For))
 	}
 	if err := CheckName(r.Name); err != nil {
 		return Errorf(CodeInvalid, "the name %w", err)
@@ -169,7 +171,7 @@ func (r *CodeRequest) Complete() error {
 	}
 	if r.For < time.Second || r.For > maxCodeLifetime {
 		return Errorf(CodeInvalid, "code lifetime must be between 1 second and %s, got %s",
-			Brief(maxCodeLifetime), Brief(r.For))
+			brief.Duration(maxCodeLifetime), brief.Duration(r.For))
 	}
 	return nil
 }

@@ -37,18 +37,6 @@ func FormatBytes(n int64) string {
 // FormatShare formats thousandths of a device as a fraction, such as "0.5" for 500.
 func FormatShare(thousandths int) string { return FormatCPU(int64(thousandths)) }
 
-// Brief formats a duration without trailing zero units, such as "5m" instead of "5m0s".
-func Brief(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}
-
 // ParseBytes parses a size such as "512MiB", "1.5 GiB" or "64k" and returns the number of bytes. The units K, M, G and
 // T are powers of 1024 and take an optional iB or B suffix. A bare number is interpreted as bytes.
 func ParseBytes(s string) (int64, error) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"cube/api/brief"
 )
 
 // Update defines how a new version of a task is rolled out. Changes that do not need a new instance (see SameInstance)
@@ -100,15 +102,15 @@ func (t *Task) RollOut(kind JobType, replaced int, order string) string {
 			canaries, promotion, pace, u.Order)
 	}
 	if u.MinHealthyTime > 0 {
-		text += ". Each new instance must run for at least " + Brief(u.MinHealthyTime)
+		text += ". Each new instance must run for at least " + brief.Duration(u.MinHealthyTime)
 	}
 	switch {
 	case kind != JobService:
 		return text // Only services have deployments, so deadlines don't apply to other job types.
 	case u.AutoRevert:
-		return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the job is rolled back"
+		return text + ". If an instance is not healthy within " + brief.Duration(u.HealthyDeadline) + ", the job is rolled back"
 	}
-	return text + ". If an instance is not healthy within " + Brief(u.HealthyDeadline) + ", the update stops"
+	return text + ". If an instance is not healthy within " + brief.Duration(u.HealthyDeadline) + ", the update stops"
 }
 
 // maxDeadline is the upper limit for update deadlines. It leaves enough time for two instances to become healthy one
@@ -125,16 +127,16 @@ func (u Update) validate() error {
 		return outOfRange("min_healthy_time", 0, maxTimeout, u.MinHealthyTime)
 	case u.HealthyDeadline <= 0 || u.HealthyDeadline > maxDeadline:
 		return errorAt("healthy_deadline", "healthy_deadline must be positive and at most %s, got %s",
-			Brief(maxDeadline), Brief(u.HealthyDeadline))
+			brief.Duration(maxDeadline), brief.Duration(u.HealthyDeadline))
 	case u.HealthyDeadline <= u.MinHealthyTime:
 		return errorAt("healthy_deadline", "healthy_deadline must be greater than min_healthy_time (%s), got %s",
-			Brief(u.MinHealthyTime), Brief(u.HealthyDeadline))
+			brief.Duration(u.MinHealthyTime), brief.Duration(u.HealthyDeadline))
 	case u.ProgressDeadline <= 0 || u.ProgressDeadline > maxDeadline:
 		return errorAt("progress_deadline", "progress_deadline must be positive and at most %s, got %s",
-			Brief(maxDeadline), Brief(u.ProgressDeadline))
+			brief.Duration(maxDeadline), brief.Duration(u.ProgressDeadline))
 	case u.ProgressDeadline < u.HealthyDeadline:
 		return errorAt("progress_deadline", "progress_deadline must not be less than healthy_deadline (%s), got %s",
-			Brief(u.HealthyDeadline), Brief(u.ProgressDeadline))
+			brief.Duration(u.HealthyDeadline), brief.Duration(u.ProgressDeadline))
 	case u.Canary < 0 || u.Canary > MaxTaskInstances:
 		return outOfRange("canary", 0, MaxTaskInstances, u.Canary)
 	case u.AutoPromote && u.Canary == 0:

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/distribution/reference"
+
+	"cube/api/brief"
 )
 
 // Validate checks a canonicalized job. It returns a single-line error that identifies the field, such as task "web":
@@ -212,8 +214,8 @@ func (r Restart) validate() error {
 	case r.Delay < 0 || r.Delay > maxTimeout:
 		return outOfRange("delay", 0, maxTimeout, r.Delay)
 	case r.MaxDelay < r.Delay || r.MaxDelay > maxTimeout:
-		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", Brief(r.Delay),
-			Brief(maxTimeout), Brief(r.MaxDelay))
+		return errorAt("max_delay", "max_delay must be between delay (%s) and %s, got %s", brief.Duration(r.Delay),
+			brief.Duration(maxTimeout), brief.Duration(r.MaxDelay))
 	case r.Attempts == 0 && r.Mode == RestartDelay:
 		return errorAt("attempts",
 			"attempts = 0 requires mode = \"fail\": with mode \"delay\", the task would never restart")

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/brief"
 )
 
 // The defaults of a volume's backup block. They keep a week of backups.
@@ -56,8 +58,8 @@ func (p *VolumeBackupPolicy) validate() error {
 	case p.MaxPause != 0 && p.NoPause:
 		return errorAt("max_pause", "max_pause is not allowed with pause = false")
 	case p.MaxPause < 0 || p.MaxPause > maxBackupPause:
-		return errorAt("max_pause", "max_pause must be positive and at most %s, got %s", Brief(maxBackupPause),
-			Brief(p.MaxPause))
+		return errorAt("max_pause", "max_pause must be positive and at most %s, got %s", brief.Duration(maxBackupPause),
+			brief.Duration(p.MaxPause))
 	}
 	return nil
 }

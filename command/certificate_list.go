@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newCertificateList(m *Meta) *command {
@@ -35,8 +36,8 @@ func printCertificates(s *session, f format, all []*api.Certificate) {
 	problems := ""
 	for _, c := range all {
 		secrets := strings.Join(slices.Compact([]string{c.ChainSecret, c.KeySecret}), ", ")
-		t.add(c.Name, api.FirstOf(c.Hosts, 3), c.NotAfter.Format(time.DateOnly), c.Issuer, secrets,
-			api.FirstOf(c.UsedBy, 3))
+		t.add(c.Name, brief.List(c.Hosts, 3), c.NotAfter.Format(time.DateOnly), c.Issuer, secrets,
+			brief.List(c.UsedBy, 3))
 		if c.Problem != "" {
 			problems += printable(c.Name+": "+c.Problem) + "\n"
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newCertificateSet(m *Meta) *command {
@@ -52,7 +53,7 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 			},
 			func(s *session, _ format, c *api.Certificate) {
 				s.print(fmt.Sprintf("Stored certificate %q for %s, valid until %s\n", c.Name,
-					printable(api.FirstOf(c.Hosts, 5)), c.NotAfter.Format(time.DateOnly)))
+					printable(brief.List(c.Hosts, 5)), c.NotAfter.Format(time.DateOnly)))
 				if len(c.UsedBy) == 0 {
 					s.print(fmt.Sprintf("To use it, add tls = %q to a route\n", api.ShortName(c.Name)))
 				}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newClusterStatus(m *Meta) *command {
@@ -150,7 +151,7 @@ func serversLine(c *api.ClusterStatus) string {
 }
 
 func backupLine(f format, t api.BackupTarget) string {
-	line := fmt.Sprintf("every %s to %s", api.Brief(t.Every), t.To)
+	line := fmt.Sprintf("every %s to %s", brief.Duration(t.Every), t.To)
 	switch {
 	case t.Unknown:
 		return line

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/command/project"
 )
 
@@ -36,7 +37,7 @@ func currentCommit(ctx context.Context, s *session, taskFile string) *api.Commit
 	out, _ := runGit(ctx, s, dir, "log", "-1", "--no-show-signature", "--format=%H %s")
 	hash, subject, _ := strings.Cut(out, " ")
 	subject = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(subject, "?"), unicode.IsControl), " ")
-	c := &api.Commit{Hash: hash, Subject: api.Shorten(subject, api.MaxCommitSubject)}
+	c := &api.Commit{Hash: hash, Subject: brief.Text(subject, api.MaxCommitSubject)}
 	if c.Check() != nil {
 		return nil
 	}
@@ -75,5 +76,5 @@ func commitText(j *api.Job) string {
 	if c.Dirty {
 		text += "-dirty"
 	}
-	return text + " " + api.Shorten(c.Subject, 50)
+	return text + " " + brief.Text(c.Subject, 50)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newImageList(m *Meta) *command {
@@ -46,7 +47,7 @@ func printImages(s *session, f format, all []*api.ImageView) {
 			size += " (incomplete)"
 		}
 		t.add(cmp.Or(strings.Join(i.Tags, ", "), i.Name), digest, i.Namespace, i.Architecture, size, f.ago(i.PushedAt),
-			i.PushedBy, api.FirstOf(i.UsedBy, 5))
+			i.PushedBy, brief.List(i.UsedBy, 5))
 	}
 	s.printTable(f, t)
 	if slices.ContainsFunc(all, func(i *api.ImageView) bool { return i.Incomplete }) {

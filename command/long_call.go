@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/signal"
 )
 
@@ -19,7 +19,7 @@ func (s *session) showWork(ctx context.Context, activity string) (stop func()) {
 	var printing sync.WaitGroup
 	printing.Go(func() {
 		for elapsed := stillWorkingEvery; signal.Pause(ctx, stillWorkingEvery); elapsed += stillWorkingEvery {
-			fmt.Fprintf(s.Stderr, "Still %s (%s)\n", activity, api.Brief(elapsed))
+			fmt.Fprintf(s.Stderr, "Still %s (%s)\n", activity, brief.Duration(elapsed))
 		}
 	})
 	return func() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // machine is a node, a server, or both. The cluster knows them as separate members with different IDs.
@@ -150,5 +151,5 @@ func chooseMachine(all []machine, text string, force bool) (machine, error) {
 		choices = append(choices, m.ids()[0]+" for "+m.describe())
 	}
 	return machine{}, api.Errorf(api.CodeAmbiguous, "%q matches %d machines. Use an ID: %s", text, len(found),
-		api.FirstOf(choices, 10))
+		brief.List(choices, 10))
 }

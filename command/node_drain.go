@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/signal"
 )
 
@@ -267,7 +268,7 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	m.screen.log(true, printable("Node "+status.NodeName+" is drained: "+result+how))
 	if len(status.Stopped) > 0 {
 		m.screen.log(true, printable("Stopped and not moved, because the data is on this node: "+
-			api.FirstOf(status.Stopped, 10)+". See 'cube status'"))
+			brief.List(status.Stopped, 10)+". See 'cube status'"))
 	}
 	if d.Reboot {
 		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when it is back")

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newRoute(m *Meta) *command {
@@ -196,7 +197,7 @@ func routeOptions(v *api.RouteView) string {
 		addIf(r.Password != "", fmt.Sprintf("password from secret %q (any user name)", r.PasswordSecret()))
 		addIf(len(r.From) > 0, "from "+strings.Join(r.From, " "))
 		addIf(r.RateLimit != "", "rate_limit "+r.RateLimit)
-		addIf(r.Timeout != 0, "timeout "+api.Brief(r.Timeout))
+		addIf(r.Timeout != 0, "timeout "+brief.Duration(r.Timeout))
 		addIf(r.Compress, "compress")
 		addIf(r.AccessLog, "access_log")
 		addIf(r.Strip, "strip")

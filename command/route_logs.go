@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/signal"
 )
 
@@ -91,7 +92,7 @@ func (r *accessLogReader) read(ctx context.Context, s *session, c api.Cluster, s
 			return nil, err
 		}
 		if len(log.Unreachable) > 0 {
-			warning = "some requests are missing: no answer from edge node " + api.FirstOf(log.Unreachable, 5)
+			warning = "some requests are missing: no answer from edge node " + brief.List(log.Unreachable, 5)
 		}
 		r.cursors[site] = log.Cursor
 		requests = append(requests, log.Requests...)

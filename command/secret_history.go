@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newSecretHistory(m *Meta) *command {
@@ -25,7 +26,7 @@ versions needed to revert a job.`,
 			}, func(s *session, f format, c *api.Secret) {
 				t := newTable("Version", "Set", "By", "Used By")
 				for _, v := range c.Versions {
-					t.add(secretVersionText(v), f.ago(v.SetAt), v.SetBy, api.FirstOf(v.UsedBy, 5))
+					t.add(secretVersionText(v), f.ago(v.SetAt), v.SetBy, brief.List(v.UsedBy, 5))
 				}
 				s.printTable(f, t)
 			}),

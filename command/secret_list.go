@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newSecretList(m *Meta) *command {
@@ -36,7 +37,7 @@ func printSecrets(s *session, f format, all []*api.Secret) {
 	for _, c := range all {
 		current := c.Versions[0]
 		lost = lost || current.Lost
-		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, api.FirstOf(secretUsers(c), 5))
+		t.add(c.Name, secretVersionText(current), f.ago(current.SetAt), current.SetBy, brief.List(secretUsers(c), 5))
 	}
 	s.printTable(f, t)
 	if lost {

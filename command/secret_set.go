@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newSecretSet(m *Meta) *command {
@@ -83,10 +84,10 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 		jobs = append(jobs, j.Name)
 	}
 	if len(c.Routes) > 0 {
-		text += ". It is now the password of " + api.FirstOf(c.Routes, 5)
+		text += ". It is now the password of " + brief.List(c.Routes, 5)
 	}
 	if len(jobs) > 0 {
-		text += ". Rolling it out to " + api.FirstOf(jobs, 5)
+		text += ". Rolling it out to " + brief.List(jobs, 5)
 	}
 	s.print(printable(text) + "\n")
 	s.printWarnings(c.Warnings)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/ociarchive"
 	"cube/jobspec"
 )
@@ -101,7 +102,7 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 	defer copied.Close()
 	if len(copied.LeftOut) > 0 {
 		s.logStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
-			api.FirstOf(copied.LeftOut, 3))
+			brief.List(copied.LeftOut, 3))
 	}
 	warnAboutCopiedSecrets(s, root, j, b)
 	args = slices.Concat(args, secrets, buildOptions(b, copied.Context, copied.Dockerfile))

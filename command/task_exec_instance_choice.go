@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // instanceFor selects the instance to run the command in. hint ends the error if it is not running.
@@ -70,5 +71,5 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 		return nil, api.Errorf(api.CodeNotFound, "instance %d not found. No instances are running", instance)
 	}
 	return nil, api.Errorf(api.CodeNotFound, "instance %d not found. Running instances: %s", instance,
-		api.FirstOf(slots, 10))
+		brief.List(slots, 10))
 }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/jobspec"
 )
 
@@ -26,7 +27,7 @@ func taskFileArgument(args []string) (sourceFile, error) {
 	case len(found) == 0:
 		return sourceFile{}, errors.New("no task file in this directory: name one, or create one with 'cube task init'")
 	case len(found) > 1:
-		return sourceFile{}, fmt.Errorf("several task files in this directory: name one of %s", api.FirstOf(found, 5))
+		return sourceFile{}, fmt.Errorf("several task files in this directory: name one of %s", brief.List(found, 5))
 	}
 	return sourceFile{path: found[0]}, nil
 }

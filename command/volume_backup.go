@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 )
 
@@ -93,7 +94,7 @@ func newBackupText(b api.VolumeBackup) string {
 	text := fmt.Sprintf("Backed up volume %s of %s to %s as %.8s: %s, %s, %s added", b.Volume, b.Instance, b.To, b.ID,
 		volumeBackupContents(b), wording.Size(b.Size), wording.Size(b.Added))
 	if b.Paused > 0 {
-		text += ", paused for " + api.Brief(b.Paused.Round(10*time.Millisecond))
+		text += ", paused for " + brief.Duration(b.Paused.Round(10*time.Millisecond))
 	}
 	return text
 }

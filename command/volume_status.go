@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 )
 
@@ -109,7 +110,7 @@ func printBackupStatus(s *session, f format, store api.VolumeBackupStatus) {
 	case !store.Stopped.IsZero():
 		b.add("Schedule", "one last backup is due, because the job stopped %s", f.ago(store.Stopped))
 	case store.Every > 0:
-		b.add("Schedule", "every %s", api.Brief(store.Every))
+		b.add("Schedule", "every %s", brief.Duration(store.Every))
 	default:
 		b.add("Schedule", "off")
 	}

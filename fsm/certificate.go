@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm/rowtree"
 )
 
@@ -224,7 +225,7 @@ func (b *SetCertificate) apply(s *state, who string) Result {
 		if host := s.UncoveredHost(c.Name, &c.CertificateInfo); host != "" {
 			return refused(s.index, api.Errorf(api.CodeConflict,
 				"certificate %q is in use for %s, but the new certificate only covers %s", c.Name, host,
-				api.FirstOf(c.Hosts, 5)))
+				brief.List(c.Hosts, 5)))
 		}
 		c.SetBy = who
 	}
@@ -252,7 +253,7 @@ func (b *DeleteCertificate) apply(s *state, _ string) Result {
 	if hosts := s.HostsUsing(b.Name); len(hosts) > 0 {
 		return refused(s.index, api.Errorf(api.CodeConflict,
 			"certificate %q is in use by routes for %s. Update or remove those routes first", b.Name,
-			api.FirstOf(hosts, 5)))
+			brief.List(hosts, 5)))
 	}
 	s.certificates.custom.Delete(c)
 	s.touch(WatchKey{Table: TableCertificates})

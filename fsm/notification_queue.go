@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm/timeline"
 )
 
@@ -80,7 +81,7 @@ func (b *RecordBackupFailure) apply(s *state, _ string) Result { return s.record
 
 func (s *state) recordBackupFailure(b *RecordBackupFailure) Result {
 	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
-		Backup: &api.BackupError{To: b.To, Message: api.Shorten(b.Message, maxBackupError)}})
+		Backup: &api.BackupError{To: b.To, Message: brief.Text(b.Message, maxBackupError)}})
 	return s.done()
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm/rowtree"
 )
 
@@ -205,7 +206,7 @@ func (b *DeleteSecret) apply(s *state, _ string) Result {
 	}
 	if len(names) > 0 {
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"secret %q is in use by %s. Stop or update the jobs that use it first", b.Name, api.FirstOf(names, 5)))
+			"secret %q is in use by %s. Stop or update the jobs that use it first", b.Name, brief.List(names, 5)))
 	}
 	s.putSecret(&Secret{Name: c.Name, Last: c.Last})
 	return s.done()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm/rowtree"
 )
 
@@ -209,7 +210,7 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	}
 	r := c.Results
 	for _, text := range []*string{&r.Error, &r.CheckError, &r.Damage} {
-		*text = api.Shorten(*text, maxBackupError)
+		*text = brief.Text(*text, maxBackupError)
 	}
 	if old.Every == 0 { // No later attempt would clear the failure.
 		r.Failures, r.Error = 0, ""

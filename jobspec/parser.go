@@ -10,6 +10,7 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -45,7 +46,7 @@ type parser struct {
 
 func newParser(src []byte, fileName string, vars map[string]string) *parser {
 	p := &parser{
-		problems: problems{file: sanitize(api.Shorten(fileName, maxFileName)), src: src},
+		problems: problems{file: sanitize(brief.Text(fileName, maxFileName)), src: src},
 		inputs:   vars, variables: map[string]*variable{}, locals: map[string]*local{},
 		jobs: map[string]hcl.Range{}, builds: map[*api.Job][]api.Build{}, read: readFrom(nil),
 		envFiles: map[*api.Job][]api.EnvFile{},

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -59,7 +60,7 @@ func (p *problems) addHCL(diags hcl.Diagnostics) {
 		}
 		text := lowerFirst(d.Summary)
 		if d.Detail != "" {
-			text += ": " + lowerFirst(api.Shorten(strings.Join(strings.Fields(d.Detail), " "), maxDetail))
+			text += ": " + lowerFirst(brief.Text(strings.Join(strings.Fields(d.Detail), " "), maxDetail))
 		}
 		p.addf(rng, "%s", strings.TrimSuffix(text, "."))
 	}
@@ -115,14 +116,14 @@ func (p *problems) detail(rng hcl.Range, text string) api.ErrorDetail {
 	marked, _, _ := bytes.Cut(p.src[start:end], []byte("\n"))
 	at := p.at(start).Start
 	return api.ErrorDetail{File: p.file, Line: at.Line, Column: at.Column,
-		Length: utf8.RuneCount(bytes.TrimSuffix(marked, []byte("\r"))), Message: sanitize(api.Shorten(text, maxText))}
+		Length: utf8.RuneCount(bytes.TrimSuffix(marked, []byte("\r"))), Message: sanitize(brief.Text(text, maxText))}
 }
 
 // write formats an error, followed by the source line with carets under the offending text.
 func (p *problems) write(b *strings.Builder, one problem) {
 	start, end := one.rng.Start.Byte, one.rng.End.Byte
 	fmt.Fprintf(b, "%s:%d:%d: %s\n", p.file, one.rng.Start.Line, one.rng.Start.Column,
-		sanitize(api.Shorten(one.text, maxText)))
+		sanitize(brief.Text(one.text, maxText)))
 	if start > len(p.src) || end <= start {
 		return // The error applies to the whole file, so there is no source line to show.
 	}

@@ -1,6 +1,9 @@
 package jobspec
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/api/brief"
+)
 
 func readEphemeralDisk(b *body, t *api.Task) {
 	b.singleBlock("ephemeral_disk", func(r *body) {
@@ -33,9 +36,9 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 
 func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 	policy := &api.VolumeBackupPolicy{}
-	r.positiveDuration("every", &policy.Every, "back up every "+api.Brief(api.DefaultVolumeBackupEvery))
+	r.positiveDuration("every", &policy.Every, "back up every "+brief.Duration(api.DefaultVolumeBackupEvery))
 	r.integer("keep", &policy.Keep, 1, api.MaxVolumeBackupKeep)
-	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+api.Brief(api.DefaultMaxPause))
+	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+brief.Duration(api.DefaultMaxPause))
 	r.stringList("command", &policy.Command, 0)
 	if a := r.attr("command"); a != nil && len(policy.Command) == 0 && !r.hasErrors() {
 		p.addf(a.Expr.Range(), "command must not be empty; remove it to back up the volume's files")

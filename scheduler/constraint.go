@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-version"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // requireConstraint adds a filter for c. If c is invalid, all nodes are filtered out and the error is reported in the
@@ -18,7 +19,7 @@ import (
 func (r *request) requireConstraint(c api.Constraint) {
 	wanted := strings.TrimSuffix(c.Operator+" "+c.Value, " ")
 	f := filter{
-		Filter: api.Filter{Kind: api.FilterConstraint, Name: api.Shorten(c.Attribute+" "+wanted, maxFilterName)},
+		Filter: api.Filter{Kind: api.FilterConstraint, Name: brief.Text(c.Attribute+" "+wanted, maxFilterName)},
 		wanted: value(wanted),
 	}
 	set, invalid := r.view.setWhere(c.Attribute, c.Operator, c.Value)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // deviceAsk is a task's device request, resolved against the device kinds in the cluster.
@@ -129,7 +130,7 @@ func (a *deviceAsk) wantedKind() api.Reason {
 	for _, c := range a.Constraints {
 		conditions = append(conditions, strings.TrimSuffix(c.Attribute+" "+c.Operator+" "+c.Value, " "))
 	}
-	return api.NewReason(api.ReasonDevices, a.Count, "", api.Shorten(strings.Join(conditions, ", "), maxFilterValue))
+	return api.NewReason(api.ReasonDevices, a.Count, "", brief.Text(strings.Join(conditions, ", "), maxFilterValue))
 }
 
 // seenKind describes the node's devices of the requested type.

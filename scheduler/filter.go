@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // filter is a condition that a node must meet to run an instance. It can also explain why a node was rejected.
@@ -77,7 +78,7 @@ func (r *request) requireImages() {
 	noHost := r.job.NoHostVolumes
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {
-			name := api.Shorten(api.ShortImage(image), maxFilterName)
+			name := brief.Text(api.ShortImage(image), maxFilterName)
 			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
 				filter{Filter: api.Filter{Kind: api.FilterImage, Name: name}},
 				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
@@ -104,7 +105,7 @@ func (r *request) requireDistinctHosts() {
 
 // value wraps a value from a node or task file in a Reason, truncating it for use in explanations.
 func value(text string) api.Reason {
-	return api.NewReason(api.ReasonText, api.Shorten(text, maxFilterValue))
+	return api.NewReason(api.ReasonText, brief.Text(text, maxFilterValue))
 }
 
 // fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.

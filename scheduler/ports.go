@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 type nodePort struct{ node, port int }
@@ -23,9 +24,9 @@ func (r *request) requirePort(port int) {
 						api.NameSeenBy(r.job.Name, args[1]) == api.HiddenName {
 						holder = api.NewReason(api.ReasonPortHeld)
 					}
-					return api.NewReason(api.ReasonPortRetry, holder, api.Brief(wait))
+					return api.NewReason(api.ReasonPortRetry, holder, brief.Duration(wait))
 				}
-				return api.NewReason(api.ReasonPortForeign, api.Brief(wait))
+				return api.NewReason(api.ReasonPortForeign, brief.Duration(wait))
 			}
 			return api.NewReason(cmp.Or(r.view.taken[nodePort{node, port}], api.ReasonPortHeld))
 		},

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // These limits keep an explanation below api.MaxExplanationSize, even if attributes and reasons are very long.
@@ -125,7 +126,7 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	if nearest >= 0 {
 		near := newRefusals(miss)
 		near.add(&miss)
-		name := api.Shorten(r.view.nodes[nearest].Name, maxFilterName)
+		name := brief.Text(r.view.nodes[nearest].Name, maxFilterName)
 		e.Nearest = &api.NearestMiss{Node: name, FilterResult: near.result()}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"cube/agent/server/notify"
 	"cube/api"
+	"cube/api/brief"
 )
 
 const allNotifyEvents = "all"
@@ -83,7 +84,7 @@ func parseNotifyEvents(names []string, limited bool) (events []api.NotifyEvent, 
 	known = append(known, allNotifyEvents)
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, unknownNotifyEvent(api.Shorten(name, 40), known)
+			return nil, unknownNotifyEvent(brief.Text(name, 40), known)
 		}
 	}
 	return events, nil

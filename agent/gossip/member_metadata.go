@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // Version 1 of the member metadata has the following layout:
@@ -48,7 +49,7 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 			"datacenter, version, addresses and IDs must not exceed %d bytes in total, got %d",
 			memberlist.MetaMaxSize, len(b))
 	}
-	name := api.Shorten(m.Name, available)
+	name := brief.Text(m.Name, available)
 	b = append(append(b, byte(len(name))), name...)
 	return append(append(b, byte(len(m.StateVersions))), m.StateVersions...), nil
 }

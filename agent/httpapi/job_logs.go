@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/logmerge"
 	"cube/internal/lib/httpio"
 )
@@ -95,7 +96,7 @@ func (w *jobLogWriter) Line(l logmerge.Line) error {
 
 func (w *jobLogWriter) Notify(n logmerge.Notice) {
 	// If the client has disconnected, the request's context ends the stream.
-	if w.write(JobLogLine{Instance: n.Name, ID: n.ID, Notice: n.Kind, Message: api.Shorten(n.Message, 1024)}) == nil {
+	if w.write(JobLogLine{Instance: n.Name, ID: n.ID, Notice: n.Kind, Message: brief.Text(n.Message, 1024)}) == nil {
 		_ = w.Flush()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // Event converts a timeline entry or a single event for display. The name callback resolves node IDs to names.
@@ -177,7 +178,7 @@ func repeats(m *api.TimelineEntry) string {
 	}
 	text := fmt.Sprintf(" %d times", m.Count)
 	if d := time.Duration(m.At - m.Since).Round(time.Second); d > 0 {
-		text += " in " + api.Brief(d)
+		text += " in " + brief.Duration(d)
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // Loss says in one line what a change would do to data, and what to do instead.
@@ -186,5 +187,5 @@ func alsoLost(first *api.Loss, rest []api.Loss, alike func(api.Loss) bool) strin
 	if len(others) == 0 {
 		return ""
 	}
-	return ". The same goes for " + api.FirstOf(slices.Compact(others), 10)
+	return ". The same goes for " + brief.List(slices.Compact(others), 10)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // Notification describes a notification in one line. The name callback resolves node IDs to names.
@@ -66,7 +67,7 @@ func AffectedJobs(jobs []*api.Job) string {
 	if len(jobs) == 0 {
 		return ""
 	}
-	return "\nAffected: " + api.FirstOf(append(sites, others...), 10) + "."
+	return "\nAffected: " + brief.List(append(sites, others...), 10) + "."
 }
 
 // NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended

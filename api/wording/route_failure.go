@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // RouteFailure says what the visitors of a failing route get, and why.
@@ -53,7 +54,7 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 	case api.OutcomeNoEdge:
 		hint = "Bring " + worst.Edge + " back, or run 'cube node edge NODE' and point your DNS records to that node."
 	}
-	return jobProblem(job, api.SeverityError, "Requests to "+api.FirstOf(names, 2)+" are failing",
+	return jobProblem(job, api.SeverityError, "Requests to "+brief.List(names, 2)+" are failing",
 		"At "+worst.Route+", "+RouteFailure(worst), hint)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // Tunnel says what encrypts a node's traffic, or why nothing does. It returns "" if the node doesn't say.
@@ -32,7 +33,7 @@ func Tunnel(n *api.Node) string {
 func TunnelDownProblem(n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
 		Reason: n.Name + " can't run its tunnel: " +
-			api.Shorten(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
+			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
 		Hint: "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
 }
 

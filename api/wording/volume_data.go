@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // VolumeBackupProblem describes the worst fault of a volume's backups. ok is false if they need no attention.
@@ -31,7 +32,7 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		}
 	default:
 		p.Summary = "Backup is overdue"
-		p.Reason = fmt.Sprintf("A backup of %s to %s is due every %s", what, store.To, api.Brief(store.Every))
+		p.Reason = fmt.Sprintf("A backup of %s to %s is due every %s", what, store.To, brief.Duration(store.Every))
 		p.Hint = "To see what holds it up, run " + backUp + "."
 	}
 	p.Reason = strings.TrimSuffix(p.Reason, ".")
@@ -73,9 +74,9 @@ func backupAge(d time.Duration) string {
 	case d >= 3*day:
 		return count(int(d.Round(day)/day), "day")
 	case d >= time.Minute:
-		return api.Brief(d.Round(time.Minute))
+		return brief.Duration(d.Round(time.Minute))
 	}
-	return api.Brief(max(d, time.Second).Round(time.Second))
+	return brief.Duration(max(d, time.Second).Round(time.Second))
 }
 
 // boundToBackup formats api.ReasonBoundToBackup.

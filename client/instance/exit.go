@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/driver"
 )
 
@@ -93,5 +94,5 @@ func hasReason(r api.Reason, code api.ReasonCode) bool {
 
 // formatDuration formats d, rounding to milliseconds and omitting trailing zero units (5m instead of 5m0s).
 func formatDuration(d time.Duration) string {
-	return api.Brief(d.Round(time.Millisecond))
+	return brief.Duration(d.Round(time.Millisecond))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/driver"
 )
 
@@ -220,7 +221,7 @@ func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureStart })
 		a.restartOrFail(p, restartRequest{reason: api.JoinReasons(
-			api.NewReason(api.ReasonDataNotFetched, a.Previous.NodeName, api.Shorten(e.Err.Error(), maxError)),
+			api.NewReason(api.ReasonDataNotFetched, a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),
 			api.NewReason(api.ReasonDataRequired, a.Job, a.Task, a.Slot))}, now)
 	}
 }

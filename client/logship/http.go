@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/outbound"
 )
 
@@ -131,7 +131,7 @@ func (h *httpReceiver) outcome(response *http.Response, body []byte, lines int, 
 }
 
 func oneLine(text string) string {
-	return api.Shorten(strings.Join(strings.Fields(text), " "), maxReasonBytes)
+	return brief.Text(strings.Join(strings.Fields(text), " "), maxReasonBytes)
 }
 
 // groupLines groups lines by a key that is derived from their labels. It keeps the order within each group.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/signal"
 )
 
@@ -61,7 +62,7 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	if err != nil {
 		return "", err
 	}
-	took := api.Brief(time.Since(start).Round(100 * time.Millisecond))
+	took := brief.Duration(time.Since(start).Round(100 * time.Millisecond))
 	note = api.NewReason(api.ReasonDataFetched, m.Previous.NodeName, got.Bytes, took)
 	if got.SkippedLinks > 0 {
 		note = api.JoinReasons(note, api.NewReason(api.ReasonLinksSkipped, got.SkippedLinks))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/rpc"
 )
 
@@ -61,7 +62,7 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 	}
 	if text := strings.TrimSpace(string(stderr)); text != "" {
 		text = redact(text)
-		problem += ": " + api.Shorten(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]), maxDumpMessage)
+		problem += ": " + brief.Text(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]), maxDumpMessage)
 	}
 	return errors.New("the backup command " + api.SanitizeText(problem))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // State is the current state of an instance that is being moved.
@@ -174,7 +175,7 @@ func (s *step) update(m *api.Move) (evaluate bool) {
 		}
 	case f.OnTarget:
 		if !s.now.Before(m.BegunAt.Add(f.Deadline)) {
-			m.Stage, m.Reason = api.MoveUndone, api.NewReason(api.ReasonMoveLate, f.Target, api.Brief(f.Deadline))
+			m.Stage, m.Reason = api.MoveUndone, api.NewReason(api.ReasonMoveLate, f.Target, brief.Duration(f.Deadline))
 			s.changed, evaluate = true, true
 		}
 	case f.HasReplacement:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/jobspec/shell"
 )
 
@@ -102,8 +103,8 @@ func (s *service) readHealthTiming(check *node, e entry) {
 		interval = given
 	}
 	if timeout, _ := time.ParseDuration(strings.Trim(d, `"`)); timeout > interval {
-		s.warn(t.line, "healthcheck.timeout", "reduced to the check interval of "+api.Brief(interval), "")
-		d = quote(api.Brief(interval))
+		s.warn(t.line, "healthcheck.timeout", "reduced to the check interval of "+brief.Duration(interval), "")
+		d = quote(brief.Duration(interval))
 	}
 	check.attr("timeout", d, t.line)
 }

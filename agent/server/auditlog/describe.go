@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -90,7 +91,7 @@ func DescribeJobs(jobs []*api.Job) string {
 func DescribeGrant(r api.GrantRequest) string {
 	duration := ""
 	if r.For > 0 {
-		duration = api.Brief(r.For)
+		duration = brief.Duration(r.For)
 	}
 	return Fields("role", r.Role, "namespace", cmp.Or(r.Namespace, "*"), "for", duration)
 }
@@ -111,7 +112,7 @@ func describeQuota(change api.Quota) string {
 	}
 	hosts := ""
 	if change.Hosts != nil {
-		hosts = "[" + api.Shorten(strings.Join(*change.Hosts, ","), api.MaxReason) + "]"
+		hosts = "[" + brief.Text(strings.Join(*change.Hosts, ","), api.MaxReason) + "]"
 	}
 	return Fields("millicores", limit(change.CPU), "memory_mib", limit(change.Memory),
 		"instances", limit(change.Instances), "stored_mib", stored, "hosts", hosts)
@@ -133,5 +134,5 @@ var credentialPattern = regexp.MustCompile(`(cube_|cube1-\w{20,}-)[\w-]{16,}`)
 
 // Text removes credentials from a user's text, and shortens it to limit bytes.
 func Text(text string, limit int) string {
-	return api.Shorten(credentialPattern.ReplaceAllString(text, "${1}(redacted)"), limit)
+	return brief.Text(credentialPattern.ReplaceAllString(text, "${1}(redacted)"), limit)
 }

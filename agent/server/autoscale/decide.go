@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -96,7 +97,7 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 			needed = min(needed, in.needed(s))
 		}
 		const roundingError = 1e-9
-		return int(math.Ceil(needed - roundingError)), in.describe(window, api.Brief(scaleUpAfter))
+		return int(math.Ceil(needed - roundingError)), in.describe(window, brief.Duration(scaleUpAfter))
 	}
 	if latest.requestsMissing {
 		return in.count, api.NewReason(api.ReasonRequestsMissing)
@@ -108,7 +109,7 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 		return !s.requestsMissing && needed <= min(float64(max(1, fewer)), count*(1-scaleTolerance))
 	}
 	if window := in.sustained(scaleDownAfter, low); window != nil {
-		return fewer, in.describe(window, api.Brief(scaleDownAfter))
+		return fewer, in.describe(window, brief.Duration(scaleDownAfter))
 	}
 	return in.count, in.describe([]usageSample{latest}, "")
 }

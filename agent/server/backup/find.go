@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 )
 
 func withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, d, fmt.Errorf("timed out after %s", api.Brief(d)))
+	return context.WithTimeoutCause(ctx, d, fmt.Errorf("timed out after %s", brief.Duration(d)))
 }
 
 func listEntries(ctx context.Context, store Store) ([]entry, error) {

@@ -14,6 +14,7 @@ import (
 
 	"cube/agent/server/images"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -45,7 +46,7 @@ func (s *Service) restoreLayers(ctx context.Context, snapshot []byte, key *seal.
 		failure = errors.New("a layer is missing from the store")
 	}
 	if failure != nil {
-		return fmt.Errorf("the images of %s: %w. Push or build them again", api.FirstOf(slices.Compact(jobs), 5),
+		return fmt.Errorf("the images of %s: %w. Push or build them again", brief.List(slices.Compact(jobs), 5),
 			failure)
 	}
 	return nil

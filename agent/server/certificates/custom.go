@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -57,7 +58,7 @@ func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, n
 	case !readable(clusterKey, customLabel+name, c.SealedKey):
 		return api.NewReason(api.ReasonCertificateLost, name)
 	case host != "" && !c.Covers(host):
-		return api.NewReason(api.ReasonHostNotCovered, name, host, api.FirstOf(c.Hosts, 5))
+		return api.NewReason(api.ReasonHostNotCovered, name, host, brief.List(c.Hosts, 5))
 	case now.After(c.NotAfter):
 		return api.NewReason(api.ReasonCertificateExpired, name, c.NotAfter.Format(time.DateOnly))
 	}

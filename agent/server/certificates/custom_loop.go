@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -75,7 +76,7 @@ func (l *CustomLoop) followSecrets(snapshot *fsm.Snapshot, clusterKey *seal.Key,
 	}
 	if host := snapshot.UncoveredHost(c.Name, &next.CertificateInfo); host != "" {
 		c.Problem = api.NewReason(api.ReasonSecretsUnusable,
-			api.NewReason(api.ReasonHostNotCovered, c.Name, host, api.FirstOf(next.Hosts, 5)))
+			api.NewReason(api.ReasonHostNotCovered, c.Name, host, brief.List(next.Hosts, 5)))
 		return
 	}
 	c.Warned = c.Warned && samePair(&c.KeyPair, &next.KeyPair)

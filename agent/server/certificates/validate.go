@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -67,7 +68,7 @@ func sealPair(clusterKey *seal.Key, label string, chain, key []byte, now time.Ti
 		return nil, err
 	}
 	info := api.CertificateInfo{NotBefore: leaf.NotBefore, NotAfter: leaf.NotAfter,
-		Issuer: api.Shorten(cmp.Or(strings.Join(leaf.Issuer.Organization, ", "), leaf.Issuer.CommonName), 64)}
+		Issuer: brief.Text(cmp.Or(strings.Join(leaf.Issuer.Organization, ", "), leaf.Issuer.CommonName), 64)}
 	for _, name := range leaf.DNSNames {
 		info.Hosts = append(info.Hosts, strings.ToLower(name))
 	}

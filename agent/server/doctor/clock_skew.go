@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -54,7 +54,7 @@ func checkClocks(f *Facts, found *findings) {
 		}
 		if skew > maxSkew {
 			urgent := skew >= urgentNodeSkew || m.Node == nil && skew >= urgentServerSkew
-			found.add(skewed.urgentIf(urgent), m.Name, "%s %s %s", api.Brief(skew.Round(time.Second)), direction,
+			found.add(skewed.urgentIf(urgent), m.Name, "%s %s %s", brief.Duration(skew.Round(time.Second)), direction,
 				median.Name)
 		}
 	}
@@ -78,6 +78,6 @@ func checkClusterTime(cluster time.Duration, servers []*Machine, found *findings
 			skew, direction = -skew, "behind"
 		}
 		found.add(jumped.urgentIf(skew >= urgentServerSkew), m.Name, "%s %s the cluster",
-			api.Brief(skew.Round(time.Second)), direction)
+			brief.Duration(skew.Round(time.Second)), direction)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // maxText is the size limit for a name, detail or fix, in bytes.
@@ -77,7 +78,7 @@ func (f *findings) grouped() []api.Problem {
 // plain shortens untrusted text and replaces unprintable characters. The CLI escapes its output, but scripts that
 // print the JSON fields usually don't.
 func plain(text string) string {
-	return api.Shorten(strings.Map(func(r rune) rune {
+	return brief.Text(strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}

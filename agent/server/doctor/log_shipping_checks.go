@@ -3,7 +3,7 @@ package doctor
 import (
 	"time"
 
-	"cube/api"
+	"cube/api/brief"
 )
 
 // recentLogLoss is how long the doctor keeps reporting lost logs. It is long enough that a daily run never misses a
@@ -23,11 +23,11 @@ func checkLogShipping(f *Facts, found *findings) {
 			continue
 		}
 		if s.Error != "" {
-			found.add(failing, m.Name, "%s has been failing for %s: %s", s.To, api.Brief(s.FailingFor), s.Error)
+			found.add(failing, m.Name, "%s has been failing for %s: %s", s.To, brief.Duration(s.FailingFor), s.Error)
 		}
 		if s.Gaps+s.RejectedLines > 0 && s.SinceLoss < recentLogLoss {
 			found.add(lost, m.Name, "gaps: %d, rejected lines: %d, most recently %s ago", s.Gaps, s.RejectedLines,
-				api.Brief(s.SinceLoss))
+				brief.Duration(s.SinceLoss))
 		}
 	}
 }

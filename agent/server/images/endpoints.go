@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/imagestore"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/rpc"
@@ -102,7 +103,7 @@ func howToFreeSpace(snapshot *fsm.Snapshot, namespace string) string {
 		}
 		names = append(names, fmt.Sprintf("%s (%s)", name, api.FormatBytes(i.Size())))
 	}
-	return "Delete unused images with 'cube image delete': " + api.FirstOf(names, 3)
+	return "Delete unused images with 'cube image delete': " + brief.List(names, 3)
 }
 
 // UploadBlob implements api.Images.

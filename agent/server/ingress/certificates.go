@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -174,7 +175,7 @@ func (s *Service) AwaitEdges(ctx context.Context) {
 		}
 		if time.Now().After(deadline) {
 			s.logger.Warn("some edges have not received an ACME challenge; continuing without those edges",
-				"nodes", api.FirstOf(behind, 5))
+				"nodes", brief.List(behind, 5))
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -17,7 +18,7 @@ func (s *Service) SetMaintenance(_ context.Context, job string, r api.Maintenanc
 	if err := cmp.Or(r.Check(), s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
-	r.Host = api.Shorten(api.CanonicalHost(r.Host), maxHost)
+	r.Host = brief.Text(api.CanonicalHost(r.Host), maxHost)
 	w = auditlog.About(w, job, auditlog.Fields("host", r.Host, "on", strconv.FormatBool(r.On)))
 	command := &fsm.SetMaintenance{Job: job, MaintenanceRequest: r}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {

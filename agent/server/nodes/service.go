@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -39,8 +40,8 @@ func (s *Service) Lead(l *replica.Leadership) {
 
 // AddSettings implements status.Configured.
 func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
-	settings["node_grace"] = api.Brief(s.grace.Node)
-	settings["disconnect_after"] = api.Brief(s.grace.Disconnect)
+	settings["node_grace"] = brief.Duration(s.grace.Node)
+	settings["disconnect_after"] = brief.Duration(s.grace.Disconnect)
 }
 
 // RefusedClients implements api.Nodes.

@@ -10,6 +10,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -118,7 +119,7 @@ func (n *Notifier) SendTest(ctx context.Context, name string) ([]api.NotifyTestR
 			"server %s has no notify block: add one to the server block of its configuration", n.leader.Name)
 	case len(selected) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "notify block %.40q not found on server %s (available: %s)", name,
-			n.leader.Name, api.FirstOf(names, 10))
+			n.leader.Name, brief.List(names, 10))
 	}
 	results := make([]api.NotifyTestResult, len(selected))
 	var all sync.WaitGroup

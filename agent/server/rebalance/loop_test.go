@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/agent/server/loop/looptest"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/fsm/balance"
 	"cube/scheduler"
@@ -155,7 +156,7 @@ func TestCooldownAfterFailedMove(t *testing.T) {
 		r.Sleep(time.Second)
 		r.want("rollback completes", "step")
 		r.status("complete",
-			"web[0] the new instance did not become healthy on n2 within "+api.Brief(api.DefaultHealthyDeadline))
+			"web[0] the new instance did not become healthy on n2 within "+brief.Duration(api.DefaultHealthyDeadline))
 		r.Sleep(time.Hour - api.DefaultHealthyDeadline - 2*time.Second)
 		r.want("during the cooldown")
 		r.Sleep(2 * time.Second)

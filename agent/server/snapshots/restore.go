@@ -16,6 +16,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -237,7 +238,7 @@ func checkCiphertexts(saved *fsm.Snapshot, key *seal.Key) error {
 	}
 	if len(damaged) > 0 {
 		return api.Errorf(api.CodeInvalid, "the snapshot was modified after it was saved: cannot decrypt %s",
-			api.FirstOf(damaged, 5))
+			brief.List(damaged, 5))
 	}
 	return nil
 }

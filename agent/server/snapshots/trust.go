@@ -10,6 +10,7 @@ import (
 
 	"cube/agent/server/keyring"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -131,13 +132,13 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 	}
 	const listed = 10
 	if len(secrets) > 0 {
-		parts = append(parts, fmt.Sprintf("its secrets (%s)", api.FirstOf(secrets, listed)))
+		parts = append(parts, fmt.Sprintf("its secrets (%s)", brief.List(secrets, listed)))
 	}
 	if len(custom) > 0 {
-		parts = append(parts, fmt.Sprintf("its custom certificates (%s)", api.FirstOf(custom, listed)))
+		parts = append(parts, fmt.Sprintf("its custom certificates (%s)", brief.List(custom, listed)))
 	}
 	if len(jobs) > 0 {
-		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", api.FirstOf(jobs, listed)))
+		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", brief.List(jobs, listed)))
 	}
 	for range saved.Images() {
 		return append(parts, "its pushed and built images")

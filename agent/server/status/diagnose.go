@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/access"
 	"cube/agent/server/doctor"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/rpc"
 )
@@ -171,7 +172,7 @@ func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context
 	case ctx.Err() != nil:
 		m.Error = "no response within " + timeout.String()
 	default:
-		m.Error = api.Shorten("request failed: "+err.Error(), maxError)
+		m.Error = brief.Text("request failed: "+err.Error(), maxError)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/backup"
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/restic"
 )
 
@@ -51,7 +52,7 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 	if r.Backup == "" || r.After < 0 {
 		return nil, api.Errorf(api.CodeInvalid, `give a backup's ID or "all", and an age that is not negative`)
 	}
-	fields := auditlog.Fields("instance", r.Instance, "backup", r.Backup, "after", api.Brief(r.After))
+	fields := auditlog.Fields("instance", r.Instance, "backup", r.Backup, "after", brief.Duration(r.After))
 	if r.Backup == "all" {
 		r.Backup = ""
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // shadowPeriod is how long a volume that started empty must have had backups before "latest" prefers them to those of
@@ -34,7 +35,7 @@ func resolve(name string, candidates []string) (string, error) {
 		return candidates[0], nil
 	}
 	return "", api.Errorf(api.CodeAmbiguous, "%.80q matches several volumes: choose from %s", name,
-		api.FirstOf(candidates, 5))
+		brief.List(candidates, 5))
 }
 
 func matchesInstance(selector, instance string) bool {

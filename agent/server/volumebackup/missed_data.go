@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // findMissed returns the value of api.VolumeBackup.Missed for the next backup. ask is rpc.Worker.ImageData.
@@ -39,7 +40,7 @@ func missedPath(t *api.Task, volume string, written []api.ImageData) string {
 			}
 		}
 		if d.Part == "" && !slices.ContainsFunc(strings.Split(name, "/"), isScratch) {
-			return api.Shorten(api.SanitizeText(d.Path), 100)
+			return brief.Text(api.SanitizeText(d.Path), 100)
 		}
 	}
 	return ""

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/backup"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
@@ -431,5 +432,5 @@ func (r *run) undo(ctx context.Context, repo repository, before []string, cause 
 
 // oneLine makes a node's error fit for the state and the screen.
 func oneLine(err error) string {
-	return api.Shorten(strings.Join(strings.Fields(err.Error()), " "), 500)
+	return brief.Text(strings.Join(strings.Fields(err.Error()), " "), 500)
 }

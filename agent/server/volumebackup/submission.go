@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 	"cube/internal/lib/restic"
 	"cube/scheduler"
@@ -49,7 +50,7 @@ func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api
 		return api.Errorf(api.CodeInvalid, "server %s: %w", s.replica.Name(), err)
 	}
 	if names := nodesWithoutRestic(state, j, t, r); len(names) > 0 {
-		return api.Errorf(api.CodeInvalid, "restic is missing on node %s: %s", api.FirstOf(names, 5), installRestic)
+		return api.Errorf(api.CodeInvalid, "restic is missing on node %s: %s", brief.List(names, 5), installRestic)
 	}
 	return nil
 }

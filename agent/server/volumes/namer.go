@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -183,7 +184,7 @@ func (v namer) checkOneCandidate(source string, released []string) error {
 	}
 	return api.Errorf(api.CodeConflict, "job %q: several unused volumes have data under the name %s: %s. To take over "+
 		"one that is released, give its full name, as in source = %q. To start empty, run 'cube volume create -node "+
-		"<node> %s'", v.job.Name, source, api.FirstOf(all, 5), slices.Max(released),
+		"<node> %s'", v.job.Name, source, brief.List(all, 5), slices.Max(released),
 		api.QualifiedName(v.job.Namespace(), v.job.OwnVolume(source)))
 }
 

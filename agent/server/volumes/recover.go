@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -75,7 +76,7 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 		return found[0], nil
 	}
 	return spareCopy{}, api.Errorf(api.CodeAmbiguous, "volume %[1]s has several unused or deleted copies: choose from "+
-		"%[2]s. See 'cube volume status %[1]s'", name, api.FirstOf(choices, 5))
+		"%[2]s. See 'cube volume status %[1]s'", name, brief.List(choices, 5))
 }
 
 // placeFor returns the volume whose place the copy would take, or nil if no instance has one.

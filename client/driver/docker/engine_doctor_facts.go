@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/client/driver"
 )
 
@@ -45,7 +46,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 		all.Go(func() {
 			if err := d.checkPullable(ctx, use.Image, logIn); err != nil {
 				var failed *driver.StartError
-				failures[i] = api.PullFailure{JobImage: use, Error: api.Shorten(err.Error(), maxPullError),
+				failures[i] = api.PullFailure{JobImage: use, Error: brief.Text(err.Error(), maxPullError),
 					Permanent: errors.As(err, &failed) && failed.Permanent}
 			}
 		})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/rpc"
 )
 
@@ -85,7 +86,7 @@ func (x *exchange) startLogging(host string) (finish func()) {
 	x.w = w
 	log, began := x.route.log, time.Now()
 	// A substring would keep the whole request line in memory.
-	short := func(text string, n int) string { return strings.Clone(api.Shorten(text, n)) }
+	short := func(text string, n int) string { return strings.Clone(brief.Text(text, n)) }
 	return func() {
 		log.add(api.LoggedRequest{Client: x.clientAddress().String(), Method: short(x.in.Method, 16),
 			Host: short(host, 100), Path: short(sentPath(x.in.URL), 256), UserAgent: short(x.in.UserAgent(), 160),

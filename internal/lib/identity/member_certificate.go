@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 const (
@@ -63,7 +64,7 @@ func (s Subject) template(now time.Time) *x509.Certificate {
 // subjectOf is the inverse of Subject.template. Missing fields are left empty.
 func subjectOf(c *x509.Certificate) Subject {
 	const maxField = 128
-	s := Subject{Name: api.Shorten(c.Subject.CommonName, maxField)}
+	s := Subject{Name: brief.Text(c.Subject.CommonName, maxField)}
 	s.Version, _ = strconv.ParseUint(c.Subject.SerialNumber, 10, 64)
 	if len(c.URIs) == 1 && len(c.URIs[0].String()) <= maxField {
 		role, id, _ := strings.Cut(strings.TrimPrefix(c.URIs[0].EscapedPath(), "/"), "/")

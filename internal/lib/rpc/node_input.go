@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/internal/lib/httpio"
 )
 
@@ -47,7 +48,7 @@ func (r *Registration) sanitize() error {
 		return api.Errorf(api.CodeTooLarge, "the node reports %d instances; the limit is %d", len(r.Inventory),
 			maxInventory)
 	}
-	r.ClusterID = api.Shorten(api.SanitizeText(r.ClusterID), api.MaxNameLength)
+	r.ClusterID = brief.Text(api.SanitizeText(r.ClusterID), api.MaxNameLength)
 	r.Node.Sanitize()
 	encoded, err := json.Marshal(r.Node)
 	if len(encoded) > MaxNodeBytes {
@@ -122,7 +123,7 @@ func (t nodeErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func sanitizeNodeError(sent error) *api.Error {
-	e := api.Error{Code: api.CodeUnavailable, Message: api.Shorten(api.SanitizeText(sent.Error()), maxNodeError)}
+	e := api.Error{Code: api.CodeUnavailable, Message: brief.Text(api.SanitizeText(sent.Error()), maxNodeError)}
 	// With other codes, a node could sign the user out, or make a server look for another leader.
 	switch code := api.CodeOf(sent); code {
 	case api.CodeInvalid, api.CodeNotFound, api.CodeAmbiguous, api.CodeConflict, api.CodeTooLarge, api.CodeBusy,
