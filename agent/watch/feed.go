@@ -52,11 +52,11 @@ type result struct {
 	failure string
 }
 
-func (r *result) message(id uint32) message {
+func (r *result) message(id uint32) SubscriptionMessage {
 	if r.body == nil {
-		return message{Sub: id, Error: &api.Error{Code: r.code, Message: r.failure}}
+		return SubscriptionMessage{Sub: id, Error: &api.Error{Code: r.code, Message: r.failure}}
 	}
-	return message{Sub: id, Body: r.body.plain, gzipped: r.body.gzipped, Stale: r.stale}
+	return SubscriptionMessage{Sub: id, Body: r.body.plain, gzipped: r.body.gzipped, Stale: r.stale}
 }
 
 func (f *feed) run(ctx context.Context) {

@@ -21,20 +21,21 @@ const (
 	writeTimeout      = 30 * time.Second // A client that doesn't accept a message for this long is disconnected.
 )
 
-// request is a message from the client. It starts or replaces a subscription, or cancels it if Path is empty.
-type request struct {
-	Sub    uint32
-	Path   string
-	Stream bool
+// SubscriptionRequest is a message from the client. It starts or replaces a subscription, or cancels it if Path is
+// empty.
+type SubscriptionRequest struct {
+	Sub    uint32 // required; a positive number that identifies the subscription
+	Path   string // path and query of a GET route
+	Stream bool   // the route responds with one JSON value per line
 }
 
-// message is a message to the client. The zero value is a heartbeat.
-type message struct {
-	Sub   uint32            `json:",omitempty"`
-	Body  json.RawMessage   `json:",omitempty"`
-	Stale bool              `json:",omitempty"`
-	Lines []json.RawMessage `json:",omitempty"`
-	End   bool              `json:",omitempty"`
+// SubscriptionMessage is a message to the client. An empty one is a heartbeat.
+type SubscriptionMessage struct {
+	Sub   uint32            `json:",omitempty"` // from the request
+	Body  json.RawMessage   `json:",omitempty"` // the route's latest response
+	Stale bool              `json:",omitempty"` // no leader has confirmed Body
+	Lines []json.RawMessage `json:",omitempty"` // the next lines of a stream
+	End   bool              `json:",omitempty"` // the stream is complete
 	Error *api.Error        `json:",omitempty"`
 
 	gzipped []byte // a body that follows the JSON in a binary message
@@ -70,16 +71,16 @@ func newSocket(h *Hub, conn *httpio.WebSocket, caller api.Caller, p *api.Permiss
 // serve handles requests until the client disconnects or violates the protocol, or ctx is done.
 func (s *socket) serve(ctx context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s.send(ctx, message{})
+	s.send(ctx, SubscriptionMessage{})
 	s.workers.Go(func() error {
 		for signal.Pause(ctx, heartbeatInterval) {
-			s.send(ctx, message{})
+			s.send(ctx, SubscriptionMessage{})
 		}
 		s.conn.Fail(closeReason(ctx)) // This also ends the loop below.
 		return nil
 	})
 	for ctx.Err() == nil {
-		var r request
+		var r SubscriptionRequest
 		err := s.conn.ReadJSON(context.Background(), &r)
 		if err == nil && r.Sub == 0 {
 			err = api.Errorf(api.CodeInvalid, `invalid message: "Sub" must be a positive number`)
@@ -101,7 +102,7 @@ func closeReason(ctx context.Context) error {
 	return api.Errorf(api.CodeUnavailable, "the server is shutting down")
 }
 
-func (s *socket) handle(ctx context.Context, r request) {
+func (s *socket) handle(ctx context.Context, r SubscriptionRequest) {
 	for id, sub := range s.subscriptions {
 		if id == r.Sub || sub.ctx.Err() != nil {
 			sub.cancel()
@@ -116,7 +117,7 @@ func (s *socket) handle(ctx context.Context, r request) {
 		err = api.Errorf(api.CodeBusy, "a socket can have at most %d subscriptions", maxSubscriptions)
 	}
 	if err != nil {
-		s.send(ctx, message{Sub: r.Sub, Error: asError(err)})
+		s.send(ctx, SubscriptionMessage{Sub: r.Sub, Error: asError(err)})
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -151,7 +152,7 @@ func (s *socket) follow(ctx context.Context, id uint32, target *url.URL) {
 }
 
 // send writes m, unless ctx is done first. If the write fails, it closes the connection, which causes serve to return.
-func (s *socket) send(ctx context.Context, m message) {
+func (s *socket) send(ctx context.Context, m SubscriptionMessage) {
 	select {
 	case s.writing <- struct{}{}:
 		defer func() { <-s.writing }()
@@ -162,7 +163,7 @@ func (s *socket) send(ctx context.Context, m message) {
 	}
 }
 
-func (s *socket) write(m message) error {
+func (s *socket) write(m SubscriptionMessage) error {
 	encoded, err := json.Marshal(m)
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (s *socket) stream(ctx context.Context, id uint32, target *url.URL) {
 		case chunk, open := <-chunks:
 			if !open {
 				s.sendLines(ctx, id, pending)
-				s.send(ctx, message{Sub: id, End: err == nil, Error: asError(err)})
+				s.send(ctx, SubscriptionMessage{Sub: id, End: err == nil, Error: asError(err)})
 				return
 			}
 			pending = append(pending, chunk...)
@@ -62,7 +62,7 @@ func (s *socket) sendLines(ctx context.Context, id uint32, text []byte) (rest []
 	if end == 0 {
 		return text
 	}
-	m := message{Sub: id}
+	m := SubscriptionMessage{Sub: id}
 	for line := range bytes.Lines(text[:end]) {
 		if len(line) > 1 {
 			m.Lines = append(m.Lines, line)

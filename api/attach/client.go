@@ -38,7 +38,7 @@ func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, er
 		go func() { _ = c.input(ep, credit) }() // write errors are ignored, see above
 	}
 
-	status := exitStatus{Code: -1}
+	status := ExitStatus{Code: -1}
 	err = ep.read(func(k kind, payload []byte) error { return c.handleFrame(k, payload, credit, &status) })
 	if errors.Is(err, errExited) {
 		err = nil
@@ -60,7 +60,7 @@ func (c *Client) Run(ctx context.Context, conn io.ReadWriteCloser) (code int, er
 var errExited = errors.New("the command has exited")
 
 // handleFrame handles a frame from the node.
-func (c *Client) handleFrame(k kind, payload []byte, credit *sendWindow, status *exitStatus) error {
+func (c *Client) handleFrame(k kind, payload []byte, credit *sendWindow, status *ExitStatus) error {
 	switch k {
 	case kindStdout:
 		return write(c.Stdout, payload)

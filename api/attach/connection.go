@@ -149,8 +149,8 @@ func connectionLost(err error) error {
 	return api.Errorf(api.CodeUnavailable, "the connection to the command failed (%w): %w", ErrConnectionLost, err)
 }
 
-// exitStatus is the payload of a kindExit frame.
-type exitStatus struct {
+// ExitStatus is the payload of the frame that ends an exec session.
+type ExitStatus struct {
 	Code  int
 	Error *api.Error `json:",omitempty"`
 }

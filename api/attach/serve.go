@@ -61,7 +61,7 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 }
 
 func exitFrame(code int, err error) []byte {
-	e := exitStatus{Code: code}
+	e := ExitStatus{Code: code}
 	var known *api.Error
 	switch {
 	case err == nil:

@@ -41,12 +41,22 @@ func AcceptWebSocket(w http.ResponseWriter, r *http.Request,
 	s.SetReadLimit(maxTokenMessage)
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
-	var first struct{ Token string }
+	var first SocketLogin
 	if err := s.ReadJSON(ctx, &first); err != nil {
 		s.Fail(api.Errorf(api.CodeUnauthenticated, `the first message must be {"Token": "..."}`))
 		return nil, "", err
 	}
 	return s, first.Token, nil
+}
+
+// SocketLogin is the client's first message on a WebSocket, because browsers can't set an Authorization header.
+type SocketLogin struct {
+	Token string // required
+}
+
+// SocketStatus says why the server closes a WebSocket. Without an error, it says that the request has been accepted.
+type SocketStatus struct {
+	Error *api.Error `json:",omitempty"`
 }
 
 type webSocketKey struct{}
@@ -94,7 +104,7 @@ func (s *WebSocket) ReadJSON(ctx context.Context, v any) error {
 func (s *WebSocket) Fail(err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), failTimeout)
 	defer cancel()
-	message, _ := json.Marshal(struct{ Error api.Error }{api.Error{Code: api.CodeOf(err), Message: err.Error()}})
+	message, _ := json.Marshal(SocketStatus{Error: &api.Error{Code: api.CodeOf(err), Message: err.Error()}})
 	if s.Write(ctx, websocket.MessageText, message) != nil {
 		s.CloseNow()
 		return
