@@ -27,8 +27,8 @@ type LoggedRequest struct {
 	Method    string
 	Host      string
 	Path      string // without the query, which often contains tokens
-	Status    int
-	Bytes     int64 // of the response body, as sent
+	Status    int    // HTTP status code
+	Bytes     int64  // bytes of the response body, as sent
 	Duration  time.Duration
 	UserAgent string `json:",omitempty"`
 }

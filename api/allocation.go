@@ -192,7 +192,7 @@ type Allocation struct {
 	Name          string // web[0], or shop/web[0] if the job and the task have different names
 	Job           string
 	Task          string
-	Slot          int
+	Slot          int // the number in web[2]
 	JobVersion    uint64
 	NodeID        string
 	NodeName      string
@@ -205,8 +205,8 @@ type Allocation struct {
 	Health        HealthStatus // HealthUnknown unless the instance is running
 	Restarts      int
 	ExitCode      *int                  `json:",omitempty"` // exit code of the latest run
-	Signal        int                   `json:",omitempty"`
-	OOM           bool                  `json:",omitempty"`
+	Signal        int                   `json:",omitempty"` // the signal that ended the latest run
+	OOM           bool                  `json:",omitempty"` // the latest run was killed for lack of memory
 	Message       string                `json:",omitempty"`
 	Part          string                `json:",omitempty"` // the sidecar or hook that Message refers to
 	Disconnected  *DisconnectedInstance `json:",omitempty"` // set while the node is disconnected
@@ -214,15 +214,15 @@ type Allocation struct {
 	Devices       []DeviceClaim         `json:",omitempty"`
 	Volumes       []VolumeRequest       `json:",omitempty"`
 	Resources     Resources
-	Evaluation    string
-	Replaces      string `json:",omitempty"`
-	ReplacedBy    string `json:",omitempty"`
+	Evaluation    string // ID of the evaluation that placed it
+	Replaces      string `json:",omitempty"` // allocation ID
+	ReplacedBy    string `json:",omitempty"` // allocation ID
 	CreatedAt     time.Time
 	ModifiedAt    time.Time
 	StartedAt     time.Time // zero if the instance never started
 	FinishedAt    time.Time // zero if the instance hasn't finished
-	CreateIndex   uint64
-	ModifyIndex   uint64
+	CreateIndex   uint64    // Raft index at which it was created
+	ModifyIndex   uint64    // Raft index of the latest change
 
 	// ListensElsewhere is set if a check fails because the program listens on the wrong address or port.
 	ListensElsewhere bool `json:",omitempty"`

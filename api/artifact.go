@@ -26,8 +26,8 @@ const (
 
 // Artifact is a read-only file or directory that a node fetches before it starts the task.
 type Artifact struct {
-	Name    string // the name in ArtifactsDirectory
-	Source  string // an HTTP or HTTPS URL, or a path relative to the task file
+	Name    string // required; the name in ArtifactsDirectory
+	Source  string // required; an HTTP or HTTPS URL, or a path relative to the task file
 	SHA256  string `json:",omitempty"` // the checksum of a URL's content, in hexadecimal
 	Extract bool   `json:",omitempty"` // the source is an archive, which becomes a directory
 	// Digest identifies the image that holds a local source in the cluster's store. The servers set it from

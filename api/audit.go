@@ -95,7 +95,7 @@ type AuditCopy struct {
 // AuditVerification is the result of checking every server's audit files against the replicated state.
 type AuditVerification struct {
 	Head    AuditHead
-	Servers []AuditCopy // sorted by name
+	Servers []AuditCopy // sorted by name; never nil
 }
 
 // AuditLog is the API for reading the audit log.
@@ -146,15 +146,15 @@ const (
 
 // AuditQuery selects audit entries. Empty fields match everything.
 type AuditQuery struct {
-	Who          string // "bob" also matches bob@s1
-	Action       string // "job" also matches job.stop
-	Object       string // prefix of a name
-	Result       AuditResult
-	Since, Until time.Time
+	Who          string      // "bob" also matches bob@s1
+	Action       string      // "job" also matches job.stop
+	Object       string      // prefix of a name
+	Result       AuditResult // empty selects all results
+	Since, Until time.Time   // limits of the period to select
 	// After selects the entries immediately after this sequence number, excluding denied requests. If it is nil, the
 	// most recent entries are selected.
 	After *uint64
-	Limit int // default: DefaultAuditLimit
+	Limit int // maximum number of entries; defaults to DefaultAuditLimit
 }
 
 // Check returns an error if the query is invalid.

@@ -37,9 +37,9 @@ type Backup struct {
 
 // BackupList holds the backups from all stores, along with an error for each store that failed.
 type BackupList struct {
-	Cluster string   // ID of the responding cluster
-	Backups []Backup // newest first
-	Errors  []BackupError
+	Cluster string        // ID of the responding cluster
+	Backups []Backup      // newest first; never nil
+	Errors  []BackupError // never nil
 }
 
 // BackupError describes why a store, or a file in it, could not be used.
@@ -51,7 +51,7 @@ type BackupError struct {
 
 // BackupTarget is the status of a backup block.
 type BackupTarget struct {
-	To    string
+	To    string // the store
 	Every time.Duration
 	// LastVerified is zero if the store has no backup of this cluster, or if the leader was never able to read it.
 	LastVerified time.Time `json:",omitzero"`

@@ -53,8 +53,8 @@ type CertificateSecrets struct {
 
 // CertificateRequest contains either a chain and its key in PEM format, or the names of two secrets that hold them.
 type CertificateRequest struct {
-	Chain string `json:",omitempty"`
-	Key   string `json:",omitempty"`
+	Chain string `json:",omitempty"` // PEM
+	Key   string `json:",omitempty"` // PEM
 	CertificateSecrets
 }
 

@@ -36,9 +36,9 @@ type UsageChart struct {
 // UsagePoint has the average and the highest measurement of one instance. What wasn't measured is omitted. For a
 // machine, the reservation and the limit are its size.
 type UsagePoint struct {
-	At                              int64
+	At                              int64    // Unix seconds
 	CPU, CPUPeak                    *float32 `json:",omitempty"` // thousandths of a core
-	CPUReserved                     float32  `json:",omitempty"`
+	CPUReserved                     float32  `json:",omitempty"` // thousandths of a core
 	Memory, MemoryPeak, MemoryLimit float32  `json:",omitempty"` // MiB
 }
 
@@ -50,8 +50,8 @@ type RouteChart struct {
 
 // RoutePoint is the traffic during one step.
 type RoutePoint struct {
-	At               int64
-	Requests, Errors float32 // a second; errors are responses with a status of 500 or more
+	At               int64   // Unix seconds
+	Requests, Errors float32 // per second; errors are responses with a status of 500 or more
 	// Estimated percentiles of the milliseconds until the response began. They are omitted without requests.
 	P50, P95, P99 float32 `json:",omitempty"`
 }

@@ -69,8 +69,8 @@ func (t CheckType) withoutTLS() CheckType {
 // Check defines a health check that periodically probes each of a task's instances. An instance is healthy if all its
 // checks pass (readiness). If RestartAfter is set, a failing check also restarts the instance (liveness).
 type Check struct {
-	Name    string
-	Type    CheckType
+	Name    string            // required
+	Type    CheckType         // required
 	Port    string            `json:",omitempty"` // port label; defaults to the task's only TCP port
 	Path    string            `json:",omitempty"` // HTTP checks only
 	Method  string            `json:",omitempty"` // HTTP checks only

@@ -46,7 +46,7 @@ type Cluster interface {
 // Submission is the body of a `task run` request: either HCL source with its variables, or a job. Exactly one of Source
 // and Job is set.
 type Submission struct {
-	Source    string            `json:",omitempty"`
+	Source    string            `json:",omitempty"` // the text of a task file; set either this or Job
 	FileName  string            `json:",omitempty"`
 	Variables map[string]string `json:",omitempty"` // unparsed values from -var, -var-file and CUBE_VAR_x
 	Job       *Job              `json:",omitempty"`
@@ -91,8 +91,8 @@ func (s *Submission) UnmarshalJSON(b []byte) error {
 
 // Registered is the response to a submission. All jobs in a file are registered atomically, in a single log entry.
 type Registered struct {
-	Jobs  []RegisteredJob // in file order
-	Index uint64
+	Jobs  []RegisteredJob // in file order; never nil
+	Index uint64          // Raft index of the write
 	// Warnings describes settings that are valid, but probably mistakes.
 	Warnings []Problem `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube will create.
@@ -116,7 +116,7 @@ type StopRequest struct {
 
 // Validation is the response from /v1/validate.
 type Validation struct {
-	Jobs     []*Job
+	Jobs     []*Job    // never nil
 	Warnings []Problem `json:",omitempty"` // those of Registered.Warnings that only depend on the file
 }
 

@@ -2,9 +2,9 @@ package api
 
 // ClusterStatus is a summary of the cluster's health.
 type ClusterStatus struct {
-	Cluster  string // cluster ID
-	Leader   string // leader's name; "" if there is no leader
-	Servers  []ServerStatus
+	Cluster  string         // cluster ID
+	Leader   string         // leader's name; "" if there is no leader
+	Servers  []ServerStatus // never nil
 	Voters   int
 	Healthy  int // healthy voters
 	Spare    int // number of additional voters that can fail without losing quorum
@@ -18,15 +18,18 @@ type ClusterStatus struct {
 	// capacity of those nodes. Both are nil unless the response came from the leader and the leader has received
 	// measurements.
 	Used, UsedOf  *MachineLoad `json:",omitempty"`
-	Problems      []Problem    // worst first; at most MaxProblems
+	Problems      []Problem    // worst first; at most MaxProblems; never nil
 	MoreProblems  int          // number of problems that are not listed
 	NodeLossCheck *NodeLossCheck
 	Backups       []BackupTarget `json:",omitempty"` // one for each backup block
 	Index         uint64         // Raft index at which the status was read
 }
 
-// MachineLoad holds CPU usage in thousandths of a core and memory usage in MiB.
-type MachineLoad struct{ CPU, Memory int64 }
+// MachineLoad holds the CPU and memory usage of machines.
+type MachineLoad struct {
+	CPU    int64 // thousandths of a core
+	Memory int64 // MiB
+}
 
 // ServerStatus is the status of one server in the Raft configuration.
 type ServerStatus struct {
@@ -65,11 +68,10 @@ type JobCounts struct {
 	UpdateFailed int `json:",omitzero"`
 }
 
-// DeviceFill reports reserved capacity for a single device type across ready, eligible nodes. Amounts are in
-// thousandths of a device.
+// DeviceFill reports reserved capacity for a single device type across ready, eligible nodes.
 type DeviceFill struct {
 	Type        string
-	Held, Total int
+	Held, Total int // thousandths of a device
 }
 
 // RaftPeer is a server in the Raft configuration.
@@ -127,7 +129,7 @@ type NodeLossCheck struct {
 // NodeLoss predicts the effects of losing one node.
 type NodeLoss struct {
 	ID, Name string
-	Missing  int
+	Missing  int    // number of instances that could not be placed
 	Instance string // first instance that could not be placed, such as web[3]
 	// Lacks identifies the filter that rejected the best candidate node for that instance.
 	Lacks Filter `json:",omitzero"`

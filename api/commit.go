@@ -11,7 +11,7 @@ const MaxCommitSubject = 200
 // Commit is the Git commit that a task file was submitted from, according to the submitter. It is not part of a job's
 // specification, so a new commit alone creates no version.
 type Commit struct {
-	Hash    string
+	Hash    string // required
 	Subject string `json:",omitempty"`
 	Dirty   bool   `json:",omitempty"` // there were uncommitted changes
 }

@@ -1,6 +1,7 @@
 package api
 
-// Constraint operators. distinct_hosts takes no attribute and limits the task to one instance per node.
+// Values of Constraint.Operator and Affinity.Operator. distinct_hosts is only for constraints. It takes no attribute
+// and limits the task to one instance per node.
 const (
 	OpEqual         = "="
 	OpNotEqual      = "!="
@@ -32,7 +33,7 @@ type Constraint struct {
 
 // Affinity is a placement preference. Weight ranges from -100 (avoid) to 100 (prefer) and must not be 0.
 type Affinity struct {
-	Attribute string
+	Attribute string // required
 	Operator  string
 	Value     string
 	Weight    int
@@ -41,7 +42,7 @@ type Affinity struct {
 // Spread distributes instances across the values of an attribute, either evenly or according to the percentages in
 // Targets. Any remainder is split among the values not listed in Targets. Weight ranges from 1 to 100.
 type Spread struct {
-	Attribute string
+	Attribute string // required
 	Weight    int
 	Targets   []SpreadTarget `json:",omitempty"`
 }
@@ -49,5 +50,5 @@ type Spread struct {
 // SpreadTarget is the percentage of instances that should run on nodes with a given attribute value.
 type SpreadTarget struct {
 	Value   string
-	Percent int
+	Percent int // percentage of the task's instances
 }

@@ -14,7 +14,7 @@ import (
 // instance of the other task meets the condition. If the condition later becomes false, running instances and their
 // replacements are unaffected.
 type Dependency struct {
-	Task      string // name of the task to wait for
+	Task      string // required; name of the task to wait for
 	Condition string
 	// Timeout limits how long the task waits (see Deadline). Zero means no limit. If the timeout expires, the
 	// deployment fails and the condition isn't rechecked until something else triggers an evaluation of the job.
@@ -39,7 +39,7 @@ func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
 	return since.Add(d.Timeout)
 }
 
-// Dependency conditions. A completed instance satisfies all of them.
+// Values of Dependency.Condition. A completed instance satisfies all of them.
 const (
 	DependRunning  = "running"
 	DependHealthy  = "healthy"

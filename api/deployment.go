@@ -150,7 +150,7 @@ func (d *Deployment) View(text IDText, render func(Reason) string) *DeploymentVi
 	}
 }
 
-// Actions that users can perform on a deployment.
+// Values of DeploymentAction.Action.
 const (
 	DeploymentPause = "pause" // pause a running deployment
 	// Resume a paused deployment, or retry a failed one if its job version is still current.
@@ -171,7 +171,7 @@ const (
 
 // DeploymentAction is a user's request to change a deployment.
 type DeploymentAction struct {
-	Action string // DeploymentPause, DeploymentResume, DeploymentPromote or DeploymentFail
+	Action string // required; DeploymentPause, DeploymentResume, DeploymentPromote or DeploymentFail
 	Reason string `json:",omitempty"` // Reason is stored with the deployment. It is limited to MaxStatusMessage bytes.
 }
 

@@ -44,10 +44,10 @@ func (g *DeviceGroup) Attribute(name string) (value string, ok bool) {
 // DeviceRequest specifies the devices of a given type that each task instance needs. A request is always satisfied from
 // a single group, so the devices are identical.
 type DeviceRequest struct {
-	Type  string
-	Count int // number of devices, at least 1
-	// Share is how much of each device is needed, in thousandths. A value below WholeDevice requests part of a single
-	// device.
+	Type  string // required
+	Count int    // number of devices, at least 1
+	// Share is how much of each device is needed, in thousandths of a device. A value below WholeDevice requests part
+	// of a single device.
 	Share int
 	// Constraints are evaluated against the device group's attributes. See DeviceGroup.Attribute.
 	Constraints []Constraint `json:",omitempty"`
@@ -57,7 +57,7 @@ type DeviceRequest struct {
 type DeviceClaim struct {
 	Type  string
 	ID    string
-	Share int // in thousandths
+	Share int // thousandths of a device
 }
 
 // DeviceUse describes how much of a device is reserved. It is used by the HTTP API and the CLI.

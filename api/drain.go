@@ -90,7 +90,7 @@ type DrainStatus struct {
 	Node     string // node ID
 	NodeName string
 	Drain    *Drain             // nil if the node was never drained or the drain was canceled
-	Left     []DrainingInstance // instances yet to be drained, sorted by name
+	Left     []DrainingInstance // instances yet to be drained, sorted by name; never nil
 	Volumes  []*VolumeMove      `json:",omitempty"` // volumes that are being copied from the node
 	// Stopped names the instances that have not moved but stopped, because their data is on the node.
 	Stopped []string `json:",omitempty"`

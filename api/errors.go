@@ -80,7 +80,7 @@ type Error struct {
 type ErrorDetail struct {
 	File         string
 	Line, Column int
-	Length       int    // never extends past the end of the line; 0 if there is no text to highlight
+	Length       int    // number of characters to highlight, or 0; never extends past the end of the line
 	Message      string // a single line, without the position
 }
 

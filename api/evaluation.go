@@ -21,7 +21,7 @@ func (s EvaluationStatus) Open() bool {
 	return s == EvalPending || s == EvalBlocked || s == EvalWaiting
 }
 
-// Causes of evaluations.
+// Values of Evaluation.Cause and EvaluationView.Cause.
 const (
 	CauseRegister   = "job-register"
 	CauseStop       = "job-stop"
@@ -71,8 +71,8 @@ type Evaluation struct {
 	RejectedIndex uint64    `json:",omitempty"`
 	At            time.Time // creation time, according to the leader's clock
 	ModifiedAt    time.Time
-	CreateIndex   uint64
-	ModifyIndex   uint64
+	CreateIndex   uint64 // Raft index at which it was created
+	ModifyIndex   uint64 // Raft index of the latest change
 }
 
 // NumReserved returns the number of instances that have capacity reserved. Lower-priority jobs cannot use reserved
@@ -100,9 +100,9 @@ func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
 type EvaluationView struct {
 	ID           string
 	Job          string
-	Type         JobType
+	Type         JobType // empty if the request changed nothing
 	Priority     int
-	Cause        string
+	Cause        string // empty if the request changed nothing
 	Node         string `json:",omitempty"`
 	By           string `json:",omitempty"` // user who triggered the evaluation
 	Status       EvaluationStatus
@@ -114,8 +114,8 @@ type EvaluationView struct {
 	WakeAt       time.Time     `json:",omitzero"` // when the job will be reevaluated even if nothing has changed
 	At           time.Time
 	ModifiedAt   time.Time
-	CreateIndex  uint64
-	ModifyIndex  uint64
+	CreateIndex  uint64 // Raft index at which it was created
+	ModifyIndex  uint64 // Raft index of the latest change
 }
 
 // View returns the representation of the evaluation used by the HTTP API and the CLI. Pass wording.Reason as render.

@@ -240,7 +240,7 @@ type EventRequest struct {
 	// Namespace, if set, omits the events of jobs in other namespaces. Node events are not affected.
 	Namespace string
 
-	Topics []Topic // nil selects all topics
+	Topics []Topic // empty selects all topics
 	Job    string  // empty selects all jobs
 	Node   string  // name or ID prefix; empty selects all nodes
 	// After, if set, limits the results to events with a higher index. The request fails with CodeTooOld if any of

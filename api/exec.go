@@ -22,7 +22,7 @@ type ExecRequest struct {
 // CopyRequest copies a file or directory as a tar archive. The archive's first entry is that file or directory, and all
 // other entries are below it.
 type CopyRequest struct {
-	Path string // in the instance; a relative path starts at its working directory
+	Path string // required; in the instance; a relative path starts at its working directory
 	// In reads the archive from stdin. If Path is a directory, the copy goes into it. Otherwise, it gets that name.
 	// Without In, Path is written to stdout.
 	In bool `json:",omitempty"`

@@ -2,7 +2,7 @@ package api
 
 // Forecast predicts the effects of a submission.
 type Forecast struct {
-	Jobs []JobForecast // in file order
+	Jobs []JobForecast // in file order; never nil
 	// CheckIndex can be passed as Submission.CheckIndex to make the submission fail if any of its jobs has changed
 	// since the forecast.
 	CheckIndex uint64
@@ -23,11 +23,11 @@ func (f *Forecast) Changes() bool {
 // JobForecast describes how a submission would affect a single job.
 type JobForecast struct {
 	Name        string
-	Version     uint64 // version the job would be assigned
-	ModifyIndex uint64 // current modify index; 0 if the job does not exist
-	Changed     bool   // false if the submitted job equals the current version
-	Starts      bool   `json:",omitempty"` // the job is stopped and would be restarted
-	Diff        *Diff
+	Version     uint64         // version the job would be assigned
+	ModifyIndex uint64         // current modify index; 0 if the job does not exist
+	Changed     bool           // false if the submitted job equals the current version
+	Starts      bool           `json:",omitempty"` // the job is stopped and would be restarted
+	Diff        *Diff          // never nil
 	Tasks       []TaskForecast `json:",omitempty"` // Tasks is sorted by name and includes tasks that would be removed.
 	Message     string         `json:",omitempty"` // other notes from the scheduler
 	RawMessage  Reason         `json:"-"`          // the codes that Message is rendered from
@@ -40,7 +40,7 @@ type JobForecast struct {
 	NewVolumes []NewVolume `json:",omitempty"`
 }
 
-// Effects that a change can have on a task's running instances.
+// Values of TaskForecast.Effect, which says what a change does to a task's running instances.
 const (
 	EffectNone        = "none"        // not affected
 	EffectCreate      = "create"      // the task is new
@@ -53,7 +53,7 @@ const (
 type TaskForecast struct {
 	Task        string
 	Effect      string
-	Wanted      int
+	Wanted      int          // desired number of instances
 	Keep        int          // instances that do not change
 	InPlace     int          // instances that are updated without a restart
 	Place       int          // new instances

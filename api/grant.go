@@ -67,8 +67,8 @@ const maxGrantDuration = 10 * 365 * 24 * time.Hour
 
 // GrantRequest creates a grant, or updates the expiry time of an existing one.
 type GrantRequest struct {
-	Who       string
-	Role      AccessRole
+	Who       string        // required; as in Grant.Who
+	Role      AccessRole    // required
 	Namespace string        `json:",omitempty"` // default: all namespaces
 	For       time.Duration `json:",omitempty"` // default: permanent
 }
@@ -96,7 +96,7 @@ func checkGrantNamespace(namespace string) error {
 // who is left without a role is removed: their logins end, and so do the invitations and service tokens that they
 // sponsored.
 type RevokeRequest struct {
-	Who        string
+	Who        string     // required; as in Grant.Who
 	Role       AccessRole `json:",omitempty"`
 	Namespace  string     `json:",omitempty"` // "*" selects the grants for all namespaces
 	KeepTokens bool       `json:",omitempty"` // don't revoke the service tokens of a removed person
@@ -136,9 +136,9 @@ type Sponsored struct {
 
 // AccessQuery asks whether a subject has a capability.
 type AccessQuery struct {
-	Who        string
-	Capability Capability
-	Namespace  string // may be AllNamespaces
+	Who        string     // required; as in Grant.Who
+	Capability Capability // required; what they want to do
+	Namespace  string     // empty asks about all namespaces
 }
 
 // Check validates all fields except Who.

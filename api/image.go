@@ -30,8 +30,8 @@ type Images interface {
 
 // Blob identifies an image's configuration or one of its uncompressed layers.
 type Blob struct {
-	Digest string // "sha256:" followed by 64 hexadecimal digits
-	Size   int64
+	Digest string // required; "sha256:" followed by 64 hexadecimal digits
+	Size   int64  // required; bytes
 }
 
 // BlobUpload is the progress of an upload.
@@ -43,7 +43,7 @@ type BlobUpload struct {
 // ImageManifest lists the blobs of an image. The digest of the configuration identifies the whole image, because the
 // configuration contains the digests of the layers.
 type ImageManifest struct {
-	Config Blob
+	Config Blob   // required
 	Layers []Blob // base layer first
 }
 
@@ -71,8 +71,8 @@ func (m ImageManifest) Size() (size int64) {
 
 // ImagePush describes an image to add to the store.
 type ImagePush struct {
-	Namespace string
-	Name      string // without ClusterImagePrefix
+	Namespace string // required
+	Name      string // required; without ClusterImagePrefix
 	// Tag is optional. An image without a tag is removed once no retained job version uses it.
 	Tag string `json:",omitempty"`
 	ImageManifest
@@ -110,8 +110,8 @@ type ImageView struct {
 
 // ImageRemoval selects the image to delete.
 type ImageRemoval struct {
-	Namespace string
-	Image     string // name:tag, or a unique prefix of the digest
+	Namespace string // required
+	Image     string // required; name:tag, or a unique prefix of the digest
 }
 
 // Limits for the images in the cluster's store. Sizes are in bytes, before compression.

@@ -22,7 +22,7 @@ func (t JobType) Completes() bool { return t == JobBatch || t == JobSysbatch }
 // than a fixed count. For such jobs, each instance number is tied to a node for that node's lifetime.
 func (t JobType) EveryNode() bool { return t == JobSystem || t == JobSysbatch }
 
-// Scheduling algorithms accepted by the scheduler setting in jobs and in the server configuration.
+// Scheduling algorithms: the values of Job.Scheduler, and of the same setting in the server configuration.
 const (
 	AlgorithmBinpack    = "binpack"
 	AlgorithmSpread     = "spread"
@@ -39,14 +39,14 @@ func Algorithms() []string {
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the
 // rest when the job is registered.
 type Job struct {
-	Name        string // includes the namespace, as in shop:web, except in the default namespace
-	Type        JobType
-	Datacenters []string // empty means all datacenters
-	Priority    int
+	Name        string            // required; includes the namespace, as in shop:web, except in the default namespace
+	Type        JobType           // defaults to JobService
+	Datacenters []string          // empty means all datacenters
+	Priority    int               // from MinPriority to MaxPriority; defaults to DefaultPriority
 	Meta        map[string]string `json:",omitempty"`
 	Scheduler   string            `json:",omitempty"` // scheduling algorithm; empty uses the server default
 	Periodic    *Periodic         `json:",omitempty"` // nil unless the job runs on a schedule
-	Tasks       []*Task           // sorted by name
+	Tasks       []*Task           // required; sorted by name; never empty
 
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
@@ -78,8 +78,8 @@ type Job struct {
 	Stable      bool     `json:",omitempty"`
 	Tags        []string `json:",omitempty"` // Tags is sorted. Tagged versions are never garbage collected.
 	Source      *Source  `json:",omitempty"` // nil if the job was submitted as JSON, or with other namespaces
-	CreateIndex uint64
-	ModifyIndex uint64 // ModifyIndex only advances when the job is changed, scaled or stopped.
+	CreateIndex uint64   // Raft index at which it was created
+	ModifyIndex uint64   // ModifyIndex only advances when the job is changed, scaled or stopped.
 }
 
 // Task returns the task with the given name, or nil if there is none.

@@ -35,20 +35,21 @@ const FilterProblems = "problems"
 
 // JobFilter selects and sorts jobs. Empty fields match everything.
 type JobFilter struct {
-	Namespace string
+	Namespace string // empty selects all namespaces
 	Status    string // a job status or FilterProblems
 	Search    string // case-insensitive substring of the name
 	// Parent selects the children of the named job. If it is empty, child jobs are omitted, because there can be tens
 	// of thousands of them.
 	Parent string
-	Sort   string
+	Sort   string // SortStatus, SortName or SortSubmitted
 }
 
 // JobPage is a page of the job list.
 type JobPage struct {
-	Jobs  []JobRow
-	Total int // number of jobs that match the filter
+	Jobs  []JobRow // never nil
+	Total int      // number of jobs that match the filter
 	// Statuses counts the jobs by status, and Problems counts those that need attention. Both ignore JobFilter.Status.
+	// It is never nil.
 	Statuses map[string]int
 	Problems int
 	// Namespaces lists the namespaces that have jobs, in order. It ignores the filter.
@@ -71,7 +72,7 @@ type JobOverview struct {
 	JobRow
 	SubmittedBy   string          `json:",omitempty"`
 	Origin        string          `json:",omitempty"` // file name, or how the version was derived from another one
-	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances
+	Tasks         []TaskOverview  // sorted by name; includes removed tasks that still have instances; never nil
 	Deployment    *DeploymentView `json:",omitempty"` // deployment of the current version
 	RevertTo      uint64          `json:",omitempty"` // version to revert to by default, if any
 	Periodic      *Periodic       `json:",omitempty"`
@@ -89,13 +90,13 @@ type TaskOverview struct {
 	Count   int                   // the task's count; 0 if it runs on every node or was removed
 	Runs    string                `json:",omitempty"` // the image or the command
 	Removed bool                  `json:",omitempty"`
-	States  map[InstanceState]int // slot counts, keyed by the state of each slot's current instance
+	States  map[InstanceState]int // slot counts, keyed by the state of each slot's current instance; never nil
 	Slots   []SlotState           `json:",omitempty"` // see MaxShownSlots
 }
 
 // SlotState is the state of a slot's current instance.
 type SlotState struct {
-	Slot  int
+	Slot  int // the number in web[2]
 	State InstanceState
 }
 
@@ -108,25 +109,25 @@ type JobAddress struct {
 
 // InstanceFilter selects and sorts the instances of a job. Empty fields match everything.
 type InstanceFilter struct {
-	Task  string
-	Slot  *int
-	State InstanceState
-	Node  string // substring of the node name; an exact match selects only that node
-	Sort  string
+	Task  string        // name of one of the job's tasks
+	Slot  *int          // the number in web[2]
+	State InstanceState // empty selects all states
+	Node  string        // substring of the node name; an exact match selects only that node
+	Sort  string        // SortStatus or SortName
 }
 
 // InstancePage is a page of a job's instances. While an instance is being replaced, its slot appears twice.
 type InstancePage struct {
-	Instances []Instance
+	Instances []Instance            // never nil
 	Total     int                   // number of instances that match the filter
-	States    map[InstanceState]int // number of instances by state, ignoring InstanceFilter.State
+	States    map[InstanceState]int // number of instances by state, ignoring InstanceFilter.State; never nil
 }
 
 // Instance is a row in an InstancePage. For an unplaced instance, only the first four fields are set.
 type Instance struct {
 	Name      string
 	Task      string
-	Slot      int
+	Slot      int // the number in web[2]
 	State     InstanceState
 	ID        string    `json:",omitempty"` // allocation ID
 	Node      string    `json:",omitempty"` // node name
@@ -140,17 +141,17 @@ type Instance struct {
 
 // LanePage is a page of a job's slots, sorted like an InstancePage.
 type LanePage struct {
-	Lanes []Lane
-	Total int // number of slots that match the filter
+	Lanes []Lane // never nil
+	Total int    // number of slots that match the filter
 }
 
 // Lane is the history of a slot. The servers keep the last three terminated instances of each slot.
 type Lane struct {
 	Name      string
 	Task      string
-	Slot      int
+	Slot      int            // the number in web[2]
 	State     InstanceState  // state of the current instance
-	Instances []LaneInstance // oldest first
+	Instances []LaneInstance // oldest first; never nil
 }
 
 // LaneInstance describes the lifetime of an instance. All times come from the leader's clock.
@@ -167,7 +168,7 @@ type LaneInstance struct {
 
 // ChangePage is a page of a job's versions.
 type ChangePage struct {
-	Versions []VersionChange
+	Versions []VersionChange // never nil
 	Total    int
 }
 

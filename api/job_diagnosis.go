@@ -24,7 +24,7 @@ type JobDiagnosis struct {
 // TaskDiagnosis is the per-task section of a JobDiagnosis.
 type TaskDiagnosis struct {
 	Task      string
-	Wanted    int
+	Wanted    int             // desired number of instances
 	Algorithm string          // scheduling algorithm; "" if the task runs on every node
 	Filters   []Filter        // filters in evaluation order
 	Nodes     []NodeDiagnosis // sorted by ID
@@ -50,10 +50,10 @@ type NodeDiagnosis struct {
 // Score measures how suitable a node is for a new instance. Higher is better. Scores from different algorithms are not
 // comparable.
 type Score struct {
-	Total     float64
-	Algorithm float64 // the algorithm's contribution to Total
-	Affinity  float64 `json:",omitempty"`
-	Spread    float64 `json:",omitempty"` // penalty from the task's spreads; never positive
+	Total     float64 // the node's score
+	Algorithm float64 // the algorithm's part of the score
+	Affinity  float64 `json:",omitempty"` // the affinities' part of the score
+	Spread    float64 `json:",omitempty"` // the spreads' part of the score; never positive
 }
 
 // InstanceReason explains why an instance was placed, including what triggered its evaluation. Reasons are reported
@@ -66,10 +66,10 @@ type InstanceReason struct {
 	Desired    Desired
 	Phase      Phase
 	At         time.Time // when the instance was placed
-	Evaluation string
-	Cause      string `json:",omitempty"` // evaluation trigger; empty if the evaluation was garbage collected
-	CauseNode  string `json:",omitempty"` // name of the node that triggered the evaluation
-	CauseText  string `json:",omitempty"` // human-readable details of the cause
-	Replaces   string `json:",omitempty"` // ID of the allocation that this one replaced
-	Message    string `json:",omitempty"` // latest status message, if the instance is not running
+	Evaluation string    // ID of the evaluation that placed it
+	Cause      string    `json:",omitempty"` // evaluation trigger; empty if the evaluation was garbage collected
+	CauseNode  string    `json:",omitempty"` // name of the node that triggered the evaluation
+	CauseText  string    `json:",omitempty"` // human-readable details of the cause
+	Replaces   string    `json:",omitempty"` // ID of the allocation that this one replaced
+	Message    string    `json:",omitempty"` // latest status message, if the instance is not running
 }

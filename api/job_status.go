@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Job statuses. A job's status is its health: fsm.Snapshot.Summary computes it, and every screen shows it unchanged.
+// Values of JobSummary.Status. A job's status is its health: fsm.Snapshot.Summary computes it, and every screen shows
+// it unchanged.
 const (
 	JobPending   = "pending"   // no instance is healthy, and some have yet to be placed or started
 	JobStarting  = "starting"  // some instances are not healthy yet, but nothing has gone wrong
@@ -95,7 +96,7 @@ type JobSummary struct {
 	Type        JobType
 	Priority    int
 	Version     uint64
-	Status      string // one of the statuses above
+	Status      string // the job's health
 	Stopped     bool
 	Desired     int // desired number of instances across all tasks
 	Counts      PhaseCounts
@@ -104,7 +105,7 @@ type JobSummary struct {
 	Failing     int `json:",omitempty"` // instances that crashed or failed to start, and have not been healthy since
 	Answering   int `json:",omitempty"` // those of Counts.Unknown that still answer, and so count as healthy
 	SubmittedAt time.Time
-	CreateIndex uint64
+	CreateIndex uint64 // Raft index at which it was created
 	ModifyIndex uint64
 	// Unconfirmed counts those of Counts.Running whose nodes are not connected, as after a restore of the cluster. Only
 	// the leader knows it, and only Jobs.ListJobs and Jobs.Job set it.
@@ -130,7 +131,7 @@ type PhaseCounts struct {
 
 // JobStatus contains everything that `task status NAME` shows.
 type JobStatus struct {
-	Job         *Job
+	Job         *Job // never nil
 	Summary     JobSummary
 	Readiness   Readiness
 	Allocations []*Allocation   // sorted by task and instance number, current instance first

@@ -17,7 +17,7 @@ const (
 
 // Revision is one version in a job's history.
 type Revision struct {
-	Job  *Job  // sensitive values are redacted
+	Job  *Job  // sensitive values are redacted; never nil
 	Diff *Diff `json:",omitempty"` // changes since the previous retained version; nil if there is none
 	// ImageRemoved means that an image or artifact has made room for newer ones, so a revert would be refused.
 	ImageRemoved bool `json:",omitempty"`
@@ -26,8 +26,8 @@ type Revision struct {
 // TagRequest adds or removes a tag on a job version.
 type TagRequest struct {
 	Version string `json:",omitempty"` // number, tag, VersionCurrent or VersionPrevious; empty if Remove is set
-	Tag     string
-	Remove  bool `json:",omitempty"`
+	Tag     string // required
+	Remove  bool   `json:",omitempty"`
 }
 
 // RevertRequest reverts a job to an earlier version.

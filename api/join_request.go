@@ -75,6 +75,6 @@ type WaitingMachine struct {
 
 // AcceptRequest is the body of POST /v1/trust/accept.
 type AcceptRequest struct {
-	Code string
-	Role Role // defaults to RoleClient
+	Code string // required
+	Role Role   // defaults to RoleClient
 }

@@ -7,7 +7,7 @@ const MaxMaintenancePage = 128 << 10
 
 // MaintenanceRequest starts or ends maintenance for a job's routes on one host.
 type MaintenanceRequest struct {
-	Host string // as in Route.Host
+	Host string // required; as in Route.Host
 	On   bool
 	Page string `json:",omitempty"` // HTML; "" for the default page
 }

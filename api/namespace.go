@@ -21,7 +21,8 @@ type Namespaces interface {
 type Namespace struct {
 	Name string
 	Jobs int // includes stopped jobs
-	// StoredBytes is what the namespace's jobs, instances, secrets and image names take in the state; see Quota.Stored.
+	// StoredBytes is how many bytes the namespace's jobs, instances, secrets and image names take in the state; see
+	// Quota.Stored.
 	StoredBytes int64 `json:",omitempty"`
 	QuotaStatus
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota

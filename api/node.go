@@ -70,8 +70,8 @@ type Node struct {
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked
 	// lost.
 	Disconnection *Disconnection `json:",omitempty"`
-	CreateIndex   uint64
-	ModifyIndex   uint64
+	CreateIndex   uint64         // Raft index at which it was created
+	ModifyIndex   uint64         // Raft index of the latest change
 }
 
 // NodeState combines a node's status and eligibility into a single value.
@@ -79,6 +79,9 @@ type NodeState string
 
 // If a node is initializing or down, its state is the same as its NodeStatus.
 const (
+	NodeStateInitializing = NodeState(NodeInitializing)
+	NodeStateDown         = NodeState(NodeDown)
+
 	NodeStateReady      NodeState = "ready"
 	NodeStateDraining   NodeState = "draining"
 	NodeStateDrained    NodeState = "drained"
@@ -218,13 +221,13 @@ func (n *Node) Ready() bool { return n.Status == NodeReady && !n.Ineligible }
 // NodeLoad is a machine's measured resource usage. It is kept only in memory on the leader. The scheduler may use the
 // load to rank nodes but not to exclude them.
 type NodeLoad struct {
-	CPU          int64 // machine-wide CPU usage, in thousandths of a core
-	CPUTotal     int64 // in thousandths of a core
-	Memory       int64 // used memory in MiB (total minus available)
-	MemoryTotal  int64
-	Disk         int64 // space used on the file system containing the data directory, in MiB
-	DiskTotal    int64
-	Load1, Load5 float64
+	CPU          int64   // machine-wide CPU usage, in thousandths of a core
+	CPUTotal     int64   // in thousandths of a core
+	Memory       int64   // used memory in MiB (total minus available)
+	MemoryTotal  int64   // MiB
+	Disk         int64   // space used on the file system containing the data directory, in MiB
+	DiskTotal    int64   // MiB
+	Load1, Load5 float64 // load average: the number of runnable processes over 1 and 5 minutes
 	Uptime       time.Duration
 }
 
@@ -249,7 +252,9 @@ type NodeView struct {
 }
 
 // NodeRename is a request to change a node's name.
-type NodeRename struct{ Name string }
+type NodeRename struct {
+	Name string // required
+}
 
 // Check returns an error if the request is invalid.
 func (r NodeRename) Check() error {
@@ -325,23 +330,26 @@ func CheckAttribute(name string) error {
 // NodeMap is a compact summary of all nodes, sorted by name. Each field has one entry per node. This columnar layout
 // compresses much better than rows, because similar values are adjacent.
 type NodeMap struct {
-	Name []string
+	Name []string // never nil
 	// ID is "" unless another node has the same name. IDs are random and don't compress, so they would take up more
-	// space than all other columns combined.
+	// space than all other columns combined. It is never nil.
 	ID         []string
-	Datacenter []string
-	Version    []string
-	State      []NodeState
-	Problem    []string // the node's first problem, or ""
+	Datacenter []string    // never nil
+	Version    []string    // never nil
+	State      []NodeState // never nil
+	Problem    []string    // the node's first problem, or ""; never nil
 	Total      ResourceColumns
 	Held       ResourceColumns // reserved by instances in all namespaces
-	Instances  []int           // number of non-terminal instances in all namespaces
+	Instances  []int           // number of non-terminal instances in all namespaces; never nil
 	// JobInstances is the number of non-terminal instances of the requested job. It is nil if no job was requested.
 	JobInstances []int `json:",omitempty"`
 }
 
 // ResourceColumns is a list of Resources, stored as one column per resource.
-type ResourceColumns struct{ CPU, Memory, Disk []int64 }
+type ResourceColumns struct {
+	CPU          []int64 // thousandths of a core; never nil
+	Memory, Disk []int64 // MiB; never nil
+}
 
 // NewResourceColumns returns columns for n entries.
 func NewResourceColumns(n int) ResourceColumns {

@@ -46,7 +46,7 @@ type Parameterized struct {
 
 // DispatchPayload makes the dispatch payload available to a task's instances as a file.
 type DispatchPayload struct {
-	File string // file name without a directory; CUBE_PAYLOAD_FILE contains the full path
+	File string // required; file name without a directory; CUBE_PAYLOAD_FILE contains the full path
 }
 
 // DispatchRequest is a request to launch a parameterized or periodic job immediately. For parameterized jobs, it also

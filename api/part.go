@@ -24,8 +24,8 @@ func PartKinds() []PartKind { return []PartKind{KindPrestart, KindSidecar, KindP
 // TaskPart is a sidecar or lifecycle hook. It is placed together with the task's main container and shares the
 // instance's ports.
 type TaskPart struct {
-	Name      string
-	Kind      PartKind
+	Name      string            // required
+	Kind      PartKind          // required
 	Image     string            `json:",omitempty"` // if empty, the task's image is used; see ImageIn
 	Command   string            `json:",omitempty"`
 	Args      []string          `json:",omitempty"`
@@ -230,8 +230,8 @@ type PartStatus struct {
 	Phase      Phase
 	Restarts   int       `json:",omitempty"`
 	ExitCode   *int      `json:",omitempty"` // exit code of the latest run
-	Signal     int       `json:",omitempty"`
-	OOM        bool      `json:",omitempty"`
+	Signal     int       `json:",omitempty"` // the signal that ended the latest run
+	OOM        bool      `json:",omitempty"` // the latest run was killed for lack of memory
 	Message    string    `json:",omitempty"`
 	StartedAt  time.Time // zero if it never started
 	FinishedAt time.Time // zero if it has not finished

@@ -18,7 +18,7 @@ const (
 // periodic job itself has no instances.
 type Periodic struct {
 	// Crons holds the cron expressions (see package cron). If several are due at the same time, the job is launched
-	// only once.
+	// only once. It is required. It is never empty.
 	Crons           []string
 	TimeZone        string `json:",omitempty"` // IANA name; defaults to UTC
 	ProhibitOverlap bool   `json:",omitempty"` // skip a launch if the previous one is still running

@@ -83,9 +83,9 @@ type FilterResult struct {
 	Filter
 	Wanted Reason `json:",omitempty"`
 	Seen   Reason `json:",omitempty"` // distinct values found, most frequent first
-	Need   int64  `json:",omitempty"` // amount requested per instance
-	Least  int64  `json:",omitempty"` // smallest amount available across the nodes
-	Most   int64  `json:",omitempty"` // largest amount available across the nodes
+	Need   int64  `json:",omitempty"` // amount requested per instance; the unit depends on Kind
+	Least  int64  `json:",omitempty"` // smallest amount available across the nodes; the unit depends on Kind
+	Most   int64  `json:",omitempty"` // largest amount available across the nodes; the unit depends on Kind
 }
 
 // FilterCount is the number of nodes that a filter rejected.

@@ -36,7 +36,7 @@ type PlacementReport struct {
 // NodeGroup is a set of nodes that are ruled out by the same filters.
 type NodeGroup struct {
 	Nodes    int
-	Examples []string // the names of the first few nodes
+	Examples []string // the names of the first few nodes; never nil
 	Reasons  []string // one per filter, with the range of values found on the nodes
 }
 
@@ -44,16 +44,16 @@ type NodeGroup struct {
 type Candidate struct {
 	Name      string
 	Instances int         // number of instances of the task on the node
-	Score     *float64    `json:",omitempty"` // nil if the node is ruled out
+	Score     *float64    `json:",omitempty"` // a higher score is better; nil if the node is ruled out
 	Reasons   []string    // all reasons the node is ruled out, or a description of how well it fits
 	Remedy    string      `json:",omitempty"` // see NodeDiagnosis.Remedy
 	Shortages []Shortfall `json:",omitempty"`
 }
 
-// Shortfall describes a resource that a node doesn't have enough of. See FilterKind for the units.
+// Shortfall describes a resource that a node doesn't have enough of.
 type Shortfall struct {
 	Resource   FilterKind
-	Need, Free int64
+	Need, Free int64 // the unit depends on Resource
 }
 
 // PlacedInstance explains why an instance was placed.

@@ -9,10 +9,10 @@ import (
 
 // Port is a port that a task listens on.
 type Port struct {
-	Label  string
-	To     int `json:",omitempty"` // port in the container; defaults to the host port
-	Static int `json:",omitempty"` // host port; 0 requests a dynamic port
-	At     int `json:",omitempty"` // port that other tasks connect to; defaults to To, then Static
+	Label  string // required
+	To     int    `json:",omitempty"` // port in the container; defaults to the host port
+	Static int    `json:",omitempty"` // host port; 0 requests a dynamic port
+	At     int    `json:",omitempty"` // port that other tasks connect to; defaults to To, then Static
 
 	// Public opens the host port to everyone. It is nil if the task file doesn't say; read it with IsPublic.
 	Public *bool `json:",omitempty"`

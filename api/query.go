@@ -11,7 +11,8 @@ type Query struct {
 	// Stale allows any server to answer, not just the leader. The data may then be out of date.
 	Stale  bool
 	Prefix string // Prefix limits a list to the items whose ID or name starts with this string.
-	// Offset and Limit select a page of a list. Only some methods support paging; see each method's documentation.
+	// Offset and Limit select a page of a list: how many items to skip, and how many to return, up to MaxPageSize. Not
+	// all lists support paging.
 	Offset, Limit int
 	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
 	// then, identical requests can join the query and share its result. Awake is not sent over the network.

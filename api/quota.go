@@ -12,7 +12,7 @@ import (
 type Quota struct {
 	CPU       *int64 `json:",omitempty"` // thousandths of a core
 	Memory    *int64 `json:",omitempty"` // MiB
-	Instances *int64 `json:",omitempty"`
+	Instances *int64 `json:",omitempty"` // number of non-terminal instances
 	// Stored limits the MiB that the namespace's jobs, secrets and image names take in the state. Unlike the other
 	// limits, it has a default; see StoredLimit.
 	Stored *int64 `json:",omitempty"`
@@ -64,9 +64,12 @@ func (q Quota) StoredLimit(namespace string) int64 {
 	return 64 << 20 // about a thousand ordinary jobs with ten versions each
 }
 
-// QuotaUsage is the total amount of resources reserved by a set of non-terminal instances. It uses the same units as
-// Quota.
-type QuotaUsage struct{ CPU, Memory, Instances int64 }
+// QuotaUsage is the total amount of resources reserved by a set of non-terminal instances.
+type QuotaUsage struct {
+	CPU       int64 // thousandths of a core
+	Memory    int64 // MiB
+	Instances int64 // number of non-terminal instances
+}
 
 // Add returns the sum of u and o.
 func (u QuotaUsage) Add(o QuotaUsage) QuotaUsage {

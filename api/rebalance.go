@@ -66,7 +66,9 @@ type Move struct {
 func (m *Move) InProgress() bool { return m.Stage == MoveActive || m.Stage == MoveUndone }
 
 // RebalanceRequest starts or previews a rebalance.
-type RebalanceRequest struct{ Budget RebalanceBudget } // defaults to DefaultRebalanceBudget
+type RebalanceRequest struct {
+	Budget RebalanceBudget // defaults to DefaultRebalanceBudget
+}
 
 // Check applies the default budget if none is set, then validates the request.
 func (r *RebalanceRequest) Check() error {
@@ -80,7 +82,7 @@ func (r *RebalanceRequest) Check() error {
 type RebalancePlan struct {
 	Summary   string        // one line, such as "2 moves"
 	Algorithm string        // default scheduling algorithm
-	Moves     []PlannedMove // sorted by gain, highest first
+	Moves     []PlannedMove // sorted by gain, highest first; never nil
 	// More indicates that running another rebalance might move additional instances.
 	More   bool          `json:",omitempty"`
 	Nodes  []NodeOutcome // source and destination nodes, highest utilization first
@@ -93,11 +95,11 @@ type RebalancePlan struct {
 
 // PlannedMove is a move that a rebalance would make.
 type PlannedMove struct {
-	Allocation string // allocation ID
-	Name       string // e.g. web[3]
-	From, To   string // node names
-	Gain       float64
-	Why        string // breakdown of the gain, such as "binpack +31, affinity +50"
+	Allocation string  // allocation ID
+	Name       string  // e.g. web[3]
+	From, To   string  // node names
+	Gain       float64 // in points; see RebalanceBudget.MinGain
+	Why        string  // breakdown of the gain, such as "binpack +31, affinity +50"
 }
 
 // Levels summarizes utilization across all ready, eligible nodes. A node's utilization is that of its most heavily used
@@ -121,7 +123,7 @@ type RebalanceStatus struct {
 	StartedAt time.Time      `json:",omitzero"`
 	EndedAt   time.Time      `json:",omitzero"`
 	Budget    RebalanceBudget
-	Moves     []MoveView
+	Moves     []MoveView // never nil
 	// QuietUntil is the end of the current quiet hours. It is only set while automatic rebalancing is paused for quiet
 	// hours.
 	QuietUntil time.Time `json:",omitzero"`
@@ -129,10 +131,10 @@ type RebalanceStatus struct {
 
 // MoveView is the API representation of a move.
 type MoveView struct {
-	Allocation string // allocation ID
-	Name       string // e.g. web[3]
-	From, To   string // node names
-	Gain       float64
+	Allocation string  // allocation ID
+	Name       string  // e.g. web[3]
+	From, To   string  // node names
+	Gain       float64 // in points; see RebalanceBudget.MinGain
 	Stage      MoveStage
 	Successor  string       `json:",omitempty"` // ID of the replacement allocation; "" until it is placed
 	Phase      Phase        // phase of the replacement

@@ -10,7 +10,7 @@ import (
 
 // Route makes a task reachable over HTTP from outside the cluster.
 type Route struct {
-	Host string // in lower case; "*.example.com" matches one additional label
+	Host string // required; in lower case; "*.example.com" matches one additional label
 	Path string `json:",omitempty"` // path prefix such as "/shop", matched by segment; "" matches all
 	Port string `json:",omitempty"` // port label; "" only for redirects
 
@@ -31,8 +31,8 @@ type Route struct {
 	Password  string        `json:",omitempty"` // a SecretPlaceholder, never the password itself
 	From      []string      `json:",omitempty"` // networks that may send requests, as in Expose.From
 	RateLimit string        `json:",omitempty"` // for each client address and edge, such as "600/m"; see Rate
-	Compress  bool          `json:",omitempty"`
-	AccessLog bool          `json:",omitempty"`
+	Compress  bool          `json:",omitempty"` // compress responses
+	AccessLog bool          `json:",omitempty"` // the edges keep the latest requests
 }
 
 // DefaultRouteTimeout is long enough for exports and long polls. Edges notice a dead machine much sooner.

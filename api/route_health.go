@@ -30,7 +30,7 @@ func (o RequestOutcome) Failed() bool {
 type RouteFailure struct {
 	Route   string // see RouteClaim.Name
 	Cause   RequestOutcome
-	Percent int    // of the recent requests at Edge, roughly
+	Percent int    // rough percentage of the recent requests at Edge
 	Edge    string // name of the node that sees the most failures
 	Down    bool   `json:",omitempty"` // as far as Cube knows, no visitor is served
 }

@@ -39,7 +39,7 @@ type Scale struct {
 
 // ScaleSchedule overrides a policy's Min and Max each time the cron expression fires.
 type ScaleSchedule struct {
-	Cron     string
+	Cron     string // required
 	Min, Max int
 }
 

@@ -6,9 +6,17 @@ const MaxSearchResults = 10
 // MaxSearchText is the maximum length of a search string in bytes.
 const MaxSearchText = 256
 
+// Values of SearchResult.Kind.
+const (
+	SearchJob      = "job"
+	SearchNode     = "node"
+	SearchInstance = "instance"
+	SearchRoute    = "route"
+)
+
 // SearchResult is an object that matches a search.
 type SearchResult struct {
-	Kind   string // "job", "node", "instance" or "route"
+	Kind   string
 	Name   string
 	ID     string `json:",omitempty"` // for nodes and instances
 	Job    string `json:",omitempty"` // for instances and routes

@@ -19,14 +19,14 @@ type Assumption struct {
 
 // ScaleAssumption is a hypothetical change to a task's count.
 type ScaleAssumption struct {
-	Job   string
+	Job   string // required
 	Task  string `json:",omitempty"` // Task may be omitted if the job has only one task.
 	Count int
 }
 
 // SimulationRequest asks what would happen after a series of changes.
 type SimulationRequest struct {
-	Changes []Assumption // applied in order
+	Changes []Assumption // required; applied in order
 }
 
 // Check returns an error if the request is invalid.
@@ -132,7 +132,10 @@ type NodeOutcome struct {
 }
 
 // Fill holds reserved resources and total capacity.
-type Fill struct{ Held, Total Resources }
+type Fill struct {
+	Held  Resources // reserved by instances
+	Total Resources
+}
 
 // Fullest finds the most heavily used resource. It returns the percentage that is reserved and the resource's name. The
 // percentage is 0 if there are no resources.

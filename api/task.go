@@ -8,9 +8,9 @@ import (
 // Task is a unit of work within a job. Stored tasks are canonicalized, so all defaults are filled in. Keys omitted from
 // a task file or JSON take their values from DefaultTask.
 type Task struct {
-	Name        string
-	Count       int
-	Driver      string
+	Name        string            // required
+	Count       int               // number of instances; defaults to 1
+	Driver      string            // defaults to DefaultDriver
 	Image       string            `json:",omitempty"`
 	Command     string            `json:",omitempty"`
 	Args        []string          `json:",omitempty"`

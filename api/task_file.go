@@ -13,7 +13,7 @@ type TaskFiles interface {
 
 // TaskFile is the text of a task file.
 type TaskFile struct {
-	Source   string
+	Source   string // the text of the file
 	FileName string `json:",omitempty"` // only used in errors
 }
 

@@ -32,7 +32,7 @@ const (
 // Template is a read-only file that the node renders and keeps in memory. A secret block in a task file is shorthand
 // for a template that contains only the secret.
 type Template struct {
-	Destination string // absolute path in the container
+	Destination string // required; absolute path in the container
 	Data        string // may contain runtime variables and references to secrets
 	Mode        string `json:",omitempty"` // permissions in octal, such as "0400"; see FileMode
 	// Owner is "user" or "user:group", as numbers or as names from the image. If only Mode is set, the file belongs to

@@ -71,7 +71,7 @@ func (t *Token) Expired(now time.Time) bool { return !now.Before(t.Expires) }
 
 // TokenRequest is a request to create a service token or invite a user. An invited user is granted the role on login.
 type TokenRequest struct {
-	Name      string
+	Name      string        // required
 	Role      AccessRole    `json:",omitempty"` // optional for a person who already has a role
 	Namespace string        `json:",omitempty"` // default: all namespaces
 	For       time.Duration `json:",omitempty"` // default: 90 days for a token, 1 hour for an invitation

@@ -32,7 +32,7 @@ type AllocationUsage struct {
 
 // UsageQuery selects running instances by job, node or allocation. An instance is included if it matches any of these.
 type UsageQuery struct {
-	Jobs        []string
+	Jobs        []string // job names
 	Nodes       []string // IDs or unique prefixes
 	Allocations []string // IDs or unique prefixes
 	// Stale allows any server to respond. The report then covers only the nodes connected to that server.

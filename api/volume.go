@@ -60,7 +60,7 @@ func (v *NodeVolume) Access() string {
 
 // VolumeRequest is a task's request to mount a volume. The task's instances run only on nodes that have the volume.
 type VolumeRequest struct {
-	Name        string // name within the task
+	Name        string // required; name within the task
 	Source      string // name of the volume on the node; defaults to Name
 	Destination string `json:",omitempty"` // path in the container; not used by raw_exec
 	Access      string // default: AccessSingleWriter
@@ -90,7 +90,7 @@ func (t *Task) canonicalizeVolumes() {
 	}
 }
 
-// Access modes. Any number of instances can read a volume.
+// Values of VolumeRequest.Access and VolumeOrder.Access. Any number of instances can read a volume.
 const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well

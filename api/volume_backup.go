@@ -63,10 +63,10 @@ type VolumeBackup struct {
 	Volume   string
 	Instance string // such as db[0]
 	NodeName string
-	Time     time.Time // when the backup started, by the leader's clock
-	Expires  time.Time // it is never deleted before this time
-	Dump     bool      `json:",omitempty"` // the backup is the output of VolumeBackupPolicy.Command
-	Files    int64
+	Time     time.Time     // when the backup started, by the leader's clock
+	Expires  time.Time     // it is never deleted before this time
+	Dump     bool          `json:",omitempty"` // the backup is the output of VolumeBackupPolicy.Command
+	Files    int64         // number of files
 	Size     int64         // bytes before deduplication and compression
 	Added    int64         // bytes that the backup added to the store
 	Paused   time.Duration `json:",omitempty"`
@@ -84,7 +84,7 @@ type VolumeBackup struct {
 
 // VolumeBackupList holds the backups from all stores, along with an error for each store that failed.
 type VolumeBackupList struct {
-	Backups []VolumeBackup // newest first
+	Backups []VolumeBackup // newest first; never nil
 	Errors  []BackupError
 }
 
@@ -109,14 +109,14 @@ type VolumeBackupProgress struct {
 
 // VolumeBackupStatus is what the cluster knows about the backups of one node's volume in one store.
 type VolumeBackupStatus struct {
-	To    string
+	To    string        // the store
 	Every time.Duration // 0 if no job asks for backups anymore
 	Since time.Time     // when backups were first asked for
 	// Stopped is when the volume's job stopped, while its last backup is outstanding.
 	Stopped time.Time `json:",omitzero"`
 	// LastGood is the VolumeBackup.Time of the latest backup of this data, or zero if there is none.
 	LastGood time.Time `json:",omitzero"`
-	Size     int64     `json:",omitempty"` // of that backup
+	Size     int64     `json:",omitempty"` // bytes in the latest backup
 	Dump     bool      `json:",omitempty"`
 	ReadBack time.Time `json:",omitzero"`  // when a part of the stored data was last read back
 	Error    string    `json:",omitempty"` // why the latest attempt failed

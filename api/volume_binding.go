@@ -11,7 +11,7 @@ import (
 type VolumeBinding struct {
 	Job      string // see Job.VolumeOwner
 	Task     string
-	Slot     uint32
+	Slot     uint32 // the number in web[2]
 	Volume   string
 	NodeID   string
 	NodeName string    // NodeName is stored so that it can still be displayed after the node is removed.

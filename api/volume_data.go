@@ -14,7 +14,7 @@ type VolumeData struct {
 	// Several is set if the job has volumes with this name on other nodes too.
 	Several bool                 `json:",omitempty"`
 	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume
-	Size    int64                `json:",omitempty"` // see NodeVolume.Size
+	Size    int64                `json:",omitempty"` // bytes; see NodeVolume.Size
 	Backups []VolumeBackupStatus `json:",omitempty"`
 	// Summary says what would be lost with the node. It is only set in a Simulation.
 	Summary string `json:",omitempty"`

@@ -48,7 +48,7 @@ func (l VolumeLocation) Matches(id, name string) bool {
 
 // VolumeOrder is a request to create a volume.
 type VolumeOrder struct {
-	Name string
+	Name string // required
 	Node string // name, ID or unique ID prefix; optional if only one node is up
 	// Namespace is the only namespace that may use the volume, and becomes part of its name; see VolumeNameIn. If it
 	// is empty, the name decides.
@@ -193,7 +193,7 @@ type VolumeMoveRequest struct {
 	// From is the source node (see VolumeOrder.Node). It can be omitted if only one node other than the destination has
 	// the volume.
 	From string `json:",omitempty"`
-	To   string
+	To   string // required
 }
 
 // VolumeMoveStage is the stage of a VolumeMove.

@@ -19,7 +19,7 @@ import (
 type JobLogLine struct {
 	Time     string              `json:",omitempty"` // fixed width, so timestamps can be compared as strings
 	Instance string              `json:",omitempty"`
-	ID       string              `json:",omitempty"`
+	ID       string              `json:",omitempty"` // allocation ID
 	Text     string              `json:",omitempty"`
 	Omitted  int                 `json:",omitempty"` // number of bytes dropped from the end of Text
 	Notice   logmerge.NoticeKind `json:",omitempty"`

@@ -33,9 +33,9 @@ func (h *handler) historyRoutes(service api.History) []Route {
 // scaleBody is the request body for POST /v1/jobs/NAME/scale. Unlike api.ScaleRequest, it can distinguish an omitted
 // count from a count of 0.
 type scaleBody struct {
-	Task       string `json:",omitempty"`
-	Count      *int
-	CheckIndex *uint64 `json:",omitempty"`
+	Task       string  `json:",omitempty"` // optional if the job has only one task
+	Count      *int    // required
+	CheckIndex *uint64 `json:",omitempty"` // see RevertRequest.CheckIndex
 }
 
 func scaleJob(service api.History) writeFunc[scaleBody, *api.Registered] {

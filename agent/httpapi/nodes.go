@@ -7,9 +7,9 @@ import (
 	"cube/api"
 )
 
-// eligibilityBody is the body of POST /v1/nodes/ID/eligibility. Eligible is required.
+// eligibilityBody is the body of POST /v1/nodes/ID/eligibility.
 type eligibilityBody struct {
-	Eligible *bool
+	Eligible *bool  // required
 	Reason   string `json:",omitempty"`
 }
 

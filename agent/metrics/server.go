@@ -78,9 +78,9 @@ func backupMetrics(s *scrape, targets []api.BackupTarget) {
 
 func capacityMetrics(s *scrape, m *status.ClusterMetrics) {
 	nodes := s.gauges("cube_nodes", "Number of nodes.")
-	for _, state := range []api.NodeState{api.NodeState(api.NodeInitializing), api.NodeStateReady,
+	for _, state := range []api.NodeState{api.NodeStateInitializing, api.NodeStateReady,
 		api.NodeStateUnhealthy,
-		api.NodeStateIneligible, api.NodeStateDraining, api.NodeStateDrained, api.NodeState(api.NodeDown)} {
+		api.NodeStateIneligible, api.NodeStateDraining, api.NodeStateDrained, api.NodeStateDown} {
 		nodes.add(float64(m.Nodes[state]), labels("status", string(state)))
 	}
 	if m.NodeLossTolerated != api.ToleratedUnknown {

@@ -6,14 +6,14 @@ const (
 	HeaderIndex     = "X-Cube-Index"
 	HeaderStale     = "X-Cube-Stale"      // "true" if the read was not confirmed by the leader
 	HeaderRequestID = "X-Cube-Request-ID" // idempotency key that makes it safe to retry a write
-	// These hold the lists of api.Consent, separated by commas.
-	HeaderAcceptLoss   = "X-Cube-Accept-Loss"
-	HeaderMachineIsOff = "X-Cube-Machine-Is-Off"
+
+	HeaderAcceptLoss   = "X-Cube-Accept-Loss"    // the Name of each Loss that the user accepts, separated by commas
+	HeaderMachineIsOff = "X-Cube-Machine-Is-Off" // nodes that the user knows to be off, separated by commas
 )
 
-// HeaderRecoveryKey holds the recovery key for a snapshot or backup, or NoRecoveryKey to restore it without one.
+// The header for restoring a snapshot or backup.
 const (
-	HeaderRecoveryKey = "X-Cube-Recovery-Key"
+	HeaderRecoveryKey = "X-Cube-Recovery-Key" // the recovery key, or NoRecoveryKey to restore without one
 	NoRecoveryKey     = "none"
 )
 

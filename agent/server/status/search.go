@@ -36,7 +36,7 @@ func searchJobs(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchRe
 	best := bestMatches{text: text}
 	for j := range s.Jobs() {
 		if contains(j.Name, text) && p.Sees(j.Name) {
-			best.add(api.SearchResult{Kind: "job", Name: j.Name})
+			best.add(api.SearchResult{Kind: api.SearchJob, Name: j.Name})
 		}
 	}
 	for i, r := range best.results {
@@ -49,7 +49,7 @@ func searchNodes(s *fsm.Snapshot, text string) []api.SearchResult {
 	best := bestMatches{text: text}
 	for n := range s.Nodes() {
 		if contains(n.Name, text) || isIDPrefix(text) && strings.HasPrefix(n.ID, text) {
-			best.add(api.SearchResult{Kind: "node", Name: n.Name, ID: n.ID, Status: string(n.Status)})
+			best.add(api.SearchResult{Kind: api.SearchNode, Name: n.Name, ID: n.ID, Status: string(n.Status)})
 		}
 	}
 	return best.results
@@ -58,7 +58,7 @@ func searchNodes(s *fsm.Snapshot, text string) []api.SearchResult {
 func searchInstances(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchResult {
 	best := bestMatches{text: text}
 	add := func(row api.AllocationRow, name string) {
-		best.add(api.SearchResult{Kind: "instance", Name: name, ID: s.Text().Format(row.ID), Job: row.Job,
+		best.add(api.SearchResult{Kind: api.SearchInstance, Name: name, ID: s.Text().Format(row.ID), Job: row.Job,
 			Status: row.Phase.String()})
 	}
 	if isIDPrefix(text) {
@@ -85,7 +85,7 @@ func searchRoutes(p *api.Permissions, s *fsm.Snapshot, text string) []api.Search
 	best := bestMatches{text: text}
 	for r := range s.Routes() {
 		if contains(r.Pattern(), text) && p.Sees(r.Job) {
-			best.add(api.SearchResult{Kind: "route", Name: r.Pattern(), Job: r.Job})
+			best.add(api.SearchResult{Kind: api.SearchRoute, Name: r.Pattern(), Job: r.Job})
 		}
 	}
 	return best.results
