@@ -88,8 +88,8 @@ build: ## build bin/cube
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: generate
-generate: ## update the state machine's checksums and golden files, and the generated parts of the docs
-	$(GO) test ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|RouteDocs|Docs)$$' -rewrite
+generate: ## update the state machine's checksums and golden files, openapi.json, and the generated parts of the docs
+	$(GO) test ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
 	$(GO) test ./website -run '^TestIndex$$' -rewrite
 
 .PHONY: cross
@@ -117,13 +117,15 @@ $(UI_PACKAGES): website/ui/package-lock.json
 	cd website/ui && npm ci --no-audit --no-fund
 
 .PHONY: check
-check: check-ui ## check formatting, run vet and staticcheck, and check that website/dist is up to date
+check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
 	$(GO) vet -tags integration,rclone,long ./...
 	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
 
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
+	@# The UI's types come from openapi.json, so that must match the Go source.
+	$(GO) test -count=1 ./agent/httpapi -run '^TestOpenAPIDocument$$'
 	cd website/ui && npm run --silent check && npx vite build --logLevel warn --outDir ../../bin/dist
 	@# Compare the uncompressed files, because different versions of gzip may produce different bytes.
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets

@@ -10,7 +10,7 @@ import (
 )
 
 // Route holds everything about an API endpoint. The router, the access checks, the audit log, forwarding, watches and
-// the OpenAPI document all read it. After a change, run: go test ./agent/httpapi -run TestRouteDocs -rewrite
+// the OpenAPI document all read it. After a change, run 'make generate'.
 type Route struct {
 	Pattern    string // method and path
 	Capability api.Capability

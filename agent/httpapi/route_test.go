@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -27,9 +26,6 @@ func TestRoutesAreComplete(t *testing.T) {
 		if r.forwarding != 0 && r.parameter() != "" {
 			t.Errorf("%s has a parameter, so it can't set forwarding", r.Pattern)
 		}
-	}
-	if _, err := json.Marshal(openAPIDocument()); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -58,7 +54,7 @@ func TestClientUsesServedRoutes(t *testing.T) {
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "update the table of capabilities in the documentation")
+var rewrite = flag.Bool("rewrite", false, "update openapi.json and the table of capabilities in the documentation")
 
 const docsFile = "../../website/docs/api.md"
 

@@ -65,6 +65,12 @@ func TestOpenAPI(t *testing.T) {
 				t.Errorf("%s: %v\n%.300s", request, err, text)
 			}
 		}
+		failure := compiler.MustCompile("cube.json#/components/schemas/Error")
+		for _, text := range []string{`{"Code": "busy"}`, `{"Code": "bored", "Message": ""}`} {
+			if failure.Validate(parseJSON(t, text)) == nil {
+				t.Errorf("required fields or enums aren't checked: %s is valid", text)
+			}
+		}
 		const asJSON = "/content/application~1json"
 		root.Expect(200, "", "PUT /v1/secrets/shop:web", "password")
 		routes := httpapi.Routes()
