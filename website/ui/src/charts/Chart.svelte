@@ -3,23 +3,23 @@
   import { MediaQuery } from 'svelte/reactivity';
   import { timeOfDay } from '../lib/format';
   import { preferences } from '../lib/preferences.svelte';
-  import type { Kind } from './kinds';
+  import type { ChartMark } from '../lib/schema';
+  import type { Kind, Point } from './kinds';
   import { createPlot } from './plot';
-  import type { Mark, Point } from './types';
 
   interface Props {
     kind: Kind;
     subject: string;
     times: number[];
     points: Point[];
-    marks: Mark[];
+    marks: ChartMark[];
   }
   let { kind, subject, times, points, marks }: Props = $props();
 
   const dark = new MediaQuery('prefers-color-scheme: dark');
   let pointedAt = $state<number>();
 
-  const having = (field: string) => points.filter((p) => p[field] !== undefined);
+  const having = (field: keyof Point) => points.filter((p) => p[field] !== undefined);
   const latest = $derived(having(kind.lines[0].field).at(-1));
   const shown = $derived(pointedAt ? points.find((p) => p.At === pointedAt) : latest);
 

@@ -7,11 +7,11 @@
   import { number, timeOfDay } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
+  import type { ChartMark, Charts } from '../lib/schema';
   import Choices from '../pages/job/Choices.svelte';
   import Chart from './Chart.svelte';
-  import { nodeKinds, routeKinds, taskKinds, type Kind } from './kinds';
+  import { nodeKinds, routeKinds, taskKinds, type Kind, type Point } from './kinds';
   import { markSymbols } from './plot';
-  import type { Charts, Mark, Point } from './types';
 
   let { path }: { path: string } = $props();
 
@@ -33,7 +33,7 @@
     if (!live.data) return [];
     const { From, To, Step, Usage, Routes = [] } = live.data;
     const first = Math.min(
-      ...[...Usage, ...Routes].map((c) => c.Points?.find((p) => p.Requests !== 0)?.At ?? To),
+      ...[...(Usage ?? []), ...Routes].map((c) => c.Points?.find((p: Point) => p.Requests !== 0)?.At ?? To),
       marks[0]?.At ?? To,
     );
     const steps = Math.min((To - From) / Step, Math.max(minSteps, Math.ceil((To - first) / Step)));
@@ -41,7 +41,7 @@
   });
 </script>
 
-{#snippet card(title: string, subject: string, hint: string, kinds: Kind[], points: Point[], marks: Mark[])}
+{#snippet card(title: string, subject: string, hint: string, kinds: Kind[], points: Point[], marks: ChartMark[])}
   <Card {title}>
     {#snippet actions()}<span class="small muted">{hint}</span>{/snippet}
     <div class="pair">

@@ -1,8 +1,12 @@
 // What each chart shows.
 import { cores, mebibytes } from '../lib/format';
+import type { RoutePoint, UsagePoint } from '../lib/schema';
+
+/** A point has no value for what wasn't measured. Times are Unix seconds. */
+export type Point = Pick<UsagePoint, 'At'> & Partial<UsagePoint & RoutePoint>;
 
 export interface Line {
-  field: string;
+  field: keyof Point;
   label: string;
   /** One of the --NAME-fill tokens. */
   color: string;
@@ -21,7 +25,7 @@ export interface Kind {
 
 const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 }).format;
 
-const usageLines = (field: string, bound: string, label: string): Line[] => [
+const usageLines = (field: 'CPU' | 'Memory', bound: keyof Point, label: string): Line[] => [
   { field: `${field}Peak`, label: 'Peak', color: 'accent' },
   { field, label: 'Average', color: 'ok' },
   { field: bound, label, color: 'neutral', dashed: true },

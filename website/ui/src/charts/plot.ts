@@ -2,8 +2,8 @@
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 import { timeOfDay } from '../lib/format';
-import type { Kind } from './kinds';
-import type { Mark, Point } from './types';
+import type { ChartMark } from '../lib/schema';
+import type { Kind, Point } from './kinds';
 
 const powersOfTwo = Array.from({ length: 30 }, (_, i) => 2 ** i);
 const roundSteps = Array.from({ length: 12 }, (_, i) => [1, 2, 5].map((n) => Number(`${n}e${i - 3}`))).flat();
@@ -28,7 +28,7 @@ export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number
     ticks: { show: false },
     grid: { stroke: color('border'), width: 1 },
   };
-  let marks: Mark[] = [];
+  let marks: ChartMark[] = [];
 
   function drawMarks(u: uPlot) {
     const { ctx, bbox } = u;
@@ -83,7 +83,7 @@ export function createPlot(element: HTMLElement, kind: Kind, point: (at?: number
   observer.observe(element);
 
   return {
-    show(times: number[], points: Point[], newMarks: Mark[]) {
+    show(times: number[], points: Point[], newMarks: ChartMark[]) {
       const byTime = new Map(points.map((p) => [p.At, p]));
       marks = newMarks;
       plot.setData([times, ...lines.map(({ field }) => times.map((at) => byTime.get(at)?.[field] ?? null))]);

@@ -4,8 +4,9 @@
 -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
-  import { denial, type Capability } from '../lib/access.svelte';
+  import { denial } from '../lib/access.svelte';
   import { sentence } from '../lib/format';
+  import type { Capability } from '../lib/schema';
   import { socket } from '../lib/socket.svelte';
   import { toast } from '../lib/toast.svelte';
   import Failure from './Failure.svelte';

@@ -1,6 +1,7 @@
 <!-- The latest events of the cluster, or of one node and its instances. -->
 <script lang="ts">
   import { onMount } from 'svelte';
+  import type { EventView } from '../lib/schema';
   import Card from './Card.svelte';
   import Load from './Load.svelte';
   import Time from './Time.svelte';
@@ -8,7 +9,6 @@
   import { sentence } from '../lib/format';
   import { Live, stream } from '../lib/live.svelte';
   import { jobURL } from '../lib/router.svelte';
-  import type { EventView } from '../lib/types';
 
   let { node }: { node?: string } = $props();
 

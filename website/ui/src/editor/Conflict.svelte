@@ -2,8 +2,8 @@
 <script lang="ts">
   import Notice from '../components/Notice.svelte';
   import Time from '../components/Time.svelte';
+  import type { Job } from '../lib/schema';
   import type { Base } from './draft.svelte';
-  import type { Job } from './types';
 
   let { theirs, base, merge, discard }: { theirs: Job; base: Base; merge(): void; discard(): void } = $props();
 

@@ -9,6 +9,7 @@
   import { get, post, type ApiError } from '../lib/api';
   import { plural, sentence } from '../lib/format';
   import { jobURL, router } from '../lib/router.svelte';
+  import type { Job, Registered, TaskFile, TaskFileInput } from '../lib/schema';
   import { socket } from '../lib/socket.svelte';
   import { toast } from '../lib/toast.svelte';
   import Conflict from './Conflict.svelte';
@@ -19,7 +20,6 @@
   import { Review } from './review.svelte';
   import Settings from './Settings.svelte';
   import { TextView } from './text_view';
-  import type { Job, Registered } from './types';
 
   /** The job is the current version of the one being edited, if any. The draft must not be replaced. */
   let { draft, job }: { draft: Draft; job?: Job } = $props();
@@ -83,7 +83,7 @@
   async function format() {
     const Source = draft.source;
     try {
-      const formatted = await post<{ Source: string }>('/v1/fmt', { Source });
+      const formatted = await post<TaskFile, TaskFileInput>('/v1/fmt', { Source });
       if (formatted.Source === Source) toast('The file is already formatted');
       if (draft.source === Source) draft.source = formatted.Source;
     } catch (e) {

@@ -5,9 +5,9 @@
   import Notice from '../components/Notice.svelte';
   import { namespaceOf } from '../lib/access.svelte';
   import { jobURL } from '../lib/router.svelte';
+  import type { Job } from '../lib/schema';
   import { baseOf, Draft } from './draft.svelte';
   import Editor from './Editor.svelte';
-  import type { Job } from './types';
 
   let { job }: { job: Job } = $props();
 

@@ -3,8 +3,8 @@
   import Notice from '../components/Notice.svelte';
   import Prose from '../components/Prose.svelte';
   import { sentence } from '../lib/format';
+  import type { JobForecast } from '../lib/schema';
   import SpecDiff from '../pages/job/SpecDiff.svelte';
-  import type { JobForecast } from './types';
 
   let { job }: { job: JobForecast } = $props();
 </script>

@@ -6,10 +6,10 @@
   import Status from '../components/Status.svelte';
   import { denial } from '../lib/access.svelte';
   import { plural, sentence } from '../lib/format';
+  import type { Forecast } from '../lib/schema';
   import type { Tone } from '../lib/tone';
   import JobPlan from './JobPlan.svelte';
   import type { Review } from './review.svelte';
-  import type { Forecast } from './types';
 
   interface Props {
     review: Review;

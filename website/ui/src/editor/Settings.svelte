@@ -1,8 +1,8 @@
 <!-- What a submission contains besides the text: variables, the namespace and the file name. -->
 <script lang="ts">
   import Card from '../components/Card.svelte';
+  import type { Variable } from '../lib/schema';
   import type { Draft } from './draft.svelte';
-  import type { Variable } from './types';
 
   let { draft, variables, missing }: { draft: Draft; variables: Variable[]; missing: Variable[] } = $props();
 

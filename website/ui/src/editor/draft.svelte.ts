@@ -1,5 +1,5 @@
 // The text and variables being edited. Drafts are kept in localStorage, so that they survive a reload or a sign-out.
-import type { Job, Variable } from './types';
+import type { Job, Submission, Variable } from '../lib/schema';
 
 type Values = Record<string, string>;
 
@@ -103,7 +103,7 @@ export class Draft {
     }
   }
 
-  submission(variables: Variable[]) {
+  submission(variables: Variable[]): Submission {
     const given = variables.map((v) => [v.Name, this.get(v)]).filter(([, value]) => value !== undefined);
     return {
       Source: this.source,

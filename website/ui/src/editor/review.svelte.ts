@@ -2,9 +2,17 @@
 // running it would change.
 import { denial } from '../lib/access.svelte';
 import { ApiError, post } from '../lib/api';
-import type { Problem } from '../lib/types';
+import type {
+  ErrorDetail,
+  Forecast,
+  Problem,
+  Registered,
+  Submission,
+  TaskFileInput,
+  Validation,
+  Variable,
+} from '../lib/schema';
 import type { Draft } from './draft.svelte';
-import type { ErrorDetail, Forecast, Job, Registered, Variable } from './types';
 
 // A check sends at most three requests, so even constant editing stays below the limit of ten writes per second.
 const pauseMs = 400;
@@ -21,7 +29,7 @@ interface Result {
   warnings?: Problem[];
   forecast?: Forecast;
   /** Exactly what the forecast is for. */
-  submission?: object;
+  submission?: Submission;
 }
 
 const nothing: Result = { missing: [], problems: [], jobs: [] };
@@ -77,7 +85,7 @@ export class Review {
   /** Submits the draft as it was planned. It fails if any of its jobs has changed since. */
   submit(): Promise<Registered> {
     const { submission, forecast } = this.result;
-    return post('/v1/jobs', { ...submission, CheckIndex: forecast?.CheckIndex ?? 0 });
+    return post<Registered, Submission>('/v1/jobs', { ...submission, CheckIndex: forecast?.CheckIndex ?? 0 });
   }
 
   /** Shows an error from another request about the draft. */
@@ -88,21 +96,23 @@ export class Review {
   async #ask(signal: AbortSignal): Promise<Result> {
     const Source = this.#draft.source;
     if (!Source.trim()) return nothing;
-    const variables = Source.includes('variable') ? await post<Variable[]>('/v1/variables', { Source }, signal) : [];
+    const variables = Source.includes('variable')
+      ? await post<Variable[], TaskFileInput>('/v1/variables', { Source }, signal)
+      : [];
     this.variables = variables;
     this.#draft.protect(variables);
 
     const submission = this.#draft.submission(variables);
-    const valid = await post<{ Jobs: Job[]; Warnings?: Problem[] }>('/v1/validate', submission, signal);
+    const valid = await post<Validation, Submission>('/v1/validate', submission, signal);
     const jobs = valid.Jobs.map((job) => job.Name);
     if (jobs.some((job) => denial('run', job))) return { ...nothing, jobs, warnings: valid.Warnings };
-    const forecast = await post<Forecast>('/v1/plan', submission, signal);
+    const forecast = await post<Forecast, Submission>('/v1/plan', submission, signal);
     return { ...nothing, jobs, submission, forecast, warnings: forecast.Warnings };
   }
 
   /** A variable without a value is not a mistake in the file, so it is reported by the form instead. */
   #failure(error: ApiError): Result {
-    const details = (error.details ?? []) as ErrorDetail[];
+    const details = error.details;
     const isAt = (v: Variable, detail: ErrorDetail) => v.Line === detail.Line && v.Column === detail.Column;
     const missing = this.variables.filter(
       (v) => !v.Default && this.#draft.get(v) === undefined && details.some((detail) => isAt(v, detail)),

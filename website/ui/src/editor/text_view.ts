@@ -12,9 +12,9 @@ import {
   keymap,
   lineNumbers,
 } from '@codemirror/view';
+import type { ErrorDetail } from '../lib/schema';
 import { hcl } from './hcl';
 import { theme } from './theme';
-import type { ErrorDetail } from './types';
 
 // Tab isn't bound, so it moves the focus as it does everywhere else. Ctrl-Enter is left to the page.
 const keys = [...defaultKeymap.filter((binding) => binding.key !== 'Mod-Enter'), ...historyKeymap];

@@ -2,12 +2,13 @@
 <script lang="ts">
   import Failure from '../components/Failure.svelte';
   import Toasts from '../components/Toasts.svelte';
-  import { access, type CallerInfo } from '../lib/access.svelte';
+  import { access } from '../lib/access.svelte';
   import { get, segment } from '../lib/api';
   import { router } from '../lib/router.svelte';
+  import type { Allocation, CallerInfo } from '../lib/schema';
   import { session } from '../lib/session.svelte';
   import SignIn from '../shell/SignIn.svelte';
-  import Terminal, { type Allocation } from './Terminal.svelte';
+  import Terminal from './Terminal.svelte';
 
   async function load(): Promise<Allocation> {
     const [instance, caller] = await Promise.all([

@@ -2,17 +2,6 @@
   A terminal in an instance. Only the user can start a command: if the URL could, then so could a link from another
   website, and reloading would silently replace the session.
 -->
-<script lang="ts" module>
-  export interface Allocation {
-    ID: string;
-    Name: string;
-    Job: string;
-    Task: string;
-    Slot: number;
-    NodeName: string;
-  }
-</script>
-
 <script lang="ts">
   import type { Terminal } from '@xterm/xterm';
   import Command from '../components/Command.svelte';
@@ -22,6 +11,7 @@
   import { access, denial } from '../lib/access.svelte';
   import { shellQuote, shortID } from '../lib/format';
   import { jobURL, nodeURL } from '../lib/router.svelte';
+  import type { Allocation } from '../lib/schema';
   import { session } from '../lib/session.svelte';
   import { splitArguments } from './arguments';
   import { Connection, type Result } from './connection';

@@ -1,5 +1,6 @@
 // The browser's side of an exec session. The frames are described under "Exec" in api.md.
 import { ApiError, segment } from '../lib/api';
+import type { ExecRequest, ExitStatus, SocketLogin, SocketStatus, WindowSize } from '../lib/schema';
 
 export interface Size {
   rows: number;
@@ -44,9 +45,10 @@ export class Connection {
     const socket = new WebSocket(`${location.origin.replace('http', 'ws')}/v1/allocations/${segment(instanceID)}/exec`);
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => {
-      const Size = { Rows: size.rows, Columns: size.cols };
-      socket.send(JSON.stringify({ Token: token }));
-      socket.send(JSON.stringify({ Command: command, Env: { TERM: 'xterm-256color' }, Stdin: true, TTY: true, Size }));
+      const Size: WindowSize = { Rows: size.rows, Columns: size.cols };
+      socket.send(JSON.stringify({ Token: token } satisfies SocketLogin));
+      const request: ExecRequest = { Command: command, Env: { TERM: 'xterm-256color' }, Stdin: true, TTY: true, Size };
+      socket.send(JSON.stringify(request));
     };
     socket.onmessage = ({ data }) => this.#receive(data);
     socket.onclose = () =>
@@ -96,14 +98,14 @@ export class Connection {
         this.#sendInput();
         break;
       case 'x':
-        const { Code, Error } = JSON.parse(new TextDecoder().decode(payload));
+        const { Code, Error }: ExitStatus = JSON.parse(new TextDecoder().decode(payload));
         this.close({ code: Code, error: Error && new ApiError(Error.Code, Error.Message) });
     }
     // Timers in a background tab fire only once a minute, which is too late. Messages aren't delayed.
     this.#keepAlive();
   }
 
-  #receiveStatus({ Error }: { Error?: { Code: string; Message: string } }) {
+  #receiveStatus({ Error }: SocketStatus) {
     if (Error) return this.close({ error: new ApiError(Error.Code, Error.Message) });
     this.#state = 'running';
     this.#handlers.started();

@@ -1,14 +1,5 @@
 // What the signed-in user may do. The UI uses this to explain what is unavailable. The servers check every request.
-
-export type Capability =
-  'read' | 'logs' | 'run' | 'exec' | 'secret-use' | 'secret-write' | 'node' | 'audit' | 'access' | 'operator';
-
-/** See api.CallerInfo. */
-export interface CallerInfo {
-  Name: string;
-  TokenID?: string;
-  Capabilities: Record<string, string[]> | null;
-}
+import type { CallerInfo, Capability } from './schema';
 
 export const access = $state<{ caller?: CallerInfo }>({});
 

@@ -1,13 +1,14 @@
 // Single requests to the HTTP API. Data that should stay up to date comes from live.svelte.ts instead.
-import { askConsent, consentHeaders, type Loss } from './consent.svelte';
+import { askConsent, consentHeaders } from './consent.svelte';
+import type { Code, Error as ErrorBody, ErrorDetail, Loss } from './schema';
 import { session } from './session.svelte';
 
 /** An error response from the API. The code "unreachable" means that there was no response. */
 export class ApiError extends Error {
   constructor(
-    readonly code: string,
+    readonly code: Code | 'unreachable',
     message: string,
-    readonly details: unknown[] = [],
+    readonly details: ErrorDetail[] = [],
     readonly losses: Loss[] = [],
   ) {
     super(message);
@@ -66,7 +67,7 @@ async function send(method: string, path: string, body: unknown, accepted: Loss[
 
 function parseError(response: Response, text: string): ApiError {
   try {
-    const e = JSON.parse(text);
+    const e: ErrorBody = JSON.parse(text);
     return new ApiError(e.Code, e.Message, e.Details, e.Losses);
   } catch {
     return new ApiError('unavailable', `unexpected response with status ${response.status}`); // from a proxy
@@ -74,8 +75,9 @@ function parseError(response: Response, text: string): ApiError {
 }
 
 export const get = <T>(path: string, signal?: AbortSignal) => request<T>('GET', path, undefined, signal);
-export const post = <T>(path: string, body: unknown = {}, signal?: AbortSignal) =>
-  request<T>('POST', path, body, signal);
+/** To send a body, name its type from the schema, so that its fields are checked. */
+export const post = <T, Body = never>(path: string, body?: NoInfer<Body>, signal?: AbortSignal) =>
+  request<T>('POST', path, body ?? {}, signal);
 
 /** Escapes a name for use in a path. The colon after a namespace stays readable. */
 export const segment = (name: string) => encodeURIComponent(name).replaceAll('%3A', ':');

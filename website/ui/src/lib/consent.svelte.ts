@@ -1,11 +1,5 @@
 // The question that a write has to ask if it would lose data. api.ts asks it, and shell/Consent.svelte shows it.
-
-/** See api.Loss. */
-export interface Loss {
-  Kind: string;
-  Name: string;
-  Message: string;
-}
+import type { Loss } from './schema';
 
 /** The open questions, oldest first. */
 export const questions = $state<{ losses: Loss[]; answer(accepted: boolean): void }[]>([]);

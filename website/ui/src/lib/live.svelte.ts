@@ -2,7 +2,8 @@
 import { untrack } from 'svelte';
 import { SvelteMap } from 'svelte/reactivity';
 import { ApiError } from './api';
-import { socket, type Message } from './socket.svelte';
+import type { SubscriptionMessage } from './schema';
+import { socket } from './socket.svelte';
 
 /** The latest response of a route. Temporary errors don't clear the data. */
 export class Live<T> {
@@ -54,7 +55,7 @@ export function watch<T>(getPath: () => string | undefined): Live<T> {
   }
 
   /** `remembered` is the time of the data on screen, if this subscription hasn't delivered it. */
-  function receive(path: string, message: Message, remembered?: number) {
+  function receive(path: string, message: SubscriptionMessage, remembered?: number) {
     const code = message.Error?.Code ?? '';
     clearTimeout(grace);
     if (message.Stale || noLeader.includes(code)) doubt(path, 'No leader is responding', remembered);

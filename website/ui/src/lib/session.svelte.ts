@@ -1,5 +1,6 @@
 // The tab's token. It is kept in sessionStorage rather than a cookie, because browsers send a host's cookies to all of
 // its ports, including those of tasks. Tabs share it over a BroadcastChannel, which is limited to the same port.
+import type { Error as ErrorBody, IssuedToken } from './schema';
 import { toast } from './toast.svelte';
 
 const storageKey = 'cube.token';
@@ -33,7 +34,7 @@ class Session {
     this.error = '';
     try {
       const response = await send('/v1/access/sign-in', code.replace(/[^a-z0-9]/gi, ''));
-      const body = await response.json();
+      const body: IssuedToken & ErrorBody = await response.json();
       if (response.ok) {
         this.#use(body.Secret);
         this.#tell({ type: 'offer', token: body.Secret });

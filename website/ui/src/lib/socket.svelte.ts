@@ -1,21 +1,13 @@
 // The tab's only WebSocket. It carries all subscriptions and reconnects automatically. See GET /v1/watch in api.md.
 import { ApiError } from './api';
+import type { SocketLogin, SubscriptionMessage, SubscriptionRequest } from './schema';
 import { session } from './session.svelte';
-
-export interface Message {
-  Sub?: number;
-  Body?: unknown;
-  Stale?: boolean;
-  Lines?: unknown[];
-  End?: boolean;
-  Error?: { Code: string; Message: string };
-}
 
 export interface Subscription {
   /** Called again after each reconnect, so that a stream can resume where it left off. */
   path(): string;
   stream?: boolean;
-  receive(message: Message): void;
+  receive(message: SubscriptionMessage): void;
 }
 
 const silenceMs = 15_000; // three missed heartbeats
@@ -64,7 +56,7 @@ class Socket {
     let decoded = Promise.resolve(); // decompression is asynchronous, but messages must stay in order
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => {
-      socket.send(JSON.stringify({ Token: session.token }));
+      socket.send(JSON.stringify({ Token: session.token } satisfies SocketLogin));
       for (const id of this.#subscriptions.keys()) this.#request(id);
     };
     socket.onmessage = (event) => {
@@ -95,11 +87,11 @@ class Socket {
     this.#send({ Sub: id, Path: subscription.path(), Stream: subscription.stream });
   }
 
-  #send(message: object) {
+  #send(message: SubscriptionRequest) {
     if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(message));
   }
 
-  #receive(message: Message) {
+  #receive(message: SubscriptionMessage) {
     if (message.Error && !message.Sub) {
       this.error = new ApiError(message.Error.Code, message.Error.Message);
       if (this.error.code === 'unauthenticated') session.expire();
@@ -144,7 +136,7 @@ class Socket {
 }
 
 /** Decodes a message. A binary message consists of a JSON header, a newline and the compressed body. */
-async function decode(data: string | ArrayBuffer): Promise<Message> {
+async function decode(data: string | ArrayBuffer): Promise<SubscriptionMessage> {
   if (typeof data === 'string') return JSON.parse(data);
   const bytes = new Uint8Array(data);
   const newline = bytes.indexOf(10);

@@ -13,30 +13,7 @@
   import { watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
   import { access } from '../lib/access.svelte';
-
-  /** See api.Grant. */
-  interface Grant {
-    Subject: string;
-    Who: string;
-    Role: string;
-    Namespace?: string;
-    Expires?: string;
-    By: string;
-    At: string;
-  }
-
-  /** See api.Token. */
-  interface Token {
-    ID: string;
-    Kind: string;
-    Name: string;
-    CreatedBy: string;
-    CreatedAt: string;
-    Expires: string;
-    Grants?: Grant[];
-    Offer?: Grant;
-    Owner?: boolean;
-  }
+  import type { Grant, Token } from '../lib/schema';
 
   const showTokens = $derived(router.param('tab') === 'tokens');
   const grants = watch<Grant[]>(() => (showTokens ? undefined : '/v1/access/grants'));

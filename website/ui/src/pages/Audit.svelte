@@ -13,24 +13,9 @@
   import { dateAndTime, sentence, shellQuote } from '../lib/format';
   import { router } from '../lib/router.svelte';
   import Pager, { pageOffset } from '../components/Pager.svelte';
+  import type { AuditPage, AuditVerification } from '../lib/schema';
   import { setFilter } from './job/paths';
   import SearchField from './job/SearchField.svelte';
-
-  /** See api.AuditEntry. */
-  interface Entry {
-    At: string;
-    Who?: string;
-    From?: string;
-    Action: string;
-    Object?: string;
-    Detail?: string;
-    Result: keyof typeof tones;
-    Count?: number;
-  }
-
-  interface Verification {
-    Servers: { Server: string; Status: keyof typeof verdicts; Problem?: string }[];
-  }
 
   const size = 50;
   const tones = { ok: 'ok', allowed: 'ok', failed: 'warning', denied: 'error' } as const;
@@ -42,10 +27,10 @@
       .filter(([, value]) => value),
   );
   const path = $derived(withQuery('/v1/audit', { ...Object.fromEntries(filter), limit: 10 * size }));
-  const log = compute<{ Entries: Entry[] | null; More?: boolean; Warnings?: string[] }>((signal) => get(path, signal));
+  const log = compute<AuditPage>((signal) => get(path, signal));
   const command = $derived(['cube audit', ...filter.map(([key, value]) => `-${key} ${shellQuote(value)}`)].join(' '));
 
-  let verification = $state.raw<Verification>();
+  let verification = $state.raw<AuditVerification>();
   async function verify() {
     verification = JSON.parse(await slowRequest('GET', '/v1/audit/verify'));
     return 'The check is done';

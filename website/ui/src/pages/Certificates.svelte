@@ -16,18 +16,8 @@
   import { watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
   import { namespaceWith } from '../lib/access.svelte';
+  import type { Certificate, CertificateStatus, RouteView } from '../lib/schema';
   import type { Tone } from '../lib/tone';
-  import type { CertificateStatus, RouteView } from './routes/routing';
-
-  /** See api.Certificate. */
-  interface Certificate {
-    Name: string;
-    Hosts: string[];
-    Issuer: string;
-    NotAfter: string;
-    UsedBy?: string[];
-    Problem?: string;
-  }
 
   const custom = $derived(router.param('tab') === 'custom');
   const routes = watch<RouteView[]>(() => (custom ? undefined : '/v1/routes'));
@@ -83,7 +73,7 @@
         >
           {#snippet cells({ Name, Hosts, UsedBy, Problem, ...certificate })}
             {@render facts(Name, { ...certificate, Message: Problem })}
-            <td data-label="Valid for">{Hosts.join(', ')}</td>
+            <td data-label="Valid for">{Hosts?.join(', ')}</td>
             <td class="number wide">
               <Action
                 label="Delete"

@@ -11,19 +11,10 @@
   import { slowRequest } from '../lib/api';
   import { compute } from '../lib/compute.svelte';
   import { number, plural } from '../lib/format';
-  import type { Problem } from '../lib/types';
-
-  /** See api.DoctorReport. */
-  interface Report {
-    Findings: Problem[] | null;
-    Checks: number;
-    Servers: number;
-    Nodes: number;
-    ImagesOmitted?: number;
-  }
+  import type { DoctorReport } from '../lib/schema';
 
   const maxSubjects = 10;
-  const report = compute<Report>((signal) =>
+  const report = compute<DoctorReport>((signal) =>
     slowRequest('GET', '/v1/operator/doctor', undefined, signal).then(JSON.parse),
   );
 </script>

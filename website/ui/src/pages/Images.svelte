@@ -10,22 +10,9 @@
   import Time from '../components/Time.svelte';
   import { bytes } from '../lib/format';
   import { watch } from '../lib/live.svelte';
+  import type { ImageView } from '../lib/schema';
 
-  /** See api.ImageView. */
-  interface Image {
-    Namespace: string;
-    Name: string;
-    Tags?: string[];
-    Architecture: string;
-    Config: { Digest: string; Size: number };
-    Layers: { Size: number }[] | null;
-    PushedAt: string;
-    PushedBy: string;
-    UsedBy?: string[];
-    Incomplete?: boolean;
-  }
-
-  const images = watch<Image[]>(() => '/v1/images');
+  const images = watch<ImageView[]>(() => '/v1/images');
 </script>
 
 <Page title="Images" command="cube image list">

@@ -14,13 +14,13 @@
   import { shellQuote } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import { jobURL } from '../lib/router.svelte';
+  import type { JobOverview } from '../lib/schema';
   import Deployment from './job/Deployment.svelte';
   import JobActions from './job/JobActions.svelte';
   import JobFacts from './job/JobFacts.svelte';
   import { jobPath } from './job/paths';
   import { jobTone } from './job/states';
   import { tabsOf } from './job/tabs';
-  import type { JobOverview } from './job/types';
   import MaintenanceButton from './routes/MaintenanceButton.svelte';
 
   let { name, tab }: { name: string; tab: string } = $props();

@@ -11,17 +11,7 @@
   import { withQuery } from '../lib/api';
   import { cores, mebibytes, number, plural } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-
-  type Amounts = Record<'CPU' | 'Memory' | 'Instances', number>;
-
-  /** See api.Namespace. */
-  interface Namespace {
-    Name: string;
-    Jobs: number;
-    Quota: Partial<Amounts> & { Hosts?: string[] };
-    Used: Amounts;
-    Blocked?: string[];
-  }
+  import type { Namespace } from '../lib/schema';
 
   const resources = [
     ['CPU', cores],

@@ -12,14 +12,13 @@
   import { segment, withQuery } from '../lib/api';
   import { sentence, shellQuote } from '../lib/format';
   import { watch } from '../lib/live.svelte';
+  import type { ClusterStatus, NodeView } from '../lib/schema';
   import Actions from './node/Actions.svelte';
   import Details from './node/Details.svelte';
   import DrainProgress from './node/DrainProgress.svelte';
   import Instances from './node/Instances.svelte';
   import Prediction from './node/Prediction.svelte';
   import Resources from './node/Resources.svelte';
-  import type { NodeView } from './node/types';
-  import type { ClusterStatus } from './overview/status';
 
   let { name }: { name: string } = $props();
 
@@ -47,7 +46,7 @@
   command="cube node status {shellQuote(name)}"
 >
   {#snippet badge()}{#if node}<Status
-        status={node.State}
+        status={node.State ?? node.Status}
         tone={observed.length > 0 ? 'warning' : undefined}
         pill
       />{/if}{/snippet}

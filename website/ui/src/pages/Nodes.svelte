@@ -10,12 +10,13 @@
   import { number, plural } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
+  import type { NodeMap } from '../lib/schema';
   import { toneOf } from '../lib/tone';
   import AddMachine from './nodes/AddMachine.svelte';
   import Browser from './nodes/Browser.svelte';
   import JoinCommand from './nodes/JoinCommand.svelte';
   import Rebalance from './nodes/Rebalance.svelte';
-  import { groupRows, rowsOf, type NodeMap } from './nodes/rows';
+  import { groupRows, rowsOf } from './nodes/rows';
   import Servers from './nodes/Servers.svelte';
   import WaitingMachines from './nodes/WaitingMachines.svelte';
 

@@ -8,12 +8,12 @@
   import Page from '../components/Page.svelte';
   import { denial } from '../lib/access.svelte';
   import { watch } from '../lib/live.svelte';
+  import type { ClusterStatus } from '../lib/schema';
   import Capacity from './overview/Capacity.svelte';
   import Counts from './overview/Counts.svelte';
   import NodeLoss from './overview/NodeLoss.svelte';
   import Problems from './overview/Problems.svelte';
   import RecentEvents from '../components/RecentEvents.svelte';
-  import type { ClusterStatus } from './overview/status';
 
   const status = watch<ClusterStatus>(() => '/v1/status');
 </script>

@@ -7,9 +7,9 @@
   import Tabs from '../components/Tabs.svelte';
   import { watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
+  import type { RouteView, ServiceView } from '../lib/schema';
   import EdgeTable from './routes/EdgeTable.svelte';
   import RouteTable from './routes/RouteTable.svelte';
-  import type { RouteView, ServiceView } from './routes/routing';
   import ServiceTable from './routes/ServiceTable.svelte';
 
   const pageSize = 50;

@@ -11,13 +11,15 @@
   import { post, request } from '../lib/api';
   import { dateAndTime } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-  import { describe, secretPath, usersOf, type Secret } from './secrets/secret';
+  import type { Secret, SecretChange, SecretRevert } from '../lib/schema';
+  import { describe, secretPath, usersOf } from './secrets/secret';
   import SetSecret from './secrets/SetSecret.svelte';
 
   const secrets = watch<Secret[]>(() => '/v1/secrets');
   let target = $state(0);
 
-  const revert = async (name: string) => describe(await post(`${secretPath(name)}/revert`, { To: target }));
+  const revert = async (name: string) =>
+    describe(await post<SecretChange, SecretRevert>(`${secretPath(name)}/revert`, { To: target }));
   const remove = (name: string) => request('DELETE', secretPath(name)).then(() => `Deleted ${name}`);
 </script>
 

@@ -14,16 +14,8 @@
   import { segment, slowRequest, withQuery } from '../lib/api';
   import { bytes, duration, plural, sentence } from '../lib/format';
   import { watch } from '../lib/live.svelte';
-  import {
-    argumentsFor,
-    fullName,
-    isDeleted,
-    jobsOf,
-    lastGoodBackup,
-    sizeOf,
-    statusOf,
-    type VolumeView,
-  } from './volumes/volume';
+  import type { BackupUpdate, VolumeView } from '../lib/schema';
+  import { argumentsFor, fullName, isDeleted, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
   import VolumeBackups from './volumes/VolumeBackups.svelte';
 
   let { name }: { name: string } = $props();
@@ -44,7 +36,7 @@
     error = undefined;
     try {
       const lines = await slowRequest('POST', `/v1/volumes/${segment(name)}/${route}`, {});
-      const last = JSON.parse(lines.trim().split('\n').at(-1)!);
+      const last: BackupUpdate = JSON.parse(lines.trim().split('\n').at(-1)!);
       if (last.Error || !last.Done) throw new Error(last.Error?.Message ?? 'the connection was lost');
       return success;
     } catch (e) {

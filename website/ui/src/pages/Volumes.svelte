@@ -9,7 +9,8 @@
   import Time from '../components/Time.svelte';
   import { watch } from '../lib/live.svelte';
   import { nodeURL, volumeURL } from '../lib/router.svelte';
-  import { fullName, jobsOf, lastGoodBackup, sizeOf, statusOf, type VolumeView } from './volumes/volume';
+  import type { VolumeView } from '../lib/schema';
+  import { fullName, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
 
   const volumes = watch<VolumeView[]>(() => '/v1/volumes');
 </script>

@@ -4,15 +4,14 @@
   import { now } from '../lib/clock';
   import { duration, sentence, timeOfDay } from '../lib/format';
   import { unconfirmed, watch } from '../lib/live.svelte';
+  import type { ClusterStatus } from '../lib/schema';
   import { socket } from '../lib/socket.svelte';
 
   const disconnected = $derived(socket.state === 'disconnected');
   const outdated = $derived([...unconfirmed.values()]);
   const asOf = $derived(Math.min(socket.heardAt, ...outdated.map((data) => data.asOf)));
 
-  const status = watch<{ Problems: { Kind: string; Name: string; Reason: string }[] }>(() =>
-    unconfirmed.size > 0 ? '/v1/status' : undefined,
-  );
+  const status = watch<ClusterStatus>(() => (unconfirmed.size > 0 ? '/v1/status' : undefined));
   const cause = $derived(status.data?.Problems.find((p) => p.Kind === 'server' && !p.Name)?.Reason);
 </script>
 

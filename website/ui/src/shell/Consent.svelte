@@ -3,8 +3,9 @@
   import { onDestroy } from 'svelte';
   import Notice from '../components/Notice.svelte';
   import Prose from '../components/Prose.svelte';
-  import { isMachine, questions, type Loss } from '../lib/consent.svelte';
+  import { isMachine, questions } from '../lib/consent.svelte';
   import { sentence } from '../lib/format';
+  import type { Loss } from '../lib/schema';
 
   const id = $props.id();
   let dialog = $state<HTMLDialogElement>();

@@ -6,7 +6,8 @@
   import { get, withQuery } from '../lib/api';
   import { plural } from '../lib/format';
   import { router } from '../lib/router.svelte';
-  import { paletteItems, type DocsResult, type Item, type SearchResult } from './paletteItems';
+  import type { SearchResult } from '../lib/schema';
+  import { paletteItems, type DocsResult, type Item } from './paletteItems';
 
   let { onclose }: { onclose: () => void } = $props();
 

@@ -2,9 +2,10 @@
 <script lang="ts">
   import { onDestroy, onMount } from 'svelte';
   import Lazy from '../components/Lazy.svelte';
-  import { access, type CallerInfo } from '../lib/access.svelte';
+  import { access } from '../lib/access.svelte';
   import { forgetResponses, watch } from '../lib/live.svelte';
   import { router } from '../lib/router.svelte';
+  import type { CallerInfo } from '../lib/schema';
   import { socket } from '../lib/socket.svelte';
   import ConnectionBar from './ConnectionBar.svelte';
   import Header from './Header.svelte';

@@ -1,5 +1,6 @@
 // Maps URLs to pages. Only the overview is part of the first download.
-import { access, namespaceWith, type Capability } from '../lib/access.svelte';
+import { access, namespaceWith } from '../lib/access.svelte';
+import type { Capability } from '../lib/schema';
 import Overview from '../pages/Overview.svelte';
 import Forbidden from './Forbidden.svelte';
 import NotFound from './NotFound.svelte';

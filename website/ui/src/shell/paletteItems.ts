@@ -3,16 +3,8 @@ import { withQuery } from '../lib/api';
 import { shortID } from '../lib/format';
 import { preferences, type Theme } from '../lib/preferences.svelte';
 import { jobURL, nodeURL, terminalURL } from '../lib/router.svelte';
+import type { SearchResult } from '../lib/schema';
 import { moreSections, sections } from './pages';
-
-/** See api.SearchResult. */
-export interface SearchResult {
-  Kind: 'job' | 'node' | 'instance' | 'route';
-  Name: string;
-  ID?: string;
-  Job?: string;
-  Status?: string;
-}
 
 export interface DocsResult {
   Title: string;

@@ -1,7 +1,7 @@
 // Reads the events that the events page shows.
 import { ApiError, withQuery } from '../../lib/api';
 import { Live, stream } from '../../lib/live.svelte';
-import type { EventView } from '../../lib/types';
+import type { EventLine, EventView } from '../../lib/schema';
 
 export const maxEvents = 250;
 
@@ -16,8 +16,6 @@ export interface EventFilter {
 /** An event with a number that identifies it in the list. Several events can have the same index. */
 export type NumberedEvent = EventView & { serial: number };
 
-type Line = EventView & { Error?: { Code: string; Message: string } };
-
 // Every change causes these, so they are only shown when the user asks for evaluations.
 const routine = ['eval-created', 'evaluated'];
 
@@ -29,10 +27,10 @@ export function readEvents({ index, ...filter }: EventFilter, live: Live<Numbere
   let events: NumberedEvent[] = [];
   let interruption: ApiError | undefined;
 
-  function receive(line: Line) {
+  function receive(line: EventLine) {
     if (line.Error) interruption = new ApiError(line.Error.Code, line.Error.Message);
     else if (!filter.topic && routine.includes(line.Type ?? '')) return;
-    else if (line.Type) events.push({ ...line, serial: ++serial });
+    else if (line.Type) events.push({ ...(line as EventView), serial: ++serial });
     else {
       // A line without a type marks the end of a batch.
       events = index ? events.slice(0, maxEvents) : events.slice(-maxEvents);
@@ -42,7 +40,7 @@ export function readEvents({ index, ...filter }: EventFilter, live: Live<Numbere
   }
 
   function start() {
-    return stream<Line>({
+    return stream<EventLine>({
       path() {
         events = []; // each connection starts from the beginning of the range
         interruption = undefined;

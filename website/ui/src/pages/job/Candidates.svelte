@@ -6,8 +6,8 @@
   import Meter from '../../components/Meter.svelte';
   import { number, percent, plural, sentence } from '../../lib/format';
   import { nodeURL } from '../../lib/router.svelte';
+  import type { Candidate, PlacementReport } from '../../lib/schema';
   import SearchField from './SearchField.svelte';
-  import type { Candidate, PlacementReport } from './types';
 
   let { report }: { report: PlacementReport } = $props();
 

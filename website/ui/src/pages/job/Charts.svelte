@@ -1,8 +1,8 @@
 <script lang="ts">
   import ChartPanel from '../../charts/ChartPanel.svelte';
   import Notice from '../../components/Notice.svelte';
+  import type { JobOverview } from '../../lib/schema';
   import { jobPath } from './paths';
-  import type { JobOverview } from './types';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 </script>

@@ -7,7 +7,7 @@
   import Time from '../../components/Time.svelte';
   import { post } from '../../lib/api';
   import { isSet, number, sentence } from '../../lib/format';
-  import type { DeploymentView, JobOverview } from './types';
+  import type { DeploymentAction, DeploymentView, JobOverview } from '../../lib/schema';
 
   let { job, deployment }: { job: JobOverview; deployment: DeploymentView } = $props();
 
@@ -19,8 +19,8 @@
   const canaries = $derived(tasks.filter((t) => t.Canaries && !t.Promoted));
   const common = $derived({ needs: 'run', job: job.Name, look: 'small' } as const);
 
-  const act = (Action: string, done: string) => async () => {
-    await post(`/v1/deployments/${deployment.ID}`, { Action });
+  const act = (Action: DeploymentAction['Action'], done: string) => async () => {
+    await post<unknown, DeploymentAction>(`/v1/deployments/${deployment.ID}`, { Action });
     return done;
   };
 </script>

@@ -6,8 +6,8 @@
   import { sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { jobURL } from '../../lib/router.svelte';
+  import type { LanePage } from '../../lib/schema';
   import { jobPath, selection } from './paths';
-  import type { LanePage } from './types';
 
   let { job }: { job: string } = $props();
 

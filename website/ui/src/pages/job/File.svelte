@@ -3,8 +3,8 @@
   import Load from '../../components/Load.svelte';
   import { currentVersionPath } from '../../editor/current_version';
   import JobFile from '../../editor/JobFile.svelte';
-  import type { Job } from '../../editor/types';
   import { watch } from '../../lib/live.svelte';
+  import type { Job } from '../../lib/schema';
 
   let { name }: { name: string } = $props();
 

@@ -5,9 +5,9 @@
   import { denial } from '../../lib/access.svelte';
   import { cores, isSet, mebibytes, plural, shortID } from '../../lib/format';
   import { nodeURL, terminalURL } from '../../lib/router.svelte';
+  import type { Instance } from '../../lib/schema';
   import { toast } from '../../lib/toast.svelte';
   import { instanceURL } from './paths';
-  import type { Instance } from './types';
   import type { measureVisibleRows } from './usage.svelte';
 
   interface Props {

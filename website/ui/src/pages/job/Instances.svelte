@@ -6,6 +6,7 @@
   import { sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { router } from '../../lib/router.svelte';
+  import type { InstancePage, JobOverview } from '../../lib/schema';
   import Choices from './Choices.svelte';
   import EarlierInstances from './EarlierInstances.svelte';
   import InstanceRow from './InstanceRow.svelte';
@@ -13,7 +14,6 @@
   import SearchField from './SearchField.svelte';
   import Selection from './Selection.svelte';
   import { instanceStates, total } from './states';
-  import type { Counts, InstancePage, JobOverview } from './types';
   import { measureVisibleRows } from './usage.svelte';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
@@ -26,7 +26,7 @@
   );
   const measurer = measureVisibleRows();
 
-  const choices = (states: Counts) => [
+  const choices = (states: Record<string, number>) => [
     { value: '', label: 'All', count: total(states) },
     ...instanceStates.map((value) => ({ value, label: sentence(value), count: states[value] ?? 0 })),
   ];

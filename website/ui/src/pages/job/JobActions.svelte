@@ -4,10 +4,10 @@
   import { post } from '../../lib/api';
   import { plural } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
-  import { changeJob } from './change';
+  import type { JobOverview } from '../../lib/schema';
+  import { changeJob, type Changes } from './change';
   import { jobPath } from './paths';
   import RunNow from './RunNow.svelte';
-  import type { JobOverview } from './types';
 
   let { job }: { job: JobOverview } = $props();
 
@@ -39,8 +39,10 @@
     scaleTask(tasks[0].Name);
   }
 
-  const change = (route: string, body: object, done: string) =>
-    changeJob(job.Name, route, { ...body, CheckIndex: seen!.ModifyIndex }, done);
+  function change<Route extends keyof Changes>(route: Route, body: Changes[Route], done: string) {
+    body.CheckIndex = seen!.ModifyIndex;
+    return changeJob(job.Name, route, body, done);
+  }
 
   async function stop() {
     await post(jobPath(job.Name, 'stop'));

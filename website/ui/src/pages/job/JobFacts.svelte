@@ -6,10 +6,10 @@
   import { withQuery } from '../../lib/api';
   import { number } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
+  import type { JobOverview } from '../../lib/schema';
   import { toneOf } from '../../lib/tone';
   import StateBar from './StateBar.svelte';
   import { fillOf, present } from './states';
-  import type { JobOverview } from './types';
 
   let { job }: { job: JobOverview } = $props();
 

@@ -2,12 +2,11 @@
 <script lang="ts">
   import Icon from '../../components/Icon.svelte';
   import { timeOfDay } from '../../lib/format';
+  import type { EventView, Lane, LaneInstance } from '../../lib/schema';
   import { toneOf } from '../../lib/tone';
-  import type { EventView } from '../../lib/types';
   import { changeLabel, names, toneOfEvent } from './event_kinds';
   import { instanceURL } from './paths';
   import { timeScale } from './time_scale';
-  import type { Lane, LaneInstance } from './types';
 
   interface Props {
     job: string;

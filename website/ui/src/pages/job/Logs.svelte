@@ -9,11 +9,11 @@
   import Status from '../../components/Status.svelte';
   import { dateAndTime, number, plural, shortID } from '../../lib/format';
   import { jobURL, router } from '../../lib/router.svelte';
+  import type { JobOverview } from '../../lib/schema';
   import { socket } from '../../lib/socket.svelte';
   import { asText } from './logs/buffer';
   import { LogFeed } from './logs/feed.svelte';
   import LogLines from './logs/LogLines.svelte';
-  import type { JobOverview } from './types';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 

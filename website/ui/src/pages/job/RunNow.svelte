@@ -2,8 +2,8 @@
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import { post } from '../../lib/api';
+  import type { DispatchRequest, JobOverview, Registered } from '../../lib/schema';
   import { jobPath } from './paths';
-  import type { JobOverview } from './types';
 
   let { job }: { job: JobOverview } = $props();
 
@@ -17,7 +17,7 @@
   async function run() {
     const Meta = Object.fromEntries(keys.filter((key) => meta[key]).map((key) => [key, meta[key]]));
     const Payload = btoa(Array.from(new TextEncoder().encode(payload), (byte) => String.fromCharCode(byte)).join(''));
-    const { Jobs } = await post<{ Jobs: { Name: string }[] }>(jobPath(job.Name, 'dispatch'), { Meta, Payload });
+    const { Jobs } = await post<Registered, DispatchRequest>(jobPath(job.Name, 'dispatch'), { Meta, Payload });
     return `Started ${Jobs[0].Name}`;
   }
 </script>

@@ -2,8 +2,8 @@
 <script lang="ts">
   import Empty from '../../components/Empty.svelte';
   import Time from '../../components/Time.svelte';
+  import type { JobOverview } from '../../lib/schema';
   import JobList from '../jobs/JobList.svelte';
-  import type { JobOverview } from './types';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 </script>

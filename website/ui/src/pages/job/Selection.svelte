@@ -1,8 +1,8 @@
 <!-- Narrows a tab down to one task, and shows if a link has narrowed it down to one instance. -->
 <script lang="ts">
   import Icon from '../../components/Icon.svelte';
+  import type { JobOverview } from '../../lib/schema';
   import { selection, setFilter } from './paths';
-  import type { JobOverview } from './types';
 
   /** If `shown` is set, the tab can only show one task at a time. */
   let { job, shown }: { job: JobOverview; shown?: string } = $props();

@@ -1,6 +1,6 @@
 <!-- The difference between two versions of a job, laid out like a task file. -->
 <script lang="ts">
-  import type { Diff } from './types';
+  import type { Diff } from '../../lib/schema';
 
   let { diff }: { diff: Diff } = $props();
 

@@ -2,9 +2,8 @@
 <script lang="ts">
   import { number } from '../../lib/format';
   import { fillOf, present } from './states';
-  import type { Counts } from './types';
 
-  let { states }: { states: Counts } = $props();
+  let { states }: { states: Record<string, number> } = $props();
 </script>
 
 <span aria-hidden="true">

@@ -6,14 +6,13 @@
   import Pager, { pageOffset } from '../../components/Pager.svelte';
   import { watch } from '../../lib/live.svelte';
   import { router } from '../../lib/router.svelte';
-  import type { EventView } from '../../lib/types';
+  import type { EventView, JobOverview, LanePage } from '../../lib/schema';
   import Choices from './Choices.svelte';
   import { isProblem, names } from './event_kinds';
   import Lanes from './Lanes.svelte';
   import { jobPath, selection } from './paths';
   import Selection from './Selection.svelte';
   import TimelineList from './TimelineList.svelte';
-  import type { JobOverview, LanePage } from './types';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 

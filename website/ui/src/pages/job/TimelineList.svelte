@@ -6,7 +6,7 @@
   import { withQuery } from '../../lib/api';
   import { sentence, timeOfDay } from '../../lib/format';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
-  import type { EventView } from '../../lib/types';
+  import type { EventView } from '../../lib/schema';
   import { changeLabel, toneOfEvent } from './event_kinds';
   import { logsUntilURL } from './paths';
 

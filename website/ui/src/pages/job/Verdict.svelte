@@ -5,7 +5,7 @@
   import Prose from '../../components/Prose.svelte';
   import { number, plural, sentence } from '../../lib/format';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
-  import type { PlacementReport } from './types';
+  import type { PlacementReport } from '../../lib/schema';
 
   let { name, report }: { name: string; report: PlacementReport } = $props();
 

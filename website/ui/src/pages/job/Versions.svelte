@@ -7,10 +7,10 @@
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { watch } from '../../lib/live.svelte';
+  import type { ChangePage, JobOverview } from '../../lib/schema';
   import { changeJob } from './change';
   import { jobPath } from './paths';
   import SpecDiff from './SpecDiff.svelte';
-  import type { ChangePage, JobOverview } from './types';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 

@@ -7,10 +7,10 @@
   import { plural, sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { nodeURL, router } from '../../lib/router.svelte';
+  import type { JobOverview, PlacementReport } from '../../lib/schema';
   import Candidates from './Candidates.svelte';
   import { jobPath, selection } from './paths';
   import Selection from './Selection.svelte';
-  import type { JobOverview, PlacementReport } from './types';
   import Verdict from './Verdict.svelte';
 
   let { name, job }: { name: string; job: JobOverview } = $props();

@@ -1,5 +1,5 @@
+import type { EventView } from '../../lib/schema';
 import type { Tone } from '../../lib/tone';
-import type { EventView } from '../../lib/types';
 
 const tones: Record<string, Tone> = {
   failed: 'error',

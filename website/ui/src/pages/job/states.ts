@@ -1,5 +1,5 @@
+import type { JobRow, JobSummary } from '../../lib/schema';
 import { toneOf } from '../../lib/tone';
-import type { Counts, JobRow, JobSummary } from './types';
 
 /** The states of instances, worst first. See api.InstanceStates. */
 export const instanceStates = [
@@ -8,10 +8,10 @@ export const instanceStates = [
 ];
 
 /** Returns the states that occur, worst first, with their counts. */
-export const present = (counts: Counts) =>
+export const present = (counts: Record<string, number>) =>
   instanceStates.filter((state) => counts[state] > 0).map((state) => ({ state, count: counts[state] }));
 
-export const total = (counts: Counts) => Object.values(counts).reduce((a, b) => a + b, 0);
+export const total = (counts: Record<string, number>) => Object.values(counts).reduce((a, b) => a + b, 0);
 
 export function fillOf(state: string): string {
   const tone = state === 'complete' ? 'ok' : toneOf(state);
@@ -19,7 +19,7 @@ export function fillOf(state: string): string {
 }
 
 /** Approximates the states of a job's instances from its summary, which the servers can produce without a scan. */
-export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: JobSummary): Counts => ({
+export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: JobSummary): Record<string, number> => ({
   failed: c.Failed,
   lost: c.Lost,
   failing: Failing,

@@ -2,20 +2,14 @@
 import type { Attachment } from 'svelte/attachments';
 import { SvelteMap } from 'svelte/reactivity';
 import { get } from '../../lib/api';
-
-export interface Usage {
-  Allocation: string;
-  CPU: number;
-  Memory: number;
-  At: string;
-}
+import type { InstanceUsage, UsageReport } from '../../lib/schema';
 
 const intervalMs = 5000;
 const settleMs = 200; // lets scrolling come to rest
 
 /** Measures instances while the calling component exists. Attach `row(id)` to the row of each running instance. */
 export function measureVisibleRows() {
-  const usage = new SvelteMap<string, Usage>();
+  const usage = new SvelteMap<string, InstanceUsage>();
   const ids = new Map<Element, string>();
   const visible = new Set<Element>();
   const stopped = new AbortController();
@@ -35,7 +29,7 @@ export function measureVisibleRows() {
     measuring = true;
     const query = new URLSearchParams(wanted.map((id) => ['allocation', id]));
     // On failure, the cells become empty, which is more honest than old numbers.
-    const report = await get<{ Instances: Usage[] }>(`/v1/usage?${query}`, stopped.signal).catch(() => undefined);
+    const report = await get<UsageReport>(`/v1/usage?${query}`, stopped.signal).catch(() => undefined);
     measuring = false;
     for (const id of wanted) usage.delete(id);
     for (const instance of report?.Instances ?? []) usage.set(instance.Allocation, instance);

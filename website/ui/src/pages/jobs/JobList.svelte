@@ -9,11 +9,11 @@
   import { sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { router } from '../../lib/router.svelte';
+  import type { JobPage } from '../../lib/schema';
   import Choices from '../job/Choices.svelte';
   import { setFilter } from '../job/paths';
   import SearchField from '../job/SearchField.svelte';
   import { total } from '../job/states';
-  import type { JobPage } from '../job/types';
   import JobListRow from './JobListRow.svelte';
 
   let { parent, empty }: { parent?: string; empty: Snippet } = $props();

@@ -4,9 +4,9 @@
   import Time from '../../components/Time.svelte';
   import { number } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
+  import type { JobRow } from '../../lib/schema';
   import StateBar from '../job/StateBar.svelte';
   import { jobTone, runsToCompletion, statesOf } from '../job/states';
-  import type { JobRow } from '../job/types';
 
   let { job }: { job: JobRow } = $props();
 

@@ -2,8 +2,8 @@
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import { post } from '../../lib/api';
+  import type { DrainRequest, EligibilityBody, NodeView } from '../../lib/schema';
   import Prediction from './Prediction.svelte';
-  import type { NodeView } from './types';
 
   let { node }: { node: NodeView } = $props();
 
@@ -23,7 +23,12 @@
 
   async function drain() {
     const { deadline, reason, ignoreSystem } = form;
-    await post(`${path}/drain`, { Deadline: deadline, Force: !deadline, Message: reason, IgnoreSystem: ignoreSystem });
+    await post<unknown, DrainRequest>(`${path}/drain`, {
+      Deadline: deadline,
+      Force: !deadline,
+      Message: reason,
+      IgnoreSystem: ignoreSystem,
+    });
     return `Draining ${node.Name}`;
   }
 
@@ -34,7 +39,10 @@
 
   async function toggleEligibility() {
     const eligible = node.Ineligible;
-    await post(`${path}/eligibility`, { Eligible: eligible, Reason: eligible ? '' : form.reason });
+    await post<unknown, EligibilityBody>(`${path}/eligibility`, {
+      Eligible: eligible,
+      Reason: eligible ? '' : form.reason,
+    });
     return `${node.Name} is ${eligible ? 'eligible' : 'ineligible'}`;
   }
 </script>

@@ -5,7 +5,7 @@
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { duration, plural, sentence } from '../../lib/format';
-  import type { NodeView } from './types';
+  import type { NodeView } from '../../lib/schema';
 
   let { node }: { node: NodeView } = $props();
 

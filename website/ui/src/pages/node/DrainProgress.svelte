@@ -8,14 +8,7 @@
   import Time from '../../components/Time.svelte';
   import { percent, plural, sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
-  import type { Drain } from './types';
-
-  /** See api.DrainStatus. */
-  interface DrainStatus {
-    Left: { Name: string; Desired: string; Successor?: string; Waits: string; Stuck?: boolean }[];
-    Stopped?: string[];
-    Volumes?: { ID: string; Volume: { Name: string }; ToName: string; Copied: number; Total: number }[];
-  }
+  import type { Drain, DrainStatus } from '../../lib/schema';
 
   let { id, drain }: { id: string; drain: Drain } = $props();
 

@@ -9,8 +9,8 @@
   import { cores, isSet, mebibytes, plural, shortID } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { jobURL, router } from '../../lib/router.svelte';
+  import type { Allocation, NodeView, UsageReport } from '../../lib/schema';
   import { naturalOrder } from '../nodes/rows';
-  import type { Allocation, NodeView, UsageReport } from './types';
 
   let { node }: { node: NodeView } = $props();
 

@@ -3,9 +3,9 @@
   import Result from '../../components/Result.svelte';
   import { denial } from '../../lib/access.svelte';
   import { compute } from '../../lib/compute.svelte';
+  import type { NodeView } from '../../lib/schema';
   import { simulate } from '../sim/simulation';
   import Verdict from '../sim/Verdict.svelte';
-  import type { NodeView } from './types';
 
   let { change, node }: { change: 'down' | 'drain'; node: NodeView } = $props();
 

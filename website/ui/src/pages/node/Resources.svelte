@@ -3,8 +3,8 @@
   import Card from '../../components/Card.svelte';
   import Meter from '../../components/Meter.svelte';
   import { cores, mebibytes, percent } from '../../lib/format';
+  import type { NodeView } from '../../lib/schema';
   import { reserved } from '../nodes/fill';
-  import type { NodeView } from './types';
 
   let { node }: { node: NodeView } = $props();
 

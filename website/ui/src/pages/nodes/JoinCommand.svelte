@@ -5,12 +5,7 @@
   import { shellQuote } from '../../lib/format';
   import { compute } from '../../lib/compute.svelte';
   import Result from '../../components/Result.svelte';
-
-  interface Member {
-    Role: string;
-    Status: string;
-    GossipAddr: string;
-  }
+  import type { Member } from '../../lib/schema';
 
   let { role }: { role: 'client' | 'server' } = $props();
 

@@ -3,9 +3,7 @@
   import type { HTMLInputAttributes } from 'svelte/elements';
   import { get, withQuery } from '../../lib/api';
   import { compute } from '../../lib/compute.svelte';
-
-  /** See api.SearchResult. */
-  type Matches = { Kind: string; Name: string }[];
+  import type { SearchResult } from '../../lib/schema';
 
   interface Props extends HTMLInputAttributes {
     label: string;
@@ -17,7 +15,7 @@
   const id = $props.id();
   let focused = $state(false);
   const matches = compute((signal) =>
-    focused && value ? get<Matches>(withQuery('/v1/search', { q: value }), signal) : undefined,
+    focused && value ? get<SearchResult[]>(withQuery('/v1/search', { q: value }), signal) : undefined,
   );
 </script>
 

@@ -1,31 +1,17 @@
 <!-- How full some nodes are before and after a change. -->
-<script lang="ts" module>
-  import type { Fill } from '../../lib/types';
-
-  /** See api.NodeOutcome. */
-  export interface NodeOutcome {
-    ID: string;
-    Name: string;
-    Gone?: string;
-    Leave: number;
-    Arrive: number;
-    Before: Fill;
-    After: Fill;
-  }
-</script>
-
 <script lang="ts">
   import Status from '../../components/Status.svelte';
   import { number } from '../../lib/format';
   import { nodeURL } from '../../lib/router.svelte';
+  import type { NodeOutcome } from '../../lib/schema';
   import { reserved, type Resource } from './fill';
 
-  let { nodes, total }: { nodes: NodeOutcome[]; total?: { Before: Fill; After: Fill } } = $props();
+  let { nodes, total }: { nodes: NodeOutcome[]; total?: Pick<NodeOutcome, 'Before' | 'After'> } = $props();
 
   const resources = ['CPU', 'Memory', 'Disk'] as const;
 </script>
 
-{#snippet change(of: { Before: Fill; After: Fill; Gone?: string }, resource: Resource)}
+{#snippet change(of: Pick<NodeOutcome, 'Before' | 'After' | 'Gone'>, resource: Resource)}
   {const before = $derived(reserved(of.Before, resource))}
   {const after = $derived(reserved(of.After, resource))}
   <td class="nowrap" data-label={resource}>

@@ -8,31 +8,15 @@
   import { isSet, plural } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
   import { compute } from '../../lib/compute.svelte';
-  import OutcomeTable, { type NodeOutcome } from './OutcomeTable.svelte';
-  import RebalanceProgress, { type RebalanceStatus } from './RebalanceProgress.svelte';
+  import type { RebalancePlan, RebalanceStatus } from '../../lib/schema';
+  import OutcomeTable from './OutcomeTable.svelte';
+  import RebalanceProgress from './RebalanceProgress.svelte';
   import Result from '../../components/Result.svelte';
-
-  interface Levels {
-    Fullest: number;
-    Emptiest: number;
-    Used: number;
-  }
-
-  /** See api.RebalancePlan. */
-  interface RebalancePlan {
-    Summary: string;
-    Algorithm: string;
-    Moves: { Allocation: string; Name: string; From: string; To: string; Why: string }[];
-    Nodes: NodeOutcome[] | null;
-    Before: Levels;
-    After: Levels;
-    Left?: { Instances: number; Why: string }[];
-  }
 
   const size = 20;
   const status = watch<RebalanceStatus>(() => '/v1/rebalance');
   const active = $derived(!!status.data?.Stage && !isSet(status.data.EndedAt));
-  const plan = compute((signal) => (active ? undefined : post<RebalancePlan>('/v1/rebalance/plan', {}, signal)));
+  const plan = compute((signal) => (active ? undefined : post<RebalancePlan>('/v1/rebalance/plan', undefined, signal)));
 
   async function start() {
     const started = await post<RebalanceStatus>('/v1/rebalance');

@@ -1,16 +1,4 @@
 <!-- The rebalance that is in progress, or the result of the last one. -->
-<script lang="ts" module>
-  /** See api.RebalanceStatus. */
-  export interface RebalanceStatus {
-    Stage?: string;
-    By?: string;
-    Automatic?: boolean;
-    StartedAt?: string;
-    EndedAt?: string;
-    Moves: { Allocation: string; Name: string; From: string; To: string; Stage: string; Text: string }[];
-  }
-</script>
-
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import Card from '../../components/Card.svelte';
@@ -19,6 +7,7 @@
   import Time from '../../components/Time.svelte';
   import { post } from '../../lib/api';
   import { plural } from '../../lib/format';
+  import type { RebalanceStatus } from '../../lib/schema';
   import type { Tone } from '../../lib/tone';
 
   let { status, active }: { status: RebalanceStatus; active: boolean } = $props();

@@ -6,25 +6,7 @@
   import Status from '../../components/Status.svelte';
   import { plural, sentence } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
-
-  /** See api.ClusterStatus. */
-  interface ClusterStatus {
-    Leader: string;
-    Voters: number;
-    Healthy: number;
-    Spare: number;
-    Servers: {
-      ID: string;
-      Name: string;
-      Address: string;
-      Version?: string;
-      Voter: boolean;
-      Leader: boolean;
-      Healthy: boolean;
-      Trouble?: string;
-      Behind: number;
-    }[];
-  }
+  import type { ClusterStatus } from '../../lib/schema';
 
   const status = watch<ClusterStatus>(() => '/v1/status');
 </script>

@@ -3,15 +3,7 @@
   import Notice from '../../components/Notice.svelte';
   import { watch } from '../../lib/live.svelte';
   import { plural } from '../../lib/format';
-
-  /** See api.WaitingMachine. */
-  interface WaitingMachine {
-    ID: string;
-    Name: string;
-    Role: 'client' | 'server';
-    Address: string;
-    Edge?: boolean;
-  }
+  import type { WaitingMachine } from '../../lib/schema';
 
   // Anyone who can reach a server can add to this list.
   const maxShown = 3;

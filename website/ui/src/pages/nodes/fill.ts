@@ -1,7 +1,7 @@
 // How full a node is.
-import type { Fill, Resources } from '../../lib/types';
+import type { Fill, ResourceColumns } from '../../lib/schema';
 
-export type Resource = keyof Resources;
+export type Resource = keyof ResourceColumns;
 
 /** Returns the reserved percentage of a resource. Like the CLI, it rounds up, so that only an empty node shows 0%. */
 export const reserved = ({ Held, Total }: Fill, resource: Resource) =>

@@ -1,21 +1,5 @@
 // Turns the columns of GET /v1/map into the rows that the map and the table show.
-import type { Fill } from '../../lib/types';
-
-type ResourceColumns = Record<'CPU' | 'Memory' | 'Disk', number[]>;
-
-/** See api.NodeMap. */
-export interface NodeMap {
-  Name: string[];
-  ID: string[];
-  Datacenter: string[];
-  Version: string[];
-  State: string[];
-  Problem: string[];
-  Total: ResourceColumns;
-  Held: ResourceColumns;
-  Instances: number[];
-  JobInstances?: number[];
-}
+import type { Fill, NodeMap, ResourceColumns } from '../../lib/schema';
 
 export interface NodeRow extends Fill {
   /** Identifies the node in URLs: its name or, if other nodes have the same name, its ID. */

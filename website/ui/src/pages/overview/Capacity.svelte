@@ -2,7 +2,7 @@
   import Card from '../../components/Card.svelte';
   import Meter from '../../components/Meter.svelte';
   import { cores, mebibytes, percent } from '../../lib/format';
-  import type { ClusterStatus } from './status';
+  import type { ClusterStatus } from '../../lib/schema';
 
   let { status }: { status: ClusterStatus } = $props();
 

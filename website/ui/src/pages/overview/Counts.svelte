@@ -1,6 +1,6 @@
 <script lang="ts">
   import { number, plural } from '../../lib/format';
-  import type { ClusterStatus } from './status';
+  import type { ClusterStatus } from '../../lib/schema';
 
   let { status }: { status: ClusterStatus } = $props();
 

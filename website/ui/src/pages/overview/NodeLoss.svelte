@@ -3,9 +3,9 @@
   import Status from '../../components/Status.svelte';
   import { withQuery } from '../../lib/api';
   import { sentence } from '../../lib/format';
-  import type { NodeLossCheck } from './status';
+  import type { NodeLossCheck } from '../../lib/schema';
 
-  let { check, nodes }: { check?: NodeLossCheck; nodes: number } = $props();
+  let { check, nodes }: { check: NodeLossCheck | null; nodes: number } = $props();
 
   const worst = $derived(check?.Critical?.[0]?.Name ?? check?.WorstLoss?.Name);
 </script>

@@ -5,9 +5,8 @@
   import { number, plural, sentence } from '../../lib/format';
   import { unconfirmed } from '../../lib/live.svelte';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
+  import type { ClusterStatus, Problem } from '../../lib/schema';
   import { socket } from '../../lib/socket.svelte';
-  import type { Problem } from '../../lib/types';
-  import type { ClusterStatus } from './status';
 
   let { status }: { status: ClusterStatus } = $props();
 

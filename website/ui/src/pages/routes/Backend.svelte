@@ -3,7 +3,7 @@
   import Status from '../../components/Status.svelte';
   import { number } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
-  import type { RouteView, ServiceView } from './routing';
+  import type { RouteView, ServiceView } from '../../lib/schema';
 
   let { of, redirect }: { of: RouteView | ServiceView; redirect?: string } = $props();
 

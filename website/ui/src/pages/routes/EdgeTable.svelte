@@ -2,7 +2,7 @@
   import Card from '../../components/Card.svelte';
   import Status from '../../components/Status.svelte';
   import { nodeURL } from '../../lib/router.svelte';
-  import type { EdgeView } from './routing';
+  import type { EdgeView } from '../../lib/schema';
 
   let { edges }: { edges: EdgeView[] } = $props();
 </script>

@@ -2,12 +2,13 @@
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import { post } from '../../lib/api';
+  import type { MaintenanceRequest } from '../../lib/schema';
   import { jobPath } from '../job/paths';
 
   let { job, host, on }: { job: string; host: string; on: boolean } = $props();
 
   async function set(On: boolean) {
-    await post(jobPath(job, 'maintenance'), { Host: host, On });
+    await post<unknown, MaintenanceRequest>(jobPath(job, 'maintenance'), { Host: host, On });
     return `Maintenance of ${host} has ${On ? 'started' : 'ended'}`;
   }
 </script>

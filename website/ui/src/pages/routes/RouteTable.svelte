@@ -4,9 +4,9 @@
   import Time from '../../components/Time.svelte';
   import { now } from '../../lib/clock';
   import { sentence } from '../../lib/format';
+  import type { Route, RouteView } from '../../lib/schema';
   import Backend from './Backend.svelte';
   import MaintenanceButton from './MaintenanceButton.svelte';
-  import type { Route, RouteView } from './routing';
 
   let { routes }: { routes: RouteView[] } = $props();
 

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { sentence } from '../../lib/format';
+  import type { ServiceView } from '../../lib/schema';
   import Backend from './Backend.svelte';
-  import type { ServiceView } from './routing';
 
   let { services }: { services: ServiceView[] } = $props();
 

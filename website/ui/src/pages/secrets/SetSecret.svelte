@@ -3,7 +3,8 @@
   import Action from '../../components/Action.svelte';
   import { request } from '../../lib/api';
   import { namespaceWith, qualified } from '../../lib/access.svelte';
-  import { describe, secretPath, usersOf, type Secret } from './secret';
+  import type { Secret } from '../../lib/schema';
+  import { describe, secretPath, usersOf } from './secret';
 
   /** Without `secret`, it adds one whose name isn't among the `existing` ones. */
   let { secret, existing = [] }: { secret?: Secret; existing?: Secret[] } = $props();

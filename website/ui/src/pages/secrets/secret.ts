@@ -1,19 +1,5 @@
-// Each type has the same name in the Go package api.
 import { segment } from '../../lib/api';
-
-export interface Secret {
-  Name: string;
-  /** Newest first. */
-  Versions: { Version: number; SetAt: string; SetBy: string; UsedBy?: string[]; Lost?: boolean }[];
-}
-
-export interface SecretChange {
-  Name: string;
-  Version: number;
-  Changed: boolean;
-  Skipped?: string[];
-  Warnings?: { Summary: string }[];
-}
+import type { Secret, SecretChange } from '../../lib/schema';
 
 export const secretPath = (name: string) => `/v1/secrets/${segment(name)}`;
 

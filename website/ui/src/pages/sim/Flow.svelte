@@ -2,8 +2,8 @@
 <script lang="ts">
   import Card from '../../components/Card.svelte';
   import { number, plural } from '../../lib/format';
+  import type { Simulation } from '../../lib/schema';
   import { layOutFlow, type Box, type Ribbon } from './flow';
-  import type { Simulation } from './simulation';
 
   let { simulation }: { simulation: Simulation } = $props();
 

@@ -5,10 +5,11 @@
   import Status from '../../components/Status.svelte';
   import { number, plural } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
+  import type { NodeCount, Simulation } from '../../lib/schema';
   import OutcomeTable from '../nodes/OutcomeTable.svelte';
   import { naturalOrder } from '../nodes/rows';
   import Flow from './Flow.svelte';
-  import { tasksOf, type NodeCount, type Simulation } from './simulation';
+  import { tasksOf } from './simulation';
   import Verdict from './Verdict.svelte';
 
   let { simulation }: { simulation: Simulation } = $props();

@@ -3,7 +3,8 @@
   import Notice from '../../components/Notice.svelte';
   import Prose from '../../components/Prose.svelte';
   import { plural } from '../../lib/format';
-  import { tasksOf, type Simulation } from './simulation';
+  import type { Simulation } from '../../lib/schema';
+  import { tasksOf } from './simulation';
 
   /** `calm` is for a simulation that the user didn't ask for, which must not look like an alarm. */
   let { simulation, maxReasons, calm }: { simulation: Simulation; maxReasons: number; calm?: boolean } = $props();

@@ -1,9 +1,9 @@
 // Lays out a simulation as a flow in three columns: where instances come from, their tasks, and where they go.
 // A task's instances are interchangeable, so the simulation can't say which source leads to which destination.
 import { plural } from '../../lib/format';
+import type { NodeCount, NodeOutcome, Simulation } from '../../lib/schema';
 import { fullest, reserved, resourceNames } from '../nodes/fill';
-import type { NodeOutcome } from '../nodes/OutcomeTable.svelte';
-import { tasksOf, type Simulation } from './simulation';
+import { tasksOf } from './simulation';
 
 export type FlowTone = 'accent' | 'ok' | 'warning' | 'error' | 'idle';
 
@@ -74,7 +74,7 @@ function nearTheirTasks(nodes: Box[], tasks: Box[], ribbons: Ribbon[]): Box[] {
 /** Returns the boxes from top to bottom, and the number of instances that flow between them. */
 function connect(simulation: Simulation) {
   const tasks = tasksOf(simulation);
-  const sum = (nodes: { Count: number }[] = []) => nodes.reduce((total, node) => total + node.Count, 0);
+  const sum = (nodes: NodeCount[] = []) => nodes.reduce((total, node) => total + node.Count, 0);
   const counts = (side: 'From' | 'To') =>
     tasks.flatMap((t) => t[side] ?? []).map((n): [string, number] => [n.Node, n.Count]);
   const named = (nodes: NodeOutcome[] | undefined, name: string) => nodes?.find((node) => node.Name === name);

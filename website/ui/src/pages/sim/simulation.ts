@@ -1,42 +1,12 @@
 // Simulations, and the assumptions that they start from. In the URL, each assumption is a query parameter.
 import { post } from '../../lib/api';
 import { shellQuote } from '../../lib/format';
-import type { Fill } from '../../lib/types';
-import type { NodeOutcome } from '../nodes/OutcomeTable.svelte';
+import type { Simulation, SimulationRequest } from '../../lib/schema';
 
 export interface Assumption {
   kind: 'down' | 'drain' | 'scale';
   /** A node or, for scale, NAME=COUNT as in the CLI. */
   target: string;
-}
-
-export interface NodeCount {
-  Node: string;
-  Count: number;
-}
-
-/** See api.TaskOutcome. */
-export interface TaskOutcome {
-  Task: string;
-  Summary: string;
-  Reasons?: string[];
-  Missing: number;
-  Stopped: number;
-  From?: NodeCount[];
-  To?: NodeCount[];
-}
-
-/** See api.Simulation. */
-export interface Simulation {
-  Summary: string;
-  Notes?: string[];
-  Data?: { NodeName: string; Summary: string }[];
-  Missing: number;
-  Jobs?: { Name: string; Message?: string; Tasks: TaskOutcome[] | null }[];
-  Nodes?: NodeOutcome[];
-  Destinations?: NodeOutcome[];
-  Before: Fill;
-  After: Fill;
 }
 
 const subcommands = { down: 'node-down', drain: 'drain', scale: 'scale' };
@@ -55,7 +25,7 @@ export function parseScale(target: string): { name: string; count?: number } {
   return name ? { name, count: Number(count) } : { name: target };
 }
 
-function changeFor({ kind, target }: Assumption) {
+function changeFor({ kind, target }: Assumption): SimulationRequest['Changes'][number] {
   if (kind !== 'scale') return kind === 'down' ? { NodeDown: target } : { Drain: target };
   const { name, count } = parseScale(target);
   if (count === undefined) throw new Error(`invalid scale "${target}": use a name and a count, such as web=12`);
@@ -64,7 +34,7 @@ function changeFor({ kind, target }: Assumption) {
 }
 
 export const simulate = async (assumptions: Assumption[], signal: AbortSignal) =>
-  post<Simulation>('/v1/simulate', { Changes: assumptions.map(changeFor) }, signal);
+  post<Simulation, SimulationRequest>('/v1/simulate', { Changes: assumptions.map(changeFor) }, signal);
 
 /** Lists the affected tasks of all jobs, each with the name that the CLI shows. */
 export const tasksOf = (simulation: Simulation) =>

@@ -10,27 +10,14 @@
   import { compute } from '../../lib/compute.svelte';
   import { bytes, dateAndTime, duration, plural } from '../../lib/format';
   import { watch } from '../../lib/live.svelte';
+  import type { BackupList, ClusterStatus } from '../../lib/schema';
   import Stores from './Stores.svelte';
-  import type { BackupError } from './volume';
 
-  /** See api.Backup. */
-  interface Backup {
-    Name: string;
-    To: string;
-    Foreign?: boolean;
-    Size: number;
-    Verified: string;
-    Jobs: number;
-    Nodes: number;
-  }
-
-  const status = watch<{ Backups?: { To: string; Every: number; LastVerified?: string; Error?: string }[] }>(
-    () => '/v1/status',
-  );
+  const status = watch<ClusterStatus>(() => '/v1/status');
   const stores = $derived(status.data?.Backups ?? []);
   const changed = $derived(stores.map((store) => store.LastVerified).join());
   const denied = $derived(denial('operator'));
-  const list = compute<{ Backups: Backup[]; Errors: BackupError[] }>((signal) => {
+  const list = compute<BackupList>((signal) => {
     void changed;
     return denied ? undefined : get('/v1/operator/backups', signal);
   });

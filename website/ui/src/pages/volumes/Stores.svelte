@@ -9,7 +9,7 @@
   import type { Snippet } from 'svelte';
   import type { Computed } from '../../lib/compute.svelte';
   import { ApiError } from '../../lib/api';
-  import type { BackupError } from './volume';
+  import type { BackupError } from '../../lib/schema';
 
   interface Props {
     of: Computed<{ Backups: T[] | null; Errors: BackupError[] | null }>;

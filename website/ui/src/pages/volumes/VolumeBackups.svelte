@@ -10,13 +10,14 @@
   import { compute } from '../../lib/compute.svelte';
   import { bytes, dateAndTime, shortID } from '../../lib/format';
   import { volumeURL } from '../../lib/router.svelte';
+  import type { VolumeBackupList } from '../../lib/schema';
   import Stores from './Stores.svelte';
-  import { argumentsFor, type BackupError, type VolumeBackup } from './volume';
+  import { argumentsFor } from './volume';
 
   /** The list is read again when `changed` does. */
   let { volume, changed }: { volume?: string; changed?: string } = $props();
 
-  const list = compute<{ Backups: VolumeBackup[]; Errors: BackupError[] }>((signal) => {
+  const list = compute<VolumeBackupList>((signal) => {
     void changed;
     return get(withQuery('/v1/volume-backups', { volume }), signal);
   });

@@ -1,54 +1,7 @@
-// Each type has the same name in the Go package api.
 import { namespaceOf, qualified } from '../../lib/access.svelte';
 import { bytes, percent, shellQuote } from '../../lib/format';
+import type { VolumeView } from '../../lib/schema';
 import type { Tone } from '../../lib/tone';
-import type { Problem } from '../../lib/types';
-
-export interface VolumeView {
-  Name: string;
-  Path: string;
-  ReadOnly?: boolean;
-  Shared?: boolean;
-  SingleWriter?: boolean;
-  Namespaces?: string[];
-  NodeID: string;
-  NodeName: string;
-  NodeStatus: string;
-  Gone?: boolean;
-  Empty?: boolean;
-  Size?: number;
-  Backups?: { To: string; Every: number; LastGood?: string; Error?: string; Damage?: string }[];
-  BackupFault?: string;
-  Claims?: { Job: string }[];
-  Bindings?: { Job: string }[];
-  Move?: { ToName: string; Copied: number; Total: number; Backup?: object };
-  Replaced?: boolean;
-  Emptied?: boolean;
-  Problem?: Problem;
-  Trash?: { ID: string; At: string; Until: string; Size?: number; Move?: string; Namespaces?: string[] }[];
-}
-
-export interface VolumeBackup {
-  ID: string;
-  To: string;
-  Volume: string;
-  Instance: string;
-  NodeName: string;
-  Time: string;
-  Size: number;
-  Dump?: boolean;
-  Expires: string;
-  Earlier?: boolean;
-  AfterStop?: boolean;
-  Foreign?: boolean;
-  Missed?: string;
-  Damaged?: boolean;
-}
-
-export interface BackupError {
-  To: string;
-  Message: string;
-}
 
 export const jobsOf = ({ Claims = [], Bindings = [] }: VolumeView) => [...Bindings, ...Claims].map(({ Job }) => Job);
 

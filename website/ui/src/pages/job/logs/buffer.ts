@@ -1,18 +1,7 @@
 // Keeps the newest lines of a job's logs in order, and recognizes the lines that a resumed stream repeats.
 import { plural } from '../../../lib/format';
+import type { JobLogLine } from '../../../lib/schema';
 import { readAnsi, type Style } from './ansi';
-
-/** See rest.JobLogLine. */
-export interface JobLogLine {
-  Time?: string;
-  Instance?: string;
-  ID?: string;
-  Text?: string;
-  Omitted?: number;
-  Notice?: string;
-  Message?: string;
-  Error?: { Code: string; Message: string };
-}
 
 export interface Instance {
   name: string;

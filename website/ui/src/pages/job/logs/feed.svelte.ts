@@ -2,7 +2,8 @@
 import { SvelteMap } from 'svelte/reactivity';
 import { ApiError, segment, withQuery } from '../../../lib/api';
 import { stream } from '../../../lib/live.svelte';
-import { LogBuffer, type JobLogLine, type Line } from './buffer';
+import type { JobLogLine } from '../../../lib/schema';
+import { LogBuffer, type Line } from './buffer';
 
 export interface Selection {
   task: string;
