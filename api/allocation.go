@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cube/api/reason"
 )
 
 // Desired is the state that the scheduler wants an allocation to be in. It is only changed by plans.
@@ -99,11 +101,11 @@ func (f Failure) External() bool {
 func (f Failure) Reason(node string) Reason {
 	switch f {
 	case FailurePortTaken:
-		return NewReason(ReasonPortTakenOn, node)
+		return reason.New(reason.PortTakenOn, node)
 	case FailureDisconnect:
-		return NewReason(ReasonCutOffOn, node)
+		return reason.New(reason.CutOffOn, node)
 	}
-	return NewReason(ReasonFailedOn, node)
+	return reason.New(reason.FailedOn, node)
 }
 
 // AllocationStatus is a client's status update for a single allocation. Seq increases with each update. The servers

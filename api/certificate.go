@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/reason"
 )
 
 // Certificates is the API for the certificates that edge nodes serve. Names include the namespace, as in
@@ -78,10 +80,10 @@ type CertificateStatus struct {
 
 	// Code and Message explain why the certificate is missing or needs attention. They are empty if there is no
 	// problem.
-	Code        ReasonCode `json:",omitempty"`
-	Message     string     `json:",omitempty"`
-	Since       time.Time  `json:",omitzero"` // when Cube started trying to obtain or renew the certificate
-	NextAttempt time.Time  `json:",omitzero"`
+	Code        reason.Code `json:",omitempty"`
+	Message     string      `json:",omitempty"`
+	Since       time.Time   `json:",omitzero"` // when Cube started trying to obtain or renew the certificate
+	NextAttempt time.Time   `json:",omitzero"`
 }
 
 // CheckCertificateName validates the name of a certificate and returns it without a "default:" prefix.

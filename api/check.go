@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // HealthStatus is the result of an instance's health checks. It is HealthUnknown for instances that are not running.
@@ -295,9 +296,9 @@ func (t *Task) publishes(label string) bool {
 
 // ListensElsewhere reports whether r says that a check failed because the program listens on the wrong address or port.
 func ListensElsewhere(r Reason) bool {
-	parts := ReasonParts(r)
-	if len(parts) > 0 && parts[0].Code == ReasonCheck && len(parts[0].Args) > 1 {
-		r, _ = AsReason(parts[0].Args[1])
+	parts := reason.Parts(r)
+	if len(parts) > 0 && parts[0].Code == reason.Check && len(parts[0].Args) > 1 {
+		r, _ = reason.As(parts[0].Args[1])
 	}
-	return HasReason(r, ReasonOtherPort, ReasonLoopbackOnly)
+	return reason.Has(r, reason.OtherPort, reason.LoopbackOnly)
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"time"
+
+	"cube/api/reason"
 )
 
 // DeploymentStatus is the status of a deployment.
@@ -99,7 +101,7 @@ func (d *Deployment) Change() Reason {
 	case DeploymentCancelled:
 		change = DeploymentReplaced
 	}
-	return NewReason(ReasonDeployment, d.Version, change)
+	return reason.New(reason.Deployment, d.Version, change)
 }
 
 // OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because
@@ -185,3 +187,17 @@ type Deployments interface {
 	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
 	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }
+
+// DeploymentChange describes what happened to a deployment. It is passed as an argument to reason.Deployment.
+type DeploymentChange string
+
+const (
+	DeploymentStarted   DeploymentChange = "started"
+	DeploymentContinued DeploymentChange = "continued"
+	DeploymentPromoted  DeploymentChange = "promoted"
+	DeploymentPausedNow DeploymentChange = "paused"
+	DeploymentResumed   DeploymentChange = "resumed"
+	DeploymentSucceeded DeploymentChange = "succeeded"
+	DeploymentFailedNow DeploymentChange = "failed"
+	DeploymentReplaced  DeploymentChange = "cancelled"
+)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // DrainStage indicates how far a node drain has progressed.
@@ -37,11 +38,11 @@ func (d *Drain) Active() bool { return d != nil && d.Stage != DrainComplete }
 
 // Reason returns the stop reason for instances that the drain evicts.
 func (d *Drain) Reason(node string) Reason {
-	code := ReasonNodeDrained
+	code := reason.NodeDrained
 	if d.Stage == DrainForced {
-		code = ReasonDrainForced
+		code = reason.DrainForced
 	}
-	return NewReason(code, node, d.By, d.Message)
+	return reason.New(code, node, d.By, d.Message)
 }
 
 // Limits on a drain's deadline.

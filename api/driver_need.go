@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // These attributes of a DriverInfo are lists, separated by commas.
@@ -54,25 +55,25 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 	d, enabled := n.Drivers[need.Driver]
 	switch usable := d.Detected && d.Healthy; {
 	case !usable && d.Reason != "":
-		return NewReason(ReasonText, brief.Text(d.Reason, maxNodeText))
+		return reason.New(reason.Text, brief.Text(d.Reason, maxNodeText))
 	case !enabled && TraitsOf(need.Driver).Program:
-		return NewReason(ReasonDriverOff, driverSetting(need.Driver), need.Namespace)
+		return reason.New(reason.DriverOff, driverSetting(need.Driver), need.Namespace)
 	case !d.Detected:
-		return NewReason(ReasonDriverMissing)
+		return reason.New(reason.DriverMissing)
 	case !usable:
-		return NewReason(ReasonDriverUnhealthy, need.Driver)
+		return reason.New(reason.DriverUnhealthy, need.Driver)
 	case !n.Access.AllowsDriver(need.Namespace, need.Driver):
-		return NewReason(ReasonNamespaceDenied, need.Namespace)
+		return reason.New(reason.NamespaceDenied, need.Namespace)
 	case need.Attribute == AttributeRuntimes && !slices.Contains(n.Access.Runtimes, need.Value):
-		return NewReason(ReasonRuntimeDenied, need.Value)
+		return reason.New(reason.RuntimeDenied, need.Value)
 	case need.Attribute == "" || slices.Contains(strings.Split(d.Attributes[need.Attribute], ","), need.Value):
 		return ""
 	case need.Attribute == AttributeRuntimes:
-		return NewReason(ReasonRuntimeMissing, need.Value)
+		return reason.New(reason.RuntimeMissing, need.Value)
 	case need.Attribute == AttributeJavaVersions:
-		return NewReason(ReasonJavaMissing, need.Value, brief.Text(d.Attributes[need.Attribute], maxNodeText))
+		return reason.New(reason.JavaMissing, need.Value, brief.Text(d.Attributes[need.Attribute], maxNodeText))
 	}
-	return NewReason(ReasonKVMMissing)
+	return reason.New(reason.KVMMissing)
 }
 
 // driverSetting returns the key in a node's configuration that enables a driver.

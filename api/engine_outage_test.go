@@ -1,6 +1,10 @@
 package api
 
-import "testing"
+import (
+	"testing"
+
+	"cube/api/reason"
+)
 
 func TestFaultIsNotAlsoAChange(t *testing.T) {
 	well := &Node{Drivers: map[string]DriverInfo{"docker": {Healthy: true}}}
@@ -8,7 +12,7 @@ func TestFaultIsNotAlsoAChange(t *testing.T) {
 	if got := sick.Changes(well); got != "" {
 		t.Errorf("the fault is reported as %q", got)
 	}
-	if got := well.Changes(sick); !HasReason(got, ReasonDriverHealthy) {
+	if got := well.Changes(sick); !reason.Has(got, reason.DriverHealthy) {
 		t.Errorf("the recovery is reported as %q", got)
 	}
 }

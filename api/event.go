@@ -93,7 +93,7 @@ var eventTypes = [eventTypeCount]eventType{
 	EventRestarted:     {"restarted", TopicAllocation, true},  // the client restarted the instance
 	EventCompleted:     {"completed", TopicAllocation, true},  // the instance ran to completion
 	EventTerminated:    {"terminated", TopicAllocation, true}, // the instance was stopped on request
-	EventKilled:        {"killed", TopicAllocation, true},     // see ReasonKilled
+	EventKilled:        {"killed", TopicAllocation, true},     // see reason.Killed
 	EventFailed:        {"failed", TopicAllocation, true},     // failed permanently
 	EventLost:          {"lost", TopicAllocation, true},       // the instance's node went down
 	EventRegistered:    {"registered", TopicNode, false},

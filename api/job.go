@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"cube/api/reason"
+)
 
 // JobType determines where a job's instances run and when they are considered complete.
 type JobType string
@@ -108,7 +112,7 @@ func (j *Job) Bare() bool { return len(j.Tasks) == 1 && j.Tasks[0].Name == Short
 // earlier version. The result is empty for jobs submitted as JSON.
 func (j *Job) Provenance() Reason {
 	if j.Origin == "" && j.Source != nil {
-		return TextReason(j.Source.FileName)
+		return reason.FromText(j.Source.FileName)
 	}
 	return j.Origin
 }

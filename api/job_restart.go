@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // RestartRequest is a request to replace a job's instances without changing their specification.
@@ -96,7 +97,7 @@ func (j *Job) Restart(task string, slots []int, version uint64, keepData ...stri
 	case len(j.Tasks) > 1:
 		what = task
 	}
-	return next, NewReason(ReasonRestartOf, next.Of, what)
+	return next, reason.New(reason.RestartOf, next.Of, what)
 }
 
 // instances formats the instance names for the given task and slots, listing only the first few.

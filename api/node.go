@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cube/api/reason"
 )
 
 // NodeStatus is the status of a node according to the servers.
@@ -134,13 +136,13 @@ func checkReason(name, text string) error {
 func (n *Node) IneligibleReason() Reason {
 	switch {
 	case n.Drain.Active():
-		return NewReason(ReasonNodeDraining, n.Drain.By, n.Drain.Message)
+		return reason.New(reason.NodeDraining, n.Drain.By, n.Drain.Message)
 	case !n.Ineligible:
 		return ""
 	case n.Drain != nil:
-		return NewReason(ReasonNodeWasDrained, n.Drain.By, n.Drain.Message)
+		return reason.New(reason.NodeWasDrained, n.Drain.By, n.Drain.Message)
 	}
-	return NewReason(ReasonNodeIneligible, n.EligibilityBy, n.EligibilityReason)
+	return reason.New(reason.NodeIneligible, n.EligibilityBy, n.EligibilityReason)
 }
 
 // UnreadySince returns the time at which the node stopped accepting new instances. It returns the zero time if the node
@@ -161,42 +163,42 @@ func (n *Node) UnreadySince() (t time.Time) {
 // resources and newly reported problems.
 func (n *Node) Changes(old *Node) Reason {
 	var changes []Reason
-	add := func(code ReasonCode, args ...any) { changes = append(changes, NewReason(code, args...)) }
+	add := func(code reason.Code, args ...any) { changes = append(changes, reason.New(code, args...)) }
 	for _, v := range n.Volumes {
 		at := slices.IndexFunc(old.Volumes, func(o NodeVolume) bool { return o.Name == v.Name })
 		switch {
 		case at < 0:
-			add(ReasonVolumeAdded, v.Name)
+			add(reason.VolumeAdded, v.Name)
 		case !old.Volumes[at].Same(v):
-			add(ReasonVolumeChanged, v.Name)
+			add(reason.VolumeChanged, v.Name)
 		}
 	}
 	for _, v := range old.Volumes {
 		if !slices.ContainsFunc(n.Volumes, func(o NodeVolume) bool { return o.Name == v.Name }) {
-			add(ReasonVolumeRemoved, v.Name)
+			add(reason.VolumeRemoved, v.Name)
 		}
 	}
 	if !reflect.DeepEqual(n.Devices, old.Devices) {
-		add(ReasonDevicesChanged, deviceCount(n.Devices), deviceCount(old.Devices))
+		add(reason.DevicesChanged, deviceCount(n.Devices), deviceCount(old.Devices))
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		switch was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy; {
 		case is && !was:
-			add(ReasonDriverHealthy, name)
+			add(reason.DriverHealthy, name)
 		case n.Drivers[name].Fault != "" && !old.Unhealthy(): // EventFault reports this.
 		case was && !is:
-			add(ReasonDriverUnhealthy, name, n.Drivers[name].Reason)
+			add(reason.DriverUnhealthy, name, n.Drivers[name].Reason)
 		}
 	}
 	if n.Resources != old.Resources {
-		add(ReasonResourcesChanged, n.Resources.CPU, n.Resources.Memory, n.Resources.Disk)
+		add(reason.ResourcesChanged, n.Resources.CPU, n.Resources.Memory, n.Resources.Disk)
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) { // attributes that end with .trouble describe problems
 		if value := n.Attributes[name]; strings.HasSuffix(name, ".trouble") && value != old.Attributes[name] {
-			changes = append(changes, TextReason(value))
+			changes = append(changes, reason.FromText(value))
 		}
 	}
-	return JoinReasons(changes...)
+	return reason.Join(changes...)
 }
 
 func deviceCount(groups []DeviceGroup) (n int) {

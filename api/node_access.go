@@ -6,6 +6,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"cube/api/reason"
 )
 
 // NamespaceList lists the namespaces that may use a resource on a node. An empty list means only the default namespace,
@@ -100,22 +102,22 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
-		return NewReason(ReasonVolumeMoving, r.Source)
+		return reason.New(reason.VolumeMoving, r.Source)
 	case slices.Contains(n.ReplacedVolumes, r.Source):
-		return NewReason(ReasonVolumeReplaced, r.Source)
+		return reason.New(reason.VolumeReplaced, r.Source)
 	case v == nil && r.Creates():
 	case v == nil:
-		return NewReason(ReasonVolumeMissing, r.Source)
+		return reason.New(reason.VolumeMissing, r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):
-		return NewReason(ReasonVolumeDenied, r.Source, j.Namespace())
+		return reason.New(reason.VolumeDenied, r.Source, j.Namespace())
 	case v.Made == nil && j.NoHostVolumes:
-		return NewReason(ReasonVolumeOnHost, r.Source)
+		return reason.New(reason.VolumeOnHost, r.Source)
 	case v.Emptied:
-		return NewReason(ReasonVolumeEmptied, r.Source)
+		return reason.New(reason.VolumeEmptied, r.Source)
 	case v.ReadOnly && !r.Reads():
-		return NewReason(ReasonVolumeReadOnly, r.Source)
+		return reason.New(reason.VolumeReadOnly, r.Source)
 	case v.SingleWriter && r.Access == AccessMultiWriter:
-		return NewReason(ReasonVolumeOneWriter, r.Source)
+		return reason.New(reason.VolumeOneWriter, r.Source)
 	}
 	return ""
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api/cron"
+	"cube/api/reason"
 )
 
 // Values of Periodic.OnMissed, which specifies what happens to launches that were missed because the cluster had no
@@ -50,8 +51,8 @@ type Launched struct {
 
 // Blocker returns the run that was still running when the launch was due, or "".
 func (l *Launched) Blocker() string {
-	for _, p := range ReasonParts(l.Note) {
-		if p.Code == ReasonJobStillRuns && len(p.Args) > 0 {
+	for _, p := range reason.Parts(l.Note) {
+		if p.Code == reason.JobStillRuns && len(p.Args) > 0 {
 			return p.Args[0]
 		}
 	}

@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"cube/api/reason"
+)
 
 // Explanation describes why some of a task's instances could not be placed. Each node is counted only against the first
 // filter that rejects it, so the counts add up to the number of nodes considered.
@@ -37,7 +41,7 @@ type Retry struct {
 
 // Reason returns a Reason describing the retry.
 func (r *Retry) Reason() Reason {
-	return NewReason(ReasonRetry, r.Instance, r.At.UTC().Format(time.RFC3339), r.Attempt, r.Attempts, r.More)
+	return reason.New(reason.Retry, r.Instance, r.At.UTC().Format(time.RFC3339), r.Attempt, r.Attempts, r.More)
 }
 
 // FilterKind identifies a type of scheduling filter.
@@ -105,4 +109,9 @@ type NearestMiss struct {
 type FilterFailure struct {
 	FilterResult
 	Since time.Time `json:",omitzero"` // when the node stopped being ready; only set for FilterReady
+}
+
+// Reason encodes the filter result as a Reason.
+func (f *FilterResult) Reason() Reason {
+	return reason.New(reason.Unplaced, f.Kind, f.Name, f.Wanted, f.Seen, f.Need, f.Least, f.Most)
 }

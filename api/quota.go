@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // Quota limits the total resources that a namespace's instances may reserve. A nil field means no limit.
@@ -108,15 +109,15 @@ func (s *QuotaStatus) Fits(ask Resources) bool {
 func (s *QuotaStatus) Shortfall(ask Resources) Reason {
 	var all []Reason
 	if exceeds(s.Used.Instances+1, s.Quota.Instances) {
-		all = append(all, NewReason(ReasonQuotaInstances, s.Used.Instances, *s.Quota.Instances))
+		all = append(all, reason.New(reason.QuotaInstances, s.Used.Instances, *s.Quota.Instances))
 	}
 	if exceeds(s.Used.CPU+ask.CPU, s.Quota.CPU) {
-		all = append(all, NewReason(ReasonQuotaCPU, s.Used.CPU, *s.Quota.CPU, ask.CPU))
+		all = append(all, reason.New(reason.QuotaCPU, s.Used.CPU, *s.Quota.CPU, ask.CPU))
 	}
 	if exceeds(s.Used.Memory+ask.Memory, s.Quota.Memory) {
-		all = append(all, NewReason(ReasonQuotaMemory, s.Used.Memory, *s.Quota.Memory, ask.Memory))
+		all = append(all, reason.New(reason.QuotaMemory, s.Used.Memory, *s.Quota.Memory, ask.Memory))
 	}
-	return JoinReasons(all...)
+	return reason.Join(all...)
 }
 
 // Exceeded reports whether the usage is above any limit, for example because the limit was lowered.

@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"time"
+
+	"cube/api/reason"
 )
 
 // RebalanceStage is the stage of a rebalance.
@@ -31,7 +33,7 @@ func (r *Rebalance) Active() bool { return r != nil && r.EndedAt.IsZero() }
 
 // Reason returns the reason recorded when the rebalance moves an instance between the given nodes.
 func (r *Rebalance) Reason(from, to string) Reason {
-	return NewReason(ReasonRebalanced, from, to, r.By)
+	return reason.New(reason.Rebalanced, from, to, r.By)
 }
 
 // MoveStage is the stage of a move.

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"slices"
+
+	"cube/api/reason"
 )
 
 // ReleaseHold keeps a task from running a version until another task's release step has succeeded. Both tasks come from
@@ -185,7 +187,7 @@ type ReleaseWait struct {
 // Reason says what the job waits for.
 func (w ReleaseWait) Reason() Reason {
 	if w.Failed {
-		return NewReason(ReasonNotReleased, w.Step)
+		return reason.New(reason.NotReleased, w.Step)
 	}
-	return NewReason(ReasonAwaitRelease, w.Step)
+	return reason.New(reason.AwaitRelease, w.Step)
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // What a node sends may be damaged or forged. The functions in this file turn it into values that can be stored,
@@ -31,29 +31,6 @@ func sanitizeRune(r rune) rune {
 		return ' '
 	}
 	return r
-}
-
-// sanitizeReason sanitizes all codes and arguments, and drops the reasons that are nested too deeply.
-func sanitizeReason(r Reason, depth int) Reason {
-	unsafe := func(c rune) bool { return c != argStart && c != partEnd && sanitizeRune(c) != c }
-	if utf8.ValidString(string(r)) && !strings.ContainsFunc(string(r), unsafe) {
-		return r
-	}
-	if depth == 0 {
-		return ""
-	}
-	var parts []Reason
-	for _, part := range ReasonParts(r) {
-		args := make([]any, len(part.Args))
-		for i, arg := range part.Args {
-			args[i] = SanitizeText(arg)
-			if nested, ok := AsReason(arg); ok {
-				args[i] = sanitizeReason(nested, depth-1)
-			}
-		}
-		parts = append(parts, NewReason(ReasonCode(SanitizeText(string(part.Code))), args...))
-	}
-	return JoinReasons(parts...)
 }
 
 func limitAmounts(limit int64, amounts ...*int64) {
@@ -85,7 +62,8 @@ func (s *AllocationStatus) Sanitize() {
 	s.Health = HealthOf(s.Phase, s.Health)
 	s.Routing = RoutingOf(s.Phase, s.Routing)
 	limitAmounts(maxNodeMillis, &s.StartedAt, &s.FinishedAt)
-	s.Message = LimitReason(sanitizeReason(LimitReason(s.Message, MaxStatusMessage), MaxReasonDepth), MaxStatusMessage)
+	s.Message = reason.Limit(reason.Sanitize(reason.Limit(s.Message, MaxStatusMessage), sanitizeRune),
+		MaxStatusMessage)
 }
 
 // Sanitize repairs the description that a node has sent of itself.
@@ -123,7 +101,7 @@ func sanitizeValue(v reflect.Value) {
 		sanitizeStruct(v)
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[Reason]() {
-			v.SetString(string(sanitizeReason(LimitReason(Reason(v.String()), maxReasonPart), MaxReasonDepth)))
+			v.SetString(string(reason.Sanitize(Reason(v.String()), sanitizeRune)))
 		} else {
 			v.SetString(SanitizeText(v.String()))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // Update defines how a new version of a task is rolled out. Changes that do not need a new instance (see SameInstance)
@@ -168,37 +169,37 @@ func (u Update) validateFor(kind JobType) error {
 func (t *Task) StopsFirst(kind JobType) Reason {
 	switch {
 	case kind != JobService:
-		return NewReason(ReasonOrderJobType, kind)
+		return reason.New(reason.OrderJobType, kind)
 	case t.Update.Order == OrderStartFirst:
 		return ""
 	case t.Update.Order == OrderStopFirst:
-		return NewReason(ReasonOrderSet, "update")
+		return reason.New(reason.OrderSet, "update")
 	}
 	// Any writable volume requires stop-first, even in multi-writer mode. Otherwise, the new instance could start on
 	// another node, where the volume holds different data.
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() {
-			return NewReason(ReasonOrderVolume, v.Source)
+			return reason.New(reason.OrderVolume, v.Source)
 		}
 	}
 	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
 	// address would then change with every update.
 	for _, p := range t.Ports {
 		if p.Static != 0 {
-			return NewReason(ReasonOrderStaticPort, p.Static)
+			return reason.New(reason.OrderStaticPort, p.Static)
 		}
 	}
 	switch {
 	case t.Sticky():
-		return NewReason(ReasonOrderStickyDisk)
+		return reason.New(reason.OrderStickyDisk)
 	case len(t.Devices) > 0:
-		return NewReason(ReasonOrderDevices)
+		return reason.New(reason.OrderDevices)
 	case t.Migrate.Order == OrderStopFirst:
-		return NewReason(ReasonOrderSet, "migrate")
+		return reason.New(reason.OrderSet, "migrate")
 	case t.Disconnect.Tolerated() && !t.Disconnect.Replace:
-		return NewReason(ReasonOrderNoReplace)
+		return reason.New(reason.OrderNoReplace)
 	case TraitsOf(t.Driver).HostNetwork() && len(t.Ports) == 0:
-		return NewReason(ReasonOrderHostNetwork, t.Driver)
+		return reason.New(reason.OrderHostNetwork, t.Driver)
 	}
 	return ""
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"testing"
 	"time"
+
+	"cube/api/reason"
 )
 
 func TestStopsFirst(t *testing.T) {
@@ -11,16 +13,16 @@ func TestStopsFirst(t *testing.T) {
 			t.Ports = []Port{{Label: "http"}}
 			t.Volumes = []VolumeRequest{{Source: "data", Access: AccessMultiReader}}
 		},
-		NewReason(ReasonOrderSet, "update"):  func(t *Task) { t.Update.Order = OrderStopFirst },
-		NewReason(ReasonOrderSet, "migrate"): func(t *Task) { t.Migrate.Order = OrderStopFirst },
-		NewReason(ReasonOrderStaticPort, 80): func(t *Task) { t.Ports = []Port{{Static: 80}} },
-		NewReason(ReasonOrderStickyDisk):     func(t *Task) { t.EphemeralDisk = &EphemeralDisk{Sticky: true} },
-		NewReason(ReasonOrderDevices):        func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
-		NewReason(ReasonOrderNoReplace):      func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
-		NewReason(ReasonOrderVolume, "data"): func(t *Task) {
+		reason.New(reason.OrderSet, "update"):  func(t *Task) { t.Update.Order = OrderStopFirst },
+		reason.New(reason.OrderSet, "migrate"): func(t *Task) { t.Migrate.Order = OrderStopFirst },
+		reason.New(reason.OrderStaticPort, 80): func(t *Task) { t.Ports = []Port{{Static: 80}} },
+		reason.New(reason.OrderStickyDisk):     func(t *Task) { t.EphemeralDisk = &EphemeralDisk{Sticky: true} },
+		reason.New(reason.OrderDevices):        func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
+		reason.New(reason.OrderNoReplace):      func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
+		reason.New(reason.OrderVolume, "data"): func(t *Task) {
 			t.Volumes = []VolumeRequest{{Source: "data", Access: AccessMultiWriter}}
 		},
-		NewReason(ReasonOrderHostNetwork, "raw_exec"): func(t *Task) { t.Driver = "raw_exec" },
+		reason.New(reason.OrderHostNetwork, "raw_exec"): func(t *Task) { t.Driver = "raw_exec" },
 	} {
 		task := DefaultTask("web")
 		change(task)

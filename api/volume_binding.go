@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"slices"
+
+	"cube/api/reason"
 )
 
 // VolumeBinding records which node holds a slot's volume data. The slot is pinned to that node, because a volume with
@@ -56,15 +58,15 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 	case b.Allows(n):
 		return ""
 	case b.Shared:
-		return NewReason(ReasonVolumeNotShared, b.Volume)
+		return reason.New(reason.VolumeNotShared, b.Volume)
 	case n.ID != b.NodeID:
-		return NewReason(ReasonVolumeElsewhere, b.Volume, b.NodeName)
+		return reason.New(reason.VolumeElsewhere, b.Volume, b.NodeName)
 	case n.Volume(b.Volume).Replaced:
-		return NewReason(ReasonVolumeReplaced, b.Volume)
+		return reason.New(reason.VolumeReplaced, b.Volume)
 	case n.Volume(b.Volume).Emptied:
-		return NewReason(ReasonVolumeEmptied, b.Volume)
+		return reason.New(reason.VolumeEmptied, b.Volume)
 	}
-	return NewReason(ReasonVolumeRecreated, b.Volume)
+	return reason.New(reason.VolumeRecreated, b.Volume)
 }
 
 // PassesTo reports whether the binding is to a shared volume, and its job may have been renamed to j. owner is the

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/api/reason"
 )
 
 // TestVolumeUsers checks each access mode against every combination of up to two other users.
@@ -57,10 +59,10 @@ func TestCheckVolumes(t *testing.T) {
 		},
 	}
 	for want, r := range map[Reason]VolumeRequest{
-		"":                                    {Source: "a", Access: AccessSingleWriter},
-		NewReason(ReasonVolumeOneWriter, "d"): {Source: "d", Access: AccessMultiWriter},
-		NewReason(ReasonVolumeMissing, "c"):   {Source: "c"},
-		NewReason(ReasonVolumeReadOnly, "b"):  {Source: "b", Access: AccessMultiWriter},
+		"":                                      {Source: "a", Access: AccessSingleWriter},
+		reason.New(reason.VolumeOneWriter, "d"): {Source: "d", Access: AccessMultiWriter},
+		reason.New(reason.VolumeMissing, "c"):   {Source: "c"},
+		reason.New(reason.VolumeReadOnly, "b"):  {Source: "b", Access: AccessMultiWriter},
 	} {
 		if got := n.LacksVolume(&Job{}, &r); got != want {
 			t.Errorf("%+v: got %q, want %q", r, got, want)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -81,7 +82,7 @@ func TestPowerLossIsReportedAfterTheRestart(t *testing.T) {
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
 		w.after(time.Second)
 		w.down()
-		w.engine.Kill(id, driver.Exit{Code: 255, KilledBy: api.ReasonEngineDied})
+		w.engine.Kill(id, driver.Exit{Code: 255, KilledBy: reason.EngineDied})
 		w.up()
 		w.after(time.Minute)
 		w.wantMessage(id, 1, api.PhaseRunning, "killed when the node lost power or Docker crashed")

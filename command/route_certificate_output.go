@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // certificateSummary describes how long a route's certificate is valid.
@@ -13,7 +14,7 @@ func certificateSummary(f format, c *api.CertificateStatus) string {
 	switch {
 	case c == nil:
 		return ""
-	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == api.ReasonOrdering):
+	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == reason.Ordering):
 		return "pending"
 	case c.NotAfter.IsZero():
 		return "none"
@@ -97,7 +98,7 @@ func httpsNote(c *api.CertificateStatus) string {
 		return ""
 	}
 	switch c.Code {
-	case "", api.ReasonHostNotPublic, api.ReasonACMEDev, api.ReasonACMEDisabled:
+	case "", reason.HostNotPublic, reason.ACMEDev, reason.ACMEDisabled:
 		return ""
 	}
 	return "HTTPS: " + c.Message

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func loggerJob() *api.Job {
@@ -71,7 +72,7 @@ func TestRunSystemJobWithoutNodes(t *testing.T) {
 						{
 							FilterResult: api.FilterResult{
 								Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.x is_set"},
-								Seen:   api.NewReason(api.ReasonNotSet),
+								Seen:   reason.New(reason.NotSet),
 							},
 							Nodes: 1,
 						},

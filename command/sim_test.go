@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // someSimulation contains everything that a simulation can report.
@@ -43,7 +44,7 @@ func someSimulation() *api.Simulation {
 								{
 									FilterResult: api.FilterResult{
 										Filter: api.Filter{Kind: api.FilterReady},
-										Seen:   api.NewReason(api.ReasonNodeStatus, "down"),
+										Seen:   reason.New(reason.NodeStatus, "down"),
 									},
 									Nodes: 1,
 								},
@@ -89,7 +90,7 @@ func TestSim(t *testing.T) {
 
 	c.sim = &api.Simulation{Totals: api.Totals{Stopped: 2}, Jobs: make([]api.JobOutcome, 25)}
 	for i := range c.sim.Jobs {
-		c.sim.Jobs[i] = api.JobOutcome{Name: "j", RawMessage: api.TextReason("the scheduler panicked"),
+		c.sim.Jobs[i] = api.JobOutcome{Name: "j", RawMessage: reason.FromText("the scheduler panicked"),
 			Tasks: []api.TaskOutcome{{Task: "j", Totals: api.Totals{Stopped: 1}}}}
 	}
 	p = newTerminal(t, c)

@@ -8,6 +8,8 @@ import (
 	"cube/api"
 
 	"github.com/charmbracelet/x/ansi"
+
+	"cube/api/reason"
 )
 
 const gpu = "GPU-1f0e0c9a-0000-0000-0000-000000000001"
@@ -49,9 +51,9 @@ func populated(c *fakeCluster) (web string) {
 	shop := &api.Job{Name: "shop", Type: api.JobBatch, Priority: 70, Version: 1, SubmittedAt: time.Now(),
 		Tasks: []*api.Task{api.DefaultTask("cart"), api.DefaultTask("pay")}}
 	down := api.FilterResult{Filter: api.Filter{Kind: api.FilterReady},
-		Seen: api.NewReason(api.ReasonNodeStatus, "down")}
+		Seen: reason.New(reason.NodeStatus, "down")}
 	core := api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-		Wanted: api.NewReason(api.ReasonText, "edge"), Seen: api.NewReason(api.ReasonText, "core")}
+		Wanted: reason.New(reason.Text, "edge"), Seen: reason.New(reason.Text, "core")}
 	c.do(func() {
 		c.jobs["web"], c.jobs["shop"] = job, shop
 		c.evals = append(c.evals,

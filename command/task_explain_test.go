@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func someDiagnosis(now time.Time) *api.JobDiagnosis {
@@ -22,7 +23,7 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 	}
 	class := api.FilterFailure{
 		FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-			Wanted: api.NewReason(api.ReasonText, "= edge"), Seen: api.NewReason(api.ReasonText, "core")},
+			Wanted: reason.New(reason.Text, "= edge"), Seen: reason.New(reason.Text, "core")},
 	}
 	return &api.JobDiagnosis{
 		Job: "web",
@@ -62,7 +63,7 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 							{
 								FilterResult: api.FilterResult{
 									Filter: api.Filter{Kind: api.FilterReady},
-									Seen:   api.NewReason(api.ReasonNodeStatus, "down"),
+									Seen:   reason.New(reason.NodeStatus, "down"),
 								},
 							},
 						},

@@ -5,28 +5,29 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // checkPlacement checks a placement against the current state, which includes the plan's earlier placements. It returns
 // the task's handle, or the reason for rejecting the placement.
-func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, reason api.Reason) {
+func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, why api.Reason) {
 	current := &j.versions[0]
 	if current.job.Stopped {
-		return 0, api.NewReason(api.ReasonRejectJobStopped)
+		return 0, reason.New(reason.RejectJobStopped)
 	}
 	planned := j.version(p.Version)
 	if planned == nil || planned.job.Task(p.Task) == nil {
-		return 0, api.NewReason(api.ReasonRejectNoTask, p.Version)
+		return 0, reason.New(reason.RejectNoTask, p.Version)
 	}
 	if planned.job.HeldBy(p.Task) != "" {
-		return 0, api.NewReason(api.ReasonRejectUnreleased)
+		return 0, reason.New(reason.RejectUnreleased)
 	}
 	task, known := s.handles[p.Task]
 	if !known || p.Slot >= current.count(task) {
-		return 0, api.NewReason(api.ReasonRejectSlotUnneeded)
+		return 0, reason.New(reason.RejectSlotUnneeded)
 	}
 	if current.job.Type.Completes() && s.completed(j, p.Version, task, p.Slot) {
-		return 0, api.NewReason(api.ReasonRejectSlotComplete)
+		return 0, reason.New(reason.RejectSlotComplete)
 	}
 	if reason := s.checkSlot(j, task, p, stops); reason != "" {
 		return 0, reason
@@ -55,7 +56,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 			continue
 		}
 		if holder.id != 0 {
-			return api.NewReason(api.ReasonRejectSlotFull)
+			return reason.New(reason.RejectSlotFull)
 		}
 		holder = a
 	}
@@ -63,12 +64,12 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 	case holder.id == 0:
 		if old, ok := s.allocations.get(p.Replaces); ok &&
 			(old.job != j.handle || old.task != task || old.slot != p.Slot) {
-			return api.NewReason(api.ReasonRejectOtherSlot)
+			return reason.New(reason.RejectOtherSlot)
 		}
 	case holder.id != p.Replaces:
-		return api.NewReason(api.ReasonRejectSlotTaken, s.text.Format(holder.id))
+		return reason.New(reason.RejectSlotTaken, s.text.Format(holder.id))
 	case !p.Beside && !stops[holder.id] && holder.desired != api.DesiredStop:
-		return api.NewReason(api.ReasonRejectNotStopping, s.text.Format(holder.id))
+		return reason.New(reason.RejectNotStopping, s.text.Format(holder.id))
 	}
 	return ""
 }
@@ -78,30 +79,30 @@ func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) api.Reas
 	n, ok := s.nodes.get(p.Node)
 	switch {
 	case !ok:
-		return api.NewReason(api.ReasonRejectNoNode)
+		return reason.New(reason.RejectNoNode)
 	case !n.node.Ready():
-		return api.NewReason(api.ReasonRejectNodeUnready)
+		return reason.New(reason.RejectNodeUnready)
 	case p.Held.CPU < 0 || p.Held.Memory < 0 || p.Held.Disk < 0:
-		return api.NewReason(api.ReasonRejectNegative)
+		return reason.New(reason.RejectNegative)
 	case len(p.Ports) > 255:
-		return api.NewReason(api.ReasonRejectManyPorts)
+		return reason.New(reason.RejectManyPorts)
 	}
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
 		name, wanted, seen := p.Held.Shortfall(free)
-		return api.NewReason(api.ReasonRejectNoRoom, name, wanted, seen)
+		return reason.New(reason.RejectNoRoom, name, wanted, seen)
 	}
 	for i, port := range p.Ports {
 		switch {
 		case !isPort(port.Host) || port.To < 0 || port.To > 65535:
-			return api.NewReason(api.ReasonRejectBadPort, strconv.Quote(port.Label))
+			return reason.New(reason.RejectBadPort, strconv.Quote(port.Label))
 		case s.ports.isHeld(n.handle, uint16(port.Host)):
-			return api.NewReason(api.ReasonRejectPortHeld, port.Host)
+			return reason.New(reason.RejectPortHeld, port.Host)
 		case s.ports.isQuarantined(n.handle, uint16(port.Host)):
-			return api.NewReason(api.ReasonRejectPortForeign, port.Host)
+			return reason.New(reason.RejectPortForeign, port.Host)
 		}
 		for _, other := range p.Ports[:i] {
 			if other.Host == port.Host && task.IsUDP(other.Label) == task.IsUDP(port.Label) {
-				return api.NewReason(api.ReasonRejectPortTwice, port.Host)
+				return reason.New(reason.RejectPortTwice, port.Host)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // CommitPlan applies the valid parts of a scheduler's plan.
@@ -44,7 +45,7 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 		for i := range p.Placements {
 			r.Rejections = append(
 				r.Rejections,
-				rejection(p.Job, &p.Placements[i], api.NewReason(api.ReasonRejectJobChanged)),
+				rejection(p.Job, &p.Placements[i], reason.New(reason.RejectJobChanged)),
 			)
 		}
 	} else {
@@ -154,7 +155,7 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *ap
 	e.SeenIndex, e.WakeAt = base, time.Time{}
 	e.Placed += o.placed
 	e.Stopped += o.stopped
-	e.Message = api.LimitReason(p.Message, api.MaxExplanationSize)
+	e.Message = reason.Limit(p.Message, api.MaxExplanationSize)
 	e.Explanations = limitExplanations(p.Explanations)
 	if current := j.current(); current != nil {
 		e.JobVersion = current.Version
@@ -209,7 +210,7 @@ func shortenAll(explanations []api.Explanation) []api.Explanation {
 	out := append([]api.Explanation(nil), explanations...)
 	for i := range out {
 		x := &out[i]
-		x.Note = api.LimitReason(x.Note, api.MaxExplanationSize/4)
+		x.Note = reason.Limit(x.Note, api.MaxExplanationSize/4)
 		if x.Nearest != nil && explanationSize(&api.Explanation{Nearest: x.Nearest}) > api.MaxExplanationSize/4 {
 			x.Nearest = nil
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/deployment"
 )
 
@@ -28,7 +29,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 			}
 		}
 	}
-	s.cancelDeployment(j.Name, api.NewReason(api.ReasonSuperseded, j.Version), r.who)
+	s.cancelDeployment(j.Name, reason.New(reason.Superseded, j.Version), r.who)
 	if d != nil {
 		s.putDeployment(d)
 		s.pruneDeployments(j.Name, api.KeptDeployments)
@@ -93,7 +94,7 @@ func (b *ChangeDeployment) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	d.Reason = api.LimitReason(d.Reason, api.MaxStatusMessage)
+	d.Reason = reason.Limit(d.Reason, api.MaxStatusMessage)
 	s.updateDeployment(d)
 	return s.done()
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/deployment"
 )
@@ -23,11 +24,11 @@ func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deploymen
 }
 
 // judge applies a leader's step to the current deployment and returns the result.
-func (c *cluster) judge(to, reason string) *api.Deployment {
+func (c *cluster) judge(to, why string) *api.Deployment {
 	c.t.Helper()
 	d := c.m.Snapshot().Deployment("web")
 	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: to,
-		Reason:  api.TextReason(reason),
+		Reason:  reason.FromText(why),
 		Healthy: 1,
 		Tasks:   d.Tasks}}})
 	return c.m.Snapshot().Deployments().Get(d.ID)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/rowtree"
 	"cube/internal/lib/wire"
 )
@@ -147,7 +148,7 @@ func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *a
 	if len(task.Devices) == 0 && len(p.Devices) == 0 {
 		return ""
 	}
-	return api.TextReason(n.CheckDeviceClaims(task.Devices, p.Devices, func(id string) int {
+	return reason.FromText(n.CheckDeviceClaims(task.Devices, p.Devices, func(id string) int {
 		return api.WholeDevice - int(heldOf(held, s.handles[id]))
 	}))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // EnginesLost ends the grace period of nodes whose container engine is down. Until the engine is back, the instances
@@ -81,12 +82,12 @@ func whyLost(n *api.Node) api.Reason {
 	if n.EngineLost() {
 		for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 			if n.Drivers[name].Fault == api.FaultDisk {
-				return api.NewReason(api.ReasonDiskStalled)
+				return reason.New(reason.DiskStalled)
 			}
 		}
-		return api.NewReason(api.ReasonEngineLost, n.Name)
+		return reason.New(reason.EngineLost, n.Name)
 	}
-	return api.NewReason(api.ReasonNodeDown, n.Name, n.StatusReason)
+	return reason.New(reason.NodeDown, n.Name, n.StatusReason)
 }
 
 // emitFaults emits an event if the node has become unhealthy.
@@ -94,7 +95,7 @@ func (s *state) emitFaults(n, old *api.Node) {
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		if d := n.Drivers[name]; d.Fault != "" && !old.Unhealthy() {
 			s.emit(api.Event{Type: api.EventFault, Node: n.ID,
-				Detail: api.NewReason(api.ReasonDriverUnhealthy, name, d.Reason)})
+				Detail: reason.New(reason.DriverUnhealthy, name, d.Reason)})
 			return
 		}
 	}

@@ -4,12 +4,13 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // emit adds an event for the current log entry.
 func (s *state) emit(e api.Event) {
 	e.Index, e.At = s.index, s.now
-	e.Detail = api.LimitReason(e.Detail, maxEventDetail)
+	e.Detail = reason.Limit(e.Detail, maxEventDetail)
 	s.events = append(s.events, e)
 }
 
@@ -79,7 +80,7 @@ func (s *state) causeDetail(e *api.Evaluation) api.Reason {
 		if n, ok := s.nodes.get(e.Node); ok && n.node.EngineLost() {
 			return whyLost(n.node)
 		} else if ok {
-			return api.NewReason(api.ReasonNodeDown, n.node.Name, "")
+			return reason.New(reason.NodeDown, n.node.Name, "")
 		}
 	case api.CauseDeployment:
 		return s.deployments.Newest(e.Job).Change()
@@ -117,13 +118,13 @@ func (s *state) emitReplaceRequested(a *allocation) {
 
 // emitKilled emits an event if a status message reports a kill that the previous message did not.
 func (s *state) emitKilled(a *allocation, before, message api.Reason) {
-	isKill := func(c api.ReasonCode) bool { return c == api.ReasonKilled }
-	kill := api.PickReason(message, isKill)
-	if kill == "" || kill == api.PickReason(before, isKill) {
+	isKill := func(c reason.Code) bool { return c == reason.Killed }
+	kill := reason.Pick(message, isKill)
+	if kill == "" || kill == reason.Pick(before, isKill) {
 		return
 	}
 	// The event omits the number of kills, so that the timeline can merge repeated kills into one entry.
-	if args := api.ReasonParts(kill)[0].Args; len(args) == 2 {
+	if args := reason.Parts(kill)[0].Args; len(args) == 2 {
 		s.emit(s.eventOf(api.EventKilled, a, api.Reason(args[1])))
 	}
 }
@@ -132,11 +133,11 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 // instance that starts out healthy, and no start event after a restart unless it has news about a sticky disk.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	if a.restarts > old.restarts {
-		e := s.eventOf(api.EventRestarted, a, api.WithoutReason(endReason(a, message), api.ReasonRestart))
+		e := s.eventOf(api.EventRestarted, a, reason.Without(endReason(a, message), reason.Restart))
 		e.Times = a.restarts - old.restarts
 		s.emit(e)
 	}
-	data := api.PickReason(message, api.ReasonCode.AboutData)
+	data := reason.Pick(message, reason.Code.AboutData)
 	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && (a.restarts == 0 || data != "")
 	switch {
 	case started:
@@ -165,9 +166,9 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 		return message
 	}
 	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != api.FailureExit {
-		return api.NewReason(api.ReasonCauseUnseen) // A later report has overtaken that of a failed start.
+		return reason.New(reason.CauseUnseen) // A later report has overtaken that of a failed start.
 	}
-	return api.NewReason(api.ReasonExit, a.exit, a.signal)
+	return reason.New(reason.Exit, a.exit, a.signal)
 }
 
 // emitEvaluated emits an event when an evaluation is closed or fails to place some instances.
@@ -178,12 +179,12 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 		s.emit(event)
 	case len(e.Explanations) > 0 && e.Message != old.Message:
 		if f := e.Explanations[0].Filters; len(f) > 0 {
-			event.Detail = api.JoinReasons(e.Message, f[0].Reason())
+			event.Detail = reason.Join(e.Message, f[0].Reason())
 		}
 		s.emit(event)
 	}
 	if !e.Status.Open() {
-		event.Type, event.Detail = api.EventEvaluated, api.NewReason(api.ReasonEvaluation, e.Status)
+		event.Type, event.Detail = api.EventEvaluated, reason.New(reason.Evaluation, e.Status)
 		s.emit(event)
 	}
 }
@@ -209,12 +210,12 @@ func (s *state) emitDeployment(before, d *api.Deployment) {
 	case d.Status == api.DeploymentFailed, d.Status == api.DeploymentReverted:
 		change = api.DeploymentFailedNow
 	}
-	what := []api.Reason{api.NewReason(api.ReasonDeployment, d.Version, change), d.Reason}
+	what := []api.Reason{reason.New(reason.Deployment, d.Version, change), d.Reason}
 	if d.Status == api.DeploymentReverted {
-		what = append(what, api.NewReason(api.ReasonSuperseded, d.RevertedTo))
+		what = append(what, reason.New(reason.Superseded, d.RevertedTo))
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version, By: userOf(d.By),
-		Detail: api.JoinReasons(what...)})
+		Detail: reason.Join(what...)})
 	s.queueDeploymentChange(change, d)
 }
 
@@ -223,15 +224,15 @@ func (s *state) drainEvent(n *api.Node) api.Event {
 	e := api.Event{Node: n.ID, By: s.by}
 	switch {
 	case n.Drain.Active() && n.Drain.Stage == api.DrainForced:
-		e.Type, e.Detail = api.EventDraining, api.NewReason(api.ReasonDrainDeadline)
+		e.Type, e.Detail = api.EventDraining, reason.New(reason.DrainDeadline)
 	case n.Drain.Active():
-		e.Type, e.Detail = api.EventDraining, api.TextReason(n.Drain.Message)
+		e.Type, e.Detail = api.EventDraining, reason.FromText(n.Drain.Message)
 	case n.Drain != nil:
 		e.Type = api.EventDrained
 	case n.Ineligible:
-		e.Type, e.Detail = api.EventIneligible, api.NewReason(api.ReasonDrainCancelled)
+		e.Type, e.Detail = api.EventIneligible, reason.New(reason.DrainCancelled)
 	default:
-		e.Type, e.Detail = api.EventEligible, api.NewReason(api.ReasonDrainCancelled)
+		e.Type, e.Detail = api.EventEligible, reason.New(reason.DrainCancelled)
 	}
 	return e
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/timeline"
 )
@@ -108,7 +109,7 @@ func timelineStory(t failer) *cluster {
 	p := c.plan("sum", api.EvalComplete)
 	p.Jobs[0].InPlace = []api.ID{id}
 	c.ok(&CommitPlan{Plan: p})
-	c.ok(&NodesDown{Nodes: []string{"n4"}, Reason: api.TextReason("no session for 30s")})
+	c.ok(&NodesDown{Nodes: []string{"n4"}, Reason: reason.FromText("no session for 30s")})
 	c.wait(30 * 24 * time.Hour)
 	c.ok(&Reap{Nodes: []string{"n4"}})
 	return c
@@ -125,13 +126,13 @@ func life(c *cluster) {
 		c.report(id, api.PhaseRunning, health(api.HealthUnknown))
 	}
 	c.report(ids[0], api.PhaseRunning, health(api.HealthHealthy))
-	c.report(ids[0], api.PhaseRunning, health(api.HealthUnhealthy), says(api.NewReason(api.ReasonCheck, "up", "503")))
+	c.report(ids[0], api.PhaseRunning, health(api.HealthUnhealthy), says(reason.New(reason.Check, "up", "503")))
 	for range 7 {
 		c.wait(20 * time.Second)
-		c.report(ids[1], api.PhasePending, again(1), says(exited, api.NewReason(api.ReasonRestart, 1, "15s")))
+		c.report(ids[1], api.PhasePending, again(1), says(exited, reason.New(reason.Restart, 1, "15s")))
 		c.report(ids[1], api.PhaseRunning)
 	}
-	c.report(ids[1], api.PhaseFailed, says(exited, api.NewReason(api.ReasonRestartLimit, 7, "5m")))
+	c.report(ids[1], api.PhaseFailed, says(exited, reason.New(reason.RestartLimit, 7, "5m")))
 	p := c.plan("web", api.EvalBlocked)
 	p.Jobs[0].Message = "web[1] failed and its restart policy is used up"
 	p.Jobs[0].Explanations = []api.Explanation{{Task: "web", Wanted: 3, Placed: 2}}
@@ -143,7 +144,7 @@ func life(c *cluster) {
 	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[2], Reason: "count reduced by bob"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(ids[2], api.PhaseComplete)
-	c.as("leader/liveness", &NodesDown{Nodes: []string{"n1"}, Reason: api.TextReason("no session for 30s")})
+	c.as("leader/liveness", &NodesDown{Nodes: []string{"n1"}, Reason: reason.FromText("no session for 30s")})
 	p = c.plan("web", api.EvalComplete)
 	c.put(p, 0, "n2").Replaces = ids[0]
 	c.ok(&CommitPlan{Plan: p})
@@ -152,10 +153,10 @@ func life(c *cluster) {
 	c.as("bob", &StopJob{Name: "web"})
 }
 
-var exited = api.NewReason(api.ReasonExit, 1, 0)
+var exited = reason.New(reason.Exit, 1, 0)
 
 func says(reasons ...api.Reason) func(*api.AllocationStatus) {
-	return func(st *api.AllocationStatus) { st.Message = api.JoinReasons(reasons...) }
+	return func(st *api.AllocationStatus) { st.Message = reason.Join(reasons...) }
 }
 
 func again(times uint32) func(*api.AllocationStatus) {
@@ -249,8 +250,8 @@ func TestCrashLoopTimelineIsBounded(t *testing.T) {
 	for round := range 30 {
 		c.wait(time.Minute)
 		for i, id := range ids {
-			c.report(id, api.PhasePending, again(1), says(api.NewReason(api.ReasonExit, (round+i)%29, 0),
-				api.NewReason(api.ReasonRestart, 1, "15s")))
+			c.report(id, api.PhasePending, again(1), says(reason.New(reason.Exit, (round+i)%29, 0),
+				reason.New(reason.Restart, 1, "15s")))
 		}
 	}
 	got := c.timeline("web")
@@ -450,12 +451,12 @@ func TestEachKillIsOneEvent(t *testing.T) {
 	c.report(id, api.PhaseRunning)
 	before := c.index
 	oom := func(times int) api.Reason {
-		return api.NewReason(api.ReasonKilled, times, api.NewReason(api.ReasonChildMemory, 64))
+		return reason.New(reason.Killed, times, reason.New(reason.ChildMemory, 64))
 	}
 	c.report(id, api.PhaseRunning, says(oom(1)))
 	c.report(id, api.PhaseRunning, says(oom(2)))
 	c.report(id, api.PhasePending, again(1), says(exited, oom(2)))
-	c.report(id, api.PhasePending, says(api.NewReason(api.ReasonKilled))) // only a faulty node sends this
+	c.report(id, api.PhasePending, says(reason.New(reason.Killed))) // only a faulty node sends this
 	wants(t, "events", c.eventLines(o.after(before)), `
 		web[0]: one of its processes ran out of memory (limit 64 MiB)
 		web[0]: one of its processes ran out of memory (limit 64 MiB)

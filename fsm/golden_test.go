@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/balance"
 )
 
@@ -140,7 +141,7 @@ func killStory(t failer) *cluster {
 	c.nodes("n1")
 	c.register(testJob("web", api.JobService, 1))
 	c.report(c.run("web", 1, "n1")[0], api.PhaseRunning,
-		says(api.NewReason(api.ReasonKilled, 1, api.NewReason(api.ReasonChildMemory, 64))))
+		says(reason.New(reason.Killed, 1, reason.New(reason.ChildMemory, 64))))
 	return c
 }
 

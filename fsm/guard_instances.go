@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // This part of the guard protects the data that ends with its instance (see api.ImageData), and sticky disks.
@@ -83,7 +84,7 @@ func (c *comparison) mayHaveData(a *allocation) bool {
 
 func (c *comparison) statedOff(node string) bool {
 	n, ok := c.after.nodes.get(node)
-	return ok && c.before.controls(node) && api.HasReason(n.node.StatusReason, api.ReasonMachineOff)
+	return ok && c.before.controls(node) && reason.Has(n.node.StatusReason, reason.MachineOff)
 }
 
 // stopCauses returns why the instance would be stopped if j were its job's current version.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // losing applies a command that the guard must refuse for these kinds of loss, and then accepts them.
@@ -206,7 +207,7 @@ func TestAutomaticRevertLosesNothing(t *testing.T) {
 
 	d = deploy(api.StepFail, withBackup, func(t *api.Task) { t.Volumes[0].Destination = "/w" })
 	equal(t, "status", d.Status, api.DeploymentFailed)
-	equal(t, "says why", api.HasReason(d.Reason, api.ReasonRevertLosesData), true)
+	equal(t, "says why", reason.Has(d.Reason, reason.RevertLosesData), true)
 }
 
 func TestAnotherTaskDoesNotCoverForTheWriter(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Summary returns the named job's summary, as shown in the job list. The Name field is empty if the job does not exist.
@@ -66,7 +67,7 @@ func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 	if j.Launched == nil || !j.Launched.Blocked {
 		return false
 	}
-	if api.HasReason(j.Launched.Note, api.ReasonRunNotPlaced) {
+	if reason.Has(j.Launched.Note, reason.RunNotPlaced) {
 		return s.unplacedRun(j.Name) != ""
 	}
 	run := j.Launched.Blocker()
@@ -123,7 +124,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 	case d == nil:
 		// System jobs have no deployment. Outdated instances don't imply an update either, because instances on
 		// ineligible nodes are never updated. Check the evaluation instead.
-		if (e == nil || !api.HasReason(e.Message, api.ReasonUpdating)) && !s.startsUpdatedInstance(j, t) {
+		if (e == nil || !reason.Has(e.Message, reason.Updating)) && !s.startsUpdatedInstance(j, t) {
 			return ""
 		}
 	case d.Status == api.DeploymentFailed && leftUnfinished(d, t, desired):
@@ -144,7 +145,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 // leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
 func leftUnfinished(d *api.Deployment, t *counters, desired int) bool {
 	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy) < desired ||
-		api.HasReason(d.Reason, api.ReasonMoreErrors)
+		reason.Has(d.Reason, reason.MoreErrors)
 }
 
 // startsUpdatedInstance reports whether a system job is starting an instance to replace an outdated one. This cannot be

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestLostInstanceSaysThatItHadImageData(t *testing.T) {
@@ -15,6 +16,6 @@ func TestLostInstanceSaysThatItHadImageData(t *testing.T) {
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	for i, id := range ids {
 		message, _ := c.m.Snapshot().AllocationReasons(id)
-		equal(t, "mentions the data", api.HasReason(message, api.ReasonImageDataLost), i == 0)
+		equal(t, "mentions the data", reason.Has(message, reason.ImageDataLost), i == 0)
 	}
 }

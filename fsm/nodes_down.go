@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/api/reason"
+)
 
 // NodesDown marks nodes as down. Their allocations are lost, unless their tasks tolerate a disconnect.
 type NodesDown struct {
@@ -22,7 +25,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 		}
 		s.putNode(s.withStatus(n, api.NodeDown, b.Reason))
 		s.emit(api.Event{Type: api.EventDown, Node: id, Detail: b.Reason})
-		reason := api.NewReason(api.ReasonNodeDown, n.node.Name, b.Reason)
+		why := reason.New(reason.NodeDown, n.node.Name, b.Reason)
 		kept := false
 		for _, a := range s.liveAllocations(n.handle) {
 			j := s.jobs.get(s.names[a.job])
@@ -32,7 +35,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 			if s.keptWhileDisconnected(j, &a) {
 				kept = true
 			} else {
-				s.markLost(j, a, reason)
+				s.markLost(j, a, why)
 			}
 		}
 		s.updateDisconnection(id, kept)
@@ -48,15 +51,15 @@ func (s *state) nodesDown(b *NodesDown) Result {
 }
 
 // markLost marks an allocation on a down node as lost.
-func (s *state) markLost(j *job, old allocation, reason api.Reason) {
+func (s *state) markLost(j *job, old allocation, why api.Reason) {
 	if old.imageVolumes.Pins() {
-		reason = api.JoinReasons(reason, api.NewReason(api.ReasonImageDataLost))
+		why = reason.Join(why, reason.New(reason.ImageDataLost))
 	}
 	lost := old
 	lost.phase = api.PhaseLost
 	text := s.messages(old.id)
-	text.message = api.LimitReason(reason, api.MaxStatusMessage)
+	text.message = reason.Limit(why, api.MaxStatusMessage)
 	s.setMessages(text)
-	s.emit(s.eventOf(api.EventLost, &lost, reason))
+	s.emit(s.eventOf(api.EventLost, &lost, why))
 	s.change(j, old, lost)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Port quarantines back off exponentially. The initial quarantine is short because most conflicts are temporary, such
@@ -41,8 +42,8 @@ func (t *portTables) isQuarantined(node uint32, port uint16) bool {
 // quarantinePort starts a quarantine. message is the status message of the allocation that failed to start.
 func (s *state) quarantinePort(node uint32, port uint16, message api.Reason) {
 	q := quarantine{node: node, port: port, wait: minQuarantine}
-	q.holder = api.PickReason(message, func(c api.ReasonCode) bool {
-		return c == api.ReasonPortHolder || c == api.ReasonPortEdge
+	q.holder = reason.Pick(message, func(c reason.Code) bool {
+		return c == reason.PortHolder || c == reason.PortEdge
 	})
 	if old, ok := s.ports.quarantine.Get(q); ok {
 		s.ports.expiry.Delete(old)

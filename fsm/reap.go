@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Retention limits. They are based on counts rather than age, so that the state cannot grow without bound.
@@ -180,7 +181,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})
-	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, By: s.by, Detail: api.TextReason(n.node.Name)})
+	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, By: s.by, Detail: reason.FromText(n.node.Name)})
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 

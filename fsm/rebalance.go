@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/balance"
 )
 
@@ -77,7 +78,7 @@ func (t *tables) moveState(m *api.Move) (f balance.State) {
 		}
 	}
 	if f.Blocked = t.cannotMove(&a, current); f.HasReplacement {
-		f.Blocked = api.NewReason(api.ReasonBeingReplaced)
+		f.Blocked = reason.New(reason.BeingReplaced)
 	}
 	return f
 }
@@ -87,15 +88,15 @@ func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	d := t.deployments.Newest(current.Name)
 	switch {
 	case d != nil && d.Status.Active():
-		return api.NewReason(api.ReasonJobUpdating)
+		return reason.New(reason.JobUpdating)
 	case a.imageVolumes.Pins():
-		return api.NewReason(api.ReasonImageData)
+		return reason.New(reason.ImageData)
 	case uint64(a.version) != current.Version:
-		return api.NewReason(api.ReasonOldVersion)
+		return reason.New(reason.OldVersion)
 	case t.isDisconnected(a):
-		return api.NewReason(api.ReasonDisconnectedNode)
+		return reason.New(reason.DisconnectedNode)
 	case a.health != api.HealthHealthy:
-		return api.NewReason(api.ReasonNotHealthy)
+		return reason.New(reason.NotHealthy)
 	}
 	return ""
 }

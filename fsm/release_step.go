@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/deployment"
 )
 
@@ -23,7 +24,7 @@ func (s *state) startRelease(d *api.Deployment, task string) bool {
 	}
 	d.Task(task).Release = s.launchOneOff(child, "-release-", "").Name
 	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version,
-		Detail: api.NewReason(api.ReasonReleaseStarted, task, child.Name)})
+		Detail: reason.New(reason.ReleaseStarted, task, child.Name)})
 	return true
 }
 
@@ -41,7 +42,7 @@ func (s *state) releaseSucceeded(run *api.Job) {
 		}
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: row.name, Version: run.OneOff.Version,
-		Detail: api.NewReason(api.ReasonReleaseSucceeded, task)})
+		Detail: reason.New(reason.ReleaseSucceeded, task)})
 	s.endHolds(row.current(), source.job.Task(task))
 	s.continueAfterRelease(s.jobs.get(row.name))
 }
@@ -109,7 +110,7 @@ func (s *state) continueAfterRelease(row *job) {
 		next := *d
 		next.ProgressAt = s.time()
 		s.putDeployment(&next)
-	case d.Status == api.DeploymentFailed && api.HasReason(d.Reason, api.ReasonNotReleased): // The step was retried.
+	case d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.NotReleased): // The step was retried.
 		resume := api.DeploymentAction{Action: api.DeploymentResume}
 		if next, err := deployment.ApplyAction(d, resume, s.deploymentInputs(d, d.By)); err == nil {
 			s.putDeployment(next)

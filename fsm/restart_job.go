@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // RestartJob replaces a job's instances by deploying a new version with identical content.
@@ -69,7 +70,7 @@ func checkRestartAfter(d *api.Deployment) error {
 		return api.Errorf(api.CodeConflict,
 			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
 				"deployment to finish, or mark it as failed", d.Version, d.Job)
-	case d.Status == api.DeploymentFailed && api.HasReason(d.Reason, api.ReasonMoreErrors):
+	case d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors):
 		return api.Errorf(api.CodeConflict,
 			"version %d of job %.80q failed too many requests, and a restart would roll it out. Go back with "+
 				"'cube task revert %[2]s', or try it again with 'cube deployment resume %[2]s'", d.Version, d.Job)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // RevertJob resubmits an older version as a new version. The To field holds a version number, a tag, api.VersionCurrent
@@ -53,7 +54,7 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
 		tag = b.To
 	}
-	spec.SubmittedBy, spec.Origin = who, api.NewReason(api.ReasonReverted, spec.Version, tag)
+	spec.SubmittedBy, spec.Origin = who, reason.New(reason.Reverted, spec.Version, tag)
 	spec.NoRevertTo = b.Forbidden
 	r := s.done()
 	r.Registered = []RegisteredJob{s.registerJob(&spec, registration{cause: api.CauseRevert, who: who})}
@@ -120,25 +121,25 @@ func (s *state) revertFailed(d *api.Deployment) {
 		return
 	}
 	if d.Automatic {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertedOnce))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertedOnce))
 		return
 	}
 	if current.IsRestart() {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonSameAsBefore))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.SameAsBefore))
 		return
 	}
 	pos := row.lastStable()
 	if pos < 0 {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonNoStableVersion))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.NoStableVersion))
 		return
 	}
 	spec := *row.versions[pos].job
 	if slices.Contains(current.NoRevertTo, spec.Version) {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertForbidden))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertForbidden))
 		return
 	}
 	if s.LacksImage(&spec) {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertNoImage))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertNoImage))
 		return
 	}
 	if !api.SameExceptSecrets(current, &spec) { // Otherwise, the new password is what has failed.
@@ -147,16 +148,16 @@ func (s *state) revertFailed(d *api.Deployment) {
 	}
 	var lost string
 	if spec.Tasks, lost = s.withRestrictionsOf(&spec, current); lost != "" {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertOpensPath, lost, d.Job))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertOpensPath, lost, d.Job))
 		return
 	}
 	if api.SpecEqual(current, &spec) {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonOnlyRestricted))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.OnlyRestricted))
 		return
 	}
 	var refusal *api.RouteError
 	if errors.As(s.CheckRoutes(&spec), &refusal) {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertRouteLost, refusal.Claim.Name))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertRouteLost, refusal.Claim.Name))
 		return
 	}
 	// The guard would take back the whole entry, and the deployment would never end.
@@ -165,12 +166,12 @@ func (s *state) revertFailed(d *api.Deployment) {
 	next := *spec.KeepCounts(current)
 	next.Stopped, next.Restarted = false, current.Restarted
 	if diff.job(d.Job, &next); len(diff.Losses) > 0 {
-		d.Reason = api.JoinReasons(d.Reason, api.NewReason(api.ReasonRevertLosesData, diff.Losses[0].Name, d.Job))
+		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertLosesData, diff.Losses[0].Name, d.Job))
 		return
 	}
 	s.noteRolledBackSecrets(current, &spec)
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
-	spec.SubmittedBy, spec.Origin = d.By, api.NewReason(api.ReasonRolledBack, spec.Version, d.Version, d.Reason)
+	spec.SubmittedBy, spec.Origin = d.By, reason.New(reason.RolledBack, spec.Version, d.Version, d.Reason)
 	// Store the deployment first. If it were still active, registering the new version would cancel it.
 	s.putDeployment(d)
 	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})

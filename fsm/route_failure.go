@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // SetRouteFailures replaces the list of a job's failing routes. It ignores routes that aren't meant to serve, because
@@ -29,13 +30,13 @@ func (b *SetRouteFailures) apply(s *state, _ string) Result {
 	for _, f := range next.failures {
 		if !old.fails(f.Route) {
 			announce(api.EventRouteFailing, api.NotifyRouteFailing, f.Route,
-				api.NewReason(api.ReasonRouteFailing, f.Route, f.Cause, f.Percent, f.Edge))
+				reason.New(reason.RouteFailing, f.Route, f.Cause, f.Percent, f.Edge))
 		}
 	}
 	for _, f := range old.failures {
 		if !next.fails(f.Route) {
 			announce(api.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
-				api.NewReason(api.ReasonRouteRecovered, f.Route))
+				reason.New(reason.RouteRecovered, f.Route))
 		}
 	}
 	return s.done()

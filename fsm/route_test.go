@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestIngressOnlyChangesWithRoutes(t *testing.T) {
@@ -94,7 +95,7 @@ func TestRouteTakenBeforeAutoRevert(t *testing.T) {
 	c.ok(submitRouted("blog", "a.test"))
 	d := c.judge(api.StepFail, "web[0] failed")
 	equal(t, "status", d.Status, api.DeploymentFailed)
-	equal(t, "explained", api.HasReason(d.Reason, api.ReasonRevertRouteLost), true)
+	equal(t, "explained", reason.Has(d.Reason, reason.RevertRouteLost), true)
 }
 
 func TestRouteHostLimit(t *testing.T) {
@@ -189,15 +190,15 @@ func TestRestrictionOutlastsAStop(t *testing.T) {
 func TestRollbackKeepsRestrictions(t *testing.T) {
 	for name, test := range map[string]struct {
 		task, port, restrict, want string
-		refusal                    api.ReasonCode
+		refusal                    reason.Code
 	}{
 		"the same route":        {restrict: "a.test", want: "a.test"},
 		"a renamed task":        {task: "new", restrict: "a.test", want: "a.test"},
 		"a new path":            {restrict: "a.test/x", want: "a.test/x"},
 		"on another job's host": {restrict: "b.test/x", want: "b.test/x"},
 		"on a new host":         {task: "new", restrict: "c.test"},
-		"a new task's path":     {"new", "", "a.test/x", "a.test/x", api.ReasonRevertOpensPath},
-		"a new port's path":     {"", "new", "a.test/x", "a.test/x", api.ReasonRevertOpensPath},
+		"a new task's path":     {"new", "", "a.test/x", "a.test/x", reason.RevertOpensPath},
+		"a new port's path":     {"", "new", "a.test/x", "a.test/x", reason.RevertOpensPath},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -215,7 +216,7 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 			d := c.judge(api.StepFail, "web[0] failed")
 			equal(t, "afterwards", c.restrictions(), test.want)
 			equal(t, "rolled back", c.m.Snapshot().Job("web").Tasks[0].Image == stable.Image, test.refusal == "")
-			equal(t, "explained", test.refusal == "" || api.HasReason(d.Reason, test.refusal), true)
+			equal(t, "explained", test.refusal == "" || reason.Has(d.Reason, test.refusal), true)
 			equal(t, "the stable version is unchanged", len(stable.Routes) == 1 && !stable.Routes[0].Restricted(), true)
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // ScaleJob changes a task's instance count. Task may be empty if the job has only one task. Scaling does not create a
@@ -40,9 +41,9 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 	scaled, task := *old, *before
 	task.Count = b.Count
 	scaled.Tasks = slices.Clone(old.Tasks)
-	what := api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count)
+	what := reason.New(reason.Scaled, task.Name, before.Count, b.Count)
 	if b.Why != "" {
-		what = api.NewReason(api.ReasonScaled, task.Name, before.Count, b.Count, b.Why)
+		what = reason.New(reason.Scaled, task.Name, before.Count, b.Count, b.Why)
 	}
 	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
 	if err := s.checkAddresses(&scaled); err != nil {

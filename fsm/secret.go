@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/fsm/rowtree"
 )
 
@@ -302,7 +303,7 @@ func rotated(j *api.Job, c *Secret) *api.Job {
 	}
 	versions[c.Name] = c.Last
 	spec := *j.WithSecretVersions(versions)
-	spec.Origin = api.NewReason(api.ReasonSecretChanged, c.Name, c.Last)
+	spec.Origin = reason.New(reason.SecretChanged, c.Name, c.Last)
 	return &spec
 }
 

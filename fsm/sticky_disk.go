@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/rowtree"
 )
 
@@ -169,7 +170,7 @@ func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDis
 		return !slices.ContainsFunc(s.allocations.ofSlot(j.handle, s.handles[d.Task], d.Slot), func(a allocation) bool {
 			// A successor gets the disk before anything else, so nothing else can have failed.
 			return a.id > d.Allocation && a.failure == api.FailureStart ||
-				a.id == d.Allocation && api.HasReason(s.messages(a.id).message, api.ReasonDataRequired)
+				a.id == d.Allocation && reason.Has(s.messages(a.id).message, reason.DataRequired)
 		})
 	})
 }

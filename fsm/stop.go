@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/api/reason"
+)
 
 // desiredState specifies whether an allocation should run, and how it should stop.
 type desiredState struct {
@@ -53,7 +56,7 @@ func (s *state) stop(j *job, stop api.Stop) bool {
 		return false
 	}
 	text := s.messages(old.id)
-	text.reason = api.LimitReason(stop.Reason, api.MaxStatusMessage)
+	text.reason = reason.Limit(stop.Reason, api.MaxStatusMessage)
 	s.setMessages(text)
 	a := old
 	a.desired = api.DesiredStop
@@ -118,7 +121,7 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 		s.skipDelayOfStopping(next)
 	}
 	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
-	s.cancelDeployment(b.Name, api.NewReason(api.ReasonJobStopped), who)
+	s.cancelDeployment(b.Name, reason.New(reason.JobStopped), who)
 	s.stopReleases(b.Name, false)
 	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)
 	return r

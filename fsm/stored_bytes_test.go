@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/launch"
 )
 
@@ -34,7 +35,7 @@ func TestStoredBytesAreLimited(t *testing.T) {
 	c.at += int64(time.Hour)
 	c.ok(&LaunchJob{launch.Request{Name: "blog:cron", Time: time.Unix(0, c.at).Unix()}})
 	s := c.m.Snapshot()
-	equal(t, "note", s.Job("blog:cron").Launched.Note, api.NewReason(api.ReasonNamespaceFull, "blog"))
+	equal(t, "note", s.Job("blog:cron").Launched.Note, reason.New(reason.NamespaceFull, "blog"))
 	equal(t, "restored", restored(t, s).Snapshot().Namespace("blog").StoredBytes, s.Namespace("blog").StoredBytes)
 
 	c.ok(&StopJob{Name: "blog:a"})

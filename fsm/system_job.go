@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cube/api"
+	"cube/api/reason"
 )
 
 // updateSystemJobs maintains the set of jobs to evaluate when a node becomes available. Stopped jobs are excluded. So
@@ -36,21 +37,21 @@ func (s *state) nodeUnavailable() {
 
 // checkNodeSlot ensures that each slot in a system job is tied to a single node. All allocations in the slot must be on
 // the same node, and the task must have no other slot on that node.
-func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (reason api.Reason) {
+func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (why api.Reason) {
 	node, _ := s.nodes.get(p.Node)
 	if id := s.allocations.newest(j.handle, task, p.Slot); id != 0 {
 		if a, _ := s.allocations.get(id); a.node != node.handle {
-			return api.NewReason(api.ReasonRejectOtherNode)
+			return reason.New(reason.RejectOtherNode)
 		}
 		return ""
 	}
 	s.eachOfNode(node.handle, 0, func(a allocation) bool {
 		if a.job == j.handle && a.task == task {
-			reason = api.NewReason(api.ReasonRejectNodeHasSlot, a.slot)
+			why = reason.New(reason.RejectNodeHasSlot, a.slot)
 		}
-		return reason == ""
+		return why == ""
 	})
-	return reason
+	return why
 }
 
 // releaseSlot must be called after a system job's allocation is deleted. If the slot is now empty, releaseSlot clears

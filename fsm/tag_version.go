@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // TagVersion adds or removes a tag on a job version. Version has the same format as RevertJob.To.
@@ -59,10 +60,10 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	switch {
 	case b.Remove:
 		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
-			Detail: api.NewReason(api.ReasonUntagged, version, b.Tag)})
+			Detail: reason.New(reason.Untagged, version, b.Tag)})
 	case had != to:
 		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
-			Detail: api.NewReason(api.ReasonTagged, version, b.Tag)})
+			Detail: reason.New(reason.Tagged, version, b.Tag)})
 	}
 	return r
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/wire"
 )
 
@@ -62,7 +63,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.reloading = a.reloading && st.ProvenVersion != uint64(a.version)
 	text := s.messages(a.id)
 	before := text.message
-	if message := api.LimitReason(st.Message, api.MaxStatusMessage); message != text.message {
+	if message := reason.Limit(st.Message, api.MaxStatusMessage); message != text.message {
 		text.message = message
 		s.setMessages(text)
 	}
@@ -75,7 +76,7 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	}
 	s.emitKilled(&a, before, text.message)
 	// An event stays, so it must not suggest giving up data that may be back by then.
-	s.emitStatus(&old, &a, api.WithoutReason(text.message, api.ReasonKilled, api.ReasonDataRequired))
+	s.emitStatus(&old, &a, reason.Without(text.message, reason.Killed, reason.DataRequired))
 	s.change(j, old, a)
 	if a.live() {
 		s.updateStranded(j, &old, &a)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestStatusOnlyMovesForward(t *testing.T) {
@@ -31,9 +32,9 @@ func TestStatusOnlyMovesForward(t *testing.T) {
 			api.PhaseRunning, "old"},
 		{"no phase at all", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: 77}, api.PhaseRunning, "old"},
 		{"too long a message", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning,
-			Message: api.JoinReasons(api.TextReason(strings.Repeat("é", 170)),
-				api.TextReason(strings.Repeat("é", 170)))},
-			api.PhaseRunning, api.TextReason(strings.Repeat("é", 170))},
+			Message: reason.Join(reason.FromText(strings.Repeat("é", 170)),
+				reason.FromText(strings.Repeat("é", 170)))},
+			api.PhaseRunning, reason.FromText(strings.Repeat("é", 170))},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCluster(t)

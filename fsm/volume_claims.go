@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Volume claims have no table of their own because they can be derived from the allocation's task. A job version is
@@ -19,7 +20,7 @@ func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Ta
 			return reason
 		}
 		if hold := held[v.Source]; !hold.Allows(v.Access) {
-			return api.NewReason(api.ReasonVolumeInUse, v.Source, hold.Writers, hold.Readers)
+			return reason.New(reason.VolumeInUse, v.Source, hold.Writers, hold.Readers)
 		}
 	}
 	return ""

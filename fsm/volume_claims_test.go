@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // withVolume returns a job with one task that uses a volume.
@@ -51,12 +52,12 @@ func TestVolumesAreChecked(t *testing.T) {
 		slot      uint32
 		want      api.Reason
 	}{
-		{"single", "n2", 0, api.NewReason(api.ReasonVolumeMissing, "data")},
-		{"writer", "n1", 0, api.NewReason(api.ReasonVolumeReadOnly, "const")},
+		{"single", "n2", 0, reason.New(reason.VolumeMissing, "data")},
+		{"writer", "n1", 0, reason.New(reason.VolumeReadOnly, "const")},
 		{"reader", "n1", 0, ""},
 		{"single", "n1", 0, ""},
-		{"single", "n1", 1, api.NewReason(api.ReasonVolumeInUse, "data", 1, 1)},
-		{"multi", "n1", 0, api.NewReason(api.ReasonVolumeInUse, "data", 1, 1)},
+		{"single", "n1", 1, reason.New(reason.VolumeInUse, "data", 1, 1)},
+		{"multi", "n1", 0, reason.New(reason.VolumeInUse, "data", 1, 1)},
 		{"reader", "n1", 1, ""},
 	} {
 		got := c.try(step.job, step.slot, step.node)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // holder returns the registration of a machine of its own that has a copy of the volume "data".
@@ -50,14 +51,14 @@ func TestBindingFollowsASuccessor(t *testing.T) {
 }
 
 func TestMarkedCopyDoesNotStart(t *testing.T) {
-	for code, r := range map[api.ReasonCode]api.CopyRecord{
-		api.ReasonVolumeReplaced: {ID: dataOn("n1").ID, Replaced: true},
-		api.ReasonVolumeEmptied:  {ID: dataOn("n1").ID, Emptied: true},
+	for code, r := range map[reason.Code]api.CopyRecord{
+		reason.VolumeReplaced: {ID: dataOn("n1").ID, Replaced: true},
+		reason.VolumeEmptied:  {ID: dataOn("n1").ID, Emptied: true},
 	} {
 		c := boundCluster(t)
 		c.ok(holder("n1", "host-n1", r))
 		c.report(c.live("db")[0], api.PhaseComplete)
-		equal(t, "placement", c.try("db", 0, "n1"), api.NewReason(code, "data"))
+		equal(t, "placement", c.try("db", 0, "n1"), reason.New(code, "data"))
 		c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.
@@ -21,7 +22,7 @@ func (c *MoveVolume) apply(s *state, _ string) Result {
 	to, _ := s.nodes.get(c.To)
 	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
 		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
-	s.stopUsers(c.From, c.Volume, api.NewReason(api.ReasonVolumeMovesTo, c.Volume, to.node.Name))
+	s.stopUsers(c.From, c.Volume, reason.New(reason.VolumeMovesTo, c.Volume, to.node.Name))
 	return s.done()
 }
 
@@ -67,10 +68,10 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	}
 	switch c.Stage {
 	case api.MoveReverting:
-		m.Failure = api.LimitReason(c.Failure, api.MaxStatusMessage)
+		m.Failure = reason.Limit(c.Failure, api.MaxStatusMessage)
 	case api.MoveStopping:
 		for _, node := range []string{m.From, m.To} {
-			s.stopUsers(node, m.Volume.Name, api.NewReason(api.ReasonVolumeRestoring, m.Volume.Name))
+			s.stopUsers(node, m.Volume.Name, reason.New(reason.VolumeRestoring, m.Volume.Name))
 		}
 	case api.MoveSwitched:
 		if m.Backup != nil {
@@ -125,7 +126,7 @@ func (s *state) abandonMoves() {
 		if !old.Ended() {
 			m := *old
 			m.Stage = api.MoveFailed
-			m.Failure = api.NewReason(api.ReasonVolumeRestored)
+			m.Failure = reason.New(reason.VolumeRestored)
 			s.putMove(&m)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // RestoreVolume starts a move whose source is a backup. It locks the volume on both nodes, but stops no instance until
@@ -28,7 +29,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	}
 	s.putMove(m)
 	if c.Backup.Off { // After a restore of the cluster, its lost nodes look ready for minutes.
-		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: api.NewReason(api.ReasonMachineOff)})
+		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.New(reason.MachineOff)})
 	}
 	return s.done()
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // startCanaries starts canaries alongside instances of the previous version. Instances that must migrate off their
@@ -25,9 +26,9 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 		c.waitInUpdate(c.waitsFor(r.task, &slots[p.busy[0]]))
 	case missing > 0:
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonCanariesWait, c.job.Version)
+		c.report(reason.CanariesWait, c.job.Version)
 	default:
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonAwaitPromotion, c.job.Version)
+		c.report(reason.AwaitPromotion, c.job.Version)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // requireConstraint adds a filter for c. If c is invalid, all nodes are filtered out and the error is reported in the
@@ -25,12 +26,12 @@ func (r *request) requireConstraint(c api.Constraint) {
 	set, invalid := r.view.setWhere(c.Attribute, c.Operator, c.Value)
 	seen := func(n *api.Node) api.Reason {
 		if invalid != nil {
-			return api.NewReason(api.ReasonBadConstraint, invalid)
+			return reason.New(reason.BadConstraint, invalid)
 		}
 		if v, ok := n.Attribute(c.Attribute); ok {
 			return value(v)
 		}
-		return api.NewReason(api.ReasonNotSet)
+		return reason.New(reason.NotSet)
 	}
 	r.allowed.intersect(r.addFixedSet(conditionKey(c.Attribute, c.Operator, c.Value), f, set, seen))
 }

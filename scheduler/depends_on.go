@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // wait describes why a task has to wait for its dependencies.
@@ -29,14 +30,14 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 			}
 		}
 	}
-	e.Note = api.JoinReasons(e.Note, waits.reason)
+	e.Note = reason.Join(e.Note, waits.reason)
 	e.GaveUp = waits.failed
 	for i := range slots {
 		if slots[i].state == slotWaiting && !waits.failed {
 			e.Waiting++
 		}
 	}
-	c.report(api.ReasonAbout, t.Name, waits.reason)
+	c.report(reason.About, t.Name, waits.reason)
 	if !waits.failed {
 		c.result.Status = api.EvalBlocked
 	}
@@ -61,7 +62,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 			continue
 		}
 		if why := c.neverReady(on); why != "" {
-			return wait{failed: true, reason: api.NewReason(api.ReasonDependencyFailed, on.Name, d.Condition, why)}
+			return wait{failed: true, reason: reason.New(reason.DependencyFailed, on.Name, d.Condition, why)}
 		}
 		timeout := d.Deadline(c.job, c.state.Deployment(c.job.Name))
 		// If the task has started before, the timeout no longer applies.
@@ -69,7 +70,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 			timeout = time.Time{}
 		}
 		if !timeout.IsZero() && timeout.UnixNano() <= c.options.Now {
-			return wait{failed: true, reason: api.NewReason(api.ReasonDependencyTimeout, on.Name, d.Condition, n,
+			return wait{failed: true, reason: reason.New(reason.DependencyTimeout, on.Name, d.Condition, n,
 				on.Count, d.Timeout)}
 		}
 		if first == nil {
@@ -85,7 +86,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 	if !due.IsZero() {
 		first = append(first, due.UTC().Format(time.RFC3339))
 	}
-	return wait{reason: api.NewReason(api.ReasonDependency, first...), due: due}
+	return wait{reason: reason.New(reason.Dependency, first...), due: due}
 }
 
 // placedSince reports whether an instance of the task's current version was placed after the given time.
@@ -121,9 +122,9 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 		switch s := c.slot(r, uint32(n), rows); {
 		case s.absent != nil: // the disconnected instance may reconnect
 		case s.state == slotFailed:
-			why = api.NewReason(api.ReasonNotPlacedAgain, api.InstanceName(c.job.Name, t.Name, s.number), 0)
+			why = reason.New(reason.NotPlacedAgain, api.InstanceName(c.job.Name, t.Name, s.number), 0)
 		case s.state == slotWaiting:
-			why = api.NewReason(api.ReasonTaskNotStarted)
+			why = reason.New(reason.TaskNotStarted)
 		}
 		if why != "" {
 			break

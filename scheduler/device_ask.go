@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // deviceAsk is a task's device request, resolved against the device kinds in the cluster.
@@ -36,7 +37,7 @@ func (r *request) requireDevice(request *api.DeviceRequest) {
 	r.fixed = append(r.fixed, filter{Filter: has, wanted: ask.wantedKind(), passes: set.has,
 		seen: func(node int) api.Reason {
 			if invalid != nil {
-				return api.NewReason(api.ReasonBadConstraint, invalid)
+				return reason.New(reason.BadConstraint, invalid)
 			}
 			return ask.seenKind(r.view.nodes[node])
 		}})
@@ -130,7 +131,7 @@ func (a *deviceAsk) wantedKind() api.Reason {
 	for _, c := range a.Constraints {
 		conditions = append(conditions, strings.TrimSuffix(c.Attribute+" "+c.Operator+" "+c.Value, " "))
 	}
-	return api.NewReason(api.ReasonDevices, a.Count, "", brief.Text(strings.Join(conditions, ", "), maxFilterValue))
+	return reason.New(reason.Devices, a.Count, "", brief.Text(strings.Join(conditions, ", "), maxFilterValue))
 }
 
 // seenKind describes the node's devices of the requested type.
@@ -138,21 +139,21 @@ func (a *deviceAsk) seenKind(n *api.Node) api.Reason {
 	var seen []api.Reason
 	for i := range n.Devices {
 		if g := &n.Devices[i]; g.Type == a.Type {
-			seen = append(seen, api.NewReason(api.ReasonDevices, len(g.IDs), g.Model))
+			seen = append(seen, reason.New(reason.Devices, len(g.IDs), g.Model))
 		}
 	}
 	if len(seen) == 0 {
-		return api.NewReason(api.ReasonNoDevices)
+		return reason.New(reason.NoDevices)
 	}
-	return api.JoinReasons(seen...)
+	return reason.Join(seen...)
 }
 
 // wantedRoom describes the required free capacity.
 func (a *deviceAsk) wantedRoom() api.Reason {
 	if a.Share < api.WholeDevice {
-		return api.NewReason(api.ReasonDeviceShare, a.Share)
+		return reason.New(reason.DeviceShare, a.Share)
 	}
-	return api.NewReason(api.ReasonWholeDevices, a.Count)
+	return reason.New(reason.WholeDevices, a.Count)
 }
 
 // amount returns the requested capacity and the capacity available in the best matching group. Both are measured in
@@ -185,12 +186,12 @@ func (a *deviceAsk) seenRoom(d *devices, node int) api.Reason {
 		}
 		model := d.kinds[d.kind[g]].group.Model
 		if a.Share == api.WholeDevice {
-			seen = append(seen, api.NewReason(api.ReasonDevicesFree, a.spare(left), len(left), model))
+			seen = append(seen, reason.New(reason.DevicesFree, a.spare(left), len(left), model))
 		} else {
-			seen = append(seen, api.NewReason(api.ReasonDeviceShareLeft, max(slices.Max(left), 0), len(left), model))
+			seen = append(seen, reason.New(reason.DeviceShareLeft, max(slices.Max(left), 0), len(left), model))
 		}
 	}
-	return api.JoinReasons(seen...)
+	return reason.Join(seen...)
 }
 
 // claim selects devices for an instance on the given node. The node must have enough free devices. See deviceAsk.best

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // disconnected reports whether the instance should be treated as disconnected. An instance stays marked as disconnected
@@ -37,18 +38,18 @@ func (c *reconciler) stopDisconnected(r *request, h, successor *api.AllocationRo
 	due := lostAt(node.Disconnection, r.task.Disconnect)
 	switch {
 	case h.Version != c.job.Version:
-		c.stop(h, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonNodeDisconnected, node.Name)))
+		c.stop(h, reason.Join(c.whyReplaced(), reason.New(reason.NodeDisconnected, node.Name)))
 	case c.evicting(h) != nil:
 		c.stop(h, node.Drain.Reason(node.Name))
 	case due.UnixNano() <= c.options.Now:
-		c.stop(h, api.NewReason(api.ReasonLostAfter, node.Name, r.task.Disconnect.LostAfter))
+		c.stop(h, reason.New(reason.LostAfter, node.Name, r.task.Disconnect.LostAfter))
 	case successor == nil || !successor.Disconnected:
 		c.wake(due)
 	case c.down(h) && preferred(r.task.Disconnect.Reconcile, c.contender(h), c.contender(successor)) == keepReplacement:
-		c.stop(h, api.NewReason(api.ReasonBothDisconnected))
+		c.stop(h, reason.New(reason.BothDisconnected))
 	default:
 		c.wake(due)
-		c.stop(successor, api.NewReason(api.ReasonBothDisconnected))
+		c.stop(successor, reason.New(reason.BothDisconnected))
 	}
 }
 
@@ -85,11 +86,11 @@ func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason 
 	}
 	var out []api.Reason
 	for _, n := range nodes {
-		out = append(out, listReason(api.ReasonKeptDisconnected, 3, names[n], n.Name,
+		out = append(out, listReason(reason.KeptDisconnected, 3, names[n], n.Name,
 			n.Disconnection.Since.UTC().Format(time.RFC3339),
 			lostAt(n.Disconnection, t.Disconnect).UTC().Format(time.RFC3339)))
 	}
-	return api.JoinReasons(out...)
+	return reason.Join(out...)
 }
 
 // reconnected reports whether successor was placed as a temporary replacement while instance h was disconnected. If so,
@@ -115,12 +116,12 @@ func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	}
 	switch chooseOne(r.task.Disconnect.Reconcile, original, replacement, due.UnixNano() <= c.options.Now) {
 	case keepOriginal:
-		c.stop(successor, api.NewReason(api.ReasonOriginalKept, node.Name, reconcile))
+		c.stop(successor, reason.New(reason.OriginalKept, node.Name, reconcile))
 	case keepReplacement:
-		c.stop(h, api.NewReason(api.ReasonReplacementKept, node.Name, reconcile))
+		c.stop(h, reason.New(reason.ReplacementKept, node.Name, reconcile))
 	default:
 		c.wake(due)
-		c.report(api.ReasonReconnected, api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name)
+		c.report(reason.Reconnected, api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // evicting returns the instance's node if a drain is evicting the instance, and nil otherwise.
@@ -63,21 +64,21 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	}
 	if len(p.stuck) > 0 { // only report the first one
 		s := &slots[p.stuck[0]]
-		c.cannotLeave(r, s, s.last, api.NewReason(api.ReasonNewFailed), false)
+		c.cannotLeave(r, s, s.last, reason.New(reason.NewFailed), false)
 	}
 	if len(p.serving) > 0 {
 		s := &slots[p.serving[0]]
-		old := api.NewReason(api.ReasonOldInstance, api.InstanceName(c.job.Name, r.task.Name, s.number))
-		c.cannotLeave(r, s, s.beside, api.NewReason(api.ReasonAwaitHealth, old), false)
+		old := reason.New(reason.OldInstance, api.InstanceName(c.job.Name, r.task.Name, s.number))
+		c.cannotLeave(r, s, s.beside, reason.New(reason.AwaitHealth, old), false)
 	}
 	switch {
 	case len(p.moving) > 0:
 		s := &slots[slices.Min(p.moving)]
-		c.report(api.ReasonDraining, c.drainingNodeName(s), c.moveStatus(r, s))
+		c.report(reason.Draining, c.drainingNodeName(s), c.moveStatus(r, s))
 	case len(p.pending) > 0:
-		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
+		c.report(reason.DrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
 	case len(p.failed) > 0 && r.migrate().Order == api.OrderStopFirst:
-		c.report(api.ReasonDrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
+		c.report(reason.DrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
 	}
 }
 
@@ -96,7 +97,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		as = r.before
 	}
 	if !c.quotaAllowsMove(as, s, r.migrate().Order) {
-		c.cannotLeave(r, s, row, api.NewReason(api.ReasonOverQuota, c.job.Namespace()), false)
+		c.cannotLeave(r, s, row, reason.New(reason.OverQuota, c.job.Namespace()), false)
 		return false
 	}
 	var away []int32
@@ -104,14 +105,14 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		away = []int32{int32(s.beside.NodeOrdinal)}
 	}
 	n := c.evicting(row)
-	reason := n.Drain.Reason(n.Name)
+	why := n.Drain.Reason(n.Name)
 	if s.isUpdating() && row == s.last {
-		reason = api.NewReason(api.ReasonMakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
+		why = reason.New(reason.MakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
 	}
-	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: reason,
+	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: why,
 		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
 	if !begun && !c.full {
-		c.cannotLeave(r, s, row, api.NewReason(api.ReasonNoOtherNode), true)
+		c.cannotLeave(r, s, row, reason.New(reason.NoOtherNode), true)
 	}
 	if begun && s.next == slotStarting {
 		_, deadline := r.task.MigrateTimes()
@@ -138,7 +139,7 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	for i := range slots {
 		if s := &slots[i]; s.state == slotOutdated && c.evicting(s.last) != nil {
 			c.result.Status = api.EvalBlocked
-			c.report(api.ReasonDrainUpdate, c.evicting(s.last).Name,
+			c.report(reason.DrainUpdate, c.evicting(s.last).Name,
 				api.InstanceName(c.job.Name, r.task.Name, s.number))
 			return
 		}
@@ -148,7 +149,7 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 // cannotLeave records why an instance cannot be migrated yet. If the filters flag is set, the explanation also says why
 // the other nodes were rejected.
 func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
-	note := api.NewReason(api.ReasonCannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
+	note := reason.New(reason.CannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)
 	if e, fresh := c.addNote(r.task, note); fresh && filters {
 		r.explainSlot(e, s.number)
@@ -160,16 +161,16 @@ func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
 	name := api.InstanceName(c.job.Name, r.task.Name, s.number)
 	for i := range c.result.Placements {
 		if p := &c.result.Placements[i]; p.Task == r.task.Name && p.Slot == s.number {
-			return api.NewReason(api.ReasonAwaitStart, name, c.view.nodes[c.view.ordinal(p.Node)].Name)
+			return reason.New(reason.AwaitStart, name, c.view.nodes[c.view.ordinal(p.Node)].Name)
 		}
 	}
 	if s.state == slotStopping || s.next == slotStopping || s.beside == nil || s.beside.NodeOrdinal < 0 {
 		return c.waitsFor(r.task, s)
 	}
 	if s.beside.Phase != api.PhaseRunning {
-		return api.NewReason(api.ReasonAwaitStart, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+		return reason.New(reason.AwaitStart, name, c.view.nodes[s.beside.NodeOrdinal].Name)
 	}
-	return api.NewReason(api.ReasonAwaitHealth, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+	return reason.New(reason.AwaitHealth, name, c.view.nodes[s.beside.NodeOrdinal].Name)
 }
 
 // drainProgress groups a task's slots by migration status while the task has instances on draining nodes.
@@ -299,9 +300,9 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 		if s.beside.NodeOrdinal >= 0 {
 			where = c.view.nodes[s.beside.NodeOrdinal].Name
 		}
-		c.abandon(s, api.NewReason(api.ReasonNotHealthyOn, where, deadline))
+		c.abandon(s, reason.New(reason.NotHealthyOn, where, deadline))
 		if row == s.last {
-			c.cannotLeave(r, s, s.last, api.NewReason(api.ReasonNewNotHealthy, where, deadline), false)
+			c.cannotLeave(r, s, s.last, reason.New(reason.NewNotHealthy, where, deadline), false)
 		}
 	}
 }

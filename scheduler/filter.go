@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // filter is a condition that a node must meet to run an instance. It can also explain why a node was rejected.
@@ -39,11 +40,11 @@ func (r *request) requireReady() {
 		func(n *api.Node) api.Reason {
 			switch {
 			case n.Status == api.NodeReady && n.Drain.Active():
-				return api.NewReason(api.ReasonNodeDraining)
+				return reason.New(reason.NodeDraining)
 			case n.Status == api.NodeReady:
-				return api.NewReason(api.ReasonNodeIneligible)
+				return reason.New(reason.NodeIneligible)
 			}
-			return api.NewReason(api.ReasonNodeStatus, n.Status)
+			return reason.New(reason.NodeStatus, n.Status)
 		})
 }
 
@@ -82,7 +83,7 @@ func (r *request) requireImages() {
 			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
 				filter{Filter: api.Filter{Kind: api.FilterImage, Name: name}},
 				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
-				func(*api.Node) api.Reason { return api.NewReason(api.ReasonNamespaceDenied, namespace) })
+				func(*api.Node) api.Reason { return reason.New(reason.NamespaceDenied, namespace) })
 		}
 	}
 }
@@ -105,7 +106,7 @@ func (r *request) requireDistinctHosts() {
 
 // value wraps a value from a node or task file in a Reason, truncating it for use in explanations.
 func value(text string) api.Reason {
-	return api.NewReason(api.ReasonText, brief.Text(text, maxFilterValue))
+	return reason.New(reason.Text, brief.Text(text, maxFilterValue))
 }
 
 // fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.

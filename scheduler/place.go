@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
@@ -49,7 +50,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonNotPlaced, r.task.Name, vacant, wanted)
+		c.report(reason.NotPlaced, r.task.Name, vacant, wanted)
 		c.makeRoom(r, slots, e)
 	}
 	return e

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 type nodePort struct{ node, port int }
@@ -20,15 +21,15 @@ func (r *request) requirePort(port int) {
 		seen: func(node int) api.Reason {
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
 				if holder := r.view.state.PortHolder(node, port); holder != "" {
-					if args := api.ReasonParts(holder)[0].Args; len(args) < 2 ||
+					if args := reason.Parts(holder)[0].Args; len(args) < 2 ||
 						api.NameSeenBy(r.job.Name, args[1]) == api.HiddenName {
-						holder = api.NewReason(api.ReasonPortHeld)
+						holder = reason.New(reason.PortHeld)
 					}
-					return api.NewReason(api.ReasonPortRetry, holder, brief.Duration(wait))
+					return reason.New(reason.PortRetry, holder, brief.Duration(wait))
 				}
-				return api.NewReason(api.ReasonPortForeign, brief.Duration(wait))
+				return reason.New(reason.PortForeign, brief.Duration(wait))
 			}
-			return api.NewReason(cmp.Or(r.view.taken[nodePort{node, port}], api.ReasonPortHeld))
+			return reason.New(cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld))
 		},
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/scheduler/preempt"
 )
 
@@ -40,7 +41,7 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 				return
 			}
 			c.result.Preemptions = append(c.result.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
-				Reason: api.NewReason(api.ReasonPreempted, api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
+				Reason: reason.New(reason.Preempted, api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
 					i.Priority)})
 			victims = append(victims, api.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
 		}
@@ -48,18 +49,18 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	if reserved == 0 {
 		return
 	}
-	note := api.NewReason(api.ReasonRoomSoon, reserved)
+	note := reason.New(reason.RoomSoon, reserved)
 	if len(victims) > 0 {
 		note = Preempting(reserved, victims)
 	}
-	e.Note = api.JoinReasons(e.Note, note)
+	e.Note = reason.Join(e.Note, note)
 	c.messages = append(c.messages, note)
 }
 
 // Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The room
 // argument is the number of new instances that will fit as a result, and is omitted from the reason if it is 0.
 func Preempting(room int, names []string) api.Reason {
-	return listReason(api.ReasonPreempting, 5, names, room)
+	return listReason(reason.Preempting, 5, names, room)
 }
 
 func (c *reconciler) mayPreempt(r *request) bool {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
@@ -444,7 +445,7 @@ func (h *history) checkExplained(t *rapid.T, j api.JobPlan) {
 	explained := map[string]api.Explanation{}
 	for _, e := range j.Explanations {
 		// These two notes are about running instances.
-		if !api.HasReason(e.Note, api.ReasonNoRoomForNew, api.ReasonNoRoomForBoth) {
+		if !reason.Has(e.Note, reason.NoRoomForNew, reason.NoRoomForBoth) {
 			explained[e.Task] = e
 		}
 		if e.Retry != nil && (j.WakeAt <= h.world.Now() || j.WakeAt > e.Retry.At.UnixNano() || !j.Status.Open()) {

@@ -1,6 +1,9 @@
 package scheduler
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/api/reason"
+)
 
 // rebalance advances the task's moves in the current rebalance. It places replacements on the target nodes and reports
 // what each move is waiting for. If a replacement does not fit, it is skipped and the leader drops the move.
@@ -35,7 +38,7 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 			continue
 		}
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonRebalancing, c.moveStatus(r, s))
+		c.report(reason.Rebalancing, c.moveStatus(r, s))
 	}
 }
 

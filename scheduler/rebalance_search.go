@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Cluster extends State with the ability to list all jobs.
@@ -195,7 +196,7 @@ func (h *search) describeGain(t *movableTask) api.Reason {
 			parts = append(parts, name, int(points))
 		}
 	}
-	return api.NewReason(api.ReasonGain, parts...)
+	return reason.New(reason.Gain, parts...)
 }
 
 // addJob adds a job's instances to the search. It counts the instances that cannot move, grouped by reason.
@@ -241,12 +242,12 @@ func (h *search) addJob(job *api.Job) {
 func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	switch {
 	case job.Type != api.JobService:
-		return api.NewReason(api.ReasonTypeNotMoved, job.Type)
+		return reason.New(reason.TypeNotMoved, job.Type)
 	case cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin:
-		return api.NewReason(api.ReasonRoundRobin)
+		return reason.New(reason.RoundRobin)
 	}
 	if d := h.state.Deployment(job.Name); d != nil && d.Status.Active() {
-		return api.NewReason(api.ReasonBeingDeployed)
+		return reason.New(reason.BeingDeployed)
 	}
 	wanted := 0
 	for _, t := range job.Tasks {
@@ -255,11 +256,11 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	for i := range rows {
 		if row := &rows[i]; row.Version != job.Version || row.Health != api.HealthHealthy ||
 			job.Task(row.Task) == nil || row.NodeOrdinal < 0 {
-			return api.NewReason(api.ReasonJobUnsettled)
+			return reason.New(reason.JobUnsettled)
 		}
 	}
 	if len(rows) != wanted {
-		return api.NewReason(api.ReasonJobWrongCount)
+		return reason.New(reason.JobWrongCount)
 	}
 	return ""
 }
@@ -268,17 +269,17 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
 	switch {
 	case t.Sticky():
-		return api.NewReason(api.ReasonStickyDisk)
+		return reason.New(reason.StickyDisk)
 	case t.Migrate.Order == api.OrderStopFirst:
-		return api.NewReason(api.ReasonStopFirst)
+		return reason.New(reason.StopFirst)
 	case len(t.Volumes) > 0:
-		return api.NewReason(api.ReasonUsesVolumes)
+		return reason.New(reason.UsesVolumes)
 	case row.ImageVolumes.Pins():
-		return api.NewReason(api.ReasonImageData)
+		return reason.New(reason.ImageData)
 	case len(t.Devices) > 0:
-		return api.NewReason(api.ReasonUsesDevices)
+		return reason.New(reason.UsesDevices)
 	case !h.view.nodes[row.NodeOrdinal].Ready():
-		return api.NewReason(api.ReasonNodeUnavailable)
+		return reason.New(reason.NodeUnavailable)
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // reconciler processes one evaluation by comparing a job with its allocations.
@@ -58,7 +59,7 @@ func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, 
 	c.messages = append(c.messages, note)
 	for i := range c.result.Explanations {
 		if e := &c.result.Explanations[i]; e.Task == t.Name {
-			e.Note = api.JoinReasons(e.Note, note)
+			e.Note = reason.Join(e.Note, note)
 			return e, false
 		}
 	}
@@ -111,8 +112,8 @@ func (c *reconciler) task(t *api.Task) {
 const maxMessage = 512
 
 // report adds a reason to the plan's message.
-func (c *reconciler) report(code api.ReasonCode, args ...any) {
-	c.messages = append(c.messages, api.NewReason(code, args...))
+func (c *reconciler) report(code reason.Code, args ...any) {
+	c.messages = append(c.messages, reason.New(code, args...))
 }
 
 // panicReason returns a reason with the panic value and the top frames of the stack.
@@ -130,5 +131,5 @@ func panicReason(value any) api.Reason {
 			break
 		}
 	}
-	return api.NewReason(api.ReasonSchedulerPanic, value, strings.Join(where, ", from "))
+	return reason.New(reason.SchedulerPanic, value, strings.Join(where, ", from "))
 }

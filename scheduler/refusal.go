@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // These limits keep an explanation below api.MaxExplanationSize, even if attributes and reasons are very long.
@@ -94,7 +95,7 @@ func (r *request) explain(e *api.Explanation) { r.explainAmong(e, r.view.everyNo
 func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	e.Nodes = len(r.view.nodes)
 	if e.Nodes == 0 {
-		e.Note = api.JoinReasons(api.NewReason(api.ReasonNoNodes), e.Note)
+		e.Note = reason.Join(reason.New(reason.NoNodes), e.Note)
 		return
 	}
 	sums := map[int]*refusals{}
@@ -173,9 +174,9 @@ func (s *refusals) result() api.FilterResult {
 	values := slices.Sorted(maps.Keys(s.seen))
 	slices.SortStableFunc(values, func(a, b api.Reason) int { return cmp.Compare(s.seen[b], s.seen[a]) })
 	if len(values) > maxValues {
-		values = append(values[:maxValues], api.NewReason(api.ReasonMoreValues))
+		values = append(values[:maxValues], reason.New(reason.MoreValues))
 	}
-	return api.FilterResult{Filter: s.Filter, Wanted: s.wanted, Seen: api.JoinReasons(values...)}
+	return api.FilterResult{Filter: s.Filter, Wanted: s.wanted, Seen: reason.Join(values...)}
 }
 
 func (s *refusals) count() api.FilterCount {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Updates, drains and rebalances share this replacement logic. With start-first, the new instance (the successor)
@@ -29,7 +30,7 @@ func (c *reconciler) replace(x replacement) bool {
 		return false
 	}
 	if s.absent != nil && x.order == api.OrderStartFirst {
-		c.stop(s.absent, api.NewReason(api.ReasonReplacementMoves))
+		c.stop(s.absent, reason.New(reason.ReplacementMoves))
 		s.beside, s.next, s.absent = s.absent, slotStopping, nil
 		return true
 	}
@@ -72,16 +73,16 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 
 // takeOver stops a slot's old instance once its replacement is healthy.
 func (c *reconciler) takeOver(s *slot) {
-	reason := api.NewReason(api.ReasonReplacementHealthy)
+	why := reason.New(reason.ReplacementHealthy)
 	if s.last.Version != c.job.Version {
-		reason = api.JoinReasons(c.whyReplaced(), reason)
+		why = reason.Join(c.whyReplaced(), why)
 	}
 	if n := c.evicting(s.last); n != nil {
-		reason = n.Drain.Reason(n.Name)
+		why = n.Drain.Reason(n.Name)
 	} else if m := c.moveOf(s.last.ID); m != nil {
-		reason = c.state.Rebalancing().Reason(c.nodeName(m.From), c.nodeName(m.To))
+		why = c.state.Rebalancing().Reason(c.nodeName(m.From), c.nodeName(m.To))
 	}
-	c.stop(s.last, reason)
+	c.stop(s.last, why)
 	s.last, s.beside = s.beside, s.last
 	s.state, s.next = c.holderState(s.last), slotStopping
 }
@@ -121,28 +122,28 @@ func (c *reconciler) waitsFor(t *api.Task, s *slot) api.Reason {
 	var name any = api.InstanceName(c.job.Name, t.Name, s.number) // text or a nested reason
 	row, state := s.last, s.state
 	if s.next == slotStopping {
-		return api.NewReason(api.ReasonAwaitStop, api.NewReason(api.ReasonOldInstance, name))
+		return reason.New(reason.AwaitStop, reason.New(reason.OldInstance, name))
 	}
 	if s.next != slotVacant {
-		name, row, state = api.NewReason(api.ReasonNewInstance, name), s.beside, s.next
+		name, row, state = reason.New(reason.NewInstance, name), s.beside, s.next
 	}
 	switch {
 	case state == slotStopping:
-		return api.NewReason(api.ReasonAwaitStop, name)
+		return reason.New(reason.AwaitStop, name)
 	case state == slotStarting && row != nil && row.Live() && row.Phase == api.PhaseRunning:
-		return api.NewReason(api.ReasonAwaitHealth, name)
+		return reason.New(reason.AwaitHealth, name)
 	case state == slotStarting, state == slotIgnored:
-		return api.NewReason(api.ReasonAwaitStart, name)
+		return reason.New(reason.AwaitStart, name)
 	case state == slotFailed, state == slotRetry:
-		return api.NewReason(api.ReasonAwaitFailed, name)
+		return reason.New(reason.AwaitFailed, name)
 	case state == slotDisconnected:
-		return api.NewReason(api.ReasonAwaitReconnect, name)
+		return reason.New(reason.AwaitReconnect, name)
 	case state == slotOutdated && row.Health != api.HealthHealthy:
-		return api.NewReason(api.ReasonAwaitHealth, name)
+		return reason.New(reason.AwaitHealth, name)
 	case state == slotOutdated:
-		return api.NewReason(api.ReasonAwaitRoom, api.NewReason(api.ReasonNewInstance, name))
+		return reason.New(reason.AwaitRoom, reason.New(reason.NewInstance, name))
 	}
-	return api.NewReason(api.ReasonAwaitPlacement, name)
+	return reason.New(reason.AwaitPlacement, name)
 }
 
 // replaceInOrder begins updating the given slots using the task's update order. The default order falls back to
@@ -159,9 +160,9 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
 	case !c.withinQuota(r, &slots[rest[0]]):
-		c.stopOlder(r, slots, rest, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderNoQuota)))
+		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.New(reason.OrderNoQuota)))
 	default:
-		c.stopOlder(r, slots, rest, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderNoRoom)))
+		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.New(reason.OrderNoRoom)))
 	}
 }
 
@@ -210,7 +211,7 @@ func (c *reconciler) reclaimRoom() {
 // stopEarly stops the given outdated instances to free resources for the task in request r.
 func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 	for _, row := range rows {
-		c.stop(row, api.JoinReasons(c.whyReplaced(), api.NewReason(api.ReasonOrderRoomNeeded, r.task.Name)))
+		c.stop(row, reason.Join(c.whyReplaced(), reason.New(reason.OrderRoomNeeded, r.task.Name)))
 	}
 }
 

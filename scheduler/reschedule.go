@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // retry describes when and where to replace a failed or lost instance.
@@ -54,14 +55,14 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 // exhaustedReason returns the reason a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
-		return api.NewReason(api.ReasonReschedulingOff)
+		return reason.New(reason.ReschedulingOff)
 	}
-	return api.NewReason(api.ReasonRescheduleLimit)
+	return reason.New(reason.RescheduleLimit)
 }
 
 // failedNote returns a reason listing the permanently failed slots. These slots stay vacant until the job changes.
 func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
-	return api.NewReason(api.ReasonNotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
+	return reason.New(reason.NotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
 		c.exhaustedReason(t))
 }
 
@@ -70,7 +71,7 @@ func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && !c.leftImageData(s.last) &&
 		slices.Contains(s.retry.failed, n.ID) {
-		c.report(api.ReasonPlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
+		c.report(reason.PlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/scheduler/preempt"
 )
 
@@ -227,11 +228,11 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	}
 	if c.full {
 		c.result.Status = api.EvalPending
-		c.report(api.ReasonContinued)
+		c.report(reason.Continued)
 	}
 	if c.quota.Limited() {
 		set(&b.quotas, api.NamespaceOf(e.Job), c.quota)
 	}
-	result.Message = api.LimitReason(api.JoinReasons(c.messages...), maxMessage)
+	result.Message = reason.Limit(reason.Join(c.messages...), maxMessage)
 	return result
 }

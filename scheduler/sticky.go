@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // gainsVolume reports whether the task has a writable volume where the previous instance of a slot had none. On the
@@ -95,6 +96,6 @@ func (c *reconciler) retryWithImageData(r *request, slots []slot) {
 		}
 		s.state = slotIgnored
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonImageDataWaits, api.InstanceName(c.job.Name, r.task.Name, s.number), c.nodeName(s.last.Node))
+		c.report(reason.ImageDataWaits, api.InstanceName(c.job.Name, r.task.Name, s.number), c.nodeName(s.last.Node))
 	}
 }

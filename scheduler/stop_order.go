@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // stopMargin is the time allowed for a client to receive a stop request and report the result.
@@ -14,14 +15,14 @@ const stopMargin = 30 * time.Second
 // stopInOrder stops the instances of every task that matches the predicate, in reverse depends_on order. A task keeps
 // running until its dependents have exited or their shutdown timeouts have passed. Instances on down nodes are stopped
 // immediately and never delay other tasks.
-func (c *reconciler) stopInOrder(ends func(task string) bool, reason api.Reason) {
+func (c *reconciler) stopInOrder(ends func(task string) bool, why api.Reason) {
 	var rows []*api.AllocationRow
 	o := stopOrder{live: map[string]bool{}, waits: map[*api.Task]stopWait{}}
 	for i := range c.rows {
 		switch row := &c.rows[i]; {
 		case !row.Live() || !ends(row.Task):
 		case row.NodeOrdinal < 0 || c.down(row):
-			c.stop(row, reason)
+			c.stop(row, why)
 		default:
 			o.live[row.Task] = true
 			rows = append(rows, row)
@@ -35,13 +36,13 @@ func (c *reconciler) stopInOrder(ends func(task string) bool, reason api.Reason)
 		}
 		due := c.since.Add(w.limit)
 		if w.dependent == "" || !due.After(time.Unix(0, c.options.Now)) {
-			c.stop(row, reason)
+			c.stop(row, why)
 			continue
 		}
 		c.wake(due)
 		if reported != row.Task {
 			reported = row.Task
-			c.report(api.ReasonAbout, row.Task, api.NewReason(api.ReasonAwaitStop, w.dependent))
+			c.report(reason.About, row.Task, reason.New(reason.AwaitStop, w.dependent))
 		}
 	}
 }

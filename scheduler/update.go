@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // updateProgress groups a task's slots by update status.
@@ -35,10 +36,10 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	case !p.underWay:
 		c.reportLeftovers(r.task, slots)
 	case failed(d): // The update can't continue until the user submits a new version or resumes the deployment.
-		c.report(api.ReasonUpdateFailed, c.job.Version)
+		c.report(reason.UpdateFailed, c.job.Version)
 	case d != nil && d.Status == api.DeploymentPaused:
 		c.result.Status = api.EvalBlocked
-		c.report(api.ReasonUpdatePaused, c.job.Version)
+		c.report(reason.UpdatePaused, c.job.Version)
 	case d.Unpromoted(r.task.Name):
 		c.startCanaries(r, slots, &p, d.Task(r.task.Name).Canaries)
 	default:
@@ -122,12 +123,12 @@ func standbysFirst(slots []slot, some []int) []int {
 // waitInUpdate reports what the update is waiting for and keeps the evaluation open.
 func (c *reconciler) waitInUpdate(what api.Reason) {
 	c.result.Status = api.EvalBlocked
-	c.report(api.ReasonUpdating, c.job.Version, what)
+	c.report(reason.Updating, c.job.Version, what)
 }
 
 // stopOlder stops the outdated instances in the given slots. If an instance's replacement would not fit, it is left
 // running and an explanation is added to the plan.
-func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.Reason) {
+func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Reason) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
 	first := uint32(0) // Remember the first slot whose outdated instance has to be left running.
 	r.count(c.rows, c.result.Placements)
@@ -135,7 +136,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.
 	for _, i := range next {
 		s := &slots[i]
 		freed := quotaWithout(quota, s.last)
-		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: reason,
+		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: why,
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
 				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
@@ -148,7 +149,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, reason api.
 		} else if !c.full {
 			if stays.Note == "" {
 				first = s.number
-				stays.Note = api.NewReason(api.ReasonNoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
+				stays.Note = reason.New(reason.NoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
 				if !freed.Fits(ask) {
 					r.explainQuota(&stays, freed)
 				}
@@ -208,11 +209,11 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 		return
 	}
 	e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: len(next) - len(rest),
-		Note: api.NewReason(api.ReasonNoRoomForBoth, key)}
+		Note: reason.New(reason.NoRoomForBoth, key)}
 	if s := &slots[rest[0]]; c.withinQuota(r, s) {
 		r.explainSlot(&e, s.number)
 	} else {
-		e.Note = api.NewReason(api.ReasonNoQuotaForBoth, key)
+		e.Note = reason.New(reason.NoQuotaForBoth, key)
 		r.explainQuota(&e, c.quota)
 	}
 	c.result.Explanations = append(c.result.Explanations, e)

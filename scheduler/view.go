@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // view holds the node state seen by a single batch. Frequently used data is stored in columns indexed by node ordinal,
@@ -24,7 +25,7 @@ type view struct {
 	ratings     lru[*ratings]
 
 	// taken maps each port that this plan has assigned or reserved to the reason it is unavailable.
-	taken map[nodePort]api.ReasonCode
+	taken map[nodePort]reason.Code
 	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
 	// started.
 	portCursor  []int32
@@ -42,7 +43,7 @@ type view struct {
 }
 
 func newView(s State, o Options) *view {
-	v := &view{taken: map[nodePort]api.ReasonCode{}, ratings: newLRU[*ratings](maxRatings)}
+	v := &view{taken: map[nodePort]reason.Code{}, ratings: newLRU[*ratings](maxRatings)}
 	size := 0
 	for range s.Nodes() { // Counting first is cheaper than growing the columns.
 		size++
@@ -146,7 +147,7 @@ func (v *view) assign(node int, held api.Resources, g grant) {
 	v.free[node] = v.free[node].Sub(held)
 	v.planned[node] = v.planned[node].Add(held)
 	for _, p := range g.ports {
-		v.taken[nodePort{node, p.Host}] = api.ReasonPortHeld
+		v.taken[nodePort{node, p.Host}] = reason.PortHeld
 	}
 	if len(g.devices) > 0 {
 		v.devices.take(node, v.nodes[node].Devices, g.devices)
@@ -174,7 +175,7 @@ func (v *view) reserve(node int, room api.Resources) (rest api.Resources) {
 func (v *view) reserveClaims(node int, t *api.Task) {
 	for _, p := range t.Ports {
 		if p.Static != 0 {
-			v.taken[nodePort{node, p.Static}] = api.ReasonPortReserved
+			v.taken[nodePort{node, p.Static}] = reason.PortReserved
 		}
 	}
 	v.useVolumes(node, t.Volumes)

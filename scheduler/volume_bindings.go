@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Once a slot has written to a volume, it is bound to the node that holds the data; see api.VolumeBinding. This is the
@@ -113,7 +114,7 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	seen := func(node int) api.Reason { return r.lacksData(own, nodes[node]) }
 	for _, b := range own {
 		if id, status := r.replacedNode(b); id != "" {
-			why := api.NewReason(api.ReasonVolumeOnOldNode, b.Volume, b.NodeName, id, status)
+			why := reason.New(reason.VolumeOnOldNode, b.Volume, b.NodeName, id, status)
 			seen = func(int) api.Reason { return why }
 		}
 	}
@@ -139,26 +140,26 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 // lacksData returns the reason a slot with the given bindings cannot use the volumes on n, or "" if it can.
 func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	if volume := r.bound.taken[n.ID]; len(own) == 0 && volume != "" {
-		return api.NewReason(api.ReasonVolumeOfOther, volume)
+		return reason.New(reason.VolumeOfOther, volume)
 	}
 	for _, b := range own {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
 		if b.Lost(n) {
-			return api.NewReason(api.ReasonVolumeMissing, b.Volume)
+			return reason.New(reason.VolumeMissing, b.Volume)
 		}
 	}
 	if w := r.bound.earlier; w != nil {
-		return api.NewReason(api.ReasonMayStillWrite, w.Volume, w.suspect)
+		return reason.New(reason.MayStillWrite, w.Volume, w.suspect)
 	}
 	for _, c := range r.bound.common {
 		if len(c.homes) > 0 && !c.homes[n.ID] {
-			return api.NewReason(api.ReasonVolumeMissing, c.volume)
+			return reason.New(reason.VolumeMissing, c.volume)
 		}
 	}
 	if f, ok := r.bound.foreign[n.ID]; ok {
-		return api.NewReason(api.ReasonVolumeOfJob, f.volume, f.owner)
+		return reason.New(reason.VolumeOfJob, f.volume, f.owner)
 	}
 	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
 		return ""
@@ -190,7 +191,7 @@ func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeS
 // explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
 func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 	r.forSlot(slot).explain(e)
-	e.Note = api.JoinReasons(e.Note, r.volumeAdvice(slot))
+	e.Note = reason.Join(e.Note, r.volumeAdvice(slot))
 }
 
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would
@@ -206,7 +207,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
-			return api.NewReason(api.ReasonBoundMoving, name, b.Volume)
+			return reason.New(reason.BoundMoving, name, b.Volume)
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
 			return r.lostAdvice(name, b)
 		case home == nil || home == n:
@@ -229,26 +230,26 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}
-	return api.NewReason(api.ReasonBound, name, strings.Join(volumes, " "), home.Name)
+	return reason.New(reason.Bound, name, strings.Join(volumes, " "), home.Name)
 }
 
 // lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
 func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 	for _, n := range r.view.nodes {
 		if v := n.Volume(b.Volume); v != nil && r.mayContinue(n, v, b) {
-			return api.NewReason(api.ReasonBoundToCopy, name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
+			return reason.New(reason.BoundToCopy, name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
 		}
 	}
 	id, status := r.replacedNode(b)
 	data := r.view.state.VolumeData(b.NodeID, b.Volume)
 	if good := api.LastGoodBackup(data.Backups); good != nil {
-		return api.NewReason(api.ReasonBoundToBackup, name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
+		return reason.New(reason.BoundToBackup, name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
 			strconv.FormatBool(data.Several), strconv.FormatBool(good.Dump))
 	}
 	if id != "" {
-		return api.NewReason(api.ReasonBoundToOldNode, name, b.Volume, b.NodeName, id, status)
+		return reason.New(reason.BoundToOldNode, name, b.Volume, b.NodeName, id, status)
 	}
-	return api.NewReason(api.ReasonBoundToLost, name, b.Volume, b.NodeName)
+	return reason.New(reason.BoundToLost, name, b.Volume, b.NodeName)
 }
 
 // mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
@@ -273,9 +274,9 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 		case api.HasOwnerInName(v.Source):
 		case slices.ContainsFunc(r.view.nodes, has):
 		case len(candidates) == 1:
-			return api.NewReason(api.ReasonCreateVolume, name, candidates[0].Name)
+			return reason.New(reason.CreateVolume, name, candidates[0].Name)
 		case len(candidates) > 1:
-			return api.NewReason(api.ReasonCreateVolume, name, "<node>")
+			return reason.New(reason.CreateVolume, name, "<node>")
 		}
 	}
 	return ""

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // requireVolume adds two filters for a volume request. The first checks that the node has the volume. The second checks
@@ -19,12 +20,12 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	)
 	r.others = append(r.others, filter{
 		Filter:  api.Filter{Kind: api.FilterFreeVolume, Name: wanted.Source},
-		wanted:  api.NewReason(api.ReasonVolumeAccess, wanted.Access),
+		wanted:  reason.New(reason.VolumeAccess, wanted.Access),
 		applies: func(node int) bool { return r.view.nodes[node].LacksVolume(job, &wanted) == "" },
 		passes:  func(node int) bool { return r.view.volumes(node)[wanted.Source].Allows(wanted.Access) },
 		seen: func(node int) api.Reason {
 			held := r.view.volumes(node)[wanted.Source]
-			return api.NewReason(api.ReasonVolumeHeld, held.Writers, held.Readers)
+			return reason.New(reason.VolumeHeld, held.Writers, held.Readers)
 		},
 	})
 }

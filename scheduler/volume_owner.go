@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // foreignVolume is a volume that holds another job's data. The task must not write to it, even while it is idle:
@@ -62,7 +63,7 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		if f := r.bound.foreign[n.ID]; f.left {
-			return api.NewReason(api.ReasonStoppedJobData, f.volume, n.Name, f.owner)
+			return reason.New(reason.StoppedJobData, f.volume, n.Name, f.owner)
 		}
 	}
 	return ""
@@ -88,9 +89,9 @@ func (r *request) perInstanceAdvice() api.Reason {
 		switch {
 		case used == 0 || free > 0:
 		case v.Creates():
-			return api.NewReason(api.ReasonVolumePerInstance, v.Source)
+			return reason.New(reason.VolumePerInstance, v.Source)
 		default:
-			return api.NewReason(api.ReasonTooFewVolumes, v.Source)
+			return reason.New(reason.TooFewVolumes, v.Source)
 		}
 	}
 	return ""

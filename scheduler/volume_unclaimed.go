@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // unclaimedVolumes holds the volumes of one name that no slot is bound to. A user has released or created them for the
@@ -50,11 +51,11 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 func (u *unclaimedVolumes) rulesOut(n *api.Node) api.Reason {
 	switch v := n.Volume(u.volume); {
 	case u.ambiguous:
-		return api.NewReason(api.ReasonSeveralCopies, u.volume)
+		return reason.New(reason.SeveralCopies, u.volume)
 	case v == nil && len(u.all) > 0 && api.HasOwnerInName(u.volume):
-		return api.NewReason(api.ReasonVolumeMissing, u.volume)
+		return reason.New(reason.VolumeMissing, u.volume)
 	case v != nil && v.Empty && !v.Shared && len(u.withData) > 0:
-		return api.NewReason(api.ReasonVolumeEmpty, u.volume, u.withData[0].Name)
+		return reason.New(reason.VolumeEmpty, u.volume, u.withData[0].Name)
 	}
 	return ""
 }
@@ -87,13 +88,13 @@ func (r *request) unclaimedAdvice() api.Reason {
 		case len(u.withData) == 0:
 		case down >= 0:
 			n := u.withData[down]
-			return api.NewReason(api.ReasonReleasedLost, u.volume, n.Name, fmt.Sprintf("%.8s", n.ID))
+			return reason.New(reason.ReleasedLost, u.volume, n.Name, fmt.Sprintf("%.8s", n.ID))
 		case u.ambiguous:
-			return api.NewReason(api.ReasonSeveralCopies, u.volume)
+			return reason.New(reason.SeveralCopies, u.volume)
 		case api.HasOwnerInName(u.volume):
-			return api.NewReason(api.ReasonReleasedData, u.volume, u.withData[0].Name)
+			return reason.New(reason.ReleasedData, u.volume, u.withData[0].Name)
 		case len(u.all) > len(u.withData):
-			return api.NewReason(api.ReasonUnboundData, u.volume, u.withData[0].Name)
+			return reason.New(reason.UnboundData, u.volume, u.withData[0].Name)
 		}
 	}
 	return ""

@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/lib/identity"
@@ -132,7 +133,7 @@ func TestFileOfSeveralNamespacesIsNotStored(t *testing.T) {
 // TestNodeCannotFloodTheLog checks that each kind of write from a node is slowed down, and only for that node.
 func TestNodeCannotFloodTheLog(t *testing.T) {
 	text := strings.Repeat("x", 500)
-	statuses := slices.Repeat([]api.AllocationStatus{{ID: 1, Message: api.TextReason(text)}}, rpc.MaxReportStatuses)
+	statuses := slices.Repeat([]api.AllocationStatus{{ID: 1, Message: reason.FromText(text)}}, rpc.MaxReportStatuses)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.Empty(t)
 		m := cubetest.LeaderOf(c.StartServer(1, "s1"))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
@@ -143,7 +144,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 // CertificateProblem describes a problem with a route's certificate. ok is false if the certificate needs no attention.
 func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (_ api.Problem, ok bool) {
 	switch c.Code {
-	case "", api.ReasonOrdering, api.ReasonACMEDev, api.ReasonACMEDisabled, api.ReasonHostNotPublic:
+	case "", reason.Ordering, reason.ACMEDev, reason.ACMEDisabled, reason.HostNotPublic:
 		return api.Problem{}, false
 	}
 	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityError, Summary: "No certificate",

@@ -6,117 +6,118 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
-// clusterTexts contains the text for each code in api/reason_cluster.go.
-var clusterTexts = map[api.ReasonCode]string{
-	api.ReasonRouteRecovered: "{1} has stopped failing",
-	api.ReasonAwaitRequests:  "checking how the new version answers requests",
-	api.ReasonStillFailing:   "not marked as stable, because {1} fails more requests than version {2} did",
-	api.ReasonMoreErrors:     "the new version of {1} failed {2} of {3} requests, while the old one failed {4}%",
+// clusterTexts contains the text for each code in api/reason/cluster.go.
+var clusterTexts = map[reason.Code]string{
+	reason.RouteRecovered: "{1} has stopped failing",
+	reason.AwaitRequests:  "checking how the new version answers requests",
+	reason.StillFailing:   "not marked as stable, because {1} fails more requests than version {2} did",
+	reason.MoreErrors:     "the new version of {1} failed {2} of {3} requests, while the old one failed {4}%",
 
-	api.ReasonText: "{1}",
+	reason.Text: "{1}",
 
-	api.ReasonLaunched:        "started {1}",
-	api.ReasonMetadata:        "metadata: {1}",
-	api.ReasonNoLeader:        "the cluster had no leader",
-	api.ReasonTooManyLaunches: "{1} earlier runs have not finished",
-	api.ReasonNamespaceFull:   "namespace {1} has reached its limit of stored data",
-	api.ReasonJobExists:       "job {1} already exists",
-	api.ReasonRunNotPlaced:    "{1} is still waiting for a node",
-	api.ReasonJobStillRuns:    "{1} is still running",
+	reason.Launched:        "started {1}",
+	reason.Metadata:        "metadata: {1}",
+	reason.NoLeader:        "the cluster had no leader",
+	reason.TooManyLaunches: "{1} earlier runs have not finished",
+	reason.NamespaceFull:   "namespace {1} has reached its limit of stored data",
+	reason.JobExists:       "job {1} already exists",
+	reason.RunNotPlaced:    "{1} is still waiting for a node",
+	reason.JobStillRuns:    "{1} is still running",
 
-	api.ReasonSecretChanged: "secret {1} changed to version {2}",
+	reason.SecretChanged: "secret {1} changed to version {2}",
 
-	api.ReasonTagged:   "version {1} tagged {2}",
-	api.ReasonUntagged: "tag {2} removed from version {1}",
+	reason.Tagged:   "version {1} tagged {2}",
+	reason.Untagged: "tag {2} removed from version {1}",
 
-	api.ReasonCountKept:      "kept the count at {1}: {2}",
-	api.ReasonCountChanged:   "scaled from {1} to {2}: {3}",
-	api.ReasonScaleScheduled: `scheduled at "{1}"`,
-	api.ReasonUsageMissing:   "usage data is missing for some instances",
-	api.ReasonWarmingUp:      "no instance has been running for {1} yet",
+	reason.CountKept:      "kept the count at {1}: {2}",
+	reason.CountChanged:   "scaled from {1} to {2}: {3}",
+	reason.ScaleScheduled: `scheduled at "{1}"`,
+	reason.UsageMissing:   "usage data is missing for some instances",
+	reason.WarmingUp:      "no instance has been running for {1} yet",
 
-	api.ReasonRequestsMissing: "waiting for request counts from the edge nodes",
-	api.ReasonNoneHealthy:     "no instance is healthy",
+	reason.RequestsMissing: "waiting for request counts from the edge nodes",
+	reason.NoneHealthy:     "no instance is healthy",
 
-	api.ReasonFailedOnRequest: "marked as failed",
-	api.ReasonRevertedOnce:    "not rolled back: this version is itself a rollback",
-	api.ReasonSameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
-	api.ReasonRevertLosesData: "not rolled back: that would lose data of {1}. For details, run 'cube task revert {2}'",
-	api.ReasonMachineOff:      "an operator stated that the machine is off",
-	api.ReasonRevertForbidden: "not rolled back: the submitter is not allowed to run the stable version",
-	api.ReasonRevertOpensPath: "not rolled back: {1} would lose its restrictions. To do it, run 'cube task revert {2}'",
-	api.ReasonOnlyRestricted:  "not rolled back: only restrictions of routes have changed, and a rollback keeps those",
-	api.ReasonRevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
-	api.ReasonRevertNoImage:   "not rolled back: the image of the stable version was removed to make room",
-	api.ReasonNoStableVersion: "not rolled back: there is no stable version",
-	api.ReasonSuperseded:      "replaced by version {1}",
-	api.ReasonJobStopped:      "the job was stopped",
+	reason.FailedOnRequest: "marked as failed",
+	reason.RevertedOnce:    "not rolled back: this version is itself a rollback",
+	reason.SameAsBefore:    "not rolled back: this was a restart, so the previous version is identical",
+	reason.RevertLosesData: "not rolled back: that would lose data of {1}. For details, run 'cube task revert {2}'",
+	reason.MachineOff:      "an operator stated that the machine is off",
+	reason.RevertForbidden: "not rolled back: the submitter is not allowed to run the stable version",
+	reason.RevertOpensPath: "not rolled back: {1} would lose its restrictions. To do it, run 'cube task revert {2}'",
+	reason.OnlyRestricted:  "not rolled back: only restrictions of routes have changed, and a rollback keeps those",
+	reason.RevertRouteLost: "not rolled back: the stable version uses {1}, which is no longer available",
+	reason.RevertNoImage:   "not rolled back: the image of the stable version was removed to make room",
+	reason.NoStableVersion: "not rolled back: there is no stable version",
+	reason.Superseded:      "replaced by version {1}",
+	reason.JobStopped:      "the job was stopped",
 
-	api.ReasonEvaluation:  "{1}",
-	api.ReasonFailedOn:    "previous instance failed on {1}",
-	api.ReasonPortTakenOn: "port was in use on {1}",
-	api.ReasonCutOffOn:    "{1} lost contact with all servers",
+	reason.Evaluation:  "{1}",
+	reason.FailedOn:    "previous instance failed on {1}",
+	reason.PortTakenOn: "port was in use on {1}",
+	reason.CutOffOn:    "{1} lost contact with all servers",
 
-	api.ReasonMoveCancelled:    "the rebalance was cancelled",
-	api.ReasonMoveEnded:        "the instance exited before it could be moved",
-	api.ReasonMoveLate:         "the new instance did not become healthy on {1} within {2}",
-	api.ReasonMoveNoRoom:       "{1} no longer has enough capacity",
-	api.ReasonMoveFailedBefore: "an earlier move to {1} failed",
-	api.ReasonMoveClosed:       "{1} no longer accepts new instances",
-	api.ReasonMoveFailed:       "the new instance failed on {1}: {2}",
-	api.ReasonBeingReplaced:    "the instance is already being replaced",
-	api.ReasonJobUpdating:      "the job is being updated",
-	api.ReasonOldVersion:       "the job has a newer version",
-	api.ReasonDisconnectedNode: "the node is disconnected",
-	api.ReasonNotHealthy:       "the instance is not healthy",
+	reason.MoveCancelled:    "the rebalance was cancelled",
+	reason.MoveEnded:        "the instance exited before it could be moved",
+	reason.MoveLate:         "the new instance did not become healthy on {1} within {2}",
+	reason.MoveNoRoom:       "{1} no longer has enough capacity",
+	reason.MoveFailedBefore: "an earlier move to {1} failed",
+	reason.MoveClosed:       "{1} no longer accepts new instances",
+	reason.MoveFailed:       "the new instance failed on {1}: {2}",
+	reason.BeingReplaced:    "the instance is already being replaced",
+	reason.JobUpdating:      "the job is being updated",
+	reason.OldVersion:       "the job has a newer version",
+	reason.DisconnectedNode: "the node is disconnected",
+	reason.NotHealthy:       "the instance is not healthy",
 
-	api.ReasonDrainCancelled: "drain cancelled",
-	api.ReasonDrainDeadline:  "deadline reached, stopping the remaining instances",
-	api.ReasonVolumeAdded:    "volume {1} added",
-	api.ReasonVolumeChanged:  "volume {1} changed",
-	api.ReasonVolumeRemoved:  "volume {1} removed",
-	api.ReasonDriverHealthy:  "driver {1} is healthy",
+	reason.DrainCancelled: "drain cancelled",
+	reason.DrainDeadline:  "deadline reached, stopping the remaining instances",
+	reason.VolumeAdded:    "volume {1} added",
+	reason.VolumeChanged:  "volume {1} changed",
+	reason.VolumeRemoved:  "volume {1} removed",
+	reason.DriverHealthy:  "driver {1} is healthy",
 }
 
 // clusterPhrases contains the codes whose text depends on their arguments.
-var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
-	api.ReasonRouteFailing: routeFailingPhrase,
-	api.ReasonRolledBack: func(a arguments) string {
+var clusterPhrases = map[reason.Code]func(a arguments) string{
+	reason.RouteFailing: routeFailingPhrase,
+	reason.RolledBack: func(a arguments) string {
 		return "rolled back to version " + a.text(1) + " because version " + a.text(2) + " failed" + a.because(3)
 	},
-	api.ReasonReverted: func(a arguments) string {
+	reason.Reverted: func(a arguments) string {
 		text := "rolled back to version " + a.text(1)
 		if tag := a.text(2); tag != "" {
 			text += " (" + tag + ")"
 		}
 		return text
 	},
-	api.ReasonLaunchSkipped: func(a arguments) string { return "run at " + a.timestamp(1) + " skipped" + a.because(2) },
-	api.ReasonLaunchedFor:   func(a arguments) string { return "scheduled for " + a.timestamp(1) },
-	api.ReasonDispatched: func(a arguments) string {
+	reason.LaunchSkipped: func(a arguments) string { return "run at " + a.timestamp(1) + " skipped" + a.because(2) },
+	reason.LaunchedFor:   func(a arguments) string { return "scheduled for " + a.timestamp(1) },
+	reason.Dispatched: func(a arguments) string {
 		text := "dispatched"
 		if id := a.text(1); id != "" {
 			text += fmt.Sprintf(" as %q", id)
 		}
 		return text
 	},
-	api.ReasonRestartOf: func(a arguments) string {
+	reason.RestartOf: func(a arguments) string {
 		text := "restart of version " + a.text(1)
 		if what := a.text(2); what != "" {
 			text += " (" + what + ")"
 		}
 		return text
 	},
-	api.ReasonNodeDown: func(a arguments) string { return "node " + a.text(1) + " is down" + a.because(2) },
-	api.ReasonDriverUnhealthy: func(a arguments) string {
+	reason.NodeDown: func(a arguments) string { return "node " + a.text(1) + " is down" + a.because(2) },
+	reason.DriverUnhealthy: func(a arguments) string {
 		return "driver " + a.text(1) + " is unhealthy" +
 			a.because(2)
 	},
-	api.ReasonDeployment:  deployment,
-	api.ReasonNodeDrained: func(a arguments) string { return "node " + a.text(1) + " drained" + a.who(2, 3) },
-	api.ReasonDrainForced: func(a arguments) string {
+	reason.Deployment:  deployment,
+	reason.NodeDrained: func(a arguments) string { return "node " + a.text(1) + " drained" + a.who(2, 3) },
+	reason.DrainForced: func(a arguments) string {
 		text := "node " + a.text(1) + " drained"
 		if by := a.text(2); by != "" {
 			text += " by " + by
@@ -127,13 +128,13 @@ var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
 		}
 		return text
 	},
-	api.ReasonRebalanced: func(a arguments) string {
+	reason.Rebalanced: func(a arguments) string {
 		return "rebalanced" + a.who(3, 4) + ": moved from " + a.text(1) + " to " + a.text(2)
 	},
-	api.ReasonDevicesChanged: func(a arguments) string {
+	reason.DevicesChanged: func(a arguments) string {
 		return "devices changed from " + a.text(2) + " to " + a.text(1)
 	},
-	api.ReasonResourcesChanged: func(a arguments) string {
+	reason.ResourcesChanged: func(a arguments) string {
 		return fmt.Sprintf(
 			"CPU %s, memory %s, disk %s",
 			api.FormatCPU(int64(a.number(1))),
@@ -141,14 +142,14 @@ var clusterPhrases = map[api.ReasonCode]func(a arguments) string{
 			api.FormatMiB(int64(a.number(3))),
 		)
 	},
-	api.ReasonScaled: func(a arguments) string {
+	reason.Scaled: func(a arguments) string {
 		return a.text(1) + " from " + a.text(2) + " to " + a.text(3) + a.because(4)
 	},
-	api.ReasonUtilization: utilization,
-	api.ReasonRequests:    requestsInFlight,
-	api.ReasonScaleMin:    scaleLimit("minimum"),
-	api.ReasonScaleMax:    scaleLimit("maximum"),
-	api.ReasonUnplaced:    unplaced,
+	reason.Utilization: utilization,
+	reason.Requests:    requestsInFlight,
+	reason.ScaleMin:    scaleLimit("minimum"),
+	reason.ScaleMax:    scaleLimit("maximum"),
+	reason.Unplaced:    unplaced,
 }
 
 // deploymentVerbs contains a verb for each kind of deployment change.

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // Event converts a timeline entry or a single event for display. The name callback resolves node IDs to names.
@@ -68,7 +69,7 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	case api.EventEvaluated:
 		return "evaluation " + detail, ""
 	case api.EventUnplaced:
-		if parts := api.ReasonParts(m.Detail); len(parts) > 1 && parts[1].Code != api.ReasonUnplaced {
+		if parts := reason.Parts(m.Detail); len(parts) > 1 && parts[1].Code != reason.Unplaced {
 			return severalTasks(parts), ""
 		}
 	}
@@ -256,15 +257,15 @@ func Cause(cause string) string {
 
 // severalTasks describes an evaluation that reports on several tasks. No part explains the one before it, except for
 // the reason why no node fits. That comes last, but belongs to the first task that needs a node.
-func severalTasks(parts []api.ReasonPart) string {
+func severalTasks(parts []reason.Part) string {
 	var texts []string
 	for _, p := range parts {
-		texts = append(texts, part(p, api.MaxReasonDepth))
+		texts = append(texts, part(p, reason.MaxDepth))
 	}
-	first := slices.IndexFunc(parts, func(p api.ReasonPart) bool {
-		return p.Code == api.ReasonNotPlaced || p.Code == api.ReasonNotPlacedOn || p.Code == api.ReasonCannotLeave
+	first := slices.IndexFunc(parts, func(p reason.Part) bool {
+		return p.Code == reason.NotPlaced || p.Code == reason.NotPlacedOn || p.Code == reason.CannotLeave
 	})
-	if last := len(parts) - 1; first >= 0 && parts[last].Code == api.ReasonUnplaced {
+	if last := len(parts) - 1; first >= 0 && parts[last].Code == reason.Unplaced {
 		texts[first] += ": " + texts[last]
 		texts = texts[:last]
 	}
@@ -272,7 +273,7 @@ func severalTasks(parts []api.ReasonPart) string {
 }
 
 func deploymentFailed(m *api.TimelineEntry) bool {
-	return m.Type == api.EventDeployment && slices.ContainsFunc(api.ReasonParts(m.Detail), func(p api.ReasonPart) bool {
-		return p.Code == api.ReasonDeployment && slices.Contains(p.Args, string(api.DeploymentFailedNow))
+	return m.Type == api.EventDeployment && slices.ContainsFunc(reason.Parts(m.Detail), func(p reason.Part) bool {
+		return p.Code == reason.Deployment && slices.Contains(p.Args, string(api.DeploymentFailedNow))
 	})
 }

@@ -4,18 +4,19 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 	var m api.TimelineEntry
 	m.Type = api.EventUnplaced
-	m.Detail = api.JoinReasons(api.NewReason(api.ReasonNotPlaced, "db", 1, 1),
-		api.NewReason(api.ReasonAbout, "web", api.TextReason("waiting for db")))
+	m.Detail = reason.Join(reason.New(reason.NotPlaced, "db", 1, 1),
+		reason.New(reason.About, "web", reason.FromText("waiting for db")))
 	if what, why := describe(&m, nil); what != "db: 1 of 1 instance not placed; web: waiting for db" || why != "" {
 		t.Errorf("got %q because of %q", what, why)
 	}
 	missing := api.FilterCount{FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterDistinctHosts}}}
-	m.Detail = api.JoinReasons(m.Detail, missing.Reason())
+	m.Detail = reason.Join(m.Detail, missing.Reason())
 	want := "db: 1 of 1 instance not placed: " + Reason(missing.Reason()) + "; web: waiting for db"
 	if what, _ := describe(&m, nil); what != want {
 		t.Errorf("got %q, want %q", what, want)
@@ -24,7 +25,7 @@ func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 
 func TestOnlyAFailedDeploymentIsMarked(t *testing.T) {
 	for _, change := range []api.DeploymentChange{api.DeploymentSucceeded, api.DeploymentFailedNow} {
-		e := api.Event{Type: api.EventDeployment, Detail: api.NewReason(api.ReasonDeployment, 2, change)}
+		e := api.Event{Type: api.EventDeployment, Detail: reason.New(reason.Deployment, 2, change)}
 		m := e.TimelineEntry()
 		if got := deploymentFailed(&m); got != (change == api.DeploymentFailedNow) {
 			t.Errorf("%s: got %v", change, got)

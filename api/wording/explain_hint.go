@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // remedy describes the change that would let the node run an instance, such as "if the task requested 256 MiB less
@@ -14,7 +15,7 @@ func remedy(d *api.NodeDiagnosis) string {
 	var less, without, conditions []string
 	for i := range d.Failures {
 		f := &d.Failures[i]
-		if api.HasReason(f.Seen, api.ReasonNamespaceDenied, api.ReasonVolumeDenied) {
+		if reason.Has(f.Seen, reason.NamespaceDenied, reason.VolumeDenied) {
 			conditions = append(conditions, "the node allowed the job's namespace to use "+Filter(f.Filter))
 			continue
 		}
@@ -65,10 +66,10 @@ func remedy(d *api.NodeDiagnosis) string {
 }
 
 func volumeRemedy(f *api.FilterFailure) string {
-	if parts := api.ReasonParts(f.Seen); len(parts) > 0 && parts[0].Code == api.ReasonVolumeMissing {
+	if parts := reason.Parts(f.Seen); len(parts) > 0 && parts[0].Code == reason.VolumeMissing {
 		return "the node had volume " + f.Name
 	}
-	if api.HasReason(f.Seen, api.ReasonVolumeMoving) {
+	if reason.Has(f.Seen, reason.VolumeMoving) {
 		return "volume " + f.Name + " were not being moved"
 	}
 	return "volume " + f.Name + " allowed the requested access mode"

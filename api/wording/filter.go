@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // resource returns the name of the resource that f checks.
@@ -78,8 +79,8 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 // list joins the parts of a reason with commas.
 func list(r api.Reason) string {
 	var values []string
-	for _, p := range api.ReasonParts(r) {
-		values = append(values, part(p, api.MaxReasonDepth))
+	for _, p := range reason.Parts(r) {
+		values = append(values, part(p, reason.MaxDepth))
 	}
 	return strings.Join(values, ", ")
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/api"
+	"cube/api/reason"
 )
 
 func TestAFailedStartIsOneReadableSentence(t *testing.T) {
@@ -23,7 +23,7 @@ func TestAFailedStartIsOneReadableSentence(t *testing.T) {
 		{"image a:9 not found: manifest for a:9 not found: manifest unknown: manifest unknown", "image a:9 not found"},
 		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
 	} {
-		if got := Reason(api.NewReason(api.ReasonStartFailed, c.raw)); got != "start failed: "+c.want {
+		if got := Reason(reason.New(reason.StartFailed, c.raw)); got != "start failed: "+c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

@@ -4,119 +4,120 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
-// instanceTexts contains the text for each code in api/reason_instance.go.
-var instanceTexts = map[api.ReasonCode]string{
-	api.ReasonServiceExit:    "services are not expected to exit",
-	api.ReasonInterrupted:    "stopped outside of Cube",
-	api.ReasonExitUnseen:     "exited while the agent was down; exit code unknown",
-	api.ReasonInstanceGone:   "instance not found: it was removed outside of Cube",
-	api.ReasonCauseUnseen:    "the node did not report the cause",
-	api.ReasonMaxRun:         "exceeded max_run_duration ({1})",
-	api.ReasonHookTimeout:    "timed out after {1}",
-	api.ReasonDisconnected:   "disconnected from all servers for {1} (stop_on_client_after is {2})",
-	api.ReasonDriverDisabled: "driver {1} is no longer enabled; the instance may still be running",
-	api.ReasonAwaitSecrets:   "waiting for a server to provide secrets",
-	api.ReasonFileChanged:    "restarting because {1} has changed",
-	api.ReasonLaterRun:       "restarted because this node's local state was out of date",
-	api.ReasonRestart:        "restart {1} in {2}",
-	api.ReasonAwaitingJob:    "waiting for the job specification",
-	api.ReasonCheck:          "check {1}: {2}",
-	api.ReasonHook:           "{1} {2}: {3}",
-	api.ReasonRunning:        "running",
+// instanceTexts contains the text for each code in api/reason/instance.go.
+var instanceTexts = map[reason.Code]string{
+	reason.ServiceExit:    "services are not expected to exit",
+	reason.Interrupted:    "stopped outside of Cube",
+	reason.ExitUnseen:     "exited while the agent was down; exit code unknown",
+	reason.InstanceGone:   "instance not found: it was removed outside of Cube",
+	reason.CauseUnseen:    "the node did not report the cause",
+	reason.MaxRun:         "exceeded max_run_duration ({1})",
+	reason.HookTimeout:    "timed out after {1}",
+	reason.Disconnected:   "disconnected from all servers for {1} (stop_on_client_after is {2})",
+	reason.DriverDisabled: "driver {1} is no longer enabled; the instance may still be running",
+	reason.AwaitSecrets:   "waiting for a server to provide secrets",
+	reason.FileChanged:    "restarting because {1} has changed",
+	reason.LaterRun:       "restarted because this node's local state was out of date",
+	reason.Restart:        "restart {1} in {2}",
+	reason.AwaitingJob:    "waiting for the job specification",
+	reason.Check:          "check {1}: {2}",
+	reason.Hook:           "{1} {2}: {3}",
+	reason.Running:        "running",
 
-	api.ReasonNotListening: "nothing listens on port {1}",
-	api.ReasonOtherPort:    "listens on {1}, but the port block says {2}",
-	api.ReasonLoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
+	reason.NotListening: "nothing listens on port {1}",
+	reason.OtherPort:    "listens on {1}, but the port block says {2}",
+	reason.LoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
 
-	api.ReasonKillTimeout: "killed because it did not stop within kill_timeout ({1})",
-	api.ReasonRebooted:    "killed when the node rebooted or lost power",
-	api.ReasonEngineDied:  "killed when the node lost power or Docker crashed",
+	reason.KillTimeout: "killed because it did not stop within kill_timeout ({1})",
+	reason.Rebooted:    "killed when the node rebooted or lost power",
+	reason.EngineDied:  "killed when the node lost power or Docker crashed",
 
-	api.ReasonEngineStopped:  "stopped when Docker or the node shut down",
-	api.ReasonAwaitEngine:    "waiting for Docker, which is not responding",
-	api.ReasonStillAnswers:   "Docker is not responding, but the instance still answers",
-	api.ReasonSilent:         "Docker is not responding, and neither is the instance",
-	api.ReasonDiskStalled:    "the node's disk is not responding",
-	api.ReasonImageData:      "stays on its node, because its image's VOLUME may hold data",
-	api.ReasonImageDataWaits: "{1} waits for node {2}, where it wrote to its image's VOLUME",
-	api.ReasonImageDataLost:  "a replacement on another node starts without the files written to the image's VOLUME",
-	api.ReasonEngineLost:     "Docker is not responding on node {1}",
-	api.ReasonAddressChanged: "restarting because the node's address has changed to {1}",
+	reason.EngineStopped:  "stopped when Docker or the node shut down",
+	reason.AwaitEngine:    "waiting for Docker, which is not responding",
+	reason.StillAnswers:   "Docker is not responding, but the instance still answers",
+	reason.Silent:         "Docker is not responding, and neither is the instance",
+	reason.DiskStalled:    "the node's disk is not responding",
+	reason.ImageData:      "stays on its node, because its image's VOLUME may hold data",
+	reason.ImageDataWaits: "{1} waits for node {2}, where it wrote to its image's VOLUME",
+	reason.ImageDataLost:  "a replacement on another node starts without the files written to the image's VOLUME",
+	reason.EngineLost:     "Docker is not responding on node {1}",
+	reason.AddressChanged: "restarting because the node's address has changed to {1}",
 
-	api.ReasonOfflineNew:        "it has not run on this node before",
-	api.ReasonOfflineBatch:      "it is a batch run or release step, and may have run on another node",
-	api.ReasonOfflineVolume:     "it writes to a volume",
-	api.ReasonOfflineSecret:     "it needs a secret, and secrets are not stored on nodes",
-	api.ReasonOfflineDisconnect: "its task has a disconnect block",
+	reason.OfflineNew:        "it has not run on this node before",
+	reason.OfflineBatch:      "it is a batch run or release step, and may have run on another node",
+	reason.OfflineVolume:     "it writes to a volume",
+	reason.OfflineSecret:     "it needs a secret, and secrets are not stored on nodes",
+	reason.OfflineDisconnect: "its task has a disconnect block",
 
-	api.ReasonStopped:         "stopped",
-	api.ReasonNeverStarted:    "stopped before it started",
-	api.ReasonShutdownDelay:   "stopping after a shutdown delay of {1}",
-	api.ReasonLeavingRotation: "stopping: taken out of rotation",
-	api.ReasonHookStopped:     "the hook was stopped along with its instance",
-	api.ReasonEndedElsewhere:  "stopped: the servers have marked this instance as {1}",
-	api.ReasonUnknown:         "stopped: the servers have no record of this instance",
-	api.ReasonOrphan:          "stopped: not in the restored snapshot",
-	api.ReasonAgentStopped:    "stopped because the -dev agent shut down",
+	reason.Stopped:         "stopped",
+	reason.NeverStarted:    "stopped before it started",
+	reason.ShutdownDelay:   "stopping after a shutdown delay of {1}",
+	reason.LeavingRotation: "stopping: taken out of rotation",
+	reason.HookStopped:     "the hook was stopped along with its instance",
+	reason.EndedElsewhere:  "stopped: the servers have marked this instance as {1}",
+	reason.Unknown:         "stopped: the servers have no record of this instance",
+	reason.Orphan:          "stopped: not in the restored snapshot",
+	reason.AgentStopped:    "stopped because the -dev agent shut down",
 
-	api.ReasonDataNotFetched: "failed to fetch data from node {1}: {2}",
-	api.ReasonNoData:         "starting with an empty sticky disk, without the data from node {1}",
-	api.ReasonDataRequired:   "to start empty, run 'cube task restart -instance {3} -accept-loss {1} {1}/{2}'",
-	api.ReasonDataWaiting:    "waiting for data on node {1}: {2}",
+	reason.DataNotFetched: "failed to fetch data from node {1}: {2}",
+	reason.NoData:         "starting with an empty sticky disk, without the data from node {1}",
+	reason.DataRequired:   "to start empty, run 'cube task restart -instance {3} -accept-loss {1} {1}/{2}'",
+	reason.DataWaiting:    "waiting for data on node {1}: {2}",
 }
 
 // instancePhrases contains the codes whose text depends on their arguments.
-var instancePhrases = map[api.ReasonCode]func(a arguments) string{
-	api.ReasonProgress:    func(a arguments) string { return foreignError(a.text(1)) },
-	api.ReasonDriver:      func(a arguments) string { return foreignError(a.text(1)) },
-	api.ReasonStartFailed: func(a arguments) string { return "start failed: " + foreignError(a.text(1)) },
-	api.ReasonStopFailed: func(a arguments) string {
+var instancePhrases = map[reason.Code]func(a arguments) string{
+	reason.Progress:    func(a arguments) string { return foreignError(a.text(1)) },
+	reason.Driver:      func(a arguments) string { return foreignError(a.text(1)) },
+	reason.StartFailed: func(a arguments) string { return "start failed: " + foreignError(a.text(1)) },
+	reason.StopFailed: func(a arguments) string {
 		return "stop failed: " + foreignError(a.text(1)) + "; retrying in " + a.text(2)
 	},
-	api.ReasonExit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
-	api.ReasonOutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
-	api.ReasonDiskShare: func(a arguments) string {
+	reason.Exit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
+	reason.OutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
+	reason.DiskShare: func(a arguments) string {
 		return "the node's disk is almost full, and namespace " + a.text(1) + " uses " +
 			api.FormatMiB(int64(a.number(2))) + " of it, which is more than its share"
 	},
-	api.ReasonConnectionsLeft: func(a arguments) string {
+	reason.ConnectionsLeft: func(a arguments) string {
 		return "stopping: " + a.count(1, "connection") + " left"
 	},
-	api.ReasonChildMemory: func(a arguments) string {
+	reason.ChildMemory: func(a arguments) string {
 		return "one of its processes ran out of memory" +
 			limit(a.number(1))
 	},
-	api.ReasonKilled: func(a arguments) string {
+	reason.Killed: func(a arguments) string {
 		if a.number(1) > 1 {
 			return a.text(2) + ", " + a.count(1, "time")
 		}
 		return a.text(2)
 	},
-	api.ReasonRestartLimit: func(a arguments) string {
+	reason.RestartLimit: func(a arguments) string {
 		if a.number(1) == 0 {
 			return "restarts are disabled"
 		}
 		return fmt.Sprintf("restart limit reached (%s in %s)", a.text(1), a.text(2))
 	},
-	api.ReasonCheckRestart: func(a arguments) string {
+	reason.CheckRestart: func(a arguments) string {
 		times := a.text(2) + " times in a row"
 		if a.number(2) == 1 {
 			times = "once"
 		}
 		return fmt.Sprintf("check %s failed %s: %s", a.text(1), times, a.text(3))
 	},
-	api.ReasonLinksSkipped: func(a arguments) string {
+	reason.LinksSkipped: func(a arguments) string {
 		if a.number(1) == 1 {
 			return "skipped 1 link that points outside the data directory"
 		}
 		return fmt.Sprintf("skipped %d links that point outside the data directory", a.number(1))
 	},
-	api.ReasonDataFetched: func(a arguments) string {
+	reason.DataFetched: func(a arguments) string {
 		return fmt.Sprintf("data fetched from node %s: %s in %s", a.text(1), Size(int64(a.number(2))), a.text(3))
 	},
-	api.ReasonDataFetching: func(a arguments) string {
+	reason.DataFetching: func(a arguments) string {
 		return fmt.Sprintf("fetching %s of data from node %s (%s%%)", Size(int64(a.number(2))), a.text(1), a.text(3))
 	},
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func jobProblem(job string, severity api.Severity, summary, reason, hint string) api.Problem {
@@ -25,12 +26,12 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 		p.Severity = api.SeverityWarning // It is normal for batch jobs and dependent tasks to wait.
 	}
 	switch {
-	case api.HasReason(e.Note, api.ReasonNoNodes):
+	case reason.Has(e.Note, reason.NoNodes):
 		p.Severity = api.SeverityError
 		p.Hint = "Add a machine to the cluster. 'cube node invite' prints the command to run on that machine."
 	case missing <= 0:
 		p.Summary = "Waiting to apply changes to instances"
-	case api.HasReason(e.Note, api.ReasonBoundToBackup): // The note says what to do, and another node would not help.
+	case reason.Has(e.Note, reason.BoundToBackup): // The note says what to do, and another node would not help.
 	case nearest != nil:
 		p.Hint = whatWouldFit(nearest)
 	}
@@ -126,7 +127,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	// The message is cleared when an instance runs again, but the cause of its last exit is kept.
 	message := ""
-	if f.Row.Phase != api.PhaseRunning && !api.HasReason(f.Status.Message, api.ReasonProgress) {
+	if f.Row.Phase != api.PhaseRunning && !reason.Has(f.Status.Message, reason.Progress) {
 		message = Reason(f.Status.Message)
 	}
 	retrying := "the node is trying again. For the last error, run 'cube task timeline " + f.Row.Job + "'"
@@ -161,7 +162,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
 	hint := "The program's output usually shows the cause: run " + logs + "."
-	if f.Status.ExitCode == 0 && api.HasReason(f.Status.Message, api.ReasonServiceExit) {
+	if f.Status.ExitCode == 0 && reason.Has(f.Status.Message, reason.ServiceExit) {
 		hint = `If the program is meant to finish, set type = "batch". To see its output, run ` + logs + "."
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
@@ -214,7 +215,7 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 	switch d.Status {
 	case api.DeploymentFailed:
 		retry := "To try again, run " + command("resume") + "."
-		if api.HasReason(d.Reason, api.ReasonMoreErrors) {
+		if reason.Has(d.Reason, reason.MoreErrors) {
 			retry = "Run 'cube task logs " + d.Job + "' to find the cause. " +
 				"If the errors are expected, set ignore_errors = true in the update block."
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // ScaleWarnings warns if submitting next would undo the most recent scaling of current.
@@ -13,7 +14,7 @@ func ScaleWarnings(current, next *api.Job) []api.Problem {
 	if current == nil || current.Scaled == nil {
 		return nil
 	}
-	parts := api.ReasonParts(current.Scaled.What)
+	parts := reason.Parts(current.Scaled.What)
 	if len(parts) == 0 {
 		return nil
 	}

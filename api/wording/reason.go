@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Reason formats r as a single line, such as "exit code 3; restart 2 in 10s". It returns "" if r is empty. Unknown
@@ -18,13 +19,13 @@ func Reason(r api.Reason) string { return strings.Join(reasonTexts(r), "; ") }
 func PlainReason(r api.Reason) api.Reason { return api.Reason(Reason(r)) }
 
 // reasonTexts returns the text for each part of r.
-func reasonTexts(r api.Reason) []string { return nestedTexts(r, api.MaxReasonDepth) }
+func reasonTexts(r api.Reason) []string { return nestedTexts(r, reason.MaxDepth) }
 
 func nestedTexts(r api.Reason, depth int) []string {
 	if depth < 0 {
 		return nil
 	}
-	parts := api.ReasonParts(r)
+	parts := reason.Parts(r)
 	texts := make([]string, len(parts))
 	for i, p := range parts {
 		texts[i] = part(p, depth)
@@ -32,18 +33,18 @@ func nestedTexts(r api.Reason, depth int) []string {
 	return texts
 }
 
-func part(p api.ReasonPart, depth int) string {
+func part(p reason.Part, depth int) string {
 	args := make(arguments, len(p.Args))
 	for i, arg := range p.Args {
 		args[i] = arg
-		if nested, ok := api.AsReason(arg); ok {
+		if nested, ok := reason.As(arg); ok {
 			args[i] = strings.Join(nestedTexts(nested, depth-1), "; ")
 		}
 	}
 	if template, ok := template(p.Code); ok {
 		return fill(template, args)
 	}
-	for _, phrases := range []map[api.ReasonCode]func(arguments) string{instancePhrases, schedulerPhrases,
+	for _, phrases := range []map[reason.Code]func(arguments) string{instancePhrases, schedulerPhrases,
 		clusterPhrases} {
 		if format, ok := phrases[p.Code]; ok {
 			return format(args)
@@ -53,8 +54,8 @@ func part(p api.ReasonPart, depth int) string {
 }
 
 // template returns the text for a code, with placeholders for the arguments.
-func template(code api.ReasonCode) (string, bool) {
-	for _, t := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
+func template(code reason.Code) (string, bool) {
+	for _, t := range []map[reason.Code]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
 		oneOffTexts, rejectionTexts} {
 		if text, ok := t[code]; ok {
 			return text, true

@@ -9,24 +9,24 @@ import (
 	"strings"
 	"testing"
 
-	"cube/api"
+	"cube/api/reason"
 )
 
 // TestEveryCodeHasOneText reads the codes from the source of package api, so that it notices new codes without text.
 func TestEveryCodeHasOneText(t *testing.T) {
 	found := 0
-	for name, code := range constants(t, "Reason") {
+	for name, code := range constants(t, "../reason", "") {
 		found++
 		texts := 0
-		for _, set := range []map[api.ReasonCode]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
+		for _, set := range []map[reason.Code]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
 			oneOffTexts, rejectionTexts} {
-			if _, ok := set[api.ReasonCode(code)]; ok {
+			if _, ok := set[reason.Code(code)]; ok {
 				texts++
 			}
 		}
-		for _, set := range []map[api.ReasonCode]func(arguments) string{instancePhrases, schedulerPhrases,
+		for _, set := range []map[reason.Code]func(arguments) string{instancePhrases, schedulerPhrases,
 			clusterPhrases} {
-			if _, ok := set[api.ReasonCode(code)]; ok {
+			if _, ok := set[reason.Code(code)]; ok {
 				texts++
 			}
 		}
@@ -41,7 +41,7 @@ func TestEveryCodeHasOneText(t *testing.T) {
 
 func TestEveryCauseHasText(t *testing.T) {
 	found := 0
-	for name, cause := range constants(t, "Cause") {
+	for name, cause := range constants(t, "..", "Cause") {
 		found++
 		if text := Cause(cause); text == cause || text == "" {
 			t.Errorf("%s (%q) has no text", name, cause)
@@ -55,9 +55,9 @@ func TestEveryCauseHasText(t *testing.T) {
 	}
 }
 
-// constants returns the string constants in package api that start with the prefix, by name.
-func constants(t *testing.T, prefix string) map[string]string {
-	files, err := filepath.Glob("../*.go")
+// constants returns the string constants in a directory that start with the prefix, by name.
+func constants(t *testing.T, dir, prefix string) map[string]string {
+	files, err := filepath.Glob(dir + "/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

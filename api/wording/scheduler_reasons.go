@@ -6,227 +6,228 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
-// schedulerTexts contains the text for each code in api/reason_scheduler.go.
-var schedulerTexts = map[api.ReasonCode]string{
-	api.ReasonNodeStatus:      "{1}",
-	api.ReasonNotSet:          "not set",
-	api.ReasonBadConstraint:   "invalid constraint: {1}",
-	api.ReasonDriverMissing:   "not detected",
-	api.ReasonDriverOff:       `not enabled: add {1} = ["{2}"] to the client block of the node's configuration`,
-	api.ReasonRuntimeDenied:   "runtime {1} is not allowed: add it to docker_runtimes in the node's configuration",
-	api.ReasonRuntimeMissing:  "Docker has no runtime {1}: install it, and add it to Docker's daemon.json",
-	api.ReasonJavaMissing:     "has Java {2}, not {1}: install a package such as openjdk-{1}-jre-headless",
-	api.ReasonKVMMissing:      "no KVM: enable virtualization, or set emulate = true in the task's config block",
-	api.ReasonMoreValues:      "...",
-	api.ReasonNoNodes:         "the cluster has no nodes",
-	api.ReasonPortHeld:        "used by another instance",
-	api.ReasonPortReserved:    "reserved for a higher-priority job",
-	api.ReasonPortForeign:     "used by a program outside Cube, retrying within {1}",
-	api.ReasonPortRetry:       "{1}, retrying within {2}",
-	api.ReasonPortHolder:      "held by container {1} of job {2}",
-	api.ReasonPortEdge:        "held by the node's edge (use a route or expose block instead of a static port)",
-	api.ReasonVolumeMissing:   "volume {1} is missing",
-	api.ReasonNamespaceDenied: "not allowed for namespace {1}",
-	api.ReasonVolumeDenied:    "namespace {2} may not use volume {1}",
-	api.ReasonVolumeOnHost:    "the user who submitted this version is not allowed to use host volume {1}",
-	api.ReasonVolumeReadOnly:  "volume {1} is read-only",
-	api.ReasonVolumeOneWriter: "volume {1} allows only one writer",
-	api.ReasonVolumeAccess:    "{1}",
-	api.ReasonVolumeReplaced:  "volume {1} is an old copy that was replaced",
-	api.ReasonVolumeEmptied:   "volume {1} had data, and is now empty",
-	api.ReasonVolumeRestoring: "volume {1} is being restored",
-	api.ReasonVolumeMoving:    "volume {1} is being moved",
-	api.ReasonVolumeElsewhere: "the data for volume {1} is on {2}",
-	api.ReasonVolumeNotShared: "the shared volume {1} is missing",
-	api.ReasonVolumeRecreated: "volume {1} was recreated with different data",
-	api.ReasonVolumeOfOther:   "volume {1} holds another instance's data",
-	api.ReasonCreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
-	api.ReasonBound: "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from " +
+// schedulerTexts contains the text for each code in api/reason/scheduler.go.
+var schedulerTexts = map[reason.Code]string{
+	reason.NodeStatus:      "{1}",
+	reason.NotSet:          "not set",
+	reason.BadConstraint:   "invalid constraint: {1}",
+	reason.DriverMissing:   "not detected",
+	reason.DriverOff:       `not enabled: add {1} = ["{2}"] to the client block of the node's configuration`,
+	reason.RuntimeDenied:   "runtime {1} is not allowed: add it to docker_runtimes in the node's configuration",
+	reason.RuntimeMissing:  "Docker has no runtime {1}: install it, and add it to Docker's daemon.json",
+	reason.JavaMissing:     "has Java {2}, not {1}: install a package such as openjdk-{1}-jre-headless",
+	reason.KVMMissing:      "no KVM: enable virtualization, or set emulate = true in the task's config block",
+	reason.MoreValues:      "...",
+	reason.NoNodes:         "the cluster has no nodes",
+	reason.PortHeld:        "used by another instance",
+	reason.PortReserved:    "reserved for a higher-priority job",
+	reason.PortForeign:     "used by a program outside Cube, retrying within {1}",
+	reason.PortRetry:       "{1}, retrying within {2}",
+	reason.PortHolder:      "held by container {1} of job {2}",
+	reason.PortEdge:        "held by the node's edge (use a route or expose block instead of a static port)",
+	reason.VolumeMissing:   "volume {1} is missing",
+	reason.NamespaceDenied: "not allowed for namespace {1}",
+	reason.VolumeDenied:    "namespace {2} may not use volume {1}",
+	reason.VolumeOnHost:    "the user who submitted this version is not allowed to use host volume {1}",
+	reason.VolumeReadOnly:  "volume {1} is read-only",
+	reason.VolumeOneWriter: "volume {1} allows only one writer",
+	reason.VolumeAccess:    "{1}",
+	reason.VolumeReplaced:  "volume {1} is an old copy that was replaced",
+	reason.VolumeEmptied:   "volume {1} had data, and is now empty",
+	reason.VolumeRestoring: "volume {1} is being restored",
+	reason.VolumeMoving:    "volume {1} is being moved",
+	reason.VolumeElsewhere: "the data for volume {1} is on {2}",
+	reason.VolumeNotShared: "the shared volume {1} is missing",
+	reason.VolumeRecreated: "volume {1} was recreated with different data",
+	reason.VolumeOfOther:   "volume {1} holds another instance's data",
+	reason.CreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
+	reason.Bound: "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from " +
 		"{3} -to <node> {2}'",
-	api.ReasonBoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently " +
+	reason.BoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently " +
 		"lost, run 'cube volume release -node {3} {2}'",
-	api.ReasonBoundToCopy: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no " +
+	reason.BoundToCopy: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no " +
 		"instance uses. To start with that, run 'cube volume recover {2} {5}'",
-	api.ReasonSeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. Delete those that " +
+	reason.SeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. Delete those that " +
 		"you don't want: see 'cube volume status {1}'",
-	api.ReasonReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
+	reason.ReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
 		"-to <node> {1}'. To start without it, delete the volume",
-	api.ReasonReleasedLost: "volume {1} has data on {2}, which is down. If that data is permanently lost, restore " +
+	reason.ReleasedLost: "volume {1} has data on {2}, which is down. If that data is permanently lost, restore " +
 		"a backup. To start without it, run 'cube node remove {3}'",
-	api.ReasonMayStillWrite: "an instance on {2} may still write to volume {1}",
-	api.ReasonAwaitsWriter: "{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume " +
+	reason.MayStillWrite: "an instance on {2} may still write to volume {1}",
+	reason.AwaitsWriter: "{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume " +
 		`release -node {4} {2}'. If two writers do no harm, set access = "multi-writer"`,
-	api.ReasonBoundMoving:     "{1} will start once volume {2} has been moved",
-	api.ReasonVolumeMovesTo:   "volume {1} is moving to {2}",
-	api.ReasonVolumeCancelled: "cancelled by {1}",
-	api.ReasonVolumeRestored:  "a snapshot was restored",
-	api.ReasonVolumeNodeLost:  "node {1} is down",
+	reason.BoundMoving:     "{1} will start once volume {2} has been moved",
+	reason.VolumeMovesTo:   "volume {1} is moving to {2}",
+	reason.VolumeCancelled: "cancelled by {1}",
+	reason.VolumeRestored:  "a snapshot was restored",
+	reason.VolumeNodeLost:  "node {1} is down",
 
-	api.ReasonVolumeEmpty: "volume {1} is empty, but the one on {2} has data",
-	api.ReasonVolumeOfJob: "volume {1} is bound to job {2}",
-	api.ReasonUnboundData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
+	reason.VolumeEmpty: "volume {1} is empty, but the one on {2} has data",
+	reason.VolumeOfJob: "volume {1} is bound to job {2}",
+	reason.UnboundData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
 		"-to <node> {1}'. To start without it, add a constraint that excludes {2}",
-	api.ReasonStoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
+	reason.StoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
 		"{2} {1}'. To start without it, create a volume with another name and use that",
-	api.ReasonVolumePerInstance: "each instance needs its own volume {1}, and a node holds only one. Add nodes or " +
+	reason.VolumePerInstance: "each instance needs its own volume {1}, and a node holds only one. Add nodes or " +
 		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
-	api.ReasonTooFewVolumes: "each instance needs its own node with volume {1}. Add the volume to more nodes, or " +
+	reason.TooFewVolumes: "each instance needs its own node with volume {1}. Add the volume to more nodes, or " +
 		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
-	api.ReasonVolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
-	api.ReasonBoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
+	reason.VolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
+	reason.BoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
 		"data is permanently lost, run 'cube volume release -node {4} {2}'",
 
-	api.ReasonNoDevices:    "none",
-	api.ReasonWholeDevices: "{1}",
+	reason.NoDevices:    "none",
+	reason.WholeDevices: "{1}",
 
-	api.ReasonTaskRemoved:        "task removed from the job",
-	api.ReasonReplacementHealthy: "its replacement is healthy",
-	api.ReasonOvertaken:          "superseded by version {1} before it could replace the previous instance",
-	api.ReasonCompletedBefore:    "another instance with the same name has completed",
-	api.ReasonNodeUnwanted:       "its node no longer matches the constraints or datacenters",
-	api.ReasonMakesRoom:          "the old {1} must leave draining node {2} first",
-	api.ReasonLostAfter:          "node {1} was disconnected for {2} (lost_after)",
-	api.ReasonNodeDisconnected:   "node {1} is disconnected",
-	api.ReasonBothDisconnected:   "both instances are disconnected; keeping the other one",
-	api.ReasonNeverTookOver:      "disconnected before it could replace the previous instance",
-	api.ReasonReplacementMoves:   "disconnected; its replacement must move to another node",
+	reason.TaskRemoved:        "task removed from the job",
+	reason.ReplacementHealthy: "its replacement is healthy",
+	reason.Overtaken:          "superseded by version {1} before it could replace the previous instance",
+	reason.CompletedBefore:    "another instance with the same name has completed",
+	reason.NodeUnwanted:       "its node no longer matches the constraints or datacenters",
+	reason.MakesRoom:          "the old {1} must leave draining node {2} first",
+	reason.LostAfter:          "node {1} was disconnected for {2} (lost_after)",
+	reason.NodeDisconnected:   "node {1} is disconnected",
+	reason.BothDisconnected:   "both instances are disconnected; keeping the other one",
+	reason.NeverTookOver:      "disconnected before it could replace the previous instance",
+	reason.ReplacementMoves:   "disconnected; its replacement must move to another node",
 
-	api.ReasonAbout:           "{1}: {2}",
-	api.ReasonNotPlacedOn:     "{1}: not placed on {2} of {3} nodes",
-	api.ReasonNoMatchingNode:  "no suitable nodes yet; instances will be placed as nodes become available",
-	api.ReasonPlacedAgainOn:   "{1} placed on {2} again, where it previously failed: no other node can run it",
-	api.ReasonReschedulingOff: "restart limit reached, rescheduling is disabled",
-	api.ReasonRescheduleLimit: "restart limit and reschedule limit reached",
-	api.ReasonPreempted:       "preempted by job {1} (priority {2}, this job has {3})",
-	api.ReasonNoRoomForNew:    "{1} keeps running: its replacement would not fit",
-	api.ReasonNoRoomForBoth: "the old and new instances must fit at the same time: add a node, or remove {1} " +
+	reason.About:           "{1}: {2}",
+	reason.NotPlacedOn:     "{1}: not placed on {2} of {3} nodes",
+	reason.NoMatchingNode:  "no suitable nodes yet; instances will be placed as nodes become available",
+	reason.PlacedAgainOn:   "{1} placed on {2} again, where it previously failed: no other node can run it",
+	reason.ReschedulingOff: "restart limit reached, rescheduling is disabled",
+	reason.RescheduleLimit: "restart limit and reschedule limit reached",
+	reason.Preempted:       "preempted by job {1} (priority {2}, this job has {3})",
+	reason.NoRoomForNew:    "{1} keeps running: its replacement would not fit",
+	reason.NoRoomForBoth: "the old and new instances must fit at the same time: add a node, or remove {1} " +
 		"from the update block",
 
-	api.ReasonOrderJobType:     "{1} jobs never run an old and a new instance side by side",
-	api.ReasonOrderSet:         "the {1} block sets order to stop-first",
-	api.ReasonOrderVolume:      "the task writes to volume {1}",
-	api.ReasonOrderStaticPort:  "the task uses static port {1}",
-	api.ReasonOrderHostNetwork: "the task uses {1} and has no port block, so it might listen on a fixed port",
-	api.ReasonOrderStickyDisk:  "the task has a sticky disk",
-	api.ReasonOrderDevices:     "the task uses devices",
-	api.ReasonOrderNoReplace:   "the disconnect block sets replace to false",
-	api.ReasonOrderNoRoom:      "no node has room for an extra instance",
-	api.ReasonOrderRoomNeeded:  "task {1} needs the resources",
+	reason.OrderJobType:     "{1} jobs never run an old and a new instance side by side",
+	reason.OrderSet:         "the {1} block sets order to stop-first",
+	reason.OrderVolume:      "the task writes to volume {1}",
+	reason.OrderStaticPort:  "the task uses static port {1}",
+	reason.OrderHostNetwork: "the task uses {1} and has no port block, so it might listen on a fixed port",
+	reason.OrderStickyDisk:  "the task has a sticky disk",
+	reason.OrderDevices:     "the task uses devices",
+	reason.OrderNoReplace:   "the disconnect block sets replace to false",
+	reason.OrderNoRoom:      "no node has room for an extra instance",
+	reason.OrderRoomNeeded:  "task {1} needs the resources",
 
-	api.ReasonDependencyFailed: "its dependency {1} will not be {2} because {3}",
-	api.ReasonTaskNotStarted:   "its own dependencies cannot be met",
+	reason.DependencyFailed: "its dependency {1} will not be {2} because {3}",
+	reason.TaskNotStarted:   "its own dependencies cannot be met",
 
-	api.ReasonUpdating:       "updating to version {1}: {2}",
-	api.ReasonUpdatePaused:   "update to version {1} is paused",
-	api.ReasonUpdateFailed:   "update to version {1} failed: resume the deployment or submit another version",
-	api.ReasonAwaitPromotion: "version {1} is waiting for promotion: all canaries are healthy",
-	api.ReasonCanariesWait:   "canaries of version {1} will start after the old instances have left draining nodes",
-	api.ReasonRebalancing:    "rebalancing: {1}",
-	api.ReasonDraining:       "draining {1}: {2}",
-	api.ReasonDrainWaits:     "draining: {1}",
-	api.ReasonDrainUpdate:    "draining {1}: {2} will move when the update continues, or stop at the drain deadline",
-	api.ReasonCannotLeave:    "{1} cannot leave draining node {2}: {3}",
-	api.ReasonNoOtherNode:    "no other node can run it",
-	api.ReasonNewFailed:      "its replacement failed",
-	api.ReasonReconnected:    "{1} reconnected on {2}: waiting for it or its replacement to become healthy",
-	api.ReasonContinued:      "the next plan will contain the remaining changes",
-	api.ReasonPlansRejected:  "the last {1} plans were rejected; backing off for {2} if this plan is also rejected",
-	api.ReasonSchedulerPanic: "scheduler panic: {1} (in {2})",
+	reason.Updating:       "updating to version {1}: {2}",
+	reason.UpdatePaused:   "update to version {1} is paused",
+	reason.UpdateFailed:   "update to version {1} failed: resume the deployment or submit another version",
+	reason.AwaitPromotion: "version {1} is waiting for promotion: all canaries are healthy",
+	reason.CanariesWait:   "canaries of version {1} will start after the old instances have left draining nodes",
+	reason.Rebalancing:    "rebalancing: {1}",
+	reason.Draining:       "draining {1}: {2}",
+	reason.DrainWaits:     "draining: {1}",
+	reason.DrainUpdate:    "draining {1}: {2} will move when the update continues, or stop at the drain deadline",
+	reason.CannotLeave:    "{1} cannot leave draining node {2}: {3}",
+	reason.NoOtherNode:    "no other node can run it",
+	reason.NewFailed:      "its replacement failed",
+	reason.Reconnected:    "{1} reconnected on {2}: waiting for it or its replacement to become healthy",
+	reason.Continued:      "the next plan will contain the remaining changes",
+	reason.PlansRejected:  "the last {1} plans were rejected; backing off for {2} if this plan is also rejected",
+	reason.SchedulerPanic: "scheduler panic: {1} (in {2})",
 
-	api.ReasonAwaitStop:      "waiting for {1} to stop",
-	api.ReasonAwaitPlacement: "waiting for {1} to be placed",
-	api.ReasonAwaitReconnect: "waiting for {1} to reconnect",
-	api.ReasonAwaitRoom:      "waiting for capacity for {1}",
-	api.ReasonAwaitFailed:    "waiting for {1}, which failed",
-	api.ReasonNewInstance:    "the new {1}",
-	api.ReasonOldInstance:    "the old {1}",
+	reason.AwaitStop:      "waiting for {1} to stop",
+	reason.AwaitPlacement: "waiting for {1} to be placed",
+	reason.AwaitReconnect: "waiting for {1} to reconnect",
+	reason.AwaitRoom:      "waiting for capacity for {1}",
+	reason.AwaitFailed:    "waiting for {1}, which failed",
+	reason.NewInstance:    "the new {1}",
+	reason.OldInstance:    "the old {1}",
 
-	api.ReasonHealthyCount:    "{1} of {2} instances healthy",
-	api.ReasonCanariesHealthy: "all canaries are healthy",
-	api.ReasonCanaryReplaced:  "replacing a canary",
-	api.ReasonPaused:          "paused",
-	api.ReasonPausedTooLong:   "paused for {1}",
-	api.ReasonNotPromoted:     "canaries not promoted within {1}",
-	api.ReasonNotHealthyAfter: "{1} is not healthy after {2}",
-	api.ReasonInstanceFailed:  "{1} failed",
-	api.ReasonNoArtifact:      "{1} cannot get an artifact",
-	api.ReasonNoFiles:         "{1} cannot get its image or an artifact",
-	api.ReasonNoImage:         "{1} cannot pull its image",
-	api.ReasonNoProgress:      "no progress for {3}: {1} of {2} instances healthy",
+	reason.HealthyCount:    "{1} of {2} instances healthy",
+	reason.CanariesHealthy: "all canaries are healthy",
+	reason.CanaryReplaced:  "replacing a canary",
+	reason.Paused:          "paused",
+	reason.PausedTooLong:   "paused for {1}",
+	reason.NotPromoted:     "canaries not promoted within {1}",
+	reason.NotHealthyAfter: "{1} is not healthy after {2}",
+	reason.InstanceFailed:  "{1} failed",
+	reason.NoArtifact:      "{1} cannot get an artifact",
+	reason.NoFiles:         "{1} cannot get its image or an artifact",
+	reason.NoImage:         "{1} cannot pull its image",
+	reason.NoProgress:      "no progress for {3}: {1} of {2} instances healthy",
 
-	api.ReasonTypeNotMoved:    "{1} jobs are not moved",
-	api.ReasonRoundRobin:      "rebalancing has no effect with round-robin scheduling",
-	api.ReasonBeingDeployed:   "the job is being deployed",
-	api.ReasonJobUnsettled:    "some of the job's instances are unhealthy or outdated",
-	api.ReasonJobWrongCount:   "the job is not at its desired count",
-	api.ReasonStickyDisk:      "the sticky disk can only be moved after the instance has stopped",
-	api.ReasonStopFirst:       "migrate order is stop-first, so the old and new instances cannot overlap",
-	api.ReasonUsesVolumes:     "uses volumes on its node",
-	api.ReasonUsesDevices:     "uses devices on its node",
-	api.ReasonNodeUnavailable: "its node is not ready or not eligible",
+	reason.TypeNotMoved:    "{1} jobs are not moved",
+	reason.RoundRobin:      "rebalancing has no effect with round-robin scheduling",
+	reason.BeingDeployed:   "the job is being deployed",
+	reason.JobUnsettled:    "some of the job's instances are unhealthy or outdated",
+	reason.JobWrongCount:   "the job is not at its desired count",
+	reason.StickyDisk:      "the sticky disk can only be moved after the instance has stopped",
+	reason.StopFirst:       "migrate order is stop-first, so the old and new instances cannot overlap",
+	reason.UsesVolumes:     "uses volumes on its node",
+	reason.UsesDevices:     "uses devices on its node",
+	reason.NodeUnavailable: "its node is not ready or not eligible",
 
-	api.ReasonQuotaInstances: "{1} of {2} instances in use",
-	api.ReasonRaiseQuota:     "stop other instances, or raise the quota with 'cube namespace set {1}'",
-	api.ReasonNoQuotaForBoth: "{1} needs quota for both the old and the new instance",
-	api.ReasonOverQuota:      "namespace {1} is over its quota",
-	api.ReasonOrderNoQuota:   "the quota does not allow an extra instance",
+	reason.QuotaInstances: "{1} of {2} instances in use",
+	reason.RaiseQuota:     "stop other instances, or raise the quota with 'cube namespace set {1}'",
+	reason.NoQuotaForBoth: "{1} needs quota for both the old and the new instance",
+	reason.OverQuota:      "namespace {1} is over its quota",
+	reason.OrderNoQuota:   "the quota does not allow an extra instance",
 
-	api.ReasonDispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
-	api.ReasonNeverRuns:    "Never runs: the schedule does not match any future date",
-	api.ReasonFirstRun:     "First run: {1}",
+	reason.DispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
+	reason.NeverRuns:    "Never runs: the schedule does not match any future date",
+	reason.FirstRun:     "First run: {1}",
 
-	api.ReasonAgentFailed:    "connection lost, and other agents cannot reach the node",
-	api.ReasonNodeRemoved:    "removed from the cluster",
-	api.ReasonConnectionLost: "connection lost for {1}",
-	api.ReasonNoConnection:   "not connected to any server for {1}",
+	reason.AgentFailed:    "connection lost, and other agents cannot reach the node",
+	reason.NodeRemoved:    "removed from the cluster",
+	reason.ConnectionLost: "connection lost for {1}",
+	reason.NoConnection:   "not connected to any server for {1}",
 }
 
-var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
-	api.ReasonBoundToBackup: boundToBackup,
-	api.ReasonQuotaCPU: func(a arguments) string {
+var schedulerPhrases = map[reason.Code]func(a arguments) string{
+	reason.BoundToBackup: boundToBackup,
+	reason.QuotaCPU: func(a arguments) string {
 		cores := func(i int) string { return api.FormatCPU(int64(a.number(i))) }
 		return cores(1) + " of " + cores(2) + " cores in use, " + cores(3) + " requested"
 	},
-	api.ReasonQuotaMemory: func(a arguments) string {
+	reason.QuotaMemory: func(a arguments) string {
 		size := func(i int) string { return api.FormatMiB(int64(a.number(i))) }
 		return size(1) + " of " + size(2) + " memory in use, " + size(3) + " requested"
 	},
-	api.ReasonRetry: func(a arguments) string {
+	reason.Retry: func(a arguments) string {
 		return Retry(&api.Retry{Instance: a.text(1), At: a.time(2), Attempt: a.number(3), Attempts: a.number(4),
 			More: a.number(5)}, time.Time{})
 	},
-	api.ReasonNodeIneligible: func(a arguments) string { return "ineligible" + a.who(1, 2) },
-	api.ReasonNodeDraining:   func(a arguments) string { return "draining" + a.who(1, 2) },
-	api.ReasonNodeWasDrained: func(a arguments) string { return "drained" + a.who(1, 2) },
-	api.ReasonVolumeInUse: func(a arguments) string {
+	reason.NodeIneligible: func(a arguments) string { return "ineligible" + a.who(1, 2) },
+	reason.NodeDraining:   func(a arguments) string { return "draining" + a.who(1, 2) },
+	reason.NodeWasDrained: func(a arguments) string { return "drained" + a.who(1, 2) },
+	reason.VolumeInUse: func(a arguments) string {
 		return "volume " + a.text(1) + " is in use by " +
 			a.volumeUsers(2)
 	},
-	api.ReasonVolumeHeld: func(a arguments) string { return a.volumeUsers(1) },
-	api.ReasonDevices: func(a arguments) string {
+	reason.VolumeHeld: func(a arguments) string { return a.volumeUsers(1) },
+	reason.Devices: func(a arguments) string {
 		text := strings.TrimSpace(a.text(1) + " " + a.text(2))
 		if conditions := a.text(3); conditions != "" {
 			text += " with " + conditions
 		}
 		return text
 	},
-	api.ReasonDevicesFree: func(a arguments) string {
+	reason.DevicesFree: func(a arguments) string {
 		return strings.TrimSpace(fmt.Sprintf("%s free of %s %s", a.text(1), a.text(2), a.text(3)))
 	},
-	api.ReasonDeviceShare: func(a arguments) string { return api.FormatShare(a.number(1)) + " of one" },
-	api.ReasonDeviceShareLeft: func(a arguments) string {
+	reason.DeviceShare: func(a arguments) string { return api.FormatShare(a.number(1)) + " of one" },
+	reason.DeviceShareLeft: func(a arguments) string {
 		return strings.TrimSpace(
 			fmt.Sprintf("largest free share is %s across %s %s", api.FormatShare(a.number(1)), a.text(2), a.text(3)),
 		)
 	},
 
-	api.ReasonStoppedWithJob:       func(a arguments) string { return "job stopped" + a.who(1, 0) },
-	api.ReasonCountReduced:         func(a arguments) string { return "count reduced" + a.who(1, 0) },
-	api.ReasonReplacementRequested: func(a arguments) string { return "replacement requested" + a.who(1, 0) },
-	api.ReasonRestartRequested:     func(a arguments) string { return "restart requested" + a.who(1, 0) },
-	api.ReasonReplaced: func(a arguments) string {
+	reason.StoppedWithJob:       func(a arguments) string { return "job stopped" + a.who(1, 0) },
+	reason.CountReduced:         func(a arguments) string { return "count reduced" + a.who(1, 0) },
+	reason.ReplacementRequested: func(a arguments) string { return "replacement requested" + a.who(1, 0) },
+	reason.RestartRequested:     func(a arguments) string { return "restart requested" + a.who(1, 0) },
+	reason.Replaced: func(a arguments) string {
 		text, by, origin := "replaced by version "+a.text(1), a.who(2, 0), a.text(3)
 		switch {
 		case origin != "":
@@ -236,54 +237,54 @@ var schedulerPhrases = map[api.ReasonCode]func(a arguments) string{
 		}
 		return text
 	},
-	api.ReasonNotHealthyOn: func(a arguments) string { return a.notHealthyOn(1) + ", the old instance keeps running" },
-	api.ReasonNewNotHealthy: func(a arguments) string {
+	reason.NotHealthyOn: func(a arguments) string { return a.notHealthyOn(1) + ", the old instance keeps running" },
+	reason.NewNotHealthy: func(a arguments) string {
 		return "its replacement was " + a.notHealthyOn(1) + ", will retry after moving the other instances"
 	},
-	api.ReasonOriginalKept:    func(a arguments) string { return a.reconnect("the original instance") },
-	api.ReasonReplacementKept: func(a arguments) string { return a.reconnect("the replacement") },
+	reason.OriginalKept:    func(a arguments) string { return a.reconnect("the original instance") },
+	reason.ReplacementKept: func(a arguments) string { return a.reconnect("the replacement") },
 
-	api.ReasonNotPlaced: func(a arguments) string {
+	reason.NotPlaced: func(a arguments) string {
 		return a.text(1) + ": " + a.text(2) + " of " + a.count(3, "instance") + " not placed"
 	},
-	api.ReasonNotPlacedAgain: func(a arguments) string {
+	reason.NotPlacedAgain: func(a arguments) string {
 		who := a.text(1)
 		if a.number(2) > 0 {
 			who += " and " + a.count(2, "other instance")
 		}
 		return who + " failed and will not be rescheduled" + a.because(3)
 	},
-	api.ReasonPreempting: func(a arguments) string {
+	reason.Preempting: func(a arguments) string {
 		text := "preempting " + a.names(2)
 		if a.number(1) > 0 {
 			text += " to make room for " + a.count(1, "instance")
 		}
 		return text
 	},
-	api.ReasonRoomSoon: func(a arguments) string {
+	reason.RoomSoon: func(a arguments) string {
 		return "waiting for instances to stop and free up capacity for " + a.count(1, "instance")
 	},
-	api.ReasonDependency: func(a arguments) string {
+	reason.Dependency: func(a arguments) string {
 		text := "waiting for " + a.dependency()
 		if due := a.time(5); !due.IsZero() {
 			text += ", timeout at " + clock(due, due)
 		}
 		return text
 	},
-	api.ReasonDependencyTimeout: func(a arguments) string {
+	reason.DependencyTimeout: func(a arguments) string {
 		return "timed out after " + a.text(5) + " waiting for " + a.dependency()
 	},
-	api.ReasonKeptDisconnected: func(a arguments) string {
+	reason.KeptDisconnected: func(a arguments) string {
 		return a.names(4) + " on " + Disconnected(a.text(1),
 			&api.DisconnectedInstance{Since: a.time(2), LostAt: a.time(3)})
 	},
-	api.ReasonAwaitStart: func(a arguments) string {
+	reason.AwaitStart: func(a arguments) string {
 		return "waiting for " + a.text(1) + " to start" + a.prefixed(" on ", 2)
 	},
-	api.ReasonAwaitHealth: func(a arguments) string {
+	reason.AwaitHealth: func(a arguments) string {
 		return "waiting for " + a.text(1) + " to be healthy" + a.prefixed(" on ", 2)
 	},
-	api.ReasonGain: func(a arguments) string {
+	reason.Gain: func(a arguments) string {
 		var parts []string
 		for i := 1; i < len(a); i += 2 {
 			parts = append(parts, fmt.Sprintf("%s %+d", a.text(i), a.number(i+1)))

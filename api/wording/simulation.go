@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // PlainSimulation replaces the codes in s with English text, and fills in its summaries, notes and reasons.
@@ -50,10 +51,10 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 // cut a healthy instance off from its data.
 func conditional(e *api.Explanation) *api.Explanation {
 	out := *e
-	for _, p := range api.ReasonParts(e.Note) {
-		if p.Code == api.ReasonBoundToLost || p.Code == api.ReasonBoundToBackup {
+	for _, p := range reason.Parts(e.Note) {
+		if p.Code == reason.BoundToLost || p.Code == reason.BoundToBackup {
 			text := fill("{1} would wait for its data, which is in volume {2} on {3}", p.Args)
-			out.Note = api.JoinReasons(api.WithoutReason(out.Note, p.Code), api.TextReason(text))
+			out.Note = reason.Join(reason.Without(out.Note, p.Code), reason.FromText(text))
 		}
 	}
 	return &out

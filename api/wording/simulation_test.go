@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestSimulationDoesNotOfferToReleaseAVolume(t *testing.T) {
 	outcome := api.TaskOutcome{Explanation: &api.Explanation{Task: "db", Wanted: 1,
-		Note: api.NewReason(api.ReasonBoundToLost, "db[0]", "data", "n1")}}
+		Note: reason.New(reason.BoundToLost, "db[0]", "data", "n1")}}
 	plainTaskOutcome(&outcome)
 	got := strings.Join(outcome.Reasons, "\n")
 	if !strings.Contains(got, "db[0] would wait for its data") || strings.Contains(got, "release") {

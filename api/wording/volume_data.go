@@ -79,7 +79,7 @@ func backupAge(d time.Duration) string {
 	return brief.Duration(max(d, time.Second).Round(time.Second))
 }
 
-// boundToBackup formats api.ReasonBoundToBackup.
+// boundToBackup formats reason.BoundToBackup.
 func boundToBackup(a arguments) string {
 	d := api.VolumeData{Instance: a.text(1), Volume: a.text(2), Several: a.text(5) == "true"}
 	text := "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, "

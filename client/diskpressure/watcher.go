@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driverset"
 	"cube/client/fingerprint"
@@ -119,7 +120,7 @@ func (p *diskPressure) update(d Space, areas []diskArea) []diskArea {
 	blocked := map[string]api.Reason{}
 	for namespace, n := range own {
 		if namespace == worst || p.blocked[namespace] != "" && d.overShare(namespace, n, total) {
-			blocked[namespace] = api.NewReason(api.ReasonDiskShare, namespace, n>>20)
+			blocked[namespace] = reason.New(reason.DiskShare, namespace, n>>20)
 		}
 	}
 	p.blocked = blocked

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Owner identifies the client that owns an instance. Several clients can share an engine, so each driver sees only its
@@ -153,7 +154,7 @@ type Exit struct {
 	// Its work may be unfinished. Drivers that cannot detect this never set it.
 	Interrupted bool
 	// KilledBy is set if the instance went down with its machine or its engine.
-	KilledBy api.ReasonCode `json:",omitempty"`
+	KilledBy reason.Code `json:",omitempty"`
 }
 
 // Usage is the resource usage of an instance and its child processes.

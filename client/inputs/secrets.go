@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/launch"
@@ -53,7 +54,7 @@ func (s *source) awaitSecrets(ctx context.Context, r *launch.Request) (*rpc.Secr
 		}
 		if failures == 0 && ctx.Err() == nil {
 			s.logWaitingForSecrets(r.Main, err)
-			r.Progress(string(api.NewReason(api.ReasonAwaitSecrets)))
+			r.Progress(string(reason.New(reason.AwaitSecrets)))
 		}
 		if !signal.Pause(ctx, s.cfg.RetryDelay(failures)) {
 			return nil, ctx.Err()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
 )
@@ -91,7 +92,7 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	c.due = a.nextProbe(p, check, c, e.Began, starting, now)
 	if check.RestartAfter > 0 && c.failed >= check.RestartAfter && a.Outage == OutageNone {
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCheck })
-		a.replace(p, api.NewReason(api.ReasonCheckRestart, check.Name, c.failed, c.output), now)
+		a.replace(p, reason.New(reason.CheckRestart, check.Name, c.failed, c.output), now)
 	}
 }
 
@@ -127,7 +128,7 @@ func (a *State) CheckStatuses(p *Policy) []api.CheckStatus {
 		check := &p.Checks[i]
 		all[i] = api.CheckStatus{Name: check.Name, Type: check.Type, Every: check.Interval, Health: c.health,
 			Message: c.output}
-		if r, ok := api.AsReason(c.output); ok {
+		if r, ok := reason.As(c.output); ok {
 			all[i].Message = wording.Reason(r)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Deadline returns when the allocation needs a Tick to enforce a time limit, or zero if it has none.
@@ -16,7 +17,7 @@ func (a *State) checkDeadlines(p *Policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if passed(a.OrphanDeadline) {
 		a.OrphanDeadline = time.Time{}
-		a.requestStop(api.NewReason(api.ReasonOrphan))
+		a.requestStop(reason.New(reason.Orphan))
 	}
 	if passed(a.killExpiry()) {
 		a.forgetKills()
@@ -41,16 +42,16 @@ func (a *State) maxRunDeadline(p *Policy) time.Time {
 // stopOverdue stops an instance that has exceeded its maximum run time. The next run is likely to time out as well, so
 // the instance is restarted only if the task has a restart policy of its own that limits the number of attempts.
 func (a *State) stopOverdue(p *Policy, now time.Time) {
-	reason := api.NewReason(api.ReasonMaxRun, formatDuration(p.MaxRun))
+	why := reason.New(reason.MaxRun, formatDuration(p.MaxRun))
 	if p.RunsOnce {
-		reason = api.NewReason(api.ReasonHookTimeout, formatDuration(p.MaxRun))
+		why = reason.New(reason.HookTimeout, formatDuration(p.MaxRun))
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTimeout })
 	if p.RunsOnce || p.Restart.Mode != api.RestartFail || p.Restart == api.DefaultBatchRestart() {
-		a.stopFailed(reason)
+		a.stopFailed(why)
 		return
 	}
-	a.replace(p, reason, now)
+	a.replace(p, why, now)
 }
 
 // DisconnectDeadline returns when the allocation has to stop if the node stays disconnected. It returns zero if the
@@ -69,11 +70,11 @@ func (a *State) DisconnectDeadline(p *Policy) time.Time {
 // stopDisconnected fails an allocation whose node has been disconnected for too long.
 func (a *State) stopDisconnected(p *Policy, now time.Time) {
 	elapsed := now.Sub(a.Disconnected).Round(time.Second)
-	reason := api.NewReason(api.ReasonDisconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
+	why := reason.New(reason.Disconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
 	if a.Stage == StagePending && !a.waitsForOld() {
-		a.finish(api.PhaseFailed, reason)
+		a.finish(api.PhaseFailed, why)
 		return
 	}
-	a.stopFailed(reason)
+	a.stopFailed(why)
 }

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -18,29 +19,29 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if p == nil {
 		a.Stage, a.Exit = StageExited, &x
 		a.setStatus(func(s *api.AllocationStatus) {
-			s.Message = api.JoinReasons(exitReason(x, 0), api.NewReason(api.ReasonAwaitingJob))
+			s.Message = reason.Join(exitReason(x, 0), reason.New(reason.AwaitingJob))
 		})
 		return
 	}
 	a.Exit = nil
 	a.recordExit(x)
 	if x.KilledBy != "" && a.Part == "" {
-		a.recordKill(api.NewReason(x.KilledBy), now)
+		a.recordKill(reason.New(x.KilledBy), now)
 	}
 	success := x.Code == 0 && x.Signal == 0 && !x.OOM
-	reason := exitReason(x, p.Memory)
+	why := exitReason(x, p.Memory)
 	if success && p.Batch && !x.Interrupted {
-		a.finish(api.PhaseComplete, reason)
+		a.finish(api.PhaseComplete, why)
 		return
 	}
 	byMachine := !x.OOM && (x.KilledBy != "" || a.Outage != OutageNone)
 	if oneOff := p.RunsOnce && a.Part == ""; byMachine && !oneOff { // A one-off job must not run twice.
-		a.restartExcused(reason, now.Add(excusedDelay))
+		a.restartExcused(why, now.Add(excusedDelay))
 		return
 	}
 	if success {
 		if !x.Interrupted {
-			reason = api.JoinReasons(reason, api.NewReason(api.ReasonServiceExit))
+			why = reason.Join(why, reason.New(reason.ServiceExit))
 		}
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
 	}
@@ -48,47 +49,47 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if a.Status.StartedAt > 0 {
 		uptime = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
 	}
-	if hasReason(a.DataNote, api.ReasonNoData) && uptime < shortRun {
-		reason = api.JoinReasons(reason, a.DataNote)
+	if hasReason(a.DataNote, reason.NoData) && uptime < shortRun {
+		why = reason.Join(why, a.DataNote)
 	}
 	a.DataNote = ""
-	a.restartOrFail(p, restartRequest{reason: reason, uptime: uptime}, now)
+	a.restartOrFail(p, restartRequest{reason: why, uptime: uptime}, now)
 }
 
 // exitReason describes why an instance exited. The memory argument is the instance's memory limit in MiB, or 0 if
 // unknown.
 func exitReason(x driver.Exit, memory int64) api.Reason {
 	if x.Code < 0 && x.Message != "" { // the exit code is unknown
-		return TextReason(api.ReasonDriver, x.Message)
+		return TextReason(reason.Driver, x.Message)
 	}
-	exit := api.NewReason(api.ReasonExit, x.Code, x.Signal)
+	exit := reason.New(reason.Exit, x.Code, x.Signal)
 	if x.OOM && x.Signal == int(syscall.SIGKILL) {
-		exit = api.NewReason(api.ReasonOutOfMemory, memory)
+		exit = reason.New(reason.OutOfMemory, memory)
 	} else if x.OOM { // the kernel killed a child process, but the program exited by itself
-		exit = api.JoinReasons(exit, api.NewReason(api.ReasonChildMemory, memory))
+		exit = reason.Join(exit, reason.New(reason.ChildMemory, memory))
 	}
 	if x.Interrupted {
 		// The instance must have been stopped externally, since exitReason is not called when Cube stops an instance.
-		exit = api.JoinReasons(exit, api.NewReason(api.ReasonInterrupted))
+		exit = reason.Join(exit, reason.New(reason.Interrupted))
 	}
 	if x.Message != "" {
-		exit = api.JoinReasons(exit, TextReason(api.ReasonDriver, x.Message))
+		exit = reason.Join(exit, TextReason(reason.Driver, x.Message))
 	}
 	return exit
 }
 
 // TextReason returns a reason that contains text from a driver or another external source. If the text is already an
 // encoded reason, it is returned unchanged.
-func TextReason(code api.ReasonCode, text string) api.Reason {
-	if r, ok := api.AsReason(text); ok || text == "" {
+func TextReason(code reason.Code, text string) api.Reason {
+	if r, ok := reason.As(text); ok || text == "" {
 		return r
 	}
-	return api.NewReason(code, text)
+	return reason.New(code, text)
 }
 
 // hasReason reports whether r starts with the given code.
-func hasReason(r api.Reason, code api.ReasonCode) bool {
-	parts := api.ReasonParts(r)
+func hasReason(r api.Reason, code reason.Code) bool {
+	parts := reason.Parts(r)
 	return len(parts) > 0 && parts[0].Code == code
 }
 

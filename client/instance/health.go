@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/backoff"
 )
 
@@ -122,7 +123,7 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 		}
 		failed := c.health == api.HealthUnhealthy
 		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || failed && !critical) {
-			failure = api.NewReason(api.ReasonCheck, p.Checks[i].Name, c.output)
+			failure = reason.New(reason.Check, p.Checks[i].Name, c.output)
 		}
 		critical = critical || failed
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
 )
@@ -116,7 +117,7 @@ func (a *State) reportHookProgress() {
 		progress := h.Status.Message
 		switch {
 		case h.Stage == StageRunning:
-			progress = api.NewReason(api.ReasonRunning)
+			progress = reason.New(reason.Running)
 		case h.Stage != StageStarting || progress == "":
 			continue
 		}
@@ -127,7 +128,7 @@ func (a *State) reportHookProgress() {
 			})
 		case h.Kind == api.KindPoststop && a.Stage == StageCleanup:
 			a.setStatus(func(s *api.AllocationStatus) {
-				s.Message = api.JoinReasons(a.Outcome.Message, h.HookReason(progress))
+				s.Message = reason.Join(a.Outcome.Message, h.HookReason(progress))
 			})
 		}
 	}
@@ -135,7 +136,7 @@ func (a *State) reportHookProgress() {
 
 // HookReason annotates r with the hook's name.
 func (a *State) HookReason(r api.Reason) api.Reason {
-	return api.NewReason(api.ReasonHook, a.Kind, a.Part, r)
+	return reason.New(reason.Hook, a.Kind, a.Part, r)
 }
 
 // sameHooks reports whether two lists of hooks would be stored identically in state.db.
@@ -149,7 +150,7 @@ func sameHooks(a, b []State) bool {
 func (a *State) stopHooks(now time.Time, mayStart bool) {
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; !h.Ended() && h.StopReason == "" && !a.mayRunHook(h, mayStart) {
-			*h = step(*h, Stop{Reason: api.NewReason(api.ReasonHookStopped)}, nil, now)
+			*h = step(*h, Stop{Reason: reason.New(reason.HookStopped)}, nil, now)
 		}
 	}
 }
@@ -312,7 +313,7 @@ func (a *State) finishCleanup() {
 	phase, message := a.Outcome.Phase, a.Outcome.Message
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; h.Kind == api.KindPoststop && h.Status.Phase == api.PhaseFailed {
-			message = api.JoinReasons(message, h.HookReason(h.Status.Message))
+			message = reason.Join(message, h.HookReason(h.Status.Message))
 		}
 	}
 	a.Stage, a.Outcome = StageTerminal, nil

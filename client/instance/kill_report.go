@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // killShown is how long an instance's status mentions a kill. After that, only the timeline does.
@@ -24,12 +25,12 @@ type Killed struct{ Cause api.Reason }
 func (k killReport) appendTo(message api.Reason) api.Reason {
 	var report api.Reason
 	if k.Times > 0 {
-		report = api.NewReason(api.ReasonKilled, k.Times, k.Cause)
+		report = reason.New(reason.Killed, k.Times, k.Cause)
 	}
-	if api.HasReason(message, api.ReasonKilled) {
-		message = api.WithoutReason(message, api.ReasonKilled)
+	if reason.Has(message, reason.Killed) {
+		message = reason.Without(message, reason.Killed)
 	}
-	return api.JoinReasons(api.LimitReason(message, api.MaxStatusMessage-len(report)), report)
+	return reason.Join(reason.Limit(message, api.MaxStatusMessage-len(report)), report)
 }
 
 func (a *State) recordKill(cause api.Reason, now time.Time) {

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 )
 
 func TestLongMessageKeepsKillReport(t *testing.T) {
-	long := api.NewReason(api.ReasonCheck, strings.Repeat("a", 120), strings.Repeat("b", 380))
-	got := killReport{Cause: api.NewReason(api.ReasonRebooted), Times: 1}.appendTo(long)
+	long := reason.New(reason.Check, strings.Repeat("a", 120), strings.Repeat("b", 380))
+	got := killReport{Cause: reason.New(reason.Rebooted), Times: 1}.appendTo(long)
 	if len(got) > api.MaxStatusMessage || !strings.HasSuffix(wording.Reason(got), "lost power") {
 		t.Errorf("the message has %d bytes: %s", len(got), wording.Reason(got))
 	}

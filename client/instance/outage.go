@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -82,22 +83,22 @@ func (a *State) Report() api.AllocationStatus {
 	s.Failure = api.FailureEngine
 	switch {
 	case s.Phase == api.PhasePending: // Keep the cause of the restart.
-		s.Message = api.JoinReasons(api.WithoutReason(s.Message, api.ReasonRestart),
-			api.NewReason(api.ReasonAwaitEngine))
+		s.Message = reason.Join(reason.Without(s.Message, reason.Restart),
+			reason.New(reason.AwaitEngine))
 	case s.Phase != api.PhaseRunning || a.StopReason != "":
 		s.Health = api.HealthOf(s.Phase, api.HealthUnhealthy)
-		s.Message = api.NewReason(api.ReasonAwaitEngine)
+		s.Message = reason.New(reason.AwaitEngine)
 	case a.Outage == OutageSilent || s.Health == api.HealthUnhealthy:
 		s.Health = api.HealthUnhealthy
-		s.Message = api.NewReason(api.ReasonSilent)
+		s.Message = reason.New(reason.Silent)
 	default:
-		s.Message = api.NewReason(api.ReasonStillAnswers)
+		s.Message = reason.New(reason.StillAnswers)
 	}
 	if a.DiskStalled {
-		s.Message = api.NewReason(api.ReasonDiskStalled)
+		s.Message = reason.New(reason.DiskStalled)
 	}
 	if s.ImageVolumes != api.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
-		s.Message = api.JoinReasons(s.Message, api.NewReason(api.ReasonImageData))
+		s.Message = reason.Join(s.Message, reason.New(reason.ImageData))
 	}
 	s.Message = a.Kills.appendTo(s.Message)
 	return s
@@ -149,7 +150,7 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 func (a *State) retryStart(err error, now time.Time) {
 	a.Stage = StagePending
 	a.Due = now.Add(machineRetry)
-	a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonStartFailed, err) })
+	a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.StartFailed, err) })
 }
 
 // mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
@@ -165,7 +166,7 @@ func (a *State) OnOldAddress(p *Policy, address string) bool {
 }
 
 func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {
-	a.restartRunning(api.NewReason(api.ReasonAddressChanged, e.To))
+	a.restartRunning(reason.New(reason.AddressChanged, e.To))
 	a.Address = ""
 	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has
@@ -25,8 +26,8 @@ type Policy struct {
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
 
-	needsServer       api.ReasonCode // see State.NeedsServer
-	WithDefaultChecks *Policy        // the variant for instances with real sockets; nil if it would be the same
+	needsServer       reason.Code // see State.NeedsServer
+	WithDefaultChecks *Policy     // the variant for instances with real sockets; nil if it would be the same
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -62,16 +63,16 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 
 // needsServer returns why a node can't start the task's instances on its own, or "" if it can. The servers may have
 // replaced an instance while its machine was off, so a second copy must be harmless.
-func needsServer(j *api.Job, t *api.Task) api.ReasonCode {
+func needsServer(j *api.Job, t *api.Task) reason.Code {
 	switch {
 	case j.Type.Completes() || j.OneOff != nil:
-		return api.ReasonOfflineBatch
+		return reason.OfflineBatch
 	case slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() }):
-		return api.ReasonOfflineVolume
+		return reason.OfflineVolume
 	case t.Confidential():
-		return api.ReasonOfflineSecret
+		return reason.OfflineSecret
 	case !t.Disconnect.IsZero():
-		return api.ReasonOfflineDisconnect
+		return reason.OfflineDisconnect
 	}
 	return ""
 }
@@ -84,7 +85,7 @@ func hasInputs(t *api.Task) bool {
 
 // startPeriod returns for how long after the instance's start the given failure of a check is ignored.
 func (p *Policy) startPeriod(c *api.Check, failure string) time.Duration {
-	if r, _ := api.AsReason(failure); p.DefaultChecks && api.ListensElsewhere(r) {
+	if r, _ := reason.As(failure); p.DefaultChecks && api.ListensElsewhere(r) {
 		return min(c.StartPeriod, elsewhereGrace)
 	}
 	return c.StartPeriod

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -112,7 +113,7 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 		a.Exit = nil
 		return
 	}
-	x := driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonExitUnseen)), FinishedAt: now}
+	x := driver.Exit{Code: -1, Message: string(reason.New(reason.ExitUnseen)), FinishedAt: now}
 	if in.Exit != nil {
 		x = *in.Exit
 		if x.FinishedAt.IsZero() {
@@ -137,7 +138,7 @@ func (a *State) adoptMissing(p *Policy, now time.Time) {
 
 // goneExit stands in for the exit of an instance that no longer exists.
 func goneExit(now time.Time) driver.Exit {
-	return driver.Exit{Code: -1, Message: string(api.NewReason(api.ReasonInstanceGone)), FinishedAt: now}
+	return driver.Exit{Code: -1, Message: string(reason.New(reason.InstanceGone)), FinishedAt: now}
 }
 
 // splitHooks separates main instances from hooks.

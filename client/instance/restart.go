@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/backoff"
 )
 
@@ -24,7 +25,7 @@ type restartRequest struct {
 
 // scheduleRestart schedules the next instance. If the restart policy allows no more restarts, it returns the final
 // failure reason and false.
-func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (reason api.Reason, ok bool) {
+func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why api.Reason, ok bool) {
 	// Fall back to the default restart policy if the job specification could not be decoded.
 	restart := api.DefaultRestart()
 	if p != nil {
@@ -36,15 +37,15 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (rea
 	var delay time.Duration
 	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.uptime, r.useMaxDelay)
 	if !ok {
-		limit := api.NewReason(api.ReasonRestartLimit, restart.Attempts, formatDuration(restart.Interval))
-		return api.JoinReasons(r.reason, limit), false
+		limit := reason.New(reason.RestartLimit, restart.Attempts, formatDuration(restart.Interval))
+		return reason.Join(r.reason, limit), false
 	}
 	a.retire()
 	a.Stage, a.Due = StagePending, now.Add(delay)
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending
-		s.Message = api.JoinReasons(r.reason, api.NewReason(api.ReasonRestart, s.Restarts, formatDuration(delay)))
+		s.Message = reason.Join(r.reason, reason.New(reason.Restart, s.Restarts, formatDuration(delay)))
 	})
 	return r.reason, true
 }

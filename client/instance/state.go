@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -242,12 +243,12 @@ func (a *State) EverStarted() bool {
 }
 
 // NeedsServer returns why the allocation must not start before the node has reached a server, or "" if it may.
-func (a *State) NeedsServer(p *Policy) api.ReasonCode {
+func (a *State) NeedsServer(p *Policy) reason.Code {
 	switch {
 	case p == nil:
-		return api.ReasonAwaitingJob
+		return reason.AwaitingJob
 	case p.needsServer == "" && a.Status.StartedAt == 0:
-		return api.ReasonOfflineNew
+		return reason.OfflineNew
 	}
 	return p.needsServer
 }

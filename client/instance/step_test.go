@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
 )
@@ -108,7 +109,7 @@ func TestStep(t *testing.T) {
 		{"a port that is taken", starting, StartFailed{Err: fmt.Errorf("start: %w",
 			&driver.StartError{Failure: api.FailurePortTaken, Port: 80, Err: errors.New("port 80 is taken")})},
 			forever, StageTerminal, api.PhaseFailed, 8, "start failed: start: port 80 is taken", OpNone},
-		{"progress", starting, Progress{Message: TextReason(api.ReasonProgress, "pulling\nredis")}, forever,
+		{"progress", starting, Progress{Message: TextReason(reason.Progress, "pulling\nredis")}, forever,
 			StageStarting, api.PhasePreparing, 6,
 			"pulling redis", OpNone},
 		{"late progress update", run(0), Progress{Message: "pulling"}, forever, StageRunning, api.PhaseRunning, 5, "",

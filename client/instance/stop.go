@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/internal/lib/backoff"
 )
@@ -63,7 +64,7 @@ func (a *State) stopped(err error, now time.Time) {
 	a.Failures++
 	a.Due = now.Add(delay)
 	a.setStatus(func(s *api.AllocationStatus) {
-		s.Message = api.NewReason(api.ReasonStopFailed, err, delay)
+		s.Message = reason.New(reason.StopFailed, err, delay)
 	})
 }
 
@@ -128,15 +129,15 @@ func (a *State) finish(phase api.Phase, message api.Reason) {
 // stopAfter stops the allocation after its shutdown delay. During the delay, the instance keeps running but is no
 // longer reported as healthy, so load balancers stop routing to it. The delay is skipped for instances that are
 // unhealthy or not running, since they receive no traffic anyway.
-func (a *State) stopAfter(delay time.Duration, reason api.Reason, now time.Time) {
+func (a *State) stopAfter(delay time.Duration, why api.Reason, now time.Time) {
 	if a.mayDelayStop() && delay > 0 && a.Status.Health != api.HealthUnhealthy {
 		a.StopAt = now.Add(delay)
 		a.setStatus(func(s *api.AllocationStatus) {
 			s.Health = api.HealthUnknown
-			s.Message = api.NewReason(api.ReasonShutdownDelay, formatDuration(delay))
+			s.Message = reason.New(reason.ShutdownDelay, formatDuration(delay))
 		})
 	}
-	a.requestStop(reason)
+	a.requestStop(why)
 }
 
 // mayDelayStop reports whether the instance is running and has not been told to stop before.
@@ -171,23 +172,23 @@ type Counted struct {
 
 // stopGracefully stops the allocation once its shutdown delay has elapsed and its connections have drained. The servers
 // have already taken it out of rotation. The wait ends at StopAt, or earlier if no connections remain.
-func (a *State) stopGracefully(p *Policy, reason api.Reason, now time.Time) {
+func (a *State) stopGracefully(p *Policy, why api.Reason, now time.Time) {
 	delay := p.shutdownDelay()
 	if a.Status.Health == api.HealthUnhealthy {
 		delay = 0
 	}
 	if p == nil || p.Drain <= delay || !a.WasHealthy || !a.mayDelayStop() {
-		a.stopAfter(delay, reason, now)
+		a.stopAfter(delay, why, now)
 		return
 	}
-	message := api.NewReason(api.ReasonLeavingRotation)
+	message := reason.New(reason.LeavingRotation)
 	if delay > 0 {
-		message = api.NewReason(api.ReasonShutdownDelay, formatDuration(delay))
+		message = reason.New(reason.ShutdownDelay, formatDuration(delay))
 	}
 	a.StopAt = now.Add(p.Drain)
 	a.CountAt = now.Add(max(delay, rotationDelay))
 	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
-	a.requestStop(reason)
+	a.requestStop(why)
 }
 
 // Draining reports whether the instance is waiting for its connections to close.
@@ -203,9 +204,9 @@ func (a *State) counted(e Counted, now time.Time) {
 	switch {
 	case !a.Draining(now) || e.Err != nil:
 	case e.Open == 0:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonLeavingRotation) })
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.LeavingRotation) })
 		a.stopNow(a.StopReason)
 	default:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = api.NewReason(api.ReasonConnectionsLeft, e.Open) })
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.ConnectionsLeft, e.Open) })
 	}
 }

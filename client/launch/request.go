@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/device"
 	"cube/client/driver"
@@ -169,12 +170,12 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
-		reason := n.LacksVolume(j, v)
-		if reason == "" && n.Volume(v.Source) == nil {
-			reason = api.NewReason(api.ReasonVolumeMissing, v.Source)
+		why := n.LacksVolume(j, v)
+		if why == "" && n.Volume(v.Source) == nil {
+			why = reason.New(reason.VolumeMissing, v.Source)
 		}
-		if reason != "" {
-			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(reason))
+		if why != "" {
+			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
 		}
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
 			ReadOnly: v.Reads(), Source: v.Source, Configured: n.Volume(v.Source).Made == nil})

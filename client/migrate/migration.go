@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/internal/lib/signal"
 )
 
@@ -51,7 +52,7 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	case m.Previous.Allocation == 0:
 		return "", EnsureDataDir(m.Dir)
 	case m.Previous.Abandoned || m.Never:
-		return api.NewReason(api.ReasonNoData, m.Previous.NodeName), EnsureDataDir(m.Dir)
+		return reason.New(reason.NoData, m.Previous.NodeName), EnsureDataDir(m.Dir)
 	case !m.Remote:
 		return "", errors.New("the sticky disk is no longer there")
 	}
@@ -63,9 +64,9 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 		return "", err
 	}
 	took := brief.Duration(time.Since(start).Round(100 * time.Millisecond))
-	note = api.NewReason(api.ReasonDataFetched, m.Previous.NodeName, got.Bytes, took)
+	note = reason.New(reason.DataFetched, m.Previous.NodeName, got.Bytes, took)
 	if got.SkippedLinks > 0 {
-		note = api.JoinReasons(note, api.NewReason(api.ReasonLinksSkipped, got.SkippedLinks))
+		note = reason.Join(note, reason.New(reason.LinksSkipped, got.SkippedLinks))
 	}
 	return note, nil
 }
@@ -91,7 +92,7 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 		if !temporary || ctx.Err() != nil || time.Since(since) >= retryTimeout {
 			return got, err
 		}
-		m.Progress(api.NewReason(api.ReasonDataWaiting, f.NodeName, err))
+		m.Progress(reason.New(reason.DataWaiting, f.NodeName, err))
 		if !signal.Pause(ctx, retryDelay) {
 			return got, err
 		}
@@ -125,7 +126,7 @@ func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir st
 	defer in.Close()
 	source := &idleReader{in: in, idle: idle}
 	got, err = Unpack(source, dir, m.MountPath, Limits{Bytes: maxBytes, Entries: maxEntries}, func(done, all int64) {
-		m.Progress(api.NewReason(api.ReasonDataFetching, f.NodeName, all, 100*done/max(all, 1)))
+		m.Progress(reason.New(reason.DataFetching, f.NodeName, all, 100*done/max(all, 1)))
 	})
 	return got, source.failed.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
 }

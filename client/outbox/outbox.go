@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/rpc"
 )
 
@@ -52,7 +53,7 @@ func (o *Outbox) Put(s api.AllocationStatus, now time.Time) {
 	switch {
 	case s.Phase == api.PhasePreparing && s.Message == "":
 		o.lazyAt = api.Earliest(o.lazyAt, now.Add(startingDelay))
-	case o.busy && s.Phase == api.PhaseRunning && api.HasReason(s.Message, api.ReasonLeavingRotation):
+	case o.busy && s.Phase == api.PhaseRunning && reason.Has(s.Message, reason.LeavingRotation):
 		o.lazyAt = api.Earliest(o.lazyAt, now.Add(leavingDelay))
 	default:
 		o.urgent = true

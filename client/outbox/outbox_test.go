@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // If "ready" could not be sent, it must not be sent again after the next registration.
@@ -24,7 +25,7 @@ func TestReadyBelongsToRegistration(t *testing.T) {
 }
 
 func TestWhenStatusesAreDue(t *testing.T) {
-	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: api.NewReason(api.ReasonLeavingRotation)}
+	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: reason.New(reason.LeavingRotation)}
 	for _, c := range []struct {
 		status        api.AllocationStatus
 		spacing, want time.Duration

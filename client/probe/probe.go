@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/check"
 	"cube/client/driver"
 	"cube/client/fingerprint"
@@ -219,10 +220,10 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 	others = slices.Compact(others)
 	switch {
 	case loopback.IsValid():
-		return api.NewReason(api.ReasonLoopbackOnly, loopback, number(wanted))
+		return reason.New(reason.LoopbackOnly, loopback, number(wanted))
 	case len(others) > 0:
 		others = others[:min(len(others), maxListedSockets)]
-		return api.NewReason(api.ReasonOtherPort, strings.Join(others, " and "), number(wanted))
+		return reason.New(reason.OtherPort, strings.Join(others, " and "), number(wanted))
 	}
-	return api.NewReason(api.ReasonNotListening, number(wanted))
+	return reason.New(reason.NotListening, number(wanted))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/instance"
 	"cube/internal/lib/rpc"
@@ -109,7 +110,7 @@ func (r *Loop) LeaveClusterIfIdle() bool {
 func (r *Loop) NodeRemoved() {
 	for _, a := range r.allocs {
 		if !a.Ended() {
-			r.Step(a, instance.Stop{Reason: api.NewReason(api.ReasonNodeRemoved)})
+			r.Step(a, instance.Stop{Reason: reason.New(reason.NodeRemoved)})
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/launch"
@@ -246,7 +247,7 @@ func (r *Handle) progress(ref instance.Ref) driver.Progress {
 		}
 		r.Post(func(r *Loop) {
 			if a := r.find(ref); a != nil && (a.Busy() == instance.OpStart || a.Data() == instance.DataFetching) {
-				r.Send(ref, instance.Progress{Message: instance.TextReason(api.ReasonProgress, message)})
+				r.Send(ref, instance.Progress{Message: instance.TextReason(reason.Progress, message)})
 			}
 		})
 	}

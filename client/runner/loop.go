@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/instance"
 	"cube/client/state"
 )
@@ -210,7 +211,7 @@ func (r *Loop) close() time.Duration {
 			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
 		}
 		longest = max(longest, timeout)
-		r.Step(a, instance.Stop{Reason: api.NewReason(api.ReasonAgentStopped)})
+		r.Step(a, instance.Stop{Reason: reason.New(reason.AgentStopped)})
 	}
 	return longest + margin
 }

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 // State is the current state of an instance that is being moved.
@@ -63,7 +64,7 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 	s.next.Stage, s.next.Moves = api.RebalanceCancelled, slices.Clone(r.Moves)
 	for i := range s.next.Moves {
 		if m := &s.next.Moves[i]; m.Stage == api.MoveWaiting {
-			s.drop(m, api.ReasonMoveCancelled)
+			s.drop(m, reason.MoveCancelled)
 		}
 	}
 	s.finishIfDone()
@@ -136,8 +137,8 @@ type step struct {
 	changed bool
 }
 
-func (s *step) drop(m *api.Move, why api.ReasonCode, args ...any) {
-	s.dropFor(m, api.NewReason(why, args...))
+func (s *step) drop(m *api.Move, why reason.Code, args ...any) {
+	s.dropFor(m, reason.New(why, args...))
 }
 
 func (s *step) dropFor(m *api.Move, why api.Reason) {
@@ -168,22 +169,22 @@ func (s *step) update(m *api.Move) (evaluate bool) {
 		s.changed = true
 	case !f.Running && f.OnTarget: // wait until the instance has stopped
 	case !f.Running:
-		s.drop(m, api.ReasonMoveEnded)
+		s.drop(m, reason.MoveEnded)
 	case m.Stage == api.MoveUndone:
 		if !f.HasReplacement {
 			s.dropFor(m, m.Reason)
 		}
 	case f.OnTarget:
 		if !s.now.Before(m.BegunAt.Add(f.Deadline)) {
-			m.Stage, m.Reason = api.MoveUndone, api.NewReason(api.ReasonMoveLate, f.Target, brief.Duration(f.Deadline))
+			m.Stage, m.Reason = api.MoveUndone, reason.New(reason.MoveLate, f.Target, brief.Duration(f.Deadline))
 			s.changed, evaluate = true, true
 		}
 	case f.HasReplacement:
-		s.drop(m, api.ReasonBeingReplaced)
+		s.drop(m, reason.BeingReplaced)
 	case f.Failed != "":
-		s.drop(m, api.ReasonMoveFailed, f.Target, f.Failed)
+		s.drop(m, reason.MoveFailed, f.Target, f.Failed)
 	case f.Evaluated:
-		s.drop(m, api.ReasonMoveNoRoom, f.Target)
+		s.drop(m, reason.MoveNoRoom, f.Target)
 	}
 	return evaluate
 }
@@ -207,7 +208,7 @@ func (s *step) begin() (begun []int) {
 		}
 		f := s.state(m)
 		if s.failed[m.To] {
-			s.drop(m, api.ReasonMoveFailedBefore, f.Target)
+			s.drop(m, reason.MoveFailedBefore, f.Target)
 			continue
 		}
 		if active >= s.next.Budget.MaxMoves || recent >= s.next.Budget.MaxMoves {
@@ -215,11 +216,11 @@ func (s *step) begin() (begun []int) {
 		}
 		switch {
 		case f.Ended || !f.Running:
-			s.drop(m, api.ReasonMoveEnded)
+			s.drop(m, reason.MoveEnded)
 		case f.Blocked != "":
 			s.dropFor(m, f.Blocked)
 		case f.TargetUnready:
-			s.drop(m, api.ReasonMoveClosed, f.Target)
+			s.drop(m, reason.MoveClosed, f.Target)
 		case slices.ContainsFunc(s.next.Moves[:i],
 			func(o api.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
 		default:

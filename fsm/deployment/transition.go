@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Statuses returns all possible deployment statuses.
@@ -51,7 +52,7 @@ type Inputs struct {
 // ApplyAction applies a user's action to a copy of the deployment and returns the copy.
 func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
 	d := *old
-	d.By, d.Reason = f.Who, api.TextReason(o.Reason)
+	d.By, d.Reason = f.Who, reason.FromText(o.Reason)
 	conflict := func(format string, args ...any) error {
 		return api.Errorf(api.CodeConflict, "the deployment for version %d of job %.80q %s", d.Version, d.Job,
 			fmt.Sprintf(format, args...))
@@ -86,7 +87,7 @@ func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.De
 		}
 		d.Status = api.DeploymentFailed
 		if d.Reason == "" {
-			d.Reason = api.NewReason(api.ReasonFailedOnRequest)
+			d.Reason = reason.New(reason.FailedOnRequest)
 		}
 	default:
 		return nil, api.Errorf(api.CodeInvalid, "invalid action %.40q: must be %s, %s, %s or %s", o.Action,
@@ -174,6 +175,6 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 // become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance, or if
 // it only passed because the version before it was broken too.
 func Proven(d *api.Deployment) bool {
-	return d.Healthy > 0 && !api.HasReason(d.Reason, api.ReasonStillFailing) &&
+	return d.Healthy > 0 && !reason.Has(d.Reason, reason.StillFailing) &&
 		!slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

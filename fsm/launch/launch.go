@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Request is a request to launch a periodic or parameterized job, either on schedule or through a dispatch.
@@ -63,35 +64,35 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	note := t.blockedBy(parent, name, jobs)
 	switch {
 	case o.Missed:
-		note = api.NewReason(api.ReasonNoLeader)
+		note = reason.New(reason.NoLeader)
 	case o.Full:
-		note = api.NewReason(api.ReasonTooManyLaunches, api.MaxUnfinished)
+		note = reason.New(reason.TooManyLaunches, api.MaxUnfinished)
 	case parent.Held() && jobs.Released == nil:
-		note = api.NewReason(api.ReasonNotReleased, parent.Holds[0].Step(parent.Name))
+		note = reason.New(reason.NotReleased, parent.Holds[0].Step(parent.Name))
 	case jobs.Unplaced != "":
-		note = api.NewReason(api.ReasonRunNotPlaced, jobs.Unplaced)
+		note = reason.New(reason.RunNotPlaced, jobs.Unplaced)
 	case jobs.NoRoom != nil:
-		note = api.NewReason(api.ReasonNamespaceFull, parent.Namespace())
+		note = reason.New(reason.NamespaceFull, parent.Namespace())
 	}
 	after := *parent
 	after.Launched = &api.Launched{Time: due, Note: note}
 	if note != "" {
 		last := parent.Launched
-		excused := o.Missed || api.HasReason(note, api.ReasonNotReleased) // A failed step is a problem of its own.
+		excused := o.Missed || reason.Has(note, reason.NotReleased) // A failed step is a problem of its own.
 		after.Launched.Blocked = !excused && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
 		return &after, nil, nil
 	}
-	return &after, jobs.childOf(parent, name, api.NewReason(api.ReasonLaunchedFor, due.Format(time.RFC3339))), nil
+	return &after, jobs.childOf(parent, name, reason.New(reason.LaunchedFor, due.Format(time.RFC3339))), nil
 }
 
 // blockedBy returns the reason the launch is currently blocked, or "" if it can proceed.
 func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	if jobs.Exists(name) {
-		return api.NewReason(api.ReasonJobExists, name)
+		return reason.New(reason.JobExists, name)
 	}
 	if parent.Periodic.ProhibitOverlap {
 		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
-			return api.NewReason(api.ReasonJobStillRuns, other[0])
+			return reason.New(reason.JobStillRuns, other[0])
 		}
 	}
 	return ""
@@ -102,14 +103,14 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 func LaunchedEvent(child *api.Job) api.Event {
 	e := api.Event{Type: api.EventLaunched, Index: child.CreateIndex, At: child.SubmittedAt.UnixNano(),
 		Job: child.Parent}
-	e.Detail = api.JoinReasons(api.NewReason(api.ReasonLaunched, child.Name), child.Origin)
+	e.Detail = reason.Join(reason.New(reason.Launched, child.Name), child.Origin)
 	if d := child.Dispatched; d != nil {
 		// Only dispatches are attributed to a user. For a periodic run, SubmittedBy is the user who submitted the
 		// parent job.
 		e.By = child.SubmittedBy
 		if len(d.Meta) > 0 {
 			keys := strings.Join(slices.Sorted(maps.Keys(d.Meta)), ", ")
-			e.Detail = api.JoinReasons(e.Detail, api.NewReason(api.ReasonMetadata, keys))
+			e.Detail = reason.Join(e.Detail, reason.New(reason.Metadata, keys))
 		}
 	}
 	return e
@@ -122,7 +123,7 @@ func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 		return e, false
 	}
 	return api.Event{Type: api.EventSkipped, At: at.Time.UnixNano(), Job: parent.Name,
-		Detail: api.NewReason(api.ReasonLaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
+		Detail: reason.New(reason.LaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 
 // FirstLaunch returns the initial value of the Launched field for a new job version, or nil if the job is not periodic.

@@ -7,6 +7,7 @@ import (
 	"cube/agent/server/deployments"
 	"cube/agent/server/nodes"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/scheduler"
@@ -139,21 +140,21 @@ func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 			continue // stopping a disconnected or unhealthy instance costs nothing
 		}
 		switch {
-		case api.HasReason(stop.Reason, api.ReasonOriginalKept, api.ReasonReplacementKept):
+		case reason.Has(stop.Reason, reason.OriginalKept, reason.ReplacementKept):
 			w.checkReconnect(s, t, &row, after[row.Slot])
-		case api.HasReason(stop.Reason, api.ReasonReplacementHealthy, api.ReasonRebalanced):
+		case reason.Has(stop.Reason, reason.ReplacementHealthy, reason.Rebalanced):
 			if after[row.Slot].healthy == 0 {
 				w.fatalf("%s[%d] has no healthy instance left", t.Name, row.Slot)
 			}
-		case api.HasReason(stop.Reason, api.ReasonReplaced, api.ReasonRestartRequested):
+		case reason.Has(stop.Reason, reason.Replaced, reason.RestartRequested):
 			// A slot that switches to stop-first was checked against the limit when its successor started.
-			updates = updates || !api.HasReason(stop.Reason, api.ReasonOrderRoomNeeded)
-			noRoom := api.HasReason(stop.Reason, api.ReasonOrderNoRoom, api.ReasonOrderNoQuota,
-				api.ReasonOrderRoomNeeded)
+			updates = updates || !reason.Has(stop.Reason, reason.OrderRoomNeeded)
+			noRoom := reason.Has(stop.Reason, reason.OrderNoRoom, reason.OrderNoQuota,
+				reason.OrderRoomNeeded)
 			if t.StopsFirst(job.Type) == "" && !(noRoom && t.Update.Order == api.OrderAuto) {
 				w.fatalf("%s[%d] is being stopped before its replacement exists", t.Name, row.Slot)
 			}
-		case api.HasReason(stop.Reason, api.ReasonNodeDrained) && s.Node(row.Node).Drain.Stage == api.DrainMoving:
+		case reason.Has(stop.Reason, reason.NodeDrained) && s.Node(row.Node).Drain.Stage == api.DrainMoving:
 			// A deployment may have started another instance.
 			moves = moves || t.Migrate.Order == api.OrderStopFirst && after[row.Slot].healthy == 0
 			if t.Migrate.Order == api.OrderStartFirst && after[row.Slot].healthy == 0 {
@@ -370,7 +371,7 @@ func (w *world) checkNotStuck() {
 		for _, t := range job.Tasks {
 			all := slots(s, job, t.Name, nil)
 			for slot, b := range all {
-				if _, stop := s.AllocationReasons(b.newest.ID); api.HasReason(stop, api.ReasonPreempted) {
+				if _, stop := s.AllocationReasons(b.newest.ID); reason.Has(stop, reason.Preempted) {
 					continue // a crashing job with a higher priority keeps preempting it
 				}
 				if b.live > 1 || b.live != b.wanted ||

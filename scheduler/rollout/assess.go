@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Outcome is the result of assessing an active deployment.
@@ -146,7 +147,7 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 		}
 	case row.FailedPermanently() && row.Desired == api.DesiredRun && j.isNew(row):
 		c.Unhealthy++
-		j.blame(row, api.ReasonInstanceFailed)
+		j.blame(row, reason.InstanceFailed)
 	}
 }
 
@@ -160,21 +161,21 @@ func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
 		j.blame(row, fetchFailure(c.task))
 	case !due.After(j.now):
 		c.Unhealthy++
-		j.blame(row, api.ReasonNotHealthyAfter, c.task.Update.HealthyDeadline)
+		j.blame(row, reason.NotHealthyAfter, c.task.Update.HealthyDeadline)
 	default:
 		j.next = api.Earliest(j.next, due)
 	}
 }
 
 // fetchFailure says what api.FailureImage means for a task.
-func fetchFailure(t *api.Task) api.ReasonCode {
+func fetchFailure(t *api.Task) reason.Code {
 	switch {
 	case len(t.Artifacts) == 0:
-		return api.ReasonNoImage
+		return reason.NoImage
 	case t.Image == "":
-		return api.ReasonNoArtifact
+		return reason.NoArtifact
 	}
-	return api.ReasonNoFiles
+	return reason.NoFiles
 }
 
 // excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
@@ -226,10 +227,10 @@ func (j *assessment) since(row *api.AllocationRow) time.Time {
 }
 
 // blame records an instance as the cause of the deployment's failure, unless a cause is already recorded.
-func (j *assessment) blame(row *api.AllocationRow, code api.ReasonCode, args ...any) {
+func (j *assessment) blame(row *api.AllocationRow, code reason.Code, args ...any) {
 	if j.cause == "" {
 		args = append([]any{api.InstanceName(row.Job, row.Task, row.Slot)}, args...)
-		j.cause, j.culprit = api.NewReason(code, args...), row.ID
+		j.cause, j.culprit = reason.New(code, args...), row.ID
 	}
 }
 
@@ -251,7 +252,7 @@ func (j *assessment) checkDependencies() {
 			case !slices.Contains(met, false):
 				j.awaitsDependent = true
 			case j.cause == "":
-				j.cause = api.NewReason(api.ReasonAbout, t.Name, api.NewReason(api.ReasonDependencyTimeout, d.Task,
+				j.cause = reason.New(reason.About, t.Name, reason.New(reason.DependencyTimeout, d.Task,
 					d.Condition, countTrue(met), len(met), d.Timeout))
 			}
 		}
@@ -340,13 +341,13 @@ func (j *assessment) outcome() Outcome {
 			fail(then)
 		}
 	}
-	progress := api.NewReason(api.ReasonHealthyCount, s.healthy, s.desired)
+	progress := reason.New(reason.HealthyCount, s.healthy, s.desired)
 	progressed := s.healthy > j.d.Healthy
 	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
-		wait(j.d.ModifiedAt.Add(api.MaxHold), api.NewReason(api.ReasonPausedTooLong, api.MaxHold),
-			cmp.Or(j.d.Reason, api.NewReason(api.ReasonPaused)))
+		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.New(reason.PausedTooLong, api.MaxHold),
+			cmp.Or(j.d.Reason, reason.New(reason.Paused)))
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = api.StepSucceed, progress
 	case j.cause != "":
@@ -355,22 +356,22 @@ func (j *assessment) outcome() Outcome {
 	case j.release.reason != "":
 		j.awaitRelease(&v, s.deadline)
 	case s.unpromoted && s.ready && s.autoPromote:
-		v.Step, v.Reason = api.StepPromote, api.NewReason(api.ReasonCanariesHealthy)
+		v.Step, v.Reason = api.StepPromote, reason.New(reason.CanariesHealthy)
 	case j.resized(), progressed && !j.now.Before(storeAt):
 		v.Step = api.StepProgress
 	case j.heldUp(s):
 		j.awaitRecovery(&v, progress)
 	case s.unpromoted && (s.ready || s.wereReady):
-		meanwhile := api.NewReason(api.ReasonAwaitPromotion, j.d.Version)
+		meanwhile := reason.New(reason.AwaitPromotion, j.d.Version)
 		if !s.ready {
 			// A previously healthy canary was moved or lost. Keep waiting, since its replacement has its own health
 			// deadline.
-			meanwhile = api.JoinReasons(api.NewReason(api.ReasonCanaryReplaced), progress)
+			meanwhile = reason.Join(reason.New(reason.CanaryReplaced), progress)
 		}
-		wait(j.d.ProgressAt.Add(api.MaxHold), api.NewReason(api.ReasonNotPromoted, api.MaxHold),
+		wait(j.d.ProgressAt.Add(api.MaxHold), reason.New(reason.NotPromoted, api.MaxHold),
 			meanwhile)
 	default:
-		wait(j.d.ProgressAt.Add(s.deadline), api.NewReason(api.ReasonNoProgress, s.healthy, s.desired,
+		wait(j.d.ProgressAt.Add(s.deadline), reason.New(reason.NoProgress, s.healthy, s.desired,
 			s.deadline), progress)
 	}
 	j.setNext(&v, progressed, storeAt)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/scheduler/rollout"
 )
 
@@ -51,7 +52,7 @@ func TestDisconnectedInstance(t *testing.T) {
 	} {
 		v := rollout.Assess(d, job, slices.Values(c.rows), start.Add(c.after), rollout.Waits{})
 		if v.Step != c.want && !(c.want == "" && v.Step == api.StepProgress) ||
-			api.HasReason(v.Reason, api.ReasonNotHealthyAfter) != (c.name == "its replacement never is") {
+			reason.Has(v.Reason, reason.NotHealthyAfter) != (c.name == "its replacement never is") {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)
 		}
 	}

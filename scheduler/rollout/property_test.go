@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/deployment"
@@ -177,11 +178,11 @@ func (c *cell) heed(before *fsm.Snapshot, plan *api.Plan) {
 				wording.Reason(stop.Reason))
 			switch {
 			case row.Health != api.HealthHealthy:
-			case api.HasReason(stop.Reason, api.ReasonReplacementHealthy):
+			case reason.Has(stop.Reason, reason.ReplacementHealthy):
 				if slots[row.Slot].healthy == 0 {
 					c.fatalf("web[%d] has no healthy instance left", row.Slot)
 				}
-			case api.HasReason(stop.Reason, api.ReasonReplaced):
+			case reason.Has(stop.Reason, reason.Replaced):
 				updates = true
 			}
 		}
@@ -332,7 +333,7 @@ func (c *cell) step(n int) {
 			c.note("%s: %v", order, r.Err)
 			if v := rollout.Assess(d, job, s.JobRows("web"), c.at,
 				rollout.Waits{}); order == api.DeploymentPromote && r.Err != nil &&
-				d.Status.Active() && api.HasReason(v.Reason, api.ReasonAwaitPromotion) {
+				d.Status.Active() && reason.Has(v.Reason, reason.AwaitPromotion) {
 				c.fatalf("healthy canaries cannot be promoted: %v", r.Err)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/scheduler"
 )
 
@@ -79,8 +80,8 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 	down := map[taskOf]int{}
 	for _, stop := range p.Stops {
-		why := api.PickReason(stop.Reason, func(code api.ReasonCode) bool {
-			return code == api.ReasonOrderNoRoom || code == api.ReasonOrderNoQuota || code == api.ReasonOrderRoomNeeded
+		why := reason.Pick(stop.Reason, func(code reason.Code) bool {
+			return code == reason.OrderNoRoom || code == reason.OrderNoQuota || code == reason.OrderRoomNeeded
 		})
 		if why == "" {
 			continue

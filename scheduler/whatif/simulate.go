@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/scheduler"
 	"cube/scheduler/preempt"
 )
@@ -137,7 +138,7 @@ func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 				row.Desired = api.DesiredStop
 				m.end(row, api.PhaseComplete)
 				m.fates(x.Job)[row.ID] = isPreempted
-				m.preempted[row.ID] = api.NewReason(api.ReasonAbout, api.InstanceName(row.Job, row.Task, row.Slot),
+				m.preempted[row.ID] = reason.New(reason.About, api.InstanceName(row.Job, row.Task, row.Slot),
 					x.Reason)
 				m.leave[row.NodeOrdinal]++
 				found = true

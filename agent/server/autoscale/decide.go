@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 )
 
 const (
@@ -47,15 +48,15 @@ type scaleInput struct {
 // unchanged. decideCount is a pure function.
 func decideCount(in scaleInput) (int, api.Reason) {
 	limits, err := in.policy.LimitsAt(in.now)
-	atMin := api.NewReason(api.ReasonScaleMin, limits.Min, limits.Cron)
-	atMax := api.NewReason(api.ReasonScaleMax, limits.Max, limits.Cron)
+	atMin := reason.New(reason.ScaleMin, limits.Min, limits.Cron)
+	atMax := reason.New(reason.ScaleMax, limits.Max, limits.Cron)
 	switch {
 	case err != nil:
-		return in.count, api.TextReason(err.Error())
+		return in.count, reason.FromText(err.Error())
 	case in.deploying:
-		return in.count, api.NewReason(api.ReasonJobUpdating)
+		return in.count, reason.New(reason.JobUpdating)
 	case !in.policy.HasTarget():
-		return limits.Min, api.NewReason(api.ReasonScaleScheduled, limits.Cron)
+		return limits.Min, reason.New(reason.ScaleScheduled, limits.Cron)
 	case in.count < limits.Min:
 		return limits.Min, atMin
 	case in.count > limits.Max || limits.Max == 0:
@@ -64,9 +65,9 @@ func decideCount(in scaleInput) (int, api.Reason) {
 	count, why := in.followUsage()
 	switch {
 	case count < limits.Min:
-		return limits.Min, api.JoinReasons(why, atMin)
+		return limits.Min, reason.Join(why, atMin)
 	case count > limits.Max:
-		return limits.Max, api.JoinReasons(why, atMax)
+		return limits.Max, reason.Join(why, atMax)
 	}
 	return count, why
 }
@@ -78,16 +79,16 @@ func decideCount(in scaleInput) (int, api.Reason) {
 // doesn't keep growing. Likewise, an incomplete request count can scale a task up, but never down.
 func (in *scaleInput) followUsage() (int, api.Reason) {
 	if len(in.samples) == 0 {
-		return in.count, api.NewReason(api.ReasonUsageMissing)
+		return in.count, reason.New(reason.UsageMissing)
 	}
 	latest := in.samples[len(in.samples)-1]
 	switch {
 	case latest.missing || in.now.Sub(latest.at) > maxSampleGap:
-		return in.count, api.NewReason(api.ReasonUsageMissing)
+		return in.count, reason.New(reason.UsageMissing)
 	case latest.measured == 0 && !in.policy.HasResourceTarget():
-		return in.count, api.NewReason(api.ReasonNoneHealthy)
+		return in.count, reason.New(reason.NoneHealthy)
 	case latest.measured == 0:
-		return in.count, api.NewReason(api.ReasonWarmingUp, warmUp)
+		return in.count, reason.New(reason.WarmingUp, warmUp)
 	}
 	count := float64(in.count)
 	high := func(s usageSample) bool { return in.needed(s) > count*(1+scaleTolerance) }
@@ -100,7 +101,7 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 		return int(math.Ceil(needed - roundingError)), in.describe(window, brief.Duration(scaleUpAfter))
 	}
 	if latest.requestsMissing {
-		return in.count, api.NewReason(api.ReasonRequestsMissing)
+		return in.count, reason.New(reason.RequestsMissing)
 	}
 	// Only remove instances if the remaining ones would stay within the target. Otherwise, they would be added again.
 	fewer := in.count - max(1, in.count/10)
@@ -166,8 +167,8 @@ func (in *scaleInput) describe(window []usageSample, period string) api.Reason {
 	m := in.busiest(sum)
 	if m.name == requestsMetric {
 		requests := int64(math.Round(m.total / float64(len(window))))
-		return api.NewReason(api.ReasonRequests, requests, in.policy.Requests, period)
+		return reason.New(reason.Requests, requests, in.policy.Requests, period)
 	}
 	percent := int64(math.Round(m.total / float64(sum.measured)))
-	return api.NewReason(api.ReasonUtilization, m.name, percent, m.target, period)
+	return reason.New(reason.Utilization, m.name, percent, m.target, period)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -86,7 +87,7 @@ func (a *attempt) run(leadership context.Context) error {
 	}
 	var event api.Reason
 	if a.row.Current == nil || a.row.Progress.Warned {
-		event = api.NewReason(api.ReasonCertificateIssued, a.row.Host)
+		event = reason.New(reason.CertificateIssued, a.row.Host)
 	}
 	a.row.Current = pair
 	a.row.Renewal = planRenewal(pair, time.Time{}, info, a.now())

@@ -8,7 +8,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
@@ -34,14 +34,14 @@ func (a *attempt) recordFailure(err error) error {
 	case isPostponed:
 		p.Problem, p.NextAttempt = wait.why, wait.until
 	case a.observed.outage != nil:
-		p.Problem = api.NewReason(api.ReasonAuthorityDown, a.observed.outage)
+		p.Problem = reason.New(reason.AuthorityDown, a.observed.outage)
 		p.NextAttempt = now.Add(min(max(now.Sub(p.Since)/2, time.Second), maxOutageDelay))
 	case a.observed.limited && a.observed.retryAfter > 0:
-		p.Problem = api.NewReason(api.ReasonRateLimited, detailOf(err))
+		p.Problem = reason.New(reason.RateLimited, detailOf(err))
 		p.NextAttempt = p.RetryAfter
 	default:
 		p.Failures++
-		p.Problem = api.NewReason(api.ReasonOrderFailed, detailOf(err))
+		p.Problem = reason.New(reason.OrderFailed, detailOf(err))
 		p.NextAttempt = now.Add(retryDelay(p.Failures, a.row.Current, now))
 		if a.orderIsDead(err) {
 			p.Order, p.Challenge = nil, nil
@@ -57,13 +57,13 @@ func (a *attempt) recordFailure(err error) error {
 			return err
 		}
 	}
-	if p.Warned || api.HasReason(p.Problem, api.ReasonOrderLimit) {
+	if p.Warned || reason.Has(p.Problem, reason.OrderLimit) {
 		return a.save(fsm.UpdateACME{})
 	}
 	p.Warned = true
-	warning := api.NewReason(api.ReasonIssueFailed, a.row.Host, p.Problem)
+	warning := reason.New(reason.IssueFailed, a.row.Host, p.Problem)
 	if a.row.Current != nil {
-		warning = api.NewReason(api.ReasonRenewalFailed, a.row.Host, p.Problem)
+		warning = reason.New(reason.RenewalFailed, a.row.Host, p.Problem)
 	}
 	a.loop.Logger.Warn(wording.Reason(warning))
 	return a.save(fsm.UpdateACME{Event: warning})

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/lib/seal"
 )
@@ -54,13 +55,13 @@ func (read SecretReader) in(namespace, name string) ([]byte, error) {
 func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, now time.Time) api.Reason {
 	switch c := snapshot.CustomCertificate(name); {
 	case c == nil:
-		return api.NewReason(api.ReasonCertificateUnknown, name)
+		return reason.New(reason.CertificateUnknown, name)
 	case !readable(clusterKey, customLabel+name, c.SealedKey):
-		return api.NewReason(api.ReasonCertificateLost, name)
+		return reason.New(reason.CertificateLost, name)
 	case host != "" && !c.Covers(host):
-		return api.NewReason(api.ReasonHostNotCovered, name, host, brief.List(c.Hosts, 5))
+		return reason.New(reason.HostNotCovered, name, host, brief.List(c.Hosts, 5))
 	case now.After(c.NotAfter):
-		return api.NewReason(api.ReasonCertificateExpired, name, c.NotAfter.Format(time.DateOnly))
+		return reason.New(reason.CertificateExpired, name, c.NotAfter.Format(time.DateOnly))
 	}
 	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 )
 
@@ -12,5 +13,5 @@ func expiryWarning(c *fsm.CustomCertificate, now time.Time) api.Reason {
 	if c.NotAfter.Sub(now) > min(14*day, c.Lifetime()/6) {
 		return ""
 	}
-	return api.NewReason(api.ReasonCertificateExpiring, c.Name, c.NotAfter.Format(time.DateOnly))
+	return reason.New(reason.CertificateExpiring, c.Name, c.NotAfter.Format(time.DateOnly))
 }

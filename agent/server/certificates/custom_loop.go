@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -71,12 +72,12 @@ func (l *CustomLoop) followSecrets(snapshot *fsm.Snapshot, clusterKey *seal.Key,
 		err = snapshot.CheckRoomForCustom(next)
 	}
 	if err != nil {
-		c.Problem = api.NewReason(api.ReasonSecretsUnusable, err)
+		c.Problem = reason.New(reason.SecretsUnusable, err)
 		return
 	}
 	if host := snapshot.UncoveredHost(c.Name, &next.CertificateInfo); host != "" {
-		c.Problem = api.NewReason(api.ReasonSecretsUnusable,
-			api.NewReason(api.ReasonHostNotCovered, c.Name, host, brief.List(next.Hosts, 5)))
+		c.Problem = reason.New(reason.SecretsUnusable,
+			reason.New(reason.HostNotCovered, c.Name, host, brief.List(next.Hosts, 5)))
 		return
 	}
 	c.Warned = c.Warned && samePair(&c.KeyPair, &next.KeyPair)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 )
 
@@ -13,9 +14,9 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 	switch host := h.Host; {
 	case !api.IsWildcardHost(host), inDomain(host, "localhost"):
 	case a.providerOf(host) == nil:
-		return api.NewReason(api.ReasonWildcardHost)
+		return reason.New(reason.WildcardHost)
 	case a.allowedProvider(snapshot, h) == nil:
-		return api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job))
+		return reason.New(reason.DNSNotAllowed, api.NamespaceOf(h.Job))
 	}
 	return a.ineligibleName(h.Host)
 }
@@ -24,13 +25,13 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 func (a *Authority) ineligibleName(host string) api.Reason {
 	switch _, notIP := netip.ParseAddr(host); {
 	case notIP == nil, inDomain(host, "localhost"):
-		return api.NewReason(api.ReasonHostNotPublic)
+		return reason.New(reason.HostNotPublic)
 	case a.Dev:
-		return api.NewReason(api.ReasonACMEDev)
+		return reason.New(reason.ACMEDev)
 	case a.Disabled:
-		return api.NewReason(api.ReasonACMEDisabled)
+		return reason.New(reason.ACMEDisabled)
 	case strings.Contains(a.directory(), ".api.letsencrypt.org/") && !publicName(host):
-		return api.NewReason(api.ReasonHostNotPublic)
+		return reason.New(reason.HostNotPublic)
 	}
 	return ""
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 const (
@@ -40,9 +41,9 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	}
 	addresses, err := resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
-		return a.checkLater(api.NewReason(api.ReasonHostUnknown))
+		return a.checkLater(reason.New(reason.HostUnknown))
 	} else if err != nil {
-		return a.checkLater(api.NewReason(api.ReasonLookupFailed))
+		return a.checkLater(reason.New(reason.LookupFailed))
 	}
 	edges := allowedEdges(a.loop.Machine.Snapshot())
 	if slices.ContainsFunc(edges, func(n *api.Node) bool { return slices.Contains(addresses, addressOf(n)) }) {
@@ -58,7 +59,7 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	addresses = addresses[:min(len(addresses), maxAddresses)]
 	method, why := probe(ctx, probeTargets(addresses, edges), a.row.Progress.Challenge)
 	if method == "" {
-		return a.checkLater(cmp.Or(why, api.NewReason(api.ReasonHostElsewhere, addresses[0])))
+		return a.checkLater(cmp.Or(why, reason.New(reason.HostElsewhere, addresses[0])))
 	}
 	if a.row.Progress.Failures == 0 { // otherwise, rely on the CA's validation result
 		a.row.Method = method
@@ -181,9 +182,9 @@ func explainStatus(address netip.Addr, status int) api.Reason {
 		netip.MustParsePrefix("198.18.0.0/15").Contains(address):
 		return ""
 	case status == invalidOriginCertificate:
-		return api.NewReason(api.ReasonProxyRejectsEdge, address)
+		return reason.New(reason.ProxyRejectsEdge, address)
 	}
-	return api.NewReason(api.ReasonHostAnswers, address, status)
+	return reason.New(reason.HostAnswers, address, status)
 }
 
 // dial returns a connection that is closed when ctx is done.

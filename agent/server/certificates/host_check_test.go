@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 func TestProbeOnlyFollowsRedirectsToTheSameURL(t *testing.T) {
@@ -38,8 +39,8 @@ func TestProbeOnlyFollowsRedirectsToTheSameURL(t *testing.T) {
 
 func TestOnlyPublicAnswersAreExplained(t *testing.T) {
 	public := netip.MustParseAddr("203.0.113.1")
-	for status, want := range map[int]api.ReasonCode{403: api.ReasonHostAnswers, 526: api.ReasonProxyRejectsEdge} {
-		if got := explainStatus(public, status); !api.HasReason(got, want) {
+	for status, want := range map[int]reason.Code{403: reason.HostAnswers, 526: reason.ProxyRejectsEdge} {
+		if got := explainStatus(public, status); !reason.Has(got, want) {
 			t.Errorf("%d: got %q, want %s", status, got, want)
 		}
 		if got := explainStatus(netip.MustParseAddr("10.0.0.1"), status); got != "" {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -22,7 +23,7 @@ func (a *Authority) Status(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.T
 func customStatus(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.TLSHost, now time.Time) *api.CertificateStatus {
 	status := &api.CertificateStatus{Name: h.Certificate}
 	why := Unusable(snapshot, clusterKey, h.Certificate, h.Host, now)
-	if why == "" || api.HasReason(why, api.ReasonCertificateExpired) {
+	if why == "" || reason.Has(why, reason.CertificateExpired) {
 		c := snapshot.CustomCertificate(h.Certificate)
 		status.Issuer, status.NotAfter = c.Issuer, c.NotAfter
 		why = cmp.Or(why, c.Problem, expiryWarning(c, now))
@@ -45,7 +46,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	}
 	status.Since = row.Progress.Since
 	if !hasEdge {
-		return explained(status, api.NewReason(api.ReasonWaitingForEdge))
+		return explained(status, reason.New(reason.WaitingForEdge))
 	}
 	why, next := row.Progress.Problem, nextAttempt(&row)
 	if account := snapshot.ACMEAccount(a.directory()); account.RetryAfter.After(now) {
@@ -54,15 +55,15 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	if next.After(now) {
 		status.NextAttempt = next
 	}
-	status = explained(status, cmp.Or(why, api.NewReason(api.ReasonOrdering)))
+	status = explained(status, cmp.Or(why, reason.New(reason.Ordering)))
 	if why != "" && a.providerOf(h.Host) != nil && a.allowedProvider(snapshot, h) == nil {
-		status.Message += ". Also, " + wording.Reason(api.NewReason(api.ReasonDNSNotAllowed, api.NamespaceOf(h.Job)))
+		status.Message += ". Also, " + wording.Reason(reason.New(reason.DNSNotAllowed, api.NamespaceOf(h.Job)))
 	}
 	return status
 }
 
 func explained(status *api.CertificateStatus, why api.Reason) *api.CertificateStatus {
-	if parts := api.ReasonParts(why); len(parts) > 0 {
+	if parts := reason.Parts(why); len(parts) > 0 {
 		status.Code, status.Message = parts[0].Code, wording.Reason(why)
 	}
 	return status

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -43,8 +44,8 @@ func (b *builder) markEvents(snapshot *fsm.Snapshot, job string) {
 	for _, e := range snapshot.Timeline(job) {
 		view := wording.Event(e, snapshot.Text(), snapshot.NodeName)
 		ended := e.Type == api.EventRestarted || e.Type == api.EventFailed
-		if ended && api.HasReason(e.Detail, api.ReasonCheckRestart, api.ReasonMaxRun) ||
-			e.Type == api.EventKilled && api.HasReason(e.Detail, api.ReasonKillTimeout) {
+		if ended && reason.Has(e.Detail, reason.CheckRestart, reason.MaxRun) ||
+			e.Type == api.EventKilled && reason.Has(e.Detail, reason.KillTimeout) {
 			b.mark(view.At, api.MarkKill, e.Task, view.Text)
 		}
 	}

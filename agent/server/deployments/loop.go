@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/deployment"
@@ -151,7 +152,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 		return j, nil
 	}
 	return j, &deployment.Step{ID: row.ID, Seen: row.ModifyIndex, To: v.Step, Task: v.Task,
-		Reason: api.JoinReasons(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
+		Reason: reason.Join(transitionReason(s, &v), v.Advice), Healthy: v.Healthy, Tasks: v.Tasks}
 }
 
 // Assess calls rollout.Assess for an active deployment.
@@ -175,8 +176,8 @@ func unplacedByOutage(s *fsm.Snapshot, job string) bool {
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
-			cause := api.WithoutReason(a.Message, api.ReasonRestart) // "restart in 8s" would stay there forever
-			return api.NewReason(api.ReasonAbout, v.Reason, api.LimitReason(cause, maxQuoted))
+			cause := reason.Without(a.Message, reason.Restart) // "restart in 8s" would stay there forever
+			return reason.New(reason.About, v.Reason, reason.Limit(cause, maxQuoted))
 		}
 	}
 	return v.Reason

@@ -8,6 +8,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -123,7 +124,7 @@ func TestMissingImage(t *testing.T) {
 		for row := range r.Machine.Snapshot().JobRows("web") {
 			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{
 				{ID: row.ID, Seq: row.Seq + 1, Restarts: row.Restarts + 1, Failure: f,
-					Message: api.NewReason(api.ReasonStartFailed, "image web:9 not found")}}}}})
+					Message: reason.New(reason.StartFailed, "image web:9 not found")}}}}})
 		}
 	}
 	r.at = r.at.Add(time.Second)

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -42,7 +43,7 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 		now := Assess(s, d, time.Now())
 		v.Tasks = now.Tasks
 		if now.Step == api.StepSucceed && len(watchedTasks(s, d)) > 0 {
-			now.Reason = api.JoinReasons(now.Reason, api.NewReason(api.ReasonAwaitRequests))
+			now.Reason = reason.Join(now.Reason, reason.New(reason.AwaitRequests))
 		}
 		v.Reason = wording.Reason(now.Reason)
 		v.Deadline = now.Deadline

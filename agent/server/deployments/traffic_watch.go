@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/fsm/deployment"
 	"cube/internal/lib/signal"
@@ -203,7 +204,7 @@ func unprovenReason(s *fsm.Snapshot, d *api.Deployment, task string, all, next [
 	if !rollout.Compare(good, next).Suspect() || !stillFails(next) {
 		return ""
 	}
-	return api.NewReason(api.ReasonStillFailing, task, stable.Version)
+	return reason.New(reason.StillFailing, task, stable.Version)
 }
 
 // stillFails reports whether a request has failed in the last seconds, or among the last few.

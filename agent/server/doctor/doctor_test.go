@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 )
 
@@ -114,7 +115,7 @@ func faults() []fault {
 		}},
 		{"warning route shop.test", "HTTPS works until 2030-01-04", "'cube route'", func(c cluster) {
 			p, _ := wording.CertificateProblem("shop.test",
-				&api.CertificateStatus{Code: api.ReasonCertificateExpiring, NotAfter: now().Add(3 * day)}, now())
+				&api.CertificateStatus{Code: reason.CertificateExpiring, NotAfter: now().Add(3 * day)}, now())
 			c.problem(p)
 		}},
 		{"warning no-response n1", "timeout", "'journalctl -u cube'", func(c cluster) {

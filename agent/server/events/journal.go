@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/signal"
@@ -316,5 +317,5 @@ func seesEvent(p *api.Permissions, e *api.Event) bool {
 		return p.Sees(e.Job)
 	}
 	return e.Type.Topic() == api.TopicNode &&
-		!api.HasReason(e.Detail, api.ReasonVolumeAdded, api.ReasonVolumeChanged, api.ReasonVolumeRemoved)
+		!reason.Has(e.Detail, reason.VolumeAdded, reason.VolumeChanged, reason.VolumeRemoved)
 }

@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -134,7 +135,7 @@ func (s *Service) CheckCertificates(jobs []*api.Job) error {
 			if why := certificates.Unusable(s.replica.Snapshot(), key, name, claim.Host, s.replica.Time()); why != "" {
 				path := []string{fmt.Sprintf("task %q", claim.Task), claim.Block, "tls"}
 				message := wording.Reason(why)
-				if api.HasReason(why, api.ReasonCertificateUnknown) {
+				if reason.Has(why, reason.CertificateUnknown) {
 					message += ". To use an automatic certificate (the default), remove the tls setting"
 				}
 				return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: errors.New(message)})
@@ -197,7 +198,7 @@ func (s *Service) CertificateMetrics() (m CertificateMetrics) {
 		if !c.NotAfter.IsZero() && (m.FirstExpiry.IsZero() || c.NotAfter.Before(m.FirstExpiry)) {
 			m.FirstExpiry = c.NotAfter
 		}
-		if !c.Since.IsZero() || c.Code == api.ReasonWaitingForEdge {
+		if !c.Since.IsZero() || c.Code == reason.WaitingForEdge {
 			m.Pending++
 		}
 	}

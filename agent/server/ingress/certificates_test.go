@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/certificates/certtest"
 	"cube/agent/server/ingress"
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
@@ -162,7 +163,7 @@ func TestNoOrderWithoutEdge(t *testing.T) {
 		if p := m.Snapshot().ACMEHost("b.test").Progress; !p.Since.IsZero() {
 			t.Errorf("the leader made an attempt: %+v", p)
 		}
-		m.As("root").Expect(200, string(api.ReasonWaitingForEdge), "GET /v1/routes", "")
+		m.As("root").Expect(200, string(reason.WaitingForEdge), "GET /v1/routes", "")
 		if got := m.Ingress.CertificateMetrics(); got.Pending != 1 || !got.FirstExpiry.Equal(expiry) {
 			t.Errorf("got the metrics %+v, want one pending host and an expiry at %s", got, expiry)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"cube/agent/server/jobs"
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/lib/rpc"
@@ -38,7 +39,7 @@ func startHealthy(w cubetest.Tenants, j *api.Job, crashing ...uint32) {
 		s := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
 		if slices.Contains(crashing, row.Slot) {
 			s = api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePreparing, Restarts: 2,
-				Failure: api.FailureOOM, Message: api.TextReason("out of memory")}
+				Failure: api.FailureOOM, Message: reason.FromText("out of memory")}
 		}
 		r.Statuses = append(r.Statuses, s)
 	}

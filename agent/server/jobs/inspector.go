@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/deployments"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/scheduler"
@@ -212,7 +213,7 @@ func (in *inspector) unplaced(j *api.Job) *api.Explanation {
 		return nil
 	}
 	at := slices.IndexFunc(e.Explanations, func(x api.Explanation) bool {
-		return x.NoNodeFits() || x.GaveUp || api.HasReason(x.Note, api.ReasonNoNodes)
+		return x.NoNodeFits() || x.GaveUp || reason.Has(x.Note, reason.NoNodes)
 	})
 	if at < 0 && in.now.Sub(e.At) >= normalWait {
 		at = slices.IndexFunc(e.Explanations, func(x api.Explanation) bool { return x.Note != "" })
@@ -245,8 +246,8 @@ func (in *inspector) deploymentNeedsUser(j *api.Job, summary *api.JobSummary) bo
 		return true
 	}
 	hasCanaries := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return d.Unpromoted(t.Name) })
-	return hasCanaries && d.Status.Active() && api.HasReason(
-		deployments.Assess(in.Snapshot, d, in.now).Reason, api.ReasonAwaitPromotion)
+	return hasCanaries && d.Status.Active() && reason.Has(
+		deployments.Assess(in.Snapshot, d, in.now).Reason, reason.AwaitPromotion)
 }
 
 // OwnedProblem is a problem that is only shown to callers who can see the affected job or instance.

@@ -6,6 +6,7 @@ import (
 
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/launch"
@@ -68,20 +69,20 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 	for i, j := range jobs {
 		pending := j.PendingReleases(snapshot.Versions(j.Name))
 		if j.Launches() && len(j.Holds) > 0 { // Its forecast has no tasks.
-			f.Jobs[i].RawMessage = api.JoinReasons(f.Jobs[i].RawMessage,
-				api.NewReason(api.ReasonLaunchWillWait, j.Holds[0].Step(j.Name)))
+			f.Jobs[i].RawMessage = reason.Join(f.Jobs[i].RawMessage,
+				reason.New(reason.LaunchWillWait, j.Holds[0].Step(j.Name)))
 		}
 		for k := range f.Jobs[i].Tasks {
 			task := &f.Jobs[i].Tasks[k]
 			if !slices.Contains(pending, task.Task) {
 				if step := j.HeldBy(task.Task); step != "" {
-					task.RawRelease = api.NewReason(api.ReasonReleaseWillHold, step)
+					task.RawRelease = reason.New(reason.ReleaseWillHold, step)
 				}
 				continue
 			}
-			task.RawRelease = api.NewReason(api.ReasonReleaseWillRun)
+			task.RawRelease = reason.New(reason.ReleaseWillRun)
 			if task.Replace+task.InPlace+task.Keep > 0 {
-				task.RawRelease = api.JoinReasons(task.RawRelease, singleWriterNote(j.Task(task.Task)))
+				task.RawRelease = reason.Join(task.RawRelease, singleWriterNote(j.Task(task.Task)))
 			}
 		}
 	}
@@ -92,9 +93,9 @@ func singleWriterNote(t *api.Task) (note api.Reason) {
 		switch {
 		case v.Access != api.AccessSingleWriter:
 		case slices.Contains(t.Release.Volumes, v.Name):
-			return api.NewReason(api.ReasonReleaseWillStop, v.Name)
+			return reason.New(reason.ReleaseWillStop, v.Name)
 		case note == "":
-			note = api.NewReason(api.ReasonReleaseReadOnly, v.Name)
+			note = reason.New(reason.ReleaseReadOnly, v.Name)
 		}
 	}
 	return note

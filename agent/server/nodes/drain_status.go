@@ -7,6 +7,7 @@ import (
 
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -60,7 +61,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
 	case volumes != "":
-		i.Waits = wording.Reason(api.NewReason(api.ReasonBound, i.Name, volumes, n.Name))
+		i.Waits = wording.Reason(reason.New(reason.Bound, i.Name, volumes, n.Name))
 		i.Stuck = true
 	default:
 		i.Waits, i.Stuck = unplacedReason(s, row)
@@ -97,7 +98,7 @@ func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck
 			return wording.Reason(x.Note), true
 		}
 	}
-	if e.Message == "" || api.HasReason(e.Message, api.ReasonDraining) {
+	if e.Message == "" || reason.Has(e.Message, reason.Draining) {
 		return "waiting for other instances of " + row.Job + " to move first", false
 	}
 	return wording.Reason(e.Message), false

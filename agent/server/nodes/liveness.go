@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/members"
 	"cube/agent/server/sessions"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -114,21 +115,21 @@ type GracePeriods struct {
 // deadline returns the time at which a node will be marked as down, and the reason. ok is false while the node is
 // connected: gossip alone never causes a node to be marked as down.
 func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus,
-	silentServer bool) (at time.Time, reason api.Reason, ok bool) {
+	silentServer bool) (at time.Time, why api.Reason, ok bool) {
 	switch {
 	case c.Connected:
 		return time.Time{}, "", false
 	// An agent that left gracefully may be restarting, so it gets more time.
 	case c.Observed && gossip == api.MemberFailed:
-		return c.Since.Add(g.Node), api.NewReason(api.ReasonAgentFailed), true
+		return c.Since.Add(g.Node), reason.New(reason.AgentFailed), true
 	// Nobody sees a session end if its server fails too. That server's other nodes need time to find a new one, but
 	// the node in the same agent has failed with it.
 	case silentServer && gossip == api.MemberFailed:
 		grace := min(max(g.Node, sessions.ServerTimeout), g.Disconnect)
-		return c.Since.Add(grace), api.NewReason(api.ReasonAgentFailed), true
+		return c.Since.Add(grace), reason.New(reason.AgentFailed), true
 	case c.Observed:
-		return c.Since.Add(g.Disconnect), api.NewReason(api.ReasonConnectionLost, g.Disconnect), true
+		return c.Since.Add(g.Disconnect), reason.New(reason.ConnectionLost, g.Disconnect), true
 	default:
-		return c.Since.Add(g.Disconnect), api.NewReason(api.ReasonNoConnection, g.Disconnect), true
+		return c.Since.Add(g.Disconnect), reason.New(reason.NoConnection, g.Disconnect), true
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/scheduler"
@@ -154,7 +155,7 @@ func (s *Loop) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 			continue
 		}
 		s.Logger.Warn("the job's plans were rejected repeatedly", "job", j.Job, "plans", e.Rejections)
-		j.Message = api.JoinReasons(j.Message,
-			api.NewReason(api.ReasonPlansRejected, e.Rejections, retryDelay(e.Rejections+1)))
+		j.Message = reason.Join(j.Message,
+			reason.New(reason.PlansRejected, e.Rejections, retryDelay(e.Rejections+1)))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -28,7 +29,7 @@ func Allocation(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 
 // partOf returns the name of the sidecar or hook that r refers to, or "" for the main instance.
 func partOf(r api.Reason) string {
-	if parts := api.ReasonParts(r); len(parts) > 0 && parts[0].Code == api.ReasonHook && len(parts[0].Args) > 1 {
+	if parts := reason.Parts(r); len(parts) > 0 && parts[0].Code == reason.Hook && len(parts[0].Args) > 1 {
 		return parts[0].Args[1]
 	}
 	return ""

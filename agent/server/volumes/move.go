@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
 )
@@ -124,7 +125,7 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 		return nil, err
 	}
 	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,
-		Failure: api.NewReason(api.ReasonVolumeCancelled, cmp.Or(w.Who, "unknown"))}
+		Failure: reason.New(reason.VolumeCancelled, cmp.Or(w.Who, "unknown"))}
 	if _, err := s.replica.Apply(cancel, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"cube/agent/server/loop"
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -68,7 +69,7 @@ func (v *moveLoop) drive(ctx context.Context, id string) {
 		}
 		temporary := api.CodeOf(err) != api.CodeConflict && api.CodeOf(err) != api.CodeNotFound
 		if m.Undecided() && (!temporary || failures >= copyAttempts) {
-			v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: api.TextReason(err.Error())})
+			v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: reason.FromText(err.Error())})
 		}
 	}
 }
@@ -125,10 +126,10 @@ func (v *moveLoop) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 // lostNode returns a failure reason if the source or destination node is down or has been removed.
 func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 	if n := s.Node(m.From); m.Backup == nil && (n == nil || n.Status == api.NodeDown) {
-		return api.NewReason(api.ReasonVolumeNodeLost, m.FromName)
+		return reason.New(reason.VolumeNodeLost, m.FromName)
 	}
 	if n := s.Node(m.To); n == nil || n.Status == api.NodeDown {
-		return api.NewReason(api.ReasonVolumeNodeLost, m.ToName)
+		return reason.New(reason.VolumeNodeLost, m.ToName)
 	}
 	return ""
 }

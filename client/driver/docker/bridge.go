@@ -57,7 +57,7 @@ func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, e
 	if _, ok := errors.AsType[*driver.StartError](err); ok || err == nil {
 		return e, d.withPortHolder(ctx, c, err)
 	}
-	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.reason(err))).err
+	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.errorText(err))).err
 }
 
 func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, error) {
@@ -231,7 +231,7 @@ func (d *Driver) releaseNetworks() {
 		}
 		cancel()
 		if err != nil && !isNotFound(err) {
-			d.log.Warn("failed to remove Docker network", "network", name, "error", d.reason(err))
+			d.log.Warn("failed to remove Docker network", "network", name, "error", d.errorText(err))
 		}
 	}
 }

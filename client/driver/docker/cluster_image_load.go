@@ -81,15 +81,15 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 			d.log.Warn("failed to download image, retrying", "image", l.title, "error", downloadErr)
 		case engineErr != nil && skip > 0:
 			d.log.Warn("Docker rejected the image without its base layers; loading the whole image", "image", l.title,
-				"error", d.reason(engineErr))
+				"error", d.errorText(engineErr))
 			skip = 0
 		case engineErr != nil && !repeated && hasText(engineErr, "content digest"):
 			// containerd keeps the bytes of an interrupted layer and resumes from there, even if they were corrupt. It
 			// then can't find the layer under its digest, but the failure has cleared those bytes.
-			d.log.Warn("Docker failed to store a layer, retrying", "image", l.title, "error", d.reason(engineErr))
+			d.log.Warn("Docker failed to store a layer, retrying", "image", l.title, "error", d.errorText(engineErr))
 			repeated = true
 		case engineErr != nil:
-			return errors.New(d.reason(engineErr))
+			return errors.New(d.errorText(engineErr))
 		default:
 			d.log.Info("loaded image", "image", l.title, "layers", len(l.manifest.Layers), "reused", skip,
 				"bytes", l.received)
@@ -104,7 +104,7 @@ func (d *Driver) discardImage(ctx context.Context, name string) {
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	if _, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{}); err != nil && !isNotFound(err) {
-		d.log.Warn("failed to remove incomplete image", "image", name, "error", d.reason(err))
+		d.log.Warn("failed to remove incomplete image", "image", name, "error", d.errorText(err))
 	}
 }
 

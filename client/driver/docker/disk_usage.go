@@ -27,7 +27,7 @@ func (d *Driver) DataDir(ctx context.Context) (string, error) {
 	defer cancel()
 	info, err := d.engine.Info(ctx)
 	if err != nil {
-		return "", fmt.Errorf("failed to get Docker system info: %s", d.reason(err))
+		return "", fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
 	}
 	return info.DockerRootDir, nil
 }
@@ -48,7 +48,7 @@ func (d *Driver) DiskUse(ctx context.Context) (driver.DiskUse, error) {
 	defer cancel()
 	list, err := d.engine.ContainerList(ctx, container.ListOptions{All: true, Size: true, Filters: d.ownFilters()})
 	if err != nil {
-		return use, fmt.Errorf("failed to list containers: %s", d.reason(err))
+		return use, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
 	for _, c := range list {
 		if h, ok := d.handle(c.ID, c.Labels); ok {

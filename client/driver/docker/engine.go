@@ -104,21 +104,21 @@ func unreachable(host string, err error) string {
 	case hasText(err, "no such file or directory"), hasText(err, "Is the docker daemon running"):
 		return unreachable(host, fs.ErrNotExist)
 	}
-	return fmt.Sprintf("cannot connect to Docker at %s: %s", where, reason(err))
+	return fmt.Sprintf("cannot connect to Docker at %s: %s", where, errorText(err))
 }
 
 func hasText(err error, words string) bool { return strings.Contains(err.Error(), words) }
 
-// reason returns a one-line description of a failed Docker API call.
-func (d *Driver) reason(err error) string {
+// errorText returns a one-line description of a failed Docker API call.
+func (d *Driver) errorText(err error) string {
 	if client.IsErrConnectionFailed(err) {
 		return unreachable(d.engine.DaemonHost(), err)
 	}
-	return reason(err)
+	return errorText(err)
 }
 
-// reason returns Docker's error message as a single line, with the wrapping prefixes removed.
-func reason(err error) string {
+// errorText returns Docker's error message as a single line, with the wrapping prefixes removed.
+func errorText(err error) string {
 	var request *url.Error
 	if errors.As(err, &request) {
 		err = request.Err // the API URL is of no use to users

@@ -25,7 +25,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	}
 	info, err := d.engine.Info(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("failed to get Docker system info: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
 	}
 	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver, RuncVersion: d.runcVersion(ctx)}
 	// Other engines, such as Podman, have much lower version numbers and don't fill in these fields like Docker does.

@@ -66,7 +66,7 @@ func TestReason(t *testing.T) {
 		"OCI runtime create failed: container_linux.go:380: starting container process caused: " +
 			`exec: "/x": stat /x: no such file or directory: unknown`: `"/x": stat /x: no such file or directory`,
 	} {
-		if got := reason(errors.New(in)); got != want {
+		if got := errorText(errors.New(in)); got != want {
 			t.Errorf("%q becomes %q, want %q", in, got, want)
 		}
 	}

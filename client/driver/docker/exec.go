@@ -82,7 +82,7 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 	case isNotFound(err), errdefs.IsConflict(err):
 		return d.notRunning(h)
 	}
-	return fmt.Errorf("failed to run command in container %.12s: %s", h.Data, d.reason(err))
+	return fmt.Errorf("failed to run command in container %.12s: %s", h.Data, d.errorText(err))
 }
 
 // startExec starts the command and hijacks the connection for its input and output. We avoid the SDK's
@@ -286,7 +286,7 @@ func (x *execution) code(ctx context.Context) (int, error) {
 			return -1, errors.Join(ctx.Err(), x.signal(syscall.SIGKILL))
 		}
 		return -1, fmt.Errorf("failed to get exit code for command in container %.12s: %s",
-			x.container, x.d.reason(err))
+			x.container, x.d.errorText(err))
 	}
 	if text := x.stdout.text(); text != "" {
 		if i.Pid == 0 && i.ExitCode >= driver.ExecNotRunnable {
@@ -308,7 +308,7 @@ func (x *execution) notStarted(text string) (int, error) {
 		}
 	}
 	name := strings.Join(x.r.Command[:min(1, len(x.r.Command))], "")
-	return code, api.Errorf(api.CodeInvalid, "failed to run %s: %s", name, reason(errors.New(text)))
+	return code, api.Errorf(api.CodeInvalid, "failed to run %s: %s", name, errorText(errors.New(text)))
 }
 
 func (x *execution) inspect(ctx context.Context) (container.ExecInspect, error) {

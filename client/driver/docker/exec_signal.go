@@ -26,7 +26,7 @@ func (x *execution) signal(n syscall.Signal) error {
 		case isNotFound(err):
 			return nil
 		case err != nil:
-			return fmt.Errorf("the command may still be running in container %.12s: %s", x.container, x.d.reason(err))
+			return fmt.Errorf("the command may still be running in container %.12s: %s", x.container, x.d.errorText(err))
 		case !i.Running:
 			return nil
 		case i.Pid > 0:

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"golang.org/x/sys/unix"
 
-	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -51,7 +51,7 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 		x.Interrupted = stopped && x.Code == 0
 		if (stopped || err != nil) && d.isShuttingDown(ctx) {
 			x.Interrupted = x.Code == 0
-			x.KilledBy = api.ReasonEngineStopped
+			x.KilledBy = reason.EngineStopped
 		}
 		return x, err
 	}
@@ -61,10 +61,10 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	case err != nil || all >= eventHistorySize: // the container's events may simply have been evicted
 	case x.Code != exitUnknown:
 		x.Interrupted = x.Code == 0
-		x.KilledBy = api.ReasonEngineStopped
+		x.KilledBy = reason.EngineStopped
 	default:
 		x.OOM = false
-		x.KilledBy = api.ReasonEngineDied
+		x.KilledBy = reason.EngineDied
 	}
 	return x, err
 }

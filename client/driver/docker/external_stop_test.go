@@ -10,7 +10,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/events"
 
-	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -61,7 +61,7 @@ func TestExplainExit(t *testing.T) {
 		flag bool
 		past past
 		oom  bool
-		by   api.ReasonCode
+		by   reason.Code
 	}{
 		"out of memory":                   {137, true, past{ago(1, events.ActionOOM), die}, true, ""},
 		"the flag is late":                {137, false, past{die, ago(0, events.ActionOOM)}, true, ""},
@@ -71,8 +71,8 @@ func TestExplainExit(t *testing.T) {
 		"docker kill right after a worker": {137, true, past{ago(2, events.ActionOOM), ago(1, events.ActionKill), die},
 			false, ""},
 		"the program exits with 255": {255, false, past{die}, false, ""},
-		"a reboot":                   {143, false, nil, false, api.ReasonEngineStopped},
-		"power loss":                 {255, true, nil, false, api.ReasonEngineDied},
+		"a reboot":                   {143, false, nil, false, reason.EngineStopped},
+		"power loss":                 {255, true, nil, false, reason.EngineDied},
 	} {
 		d, err := newDriver(Config{Owner: driver.Owner{ClusterID: "c", NodeID: "n"}, DataDir: t.TempDir()},
 			eventHistory{past: c.past})

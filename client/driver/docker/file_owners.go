@@ -31,11 +31,11 @@ func (d *Driver) setFileOwners(ctx context.Context, c *driver.Config, id string)
 	}
 	created, err := d.inspect(ctx, id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.errorText(err))).err
 	}
 	known, err := d.readAccounts(ctx, created.Image, d.name(c.Key)+"-accounts")
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to read the users of %s: %s", c.Image, d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to read the users of %s: %s", c.Image, d.errorText(err))).err
 	}
 	for _, f := range c.Files {
 		uid, gid, err := known.resolve(cmp.Or(f.Owner, created.Config.User, "0"))

@@ -81,7 +81,7 @@ func (d *Driver) imageVolumes(ctx context.Context) (map[api.ID][]*volume.Volume,
 	defer cancel()
 	list, err := d.engine.VolumeList(ctx, volume.ListOptions{Filters: d.ownFilters()})
 	if err != nil {
-		return nil, fmt.Errorf("failed to list volumes: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to list volumes: %s", d.errorText(err))
 	}
 	slices.SortFunc(list.Volumes, func(a, b *volume.Volume) int {
 		return strings.Compare(a.Labels[labelPart], b.Labels[labelPart])
@@ -112,7 +112,7 @@ func (d *Driver) RemoveImageVolumes(ctx context.Context, allocations []api.ID) e
 		for _, v := range all[id] {
 			call, cancel := d.withTimeout(ctx)
 			if e := d.engine.VolumeRemove(call, v.Name, false); e != nil && !isNotFound(e) {
-				err = errors.Join(err, fmt.Errorf("failed to remove volume %s: %s", v.Name, d.reason(e)))
+				err = errors.Join(err, fmt.Errorf("failed to remove volume %s: %s", v.Name, d.errorText(e)))
 			}
 			cancel()
 		}

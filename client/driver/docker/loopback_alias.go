@@ -55,7 +55,7 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 // can't publish ports on their own networks. Most tasks work without the alias.
 func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
 	d.log.Warn("containers cannot reach ports on this node: set -bind to a non-loopback address",
-		"container", d.name(c.Key), "error", d.reason(cause))
+		"container", d.name(c.Key), "error", d.errorText(cause))
 	plain := *c
 	plain.Alias = ""
 	return &plain
@@ -70,7 +70,7 @@ func (d *Driver) restoreAlias(ctx context.Context, containers []container.Summar
 				continue
 			}
 			if err := d.ensureAlias(ctx, p.IP); err != nil {
-				d.log.Warn("failed to restore Docker network", "network", aliasNetwork(p.IP), "error", d.reason(err))
+				d.log.Warn("failed to restore Docker network", "network", aliasNetwork(p.IP), "error", d.errorText(err))
 			}
 			return
 		}

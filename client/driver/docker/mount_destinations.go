@@ -31,7 +31,7 @@ var errBadDestination = errors.New("choose another destination")
 func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id string) error {
 	created, err := d.inspect(ctx, id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.errorText(err))).err
 	}
 	sources := map[string]string{}
 	for _, m := range created.Mounts {
@@ -50,7 +50,7 @@ func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id str
 	case errors.Is(err, errBadDestination):
 		return startFailed(true, err).err
 	case err != nil:
-		return startFailed(false, fmt.Errorf("failed to check the mount points: %s", d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to check the mount points: %s", d.errorText(err))).err
 	}
 	return nil
 }

@@ -36,5 +36,5 @@ func (d *Driver) setPaused(ctx context.Context, h driver.Handle, paused bool) er
 	if isNotFound(err) || err == nil && (!now.State.Running || now.State.Paused == paused) {
 		return nil
 	}
-	return errors.New(d.reason(refused))
+	return errors.New(d.errorText(refused))
 }

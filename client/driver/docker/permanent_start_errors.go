@@ -14,7 +14,7 @@ import (
 
 // startError classifies a failed container start based on Docker's error message.
 func (d *Driver) startError(c *driver.Config, err error) error {
-	text, network := d.reason(err), isNetworkError(err)
+	text, network := d.errorText(err), isNetworkError(err)
 	if network && (hasText(err, "address already in use") || hasText(err, "port is already allocated")) {
 		port := takenPort(c, text)
 		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,

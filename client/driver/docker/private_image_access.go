@@ -45,7 +45,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		i, err = d.inspectImage(ctx, name)
 	}
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
 	}
 	canonical := api.CanonicalImage(name)
 	switch {
@@ -64,7 +64,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 		}
 		// A successful pull would not prove access, because Docker can serve the image from its cache.
 		if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
-			return withLoginHint(c, name, pullError(name, err, d.reason(err)))
+			return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
 		}
 	}
 	d.pulled.markPublic(i.ID, canonical)

@@ -97,7 +97,7 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 			"check that the registry %s is reachable from this node", api.ShortImage(name), d.pull,
 			reference.Domain(named))).err
 	}
-	return withLoginHint(c, name, pullError(name, err, d.reason(err)))
+	return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
 }
 
 // receive reads Docker's progress messages until the pull completes. It calls onProgress for every message, passing the

@@ -166,7 +166,7 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	}
 	i, err := d.engine.ContainerInspect(ctx, r.id)
 	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to get container start time: %s", d.reason(err))).err
+		return startFailed(false, fmt.Errorf("failed to get container start time: %s", d.errorText(err))).err
 	}
 	r.at = parseTime(i.State.StartedAt)
 	select {
@@ -206,7 +206,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *en
 		default:
 			permanent := errdefs.IsInvalidArgument(err) || isNotFound(err)
 			return startFailed(permanent,
-				fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.reason(err)))
+				fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.errorText(err)))
 		}
 	}
 	return startFailed(false, fmt.Errorf(
@@ -249,7 +249,7 @@ func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r st
 		return startResult{}, false
 	}
 	if err != nil {
-		err = fmt.Errorf("failed to inspect existing container %s: %s", name, d.reason(err))
+		err = fmt.Errorf("failed to inspect existing container %s: %s", name, d.errorText(err))
 		return startFailed(false, err), true
 	}
 	want := d.labels(c, &options{})
@@ -290,7 +290,7 @@ func (d *Driver) removeContainer(ctx context.Context, id string, force bool) err
 	case errdefs.IsConflict(err) && strings.Contains(err.Error(), "already in progress"):
 		return d.await(callCtx, id, container.WaitConditionRemoved)
 	}
-	return fmt.Errorf("failed to remove container %.12s: %w", id, errors.New(d.reason(err)))
+	return fmt.Errorf("failed to remove container %.12s: %w", id, errors.New(d.errorText(err)))
 }
 
 // parseTime parses one of the engine's timestamps. The engine's value for "never" becomes the zero time.

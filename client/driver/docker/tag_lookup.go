@@ -25,7 +25,7 @@ func (d *Driver) ResolveTag(ctx context.Context, q api.TagQuery, logIn bool) (st
 	}
 	local, err := d.inspectImage(ctx, q.Image)
 	if err != nil && !isNotFound(err) {
-		return "", fmt.Errorf("failed to inspect image %s: %s", q.Image, d.reason(err))
+		return "", fmt.Errorf("failed to inspect image %s: %s", q.Image, d.errorText(err))
 	}
 	onNode := err == nil && !q.Pinned
 	// A stranger may own the same name on Docker Hub, and must not replace what was built here.
@@ -59,7 +59,7 @@ func (d *Driver) registryDigest(ctx context.Context, name string, logIn bool) (s
 	case ctx.Err() != nil:
 		return "", fmt.Errorf("registry %s did not respond in time", reference.Domain(named))
 	}
-	return "", pullError(name, err, d.reason(err))
+	return "", pullError(name, err, d.errorText(err))
 }
 
 // ImageCopies implements driver.TagResolver.
@@ -70,7 +70,7 @@ func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []ap
 	running, err := d.engine.ContainerList(ctx, container.ListOptions{Filters: filters.NewArgs(
 		filters.Arg("label", labelNode+"="+d.owner.NodeID), filters.Arg("label", labelJob+"="+use.Job))})
 	if err != nil {
-		return nil, fmt.Errorf("failed to list containers: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
 	names := []string{use.Image}
 	for _, c := range running {
@@ -89,7 +89,7 @@ func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []ap
 			copies = append(copies, api.ImageCopy{Image: use.Image, ID: i.ID, Content: fmt.Sprintf("%x", content),
 				Digests: digestsOf(i, use.Image), Running: slices.ContainsFunc(running, runs)})
 		case !isNotFound(err):
-			return nil, fmt.Errorf("failed to inspect image %s: %s", name, d.reason(err))
+			return nil, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))
 		case name != use.Image: // The containerd image store may forget an image that lost its tag.
 			copies = append(copies, api.ImageCopy{Image: use.Image, ID: name, Content: name, Running: true})
 		}

@@ -24,7 +24,7 @@ func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) 
 	defer cancel()
 	all, err := d.imageSummaries(ctx, image.ListOptions{All: true})
 	if err != nil {
-		return nil, fmt.Errorf("failed to list images: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to list images: %s", d.errorText(err))
 	}
 	images := map[string]imageNames{}
 	for _, i := range all {
@@ -87,7 +87,7 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	defer cancel()
 	containers, err := d.engine.ContainerList(ctx, container.ListOptions{All: true})
 	if err != nil {
-		return nil, fmt.Errorf("failed to list containers: %s", d.reason(err))
+		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
 	used, shared := map[string]bool{}, map[string]bool{}
 	for _, c := range containers {
@@ -130,7 +130,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	}
 	i, err := d.inspectImage(ctx, id)
 	if err != nil {
-		return fmt.Errorf("failed to inspect image: %s", d.reason(err))
+		return fmt.Errorf("failed to inspect image: %s", d.errorText(err))
 	}
 	var names []string
 	if len(i.RepoTags) > 1 || len(i.RepoDigests) > 1 {
@@ -144,7 +144,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 		if err != nil && hasText(err, "dependent child images") {
 			return nil // Keep the image because another image is built on top of it.
 		} else if err != nil && !isNotFound(err) {
-			return fmt.Errorf("failed to remove %s: %s", name, d.reason(err))
+			return fmt.Errorf("failed to remove %s: %s", name, d.errorText(err))
 		}
 	}
 	d.pulled.forget(id)

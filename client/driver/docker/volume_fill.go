@@ -53,7 +53,7 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 		}
 		if err != nil {
 			unlock()
-			return nil, startFailed(false, fmt.Errorf("failed to fill volume %s: %s", v.Name, d.reason(err))).err
+			return nil, startFailed(false, fmt.Errorf("failed to fill volume %s: %s", v.Name, d.errorText(err))).err
 		}
 	}
 	return unlock, nil

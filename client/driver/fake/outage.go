@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 )
 
@@ -18,7 +18,7 @@ func (e *Engine) Crash() {
 	for _, o := range e.owners {
 		for _, i := range o.instances {
 			if i.exit == nil {
-				e.end(i, driver.Exit{Code: 255, KilledBy: api.ReasonEngineDied}) // Recover reports the exit.
+				e.end(i, driver.Exit{Code: 255, KilledBy: reason.EngineDied}) // Recover reports the exit.
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
 	"cube/internal/lib/dirtree"
@@ -186,7 +186,7 @@ func (d *Driver) exitOf(dir string, s *Run) (*driver.Exit, error) {
 		left.remove() // This fails if processes are still exiting, in which case Driver.Remove deletes the group later.
 	} else {
 		x.Message = ""
-		x.KilledBy = api.ReasonRebooted
+		x.KilledBy = reason.Rebooted
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {

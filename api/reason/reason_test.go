@@ -1,4 +1,4 @@
-package api
+package reason
 
 import (
 	"strings"
@@ -7,10 +7,10 @@ import (
 )
 
 func TestReasonParts(t *testing.T) {
-	exit := NewReason("exit", 3)
-	r := JoinReasons(NewReason("part", "proxy", exit), NewReason("restart", 2, 10*time.Second),
-		NewReason("said", "a\nb\x1fc "))
-	parts := ReasonParts(r)
+	exit := New("exit", 3)
+	r := Join(New("part", "proxy", exit), New("restart", 2, 10*time.Second),
+		New("said", "a\nb\x1fc "))
+	parts := Parts(r)
 	if len(parts) != 3 {
 		t.Fatalf("%d parts in %q", len(parts), r)
 	}
@@ -23,22 +23,22 @@ func TestReasonParts(t *testing.T) {
 	if got := parts[2].Args[0]; got != "a b c" {
 		t.Errorf("external text is stored as %q", got)
 	}
-	if ReasonParts("") != nil {
+	if Parts("") != nil {
 		t.Error("the zero reason has parts")
 	}
 }
 
 func TestLimitReason(t *testing.T) {
-	long := NewReason("said", strings.Repeat("ä", MaxReasonArg))
-	if n := len(ReasonParts(long)[0].Args[0]); n > MaxReasonArg ||
-		!strings.HasSuffix(ReasonParts(long)[0].Args[0], "...") {
+	long := New("said", strings.Repeat("ä", MaxArg))
+	if n := len(Parts(long)[0].Args[0]); n > MaxArg ||
+		!strings.HasSuffix(Parts(long)[0].Args[0], "...") {
 		t.Errorf("an argument has %d bytes", n)
 	}
-	first := NewReason("first")
-	if got := LimitReason(JoinReasons(first, long), 100); got != first {
+	first := New("first")
+	if got := Limit(Join(first, long), 100); got != first {
 		t.Errorf("limited to %q", got)
 	}
-	if got := LimitReason(long, 100); len(got) > 100 || !strings.HasSuffix(ReasonParts(got)[0].Args[0], "ä...") {
+	if got := Limit(long, 100); len(got) > 100 || !strings.HasSuffix(Parts(got)[0].Args[0], "ä...") {
 		t.Errorf("limited to %q", got)
 	}
 }
@@ -50,7 +50,7 @@ func TestAttackNestedReason(t *testing.T) {
 		r := ""
 		for range 100 {
 			r = code + string(argStart) + escaper.Replace(r) + string(partEnd)
-			if got := LimitReason(Reason(r), MaxStatusMessage); len(got) > MaxStatusMessage {
+			if got := Limit(Reason(r), 512); len(got) > 512 {
 				t.Fatalf("got %d bytes", len(got))
 			}
 		}
