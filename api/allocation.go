@@ -101,11 +101,11 @@ func (f Failure) External() bool {
 func (f Failure) Reason(node string) Reason {
 	switch f {
 	case FailurePortTaken:
-		return reason.New(reason.PortTakenOn, node)
+		return reason.PortTakenOn.New(node)
 	case FailureDisconnect:
-		return reason.New(reason.CutOffOn, node)
+		return reason.CutOffOn.New(node)
 	}
-	return reason.New(reason.FailedOn, node)
+	return reason.FailedOn.New(node)
 }
 
 // AllocationStatus is a client's status update for a single allocation. Seq increases with each update. The servers

@@ -296,9 +296,8 @@ func (t *Task) publishes(label string) bool {
 
 // ListensElsewhere reports whether r says that a check failed because the program listens on the wrong address or port.
 func ListensElsewhere(r Reason) bool {
-	parts := reason.Parts(r)
-	if len(parts) > 0 && parts[0].Code == reason.Check && len(parts[0].Args) > 1 {
-		r, _ = reason.As(parts[0].Args[1])
+	if _, output, ok := reason.Check.Parse(r); ok {
+		r, _ = reason.As(output)
 	}
 	return reason.Has(r, reason.OtherPort, reason.LoopbackOnly)
 }

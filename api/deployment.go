@@ -101,7 +101,7 @@ func (d *Deployment) Change() Reason {
 	case DeploymentCancelled:
 		change = DeploymentReplaced
 	}
-	return reason.New(reason.Deployment, d.Version, change)
+	return reason.Deployment.New(d.Version, string(change))
 }
 
 // OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because

@@ -38,11 +38,10 @@ func (d *Drain) Active() bool { return d != nil && d.Stage != DrainComplete }
 
 // Reason returns the stop reason for instances that the drain evicts.
 func (d *Drain) Reason(node string) Reason {
-	code := reason.NodeDrained
 	if d.Stage == DrainForced {
-		code = reason.DrainForced
+		return reason.DrainForced.New(node, d.By, d.Message)
 	}
-	return reason.New(code, node, d.By, d.Message)
+	return reason.NodeDrained.New(node, d.By, d.Message)
 }
 
 // Limits on a drain's deadline.

@@ -55,25 +55,25 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 	d, enabled := n.Drivers[need.Driver]
 	switch usable := d.Detected && d.Healthy; {
 	case !usable && d.Reason != "":
-		return reason.New(reason.Text, brief.Text(d.Reason, maxNodeText))
+		return reason.Text.New(brief.Text(d.Reason, maxNodeText))
 	case !enabled && TraitsOf(need.Driver).Program:
-		return reason.New(reason.DriverOff, driverSetting(need.Driver), need.Namespace)
+		return reason.DriverOff.New(driverSetting(need.Driver), need.Namespace)
 	case !d.Detected:
-		return reason.New(reason.DriverMissing)
+		return reason.DriverMissing.New()
 	case !usable:
-		return reason.New(reason.DriverUnhealthy, need.Driver)
+		return reason.DriverUnhealthy.New(need.Driver, "")
 	case !n.Access.AllowsDriver(need.Namespace, need.Driver):
-		return reason.New(reason.NamespaceDenied, need.Namespace)
+		return reason.NamespaceDenied.New(need.Namespace)
 	case need.Attribute == AttributeRuntimes && !slices.Contains(n.Access.Runtimes, need.Value):
-		return reason.New(reason.RuntimeDenied, need.Value)
+		return reason.RuntimeDenied.New(need.Value)
 	case need.Attribute == "" || slices.Contains(strings.Split(d.Attributes[need.Attribute], ","), need.Value):
 		return ""
 	case need.Attribute == AttributeRuntimes:
-		return reason.New(reason.RuntimeMissing, need.Value)
+		return reason.RuntimeMissing.New(need.Value)
 	case need.Attribute == AttributeJavaVersions:
-		return reason.New(reason.JavaMissing, need.Value, brief.Text(d.Attributes[need.Attribute], maxNodeText))
+		return reason.JavaMissing.New(need.Value, brief.Text(d.Attributes[need.Attribute], maxNodeText))
 	}
-	return reason.New(reason.KVMMissing)
+	return reason.KVMMissing.New()
 }
 
 // driverSetting returns the key in a node's configuration that enables a driver.

@@ -97,7 +97,7 @@ func (j *Job) Restart(task string, slots []int, version uint64, keepData ...stri
 	case len(j.Tasks) > 1:
 		what = task
 	}
-	return next, reason.New(reason.RestartOf, next.Of, what)
+	return next, reason.RestartOf.New(next.Of, what)
 }
 
 // instances formats the instance names for the given task and slots, listing only the first few.

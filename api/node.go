@@ -136,13 +136,13 @@ func checkReason(name, text string) error {
 func (n *Node) IneligibleReason() Reason {
 	switch {
 	case n.Drain.Active():
-		return reason.New(reason.NodeDraining, n.Drain.By, n.Drain.Message)
+		return reason.NodeDraining.New(n.Drain.By, n.Drain.Message)
 	case !n.Ineligible:
 		return ""
 	case n.Drain != nil:
-		return reason.New(reason.NodeWasDrained, n.Drain.By, n.Drain.Message)
+		return reason.NodeWasDrained.New(n.Drain.By, n.Drain.Message)
 	}
-	return reason.New(reason.NodeIneligible, n.EligibilityBy, n.EligibilityReason)
+	return reason.NodeIneligible.New(n.EligibilityBy, n.EligibilityReason)
 }
 
 // UnreadySince returns the time at which the node stopped accepting new instances. It returns the zero time if the node
@@ -163,35 +163,35 @@ func (n *Node) UnreadySince() (t time.Time) {
 // resources and newly reported problems.
 func (n *Node) Changes(old *Node) Reason {
 	var changes []Reason
-	add := func(code reason.Code, args ...any) { changes = append(changes, reason.New(code, args...)) }
+	add := func(change Reason) { changes = append(changes, change) }
 	for _, v := range n.Volumes {
 		at := slices.IndexFunc(old.Volumes, func(o NodeVolume) bool { return o.Name == v.Name })
 		switch {
 		case at < 0:
-			add(reason.VolumeAdded, v.Name)
+			add(reason.VolumeAdded.New(v.Name))
 		case !old.Volumes[at].Same(v):
-			add(reason.VolumeChanged, v.Name)
+			add(reason.VolumeChanged.New(v.Name))
 		}
 	}
 	for _, v := range old.Volumes {
 		if !slices.ContainsFunc(n.Volumes, func(o NodeVolume) bool { return o.Name == v.Name }) {
-			add(reason.VolumeRemoved, v.Name)
+			add(reason.VolumeRemoved.New(v.Name))
 		}
 	}
 	if !reflect.DeepEqual(n.Devices, old.Devices) {
-		add(reason.DevicesChanged, deviceCount(n.Devices), deviceCount(old.Devices))
+		add(reason.DevicesChanged.New(deviceCount(n.Devices), deviceCount(old.Devices)))
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		switch was, is := old.Drivers[name].Healthy, n.Drivers[name].Healthy; {
 		case is && !was:
-			add(reason.DriverHealthy, name)
+			add(reason.DriverHealthy.New(name))
 		case n.Drivers[name].Fault != "" && !old.Unhealthy(): // EventFault reports this.
 		case was && !is:
-			add(reason.DriverUnhealthy, name, n.Drivers[name].Reason)
+			add(reason.DriverUnhealthy.New(name, n.Drivers[name].Reason))
 		}
 	}
 	if n.Resources != old.Resources {
-		add(reason.ResourcesChanged, n.Resources.CPU, n.Resources.Memory, n.Resources.Disk)
+		add(reason.ResourcesChanged.New(n.Resources.CPU, n.Resources.Memory, n.Resources.Disk))
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Attributes)) { // attributes that end with .trouble describe problems
 		if value := n.Attributes[name]; strings.HasSuffix(name, ".trouble") && value != old.Attributes[name] {

@@ -102,22 +102,22 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
-		return reason.New(reason.VolumeMoving, r.Source)
+		return reason.VolumeMoving.New(r.Source)
 	case slices.Contains(n.ReplacedVolumes, r.Source):
-		return reason.New(reason.VolumeReplaced, r.Source)
+		return reason.VolumeReplaced.New(r.Source)
 	case v == nil && r.Creates():
 	case v == nil:
-		return reason.New(reason.VolumeMissing, r.Source)
+		return reason.VolumeMissing.New(r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):
-		return reason.New(reason.VolumeDenied, r.Source, j.Namespace())
+		return reason.VolumeDenied.New(r.Source, j.Namespace())
 	case v.Made == nil && j.NoHostVolumes:
-		return reason.New(reason.VolumeOnHost, r.Source)
+		return reason.VolumeOnHost.New(r.Source)
 	case v.Emptied:
-		return reason.New(reason.VolumeEmptied, r.Source)
+		return reason.VolumeEmptied.New(r.Source)
 	case v.ReadOnly && !r.Reads():
-		return reason.New(reason.VolumeReadOnly, r.Source)
+		return reason.VolumeReadOnly.New(r.Source)
 	case v.SingleWriter && r.Access == AccessMultiWriter:
-		return reason.New(reason.VolumeOneWriter, r.Source)
+		return reason.VolumeOneWriter.New(r.Source)
 	}
 	return ""
 }

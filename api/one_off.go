@@ -78,7 +78,7 @@ const minConsoleMemory = 6
 
 // ReleaseJob returns the one-off job for t's release step. The caller has to name it and to decide about its volumes.
 func (j *Job) ReleaseJob(t *Task) *Job {
-	return j.oneOffJob(t.releaseTask(), reason.New(reason.ReleaseOf, j.Name, j.Version))
+	return j.oneOffJob(t.releaseTask(), reason.ReleaseOf.New(j.Name, j.Version))
 }
 
 // ConsoleJob is like ReleaseJob, but for a console.
@@ -90,7 +90,7 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 	if r.Memory > 0 {
 		c.Resources = oneOffResources(r.Memory)
 	}
-	out := j.oneOffJob(c, reason.New(reason.ConsoleOf, j.Name, j.Version))
+	out := j.oneOffJob(c, reason.ConsoleOf.New(j.Name, j.Version))
 	out.OneOff.Console = true
 	out.OneOff.Slot = uint32(r.Instance)
 	return out

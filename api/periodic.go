@@ -51,12 +51,8 @@ type Launched struct {
 
 // Blocker returns the run that was still running when the launch was due, or "".
 func (l *Launched) Blocker() string {
-	for _, p := range reason.Parts(l.Note) {
-		if p.Code == reason.JobStillRuns && len(p.Args) > 0 {
-			return p.Args[0]
-		}
-	}
-	return ""
+	run, _ := reason.JobStillRuns.Parse(reason.Only(l.Note, reason.JobStillRuns))
+	return run
 }
 
 // LaunchStatus is the status of a job that launches other jobs.

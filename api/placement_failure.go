@@ -41,7 +41,7 @@ type Retry struct {
 
 // Reason returns a Reason describing the retry.
 func (r *Retry) Reason() Reason {
-	return reason.New(reason.Retry, r.Instance, r.At.UTC().Format(time.RFC3339), r.Attempt, r.Attempts, r.More)
+	return reason.Retry.New(r.Instance, r.At.UTC().Format(time.RFC3339), r.Attempt, r.Attempts, r.More)
 }
 
 // FilterKind identifies a type of scheduling filter.
@@ -113,5 +113,5 @@ type FilterFailure struct {
 
 // Reason encodes the filter result as a Reason.
 func (f *FilterResult) Reason() Reason {
-	return reason.New(reason.Unplaced, f.Kind, f.Name, f.Wanted, f.Seen, f.Need, f.Least, f.Most)
+	return reason.Unplaced.New(string(f.Kind), f.Name, f.Wanted, f.Seen, f.Need, f.Least, f.Most)
 }

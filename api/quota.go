@@ -109,13 +109,13 @@ func (s *QuotaStatus) Fits(ask Resources) bool {
 func (s *QuotaStatus) Shortfall(ask Resources) Reason {
 	var all []Reason
 	if exceeds(s.Used.Instances+1, s.Quota.Instances) {
-		all = append(all, reason.New(reason.QuotaInstances, s.Used.Instances, *s.Quota.Instances))
+		all = append(all, reason.QuotaInstances.New(s.Used.Instances, *s.Quota.Instances))
 	}
 	if exceeds(s.Used.CPU+ask.CPU, s.Quota.CPU) {
-		all = append(all, reason.New(reason.QuotaCPU, s.Used.CPU, *s.Quota.CPU, ask.CPU))
+		all = append(all, reason.QuotaCPU.New(s.Used.CPU, *s.Quota.CPU, ask.CPU))
 	}
 	if exceeds(s.Used.Memory+ask.Memory, s.Quota.Memory) {
-		all = append(all, reason.New(reason.QuotaMemory, s.Used.Memory, *s.Quota.Memory, ask.Memory))
+		all = append(all, reason.QuotaMemory.New(s.Used.Memory, *s.Quota.Memory, ask.Memory))
 	}
 	return reason.Join(all...)
 }

@@ -33,7 +33,7 @@ func (r *Rebalance) Active() bool { return r != nil && r.EndedAt.IsZero() }
 
 // Reason returns the reason recorded when the rebalance moves an instance between the given nodes.
 func (r *Rebalance) Reason(from, to string) Reason {
-	return reason.New(reason.Rebalanced, from, to, r.By)
+	return reason.Rebalanced.New(from, to, r.By)
 }
 
 // MoveStage is the stage of a move.

@@ -187,7 +187,7 @@ type ReleaseWait struct {
 // Reason says what the job waits for.
 func (w ReleaseWait) Reason() Reason {
 	if w.Failed {
-		return reason.New(reason.NotReleased, w.Step)
+		return reason.NotReleased.New(w.Step)
 	}
-	return reason.New(reason.AwaitRelease, w.Step)
+	return reason.AwaitRelease.New(w.Step)
 }

@@ -169,37 +169,37 @@ func (u Update) validateFor(kind JobType) error {
 func (t *Task) StopsFirst(kind JobType) Reason {
 	switch {
 	case kind != JobService:
-		return reason.New(reason.OrderJobType, kind)
+		return reason.OrderJobType.New(string(kind))
 	case t.Update.Order == OrderStartFirst:
 		return ""
 	case t.Update.Order == OrderStopFirst:
-		return reason.New(reason.OrderSet, "update")
+		return reason.OrderSet.New("update")
 	}
 	// Any writable volume requires stop-first, even in multi-writer mode. Otherwise, the new instance could start on
 	// another node, where the volume holds different data.
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; !v.Reads() {
-			return reason.New(reason.OrderVolume, v.Source)
+			return reason.OrderVolume.New(v.Source)
 		}
 	}
 	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
 	// address would then change with every update.
 	for _, p := range t.Ports {
 		if p.Static != 0 {
-			return reason.New(reason.OrderStaticPort, p.Static)
+			return reason.OrderStaticPort.New(p.Static)
 		}
 	}
 	switch {
 	case t.Sticky():
-		return reason.New(reason.OrderStickyDisk)
+		return reason.OrderStickyDisk.New()
 	case len(t.Devices) > 0:
-		return reason.New(reason.OrderDevices)
+		return reason.OrderDevices.New()
 	case t.Migrate.Order == OrderStopFirst:
-		return reason.New(reason.OrderSet, "migrate")
+		return reason.OrderSet.New("migrate")
 	case t.Disconnect.Tolerated() && !t.Disconnect.Replace:
-		return reason.New(reason.OrderNoReplace)
+		return reason.OrderNoReplace.New()
 	case TraitsOf(t.Driver).HostNetwork() && len(t.Ports) == 0:
-		return reason.New(reason.OrderHostNetwork, t.Driver)
+		return reason.OrderHostNetwork.New(t.Driver)
 	}
 	return ""
 }

@@ -13,16 +13,16 @@ func TestStopsFirst(t *testing.T) {
 			t.Ports = []Port{{Label: "http"}}
 			t.Volumes = []VolumeRequest{{Source: "data", Access: AccessMultiReader}}
 		},
-		reason.New(reason.OrderSet, "update"):  func(t *Task) { t.Update.Order = OrderStopFirst },
-		reason.New(reason.OrderSet, "migrate"): func(t *Task) { t.Migrate.Order = OrderStopFirst },
-		reason.New(reason.OrderStaticPort, 80): func(t *Task) { t.Ports = []Port{{Static: 80}} },
-		reason.New(reason.OrderStickyDisk):     func(t *Task) { t.EphemeralDisk = &EphemeralDisk{Sticky: true} },
-		reason.New(reason.OrderDevices):        func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
-		reason.New(reason.OrderNoReplace):      func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
-		reason.New(reason.OrderVolume, "data"): func(t *Task) {
+		reason.OrderSet.New("update"):  func(t *Task) { t.Update.Order = OrderStopFirst },
+		reason.OrderSet.New("migrate"): func(t *Task) { t.Migrate.Order = OrderStopFirst },
+		reason.OrderStaticPort.New(80): func(t *Task) { t.Ports = []Port{{Static: 80}} },
+		reason.OrderStickyDisk.New():   func(t *Task) { t.EphemeralDisk = &EphemeralDisk{Sticky: true} },
+		reason.OrderDevices.New():      func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
+		reason.OrderNoReplace.New():    func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
+		reason.OrderVolume.New("data"): func(t *Task) {
 			t.Volumes = []VolumeRequest{{Source: "data", Access: AccessMultiWriter}}
 		},
-		reason.New(reason.OrderHostNetwork, "raw_exec"): func(t *Task) { t.Driver = "raw_exec" },
+		reason.OrderHostNetwork.New("raw_exec"): func(t *Task) { t.Driver = "raw_exec" },
 	} {
 		task := DefaultTask("web")
 		change(task)

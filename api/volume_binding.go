@@ -58,15 +58,15 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 	case b.Allows(n):
 		return ""
 	case b.Shared:
-		return reason.New(reason.VolumeNotShared, b.Volume)
+		return reason.VolumeNotShared.New(b.Volume)
 	case n.ID != b.NodeID:
-		return reason.New(reason.VolumeElsewhere, b.Volume, b.NodeName)
+		return reason.VolumeElsewhere.New(b.Volume, b.NodeName)
 	case n.Volume(b.Volume).Replaced:
-		return reason.New(reason.VolumeReplaced, b.Volume)
+		return reason.VolumeReplaced.New(b.Volume)
 	case n.Volume(b.Volume).Emptied:
-		return reason.New(reason.VolumeEmptied, b.Volume)
+		return reason.VolumeEmptied.New(b.Volume)
 	}
-	return reason.New(reason.VolumeRecreated, b.Volume)
+	return reason.VolumeRecreated.New(b.Volume)
 }
 
 // PassesTo reports whether the binding is to a shared volume, and its job may have been renamed to j. owner is the

@@ -59,10 +59,10 @@ func TestCheckVolumes(t *testing.T) {
 		},
 	}
 	for want, r := range map[Reason]VolumeRequest{
-		"":                                      {Source: "a", Access: AccessSingleWriter},
-		reason.New(reason.VolumeOneWriter, "d"): {Source: "d", Access: AccessMultiWriter},
-		reason.New(reason.VolumeMissing, "c"):   {Source: "c"},
-		reason.New(reason.VolumeReadOnly, "b"):  {Source: "b", Access: AccessMultiWriter},
+		"":                              {Source: "a", Access: AccessSingleWriter},
+		reason.VolumeOneWriter.New("d"): {Source: "d", Access: AccessMultiWriter},
+		reason.VolumeMissing.New("c"):   {Source: "c"},
+		reason.VolumeReadOnly.New("b"):  {Source: "b", Access: AccessMultiWriter},
 	} {
 		if got := n.LacksVolume(&Job{}, &r); got != want {
 			t.Errorf("%+v: got %q, want %q", r, got, want)

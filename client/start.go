@@ -124,7 +124,7 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 		}
 		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(address, p.Host, isUDP(t, p.Label)) {
 			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
-				Holder: reason.New(reason.PortEdge),
+				Holder: reason.PortEdge.New(),
 				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
 		}
 	}

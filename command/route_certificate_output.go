@@ -14,7 +14,7 @@ func certificateSummary(f format, c *api.CertificateStatus) string {
 	switch {
 	case c == nil:
 		return ""
-	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == reason.Ordering):
+	case c.NotAfter.IsZero() && (!c.Since.IsZero() || c.Code == reason.Ordering.Code()):
 		return "pending"
 	case c.NotAfter.IsZero():
 		return "none"
@@ -97,7 +97,7 @@ func httpsNote(c *api.CertificateStatus) string {
 	if c == nil {
 		return ""
 	}
-	switch c.Code {
+	switch reason.Plain(c.Code) {
 	case "", reason.HostNotPublic, reason.ACMEDev, reason.ACMEDisabled:
 		return ""
 	}

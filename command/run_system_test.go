@@ -72,7 +72,7 @@ func TestRunSystemJobWithoutNodes(t *testing.T) {
 						{
 							FilterResult: api.FilterResult{
 								Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.x is_set"},
-								Seen:   reason.New(reason.NotSet),
+								Seen:   reason.NotSet.New(),
 							},
 							Nodes: 1,
 						},

@@ -44,7 +44,7 @@ func someSimulation() *api.Simulation {
 								{
 									FilterResult: api.FilterResult{
 										Filter: api.Filter{Kind: api.FilterReady},
-										Seen:   reason.New(reason.NodeStatus, "down"),
+										Seen:   reason.NodeStatus.New("down"),
 									},
 									Nodes: 1,
 								},

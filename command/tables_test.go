@@ -51,9 +51,9 @@ func populated(c *fakeCluster) (web string) {
 	shop := &api.Job{Name: "shop", Type: api.JobBatch, Priority: 70, Version: 1, SubmittedAt: time.Now(),
 		Tasks: []*api.Task{api.DefaultTask("cart"), api.DefaultTask("pay")}}
 	down := api.FilterResult{Filter: api.Filter{Kind: api.FilterReady},
-		Seen: reason.New(reason.NodeStatus, "down")}
+		Seen: reason.NodeStatus.New("down")}
 	core := api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-		Wanted: reason.New(reason.Text, "edge"), Seen: reason.New(reason.Text, "core")}
+		Wanted: reason.Text.New("edge"), Seen: reason.Text.New("core")}
 	c.do(func() {
 		c.jobs["web"], c.jobs["shop"] = job, shop
 		c.evals = append(c.evals,

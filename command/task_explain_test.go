@@ -23,7 +23,7 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 	}
 	class := api.FilterFailure{
 		FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
-			Wanted: reason.New(reason.Text, "= edge"), Seen: reason.New(reason.Text, "core")},
+			Wanted: reason.Text.New("= edge"), Seen: reason.Text.New("core")},
 	}
 	return &api.JobDiagnosis{
 		Job: "web",
@@ -63,7 +63,7 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 							{
 								FilterResult: api.FilterResult{
 									Filter: api.Filter{Kind: api.FilterReady},
-									Seen:   reason.New(reason.NodeStatus, "down"),
+									Seen:   reason.NodeStatus.New("down"),
 								},
 							},
 						},

@@ -29,7 +29,7 @@ func someForecast() *api.Forecast {
 			Tasks: []api.TaskForecast{{
 				Task: "web", Effect: api.EffectDestructive, Wanted: 4, Replace: 3,
 				RollOut: next.Tasks[0].RollOut(api.JobService, 3, api.OrderStopFirst),
-				Gap:     &api.Gap{Instances: 1, RawReason: reason.New(reason.OrderNoRoom)},
+				Gap:     &api.Gap{Instances: 1, RawReason: reason.OrderNoRoom.New()},
 				Nodes:   []api.NodeCount{{Node: "n1", Count: 2}, {Node: "n2", Count: 1}},
 				Explanation: &api.Explanation{
 					Task:   "web",
@@ -49,7 +49,7 @@ func someForecast() *api.Forecast {
 						{
 							FilterResult: api.FilterResult{
 								Filter: api.Filter{Kind: api.FilterReady},
-								Seen:   reason.New(reason.NodeStatus, "down"),
+								Seen:   reason.NodeStatus.New("down"),
 							},
 							Nodes: 1,
 						},

@@ -15,7 +15,7 @@ func certificateStory(t failer) *cluster {
 	c.ok(&RenewCertificate{Host: "a.test"})
 	c.ok(&UpdateACME{Account: &ACMEAccount{Directory: "https://ca.test/dir", SealedKey: []byte("account")},
 		Hosts: []ACMEHost{{Host: "a.test", Current: &KeyPair{Chain: []byte("chain"), SealedKey: []byte("key")}}},
-		Job:   "web", Event: reason.New(reason.CertificateIssued, "a.test")})
+		Job:   "web", Event: reason.CertificateIssued.New("a.test")})
 	c.ok(&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}})
 	c.ok(&SetRouteFailures{Job: "web"})
 

@@ -13,21 +13,21 @@ import (
 func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, why api.Reason) {
 	current := &j.versions[0]
 	if current.job.Stopped {
-		return 0, reason.New(reason.RejectJobStopped)
+		return 0, reason.RejectJobStopped.New()
 	}
 	planned := j.version(p.Version)
 	if planned == nil || planned.job.Task(p.Task) == nil {
-		return 0, reason.New(reason.RejectNoTask, p.Version)
+		return 0, reason.RejectNoTask.New(p.Version)
 	}
 	if planned.job.HeldBy(p.Task) != "" {
-		return 0, reason.New(reason.RejectUnreleased)
+		return 0, reason.RejectUnreleased.New()
 	}
 	task, known := s.handles[p.Task]
 	if !known || p.Slot >= current.count(task) {
-		return 0, reason.New(reason.RejectSlotUnneeded)
+		return 0, reason.RejectSlotUnneeded.New()
 	}
 	if current.job.Type.Completes() && s.completed(j, p.Version, task, p.Slot) {
-		return 0, reason.New(reason.RejectSlotComplete)
+		return 0, reason.RejectSlotComplete.New()
 	}
 	if reason := s.checkSlot(j, task, p, stops); reason != "" {
 		return 0, reason
@@ -56,7 +56,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 			continue
 		}
 		if holder.id != 0 {
-			return reason.New(reason.RejectSlotFull)
+			return reason.RejectSlotFull.New()
 		}
 		holder = a
 	}
@@ -64,12 +64,12 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 	case holder.id == 0:
 		if old, ok := s.allocations.get(p.Replaces); ok &&
 			(old.job != j.handle || old.task != task || old.slot != p.Slot) {
-			return reason.New(reason.RejectOtherSlot)
+			return reason.RejectOtherSlot.New()
 		}
 	case holder.id != p.Replaces:
-		return reason.New(reason.RejectSlotTaken, s.text.Format(holder.id))
+		return reason.RejectSlotTaken.New(s.text.Format(holder.id))
 	case !p.Beside && !stops[holder.id] && holder.desired != api.DesiredStop:
-		return reason.New(reason.RejectNotStopping, s.text.Format(holder.id))
+		return reason.RejectNotStopping.New(s.text.Format(holder.id))
 	}
 	return ""
 }
@@ -79,30 +79,30 @@ func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) api.Reas
 	n, ok := s.nodes.get(p.Node)
 	switch {
 	case !ok:
-		return reason.New(reason.RejectNoNode)
+		return reason.RejectNoNode.New()
 	case !n.node.Ready():
-		return reason.New(reason.RejectNodeUnready)
+		return reason.RejectNodeUnready.New()
 	case p.Held.CPU < 0 || p.Held.Memory < 0 || p.Held.Disk < 0:
-		return reason.New(reason.RejectNegative)
+		return reason.RejectNegative.New()
 	case len(p.Ports) > 255:
-		return reason.New(reason.RejectManyPorts)
+		return reason.RejectManyPorts.New()
 	}
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
 		name, wanted, seen := p.Held.Shortfall(free)
-		return reason.New(reason.RejectNoRoom, name, wanted, seen)
+		return reason.RejectNoRoom.New(name, wanted, seen)
 	}
 	for i, port := range p.Ports {
 		switch {
 		case !isPort(port.Host) || port.To < 0 || port.To > 65535:
-			return reason.New(reason.RejectBadPort, strconv.Quote(port.Label))
+			return reason.RejectBadPort.New(strconv.Quote(port.Label))
 		case s.ports.isHeld(n.handle, uint16(port.Host)):
-			return reason.New(reason.RejectPortHeld, port.Host)
+			return reason.RejectPortHeld.New(port.Host)
 		case s.ports.isQuarantined(n.handle, uint16(port.Host)):
-			return reason.New(reason.RejectPortForeign, port.Host)
+			return reason.RejectPortForeign.New(port.Host)
 		}
 		for _, other := range p.Ports[:i] {
 			if other.Host == port.Host && task.IsUDP(other.Label) == task.IsUDP(port.Label) {
-				return reason.New(reason.RejectPortTwice, port.Host)
+				return reason.RejectPortTwice.New(port.Host)
 			}
 		}
 	}

@@ -45,7 +45,7 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 		for i := range p.Placements {
 			r.Rejections = append(
 				r.Rejections,
-				rejection(p.Job, &p.Placements[i], reason.New(reason.RejectJobChanged)),
+				rejection(p.Job, &p.Placements[i], reason.RejectJobChanged.New()),
 			)
 		}
 	} else {

@@ -29,7 +29,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 			}
 		}
 	}
-	s.cancelDeployment(j.Name, reason.New(reason.Superseded, j.Version), r.who)
+	s.cancelDeployment(j.Name, reason.Superseded.New(j.Version), r.who)
 	if d != nil {
 		s.putDeployment(d)
 		s.pruneDeployments(j.Name, api.KeptDeployments)

@@ -82,12 +82,12 @@ func whyLost(n *api.Node) api.Reason {
 	if n.EngineLost() {
 		for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 			if n.Drivers[name].Fault == api.FaultDisk {
-				return reason.New(reason.DiskStalled)
+				return reason.DiskStalled.New()
 			}
 		}
-		return reason.New(reason.EngineLost, n.Name)
+		return reason.EngineLost.New(n.Name)
 	}
-	return reason.New(reason.NodeDown, n.Name, n.StatusReason)
+	return reason.NodeDown.New(n.Name, n.StatusReason)
 }
 
 // emitFaults emits an event if the node has become unhealthy.
@@ -95,7 +95,7 @@ func (s *state) emitFaults(n, old *api.Node) {
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		if d := n.Drivers[name]; d.Fault != "" && !old.Unhealthy() {
 			s.emit(api.Event{Type: api.EventFault, Node: n.ID,
-				Detail: reason.New(reason.DriverUnhealthy, name, d.Reason)})
+				Detail: reason.DriverUnhealthy.New(name, d.Reason)})
 			return
 		}
 	}

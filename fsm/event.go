@@ -80,7 +80,7 @@ func (s *state) causeDetail(e *api.Evaluation) api.Reason {
 		if n, ok := s.nodes.get(e.Node); ok && n.node.EngineLost() {
 			return whyLost(n.node)
 		} else if ok {
-			return reason.New(reason.NodeDown, n.node.Name, "")
+			return reason.NodeDown.New(n.node.Name, "")
 		}
 	case api.CauseDeployment:
 		return s.deployments.Newest(e.Job).Change()
@@ -118,14 +118,13 @@ func (s *state) emitReplaceRequested(a *allocation) {
 
 // emitKilled emits an event if a status message reports a kill that the previous message did not.
 func (s *state) emitKilled(a *allocation, before, message api.Reason) {
-	isKill := func(c reason.Code) bool { return c == reason.Killed }
-	kill := reason.Pick(message, isKill)
-	if kill == "" || kill == reason.Pick(before, isKill) {
+	kill := reason.Only(message, reason.Killed)
+	if kill == "" || kill == reason.Only(before, reason.Killed) {
 		return
 	}
 	// The event omits the number of kills, so that the timeline can merge repeated kills into one entry.
-	if args := reason.Parts(kill)[0].Args; len(args) == 2 {
-		s.emit(s.eventOf(api.EventKilled, a, api.Reason(args[1])))
+	if _, cause, ok := reason.Killed.Parse(kill); ok {
+		s.emit(s.eventOf(api.EventKilled, a, cause))
 	}
 }
 
@@ -137,7 +136,7 @@ func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 		e.Times = a.restarts - old.restarts
 		s.emit(e)
 	}
-	data := reason.Pick(message, reason.Code.AboutData)
+	data := reason.AboutData(message)
 	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && (a.restarts == 0 || data != "")
 	switch {
 	case started:
@@ -166,9 +165,9 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 		return message
 	}
 	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != api.FailureExit {
-		return reason.New(reason.CauseUnseen) // A later report has overtaken that of a failed start.
+		return reason.CauseUnseen.New() // A later report has overtaken that of a failed start.
 	}
-	return reason.New(reason.Exit, a.exit, a.signal)
+	return reason.Exit.New(int(a.exit), int(a.signal))
 }
 
 // emitEvaluated emits an event when an evaluation is closed or fails to place some instances.
@@ -184,7 +183,7 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 		s.emit(event)
 	}
 	if !e.Status.Open() {
-		event.Type, event.Detail = api.EventEvaluated, reason.New(reason.Evaluation, e.Status)
+		event.Type, event.Detail = api.EventEvaluated, reason.Evaluation.New(string(e.Status))
 		s.emit(event)
 	}
 }
@@ -210,9 +209,9 @@ func (s *state) emitDeployment(before, d *api.Deployment) {
 	case d.Status == api.DeploymentFailed, d.Status == api.DeploymentReverted:
 		change = api.DeploymentFailedNow
 	}
-	what := []api.Reason{reason.New(reason.Deployment, d.Version, change), d.Reason}
+	what := []api.Reason{reason.Deployment.New(d.Version, string(change)), d.Reason}
 	if d.Status == api.DeploymentReverted {
-		what = append(what, reason.New(reason.Superseded, d.RevertedTo))
+		what = append(what, reason.Superseded.New(d.RevertedTo))
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version, By: userOf(d.By),
 		Detail: reason.Join(what...)})
@@ -224,15 +223,15 @@ func (s *state) drainEvent(n *api.Node) api.Event {
 	e := api.Event{Node: n.ID, By: s.by}
 	switch {
 	case n.Drain.Active() && n.Drain.Stage == api.DrainForced:
-		e.Type, e.Detail = api.EventDraining, reason.New(reason.DrainDeadline)
+		e.Type, e.Detail = api.EventDraining, reason.DrainDeadline.New()
 	case n.Drain.Active():
 		e.Type, e.Detail = api.EventDraining, reason.FromText(n.Drain.Message)
 	case n.Drain != nil:
 		e.Type = api.EventDrained
 	case n.Ineligible:
-		e.Type, e.Detail = api.EventIneligible, reason.New(reason.DrainCancelled)
+		e.Type, e.Detail = api.EventIneligible, reason.DrainCancelled.New()
 	default:
-		e.Type, e.Detail = api.EventEligible, reason.New(reason.DrainCancelled)
+		e.Type, e.Detail = api.EventEligible, reason.DrainCancelled.New()
 	}
 	return e
 }

@@ -126,13 +126,13 @@ func life(c *cluster) {
 		c.report(id, api.PhaseRunning, health(api.HealthUnknown))
 	}
 	c.report(ids[0], api.PhaseRunning, health(api.HealthHealthy))
-	c.report(ids[0], api.PhaseRunning, health(api.HealthUnhealthy), says(reason.New(reason.Check, "up", "503")))
+	c.report(ids[0], api.PhaseRunning, health(api.HealthUnhealthy), says(reason.Check.New("up", "503")))
 	for range 7 {
 		c.wait(20 * time.Second)
-		c.report(ids[1], api.PhasePending, again(1), says(exited, reason.New(reason.Restart, 1, "15s")))
+		c.report(ids[1], api.PhasePending, again(1), says(exited, reason.Restart.New(1, 15*time.Second)))
 		c.report(ids[1], api.PhaseRunning)
 	}
-	c.report(ids[1], api.PhaseFailed, says(exited, reason.New(reason.RestartLimit, 7, "5m")))
+	c.report(ids[1], api.PhaseFailed, says(exited, reason.RestartLimit.New(7, 5*time.Minute)))
 	p := c.plan("web", api.EvalBlocked)
 	p.Jobs[0].Message = "web[1] failed and its restart policy is used up"
 	p.Jobs[0].Explanations = []api.Explanation{{Task: "web", Wanted: 3, Placed: 2}}
@@ -153,7 +153,7 @@ func life(c *cluster) {
 	c.as("bob", &StopJob{Name: "web"})
 }
 
-var exited = reason.New(reason.Exit, 1, 0)
+var exited = reason.Exit.New(1, 0)
 
 func says(reasons ...api.Reason) func(*api.AllocationStatus) {
 	return func(st *api.AllocationStatus) { st.Message = reason.Join(reasons...) }
@@ -250,8 +250,8 @@ func TestCrashLoopTimelineIsBounded(t *testing.T) {
 	for round := range 30 {
 		c.wait(time.Minute)
 		for i, id := range ids {
-			c.report(id, api.PhasePending, again(1), says(reason.New(reason.Exit, (round+i)%29, 0),
-				reason.New(reason.Restart, 1, "15s")))
+			c.report(id, api.PhasePending, again(1), says(reason.Exit.New((round+i)%29, 0),
+				reason.Restart.New(1, 15*time.Second)))
 		}
 	}
 	got := c.timeline("web")
@@ -451,12 +451,12 @@ func TestEachKillIsOneEvent(t *testing.T) {
 	c.report(id, api.PhaseRunning)
 	before := c.index
 	oom := func(times int) api.Reason {
-		return reason.New(reason.Killed, times, reason.New(reason.ChildMemory, 64))
+		return reason.Killed.New(times, reason.ChildMemory.New(64))
 	}
 	c.report(id, api.PhaseRunning, says(oom(1)))
 	c.report(id, api.PhaseRunning, says(oom(2)))
 	c.report(id, api.PhasePending, again(1), says(exited, oom(2)))
-	c.report(id, api.PhasePending, says(reason.New(reason.Killed))) // only a faulty node sends this
+	c.report(id, api.PhasePending, says(reason.Killed.New(0, ""))) // only a faulty node sends this
 	wants(t, "events", c.eventLines(o.after(before)), `
 		web[0]: one of its processes ran out of memory (limit 64 MiB)
 		web[0]: one of its processes ran out of memory (limit 64 MiB)

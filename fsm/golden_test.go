@@ -141,7 +141,7 @@ func killStory(t failer) *cluster {
 	c.nodes("n1")
 	c.register(testJob("web", api.JobService, 1))
 	c.report(c.run("web", 1, "n1")[0], api.PhaseRunning,
-		says(reason.New(reason.Killed, 1, reason.New(reason.ChildMemory, 64))))
+		says(reason.Killed.New(1, reason.ChildMemory.New(64))))
 	return c
 }
 

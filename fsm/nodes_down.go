@@ -25,7 +25,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 		}
 		s.putNode(s.withStatus(n, api.NodeDown, b.Reason))
 		s.emit(api.Event{Type: api.EventDown, Node: id, Detail: b.Reason})
-		why := reason.New(reason.NodeDown, n.node.Name, b.Reason)
+		why := reason.NodeDown.New(n.node.Name, b.Reason)
 		kept := false
 		for _, a := range s.liveAllocations(n.handle) {
 			j := s.jobs.get(s.names[a.job])
@@ -53,7 +53,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 // markLost marks an allocation on a down node as lost.
 func (s *state) markLost(j *job, old allocation, why api.Reason) {
 	if old.imageVolumes.Pins() {
-		why = reason.Join(why, reason.New(reason.ImageDataLost))
+		why = reason.Join(why, reason.ImageDataLost.New())
 	}
 	lost := old
 	lost.phase = api.PhaseLost

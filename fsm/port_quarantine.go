@@ -42,9 +42,7 @@ func (t *portTables) isQuarantined(node uint32, port uint16) bool {
 // quarantinePort starts a quarantine. message is the status message of the allocation that failed to start.
 func (s *state) quarantinePort(node uint32, port uint16, message api.Reason) {
 	q := quarantine{node: node, port: port, wait: minQuarantine}
-	q.holder = reason.Pick(message, func(c reason.Code) bool {
-		return c == reason.PortHolder || c == reason.PortEdge
-	})
+	q.holder = reason.Only(message, reason.PortHolder, reason.PortEdge)
 	if old, ok := s.ports.quarantine.Get(q); ok {
 		s.ports.expiry.Delete(old)
 		q.wait = min(2*old.wait, maxQuarantine)

@@ -78,7 +78,7 @@ func (t *tables) moveState(m *api.Move) (f balance.State) {
 		}
 	}
 	if f.Blocked = t.cannotMove(&a, current); f.HasReplacement {
-		f.Blocked = reason.New(reason.BeingReplaced)
+		f.Blocked = reason.BeingReplaced.New()
 	}
 	return f
 }
@@ -88,15 +88,15 @@ func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	d := t.deployments.Newest(current.Name)
 	switch {
 	case d != nil && d.Status.Active():
-		return reason.New(reason.JobUpdating)
+		return reason.JobUpdating.New()
 	case a.imageVolumes.Pins():
-		return reason.New(reason.ImageData)
+		return reason.ImageData.New()
 	case uint64(a.version) != current.Version:
-		return reason.New(reason.OldVersion)
+		return reason.OldVersion.New()
 	case t.isDisconnected(a):
-		return reason.New(reason.DisconnectedNode)
+		return reason.DisconnectedNode.New()
 	case a.health != api.HealthHealthy:
-		return reason.New(reason.NotHealthy)
+		return reason.NotHealthy.New()
 	}
 	return ""
 }

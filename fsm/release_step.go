@@ -24,7 +24,7 @@ func (s *state) startRelease(d *api.Deployment, task string) bool {
 	}
 	d.Task(task).Release = s.launchOneOff(child, "-release-", "").Name
 	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version,
-		Detail: reason.New(reason.ReleaseStarted, task, child.Name)})
+		Detail: reason.ReleaseStarted.New(task, child.Name)})
 	return true
 }
 
@@ -42,7 +42,7 @@ func (s *state) releaseSucceeded(run *api.Job) {
 		}
 	}
 	s.emit(api.Event{Type: api.EventDeployment, Job: row.name, Version: run.OneOff.Version,
-		Detail: reason.New(reason.ReleaseSucceeded, task)})
+		Detail: reason.ReleaseSucceeded.New(task)})
 	s.endHolds(row.current(), source.job.Task(task))
 	s.continueAfterRelease(s.jobs.get(row.name))
 }

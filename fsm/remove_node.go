@@ -21,10 +21,10 @@ func (b *RemoveNode) apply(s *state, _ string) Result {
 	if err := s.checkUnneeded(n); err != nil && !b.Force {
 		return refused(s.index, err)
 	}
-	s.nodesDown(&NodesDown{Nodes: []string{n.id}, Reason: reason.New(reason.NodeRemoved)})
+	s.nodesDown(&NodesDown{Nodes: []string{n.id}, Reason: reason.NodeRemoved.New()})
 	n, _ = s.nodes.get(n.id)
 	for _, a := range s.liveAllocations(n.handle) {
-		s.markLost(s.jobs.get(s.names[a.job]), a, reason.New(reason.NodeDown, n.node.Name, n.node.StatusReason))
+		s.markLost(s.jobs.get(s.names[a.job]), a, reason.NodeDown.New(n.node.Name, n.node.StatusReason))
 	}
 	var jobs []string
 	for _, a := range s.allocationsOn(n.handle) {

@@ -54,7 +54,7 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
 		tag = b.To
 	}
-	spec.SubmittedBy, spec.Origin = who, reason.New(reason.Reverted, spec.Version, tag)
+	spec.SubmittedBy, spec.Origin = who, reason.Reverted.New(spec.Version, tag)
 	spec.NoRevertTo = b.Forbidden
 	r := s.done()
 	r.Registered = []RegisteredJob{s.registerJob(&spec, registration{cause: api.CauseRevert, who: who})}
@@ -121,25 +121,25 @@ func (s *state) revertFailed(d *api.Deployment) {
 		return
 	}
 	if d.Automatic {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertedOnce))
+		d.Reason = reason.Join(d.Reason, reason.RevertedOnce.New())
 		return
 	}
 	if current.IsRestart() {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.SameAsBefore))
+		d.Reason = reason.Join(d.Reason, reason.SameAsBefore.New())
 		return
 	}
 	pos := row.lastStable()
 	if pos < 0 {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.NoStableVersion))
+		d.Reason = reason.Join(d.Reason, reason.NoStableVersion.New())
 		return
 	}
 	spec := *row.versions[pos].job
 	if slices.Contains(current.NoRevertTo, spec.Version) {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertForbidden))
+		d.Reason = reason.Join(d.Reason, reason.RevertForbidden.New())
 		return
 	}
 	if s.LacksImage(&spec) {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertNoImage))
+		d.Reason = reason.Join(d.Reason, reason.RevertNoImage.New())
 		return
 	}
 	if !api.SameExceptSecrets(current, &spec) { // Otherwise, the new password is what has failed.
@@ -148,16 +148,16 @@ func (s *state) revertFailed(d *api.Deployment) {
 	}
 	var lost string
 	if spec.Tasks, lost = s.withRestrictionsOf(&spec, current); lost != "" {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertOpensPath, lost, d.Job))
+		d.Reason = reason.Join(d.Reason, reason.RevertOpensPath.New(lost, d.Job))
 		return
 	}
 	if api.SpecEqual(current, &spec) {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.OnlyRestricted))
+		d.Reason = reason.Join(d.Reason, reason.OnlyRestricted.New())
 		return
 	}
 	var refusal *api.RouteError
 	if errors.As(s.CheckRoutes(&spec), &refusal) {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertRouteLost, refusal.Claim.Name))
+		d.Reason = reason.Join(d.Reason, reason.RevertRouteLost.New(refusal.Claim.Name))
 		return
 	}
 	// The guard would take back the whole entry, and the deployment would never end.
@@ -166,12 +166,12 @@ func (s *state) revertFailed(d *api.Deployment) {
 	next := *spec.KeepCounts(current)
 	next.Stopped, next.Restarted = false, current.Restarted
 	if diff.job(d.Job, &next); len(diff.Losses) > 0 {
-		d.Reason = reason.Join(d.Reason, reason.New(reason.RevertLosesData, diff.Losses[0].Name, d.Job))
+		d.Reason = reason.Join(d.Reason, reason.RevertLosesData.New(diff.Losses[0].Name, d.Job))
 		return
 	}
 	s.noteRolledBackSecrets(current, &spec)
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
-	spec.SubmittedBy, spec.Origin = d.By, reason.New(reason.RolledBack, spec.Version, d.Version, d.Reason)
+	spec.SubmittedBy, spec.Origin = d.By, reason.RolledBack.New(spec.Version, d.Version, d.Reason)
 	// Store the deployment first. If it were still active, registering the new version would cancel it.
 	s.putDeployment(d)
 	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})

@@ -30,13 +30,13 @@ func (b *SetRouteFailures) apply(s *state, _ string) Result {
 	for _, f := range next.failures {
 		if !old.fails(f.Route) {
 			announce(api.EventRouteFailing, api.NotifyRouteFailing, f.Route,
-				reason.New(reason.RouteFailing, f.Route, f.Cause, f.Percent, f.Edge))
+				reason.RouteFailing.New(f.Route, string(f.Cause), f.Percent, f.Edge))
 		}
 	}
 	for _, f := range old.failures {
 		if !next.fails(f.Route) {
 			announce(api.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
-				reason.New(reason.RouteRecovered, f.Route))
+				reason.RouteRecovered.New(f.Route))
 		}
 	}
 	return s.done()

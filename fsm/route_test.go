@@ -197,8 +197,8 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 		"a new path":            {restrict: "a.test/x", want: "a.test/x"},
 		"on another job's host": {restrict: "b.test/x", want: "b.test/x"},
 		"on a new host":         {task: "new", restrict: "c.test"},
-		"a new task's path":     {"new", "", "a.test/x", "a.test/x", reason.RevertOpensPath},
-		"a new port's path":     {"", "new", "a.test/x", "a.test/x", reason.RevertOpensPath},
+		"a new task's path":     {"new", "", "a.test/x", "a.test/x", reason.RevertOpensPath.Code()},
+		"a new port's path":     {"", "new", "a.test/x", "a.test/x", reason.RevertOpensPath.Code()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)

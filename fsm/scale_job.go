@@ -41,9 +41,9 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 	scaled, task := *old, *before
 	task.Count = b.Count
 	scaled.Tasks = slices.Clone(old.Tasks)
-	what := reason.New(reason.Scaled, task.Name, before.Count, b.Count)
+	what := reason.Scaled.New(task.Name, before.Count, b.Count, "")
 	if b.Why != "" {
-		what = reason.New(reason.Scaled, task.Name, before.Count, b.Count, b.Why)
+		what = reason.Scaled.New(task.Name, before.Count, b.Count, b.Why)
 	}
 	scaled.Tasks[pos], scaled.ModifyIndex = &task, s.index
 	if err := s.checkAddresses(&scaled); err != nil {

@@ -303,7 +303,7 @@ func rotated(j *api.Job, c *Secret) *api.Job {
 	}
 	versions[c.Name] = c.Last
 	spec := *j.WithSecretVersions(versions)
-	spec.Origin = reason.New(reason.SecretChanged, c.Name, c.Last)
+	spec.Origin = reason.SecretChanged.New(c.Name, c.Last)
 	return &spec
 }
 

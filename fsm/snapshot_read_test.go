@@ -85,7 +85,7 @@ func TestPersistedBytesDoNotDependOnHandles(t *testing.T) {
 		c.report(c.live("web")[0], api.PhaseFailed, func(st *api.AllocationStatus) {
 			st.Failure,
 				st.Port = api.FailurePortTaken, 9000
-			st.Message = reason.New(reason.PortHolder, "cube-1", "db")
+			st.Message = reason.PortHolder.New("cube-1", "db")
 		})
 	}
 	restored := New()
@@ -99,7 +99,7 @@ func TestPersistedBytesDoNotDependOnHandles(t *testing.T) {
 		equal(t, name+" alpha[1]", s.Completed("alpha", "same", 1, 1), false)
 		equal(t, name+" n1", s.Quarantine(0, 9000) > 0, true)
 		equal(t, name+" n2", s.Quarantine(1, 9000) > 0, true)
-		equal(t, name+" holder", s.PortHolder(1, 9000), reason.New(reason.PortHolder, "cube-1", "db"))
+		equal(t, name+" holder", s.PortHolder(1, 9000), reason.PortHolder.New("cube-1", "db"))
 	}
 }
 

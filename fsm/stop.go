@@ -121,7 +121,7 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 		s.skipDelayOfStopping(next)
 	}
 	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
-	s.cancelDeployment(b.Name, reason.New(reason.JobStopped), who)
+	s.cancelDeployment(b.Name, reason.JobStopped.New(), who)
 	s.stopReleases(b.Name, false)
 	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)
 	return r

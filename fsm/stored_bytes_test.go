@@ -35,7 +35,7 @@ func TestStoredBytesAreLimited(t *testing.T) {
 	c.at += int64(time.Hour)
 	c.ok(&LaunchJob{launch.Request{Name: "blog:cron", Time: time.Unix(0, c.at).Unix()}})
 	s := c.m.Snapshot()
-	equal(t, "note", s.Job("blog:cron").Launched.Note, reason.New(reason.NamespaceFull, "blog"))
+	equal(t, "note", s.Job("blog:cron").Launched.Note, reason.NamespaceFull.New("blog"))
 	equal(t, "restored", restored(t, s).Snapshot().Namespace("blog").StoredBytes, s.Namespace("blog").StoredBytes)
 
 	c.ok(&StopJob{Name: "blog:a"})

@@ -41,13 +41,13 @@ func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (why api.Re
 	node, _ := s.nodes.get(p.Node)
 	if id := s.allocations.newest(j.handle, task, p.Slot); id != 0 {
 		if a, _ := s.allocations.get(id); a.node != node.handle {
-			return reason.New(reason.RejectOtherNode)
+			return reason.RejectOtherNode.New()
 		}
 		return ""
 	}
 	s.eachOfNode(node.handle, 0, func(a allocation) bool {
 		if a.job == j.handle && a.task == task {
-			why = reason.New(reason.RejectNodeHasSlot, a.slot)
+			why = reason.RejectNodeHasSlot.New(a.slot)
 		}
 		return why == ""
 	})

@@ -60,10 +60,10 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	switch {
 	case b.Remove:
 		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
-			Detail: reason.New(reason.Untagged, version, b.Tag)})
+			Detail: reason.Untagged.New(version, b.Tag)})
 	case had != to:
 		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
-			Detail: reason.New(reason.Tagged, version, b.Tag)})
+			Detail: reason.Tagged.New(version, b.Tag)})
 	}
 	return r
 }

@@ -90,13 +90,13 @@ func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c.ok(stage(api.MoveStopping))
 	c.ok(stage(api.MoveCopying))
 	c.ok(stage(api.MoveSwitched))
-	equal(t, "before the files are in place", c.try("db", 0, "n3"), reason.New(reason.VolumeMoving, "data"))
+	equal(t, "before the files are in place", c.try("db", 0, "n3"), reason.VolumeMoving.New("data"))
 	c.ok(stage(api.MoveComplete))
 	equal(t, "afterwards", c.try("db", 0, "n3"), "")
 
 	c.volumeNodes("n1")
 	c.register(withVolume("report", 1, "data", api.AccessMultiReader))
-	equal(t, "on the returned node", c.try("report", 0, "n1"), reason.New(reason.VolumeReplaced, "data"))
+	equal(t, "on the returned node", c.try("report", 0, "n1"), reason.VolumeReplaced.New("data"))
 }
 
 func TestRestoreStopsInstancesAfterTheCheck(t *testing.T) {
@@ -125,6 +125,6 @@ func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
 	}
 	c.register(withVolume("db", 1, "data", api.AccessSingleWriter))
 	equal(t, "elsewhere", c.try("db", 0, "n2"),
-		reason.New(reason.VolumeElsewhere, "data", c.m.Snapshot().NodeName("n1")))
+		reason.VolumeElsewhere.New("data", c.m.Snapshot().NodeName("n1")))
 	equal(t, "with the data", c.try("db", 0, "n1"), "")
 }

@@ -138,7 +138,7 @@ func (t *tables) checkSoleWriter(job *api.Job, task string, slot uint32, node st
 	for _, volume := range job.BoundVolumes(job.Task(task)) {
 		b, ok := t.volumes.of(job, task, slot, volume)
 		if ok && b.Shared && b.NodeID != node && job.WritesAlone(job.Task(task), volume) {
-			return reason.New(reason.MayStillWrite, volume, b.NodeName)
+			return reason.MayStillWrite.New(volume, b.NodeName)
 		}
 	}
 	return ""
@@ -149,7 +149,7 @@ func (t *tables) checkLostVolumes(job *api.Job, p *api.Placement) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := t.nodes.get(p.Node)
 		if b, ok := t.volumes.of(job, p.Task, p.Slot, volume); ok && b.Lost(n.node) {
-			return reason.New(reason.VolumeMissing, volume)
+			return reason.VolumeMissing.New(volume)
 		}
 	}
 	return ""
@@ -296,7 +296,7 @@ func (s *state) stopWithoutData(node string) {
 		stop := api.Stop{Allocation: a.id, Reason: cmp.Or(s.checkBindings(version, task, a.slot, node),
 			s.checkSoleWriter(version, task, a.slot, node))}
 		if stop.Reason != "" && a.imageVolumes == api.ImageVolumesWritten {
-			stop.Reason = reason.Join(stop.Reason, reason.New(reason.ImageDataLost))
+			stop.Reason = reason.Join(stop.Reason, reason.ImageDataLost.New())
 		}
 		if stop.Reason != "" && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
@@ -317,7 +317,7 @@ func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
 		alone := slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool {
 			return v.Shared && version.WritesAlone(version.Task(s.names[a.task]), v.Name)
 		})
-		stop := api.Stop{Allocation: a.id, Reason: reason.New(reason.VolumeRestored)}
+		stop := api.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
 		if alone && !slices.Contains(running, a.id) && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
 			s.evaluate(j, api.CauseRestore, "", nil)

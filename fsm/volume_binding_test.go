@@ -20,7 +20,7 @@ func boundCluster(t *testing.T) *cluster {
 
 func TestBindingOutlivesJobAndNode(t *testing.T) {
 	c := boundCluster(t)
-	elsewhere := reason.New(reason.VolumeElsewhere, "data", c.m.Snapshot().NodeName("n1"))
+	elsewhere := reason.VolumeElsewhere.New("data", c.m.Snapshot().NodeName("n1"))
 	c.refused(api.CodeConflict, &ReleaseVolume{Node: "n1", Volume: "data"})
 	id := c.live("db")[0]
 	c.ok(&StopJob{Name: "db"})
@@ -48,7 +48,7 @@ func TestRecreatedVolumeHasOtherData(t *testing.T) {
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "desired state", row.Desired, api.DesiredStop)
 	c.report(id, api.PhaseComplete)
-	equal(t, "placement", c.try("db", 0, "n1"), reason.New(reason.VolumeRecreated, "data"))
+	equal(t, "placement", c.try("db", 0, "n1"), reason.VolumeRecreated.New("data"))
 }
 
 func TestVolumeMoveLocks(t *testing.T) {
@@ -66,7 +66,7 @@ func TestVolumeMoveLocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.volumeNodes("n1", "n2")
-		moving := reason.New(reason.VolumeMoving, "data")
+		moving := reason.VolumeMoving.New("data")
 		equal(t, "during the copy", c.try("db", 0, home[0]), moving)
 		c.ok(&AdvanceVolumeMove{ID: id, Stage: stage})
 		c.refused(api.CodeConflict, &AdvanceVolumeMove{ID: id, Stage: api.MoveReverting})

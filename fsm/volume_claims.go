@@ -20,7 +20,7 @@ func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Ta
 			return reason
 		}
 		if hold := held[v.Source]; !hold.Allows(v.Access) {
-			return reason.New(reason.VolumeInUse, v.Source, hold.Writers, hold.Readers)
+			return reason.VolumeInUse.New(v.Source, hold.Writers, hold.Readers)
 		}
 	}
 	return ""

@@ -52,12 +52,12 @@ func TestVolumesAreChecked(t *testing.T) {
 		slot      uint32
 		want      api.Reason
 	}{
-		{"single", "n2", 0, reason.New(reason.VolumeMissing, "data")},
-		{"writer", "n1", 0, reason.New(reason.VolumeReadOnly, "const")},
+		{"single", "n2", 0, reason.VolumeMissing.New("data")},
+		{"writer", "n1", 0, reason.VolumeReadOnly.New("const")},
 		{"reader", "n1", 0, ""},
 		{"single", "n1", 0, ""},
-		{"single", "n1", 1, reason.New(reason.VolumeInUse, "data", 1, 1)},
-		{"multi", "n1", 0, reason.New(reason.VolumeInUse, "data", 1, 1)},
+		{"single", "n1", 1, reason.VolumeInUse.New("data", 1, 1)},
+		{"multi", "n1", 0, reason.VolumeInUse.New("data", 1, 1)},
 		{"reader", "n1", 1, ""},
 	} {
 		got := c.try(step.job, step.slot, step.node)

@@ -51,14 +51,14 @@ func TestBindingFollowsASuccessor(t *testing.T) {
 }
 
 func TestMarkedCopyDoesNotStart(t *testing.T) {
-	for code, r := range map[reason.Code]api.CopyRecord{
+	for code, r := range map[reason.Args1[string]]api.CopyRecord{
 		reason.VolumeReplaced: {ID: dataOn("n1").ID, Replaced: true},
 		reason.VolumeEmptied:  {ID: dataOn("n1").ID, Emptied: true},
 	} {
 		c := boundCluster(t)
 		c.ok(holder("n1", "host-n1", r))
 		c.report(c.live("db")[0], api.PhaseComplete)
-		equal(t, "placement", c.try("db", 0, "n1"), reason.New(code, "data"))
+		equal(t, "placement", c.try("db", 0, "n1"), code.New("data"))
 		c.losing(&ReleaseVolume{Node: "n1", Volume: "data"}, api.LossReleased)
 	}
 }

@@ -22,7 +22,7 @@ func (c *MoveVolume) apply(s *state, _ string) Result {
 	to, _ := s.nodes.get(c.To)
 	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
 		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
-	s.stopUsers(c.From, c.Volume, reason.New(reason.VolumeMovesTo, c.Volume, to.node.Name))
+	s.stopUsers(c.From, c.Volume, reason.VolumeMovesTo.New(c.Volume, to.node.Name))
 	return s.done()
 }
 
@@ -71,7 +71,7 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 		m.Failure = reason.Limit(c.Failure, api.MaxStatusMessage)
 	case api.MoveStopping:
 		for _, node := range []string{m.From, m.To} {
-			s.stopUsers(node, m.Volume.Name, reason.New(reason.VolumeRestoring, m.Volume.Name))
+			s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))
 		}
 	case api.MoveSwitched:
 		if m.Backup != nil {
@@ -126,7 +126,7 @@ func (s *state) abandonMoves() {
 		if !old.Ended() {
 			m := *old
 			m.Stage = api.MoveFailed
-			m.Failure = reason.New(reason.VolumeRestored)
+			m.Failure = reason.VolumeRestored.New()
 			s.putMove(&m)
 		}
 	}

@@ -29,7 +29,7 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	}
 	s.putMove(m)
 	if c.Backup.Off { // After a restore of the cluster, its lost nodes look ready for minutes.
-		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.New(reason.MachineOff)})
+		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.MachineOff.New()})
 	}
 	return s.done()
 }

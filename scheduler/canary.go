@@ -26,9 +26,9 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 		c.waitInUpdate(c.waitsFor(r.task, &slots[p.busy[0]]))
 	case missing > 0:
 		c.result.Status = api.EvalBlocked
-		c.report(reason.CanariesWait, c.job.Version)
+		c.report(reason.CanariesWait.New(c.job.Version))
 	default:
 		c.result.Status = api.EvalBlocked
-		c.report(reason.AwaitPromotion, c.job.Version)
+		c.report(reason.AwaitPromotion.New(c.job.Version))
 	}
 }

@@ -26,12 +26,12 @@ func (r *request) requireConstraint(c api.Constraint) {
 	set, invalid := r.view.setWhere(c.Attribute, c.Operator, c.Value)
 	seen := func(n *api.Node) api.Reason {
 		if invalid != nil {
-			return reason.New(reason.BadConstraint, invalid)
+			return reason.BadConstraint.New(invalid)
 		}
 		if v, ok := n.Attribute(c.Attribute); ok {
 			return value(v)
 		}
-		return reason.New(reason.NotSet)
+		return reason.NotSet.New()
 	}
 	r.allowed.intersect(r.addFixedSet(conditionKey(c.Attribute, c.Operator, c.Value), f, set, seen))
 }

@@ -37,7 +37,7 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 			e.Waiting++
 		}
 	}
-	c.report(reason.About, t.Name, waits.reason)
+	c.report(reason.About.New(reason.FromText(t.Name), waits.reason))
 	if !waits.failed {
 		c.result.Status = api.EvalBlocked
 	}
@@ -51,7 +51,8 @@ func (c *reconciler) explainWait(t *api.Task, slots []slot, e *api.Explanation, 
 // precedence. The task's release step comes after its dependencies.
 func (c *reconciler) unmet(t *api.Task) wait {
 	var due time.Time
-	var first []any
+	var first *api.Dependency
+	ready := 0 // instances that meet first
 	for _, d := range t.DependsOn {
 		if w := c.awaitRelease(d.Task); w.reason != "" {
 			return w
@@ -62,7 +63,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 			continue
 		}
 		if why := c.neverReady(on); why != "" {
-			return wait{failed: true, reason: reason.New(reason.DependencyFailed, on.Name, d.Condition, why)}
+			return wait{failed: true, reason: reason.DependencyFailed.New(on.Name, d.Condition, why)}
 		}
 		timeout := d.Deadline(c.job, c.state.Deployment(c.job.Name))
 		// If the task has started before, the timeout no longer applies.
@@ -70,11 +71,11 @@ func (c *reconciler) unmet(t *api.Task) wait {
 			timeout = time.Time{}
 		}
 		if !timeout.IsZero() && timeout.UnixNano() <= c.options.Now {
-			return wait{failed: true, reason: reason.New(reason.DependencyTimeout, on.Name, d.Condition, n,
+			return wait{failed: true, reason: reason.DependencyTimeout.New(on.Name, d.Condition, n,
 				on.Count, d.Timeout)}
 		}
 		if first == nil {
-			first = []any{on.Name, d.Condition, n, on.Count}
+			first, ready = &d, n
 		}
 		if due.IsZero() || !timeout.IsZero() && timeout.Before(due) {
 			due = timeout
@@ -83,10 +84,12 @@ func (c *reconciler) unmet(t *api.Task) wait {
 	if first == nil {
 		return c.awaitRelease(t.Name)
 	}
+	deadline := ""
 	if !due.IsZero() {
-		first = append(first, due.UTC().Format(time.RFC3339))
+		deadline = due.UTC().Format(time.RFC3339)
 	}
-	return wait{reason: reason.New(reason.Dependency, first...), due: due}
+	total := c.job.Task(first.Task).Count
+	return wait{reason: reason.Dependency.New(first.Task, first.Condition, ready, total, deadline), due: due}
 }
 
 // placedSince reports whether an instance of the task's current version was placed after the given time.
@@ -122,9 +125,9 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 		switch s := c.slot(r, uint32(n), rows); {
 		case s.absent != nil: // the disconnected instance may reconnect
 		case s.state == slotFailed:
-			why = reason.New(reason.NotPlacedAgain, api.InstanceName(c.job.Name, t.Name, s.number), 0)
+			why = reason.NotPlacedAgain.New(api.InstanceName(c.job.Name, t.Name, s.number), 0, "")
 		case s.state == slotWaiting:
-			why = reason.New(reason.TaskNotStarted)
+			why = reason.TaskNotStarted.New()
 		}
 		if why != "" {
 			break

@@ -37,7 +37,7 @@ func (r *request) requireDevice(request *api.DeviceRequest) {
 	r.fixed = append(r.fixed, filter{Filter: has, wanted: ask.wantedKind(), passes: set.has,
 		seen: func(node int) api.Reason {
 			if invalid != nil {
-				return reason.New(reason.BadConstraint, invalid)
+				return reason.BadConstraint.New(invalid)
 			}
 			return ask.seenKind(r.view.nodes[node])
 		}})
@@ -131,7 +131,7 @@ func (a *deviceAsk) wantedKind() api.Reason {
 	for _, c := range a.Constraints {
 		conditions = append(conditions, strings.TrimSuffix(c.Attribute+" "+c.Operator+" "+c.Value, " "))
 	}
-	return reason.New(reason.Devices, a.Count, "", brief.Text(strings.Join(conditions, ", "), maxFilterValue))
+	return reason.Devices.New(a.Count, "", brief.Text(strings.Join(conditions, ", "), maxFilterValue))
 }
 
 // seenKind describes the node's devices of the requested type.
@@ -139,11 +139,11 @@ func (a *deviceAsk) seenKind(n *api.Node) api.Reason {
 	var seen []api.Reason
 	for i := range n.Devices {
 		if g := &n.Devices[i]; g.Type == a.Type {
-			seen = append(seen, reason.New(reason.Devices, len(g.IDs), g.Model))
+			seen = append(seen, reason.Devices.New(len(g.IDs), g.Model, ""))
 		}
 	}
 	if len(seen) == 0 {
-		return reason.New(reason.NoDevices)
+		return reason.NoDevices.New()
 	}
 	return reason.Join(seen...)
 }
@@ -151,9 +151,9 @@ func (a *deviceAsk) seenKind(n *api.Node) api.Reason {
 // wantedRoom describes the required free capacity.
 func (a *deviceAsk) wantedRoom() api.Reason {
 	if a.Share < api.WholeDevice {
-		return reason.New(reason.DeviceShare, a.Share)
+		return reason.DeviceShare.New(a.Share)
 	}
-	return reason.New(reason.WholeDevices, a.Count)
+	return reason.WholeDevices.New(a.Count)
 }
 
 // amount returns the requested capacity and the capacity available in the best matching group. Both are measured in
@@ -186,9 +186,9 @@ func (a *deviceAsk) seenRoom(d *devices, node int) api.Reason {
 		}
 		model := d.kinds[d.kind[g]].group.Model
 		if a.Share == api.WholeDevice {
-			seen = append(seen, reason.New(reason.DevicesFree, a.spare(left), len(left), model))
+			seen = append(seen, reason.DevicesFree.New(a.spare(left), len(left), model))
 		} else {
-			seen = append(seen, reason.New(reason.DeviceShareLeft, max(slices.Max(left), 0), len(left), model))
+			seen = append(seen, reason.DeviceShareLeft.New(max(slices.Max(left), 0), len(left), model))
 		}
 	}
 	return reason.Join(seen...)

@@ -38,18 +38,18 @@ func (c *reconciler) stopDisconnected(r *request, h, successor *api.AllocationRo
 	due := lostAt(node.Disconnection, r.task.Disconnect)
 	switch {
 	case h.Version != c.job.Version:
-		c.stop(h, reason.Join(c.whyReplaced(), reason.New(reason.NodeDisconnected, node.Name)))
+		c.stop(h, reason.Join(c.whyReplaced(), reason.NodeDisconnected.New(node.Name)))
 	case c.evicting(h) != nil:
 		c.stop(h, node.Drain.Reason(node.Name))
 	case due.UnixNano() <= c.options.Now:
-		c.stop(h, reason.New(reason.LostAfter, node.Name, r.task.Disconnect.LostAfter))
+		c.stop(h, reason.LostAfter.New(node.Name, r.task.Disconnect.LostAfter))
 	case successor == nil || !successor.Disconnected:
 		c.wake(due)
 	case c.down(h) && preferred(r.task.Disconnect.Reconcile, c.contender(h), c.contender(successor)) == keepReplacement:
-		c.stop(h, reason.New(reason.BothDisconnected))
+		c.stop(h, reason.BothDisconnected.New())
 	default:
 		c.wake(due)
-		c.stop(successor, reason.New(reason.BothDisconnected))
+		c.stop(successor, reason.BothDisconnected.New())
 	}
 }
 
@@ -86,9 +86,10 @@ func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason 
 	}
 	var out []api.Reason
 	for _, n := range nodes {
-		out = append(out, listReason(reason.KeptDisconnected, 3, names[n], n.Name,
+		out = append(out, reason.KeptDisconnected.New(n.Name,
 			n.Disconnection.Since.UTC().Format(time.RFC3339),
-			lostAt(n.Disconnection, t.Disconnect).UTC().Format(time.RFC3339)))
+			lostAt(n.Disconnection, t.Disconnect).UTC().Format(time.RFC3339),
+			len(names[n]), names[n][:min(3, len(names[n]))]))
 	}
 	return reason.Join(out...)
 }
@@ -116,12 +117,12 @@ func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
 	}
 	switch chooseOne(r.task.Disconnect.Reconcile, original, replacement, due.UnixNano() <= c.options.Now) {
 	case keepOriginal:
-		c.stop(successor, reason.New(reason.OriginalKept, node.Name, reconcile))
+		c.stop(successor, reason.OriginalKept.New(node.Name, reconcile))
 	case keepReplacement:
-		c.stop(h, reason.New(reason.ReplacementKept, node.Name, reconcile))
+		c.stop(h, reason.ReplacementKept.New(node.Name, reconcile))
 	default:
 		c.wake(due)
-		c.report(reason.Reconnected, api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name)
+		c.report(reason.Reconnected.New(api.InstanceName(c.job.Name, r.task.Name, h.Slot), node.Name))
 	}
 }
 

@@ -64,21 +64,21 @@ func (c *reconciler) drain(r *request, slots []slot) {
 	}
 	if len(p.stuck) > 0 { // only report the first one
 		s := &slots[p.stuck[0]]
-		c.cannotLeave(r, s, s.last, reason.New(reason.NewFailed), false)
+		c.cannotLeave(r, s, s.last, reason.NewFailed.New(), false)
 	}
 	if len(p.serving) > 0 {
 		s := &slots[p.serving[0]]
-		old := reason.New(reason.OldInstance, api.InstanceName(c.job.Name, r.task.Name, s.number))
-		c.cannotLeave(r, s, s.beside, reason.New(reason.AwaitHealth, old), false)
+		old := reason.OldInstance.New(api.InstanceName(c.job.Name, r.task.Name, s.number))
+		c.cannotLeave(r, s, s.beside, reason.AwaitHealth.New(old, ""), false)
 	}
 	switch {
 	case len(p.moving) > 0:
 		s := &slots[slices.Min(p.moving)]
-		c.report(reason.Draining, c.drainingNodeName(s), c.moveStatus(r, s))
+		c.report(reason.Draining.New(c.drainingNodeName(s), c.moveStatus(r, s)))
 	case len(p.pending) > 0:
-		c.report(reason.DrainWaits, c.waitsFor(r.task, &slots[p.pending[0]]))
+		c.report(reason.DrainWaits.New(c.waitsFor(r.task, &slots[p.pending[0]])))
 	case len(p.failed) > 0 && r.migrate().Order == api.OrderStopFirst:
-		c.report(reason.DrainWaits, c.waitsFor(r.task, &slots[p.failed[0]]))
+		c.report(reason.DrainWaits.New(c.waitsFor(r.task, &slots[p.failed[0]])))
 	}
 }
 
@@ -97,7 +97,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		as = r.before
 	}
 	if !c.quotaAllowsMove(as, s, r.migrate().Order) {
-		c.cannotLeave(r, s, row, reason.New(reason.OverQuota, c.job.Namespace()), false)
+		c.cannotLeave(r, s, row, reason.OverQuota.New(c.job.Namespace()), false)
 		return false
 	}
 	var away []int32
@@ -107,12 +107,12 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	n := c.evicting(row)
 	why := n.Drain.Reason(n.Name)
 	if s.isUpdating() && row == s.last {
-		why = reason.New(reason.MakesRoom, api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
+		why = reason.MakesRoom.New(api.InstanceName(c.job.Name, r.task.Name, s.number), n.Name)
 	}
 	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: why,
 		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
 	if !begun && !c.full {
-		c.cannotLeave(r, s, row, reason.New(reason.NoOtherNode), true)
+		c.cannotLeave(r, s, row, reason.NoOtherNode.New(), true)
 	}
 	if begun && s.next == slotStarting {
 		_, deadline := r.task.MigrateTimes()
@@ -139,8 +139,8 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 	for i := range slots {
 		if s := &slots[i]; s.state == slotOutdated && c.evicting(s.last) != nil {
 			c.result.Status = api.EvalBlocked
-			c.report(reason.DrainUpdate, c.evicting(s.last).Name,
-				api.InstanceName(c.job.Name, r.task.Name, s.number))
+			c.report(reason.DrainUpdate.New(c.evicting(s.last).Name,
+				api.InstanceName(c.job.Name, r.task.Name, s.number)))
 			return
 		}
 	}
@@ -149,7 +149,7 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 // cannotLeave records why an instance cannot be migrated yet. If the filters flag is set, the explanation also says why
 // the other nodes were rejected.
 func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
-	note := reason.New(reason.CannotLeave, api.InstanceName(c.job.Name, r.task.Name, s.number),
+	note := reason.CannotLeave.New(api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)
 	if e, fresh := c.addNote(r.task, note); fresh && filters {
 		r.explainSlot(e, s.number)
@@ -161,16 +161,16 @@ func (c *reconciler) moveStatus(r *request, s *slot) api.Reason {
 	name := api.InstanceName(c.job.Name, r.task.Name, s.number)
 	for i := range c.result.Placements {
 		if p := &c.result.Placements[i]; p.Task == r.task.Name && p.Slot == s.number {
-			return reason.New(reason.AwaitStart, name, c.view.nodes[c.view.ordinal(p.Node)].Name)
+			return reason.AwaitStart.New(reason.FromText(name), c.view.nodes[c.view.ordinal(p.Node)].Name)
 		}
 	}
 	if s.state == slotStopping || s.next == slotStopping || s.beside == nil || s.beside.NodeOrdinal < 0 {
 		return c.waitsFor(r.task, s)
 	}
 	if s.beside.Phase != api.PhaseRunning {
-		return reason.New(reason.AwaitStart, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+		return reason.AwaitStart.New(reason.FromText(name), c.view.nodes[s.beside.NodeOrdinal].Name)
 	}
-	return reason.New(reason.AwaitHealth, name, c.view.nodes[s.beside.NodeOrdinal].Name)
+	return reason.AwaitHealth.New(reason.FromText(name), c.view.nodes[s.beside.NodeOrdinal].Name)
 }
 
 // drainProgress groups a task's slots by migration status while the task has instances on draining nodes.
@@ -300,9 +300,9 @@ func (c *reconciler) abandonLate(r *request, slots []slot) {
 		if s.beside.NodeOrdinal >= 0 {
 			where = c.view.nodes[s.beside.NodeOrdinal].Name
 		}
-		c.abandon(s, reason.New(reason.NotHealthyOn, where, deadline))
+		c.abandon(s, reason.NotHealthyOn.New(where, deadline))
 		if row == s.last {
-			c.cannotLeave(r, s, s.last, reason.New(reason.NewNotHealthy, where, deadline), false)
+			c.cannotLeave(r, s, s.last, reason.NewNotHealthy.New(where, deadline), false)
 		}
 	}
 }

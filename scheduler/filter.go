@@ -40,11 +40,11 @@ func (r *request) requireReady() {
 		func(n *api.Node) api.Reason {
 			switch {
 			case n.Status == api.NodeReady && n.Drain.Active():
-				return reason.New(reason.NodeDraining)
+				return reason.NodeDraining.New("", "")
 			case n.Status == api.NodeReady:
-				return reason.New(reason.NodeIneligible)
+				return reason.NodeIneligible.New("", "")
 			}
-			return reason.New(reason.NodeStatus, n.Status)
+			return reason.NodeStatus.New(string(n.Status))
 		})
 }
 
@@ -83,7 +83,7 @@ func (r *request) requireImages() {
 			r.addFixed(fmt.Sprintf("image %s %t %s", namespace, noHost, repository),
 				filter{Filter: api.Filter{Kind: api.FilterImage, Name: name}},
 				func(n *api.Node) bool { return n.Access.AllowsImage(namespace, noHost, image) },
-				func(*api.Node) api.Reason { return reason.New(reason.NamespaceDenied, namespace) })
+				func(*api.Node) api.Reason { return reason.NamespaceDenied.New(namespace) })
 		}
 	}
 }
@@ -106,7 +106,7 @@ func (r *request) requireDistinctHosts() {
 
 // value wraps a value from a node or task file in a Reason, truncating it for use in explanations.
 func value(text string) api.Reason {
-	return reason.New(reason.Text, brief.Text(text, maxFilterValue))
+	return reason.Text.New(brief.Text(text, maxFilterValue))
 }
 
 // fits reports whether a node that passes the fixed filters can run another instance. It ignores dynamic ports.

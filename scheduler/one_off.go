@@ -17,7 +17,7 @@ func (c *reconciler) oneOff() {
 		c.stopUnwanted()
 		c.stopSurplus(newRequest(c.view, c.job, t))
 	case c.job.IsConsole() && giveUp.UnixNano() <= c.options.Now:
-		c.report(reason.ConsoleNotPlaced, api.ConsolePlacementTimeout)
+		c.report(reason.ConsoleNotPlaced.New(api.ConsolePlacementTimeout))
 	default:
 		c.task(t)
 		if c.job.IsConsole() && len(c.result.Placements) == 0 {
@@ -48,14 +48,14 @@ func (c *reconciler) borrowers(t *api.Task) (jobs []*api.Job) {
 func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
 	for _, j := range borrowers {
 		instance := api.InstanceName(c.job.Name, t.Name, j.OneOff.Slot)
-		why := reason.New(reason.VolumesLent, instance, j.Name)
+		why := reason.VolumesLent.New(instance, j.Name)
 		for i := range c.rows {
 			switch row := &c.rows[i]; {
 			case row.Task != t.Name || row.Slot != j.OneOff.Slot || !row.Wanted():
 			case c.fitsInPlaceOf(j, row):
 				c.stop(row, why)
 			default:
-				why = reason.New(reason.VolumesKept, instance, j.Name)
+				why = reason.VolumesKept.New(instance, j.Name)
 			}
 		}
 		c.addNote(t, why)
@@ -91,9 +91,9 @@ func (c *reconciler) awaitRelease(task string) wait {
 	case owner == "":
 		return wait{}
 	case failed(c.state.Deployment(c.job.Name)):
-		return wait{failed: true, reason: reason.New(reason.NotReleased, owner)}
+		return wait{failed: true, reason: reason.NotReleased.New(owner)}
 	}
-	return wait{reason: reason.New(reason.AwaitRelease, owner)}
+	return wait{reason: reason.AwaitRelease.New(owner)}
 }
 
 // heldByRelease reports whether the task's update waits for a release step, or that of a dependency does.

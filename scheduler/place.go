@@ -50,7 +50,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
-		c.report(reason.NotPlaced, r.task.Name, vacant, wanted)
+		c.report(reason.NotPlaced.New(r.task.Name, vacant, wanted))
 		c.makeRoom(r, slots, e)
 	}
 	return e

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/api/reason"
 )
 
@@ -21,15 +20,15 @@ func (r *request) requirePort(port int) {
 		seen: func(node int) api.Reason {
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
 				if holder := r.view.state.PortHolder(node, port); holder != "" {
-					if args := reason.Parts(holder)[0].Args; len(args) < 2 ||
-						api.NameSeenBy(r.job.Name, args[1]) == api.HiddenName {
-						holder = reason.New(reason.PortHeld)
+					if _, job, ok := reason.PortHolder.Parse(holder); !ok ||
+						api.NameSeenBy(r.job.Name, job) == api.HiddenName {
+						holder = reason.PortHeld.New()
 					}
-					return reason.New(reason.PortRetry, holder, brief.Duration(wait))
+					return reason.PortRetry.New(holder, wait)
 				}
-				return reason.New(reason.PortForeign, brief.Duration(wait))
+				return reason.PortForeign.New(wait)
 			}
-			return reason.New(cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld))
+			return cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld).New()
 		},
 	})
 }

@@ -41,7 +41,7 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 				return
 			}
 			c.result.Preemptions = append(c.result.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
-				Reason: reason.New(reason.Preempted, api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
+				Reason: reason.Preempted.New(api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
 					i.Priority)})
 			victims = append(victims, api.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
 		}
@@ -49,7 +49,7 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 	if reserved == 0 {
 		return
 	}
-	note := reason.New(reason.RoomSoon, reserved)
+	note := reason.RoomSoon.New(reserved)
 	if len(victims) > 0 {
 		note = Preempting(reserved, victims)
 	}
@@ -60,7 +60,7 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 // Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The room
 // argument is the number of new instances that will fit as a result, and is omitted from the reason if it is 0.
 func Preempting(room int, names []string) api.Reason {
-	return listReason(reason.Preempting, 5, names, room)
+	return reason.Preempting.New(room, len(names), names[:min(5, len(names))])
 }
 
 func (c *reconciler) mayPreempt(r *request) bool {

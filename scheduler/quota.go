@@ -64,7 +64,7 @@ func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
 func (r *request) explainQuota(e *api.Explanation, q api.QuotaStatus) {
 	e.Nodes = len(r.view.nodes)
 	e.Filters = []api.FilterCount{{FilterResult: r.quotaFailure(q), Nodes: e.Nodes}}
-	e.Note = reason.Join(e.Note, reason.New(reason.RaiseQuota, r.job.Namespace()))
+	e.Note = reason.Join(e.Note, reason.RaiseQuota.New(r.job.Namespace()))
 }
 
 // diagnoseQuota adds the quota to d as a filter, if the namespace has one.
@@ -82,7 +82,7 @@ func (r *request) diagnoseQuota(d *api.TaskDiagnosis, q api.QuotaStatus) {
 			n.Failures, n.Score = append(n.Failures, failure), nil
 		}
 	}
-	d.RawAdvice = reason.Join(d.RawAdvice, reason.New(reason.RaiseQuota, r.job.Namespace()))
+	d.RawAdvice = reason.Join(d.RawAdvice, reason.RaiseQuota.New(r.job.Namespace()))
 }
 
 // reclaimQuota is like reclaimRoom, but frees quota instead of resources on a node.

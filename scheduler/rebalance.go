@@ -38,7 +38,7 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 			continue
 		}
 		c.result.Status = api.EvalBlocked
-		c.report(reason.Rebalancing, c.moveStatus(r, s))
+		c.report(reason.Rebalancing.New(c.moveStatus(r, s)))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strconv"
 
 	"cube/api"
 	"cube/api/reason"
@@ -189,14 +190,14 @@ func (h *search) move(t *movableTask) {
 
 // describeGain breaks down the best move's gain by component, omitting those that round to zero.
 func (h *search) describeGain(t *movableTask) api.Reason {
-	var parts []any
+	var parts []string
 	for i, name := range [3]string{cmp.Or(t.job.Scheduler, h.options.Algorithm, api.AlgorithmBinpack), "affinity",
 		"spread"} {
 		if points := math.Round(100 * t.best.why[i]); points != 0 {
-			parts = append(parts, name, int(points))
+			parts = append(parts, name, strconv.Itoa(int(points)))
 		}
 	}
-	return reason.New(reason.Gain, parts...)
+	return reason.Gain.New(parts)
 }
 
 // addJob adds a job's instances to the search. It counts the instances that cannot move, grouped by reason.
@@ -242,12 +243,12 @@ func (h *search) addJob(job *api.Job) {
 func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	switch {
 	case job.Type != api.JobService:
-		return reason.New(reason.TypeNotMoved, job.Type)
+		return reason.TypeNotMoved.New(string(job.Type))
 	case cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin:
-		return reason.New(reason.RoundRobin)
+		return reason.RoundRobin.New()
 	}
 	if d := h.state.Deployment(job.Name); d != nil && d.Status.Active() {
-		return reason.New(reason.BeingDeployed)
+		return reason.BeingDeployed.New()
 	}
 	wanted := 0
 	for _, t := range job.Tasks {
@@ -256,11 +257,11 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 	for i := range rows {
 		if row := &rows[i]; row.Version != job.Version || row.Health != api.HealthHealthy ||
 			job.Task(row.Task) == nil || row.NodeOrdinal < 0 {
-			return reason.New(reason.JobUnsettled)
+			return reason.JobUnsettled.New()
 		}
 	}
 	if len(rows) != wanted {
-		return reason.New(reason.JobWrongCount)
+		return reason.JobWrongCount.New()
 	}
 	return ""
 }
@@ -269,17 +270,17 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
 	switch {
 	case t.Sticky():
-		return reason.New(reason.StickyDisk)
+		return reason.StickyDisk.New()
 	case t.Migrate.Order == api.OrderStopFirst:
-		return reason.New(reason.StopFirst)
+		return reason.StopFirst.New()
 	case len(t.Volumes) > 0:
-		return reason.New(reason.UsesVolumes)
+		return reason.UsesVolumes.New()
 	case row.ImageVolumes.Pins():
-		return reason.New(reason.ImageData)
+		return reason.ImageData.New()
 	case len(t.Devices) > 0:
-		return reason.New(reason.UsesDevices)
+		return reason.UsesDevices.New()
 	case !h.view.nodes[row.NodeOrdinal].Ready():
-		return reason.New(reason.NodeUnavailable)
+		return reason.NodeUnavailable.New()
 	}
 	return ""
 }

@@ -112,9 +112,7 @@ func (c *reconciler) task(t *api.Task) {
 const maxMessage = 512
 
 // report adds a reason to the plan's message.
-func (c *reconciler) report(code reason.Code, args ...any) {
-	c.messages = append(c.messages, reason.New(code, args...))
-}
+func (c *reconciler) report(r api.Reason) { c.messages = append(c.messages, r) }
 
 // panicReason returns a reason with the panic value and the top frames of the stack.
 func panicReason(value any) api.Reason {
@@ -131,5 +129,5 @@ func panicReason(value any) api.Reason {
 			break
 		}
 	}
-	return reason.New(reason.SchedulerPanic, value, strings.Join(where, ", from "))
+	return reason.SchedulerPanic.New(fmt.Sprint(value), strings.Join(where, ", from "))
 }

@@ -95,7 +95,7 @@ func (r *request) explain(e *api.Explanation) { r.explainAmong(e, r.view.everyNo
 func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 	e.Nodes = len(r.view.nodes)
 	if e.Nodes == 0 {
-		e.Note = reason.Join(reason.New(reason.NoNodes), e.Note)
+		e.Note = reason.Join(reason.NoNodes.New(), e.Note)
 		return
 	}
 	sums := map[int]*refusals{}
@@ -174,7 +174,7 @@ func (s *refusals) result() api.FilterResult {
 	values := slices.Sorted(maps.Keys(s.seen))
 	slices.SortStableFunc(values, func(a, b api.Reason) int { return cmp.Compare(s.seen[b], s.seen[a]) })
 	if len(values) > maxValues {
-		values = append(values[:maxValues], reason.New(reason.MoreValues))
+		values = append(values[:maxValues], reason.MoreValues.New())
 	}
 	return api.FilterResult{Filter: s.Filter, Wanted: s.wanted, Seen: reason.Join(values...)}
 }

@@ -30,7 +30,7 @@ func (c *reconciler) replace(x replacement) bool {
 		return false
 	}
 	if s.absent != nil && x.order == api.OrderStartFirst {
-		c.stop(s.absent, reason.New(reason.ReplacementMoves))
+		c.stop(s.absent, reason.ReplacementMoves.New())
 		s.beside, s.next, s.absent = s.absent, slotStopping, nil
 		return true
 	}
@@ -73,7 +73,7 @@ func (c *reconciler) finish(t *api.Task, slots []slot) {
 
 // takeOver stops a slot's old instance once its replacement is healthy.
 func (c *reconciler) takeOver(s *slot) {
-	why := reason.New(reason.ReplacementHealthy)
+	why := reason.ReplacementHealthy.New()
 	if s.last.Version != c.job.Version {
 		why = reason.Join(c.whyReplaced(), why)
 	}
@@ -119,31 +119,32 @@ func failed(d *api.Deployment) bool {
 
 // waitsFor returns what a replacement is waiting for.
 func (c *reconciler) waitsFor(t *api.Task, s *slot) api.Reason {
-	var name any = api.InstanceName(c.job.Name, t.Name, s.number) // text or a nested reason
+	instance := api.InstanceName(c.job.Name, t.Name, s.number)
+	name := reason.FromText(instance)
 	row, state := s.last, s.state
 	if s.next == slotStopping {
-		return reason.New(reason.AwaitStop, reason.New(reason.OldInstance, name))
+		return reason.AwaitStop.New(reason.OldInstance.New(instance))
 	}
 	if s.next != slotVacant {
-		name, row, state = reason.New(reason.NewInstance, name), s.beside, s.next
+		name, row, state = reason.NewInstance.New(name), s.beside, s.next
 	}
 	switch {
 	case state == slotStopping:
-		return reason.New(reason.AwaitStop, name)
+		return reason.AwaitStop.New(name)
 	case state == slotStarting && row != nil && row.Live() && row.Phase == api.PhaseRunning:
-		return reason.New(reason.AwaitHealth, name)
+		return reason.AwaitHealth.New(name, "")
 	case state == slotStarting, state == slotIgnored:
-		return reason.New(reason.AwaitStart, name)
+		return reason.AwaitStart.New(name, "")
 	case state == slotFailed, state == slotRetry:
-		return reason.New(reason.AwaitFailed, name)
+		return reason.AwaitFailed.New(name)
 	case state == slotDisconnected:
-		return reason.New(reason.AwaitReconnect, name)
+		return reason.AwaitReconnect.New(name)
 	case state == slotOutdated && row.Health != api.HealthHealthy:
-		return reason.New(reason.AwaitHealth, name)
+		return reason.AwaitHealth.New(name, "")
 	case state == slotOutdated:
-		return reason.New(reason.AwaitRoom, reason.New(reason.NewInstance, name))
+		return reason.AwaitRoom.New(reason.NewInstance.New(name))
 	}
-	return reason.New(reason.AwaitPlacement, name)
+	return reason.AwaitPlacement.New(name)
 }
 
 // replaceInOrder begins updating the given slots using the task's update order. The default order falls back to
@@ -160,9 +161,9 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
 	case !c.withinQuota(r, &slots[rest[0]]):
-		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.New(reason.OrderNoQuota)))
+		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.OrderNoQuota.New()))
 	default:
-		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.New(reason.OrderNoRoom)))
+		c.stopOlder(r, slots, rest, reason.Join(c.whyReplaced(), reason.OrderNoRoom.New()))
 	}
 }
 
@@ -211,7 +212,7 @@ func (c *reconciler) reclaimRoom() {
 // stopEarly stops the given outdated instances to free resources for the task in request r.
 func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 	for _, row := range rows {
-		c.stop(row, reason.Join(c.whyReplaced(), reason.New(reason.OrderRoomNeeded, r.task.Name)))
+		c.stop(row, reason.Join(c.whyReplaced(), reason.OrderRoomNeeded.New(r.task.Name)))
 	}
 }
 

@@ -55,14 +55,14 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 // exhaustedReason returns the reason a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
-		return reason.New(reason.ReschedulingOff)
+		return reason.ReschedulingOff.New()
 	}
-	return reason.New(reason.RescheduleLimit)
+	return reason.RescheduleLimit.New()
 }
 
 // failedNote returns a reason listing the permanently failed slots. These slots stay vacant until the job changes.
 func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
-	return reason.New(reason.NotPlacedAgain, api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
+	return reason.NotPlacedAgain.New(api.InstanceName(c.job.Name, t.Name, failed[0]), len(failed)-1,
 		c.exhaustedReason(t))
 }
 
@@ -71,7 +71,7 @@ func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && !c.leftImageData(s.last) &&
 		slices.Contains(s.retry.failed, n.ID) {
-		c.report(reason.PlacedAgainOn, api.InstanceName(c.job.Name, t.Name, s.number), n.Name)
+		c.report(reason.PlacedAgainOn.New(api.InstanceName(c.job.Name, t.Name, s.number), n.Name))
 	}
 }
 

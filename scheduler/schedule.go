@@ -228,7 +228,7 @@ func (b *batch) process(e *api.Evaluation) api.JobPlan {
 	}
 	if c.full {
 		c.result.Status = api.EvalPending
-		c.report(reason.Continued)
+		c.report(reason.Continued.New())
 	}
 	if c.quota.Limited() {
 		set(&b.quotas, api.NamespaceOf(e.Job), c.quota)

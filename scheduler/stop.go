@@ -13,7 +13,7 @@ func (c *reconciler) stopAll() {
 	if c.job != nil { // the job may have been purged
 		by = c.job.StoppedBy
 	}
-	c.stopInOrder(func(string) bool { return true }, reason.New(reason.StoppedWithJob, by))
+	c.stopInOrder(func(string) bool { return true }, reason.StoppedWithJob.New(by))
 }
 
 // stopUnwanted stops all instances that the job no longer needs. It is the first step in reconciliation.
@@ -28,7 +28,7 @@ func (c *reconciler) stopUnwanted() {
 		} else if n := c.evicting(row); n != nil && n.Drain.Stage != api.DrainMoving {
 			c.stop(row, n.Drain.Reason(n.Name))
 		} else if slices.Contains(c.toReplace, row.ID) {
-			c.stop(row, reason.New(reason.ReplacementRequested, c.by))
+			c.stop(row, reason.ReplacementRequested.New(c.by))
 		}
 	}
 	if removed {
@@ -46,16 +46,16 @@ func (c *reconciler) stopSurplus(r *request) {
 		case h == nil:
 		case c.job.Type.Completes() && (h.Replaces != 0 || in.ended != nil && in.ended.Phase == api.PhaseComplete) &&
 			c.state.Completed(c.job.Name, r.task.Name, c.job.Version, number):
-			c.stop(h, reason.New(reason.CompletedBefore)) // another instance in this slot has completed
+			c.stop(h, reason.CompletedBefore.New()) // another instance in this slot has completed
 		case c.disconnected(h):
 			c.stopDisconnected(r, h, successor)
 		case successor == nil:
 		case successor.Disconnected:
-			c.stop(successor, reason.New(reason.NeverTookOver))
+			c.stop(successor, reason.NeverTookOver.New())
 		case c.reconnected(r, h, successor):
 			c.reconnect(r, h, successor)
 		case successor.Version != c.job.Version && !c.movedAtOldVersion(r, h, successor):
-			c.stop(successor, reason.New(reason.Overtaken, c.job.Version))
+			c.stop(successor, reason.Overtaken.New(c.job.Version))
 		}
 	}
 }
@@ -67,7 +67,7 @@ const renameRecheck = time.Hour
 // stopRemoved stops the instances of tasks that are no longer in the job. If a task with routes was only renamed, its
 // old instances keep serving the routes until all new instances are healthy.
 func (c *reconciler) stopRemoved() {
-	why := reason.New(reason.TaskRemoved)
+	why := reason.TaskRemoved.New()
 	kept := map[string]bool{}
 	for i := range c.rows {
 		row := &c.rows[i]
@@ -121,40 +121,22 @@ func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
 func (c *reconciler) whyReplaced() api.Reason {
 	by, origin := c.job.SubmittedBy, c.job.Origin
 	if c.job.IsRestart() {
-		return reason.New(reason.RestartRequested, by)
+		return reason.RestartRequested.New(by)
 	}
-	if args := reasonArgs(origin, reason.RolledBack); len(args) > 1 {
+	if version, failed, _, ok := reason.RolledBack.Parse(origin); ok {
 		// Omit the details of the rollback, since they are recorded in the deployment.
-		by, origin = "", reason.New(reason.RolledBack, args[0], args[1])
+		by, origin = "", reason.RolledBack.New(version, failed, "")
 	}
-	return reason.New(reason.Replaced, c.job.Version, by, origin)
+	return reason.Replaced.New(c.job.Version, by, origin)
 }
 
 // whyScaledDown returns the reason for stopping instances after a task's count was reduced.
 func (c *reconciler) whyScaledDown(t *api.Task) api.Reason {
 	by := c.job.SubmittedBy
 	if s := c.job.Scaled; s != nil {
-		if args := reasonArgs(s.What, reason.Scaled); len(args) > 0 && args[0] == t.Name {
+		if task, _, _, _, ok := reason.Scaled.Parse(s.What); ok && task == t.Name {
 			by = s.By
 		}
 	}
-	return reason.New(reason.CountReduced, by)
-}
-
-// listReason builds a reason that lists names. The reason contains the given arguments, the total number of names, and
-// then the names themselves, up to the given limit.
-func listReason(code reason.Code, limit int, names []string, args ...any) api.Reason {
-	args = append(args, len(names))
-	for _, name := range names[:min(limit, len(names))] {
-		args = append(args, name)
-	}
-	return reason.New(code, args...)
-}
-
-// reasonArgs returns r's arguments if r starts with the given code, and nil otherwise.
-func reasonArgs(r api.Reason, code reason.Code) []string {
-	if parts := reason.Parts(r); len(parts) > 0 && parts[0].Code == code {
-		return parts[0].Args
-	}
-	return nil
+	return reason.CountReduced.New(by)
 }

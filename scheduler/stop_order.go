@@ -42,7 +42,7 @@ func (c *reconciler) stopInOrder(ends func(task string) bool, why api.Reason) {
 		c.wake(due)
 		if reported != row.Task {
 			reported = row.Task
-			c.report(reason.About, row.Task, reason.New(reason.AwaitStop, w.dependent))
+			c.report(reason.About.New(reason.FromText(row.Task), reason.AwaitStop.New(reason.FromText(w.dependent))))
 		}
 	}
 }

@@ -17,9 +17,9 @@ func TestWhyReplaced(t *testing.T) {
 		{"replaced by version 3", api.Job{Version: 3}},
 		{"replaced by version 3, submitted by alice@laptop", api.Job{Version: 3, SubmittedBy: "alice@laptop"}},
 		{"replaced by version 4, rolled back to version 2 by alice@laptop",
-			api.Job{Version: 4, Origin: reason.New(reason.Reverted, 2, ""), SubmittedBy: "alice@laptop"}},
+			api.Job{Version: 4, Origin: reason.Reverted.New(2, ""), SubmittedBy: "alice@laptop"}},
 		{"replaced by version 4, rolled back to version 2 because version 3 failed",
-			api.Job{Version: 4, Origin: reason.New(reason.RolledBack, 2, 3, "web[0] failed"),
+			api.Job{Version: 4, Origin: reason.RolledBack.New(2, 3, reason.FromText("web[0] failed")),
 				SubmittedBy: "leader/deployments"}},
 	} {
 		w := &schedtest.World{}

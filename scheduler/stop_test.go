@@ -24,10 +24,10 @@ func TestStopReasonNamesUser(t *testing.T) {
 		{"stop by nobody", func(j *api.Job, _ *api.Evaluation) { j.Stopped = true },
 			[]string{"job stopped", "job stopped"}},
 		{"scale", func(j *api.Job, _ *api.Evaluation) {
-			j.Tasks[0].Count, j.Scaled = 1, &api.Scaling{By: "bob", What: reason.New(reason.Scaled, "web", 2, 1)}
+			j.Tasks[0].Count, j.Scaled = 1, &api.Scaling{By: "bob", What: reason.Scaled.New("web", 2, 1, "")}
 		}, []string{"count reduced by bob"}},
 		{"version", func(j *api.Job, _ *api.Evaluation) {
-			j.Tasks[0].Count, j.Scaled = 1, &api.Scaling{By: "bob", What: reason.New(reason.Scaled, "db", 2, 1)}
+			j.Tasks[0].Count, j.Scaled = 1, &api.Scaling{By: "bob", What: reason.Scaled.New("db", 2, 1, "")}
 		}, []string{"count reduced by ada"}},
 		{"one", func(_ *api.Job, e *api.Evaluation) { e.Cause, e.By, e.Stop = api.CauseAllocStop, "bob", e.Stop[:1] },
 			[]string{"replacement requested by bob"}},

@@ -222,7 +222,7 @@ func (s *story) move(d *datadriven.TestData) {
 	case "undo":
 		r := *s.world.Rebalancing()
 		r.Moves = slices.Clone(r.Moves)
-		r.Moves[0].Stage, r.Moves[0].Reason = api.MoveUndone, reason.New(reason.Text, "not healthy in time")
+		r.Moves[0].Stage, r.Moves[0].Reason = api.MoveUndone, reason.Text.New("not healthy in time")
 		s.world.PutRebalance(&r)
 	default:
 		row := s.slotRows(d.CmdArgs[0].Key, true)[0]

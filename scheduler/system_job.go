@@ -73,7 +73,7 @@ func (c *reconciler) stopOnUnsuitableNodes(r *request) {
 		for i := range rows {
 			if row := &rows[i]; row.Version != c.job.Version &&
 				(row.NodeOrdinal < 0 || !r.allowed.has(row.NodeOrdinal)) {
-				c.stop(row, reason.New(reason.NodeUnwanted))
+				c.stop(row, reason.NodeUnwanted.New())
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 	e := &api.Explanation{Task: r.task.Name, Wanted: wanted, Placed: wanted - len(missing) - later}
 	switch {
 	case len(slots) == 0:
-		e.Note = reason.New(reason.NoMatchingNode)
+		e.Note = reason.NoMatchingNode.New()
 		r.explainSlot(e, 0)
 		return e
 	case len(missing)+len(failed)+later == 0:
@@ -120,7 +120,7 @@ func (c *reconciler) placeOnNodes(r *request, slots []slot, wanted, later int, f
 	}
 	if len(missing) > 0 {
 		c.result.Status = api.EvalBlocked
-		c.report(reason.NotPlacedOn, r.task.Name, len(missing), wanted)
+		c.report(reason.NotPlacedOn.New(r.task.Name, len(missing), wanted))
 		if !c.quota.Fits(r.task.Reserved()) {
 			r.explainQuota(e, c.quota)
 			return e

@@ -36,10 +36,10 @@ func (c *reconciler) update(r *request, slots []slot, waits bool) {
 	case !p.underWay:
 		c.reportLeftovers(r.task, slots)
 	case failed(d): // The update can't continue until the user submits a new version or resumes the deployment.
-		c.report(reason.UpdateFailed, c.job.Version)
+		c.report(reason.UpdateFailed.New(c.job.Version))
 	case d != nil && d.Status == api.DeploymentPaused:
 		c.result.Status = api.EvalBlocked
-		c.report(reason.UpdatePaused, c.job.Version)
+		c.report(reason.UpdatePaused.New(c.job.Version))
 	case d.Unpromoted(r.task.Name):
 		c.startCanaries(r, slots, &p, d.Task(r.task.Name).Canaries)
 	default:
@@ -123,7 +123,7 @@ func standbysFirst(slots []slot, some []int) []int {
 // waitInUpdate reports what the update is waiting for and keeps the evaluation open.
 func (c *reconciler) waitInUpdate(what api.Reason) {
 	c.result.Status = api.EvalBlocked
-	c.report(reason.Updating, c.job.Version, what)
+	c.report(reason.Updating.New(c.job.Version, what))
 }
 
 // stopOlder stops the outdated instances in the given slots. If an instance's replacement would not fit, it is left
@@ -149,7 +149,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 		} else if !c.full {
 			if stays.Note == "" {
 				first = s.number
-				stays.Note = reason.New(reason.NoRoomForNew, api.InstanceName(c.job.Name, r.task.Name, s.number))
+				stays.Note = reason.NoRoomForNew.New(api.InstanceName(c.job.Name, r.task.Name, s.number))
 				if !freed.Fits(ask) {
 					r.explainQuota(&stays, freed)
 				}
@@ -209,11 +209,11 @@ func (c *reconciler) explainNoRoomForBoth(r *request, slots []slot, next, rest [
 		return
 	}
 	e := api.Explanation{Task: r.task.Name, Wanted: len(next), Placed: len(next) - len(rest),
-		Note: reason.New(reason.NoRoomForBoth, key)}
+		Note: reason.NoRoomForBoth.New(key)}
 	if s := &slots[rest[0]]; c.withinQuota(r, s) {
 		r.explainSlot(&e, s.number)
 	} else {
-		e.Note = reason.New(reason.NoQuotaForBoth, key)
+		e.Note = reason.NoQuotaForBoth.New(key)
 		r.explainQuota(&e, c.quota)
 	}
 	c.result.Explanations = append(c.result.Explanations, e)

@@ -25,7 +25,7 @@ type view struct {
 	ratings     lru[*ratings]
 
 	// taken maps each port that this plan has assigned or reserved to the reason it is unavailable.
-	taken map[nodePort]reason.Code
+	taken map[nodePort]reason.Plain
 	// portCursor holds the position at which to resume the dynamic port search on each node, or 0 if no search has
 	// started.
 	portCursor  []int32
@@ -43,7 +43,7 @@ type view struct {
 }
 
 func newView(s State, o Options) *view {
-	v := &view{taken: map[nodePort]reason.Code{}, ratings: newLRU[*ratings](maxRatings)}
+	v := &view{taken: map[nodePort]reason.Plain{}, ratings: newLRU[*ratings](maxRatings)}
 	size := 0
 	for range s.Nodes() { // Counting first is cheaper than growing the columns.
 		size++

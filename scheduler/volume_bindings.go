@@ -114,7 +114,7 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 	seen := func(node int) api.Reason { return r.lacksData(own, nodes[node]) }
 	for _, b := range own {
 		if id, status := r.replacedNode(b); id != "" {
-			why := reason.New(reason.VolumeOnOldNode, b.Volume, b.NodeName, id, status)
+			why := reason.VolumeOnOldNode.New(b.Volume, b.NodeName, id, string(status))
 			seen = func(int) api.Reason { return why }
 		}
 	}
@@ -140,26 +140,26 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 // lacksData returns the reason a slot with the given bindings cannot use the volumes on n, or "" if it can.
 func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	if volume := r.bound.taken[n.ID]; len(own) == 0 && volume != "" {
-		return reason.New(reason.VolumeOfOther, volume)
+		return reason.VolumeOfOther.New(volume)
 	}
 	for _, b := range own {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
 		if b.Lost(n) {
-			return reason.New(reason.VolumeMissing, b.Volume)
+			return reason.VolumeMissing.New(b.Volume)
 		}
 	}
 	if w := r.bound.earlier; w != nil {
-		return reason.New(reason.MayStillWrite, w.Volume, w.suspect)
+		return reason.MayStillWrite.New(w.Volume, w.suspect)
 	}
 	for _, c := range r.bound.common {
 		if len(c.homes) > 0 && !c.homes[n.ID] {
-			return reason.New(reason.VolumeMissing, c.volume)
+			return reason.VolumeMissing.New(c.volume)
 		}
 	}
 	if f, ok := r.bound.foreign[n.ID]; ok {
-		return reason.New(reason.VolumeOfJob, f.volume, f.owner)
+		return reason.VolumeOfJob.New(f.volume, f.owner)
 	}
 	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
 		return ""
@@ -207,7 +207,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		switch n := r.view.node(b.NodeID); {
 		case b.Shared:
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
-			return reason.New(reason.BoundMoving, name, b.Volume)
+			return reason.BoundMoving.New(name, b.Volume)
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
 			return r.lostAdvice(name, b)
 		case home == nil || home == n:
@@ -230,26 +230,26 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}
-	return reason.New(reason.Bound, name, strings.Join(volumes, " "), home.Name)
+	return reason.Bound.New(name, strings.Join(volumes, " "), home.Name)
 }
 
 // lostAdvice suggests how the named instance can start again if the data of its binding never comes back.
 func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 	for _, n := range r.view.nodes {
 		if v := n.Volume(b.Volume); v != nil && r.mayContinue(n, v, b) {
-			return reason.New(reason.BoundToCopy, name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
+			return reason.BoundToCopy.New(name, b.Volume, b.NodeName, n.Name, fmt.Sprintf("%.8s", v.ID))
 		}
 	}
 	id, status := r.replacedNode(b)
 	data := r.view.state.VolumeData(b.NodeID, b.Volume)
 	if good := api.LastGoodBackup(data.Backups); good != nil {
-		return reason.New(reason.BoundToBackup, name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
+		return reason.BoundToBackup.New(name, b.Volume, b.NodeName, cmp.Or(id, b.NodeName),
 			strconv.FormatBool(data.Several), strconv.FormatBool(good.Dump))
 	}
 	if id != "" {
-		return reason.New(reason.BoundToOldNode, name, b.Volume, b.NodeName, id, status)
+		return reason.BoundToOldNode.New(name, b.Volume, b.NodeName, id, string(status))
 	}
-	return reason.New(reason.BoundToLost, name, b.Volume, b.NodeName)
+	return reason.BoundToLost.New(name, b.Volume, b.NodeName)
 }
 
 // mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
@@ -274,9 +274,9 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 		case api.HasOwnerInName(v.Source):
 		case slices.ContainsFunc(r.view.nodes, has):
 		case len(candidates) == 1:
-			return reason.New(reason.CreateVolume, name, candidates[0].Name)
+			return reason.CreateVolume.New(name, candidates[0].Name)
 		case len(candidates) > 1:
-			return reason.New(reason.CreateVolume, name, "<node>")
+			return reason.CreateVolume.New(name, "<node>")
 		}
 	}
 	return ""

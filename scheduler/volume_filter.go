@@ -20,12 +20,12 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	)
 	r.others = append(r.others, filter{
 		Filter:  api.Filter{Kind: api.FilterFreeVolume, Name: wanted.Source},
-		wanted:  reason.New(reason.VolumeAccess, wanted.Access),
+		wanted:  reason.VolumeAccess.New(wanted.Access),
 		applies: func(node int) bool { return r.view.nodes[node].LacksVolume(job, &wanted) == "" },
 		passes:  func(node int) bool { return r.view.volumes(node)[wanted.Source].Allows(wanted.Access) },
 		seen: func(node int) api.Reason {
 			held := r.view.volumes(node)[wanted.Source]
-			return reason.New(reason.VolumeHeld, held.Writers, held.Readers)
+			return reason.VolumeHeld.New(held.Writers, held.Readers)
 		},
 	})
 }

@@ -63,7 +63,7 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		if f := r.bound.foreign[n.ID]; f.left {
-			return reason.New(reason.StoppedJobData, f.volume, n.Name, f.owner)
+			return reason.StoppedJobData.New(f.volume, n.Name, f.owner)
 		}
 	}
 	return ""
@@ -89,9 +89,9 @@ func (r *request) perInstanceAdvice() api.Reason {
 		switch {
 		case used == 0 || free > 0:
 		case v.Creates():
-			return reason.New(reason.VolumePerInstance, v.Source)
+			return reason.VolumePerInstance.New(v.Source)
 		default:
-			return reason.New(reason.TooFewVolumes, v.Source)
+			return reason.TooFewVolumes.New(v.Source)
 		}
 	}
 	return ""

@@ -86,7 +86,7 @@ func (r *request) writerAdvice(instance string, w *earlierWriter) api.Reason {
 		return ""
 	}
 	id, _ := r.replacedNode(api.VolumeBinding{NodeID: w.NodeID, NodeName: w.NodeName})
-	return reason.New(reason.AwaitsWriter, instance, w.Volume, w.suspect, cmp.Or(id, w.NodeName))
+	return reason.AwaitsWriter.New(instance, w.Volume, w.suspect, cmp.Or(id, w.NodeName))
 }
 
 // migrate returns the task's migrate block, with the order that its volumes allow. While a deployment is on hold, a

@@ -51,11 +51,11 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 func (u *unclaimedVolumes) rulesOut(n *api.Node) api.Reason {
 	switch v := n.Volume(u.volume); {
 	case u.ambiguous:
-		return reason.New(reason.SeveralCopies, u.volume)
+		return reason.SeveralCopies.New(u.volume)
 	case v == nil && len(u.all) > 0 && api.HasOwnerInName(u.volume):
-		return reason.New(reason.VolumeMissing, u.volume)
+		return reason.VolumeMissing.New(u.volume)
 	case v != nil && v.Empty && !v.Shared && len(u.withData) > 0:
-		return reason.New(reason.VolumeEmpty, u.volume, u.withData[0].Name)
+		return reason.VolumeEmpty.New(u.volume, u.withData[0].Name)
 	}
 	return ""
 }
@@ -88,13 +88,13 @@ func (r *request) unclaimedAdvice() api.Reason {
 		case len(u.withData) == 0:
 		case down >= 0:
 			n := u.withData[down]
-			return reason.New(reason.ReleasedLost, u.volume, n.Name, fmt.Sprintf("%.8s", n.ID))
+			return reason.ReleasedLost.New(u.volume, n.Name, fmt.Sprintf("%.8s", n.ID))
 		case u.ambiguous:
-			return reason.New(reason.SeveralCopies, u.volume)
+			return reason.SeveralCopies.New(u.volume)
 		case api.HasOwnerInName(u.volume):
-			return reason.New(reason.ReleasedData, u.volume, u.withData[0].Name)
+			return reason.ReleasedData.New(u.volume, u.withData[0].Name)
 		case len(u.all) > len(u.withData):
-			return reason.New(reason.UnboundData, u.volume, u.withData[0].Name)
+			return reason.UnboundData.New(u.volume, u.withData[0].Name)
 		}
 	}
 	return ""

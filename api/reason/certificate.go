@@ -1,32 +1,34 @@
 package reason
 
+import "net/netip"
+
 // Reason codes for the certificates that edge nodes serve.
 const (
-	CertificateIssued   Code = "certificate-issued" // args: host
-	IssueFailed         Code = "issue-failed"       // args: host, reason
-	RenewalFailed       Code = "renewal-failed"     // args: host, reason
-	Ordering            Code = "ordering"
-	WaitingForEdge      Code = "waiting-for-edge"
-	ACMEDev             Code = "acme-dev"
-	ACMEDisabled        Code = "acme-disabled"
-	HostNotPublic       Code = "host-not-public"
-	WildcardHost        Code = "wildcard-host"
-	HostUnknown         Code = "host-unknown"
-	LookupFailed        Code = "lookup-failed"
-	HostElsewhere       Code = "host-elsewhere"       // args: address
-	HostAnswers         Code = "host-answers"         // args: address, HTTP status
-	ProxyRejectsEdge    Code = "proxy-rejects-edge"   // args: address
-	DNSNotAllowed       Code = "dns-not-allowed"      // args: namespace
-	DNSUpdateFailed     Code = "dns-update-failed"    // args: record, error
-	DNSNotPropagated    Code = "dns-not-propagated"   // args: record, name server
-	OrderLimit          Code = "order-limit"          // args: orders per hour
-	AuthorityDown       Code = "authority-down"       // args: error
-	RateLimited         Code = "rate-limited"         // args: the CA's message
-	OrderFailed         Code = "order-failed"         // args: the CA's message
-	CertificateUnknown  Code = "certificate-unknown"  // args: name
-	CertificateLost     Code = "certificate-lost"     // args: name
-	CertificateExpired  Code = "certificate-expired"  // args: name, date
-	CertificateExpiring Code = "certificate-expiring" // args: name, date
-	HostNotCovered      Code = "host-not-covered"     // args: name, host, covered hosts
-	SecretsUnusable     Code = "secrets-unusable"     // args: reason
+	CertificateIssued   = Args1[string]("certificate-issued")     // host
+	IssueFailed         = Args2[string, Reason]("issue-failed")   // host, reason
+	RenewalFailed       = Args2[string, Reason]("renewal-failed") // host, reason
+	Ordering            = Plain("ordering")
+	WaitingForEdge      = Plain("waiting-for-edge")
+	ACMEDev             = Plain("acme-dev")
+	ACMEDisabled        = Plain("acme-disabled")
+	HostNotPublic       = Plain("host-not-public")
+	WildcardHost        = Plain("wildcard-host")
+	HostUnknown         = Plain("host-unknown")
+	LookupFailed        = Plain("lookup-failed")
+	HostElsewhere       = Args1[netip.Addr]("host-elsewhere")               // address
+	HostAnswers         = Args2[netip.Addr, int]("host-answers")            // address, HTTP status
+	ProxyRejectsEdge    = Args1[netip.Addr]("proxy-rejects-edge")           // address
+	DNSNotAllowed       = Args1[string]("dns-not-allowed")                  // namespace
+	DNSUpdateFailed     = Args2[string, error]("dns-update-failed")         // record, error
+	DNSNotPropagated    = Args2[string, string]("dns-not-propagated")       // record, name server
+	OrderLimit          = Args1[int]("order-limit")                         // orders per hour
+	AuthorityDown       = Args1[error]("authority-down")                    // error
+	RateLimited         = Args1[string]("rate-limited")                     // the CA's message
+	OrderFailed         = Args1[string]("order-failed")                     // the CA's message
+	CertificateUnknown  = Args1[string]("certificate-unknown")              // name
+	CertificateLost     = Args1[string]("certificate-lost")                 // name
+	CertificateExpired  = Args2[string, string]("certificate-expired")      // name, date
+	CertificateExpiring = Args2[string, string]("certificate-expiring")     // name, date
+	HostNotCovered      = Args3[string, string, string]("host-not-covered") // name, host, covered hosts
+	SecretsUnusable     = Args1[Reason]("secrets-unusable")                 // reason
 )

@@ -1,113 +1,115 @@
 package reason
 
+import "time"
+
 // Reason codes for jobs, deployments and nodes.
 const (
 	// Text is text from outside Cube, quoted verbatim: a user's message, a driver's error or a file name.
-	Text Code = "said"
+	Text = Args1[string]("said")
 
 	// Reason codes for job versions that were not submitted directly (see Job.Origin).
-	Reverted        Code = "reverted"          // args: version, tag (if selected by tag)
-	RolledBack      Code = "rolled-back"       // args: version, failed version, why it failed
-	SecretChanged   Code = "secret-changed"    // args: secret, its version
-	RestartOf       Code = "restart-of"        // args: version, task or instances (empty for all)
-	LaunchedFor     Code = "launched-for"      // args: scheduled time (RFC 3339)
-	Dispatched      Code = "dispatched"        // args: ID of the request (optional)
-	Launched        Code = "launched"          // args: name of the launched job
-	Metadata        Code = "metadata"          // args: meta keys set by the dispatch request
-	LaunchSkipped   Code = "launch-skipped"    // args: scheduled time (RFC 3339), why it was skipped
-	NoLeader        Code = "no-leader"         // The cluster had no leader when the launch was due.
-	TooManyLaunches Code = "too-many-launches" // args: number of launched jobs that are not finished
-	NamespaceFull   Code = "namespace-full"    // args: namespace
-	JobExists       Code = "job-exists"        // args: job that already uses the name
-	RunNotPlaced    Code = "run-not-placed"    // args: launched job
-	JobStillRuns    Code = "job-still-runs"    // args: launched job that is still running
+	Reverted        = Args2[uint64, string]("reverted")            // version, tag (if selected by tag)
+	RolledBack      = Args3[uint64, uint64, Reason]("rolled-back") // version, failed version, why it failed
+	SecretChanged   = Args2[string, uint64]("secret-changed")      // secret, its version
+	RestartOf       = Args2[uint64, string]("restart-of")          // version, task or instances (empty for all)
+	LaunchedFor     = Args1[string]("launched-for")                // scheduled time (RFC 3339)
+	Dispatched      = Args1[string]("dispatched")                  // ID of the request (optional)
+	Launched        = Args1[string]("launched")                    // name of the launched job
+	Metadata        = Args1[string]("metadata")                    // meta keys set by the dispatch request
+	LaunchSkipped   = Args2[string, Reason]("launch-skipped")      // scheduled time (RFC 3339), why it was skipped
+	NoLeader        = Plain("no-leader")                           // The cluster had no leader when the launch was due.
+	TooManyLaunches = Args1[int]("too-many-launches")              // number of launched jobs that are not finished
+	NamespaceFull   = Args1[string]("namespace-full")              // namespace
+	JobExists       = Args1[string]("job-exists")                  // job that already uses the name
+	RunNotPlaced    = Args1[string]("run-not-placed")              // launched job
+	JobStillRuns    = Args1[string]("job-still-runs")              // launched job that is still running
 
 	// Changes to a job.
-	Scaled   Code = "scaled"   // args: task, previous count, new count, why (if autoscaled)
-	Tagged   Code = "tagged"   // args: version, tag
-	Untagged Code = "untagged" // args: version, tag
+	Scaled   = Args4[string, int, int, Reason]("scaled") // task, previous count, new count, why (if autoscaled)
+	Tagged   = Args2[uint64, string]("tagged")           // version, tag
+	Untagged = Args2[uint64, string]("untagged")         // version, tag
 
 	// Autoscaler decisions and the reasons for them.
-	CountKept      Code = "count-kept"      // args: count, why
-	CountChanged   Code = "count-changed"   // args: previous count, new count, why
-	Utilization    Code = "utilization"     // args: resource, percent used, target, period (optional)
-	ScaleMin       Code = "scale-min"       // args: minimum, cron expression (optional)
-	ScaleMax       Code = "scale-max"       // args: maximum, cron expression (optional)
-	ScaleScheduled Code = "scale-scheduled" // args: cron expression
-	UsageMissing   Code = "usage-missing"   // a running instance could not be measured
-	WarmingUp      Code = "warming-up"      // args: how long an instance must run to be measured
+	CountKept      = Args2[int, Reason]("count-kept")                     // count, why
+	CountChanged   = Args3[int, int, Reason]("count-changed")             // previous count, new count, why
+	Utilization    = Args4[string, int64, float64, string]("utilization") // resource, percent used, target, period (optional)
+	ScaleMin       = Args2[int, string]("scale-min")                      // minimum, cron expression (optional)
+	ScaleMax       = Args2[int, string]("scale-max")                      // maximum, cron expression (optional)
+	ScaleScheduled = Args1[string]("scale-scheduled")                     // cron expression
+	UsageMissing   = Plain("usage-missing")                               // a running instance could not be measured
+	WarmingUp      = Args1[time.Duration]("warming-up")                   // how long an instance must run to be measured
 
 	// Autoscaler reasons that only apply when scaling on requests.
-	Requests        Code = "requests"         // args: requests in flight, target, period (optional)
-	RequestsMissing Code = "requests-missing" // an edge did not report, or there is no authorized edge
-	NoneHealthy     Code = "none-healthy"     // the task has no healthy instance
+	Requests        = Args3[int64, int, string]("requests") // requests in flight, target, period (optional)
+	RequestsMissing = Plain("requests-missing")             // an edge did not report, or there is no authorized edge
+	NoneHealthy     = Plain("none-healthy")                 // the task has no healthy instance
 
 	// Unplaced identifies the filter that rejected the most nodes. Its arguments are the FilterResult fields, in
 	// order.
-	Unplaced Code = "unplaced"
+	Unplaced = Args7[string, string, Reason, Reason, int64, int64, int64]("unplaced")
 
 	// Changes to a deployment.
-	Deployment      Code = "deployment"        // args: version, DeploymentChange
-	FailedOnRequest Code = "failed-on-request" // a user marked the deployment as failed
+	Deployment      = Args2[uint64, string]("deployment") // version, DeploymentChange
+	FailedOnRequest = Plain("failed-on-request")          // a user marked the deployment as failed
 	// The job was not reverted because the failed deployment was itself a revert.
-	RevertedOnce Code = "reverted-once"
+	RevertedOnce = Plain("reverted-once")
 	// The job was not reverted because the deployment only restarted its instances. The previous version is identical
 	// to the current one.
-	SameAsBefore    Code = "same-as-before"
-	RevertLosesData Code = "revert-loses-data" // args: Loss.Name, job
-	MachineOff      Code = "machine-off"
-	RevertForbidden Code = "revert-forbidden"  // the submitter may not run the stable version
-	RevertOpensPath Code = "revert-opens-path" // args: the restricted route, job
-	OnlyRestricted  Code = "only-restricted"
-	RevertRouteLost Code = "revert-route-lost" // args: the route or port that is no longer available
-	RevertNoImage   Code = "revert-no-image"   // the stable version has given up its image
-	NoStableVersion Code = "no-stable-version" // there is no stable version to revert to
-	Superseded      Code = "superseded"        // args: new version
-	JobStopped      Code = "job-stopped"       // the job was stopped
+	SameAsBefore    = Plain("same-as-before")
+	RevertLosesData = Args2[string, string]("revert-loses-data") // Loss.Name, job
+	MachineOff      = Plain("machine-off")
+	RevertForbidden = Plain("revert-forbidden")                  // the submitter may not run the stable version
+	RevertOpensPath = Args2[string, string]("revert-opens-path") // the restricted route, job
+	OnlyRestricted  = Plain("only-restricted")
+	RevertRouteLost = Args1[string]("revert-route-lost") // the route or port that is no longer available
+	RevertNoImage   = Plain("revert-no-image")           // the stable version has given up its image
+	NoStableVersion = Plain("no-stable-version")         // there is no stable version to revert to
+	Superseded      = Args1[uint64]("superseded")        // new version
+	JobStopped      = Plain("job-stopped")               // the job was stopped
 
 	// How an evaluation ended.
-	Evaluation Code = "evaluation" // args: EvaluationStatus
+	Evaluation = Args1[string]("evaluation") // EvaluationStatus
 
 	// Why an instance left a node or was rescheduled.
-	NodeDown    Code = "node-down"     // args: node, reason (optional)
-	NodeDrained Code = "node-drained"  // args: node, user, message
-	DrainForced Code = "drain-forced"  // args: node, user, message (used after the deadline)
-	Rebalanced  Code = "rebalanced"    // args: old node, new node, user ("" if automatic)
-	FailedOn    Code = "failed-on"     // args: node on which the previous instance failed
-	PortTakenOn Code = "port-taken-on" // args: node on which the port was in use
-	CutOffOn    Code = "cut-off-on"    // args: node whose client lost contact with all servers
+	NodeDown    = Args2[string, Reason]("node-down")            // node, reason (optional)
+	NodeDrained = Args3[string, string, string]("node-drained") // node, user, message
+	DrainForced = Args3[string, string, string]("drain-forced") // node, user, message (used after the deadline)
+	Rebalanced  = Args3[string, string, string]("rebalanced")   // old node, new node, user ("" if automatic)
+	FailedOn    = Args1[string]("failed-on")                    // node on which the previous instance failed
+	PortTakenOn = Args1[string]("port-taken-on")                // node on which the port was in use
+	CutOffOn    = Args1[string]("cut-off-on")                   // node whose client lost contact with all servers
 
 	// Why a rebalance did not move an instance.
-	MoveCancelled    Code = "move-cancelled"     // the rebalance was canceled
-	MoveEnded        Code = "move-ended"         // the instance exited before it could move
-	MoveFailed       Code = "move-failed"        // args: node, how the new instance ended
-	MoveLate         Code = "move-late"          // args: node, healthy_deadline
-	MoveNoRoom       Code = "move-no-room"       // args: node
-	MoveFailedBefore Code = "move-failed-before" // args: target node of an earlier move that failed
-	MoveClosed       Code = "move-closed"        // args: node that does not accept new instances
-	BeingReplaced    Code = "being-replaced"     // the instance already has a replacement
-	JobUpdating      Code = "job-updating"       // the job has an active deployment
-	OldVersion       Code = "old-version"        // the job has a newer version
-	DisconnectedNode Code = "disconnected-node"  // the node is disconnected
-	NotHealthy       Code = "not-healthy"        // the instance is not healthy
+	MoveCancelled    = Plain("move-cancelled")                   // the rebalance was canceled
+	MoveEnded        = Plain("move-ended")                       // the instance exited before it could move
+	MoveFailed       = Args2[string, Reason]("move-failed")      // node, how the new instance ended
+	MoveLate         = Args2[string, time.Duration]("move-late") // node, healthy_deadline
+	MoveNoRoom       = Args1[string]("move-no-room")             // node
+	MoveFailedBefore = Args1[string]("move-failed-before")       // target node of an earlier move that failed
+	MoveClosed       = Args1[string]("move-closed")              // node that does not accept new instances
+	BeingReplaced    = Plain("being-replaced")                   // the instance already has a replacement
+	JobUpdating      = Plain("job-updating")                     // the job has an active deployment
+	OldVersion       = Plain("old-version")                      // the job has a newer version
+	DisconnectedNode = Plain("disconnected-node")                // the node is disconnected
+	NotHealthy       = Plain("not-healthy")                      // the instance is not healthy
 
 	// Changes to a node.
-	DrainCancelled   Code = "drain-cancelled"
-	DrainDeadline    Code = "drain-deadline"    // the remaining instances are stopped immediately
-	VolumeAdded      Code = "volume-added"      // args: volume
-	VolumeChanged    Code = "volume-changed"    // args: volume
-	VolumeRemoved    Code = "volume-removed"    // args: volume
-	DevicesChanged   Code = "devices-changed"   // args: current number, previous number
-	DriverHealthy    Code = "driver-healthy"    // args: driver
-	DriverUnhealthy  Code = "driver-unhealthy"  // args: driver, reason (optional)
-	ResourcesChanged Code = "resources-changed" // args: millicores, memory in MiB, disk in MiB
+	DrainCancelled   = Plain("drain-cancelled")
+	DrainDeadline    = Plain("drain-deadline")                         // the remaining instances are stopped immediately
+	VolumeAdded      = Args1[string]("volume-added")                   // volume
+	VolumeChanged    = Args1[string]("volume-changed")                 // volume
+	VolumeRemoved    = Args1[string]("volume-removed")                 // volume
+	DevicesChanged   = Args2[int, int]("devices-changed")              // current number, previous number
+	DriverHealthy    = Args1[string]("driver-healthy")                 // driver
+	DriverUnhealthy  = Args2[string, string]("driver-unhealthy")       // driver, reason (optional)
+	ResourcesChanged = Args3[int64, int64, int64]("resources-changed") // millicores, memory in MiB, disk in MiB
 )
 
 // Reason codes for what visitors get.
 const (
-	RouteFailing   Code = "route-failing"   // args: route, RequestOutcome, percent, edge
-	RouteRecovered Code = "route-recovered" // args: route
-	StillFailing   Code = "still-failing"   // args: task, the stable version
-	MoreErrors     Code = "more-errors"     // args: task, failed, requests, the old version's percent
-	AwaitRequests  Code = "await-requests"
+	RouteFailing   = Args4[string, string, int, string]("route-failing") // route, RequestOutcome, percent, edge
+	RouteRecovered = Args1[string]("route-recovered")                    // route
+	StillFailing   = Args2[string, uint64]("still-failing")              // task, the stable version
+	MoreErrors     = Args4[string, int, int, int]("more-errors")         // task, failed, requests, the old version's percent
+	AwaitRequests  = Plain("await-requests")
 )

@@ -1,25 +1,27 @@
 package reason
 
+import "time"
+
 // Reason codes for release steps and consoles.
 const (
-	ReleaseOf          Code = "release-of"          // args: job, version
-	ConsoleOf          Code = "console-of"          // args: job, version
-	AwaitRelease       Code = "await-release"       // args: task
-	NotReleased        Code = "not-released"        // args: task
-	ReleaseStarted     Code = "release-started"     // args: task, one-off job
-	ReleaseRunning     Code = "release-running"     // args: task
-	ReleaseNotStarted  Code = "release-not-started" // args: task, one-off job
-	ReleaseSucceeded   Code = "release-succeeded"   // args: task
-	ReleaseFailed      Code = "release-failed"      // args: task
-	ReleaseEarlier     Code = "release-earlier"     // args: one-off job
-	ReleaseUnreachable Code = "release-unreachable" // args: one-off job, node
-	ReleaseReadOnly    Code = "release-read-only"   // args: volume
-	ReleaseWillRun     Code = "release-will-run"
-	LaunchWillWait     Code = "launch-will-wait"   // args: task
-	ReleaseWillHold    Code = "release-will-hold"  // args: task
-	ReleaseWillStop    Code = "release-will-stop"  // args: volume
-	VolumesLent        Code = "volumes-lent"       // args: instance, one-off job
-	VolumesKept        Code = "volumes-kept"       // args: instance, one-off job
-	ConsoleNotPlaced   Code = "console-not-placed" // args: timeout
-	ConsoleUnattended  Code = "console-unattended"
+	ReleaseOf          = Args2[string, uint64]("release-of")          // job, version
+	ConsoleOf          = Args2[string, uint64]("console-of")          // job, version
+	AwaitRelease       = Args1[string]("await-release")               // task
+	NotReleased        = Args1[string]("not-released")                // task
+	ReleaseStarted     = Args2[string, string]("release-started")     // task, one-off job
+	ReleaseRunning     = Args1[string]("release-running")             // task
+	ReleaseNotStarted  = Args2[string, string]("release-not-started") // task, one-off job
+	ReleaseSucceeded   = Args1[string]("release-succeeded")           // task
+	ReleaseFailed      = Args1[string]("release-failed")              // task
+	ReleaseEarlier     = Args1[string]("release-earlier")             // one-off job
+	ReleaseUnreachable = Args2[string, string]("release-unreachable") // one-off job, node
+	ReleaseReadOnly    = Args1[string]("release-read-only")           // volume
+	ReleaseWillRun     = Plain("release-will-run")
+	LaunchWillWait     = Args1[string]("launch-will-wait")          // task
+	ReleaseWillHold    = Args1[string]("release-will-hold")         // task
+	ReleaseWillStop    = Args1[string]("release-will-stop")         // volume
+	VolumesLent        = Args2[string, string]("volumes-lent")      // instance, one-off job
+	VolumesKept        = Args2[string, string]("volumes-kept")      // instance, one-off job
+	ConsoleNotPlaced   = Args1[time.Duration]("console-not-placed") // timeout
+	ConsoleUnattended  = Plain("console-unattended")
 )

@@ -30,6 +30,9 @@ type Part struct {
 	Args []string `json:",omitempty"`
 }
 
+// Is reports whether the part is of the given kind.
+func (p Part) Is(k Kind) bool { return p.Code == k.Code() }
+
 // MaxArg is the maximum size of an argument in bytes. Longer arguments are truncated, because external text such
 // as a Docker error can be arbitrarily long.
 const MaxArg = 384
@@ -55,17 +58,25 @@ var (
 	unescaper = strings.NewReplacer("\x10p", "\x10", "\x10n", "\x1e", "\x10o", "\x1f")
 )
 
-// New returns a reason with the given code and arguments, which may be strings, integers, durations or other
-// reasons. Control characters are replaced with spaces, and strings are truncated to MaxArg.
-func New(code Code, args ...any) Reason {
+// encode returns a reason with one part. A list stands for one argument for each of its elements.
+func encode(code Code, args ...any) Reason {
 	var b strings.Builder
 	b.WriteString(string(code))
-	for _, arg := range args {
+	add := func(text string) {
 		b.WriteByte(argStart)
-		if d, ok := arg.(time.Duration); ok {
-			arg = brief.Duration(d)
+		escaper.WriteString(&b, cleanArg(text))
+	}
+	for _, arg := range args {
+		switch arg := arg.(type) {
+		case time.Duration:
+			add(brief.Duration(arg))
+		case []string:
+			for _, element := range arg {
+				add(element)
+			}
+		default:
+			add(fmt.Sprint(arg))
 		}
-		escaper.WriteString(&b, cleanArg(fmt.Sprint(arg)))
 	}
 	b.WriteByte(partEnd)
 	return Reason(b.String())
@@ -120,7 +131,7 @@ func FromText(text string) Reason {
 	if text == "" {
 		return ""
 	}
-	return New(Text, text)
+	return Text.New(text)
 }
 
 // Limit truncates r to at most size bytes. It drops trailing parts first, then truncates the arguments of the
@@ -157,32 +168,31 @@ func limit(r Reason, size, depth int) Reason {
 			}
 			args[i] = part.Args[i]
 		}
-		r = New(part.Code, args...)
+		r = encode(part.Code, args...)
 	}
 	return r
 }
 
-// Pick returns the parts of r whose codes are accepted by the keep function.
-func Pick(r Reason, keep func(Code) bool) Reason {
+// pick returns the parts of r that are of the given kinds, or else those that are not.
+func pick(r Reason, kinds []Kind, matching bool) Reason {
 	var kept strings.Builder
 	for part := range strings.SplitAfterSeq(string(r), string(partEnd)) {
 		code, _, _ := strings.Cut(strings.TrimSuffix(part, string(partEnd)), string(argStart))
-		if code != "" && keep(Code(code)) {
+		if code != "" && slices.ContainsFunc(kinds, Part{Code: Code(code)}.Is) == matching {
 			kept.WriteString(part)
 		}
 	}
 	return Reason(kept.String())
 }
 
-// Without returns r with all parts matching the given codes removed.
-func Without(r Reason, codes ...Code) Reason {
-	return Pick(r, func(c Code) bool { return !slices.Contains(codes, c) })
-}
+// Only returns the parts of r that are of the given kinds.
+func Only(r Reason, kinds ...Kind) Reason { return pick(r, kinds, true) }
 
-// Has reports whether r contains any of the given codes.
-func Has(r Reason, codes ...Code) bool {
-	return Pick(r, func(c Code) bool { return slices.Contains(codes, c) }) != ""
-}
+// Without returns r without the parts of the given kinds.
+func Without(r Reason, kinds ...Kind) Reason { return pick(r, kinds, false) }
+
+// Has reports whether r has a part of any of the given kinds.
+func Has(r Reason, kinds ...Kind) bool { return Only(r, kinds...) != "" }
 
 // As returns the reason that s encodes, or "" and false if s is plain text. It is meant for strings that can be
 // either, such as the arguments of another reason.
@@ -216,7 +226,7 @@ func sanitize(r Reason, clean func(rune) rune, depth int) Reason {
 				args[i] = sanitize(nested, clean, depth-1)
 			}
 		}
-		parts = append(parts, New(Code(strings.Map(clean, string(part.Code))), args...))
+		parts = append(parts, encode(Code(strings.Map(clean, string(part.Code))), args...))
 	}
 	return Join(parts...)
 }

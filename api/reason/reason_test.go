@@ -7,9 +7,9 @@ import (
 )
 
 func TestReasonParts(t *testing.T) {
-	exit := New("exit", 3)
-	r := Join(New("part", "proxy", exit), New("restart", 2, 10*time.Second),
-		New("said", "a\nb\x1fc "))
+	exit := encode("exit", 3)
+	r := Join(encode("part", "proxy", exit), encode("restart", 2, 10*time.Second),
+		encode("said", "a\nb\x1fc "))
 	parts := Parts(r)
 	if len(parts) != 3 {
 		t.Fatalf("%d parts in %q", len(parts), r)
@@ -29,12 +29,12 @@ func TestReasonParts(t *testing.T) {
 }
 
 func TestLimitReason(t *testing.T) {
-	long := New("said", strings.Repeat("ä", MaxArg))
+	long := encode("said", strings.Repeat("ä", MaxArg))
 	if n := len(Parts(long)[0].Args[0]); n > MaxArg ||
 		!strings.HasSuffix(Parts(long)[0].Args[0], "...") {
 		t.Errorf("an argument has %d bytes", n)
 	}
-	first := New("first")
+	first := encode("first")
 	if got := Limit(Join(first, long), 100); got != first {
 		t.Errorf("limited to %q", got)
 	}
@@ -53,6 +53,18 @@ func TestAttackNestedReason(t *testing.T) {
 			if got := Limit(Reason(r), 512); len(got) > 512 {
 				t.Fatalf("got %d bytes", len(got))
 			}
+		}
+	}
+}
+
+func TestParse(t *testing.T) {
+	why := Exit.New(3, 0)
+	if to, from, got, ok := RolledBack.Parse(RolledBack.New(4, 5, why)); to != 4 || from != 5 || got != why || !ok {
+		t.Errorf("got %d, %d, %q, %v", to, from, got, ok)
+	}
+	for _, r := range []Reason{"", Join(Stopped.New(), why), encode(Exit.Code(), 3), encode(Exit.Code(), "x", 0)} {
+		if _, _, ok := Exit.Parse(r); ok {
+			t.Errorf("%q was parsed", r)
 		}
 	}
 }

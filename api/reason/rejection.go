@@ -2,25 +2,25 @@ package reason
 
 // Reason codes for placements that the state machine rejects (see Rejection).
 const (
-	RejectJobChanged   Code = "reject-job-changed"
-	RejectJobStopped   Code = "reject-job-stopped"
-	RejectNoTask       Code = "reject-no-task" // args: version
-	RejectUnreleased   Code = "reject-unreleased"
-	RejectSlotUnneeded Code = "reject-slot-unneeded"
-	RejectSlotComplete Code = "reject-slot-complete"
-	RejectSlotFull     Code = "reject-slot-full"
-	RejectOtherSlot    Code = "reject-other-slot"
-	RejectSlotTaken    Code = "reject-slot-taken"   // args: allocation
-	RejectNotStopping  Code = "reject-not-stopping" // args: allocation
-	RejectOtherNode    Code = "reject-other-node"
-	RejectNodeHasSlot  Code = "reject-node-has-slot" // args: slot
-	RejectNoNode       Code = "reject-no-node"
-	RejectNodeUnready  Code = "reject-node-unready"
-	RejectNegative     Code = "reject-negative"
-	RejectNoRoom       Code = "reject-no-room" // args: resource, requested, free
-	RejectManyPorts    Code = "reject-many-ports"
-	RejectBadPort      Code = "reject-bad-port"     // args: quoted label
-	RejectPortHeld     Code = "reject-port-held"    // args: port
-	RejectPortForeign  Code = "reject-port-foreign" // args: port
-	RejectPortTwice    Code = "reject-port-twice"   // args: port
+	RejectJobChanged   = Plain("reject-job-changed")
+	RejectJobStopped   = Plain("reject-job-stopped")
+	RejectNoTask       = Args1[uint64]("reject-no-task") // version
+	RejectUnreleased   = Plain("reject-unreleased")
+	RejectSlotUnneeded = Plain("reject-slot-unneeded")
+	RejectSlotComplete = Plain("reject-slot-complete")
+	RejectSlotFull     = Plain("reject-slot-full")
+	RejectOtherSlot    = Plain("reject-other-slot")
+	RejectSlotTaken    = Args1[string]("reject-slot-taken")   // allocation
+	RejectNotStopping  = Args1[string]("reject-not-stopping") // allocation
+	RejectOtherNode    = Plain("reject-other-node")
+	RejectNodeHasSlot  = Args1[uint32]("reject-node-has-slot") // slot
+	RejectNoNode       = Plain("reject-no-node")
+	RejectNodeUnready  = Plain("reject-node-unready")
+	RejectNegative     = Plain("reject-negative")
+	RejectNoRoom       = Args3[string, string, string]("reject-no-room") // resource, requested, free
+	RejectManyPorts    = Plain("reject-many-ports")
+	RejectBadPort      = Args1[string]("reject-bad-port")  // quoted label
+	RejectPortHeld     = Args1[int]("reject-port-held")    // port
+	RejectPortForeign  = Args1[int]("reject-port-foreign") // port
+	RejectPortTwice    = Args1[int]("reject-port-twice")   // port
 )

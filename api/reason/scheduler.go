@@ -1,251 +1,253 @@
 package reason
 
+import "time"
+
 // Reason codes that explain why the scheduler cannot use a node.
 const (
-	NodeStatus     Code = "node-status"      // args: NodeStatus
-	NodeIneligible Code = "node-ineligible"  // args: user, message
-	NodeDraining   Code = "node-draining"    // args: user, message
-	NodeWasDrained Code = "node-was-drained" // args: user, message
-	NotSet         Code = "not-set"          // the node does not have the attribute
-	BadConstraint  Code = "bad-constraint"   // args: error in the constraint
-	DriverMissing  Code = "driver-missing"   // the node does not have the driver
-	DriverOff      Code = "driver-off"       // args: the setting that enables it, namespace
-	RuntimeDenied  Code = "runtime-denied"   // args: runtime
-	RuntimeMissing Code = "runtime-missing"  // args: runtime
-	JavaMissing    Code = "java-missing"     // args: version, the node's versions
-	KVMMissing     Code = "kvm-missing"
-	MoreValues     Code = "more-values" // some values were omitted
-	NoNodes        Code = "no-nodes"    // the cluster has no nodes yet
+	NodeStatus     = Args1[string]("node-status")              // NodeStatus
+	NodeIneligible = Args2[string, string]("node-ineligible")  // user, message
+	NodeDraining   = Args2[string, string]("node-draining")    // user, message
+	NodeWasDrained = Args2[string, string]("node-was-drained") // user, message
+	NotSet         = Plain("not-set")                          // the node does not have the attribute
+	BadConstraint  = Args1[error]("bad-constraint")            // error in the constraint
+	DriverMissing  = Plain("driver-missing")                   // the node does not have the driver
+	DriverOff      = Args2[string, string]("driver-off")       // the setting that enables it, namespace
+	RuntimeDenied  = Args1[string]("runtime-denied")           // runtime
+	RuntimeMissing = Args1[string]("runtime-missing")          // runtime
+	JavaMissing    = Args2[string, string]("java-missing")     // version, the node's versions
+	KVMMissing     = Plain("kvm-missing")
+	MoreValues     = Plain("more-values") // some values were omitted
+	NoNodes        = Plain("no-nodes")    // the cluster has no nodes yet
 
 	// Retry means that a failed instance will be rescheduled. Its arguments are the Retry fields, in order, with
 	// the time in RFC 3339 format.
-	Retry Code = "retry"
+	Retry = Args5[string, string, int, int, int]("retry")
 
-	NamespaceDenied Code = "namespace-denied" // args: namespace
-	VolumeDenied    Code = "volume-denied"    // args: volume, namespace
-	VolumeOnHost    Code = "volume-on-host"   // args: volume
+	NamespaceDenied = Args1[string]("namespace-denied")      // namespace
+	VolumeDenied    = Args2[string, string]("volume-denied") // volume, namespace
+	VolumeOnHost    = Args1[string]("volume-on-host")        // volume
 
-	PortHeld     Code = "port-held"     // the port is in use by another instance
-	PortReserved Code = "port-reserved" // the port is reserved for a higher-priority job
-	PortForeign  Code = "port-foreign"  // args: maximum retry delay (the port is used outside Cube)
-	PortRetry    Code = "port-retry"    // args: a PortHolder, maximum retry delay
-	PortHolder   Code = "port-holder"   // args: container, job
-	PortEdge     Code = "port-edge"
+	PortHeld     = Plain("port-held")                         // the port is in use by another instance
+	PortReserved = Plain("port-reserved")                     // the port is reserved for a higher-priority job
+	PortForeign  = Args1[time.Duration]("port-foreign")       // maximum retry delay (the port is used outside Cube)
+	PortRetry    = Args2[Reason, time.Duration]("port-retry") // a PortHolder, maximum retry delay
+	PortHolder   = Args2[string, string]("port-holder")       // container, job
+	PortEdge     = Plain("port-edge")
 
-	VolumeMissing   Code = "volume-missing"    // args: volume
-	VolumeReadOnly  Code = "volume-read-only"  // args: volume
-	VolumeOneWriter Code = "volume-one-writer" // args: volume
-	VolumeInUse     Code = "volume-in-use"     // args: volume, writers, readers
-	VolumeHeld      Code = "volume-held"       // args: writers, readers
-	VolumeAccess    Code = "volume-access"     // args: requested access
-	VolumeReplaced  Code = "volume-replaced"   // args: volume
-	VolumeEmptied   Code = "volume-emptied"    // args: volume
-	VolumeRestoring Code = "volume-restoring"  // args: volume
-	VolumeMoving    Code = "volume-moving"     // args: volume
-	VolumeElsewhere Code = "volume-elsewhere"  // args: volume, node
-	VolumeNotShared Code = "volume-not-shared" // args: volume
-	VolumeRecreated Code = "volume-recreated"  // args: volume
-	VolumeOfOther   Code = "volume-of-other"   // args: volume
-	CreateVolume    Code = "create-volume"     // args: volume (with namespace), node
-	Bound           Code = "bound"             // args: instance, volumes, node
-	BoundToLost     Code = "bound-to-lost"     // args: instance, volume, node
-	BoundToCopy     Code = "bound-to-copy"     // args: instance, volume, node, other node, its copy
-	SeveralCopies   Code = "several-copies"    // args: volume
-	ReleasedData    Code = "released-data"     // args: volume, node
-	ReleasedLost    Code = "released-lost"     // args: volume, node, short node ID
-	MayStillWrite   Code = "may-still-write"   // args: volume, node
-	AwaitsWriter    Code = "awaits-writer"     // args: instance, volume, node, bound node
-	BoundMoving     Code = "bound-moving"      // args: instance, volume
-	VolumeMovesTo   Code = "volume-moves-to"   // args: volume, node
-	VolumeCancelled Code = "volume-cancelled"  // args: user
-	VolumeRestored  Code = "volume-restored"
-	VolumeNodeLost  Code = "volume-node-lost" // args: node
+	VolumeMissing   = Args1[string]("volume-missing")                                // volume
+	VolumeReadOnly  = Args1[string]("volume-read-only")                              // volume
+	VolumeOneWriter = Args1[string]("volume-one-writer")                             // volume
+	VolumeInUse     = Args3[string, int, int]("volume-in-use")                       // volume, writers, readers
+	VolumeHeld      = Args2[int, int]("volume-held")                                 // writers, readers
+	VolumeAccess    = Args1[string]("volume-access")                                 // requested access
+	VolumeReplaced  = Args1[string]("volume-replaced")                               // volume
+	VolumeEmptied   = Args1[string]("volume-emptied")                                // volume
+	VolumeRestoring = Args1[string]("volume-restoring")                              // volume
+	VolumeMoving    = Args1[string]("volume-moving")                                 // volume
+	VolumeElsewhere = Args2[string, string]("volume-elsewhere")                      // volume, node
+	VolumeNotShared = Args1[string]("volume-not-shared")                             // volume
+	VolumeRecreated = Args1[string]("volume-recreated")                              // volume
+	VolumeOfOther   = Args1[string]("volume-of-other")                               // volume
+	CreateVolume    = Args2[string, string]("create-volume")                         // volume (with namespace), node
+	Bound           = Args3[string, string, string]("bound")                         // instance, volumes, node
+	BoundToLost     = Args3[string, string, string]("bound-to-lost")                 // instance, volume, node
+	BoundToCopy     = Args5[string, string, string, string, string]("bound-to-copy") // instance, volume, node, other node, its copy
+	SeveralCopies   = Args1[string]("several-copies")                                // volume
+	ReleasedData    = Args2[string, string]("released-data")                         // volume, node
+	ReleasedLost    = Args3[string, string, string]("released-lost")                 // volume, node, short node ID
+	MayStillWrite   = Args2[string, string]("may-still-write")                       // volume, node
+	AwaitsWriter    = Args4[string, string, string, string]("awaits-writer")         // instance, volume, node, bound node
+	BoundMoving     = Args2[string, string]("bound-moving")                          // instance, volume
+	VolumeMovesTo   = Args2[string, string]("volume-moves-to")                       // volume, node
+	VolumeCancelled = Args1[string]("volume-cancelled")                              // user
+	VolumeRestored  = Plain("volume-restored")
+	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
 
-	VolumeEmpty     Code = "volume-empty"       // args: volume, node with data
-	VolumeOfJob     Code = "volume-of-job"      // args: volume, job
-	UnboundData     Code = "unbound-data"       // args: volume, node
-	StoppedJobData  Code = "stopped-job-data"   // args: volume, node, job
-	VolumeOnOldNode Code = "volume-on-old-node" // args: volume, node, node ID, node status
-	BoundToOldNode  Code = "bound-to-old-node"  // args: instance, volume, node, node ID, node status
+	VolumeEmpty     = Args2[string, string]("volume-empty")                              // volume, node with data
+	VolumeOfJob     = Args2[string, string]("volume-of-job")                             // volume, job
+	UnboundData     = Args2[string, string]("unbound-data")                              // volume, node
+	StoppedJobData  = Args3[string, string, string]("stopped-job-data")                  // volume, node, job
+	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")        // volume, node, node ID, node status
+	BoundToOldNode  = Args5[string, string, string, string, string]("bound-to-old-node") // instance, volume, node, node ID, node status
 	// args: instance, volume, node, the node's name or ID, VolumeData.Several, VolumeBackupStatus.Dump
-	BoundToBackup Code = "bound-to-backup"
+	BoundToBackup = Args6[string, string, string, string, string, string]("bound-to-backup")
 
-	VolumePerInstance Code = "volume-per-instance" // args: volume
-	TooFewVolumes     Code = "too-few-volumes"     // args: volume
+	VolumePerInstance = Args1[string]("volume-per-instance") // volume
+	TooFewVolumes     = Args1[string]("too-few-volumes")     // volume
 
-	Devices         Code = "devices"           // args: count, model (optional), constraints (optional)
-	NoDevices       Code = "no-devices"        // the node has no devices of this type
-	DevicesFree     Code = "devices-free"      // args: number of free devices, total number, model
-	DeviceShare     Code = "device-share"      // args: thousandths of one device
-	WholeDevices    Code = "whole-devices"     // args: device count
-	DeviceShareLeft Code = "device-share-left" // args: largest free share, device count, model
+	Devices         = Args3[int, string, string]("devices")          // count, model (optional), constraints (optional)
+	NoDevices       = Plain("no-devices")                            // the node has no devices of this type
+	DevicesFree     = Args3[int32, int, string]("devices-free")      // number of free devices, total number, model
+	DeviceShare     = Args1[int]("device-share")                     // thousandths of one device
+	WholeDevices    = Args1[int]("whole-devices")                    // device count
+	DeviceShareLeft = Args3[int16, int, string]("device-share-left") // largest free share, device count, model
 )
 
 // Reason codes for namespace quotas. Amounts use the same units as Quota.
 const (
-	QuotaInstances Code = "quota-instances"   // args: used, limit
-	QuotaCPU       Code = "quota-cpu"         // args: used, limit, requested
-	QuotaMemory    Code = "quota-memory"      // args: used, limit, requested
-	RaiseQuota     Code = "raise-quota"       // args: namespace
-	NoQuotaForBoth Code = "no-quota-for-both" // args: setting that overlaps old and new instances
-	OverQuota      Code = "over-quota"        // args: namespace
-	OrderNoQuota   Code = "order-no-quota"    // an update falls back to stop-first
+	QuotaInstances = Args2[int64, int64]("quota-instances")     // used, limit
+	QuotaCPU       = Args3[int64, int64, int64]("quota-cpu")    // used, limit, requested
+	QuotaMemory    = Args3[int64, int64, int64]("quota-memory") // used, limit, requested
+	RaiseQuota     = Args1[string]("raise-quota")               // namespace
+	NoQuotaForBoth = Args1[string]("no-quota-for-both")         // setting that overlaps old and new instances
+	OverQuota      = Args1[string]("over-quota")                // namespace
+	OrderNoQuota   = Plain("order-no-quota")                    // an update falls back to stop-first
 )
 
 // Why the scheduler stopped an instance. The user argument is "" if unknown.
 const (
-	StoppedWithJob       Code = "stopped-with-job"      // args: user who stopped the job
-	TaskRemoved          Code = "task-removed"          // the task was removed from the job
-	CountReduced         Code = "count-reduced"         // args: user who reduced the count
-	ReplacementRequested Code = "replacement-requested" // args: user who requested the replacement
-	RestartRequested     Code = "restart-requested"     // args: user who requested the restart
-	Replaced             Code = "replaced"              // args: new version, user, Job.Origin
-	ReplacementHealthy   Code = "replacement-healthy"   // The instance's replacement is healthy.
-	Overtaken            Code = "overtaken"             // args: version that superseded the replacement
-	CompletedBefore      Code = "completed-before"      // another instance with the same name has completed
+	StoppedWithJob       = Args1[string]("stopped-with-job")         // user who stopped the job
+	TaskRemoved          = Plain("task-removed")                     // the task was removed from the job
+	CountReduced         = Args1[string]("count-reduced")            // user who reduced the count
+	ReplacementRequested = Args1[string]("replacement-requested")    // user who requested the replacement
+	RestartRequested     = Args1[string]("restart-requested")        // user who requested the restart
+	Replaced             = Args3[uint64, string, Reason]("replaced") // new version, user, Job.Origin
+	ReplacementHealthy   = Plain("replacement-healthy")              // The instance's replacement is healthy.
+	Overtaken            = Args1[uint64]("overtaken")                // version that superseded the replacement
+	CompletedBefore      = Plain("completed-before")                 // another instance with the same name has completed
 	// The node no longer matches the task's constraints or datacenters.
-	NodeUnwanted Code = "node-unwanted"
-	MakesRoom    Code = "makes-room" // args: instance that must move first, its node
+	NodeUnwanted = Plain("node-unwanted")
+	MakesRoom    = Args2[string, string]("makes-room") // instance that must move first, its node
 
 	// NotHealthyOn means that a new instance did not become healthy in time, so the old instance is kept. Its
 	// arguments are the node ("" if it no longer exists) and the healthy_deadline.
-	NotHealthyOn Code = "not-healthy-on"
+	NotHealthyOn = Args2[string, time.Duration]("not-healthy-on")
 
 	// Reason codes for instances whose node has disconnected or reconnected. If both an instance and its replacement
 	// exist, only one of them is kept.
-	OriginalKept     Code = "original-kept"     // args: node, reconcile mode (empty if chosen by health)
-	ReplacementKept  Code = "replacement-kept"  // args: node, reconcile mode (empty if chosen by health)
-	LostAfter        Code = "lost-after"        // args: node, lost_after
-	NodeDisconnected Code = "node-disconnected" // args: node
+	OriginalKept     = Args2[string, string]("original-kept")     // node, reconcile mode (empty if chosen by health)
+	ReplacementKept  = Args2[string, string]("replacement-kept")  // node, reconcile mode (empty if chosen by health)
+	LostAfter        = Args2[string, time.Duration]("lost-after") // node, lost_after
+	NodeDisconnected = Args1[string]("node-disconnected")         // node
 	// The instance and its replacement are both disconnected, and only one of them is kept.
-	BothDisconnected Code = "both-disconnected"
-	NeverTookOver    Code = "never-took-over" // the new instance disconnected before becoming healthy
+	BothDisconnected = Plain("both-disconnected")
+	NeverTookOver    = Plain("never-took-over") // the new instance disconnected before becoming healthy
 	// The old instance is disconnected, and its replacement has to move to another node.
-	ReplacementMoves Code = "replacement-moves"
+	ReplacementMoves = Plain("replacement-moves")
 )
 
 // Why instances were not placed or were placed on an unexpected node. Node-specific reasons are reported in an
 // Explanation.
 const (
-	About          Code = "about"            // args: subject (task, instance or reason), details
-	NotPlaced      Code = "not-placed"       // args: task, number of instances not placed, total number
-	NotPlacedOn    Code = "not-placed-on"    // args: task, nodes without an instance, total nodes
-	NoMatchingNode Code = "no-matching-node" // no node meets the requirements of a system or sysbatch task
-	PlacedAgainOn  Code = "placed-again-on"  // args: instance, node on which it failed before
+	About          = Args2[Reason, Reason]("about")           // subject (task, instance or reason), details
+	NotPlaced      = Args3[string, int, int]("not-placed")    // task, number of instances not placed, total number
+	NotPlacedOn    = Args3[string, int, int]("not-placed-on") // task, nodes without an instance, total nodes
+	NoMatchingNode = Plain("no-matching-node")                // no node meets the requirements of a system or sysbatch task
+	PlacedAgainOn  = Args2[string, string]("placed-again-on") // instance, node on which it failed before
 
 	// NotPlacedAgain means that an instance has failed permanently. Its arguments are the instance, the number of
 	// other permanently failed instances, and an optional reason.
-	NotPlacedAgain Code = "not-placed-again"
+	NotPlacedAgain = Args3[string, int, Reason]("not-placed-again")
 	// The restart limit has been reached, and rescheduling is disabled.
-	ReschedulingOff Code = "rescheduling-off"
-	RescheduleLimit Code = "reschedule-limit" // both the restart and reschedule limits have been reached
+	ReschedulingOff = Plain("rescheduling-off")
+	RescheduleLimit = Plain("reschedule-limit") // both the restart and reschedule limits have been reached
 
-	Preempted     Code = "preempted"        // args: preempting job, its priority, priority of this job
-	Preempting    Code = "preempting"       // args: number to place, number preempted, sample names
-	RoomSoon      Code = "room-soon"        // args: number of instances waiting for others to stop
-	NoRoomForNew  Code = "no-room-for-new"  // args: old instance that keeps running
-	NoRoomForBoth Code = "no-room-for-both" // args: setting that overlaps old and new instances
+	Preempted     = Args3[string, int, int]("preempted")    // preempting job, its priority, priority of this job
+	Preempting    = Args3[int, int, []string]("preempting") // number to place, number preempted, sample names
+	RoomSoon      = Args1[int]("room-soon")                 // number of instances waiting for others to stop
+	NoRoomForNew  = Args1[string]("no-room-for-new")        // old instance that keeps running
+	NoRoomForBoth = Args1[string]("no-room-for-both")       // setting that overlaps old and new instances
 
 	// Reason codes for a task that is waiting on a dependency (depends_on). The arguments are the dependency's name,
 	// the condition, the number of instances that meet the condition, the total number of instances, and the deadline
 	// in RFC 3339 format. DependencyTimeout takes the timeout instead of the deadline.
-	Dependency        Code = "dependency"
-	DependencyTimeout Code = "dependency-timeout"
-	DependencyFailed  Code = "dependency-failed" // args: task, condition, why it will never be met
+	Dependency        = Args5[string, string, int, int, string]("dependency")
+	DependencyTimeout = Args5[string, string, int, int, time.Duration]("dependency-timeout")
+	DependencyFailed  = Args3[string, string, Reason]("dependency-failed") // task, condition, why it will never be met
 	// The dependency cannot start because its own dependencies cannot be met.
-	TaskNotStarted Code = "task-not-started"
+	TaskNotStarted = Plain("task-not-started")
 )
 
 // What a job's evaluation is waiting for.
 const (
-	Updating         Code = "updating"          // args: new version, what the update is waiting for
-	UpdatePaused     Code = "update-paused"     // args: new version
-	UpdateFailed     Code = "update-failed"     // args: new version
-	AwaitPromotion   Code = "await-promotion"   // args: new version whose canaries are healthy
-	CanariesWait     Code = "canaries-wait"     // args: new version (blocked by a drain)
-	Rebalancing      Code = "rebalancing"       // args: what the move is waiting for
-	Draining         Code = "drain-moving"      // args: node, what the moving instance is waiting for
-	DrainWaits       Code = "drain-waits"       // args: what must happen before the next instance can move
-	DrainUpdate      Code = "drain-update"      // args: node, instance that only an update can move
-	CannotLeave      Code = "cannot-leave"      // args: instance, draining node, reason
-	NoOtherNode      Code = "no-other-node"     // no other node can run the instance
-	NewFailed        Code = "new-failed"        // the new instance failed
-	NewNotHealthy    Code = "new-not-healthy"   // args: node (empty if removed), healthy_deadline
-	Reconnected      Code = "reconnected"       // args: instance, node (neither instance is healthy yet)
-	KeptDisconnected Code = "kept-disconnected" // args: node, disconnected at, lost at, count, sample names
-	Continued        Code = "continued"         // the remaining work is deferred to the next plan
-	PlansRejected    Code = "plans-rejected"    // args: consecutive rejections, retry delay
-	SchedulerPanic   Code = "scheduler-panic"   // args: panic value, stack trace
+	Updating         = Args2[uint64, Reason]("updating")                                 // new version, what the update is waiting for
+	UpdatePaused     = Args1[uint64]("update-paused")                                    // new version
+	UpdateFailed     = Args1[uint64]("update-failed")                                    // new version
+	AwaitPromotion   = Args1[uint64]("await-promotion")                                  // new version whose canaries are healthy
+	CanariesWait     = Args1[uint64]("canaries-wait")                                    // new version (blocked by a drain)
+	Rebalancing      = Args1[Reason]("rebalancing")                                      // what the move is waiting for
+	Draining         = Args2[string, Reason]("drain-moving")                             // node, what the moving instance is waiting for
+	DrainWaits       = Args1[Reason]("drain-waits")                                      // what must happen before the next instance can move
+	DrainUpdate      = Args2[string, string]("drain-update")                             // node, instance that only an update can move
+	CannotLeave      = Args3[string, string, Reason]("cannot-leave")                     // instance, draining node, reason
+	NoOtherNode      = Plain("no-other-node")                                            // no other node can run the instance
+	NewFailed        = Plain("new-failed")                                               // the new instance failed
+	NewNotHealthy    = Args2[string, time.Duration]("new-not-healthy")                   // node (empty if removed), healthy_deadline
+	Reconnected      = Args2[string, string]("reconnected")                              // instance, node (neither instance is healthy yet)
+	KeptDisconnected = Args5[string, string, string, int, []string]("kept-disconnected") // node, disconnected at, lost at, count, sample names
+	Continued        = Plain("continued")                                                // the remaining work is deferred to the next plan
+	PlansRejected    = Args2[int, time.Duration]("plans-rejected")                       // consecutive rejections, retry delay
+	SchedulerPanic   = Args2[string, string]("scheduler-panic")                          // panic value, stack trace
 
 	// For the following codes, the instance argument may be an instance name, NewInstance or OldInstance.
-	AwaitStop      Code = "await-stop"      // args: instance
-	AwaitPlacement Code = "await-placement" // args: instance
-	AwaitStart     Code = "await-start"     // args: instance, node (optional)
-	AwaitHealth    Code = "await-health"    // args: instance, node (optional)
-	AwaitReconnect Code = "await-reconnect" // args: instance
-	AwaitRoom      Code = "await-room"      // args: instance
-	AwaitFailed    Code = "await-failed"    // args: instance that failed
-	NewInstance    Code = "new-instance"    // args: name of the instance
-	OldInstance    Code = "old-instance"    // args: name of the instance
+	AwaitStop      = Args1[Reason]("await-stop")           // instance
+	AwaitPlacement = Args1[Reason]("await-placement")      // instance
+	AwaitStart     = Args2[Reason, string]("await-start")  // instance, node (optional)
+	AwaitHealth    = Args2[Reason, string]("await-health") // instance, node (optional)
+	AwaitReconnect = Args1[Reason]("await-reconnect")      // instance
+	AwaitRoom      = Args1[Reason]("await-room")           // instance
+	AwaitFailed    = Args1[Reason]("await-failed")         // instance that failed
+	NewInstance    = Args1[Reason]("new-instance")         // name of the instance
+	OldInstance    = Args1[string]("old-instance")         // name of the instance
 )
 
 // Reason codes for deployment progress, promotion and failure.
 const (
-	HealthyCount    Code = "healthy-count"     // args: number of healthy instances, total number
-	CanariesHealthy Code = "canaries-healthy"  // the deployment can be promoted
-	CanaryReplaced  Code = "canary-replaced"   // a canary was moved or lost
-	Paused          Code = "paused"            // paused by a user
-	PausedTooLong   Code = "paused-too-long"   // args: how long it was paused
-	NotPromoted     Code = "not-promoted"      // args: how long it waited for promotion
-	NoProgress      Code = "no-progress"       // args: healthy instances, all instances, progress_deadline
-	NotHealthyAfter Code = "not-healthy-after" // args: instance, healthy_deadline
-	InstanceFailed  Code = "instance-failed"   // args: instance
-	NoArtifact      Code = "no-artifact"       // args: instance
-	NoFiles         Code = "no-files"          // args: instance (its image or an artifact is unavailable)
-	NoImage         Code = "no-image"          // args: instance (the image is unavailable in the registry)
+	HealthyCount    = Args2[int, int]("healthy-count")                  // number of healthy instances, total number
+	CanariesHealthy = Plain("canaries-healthy")                         // the deployment can be promoted
+	CanaryReplaced  = Plain("canary-replaced")                          // a canary was moved or lost
+	Paused          = Plain("paused")                                   // paused by a user
+	PausedTooLong   = Args1[time.Duration]("paused-too-long")           // how long it was paused
+	NotPromoted     = Args1[time.Duration]("not-promoted")              // how long it waited for promotion
+	NoProgress      = Args3[int, int, time.Duration]("no-progress")     // healthy instances, all instances, progress_deadline
+	NotHealthyAfter = Args2[string, time.Duration]("not-healthy-after") // instance, healthy_deadline
+	InstanceFailed  = Args1[string]("instance-failed")                  // instance
+	NoArtifact      = Args1[string]("no-artifact")                      // instance
+	NoFiles         = Args1[string]("no-files")                         // instance (its image or an artifact is unavailable)
+	NoImage         = Args1[string]("no-image")                         // instance (the image is unavailable in the registry)
 )
 
 // Why a rebalance would or would not move an instance.
 const (
-	Gain            Code = "gain"             // args: (score component, points) pairs
-	TypeNotMoved    Code = "type-not-moved"   // args: JobType
-	RoundRobin      Code = "round-robin"      // the algorithm does not prefer any node
-	BeingDeployed   Code = "being-deployed"   // the job has an active deployment
-	JobUnsettled    Code = "job-unsettled"    // an instance is unhealthy or running an older version
-	JobWrongCount   Code = "job-wrong-count"  // the job is not at its desired count
-	StickyDisk      Code = "sticky-disk"      // the instance must stop before its data can be migrated
-	StopFirst       Code = "stop-first"       // the task's migration order is stop-first
-	UsesVolumes     Code = "uses-volumes"     // the instance uses volumes on its node
-	UsesDevices     Code = "uses-devices"     // the instance uses devices on its node
-	NodeUnavailable Code = "node-unavailable" // the instance's node is ineligible or not ready
+	Gain            = Args1[[]string]("gain")         // (score component, points) pairs
+	TypeNotMoved    = Args1[string]("type-not-moved") // JobType
+	RoundRobin      = Plain("round-robin")            // the algorithm does not prefer any node
+	BeingDeployed   = Plain("being-deployed")         // the job has an active deployment
+	JobUnsettled    = Plain("job-unsettled")          // an instance is unhealthy or running an older version
+	JobWrongCount   = Plain("job-wrong-count")        // the job is not at its desired count
+	StickyDisk      = Plain("sticky-disk")            // the instance must stop before its data can be migrated
+	StopFirst       = Plain("stop-first")             // the task's migration order is stop-first
+	UsesVolumes     = Plain("uses-volumes")           // the instance uses volumes on its node
+	UsesDevices     = Plain("uses-devices")           // the instance uses devices on its node
+	NodeUnavailable = Plain("node-unavailable")       // the instance's node is ineligible or not ready
 )
 
 // Reason codes that describe when a periodic or parameterized job will run.
 const (
-	DispatchOnly Code = "dispatch-only" // args: job
-	NeverRuns    Code = "never-runs"    // the schedule has no future launch times
-	FirstRun     Code = "first-run"     // args: time in the job's time zone
+	DispatchOnly = Args1[string]("dispatch-only") // job
+	NeverRuns    = Plain("never-runs")            // the schedule has no future launch times
+	FirstRun     = Args1[string]("first-run")     // time in the job's time zone
 )
 
 // Why an update stops an old instance before it starts the new one.
 const (
-	OrderJobType     Code = "order-job-type"     // args: job type
-	OrderSet         Code = "order-set"          // args: block that sets the order
-	OrderVolume      Code = "order-volume"       // args: volume
-	OrderStaticPort  Code = "order-static-port"  // args: port
-	OrderHostNetwork Code = "order-host-network" // args: driver
-	OrderStickyDisk  Code = "order-sticky-disk"
-	OrderDevices     Code = "order-devices"
-	OrderNoReplace   Code = "order-no-replace"
-	OrderNoRoom      Code = "order-no-room"
-	OrderRoomNeeded  Code = "order-room-needed" // args: task that needs the resources
+	OrderJobType     = Args1[string]("order-job-type")     // job type
+	OrderSet         = Args1[string]("order-set")          // block that sets the order
+	OrderVolume      = Args1[string]("order-volume")       // volume
+	OrderStaticPort  = Args1[int]("order-static-port")     // port
+	OrderHostNetwork = Args1[string]("order-host-network") // driver
+	OrderStickyDisk  = Plain("order-sticky-disk")
+	OrderDevices     = Plain("order-devices")
+	OrderNoReplace   = Plain("order-no-replace")
+	OrderNoRoom      = Plain("order-no-room")
+	OrderRoomNeeded  = Args1[string]("order-room-needed") // task that needs the resources
 )
 
 // Why a node is marked as down.
 const (
 	// The connection to the node was lost, and other agents cannot reach it either.
-	AgentFailed    Code = "agent-failed"
-	NodeRemoved    Code = "node-removed"
-	ConnectionLost Code = "connection-lost" // args: time since the connection was lost
-	NoConnection   Code = "no-connection"   // args: time without a reported connection
+	AgentFailed    = Plain("agent-failed")
+	NodeRemoved    = Plain("node-removed")
+	ConnectionLost = Args1[time.Duration]("connection-lost") // time since the connection was lost
+	NoConnection   = Args1[time.Duration]("no-connection")   // time without a reported connection
 )

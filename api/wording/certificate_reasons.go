@@ -3,7 +3,7 @@ package wording
 import "cube/api/reason"
 
 // certificateTexts contains the text for each code in api/reason/certificate.go.
-var certificateTexts = map[reason.Code]string{
+var certificateTexts = map[reason.Kind]string{
 	reason.CertificateIssued:   "received a certificate for {1}",
 	reason.IssueFailed:         "cannot obtain a certificate for {1}: {2}",
 	reason.RenewalFailed:       "cannot renew the certificate for {1}: {2}",

@@ -143,7 +143,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 
 // CertificateProblem describes a problem with a route's certificate. ok is false if the certificate needs no attention.
 func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (_ api.Problem, ok bool) {
-	switch c.Code {
+	switch reason.Plain(c.Code) {
 	case "", reason.Ordering, reason.ACMEDev, reason.ACMEDisabled, reason.HostNotPublic:
 		return api.Problem{}, false
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // clusterTexts contains the text for each code in api/reason/cluster.go.
-var clusterTexts = map[reason.Code]string{
+var clusterTexts = map[reason.Kind]string{
 	reason.RouteRecovered: "{1} has stopped failing",
 	reason.AwaitRequests:  "checking how the new version answers requests",
 	reason.StillFailing:   "not marked as stable, because {1} fails more requests than version {2} did",
@@ -82,7 +82,7 @@ var clusterTexts = map[reason.Code]string{
 }
 
 // clusterPhrases contains the codes whose text depends on their arguments.
-var clusterPhrases = map[reason.Code]func(a arguments) string{
+var clusterPhrases = map[reason.Kind]func(a arguments) string{
 	reason.RouteFailing: routeFailingPhrase,
 	reason.RolledBack: func(a arguments) string {
 		return "rolled back to version " + a.text(1) + " because version " + a.text(2) + " failed" + a.because(3)

@@ -69,7 +69,7 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	case api.EventEvaluated:
 		return "evaluation " + detail, ""
 	case api.EventUnplaced:
-		if parts := reason.Parts(m.Detail); len(parts) > 1 && parts[1].Code != reason.Unplaced {
+		if parts := reason.Parts(m.Detail); len(parts) > 1 && !parts[1].Is(reason.Unplaced) {
 			return severalTasks(parts), ""
 		}
 	}
@@ -263,9 +263,9 @@ func severalTasks(parts []reason.Part) string {
 		texts = append(texts, part(p, reason.MaxDepth))
 	}
 	first := slices.IndexFunc(parts, func(p reason.Part) bool {
-		return p.Code == reason.NotPlaced || p.Code == reason.NotPlacedOn || p.Code == reason.CannotLeave
+		return p.Is(reason.NotPlaced) || p.Is(reason.NotPlacedOn) || p.Is(reason.CannotLeave)
 	})
-	if last := len(parts) - 1; first >= 0 && parts[last].Code == reason.Unplaced {
+	if last := len(parts) - 1; first >= 0 && parts[last].Is(reason.Unplaced) {
 		texts[first] += ": " + texts[last]
 		texts = texts[:last]
 	}
@@ -274,6 +274,6 @@ func severalTasks(parts []reason.Part) string {
 
 func deploymentFailed(m *api.TimelineEntry) bool {
 	return m.Type == api.EventDeployment && slices.ContainsFunc(reason.Parts(m.Detail), func(p reason.Part) bool {
-		return p.Code == reason.Deployment && slices.Contains(p.Args, string(api.DeploymentFailedNow))
+		return p.Is(reason.Deployment) && slices.Contains(p.Args, string(api.DeploymentFailedNow))
 	})
 }

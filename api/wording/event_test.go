@@ -10,8 +10,8 @@ import (
 func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 	var m api.TimelineEntry
 	m.Type = api.EventUnplaced
-	m.Detail = reason.Join(reason.New(reason.NotPlaced, "db", 1, 1),
-		reason.New(reason.About, "web", reason.FromText("waiting for db")))
+	m.Detail = reason.Join(reason.NotPlaced.New("db", 1, 1),
+		reason.About.New(reason.FromText("web"), reason.FromText("waiting for db")))
 	if what, why := describe(&m, nil); what != "db: 1 of 1 instance not placed; web: waiting for db" || why != "" {
 		t.Errorf("got %q because of %q", what, why)
 	}
@@ -25,7 +25,7 @@ func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 
 func TestOnlyAFailedDeploymentIsMarked(t *testing.T) {
 	for _, change := range []api.DeploymentChange{api.DeploymentSucceeded, api.DeploymentFailedNow} {
-		e := api.Event{Type: api.EventDeployment, Detail: reason.New(reason.Deployment, 2, change)}
+		e := api.Event{Type: api.EventDeployment, Detail: reason.Deployment.New(2, string(change))}
 		m := e.TimelineEntry()
 		if got := deploymentFailed(&m); got != (change == api.DeploymentFailedNow) {
 			t.Errorf("%s: got %v", change, got)

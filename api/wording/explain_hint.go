@@ -66,7 +66,7 @@ func remedy(d *api.NodeDiagnosis) string {
 }
 
 func volumeRemedy(f *api.FilterFailure) string {
-	if parts := reason.Parts(f.Seen); len(parts) > 0 && parts[0].Code == reason.VolumeMissing {
+	if parts := reason.Parts(f.Seen); len(parts) > 0 && parts[0].Is(reason.VolumeMissing) {
 		return "the node had volume " + f.Name
 	}
 	if reason.Has(f.Seen, reason.VolumeMoving) {

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -23,7 +24,7 @@ func TestAFailedStartIsOneReadableSentence(t *testing.T) {
 		{"image a:9 not found: manifest for a:9 not found: manifest unknown: manifest unknown", "image a:9 not found"},
 		{"wrong sha256: expected " + hash + ", got " + hash, "wrong sha256: expected 7628087508b0, got " + hash},
 	} {
-		if got := Reason(reason.New(reason.StartFailed, c.raw)); got != "start failed: "+c.want {
+		if got := Reason(reason.StartFailed.New(errors.New(c.raw))); got != "start failed: "+c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

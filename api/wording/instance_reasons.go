@@ -8,7 +8,7 @@ import (
 )
 
 // instanceTexts contains the text for each code in api/reason/instance.go.
-var instanceTexts = map[reason.Code]string{
+var instanceTexts = map[reason.Kind]string{
 	reason.ServiceExit:    "services are not expected to exit",
 	reason.Interrupted:    "stopped outside of Cube",
 	reason.ExitUnseen:     "exited while the agent was down; exit code unknown",
@@ -69,7 +69,7 @@ var instanceTexts = map[reason.Code]string{
 }
 
 // instancePhrases contains the codes whose text depends on their arguments.
-var instancePhrases = map[reason.Code]func(a arguments) string{
+var instancePhrases = map[reason.Kind]func(a arguments) string{
 	reason.Progress:    func(a arguments) string { return foreignError(a.text(1)) },
 	reason.Driver:      func(a arguments) string { return foreignError(a.text(1)) },
 	reason.StartFailed: func(a arguments) string { return "start failed: " + foreignError(a.text(1)) },

@@ -17,23 +17,23 @@ func TestProblems(t *testing.T) {
 			Row: api.AllocationRow{Job: "web", Task: "web", Slot: 2, Failure: failure}}
 	}
 	certificate := func(notAfter time.Time) api.Problem {
-		p, _ := CertificateProblem("a.example", &api.CertificateStatus{Code: reason.HostUnknown, Message: "no DNS",
+		p, _ := CertificateProblem("a.example", &api.CertificateStatus{Code: reason.HostUnknown.Code(), Message: "no DNS",
 			NotAfter: notAfter}, now)
 		return p
 	}
 	for want, p := range map[string]api.Problem{
 		"error|1 of 3 instances cannot pull the image|Instance web[2] on n1 cannot start: not found.|Check the name " +
 			"and tag of the image ngnix:1.": FailureProblem(
-			instances(api.FailureImage, reason.New(reason.Driver, "not found")), &api.Task{Image: "ngnix:1"}),
+			instances(api.FailureImage, reason.Driver.New("not found")), &api.Task{Image: "ngnix:1"}),
 		"warning|1 of 3 instances unhealthy|Instance web[2] on n1 is failing its health check: check http: " +
 			"status 500.|": UnhealthyProblem(
-			instances(api.FailureNone, reason.New(reason.Check, "http", "status 500")), &api.Task{}),
+			instances(api.FailureNone, reason.Check.New("http", "status 500")), &api.Task{}),
 		"warning|1 of 3 instances unhealthy|Instance web[2] on n1 is failing its health check.|If the check only " +
 			"passes on a primary": UnhealthyProblem(instances(api.FailureNone, ""),
 			&api.Task{Count: 2, Ports: []api.Port{{OnUnhealthy: api.PortClose}}}),
 		"error|1 of 3 instances cannot start|Instance web[2] on n1 is not running: the node is trying again. For " +
 			"the last error": FailureProblem(
-			instances(api.FailureStart, reason.New(reason.Progress, "pulling")), &api.Task{}),
+			instances(api.FailureStart, reason.Progress.New("pulling")), &api.Task{}),
 		"warning|Update to version 2 is paused|It was paused by anna.|To continue, run 'cube deployment " +
 			"resume web'.": DeploymentProblem(
 			&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentPaused, By: "anna"}),

@@ -25,7 +25,7 @@ func TestRetry(t *testing.T) {
 		t.Errorf("as a reason %q, want %q", got, want)
 	}
 	e := &api.Explanation{Task: "web", Wanted: 3, Placed: 1, Retry: &api.Retry{Instance: "web[2]", At: at, Attempt: 1},
-		Note: reason.New(reason.Text, "more")}
+		Note: reason.Text.New("more")}
 	want := "web: 2 of 3 instances not placed: web[2] failed: rescheduling now (attempt 1); more"
 	if got := strings.Join(Explanation(e, at), "\n"); got != want {
 		t.Errorf("%q, want %q", got, want)
@@ -33,7 +33,7 @@ func TestRetry(t *testing.T) {
 }
 
 func TestExplanation(t *testing.T) {
-	said := func(text string) api.Reason { return reason.New(reason.Text, text) }
+	said := func(text string) api.Reason { return reason.Text.New(text) }
 	for _, c := range []struct {
 		result         api.FilterResult
 		reason, remedy string
@@ -41,10 +41,10 @@ func TestExplanation(t *testing.T) {
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterMemory}, Need: 512, Least: 96, Most: 128},
 			"not enough memory on both nodes (512 MiB requested, 96 to 128 MiB free)",
 			"if the task requested 416 MiB less memory"},
-		{api.FilterResult{Filter: api.Filter{Kind: api.FilterReady}, Seen: reason.New(reason.NodeStatus, "down")},
+		{api.FilterResult{Filter: api.Filter{Kind: api.FilterReady}, Seen: reason.NodeStatus.New("down")},
 			"both nodes are not ready (down)", "if the node were ready"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterDriver, Name: "docker"},
-			Seen: reason.New(reason.DriverMissing)},
+			Seen: reason.DriverMissing.New()},
 			"driver docker is not available on both nodes (not detected)",
 			"if its docker driver could run the task"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterConstraint, Name: "attr.class = edge"},
@@ -52,16 +52,16 @@ func TestExplanation(t *testing.T) {
 			"both nodes do not meet constraint attr.class = edge (found: core)",
 			"if the task did not require constraint attr.class = edge"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterPort, Name: "80"},
-			Seen: reason.New(reason.PortHeld)},
+			Seen: reason.PortHeld.New()},
 			"port 80 is in use on both nodes (used by another instance)", "if the task did not require static port 80"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterVolume, Name: "data"},
-			Seen: reason.New(reason.VolumeMissing, "data")},
+			Seen: reason.VolumeMissing.New("data")},
 			"volume data is missing on both nodes", "if the node had volume data"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterVolume, Name: "data"},
-			Seen: reason.New(reason.VolumeReadOnly, "data")},
+			Seen: reason.VolumeReadOnly.New("data")},
 			"volume data is read-only on both nodes", "if volume data allowed the requested access mode"},
 		{api.FilterResult{Filter: api.Filter{Kind: api.FilterFreeVolume, Name: "data"},
-			Seen: reason.New(reason.VolumeHeld, 1, 2)},
+			Seen: reason.VolumeHeld.New(1, 2)},
 			"volume data is in use on both nodes (1 writer and 2 readers)", "if volume data were free"},
 	} {
 		e := &api.Explanation{

@@ -3,7 +3,7 @@ package wording
 import "cube/api/reason"
 
 // oneOffTexts contains the text for each code in api/reason/one_off.go.
-var oneOffTexts = map[reason.Code]string{
+var oneOffTexts = map[reason.Kind]string{
 	reason.ReleaseOf:         "release step of {1} version {2}",
 	reason.ConsoleOf:         "fresh container of {1} version {2}",
 	reason.AwaitRelease:      "waiting for the release step of {1}",

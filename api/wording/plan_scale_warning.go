@@ -14,11 +14,7 @@ func ScaleWarnings(current, next *api.Job) []api.Problem {
 	if current == nil || current.Scaled == nil {
 		return nil
 	}
-	parts := reason.Parts(current.Scaled.What)
-	if len(parts) == 0 {
-		return nil
-	}
-	name := arguments(parts[0].Args).text(1)
+	name, _, _, _, _ := reason.Scaled.Parse(current.Scaled.What)
 	before, after := current.Task(name), next.Task(name)
 	if before == nil || after == nil || before.Count == after.Count || after.Scale != nil {
 		return nil

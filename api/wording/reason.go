@@ -5,6 +5,7 @@ package wording
 import (
 	"strconv"
 	"strings"
+	"sync"
 
 	"cube/api"
 	"cube/api/reason"
@@ -41,28 +42,38 @@ func part(p reason.Part, depth int) string {
 			args[i] = strings.Join(nestedTexts(nested, depth-1), "; ")
 		}
 	}
-	if template, ok := template(p.Code); ok {
-		return fill(template, args)
-	}
-	for _, phrases := range []map[reason.Code]func(arguments) string{instancePhrases, schedulerPhrases,
-		clusterPhrases} {
-		if format, ok := phrases[p.Code]; ok {
-			return format(args)
-		}
+	if format, ok := formats()[p.Code]; ok {
+		return format(args)
 	}
 	return strings.Join(append([]string{string(p.Code)}, args...), " ")
 }
 
-// template returns the text for a code, with placeholders for the arguments.
-func template(code reason.Code) (string, bool) {
-	for _, t := range []map[reason.Code]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
-		oneOffTexts, rejectionTexts} {
-		if text, ok := t[code]; ok {
-			return text, true
+// templates returns the texts that only need their placeholders filled in.
+func templates() []map[reason.Kind]string {
+	return []map[reason.Kind]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts, oneOffTexts,
+		rejectionTexts}
+}
+
+// phrases returns the texts that depend on their arguments in other ways.
+func phrases() []map[reason.Kind]func(arguments) string {
+	return []map[reason.Kind]func(arguments) string{instancePhrases, schedulerPhrases, clusterPhrases}
+}
+
+// formats indexes all texts by their stored code.
+var formats = sync.OnceValue(func() map[reason.Code]func(arguments) string {
+	all := map[reason.Code]func(arguments) string{}
+	for _, texts := range templates() {
+		for kind, template := range texts {
+			all[kind.Code()] = func(a arguments) string { return fill(template, a) }
 		}
 	}
-	return "", false
-}
+	for _, texts := range phrases() {
+		for kind, format := range texts {
+			all[kind.Code()] = format
+		}
+	}
+	return all
+})
 
 // fill replaces the placeholders {1}, {2} and so on with the arguments.
 func fill(template string, args arguments) string {

@@ -5,6 +5,8 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,30 +14,41 @@ import (
 	"cube/api/reason"
 )
 
-// TestEveryCodeHasOneText reads the codes from the source of package api, so that it notices new codes without text.
+// TestEveryCodeHasOneText reads the codes from the source of package reason, so that it notices new codes without text.
 func TestEveryCodeHasOneText(t *testing.T) {
-	found := 0
-	for name, code := range constants(t, "../reason", "") {
-		found++
-		texts := 0
-		for _, set := range []map[reason.Code]string{instanceTexts, schedulerTexts, clusterTexts, certificateTexts,
-			oneOffTexts, rejectionTexts} {
-			if _, ok := set[reason.Code(code)]; ok {
-				texts++
-			}
-		}
-		for _, set := range []map[reason.Code]func(arguments) string{instancePhrases, schedulerPhrases,
-			clusterPhrases} {
-			if _, ok := set[reason.Code(code)]; ok {
-				texts++
-			}
-		}
-		if texts != 1 {
-			t.Errorf("%s (%q) has %d texts, want 1", name, code, texts)
+	texts := map[reason.Code]int{}
+	for _, set := range templates() {
+		for kind := range set {
+			texts[kind.Code()]++
 		}
 	}
-	if found < 100 {
-		t.Errorf("found only %d codes", found)
+	for _, set := range phrases() {
+		for kind := range set {
+			texts[kind.Code()]++
+		}
+	}
+	codes := constants(t, "../reason", "")
+	for name, code := range codes {
+		if n := texts[reason.Code(code)]; n != 1 {
+			t.Errorf("%s (%q) has %d texts, want 1", name, code, n)
+		}
+	}
+	if len(codes) != len(texts) {
+		t.Errorf("found %d codes for %d texts", len(codes), len(texts))
+	}
+}
+
+func TestTemplatesOnlyUseDeclaredArguments(t *testing.T) {
+	placeholder := regexp.MustCompile(`\{(\d+)\}`)
+	for _, set := range templates() {
+		for kind, template := range set {
+			declared := reflect.ValueOf(kind).MethodByName("New").Type().NumIn()
+			for _, m := range placeholder.FindAllStringSubmatch(template, -1) {
+				if n, _ := strconv.Atoi(m[1]); n < 1 || n > declared {
+					t.Errorf("%s has %d arguments, but its text uses %s", kind, declared, m[0])
+				}
+			}
+		}
 	}
 }
 
@@ -72,7 +85,11 @@ func constants(t *testing.T, dir, prefix string) map[string]string {
 			if !ok || len(v.Values) != 1 || !strings.HasPrefix(v.Names[0].Name, prefix) {
 				return true
 			}
-			if text, ok := v.Values[0].(*ast.BasicLit); ok && text.Kind == token.STRING {
+			value := v.Values[0]
+			if conversion, ok := value.(*ast.CallExpr); ok && len(conversion.Args) == 1 {
+				value = conversion.Args[0]
+			}
+			if text, ok := value.(*ast.BasicLit); ok && text.Kind == token.STRING {
 				if out[v.Names[0].Name], err = strconv.Unquote(text.Value); err != nil {
 					t.Fatal(err)
 				}

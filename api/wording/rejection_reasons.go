@@ -3,7 +3,7 @@ package wording
 import "cube/api/reason"
 
 // rejectionTexts contains the text for each code in api/reason/rejection.go.
-var rejectionTexts = map[reason.Code]string{
+var rejectionTexts = map[reason.Kind]string{
 	reason.RejectJobChanged:   "the job has changed since the plan was made",
 	reason.RejectJobStopped:   "the job is stopped",
 	reason.RejectNoTask:       "the task does not exist in job version {1}",

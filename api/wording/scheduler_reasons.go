@@ -10,7 +10,7 @@ import (
 )
 
 // schedulerTexts contains the text for each code in api/reason/scheduler.go.
-var schedulerTexts = map[reason.Code]string{
+var schedulerTexts = map[reason.Kind]string{
 	reason.NodeStatus:      "{1}",
 	reason.NotSet:          "not set",
 	reason.BadConstraint:   "invalid constraint: {1}",
@@ -184,7 +184,7 @@ var schedulerTexts = map[reason.Code]string{
 	reason.NoConnection:   "not connected to any server for {1}",
 }
 
-var schedulerPhrases = map[reason.Code]func(a arguments) string{
+var schedulerPhrases = map[reason.Kind]func(a arguments) string{
 	reason.BoundToBackup: boundToBackup,
 	reason.QuotaCPU: func(a arguments) string {
 		cores := func(i int) string { return api.FormatCPU(int64(a.number(i))) }

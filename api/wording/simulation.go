@@ -52,7 +52,7 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 func conditional(e *api.Explanation) *api.Explanation {
 	out := *e
 	for _, p := range reason.Parts(e.Note) {
-		if p.Code == reason.BoundToLost || p.Code == reason.BoundToBackup {
+		if p.Is(reason.BoundToLost) || p.Is(reason.BoundToBackup) {
 			text := fill("{1} would wait for its data, which is in volume {2} on {3}", p.Args)
 			out.Note = reason.Join(reason.Without(out.Note, p.Code), reason.FromText(text))
 		}

@@ -38,7 +38,7 @@ func TestVolumeDataAtRisk(t *testing.T) {
 
 func TestLostVolumeAdviceNamesTheBackupFirst(t *testing.T) {
 	for dump, want := range map[string]string{"false": "restore -to <node>", "true": "backup get"} {
-		text := Reason(reason.New(reason.BoundToBackup, "db[1]", "data", "n1", "n1", "true", dump))
+		text := Reason(reason.BoundToBackup.New("db[1]", "data", "n1", "n1", "true", dump))
 		first, _, _ := strings.Cut(text, "cube volume release")
 		if !strings.Contains(first, "'cube volume "+want+` -instance "db[1]" data latest'`) {
 			t.Errorf("got %q", text)

@@ -60,7 +60,7 @@ func (s *Service) advanceConsole(r *runner.Loop, a *instance.Allocation, _ *inst
 	case now.Before(c.deadline):
 		r.WakeAt(a, c.deadline)
 	default:
-		r.Step(a, instance.Stop{Reason: reason.New(reason.ConsoleUnattended)})
+		r.Step(a, instance.Stop{Reason: reason.ConsoleUnattended.New()})
 	}
 }
 
@@ -116,7 +116,7 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	case exit = <-ended:
 	case <-ctx.Done():
 		s.cfg.Runner.Post(func(r *runner.Loop) {
-			r.Send(instance.Ref{ID: id}, instance.Stop{Reason: reason.New(reason.ConsoleUnattended)})
+			r.Send(instance.Ref{ID: id}, instance.Stop{Reason: reason.ConsoleUnattended.New()})
 		})
 		select { // If the agent is shutting down, this is its chance to stop the container.
 		case <-ended:

@@ -154,7 +154,7 @@ type Exit struct {
 	// Its work may be unfinished. Drivers that cannot detect this never set it.
 	Interrupted bool
 	// KilledBy is set if the instance went down with its machine or its engine.
-	KilledBy reason.Code `json:",omitempty"`
+	KilledBy reason.Plain `json:",omitempty"`
 }
 
 // Usage is the resource usage of an instance and its child processes.

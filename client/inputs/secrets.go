@@ -54,7 +54,7 @@ func (s *source) awaitSecrets(ctx context.Context, r *launch.Request) (*rpc.Secr
 		}
 		if failures == 0 && ctx.Err() == nil {
 			s.logWaitingForSecrets(r.Main, err)
-			r.Progress(string(reason.New(reason.AwaitSecrets)))
+			r.Progress(string(reason.AwaitSecrets.New()))
 		}
 		if !signal.Pause(ctx, s.cfg.RetryDelay(failures)) {
 			return nil, ctx.Err()

@@ -128,7 +128,7 @@ func (a *Allocation) ImageVolumeOwner() api.ID                  { return a.s.Ima
 func (a *Allocation) IsCleanedUp() bool                         { return a.s.IsCleanedUp() }
 func (a *Allocation) IsOrphan() bool                            { return a.s.IsOrphan() }
 func (a *Allocation) Key() driver.Key                           { return a.s.Key() }
-func (a *Allocation) NeedsServer(p *Policy) reason.Code         { return a.s.NeedsServer(p) }
+func (a *Allocation) NeedsServer(p *Policy) reason.Plain        { return a.s.NeedsServer(p) }
 func (a *Allocation) Ref() Ref                                  { return a.s.Ref() }
 func (a *Allocation) ReloadedVersion() uint64                   { return a.s.ReloadedVersion() }
 func (a *Allocation) Report() api.AllocationStatus              { return a.s.Report() }

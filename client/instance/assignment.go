@@ -55,14 +55,14 @@ func changesFor(assigned []api.Assignment, known func(api.ID) *State) []Change {
 			add(actionReport, "")
 		case a.Stage == StageTerminal:
 		case w.Phase.Terminal():
-			add(actionStop, reason.New(reason.EndedElsewhere, w.Phase))
+			add(actionStop, reason.EndedElsewhere.New(w.Phase.String()))
 		case w.Desired == api.DesiredStop:
 			// Resend the status before stopping. This advances our sequence number past the servers' sequence number,
 			// so they will accept subsequent updates.
 			if serversMissStatus(w, a) {
 				add(actionReport, "")
 			}
-			add(actionStop, reason.New(reason.Stopped))
+			add(actionStop, reason.Stopped.New())
 		case w.Restarts > a.Status.Restarts && a.Stage != StageUnknown && a.Stage != StageCleanup:
 			add(actionRestart, "")
 		default:
@@ -113,7 +113,7 @@ func (c Change) record(a *State, p *Policy, now time.Time) {
 			// removed.
 			a.Stage = StagePending
 		}
-		a.requestStop(reason.New(reason.NeverStarted))
+		a.requestStop(reason.NeverStarted.New())
 	case actionStop:
 		if w.SkipShutdownDelay {
 			a.stopNow(c.reason)
@@ -141,7 +141,7 @@ func newerRun(a State, w *api.Assignment) State {
 	a.Status.Seq = max(a.Status.Seq, w.Seq)
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.Restarts, s.Phase = w.Restarts+1, api.PhasePending
-		s.Message = reason.New(reason.LaterRun)
+		s.Message = reason.LaterRun.New()
 	})
 	return a
 }
@@ -179,16 +179,16 @@ func applyDirective(a State, v api.Directive, p *Policy, restored bool, now time
 		a.OrphanDeadline = time.Time{}
 	// There is no shutdown delay, because the servers may already have assigned the resources to other instances.
 	case api.DirectiveStop:
-		a.stopNow(reason.New(reason.Stopped))
+		a.stopNow(reason.Stopped.New())
 	case api.DirectiveShutdown:
-		a.stopGracefully(p, reason.New(reason.Stopped), now)
+		a.stopGracefully(p, reason.Stopped.New(), now)
 	default:
 		switch {
 		case !a.OrphanDeadline.IsZero(): // keep the existing deadline
 		case restored:
 			a.OrphanDeadline = now.Add(orphanAfter)
 		default:
-			a.requestStop(reason.New(reason.Unknown))
+			a.requestStop(reason.Unknown.New())
 		}
 	}
 	return a
@@ -197,5 +197,5 @@ func applyDirective(a State, v api.Directive, p *Policy, restored bool, now time
 // IsOrphan reports whether the allocation has not ended yet, although a restored state doesn't know it.
 func (a *State) IsOrphan() bool {
 	return !a.Ended() &&
-		(!a.OrphanDeadline.IsZero() || a.StopReason != "" && a.StopReason == reason.New(reason.Orphan))
+		(!a.OrphanDeadline.IsZero() || a.StopReason != "" && a.StopReason == reason.Orphan.New())
 }

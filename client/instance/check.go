@@ -92,7 +92,7 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	c.due = a.nextProbe(p, check, c, e.Began, starting, now)
 	if check.RestartAfter > 0 && c.failed >= check.RestartAfter && a.Outage == OutageNone {
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCheck })
-		a.replace(p, reason.New(reason.CheckRestart, check.Name, c.failed, c.output), now)
+		a.replace(p, reason.CheckRestart.New(check.Name, c.failed, c.output), now)
 	}
 }
 

@@ -17,7 +17,7 @@ func (a *State) checkDeadlines(p *Policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 	if passed(a.OrphanDeadline) {
 		a.OrphanDeadline = time.Time{}
-		a.requestStop(reason.New(reason.Orphan))
+		a.requestStop(reason.Orphan.New())
 	}
 	if passed(a.killExpiry()) {
 		a.forgetKills()
@@ -42,9 +42,9 @@ func (a *State) maxRunDeadline(p *Policy) time.Time {
 // stopOverdue stops an instance that has exceeded its maximum run time. The next run is likely to time out as well, so
 // the instance is restarted only if the task has a restart policy of its own that limits the number of attempts.
 func (a *State) stopOverdue(p *Policy, now time.Time) {
-	why := reason.New(reason.MaxRun, formatDuration(p.MaxRun))
+	why := reason.MaxRun.New(rounded(p.MaxRun))
 	if p.RunsOnce {
-		why = reason.New(reason.HookTimeout, formatDuration(p.MaxRun))
+		why = reason.HookTimeout.New(rounded(p.MaxRun))
 	}
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTimeout })
 	if p.RunsOnce || p.Restart.Mode != api.RestartFail || p.Restart == api.DefaultBatchRestart() {
@@ -70,7 +70,7 @@ func (a *State) DisconnectDeadline(p *Policy) time.Time {
 // stopDisconnected fails an allocation whose node has been disconnected for too long.
 func (a *State) stopDisconnected(p *Policy, now time.Time) {
 	elapsed := now.Sub(a.Disconnected).Round(time.Second)
-	why := reason.New(reason.Disconnected, formatDuration(elapsed), formatDuration(p.StopDisconnected))
+	why := reason.Disconnected.New(rounded(elapsed), rounded(p.StopDisconnected))
 	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
 	if a.Stage == StagePending && !a.waitsForOld() {
 		a.finish(api.PhaseFailed, why)

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/api/reason"
 	"cube/client/driver"
 )
@@ -19,14 +18,14 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if p == nil {
 		a.Stage, a.Exit = StageExited, &x
 		a.setStatus(func(s *api.AllocationStatus) {
-			s.Message = reason.Join(exitReason(x, 0), reason.New(reason.AwaitingJob))
+			s.Message = reason.Join(exitReason(x, 0), reason.AwaitingJob.New())
 		})
 		return
 	}
 	a.Exit = nil
 	a.recordExit(x)
 	if x.KilledBy != "" && a.Part == "" {
-		a.recordKill(reason.New(x.KilledBy), now)
+		a.recordKill(x.KilledBy.New(), now)
 	}
 	success := x.Code == 0 && x.Signal == 0 && !x.OOM
 	why := exitReason(x, p.Memory)
@@ -41,7 +40,7 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	}
 	if success {
 		if !x.Interrupted {
-			why = reason.Join(why, reason.New(reason.ServiceExit))
+			why = reason.Join(why, reason.ServiceExit.New())
 		}
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
 	}
@@ -62,15 +61,15 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 	if x.Code < 0 && x.Message != "" { // the exit code is unknown
 		return TextReason(reason.Driver, x.Message)
 	}
-	exit := reason.New(reason.Exit, x.Code, x.Signal)
+	exit := reason.Exit.New(x.Code, x.Signal)
 	if x.OOM && x.Signal == int(syscall.SIGKILL) {
-		exit = reason.New(reason.OutOfMemory, memory)
+		exit = reason.OutOfMemory.New(memory)
 	} else if x.OOM { // the kernel killed a child process, but the program exited by itself
-		exit = reason.Join(exit, reason.New(reason.ChildMemory, memory))
+		exit = reason.Join(exit, reason.ChildMemory.New(memory))
 	}
 	if x.Interrupted {
 		// The instance must have been stopped externally, since exitReason is not called when Cube stops an instance.
-		exit = reason.Join(exit, reason.New(reason.Interrupted))
+		exit = reason.Join(exit, reason.Interrupted.New())
 	}
 	if x.Message != "" {
 		exit = reason.Join(exit, TextReason(reason.Driver, x.Message))
@@ -80,20 +79,18 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 
 // TextReason returns a reason that contains text from a driver or another external source. If the text is already an
 // encoded reason, it is returned unchanged.
-func TextReason(code reason.Code, text string) api.Reason {
+func TextReason(code reason.Args1[string], text string) api.Reason {
 	if r, ok := reason.As(text); ok || text == "" {
 		return r
 	}
-	return reason.New(code, text)
+	return code.New(text)
 }
 
 // hasReason reports whether r starts with the given code.
-func hasReason(r api.Reason, code reason.Code) bool {
+func hasReason(r api.Reason, code reason.Kind) bool {
 	parts := reason.Parts(r)
-	return len(parts) > 0 && parts[0].Code == code
+	return len(parts) > 0 && parts[0].Is(code)
 }
 
-// formatDuration formats d, rounding to milliseconds and omitting trailing zero units (5m instead of 5m0s).
-func formatDuration(d time.Duration) string {
-	return brief.Duration(d.Round(time.Millisecond))
-}
+// rounded drops the digits that nobody wants to read in a message.
+func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/client/driver"
 )
@@ -36,7 +37,7 @@ func TestFormatDuration(t *testing.T) {
 		time.Hour:               "1h",
 		time.Hour + time.Minute: "1h1m", time.Hour + time.Second: "1h0m1s", 1234567 * time.Microsecond: "1.235s",
 	} {
-		if got := formatDuration(d); got != want {
+		if got := brief.Duration(rounded(d)); got != want {
 			t.Errorf("brief(%d) = %s, want %s", d, got, want)
 		}
 	}

@@ -123,7 +123,7 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 		}
 		failed := c.health == api.HealthUnhealthy
 		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || failed && !critical) {
-			failure = reason.New(reason.Check, p.Checks[i].Name, c.output)
+			failure = reason.Check.New(p.Checks[i].Name, c.output)
 		}
 		critical = critical || failed
 	}

@@ -117,7 +117,7 @@ func (a *State) reportHookProgress() {
 		progress := h.Status.Message
 		switch {
 		case h.Stage == StageRunning:
-			progress = reason.New(reason.Running)
+			progress = reason.Running.New()
 		case h.Stage != StageStarting || progress == "":
 			continue
 		}
@@ -136,7 +136,7 @@ func (a *State) reportHookProgress() {
 
 // HookReason annotates r with the hook's name.
 func (a *State) HookReason(r api.Reason) api.Reason {
-	return reason.New(reason.Hook, a.Kind, a.Part, r)
+	return reason.Hook.New(string(a.Kind), a.Part, r)
 }
 
 // sameHooks reports whether two lists of hooks would be stored identically in state.db.
@@ -150,7 +150,7 @@ func sameHooks(a, b []State) bool {
 func (a *State) stopHooks(now time.Time, mayStart bool) {
 	for i := range a.Hooks {
 		if h := &a.Hooks[i]; !h.Ended() && h.StopReason == "" && !a.mayRunHook(h, mayStart) {
-			*h = step(*h, Stop{Reason: reason.New(reason.HookStopped)}, nil, now)
+			*h = step(*h, Stop{Reason: reason.HookStopped.New()}, nil, now)
 		}
 	}
 }

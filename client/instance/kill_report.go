@@ -25,7 +25,7 @@ type Killed struct{ Cause api.Reason }
 func (k killReport) appendTo(message api.Reason) api.Reason {
 	var report api.Reason
 	if k.Times > 0 {
-		report = reason.New(reason.Killed, k.Times, k.Cause)
+		report = reason.Killed.New(k.Times, k.Cause)
 	}
 	if reason.Has(message, reason.Killed) {
 		message = reason.Without(message, reason.Killed)

@@ -10,8 +10,8 @@ import (
 )
 
 func TestLongMessageKeepsKillReport(t *testing.T) {
-	long := reason.New(reason.Check, strings.Repeat("a", 120), strings.Repeat("b", 380))
-	got := killReport{Cause: reason.New(reason.Rebooted), Times: 1}.appendTo(long)
+	long := reason.Check.New(strings.Repeat("a", 120), strings.Repeat("b", 380))
+	got := killReport{Cause: reason.Rebooted.New(), Times: 1}.appendTo(long)
 	if len(got) > api.MaxStatusMessage || !strings.HasSuffix(wording.Reason(got), "lost power") {
 		t.Errorf("the message has %d bytes: %s", len(got), wording.Reason(got))
 	}

@@ -84,21 +84,21 @@ func (a *State) Report() api.AllocationStatus {
 	switch {
 	case s.Phase == api.PhasePending: // Keep the cause of the restart.
 		s.Message = reason.Join(reason.Without(s.Message, reason.Restart),
-			reason.New(reason.AwaitEngine))
+			reason.AwaitEngine.New())
 	case s.Phase != api.PhaseRunning || a.StopReason != "":
 		s.Health = api.HealthOf(s.Phase, api.HealthUnhealthy)
-		s.Message = reason.New(reason.AwaitEngine)
+		s.Message = reason.AwaitEngine.New()
 	case a.Outage == OutageSilent || s.Health == api.HealthUnhealthy:
 		s.Health = api.HealthUnhealthy
-		s.Message = reason.New(reason.Silent)
+		s.Message = reason.Silent.New()
 	default:
-		s.Message = reason.New(reason.StillAnswers)
+		s.Message = reason.StillAnswers.New()
 	}
 	if a.DiskStalled {
-		s.Message = reason.New(reason.DiskStalled)
+		s.Message = reason.DiskStalled.New()
 	}
 	if s.ImageVolumes != api.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
-		s.Message = reason.Join(s.Message, reason.New(reason.ImageData))
+		s.Message = reason.Join(s.Message, reason.ImageData.New())
 	}
 	s.Message = a.Kills.appendTo(s.Message)
 	return s
@@ -150,7 +150,7 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 func (a *State) retryStart(err error, now time.Time) {
 	a.Stage = StagePending
 	a.Due = now.Add(machineRetry)
-	a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.StartFailed, err) })
+	a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
 }
 
 // mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
@@ -166,7 +166,7 @@ func (a *State) OnOldAddress(p *Policy, address string) bool {
 }
 
 func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {
-	a.restartRunning(reason.New(reason.AddressChanged, e.To))
+	a.restartRunning(reason.AddressChanged.New(e.To))
 	a.Address = ""
 	a.Due = time.Time{} // Earlier starts may have failed because the old address was gone.
 }

@@ -26,8 +26,8 @@ type Policy struct {
 	StopDisconnected time.Duration  // how long an instance may keep running on a disconnected node; 0 means forever
 	Hooks            []api.TaskPart // Hooks are listed in the order they appear in the task file.
 
-	needsServer       reason.Code // see State.NeedsServer
-	WithDefaultChecks *Policy     // the variant for instances with real sockets; nil if it would be the same
+	needsServer       reason.Plain // see State.NeedsServer
+	WithDefaultChecks *Policy      // the variant for instances with real sockets; nil if it would be the same
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -63,7 +63,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 
 // needsServer returns why a node can't start the task's instances on its own, or "" if it can. The servers may have
 // replaced an instance while its machine was off, so a second copy must be harmless.
-func needsServer(j *api.Job, t *api.Task) reason.Code {
+func needsServer(j *api.Job, t *api.Task) reason.Plain {
 	switch {
 	case j.Type.Completes() || j.OneOff != nil:
 		return reason.OfflineBatch

@@ -113,7 +113,7 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 		a.Exit = nil
 		return
 	}
-	x := driver.Exit{Code: -1, Message: string(reason.New(reason.ExitUnseen)), FinishedAt: now}
+	x := driver.Exit{Code: -1, Message: string(reason.ExitUnseen.New()), FinishedAt: now}
 	if in.Exit != nil {
 		x = *in.Exit
 		if x.FinishedAt.IsZero() {
@@ -138,7 +138,7 @@ func (a *State) adoptMissing(p *Policy, now time.Time) {
 
 // goneExit stands in for the exit of an instance that no longer exists.
 func goneExit(now time.Time) driver.Exit {
-	return driver.Exit{Code: -1, Message: string(reason.New(reason.InstanceGone)), FinishedAt: now}
+	return driver.Exit{Code: -1, Message: string(reason.InstanceGone.New()), FinishedAt: now}
 }
 
 // splitHooks separates main instances from hooks.

@@ -37,7 +37,7 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 	var delay time.Duration
 	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.uptime, r.useMaxDelay)
 	if !ok {
-		limit := reason.New(reason.RestartLimit, restart.Attempts, formatDuration(restart.Interval))
+		limit := reason.RestartLimit.New(restart.Attempts, rounded(restart.Interval))
 		return reason.Join(r.reason, limit), false
 	}
 	a.retire()
@@ -45,7 +45,7 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 	a.setStatus(func(s *api.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending
-		s.Message = reason.Join(r.reason, reason.New(reason.Restart, s.Restarts, formatDuration(delay)))
+		s.Message = reason.Join(r.reason, reason.Restart.New(s.Restarts, rounded(delay)))
 	})
 	return r.reason, true
 }

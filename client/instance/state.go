@@ -243,7 +243,7 @@ func (a *State) EverStarted() bool {
 }
 
 // NeedsServer returns why the allocation must not start before the node has reached a server, or "" if it may.
-func (a *State) NeedsServer(p *Policy) reason.Code {
+func (a *State) NeedsServer(p *Policy) reason.Plain {
 	switch {
 	case p == nil:
 		return reason.AwaitingJob

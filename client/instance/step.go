@@ -71,7 +71,7 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 	case Removed:
 		a.removed(e, now)
 	case FileChanged:
-		a.restartRunning(reason.New(reason.FileChanged, e.File))
+		a.restartRunning(reason.FileChanged.New(e.File))
 	case machineEvent:
 		e.apply(&a, p, now)
 	case Reloaded:
@@ -177,7 +177,7 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 	}
 	if failure == api.FailureEngine && permanent && a.mayStartElsewhere(p) {
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
-		a.finish(api.PhaseFailed, reason.New(reason.StartFailed, err))
+		a.finish(api.PhaseFailed, reason.StartFailed.New(err))
 		return
 	}
 	if a.Outage != OutageNone || failure == api.FailureEngine {
@@ -189,10 +189,10 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
 		// port or node.
 		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
-		a.finish(api.PhaseFailed, reason.Join(reason.New(reason.StartFailed, err), start.Holder))
+		a.finish(api.PhaseFailed, reason.Join(reason.StartFailed.New(err), start.Holder))
 		return
 	}
-	a.restartOrFail(p, restartRequest{reason: reason.New(reason.StartFailed, err), useMaxDelay: permanent}, now)
+	a.restartOrFail(p, restartRequest{reason: reason.StartFailed.New(err), useMaxDelay: permanent}, now)
 }
 
 // DataState tracks whether an allocation has received its sticky data.
@@ -222,7 +222,7 @@ func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
 		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureStart })
 		a.restartOrFail(p, restartRequest{reason: reason.Join(
-			reason.New(reason.DataNotFetched, a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),
-			reason.New(reason.DataRequired, a.Job, a.Task, a.Slot))}, now)
+			reason.DataNotFetched.New(a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),
+			reason.DataRequired.New(a.Job, a.Task, a.Slot))}, now)
 	}
 }

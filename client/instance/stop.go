@@ -64,7 +64,7 @@ func (a *State) stopped(err error, now time.Time) {
 	a.Failures++
 	a.Due = now.Add(delay)
 	a.setStatus(func(s *api.AllocationStatus) {
-		s.Message = reason.New(reason.StopFailed, err, delay)
+		s.Message = reason.StopFailed.New(err, delay)
 	})
 }
 
@@ -134,7 +134,7 @@ func (a *State) stopAfter(delay time.Duration, why api.Reason, now time.Time) {
 		a.StopAt = now.Add(delay)
 		a.setStatus(func(s *api.AllocationStatus) {
 			s.Health = api.HealthUnknown
-			s.Message = reason.New(reason.ShutdownDelay, formatDuration(delay))
+			s.Message = reason.ShutdownDelay.New(rounded(delay))
 		})
 	}
 	a.requestStop(why)
@@ -181,9 +181,9 @@ func (a *State) stopGracefully(p *Policy, why api.Reason, now time.Time) {
 		a.stopAfter(delay, why, now)
 		return
 	}
-	message := reason.New(reason.LeavingRotation)
+	message := reason.LeavingRotation.New()
 	if delay > 0 {
-		message = reason.New(reason.ShutdownDelay, formatDuration(delay))
+		message = reason.ShutdownDelay.New(rounded(delay))
 	}
 	a.StopAt = now.Add(p.Drain)
 	a.CountAt = now.Add(max(delay, rotationDelay))
@@ -204,9 +204,9 @@ func (a *State) counted(e Counted, now time.Time) {
 	switch {
 	case !a.Draining(now) || e.Err != nil:
 	case e.Open == 0:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.LeavingRotation) })
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.LeavingRotation.New() })
 		a.stopNow(a.StopReason)
 	default:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.New(reason.ConnectionsLeft, e.Open) })
+		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.ConnectionsLeft.New(e.Open) })
 	}
 }

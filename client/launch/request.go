@@ -172,7 +172,7 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 		v := &t.Volumes[i]
 		why := n.LacksVolume(j, v)
 		if why == "" && n.Volume(v.Source) == nil {
-			why = reason.New(reason.VolumeMissing, v.Source)
+			why = reason.VolumeMissing.New(v.Source)
 		}
 		if why != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))

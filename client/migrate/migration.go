@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/api/reason"
 	"cube/internal/lib/signal"
 )
@@ -52,7 +51,7 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	case m.Previous.Allocation == 0:
 		return "", EnsureDataDir(m.Dir)
 	case m.Previous.Abandoned || m.Never:
-		return reason.New(reason.NoData, m.Previous.NodeName), EnsureDataDir(m.Dir)
+		return reason.NoData.New(m.Previous.NodeName), EnsureDataDir(m.Dir)
 	case !m.Remote:
 		return "", errors.New("the sticky disk is no longer there")
 	}
@@ -63,10 +62,10 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	if err != nil {
 		return "", err
 	}
-	took := brief.Duration(time.Since(start).Round(100 * time.Millisecond))
-	note = reason.New(reason.DataFetched, m.Previous.NodeName, got.Bytes, took)
+	took := time.Since(start).Round(100 * time.Millisecond)
+	note = reason.DataFetched.New(m.Previous.NodeName, got.Bytes, took)
 	if got.SkippedLinks > 0 {
-		note = reason.Join(note, reason.New(reason.LinksSkipped, got.SkippedLinks))
+		note = reason.Join(note, reason.LinksSkipped.New(got.SkippedLinks))
 	}
 	return note, nil
 }
@@ -92,7 +91,7 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 		if !temporary || ctx.Err() != nil || time.Since(since) >= retryTimeout {
 			return got, err
 		}
-		m.Progress(reason.New(reason.DataWaiting, f.NodeName, err))
+		m.Progress(reason.DataWaiting.New(f.NodeName, err))
 		if !signal.Pause(ctx, retryDelay) {
 			return got, err
 		}
@@ -126,7 +125,7 @@ func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir st
 	defer in.Close()
 	source := &idleReader{in: in, idle: idle}
 	got, err = Unpack(source, dir, m.MountPath, Limits{Bytes: maxBytes, Entries: maxEntries}, func(done, all int64) {
-		m.Progress(reason.New(reason.DataFetching, f.NodeName, all, 100*done/max(all, 1)))
+		m.Progress(reason.DataFetching.New(f.NodeName, all, 100*done/max(all, 1)))
 	})
 	return got, source.failed.Load() || errors.Is(err, io.ErrUnexpectedEOF), withCause(ctx, err)
 }

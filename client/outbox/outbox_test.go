@@ -25,7 +25,7 @@ func TestReadyBelongsToRegistration(t *testing.T) {
 }
 
 func TestWhenStatusesAreDue(t *testing.T) {
-	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: reason.New(reason.LeavingRotation)}
+	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: reason.LeavingRotation.New()}
 	for _, c := range []struct {
 		status        api.AllocationStatus
 		spacing, want time.Duration

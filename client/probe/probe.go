@@ -220,10 +220,10 @@ func portProblem(s driver.Sockets, wanted api.PortBinding, all []api.PortBinding
 	others = slices.Compact(others)
 	switch {
 	case loopback.IsValid():
-		return reason.New(reason.LoopbackOnly, loopback, number(wanted))
+		return reason.LoopbackOnly.New(loopback, number(wanted))
 	case len(others) > 0:
 		others = others[:min(len(others), maxListedSockets)]
-		return reason.New(reason.OtherPort, strings.Join(others, " and "), number(wanted))
+		return reason.OtherPort.New(strings.Join(others, " and "), number(wanted))
 	}
-	return reason.New(reason.NotListening, number(wanted))
+	return reason.NotListening.New(number(wanted))
 }

@@ -36,7 +36,7 @@ func TestPortProblem(t *testing.T) {
 		if got := wording.Reason(problem); got != c.want {
 			t.Errorf("%q: got %q, want %q", c.sockets, got, c.want)
 		}
-		if got := api.ListensElsewhere(reason.New(reason.Check, "http", problem)); got != c.elsewhere {
+		if got := api.ListensElsewhere(reason.Check.New("http", string(problem))); got != c.elsewhere {
 			t.Errorf("%q: listens elsewhere is %v", c.sockets, got)
 		}
 	}

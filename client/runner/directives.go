@@ -110,7 +110,7 @@ func (r *Loop) LeaveClusterIfIdle() bool {
 func (r *Loop) NodeRemoved() {
 	for _, a := range r.allocs {
 		if !a.Ended() {
-			r.Step(a, instance.Stop{Reason: reason.New(reason.NodeRemoved)})
+			r.Step(a, instance.Stop{Reason: reason.NodeRemoved.New()})
 		}
 	}
 }

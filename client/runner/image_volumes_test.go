@@ -30,7 +30,7 @@ func TestReplacementGetsImageVolumes(t *testing.T) {
 		before := instance.State{ID: old, Stage: c.stage, ImageVolumesOf: first,
 			Assigned: instance.Assigned{Version: c.version, Slot: c.slot}}
 		if c.stage == instance.StageStopping {
-			before.StopReason = reason.New(reason.Stopped)
+			before.StopReason = reason.Stopped.New()
 		}
 		r := &Loop{specs: map[state.SpecKey]*spec{{Version: 2}: {job: j}}, allocs: map[api.ID]*instance.Allocation{
 			old:  instance.Restore(before),

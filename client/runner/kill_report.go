@@ -27,7 +27,7 @@ func (r *Loop) reportKill(ref instance.Ref, cause api.Reason) {
 func (r *Handle) stopInstance(d driver.Driver, h driver.Handle, signal string, timeout time.Duration) error {
 	killed, err := d.Stop(r.calls, h, signal, timeout)
 	if killed {
-		r.Post(func(r *Loop) { r.reportKill(instance.RefOf(h.Key), reason.New(reason.KillTimeout, timeout)) })
+		r.Post(func(r *Loop) { r.reportKill(instance.RefOf(h.Key), reason.KillTimeout.New(timeout)) })
 	}
 	return err
 }
@@ -55,7 +55,7 @@ func (r *Loop) survivedOOM(ref instance.Ref) {
 		limit = p.Memory
 	}
 	r.outOfMemory(ref)
-	r.reportKill(ref, reason.New(reason.ChildMemory, limit))
+	r.reportKill(ref, reason.ChildMemory.New(limit))
 }
 
 // exited handles an exit that a driver has reported, possibly not for the first time.

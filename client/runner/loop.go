@@ -211,7 +211,7 @@ func (r *Loop) close() time.Duration {
 			timeout *= 2 // Sidecars only begin stopping after the main instance has exited, so allow twice as long.
 		}
 		longest = max(longest, timeout)
-		r.Step(a, instance.Stop{Reason: reason.New(reason.AgentStopped)})
+		r.Step(a, instance.Stop{Reason: reason.AgentStopped.New()})
 	}
 	return longest + margin
 }

@@ -60,7 +60,7 @@ func (r *Loop) UseDrivers(list []driver.Driver, clusterID string, listed func())
 	for _, a := range all {
 		if a.Driver() != "" && r.drivers[a.Driver()] == nil && a.AwaitsDriver() {
 			seq := a.Status().Seq
-			note(a, instance.Abandoned{Reason: reason.New(reason.DriverDisabled, a.Driver())})
+			note(a, instance.Abandoned{Reason: reason.DriverDisabled.New(a.Driver())})
 			r.cfg.Log.Error(
 				"marked instance as failed because its driver is no longer enabled; the instance may still be running",
 				"allocation", r.text.Format(a.ID()), "driver", a.Driver())

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/instance"
 )
@@ -33,7 +32,7 @@ func (r *Loop) advanceOffline(a *instance.Allocation, p *instance.Policy, now ti
 	name := api.InstanceName(a.Job(), a.Task(), a.Slot())
 	if why := a.NeedsServer(p); why != "" {
 		r.cfg.Log.Warn("instance is waiting for a server", "instance", name,
-			"reason", wording.Reason(reason.New(why)))
+			"reason", wording.Reason(why.New()))
 	} else {
 		r.cfg.Log.Warn("starting instance without a server, because it ran here before", "instance", name)
 	}
@@ -46,7 +45,7 @@ func (r *Handle) Waiting(ctx context.Context) []string {
 		for _, a := range r.allocs {
 			if why := a.NeedsServer(r.Policy(a)); why != "" && r.awaitsRegistration(a) {
 				name := api.InstanceName(a.Job(), a.Task(), a.Slot())
-				waiting = append(waiting, name+" ("+wording.Reason(reason.New(why))+")")
+				waiting = append(waiting, name+" ("+wording.Reason(why.New())+")")
 			}
 		}
 	})

@@ -69,7 +69,7 @@ func (r *Loop) StopOrphans(orphans []*instance.Allocation) {
 		if a.StopReason() == "" {
 			r.cfg.Log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
 				"instance", api.InstanceName(a.Job(), a.Task(), a.Slot()))
-			r.Step(a, instance.Stop{Reason: reason.New(reason.Orphan)})
+			r.Step(a, instance.Stop{Reason: reason.Orphan.New()})
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/api/reason"
 )
 
@@ -64,7 +63,7 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 	s.next.Stage, s.next.Moves = api.RebalanceCancelled, slices.Clone(r.Moves)
 	for i := range s.next.Moves {
 		if m := &s.next.Moves[i]; m.Stage == api.MoveWaiting {
-			s.drop(m, reason.MoveCancelled)
+			s.drop(m, reason.MoveCancelled.New())
 		}
 	}
 	s.finishIfDone()
@@ -137,11 +136,7 @@ type step struct {
 	changed bool
 }
 
-func (s *step) drop(m *api.Move, why reason.Code, args ...any) {
-	s.dropFor(m, reason.New(why, args...))
-}
-
-func (s *step) dropFor(m *api.Move, why api.Reason) {
+func (s *step) drop(m *api.Move, why api.Reason) {
 	m.Stage = api.MoveDropped
 	m.Reason = why
 	m.EndedAt = s.now
@@ -169,22 +164,22 @@ func (s *step) update(m *api.Move) (evaluate bool) {
 		s.changed = true
 	case !f.Running && f.OnTarget: // wait until the instance has stopped
 	case !f.Running:
-		s.drop(m, reason.MoveEnded)
+		s.drop(m, reason.MoveEnded.New())
 	case m.Stage == api.MoveUndone:
 		if !f.HasReplacement {
-			s.dropFor(m, m.Reason)
+			s.drop(m, m.Reason)
 		}
 	case f.OnTarget:
 		if !s.now.Before(m.BegunAt.Add(f.Deadline)) {
-			m.Stage, m.Reason = api.MoveUndone, reason.New(reason.MoveLate, f.Target, brief.Duration(f.Deadline))
+			m.Stage, m.Reason = api.MoveUndone, reason.MoveLate.New(f.Target, f.Deadline)
 			s.changed, evaluate = true, true
 		}
 	case f.HasReplacement:
-		s.drop(m, reason.BeingReplaced)
+		s.drop(m, reason.BeingReplaced.New())
 	case f.Failed != "":
-		s.drop(m, reason.MoveFailed, f.Target, f.Failed)
+		s.drop(m, reason.MoveFailed.New(f.Target, f.Failed))
 	case f.Evaluated:
-		s.drop(m, reason.MoveNoRoom, f.Target)
+		s.drop(m, reason.MoveNoRoom.New(f.Target))
 	}
 	return evaluate
 }
@@ -208,7 +203,7 @@ func (s *step) begin() (begun []int) {
 		}
 		f := s.state(m)
 		if s.failed[m.To] {
-			s.drop(m, reason.MoveFailedBefore, f.Target)
+			s.drop(m, reason.MoveFailedBefore.New(f.Target))
 			continue
 		}
 		if active >= s.next.Budget.MaxMoves || recent >= s.next.Budget.MaxMoves {
@@ -216,11 +211,11 @@ func (s *step) begin() (begun []int) {
 		}
 		switch {
 		case f.Ended || !f.Running:
-			s.drop(m, reason.MoveEnded)
+			s.drop(m, reason.MoveEnded.New())
 		case f.Blocked != "":
-			s.dropFor(m, f.Blocked)
+			s.drop(m, f.Blocked)
 		case f.TargetUnready:
-			s.drop(m, reason.MoveClosed, f.Target)
+			s.drop(m, reason.MoveClosed.New(f.Target))
 		case slices.ContainsFunc(s.next.Moves[:i],
 			func(o api.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
 		default:

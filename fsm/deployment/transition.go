@@ -87,7 +87,7 @@ func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.De
 		}
 		d.Status = api.DeploymentFailed
 		if d.Reason == "" {
-			d.Reason = reason.New(reason.FailedOnRequest)
+			d.Reason = reason.FailedOnRequest.New()
 		}
 	default:
 		return nil, api.Errorf(api.CodeInvalid, "invalid action %.40q: must be %s, %s, %s or %s", o.Action,

@@ -44,7 +44,7 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	for jobs.Exists(name) { // try again if this name is already used by another job
 		name = parent.Name + "-" + newDigits()
 	}
-	d.Child = jobs.childOf(parent, name, reason.New(reason.Dispatched, r.ID))
+	d.Child = jobs.childOf(parent, name, reason.Dispatched.New(r.ID))
 	d.Child.SubmittedBy, d.Child.Dispatched = who, parent.Dispatch(r)
 	return d, nil
 }

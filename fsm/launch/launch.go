@@ -64,15 +64,15 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	note := t.blockedBy(parent, name, jobs)
 	switch {
 	case o.Missed:
-		note = reason.New(reason.NoLeader)
+		note = reason.NoLeader.New()
 	case o.Full:
-		note = reason.New(reason.TooManyLaunches, api.MaxUnfinished)
+		note = reason.TooManyLaunches.New(api.MaxUnfinished)
 	case parent.Held() && jobs.Released == nil:
-		note = reason.New(reason.NotReleased, parent.Holds[0].Step(parent.Name))
+		note = reason.NotReleased.New(parent.Holds[0].Step(parent.Name))
 	case jobs.Unplaced != "":
-		note = reason.New(reason.RunNotPlaced, jobs.Unplaced)
+		note = reason.RunNotPlaced.New(jobs.Unplaced)
 	case jobs.NoRoom != nil:
-		note = reason.New(reason.NamespaceFull, parent.Namespace())
+		note = reason.NamespaceFull.New(parent.Namespace())
 	}
 	after := *parent
 	after.Launched = &api.Launched{Time: due, Note: note}
@@ -82,17 +82,17 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		after.Launched.Blocked = !excused && last != nil && (last.Note != "" || due.Sub(last.Time) >= rareLaunch)
 		return &after, nil, nil
 	}
-	return &after, jobs.childOf(parent, name, reason.New(reason.LaunchedFor, due.Format(time.RFC3339))), nil
+	return &after, jobs.childOf(parent, name, reason.LaunchedFor.New(due.Format(time.RFC3339))), nil
 }
 
 // blockedBy returns the reason the launch is currently blocked, or "" if it can proceed.
 func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 	if jobs.Exists(name) {
-		return reason.New(reason.JobExists, name)
+		return reason.JobExists.New(name)
 	}
 	if parent.Periodic.ProhibitOverlap {
 		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
-			return reason.New(reason.JobStillRuns, other[0])
+			return reason.JobStillRuns.New(other[0])
 		}
 	}
 	return ""
@@ -103,14 +103,14 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 func LaunchedEvent(child *api.Job) api.Event {
 	e := api.Event{Type: api.EventLaunched, Index: child.CreateIndex, At: child.SubmittedAt.UnixNano(),
 		Job: child.Parent}
-	e.Detail = reason.Join(reason.New(reason.Launched, child.Name), child.Origin)
+	e.Detail = reason.Join(reason.Launched.New(child.Name), child.Origin)
 	if d := child.Dispatched; d != nil {
 		// Only dispatches are attributed to a user. For a periodic run, SubmittedBy is the user who submitted the
 		// parent job.
 		e.By = child.SubmittedBy
 		if len(d.Meta) > 0 {
 			keys := strings.Join(slices.Sorted(maps.Keys(d.Meta)), ", ")
-			e.Detail = reason.Join(e.Detail, reason.New(reason.Metadata, keys))
+			e.Detail = reason.Join(e.Detail, reason.Metadata.New(keys))
 		}
 	}
 	return e
@@ -123,7 +123,7 @@ func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
 		return e, false
 	}
 	return api.Event{Type: api.EventSkipped, At: at.Time.UnixNano(), Job: parent.Name,
-		Detail: reason.New(reason.LaunchSkipped, at.Time.UTC().Format(time.RFC3339), at.Note)}, true
+		Detail: reason.LaunchSkipped.New(at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 
 // FirstLaunch returns the initial value of the Launched field for a new job version, or nil if the job is not periodic.

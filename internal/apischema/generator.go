@@ -162,7 +162,7 @@ func (g *Generator) reference(u use, build func() Object) Object {
 // constants returns the values of t if it is an enum. Reason codes are an open set, which grows with every feature.
 func (g *Generator) constants(t reflect.Type) []*types.Const {
 	isText := t.Kind() == reflect.String || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
-	if !isText || t.Name() == "Reason" || t.Name() == "ReasonCode" {
+	if !isText || t.PkgPath() == "cube/api/reason" {
 		return nil
 	}
 	return g.source(t.PkgPath()).enums[t.Name()]

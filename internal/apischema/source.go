@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"cube/api"
+	"cube/api/brief"
 )
 
 // source holds what reflection can't see in a package. The keys of its maps are "Name" or "Type.Field".
@@ -139,7 +139,7 @@ func (s *source) describe(key string) string {
 			return c.Val().ExactString()
 		case c.Type().String() == "time.Duration":
 			n, _ := constant.Int64Val(c.Val())
-			return name + " (" + api.Brief(time.Duration(n)) + ")"
+			return name + " (" + brief.Duration(time.Duration(n)) + ")"
 		case c.Type() == types.Typ[types.UntypedInt]:
 			return name + " (" + c.Val().String() + ")"
 		}

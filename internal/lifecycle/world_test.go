@@ -306,7 +306,7 @@ func (w *world) watch() bool {
 		}
 		if w.at.Sub(since) >= grace && !l.declared[m.id] {
 			l.declared[m.id], did = true, true
-			why := reason.New(reason.ConnectionLost, 30*time.Second)
+			why := reason.ConnectionLost.New(30 * time.Second)
 			w.propose("leader/liveness", &fsm.NodesDown{Nodes: []string{m.id}, Reason: why},
 				func(fsm.Result, bool) { delete(l.declared, m.id) })
 		}

@@ -147,7 +147,7 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 		}
 	case row.FailedPermanently() && row.Desired == api.DesiredRun && j.isNew(row):
 		c.Unhealthy++
-		j.blame(row, reason.InstanceFailed)
+		j.blame(row, reason.InstanceFailed.New)
 	}
 }
 
@@ -158,17 +158,19 @@ func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
 	switch {
 	case row.Failure == api.FailureImage && j.isNew(row):
 		c.Unhealthy++
-		j.blame(row, fetchFailure(c.task))
+		j.blame(row, fetchFailure(c.task).New)
 	case !due.After(j.now):
 		c.Unhealthy++
-		j.blame(row, reason.NotHealthyAfter, c.task.Update.HealthyDeadline)
+		j.blame(row, func(instance string) api.Reason {
+			return reason.NotHealthyAfter.New(instance, c.task.Update.HealthyDeadline)
+		})
 	default:
 		j.next = api.Earliest(j.next, due)
 	}
 }
 
 // fetchFailure says what api.FailureImage means for a task.
-func fetchFailure(t *api.Task) reason.Code {
+func fetchFailure(t *api.Task) reason.Args1[string] {
 	switch {
 	case len(t.Artifacts) == 0:
 		return reason.NoImage
@@ -227,10 +229,9 @@ func (j *assessment) since(row *api.AllocationRow) time.Time {
 }
 
 // blame records an instance as the cause of the deployment's failure, unless a cause is already recorded.
-func (j *assessment) blame(row *api.AllocationRow, code reason.Code, args ...any) {
+func (j *assessment) blame(row *api.AllocationRow, why func(instance string) api.Reason) {
 	if j.cause == "" {
-		args = append([]any{api.InstanceName(row.Job, row.Task, row.Slot)}, args...)
-		j.cause, j.culprit = reason.New(code, args...), row.ID
+		j.cause, j.culprit = why(api.InstanceName(row.Job, row.Task, row.Slot)), row.ID
 	}
 }
 
@@ -252,7 +253,7 @@ func (j *assessment) checkDependencies() {
 			case !slices.Contains(met, false):
 				j.awaitsDependent = true
 			case j.cause == "":
-				j.cause = reason.New(reason.About, t.Name, reason.New(reason.DependencyTimeout, d.Task,
+				j.cause = reason.About.New(reason.FromText(t.Name), reason.DependencyTimeout.New(d.Task,
 					d.Condition, countTrue(met), len(met), d.Timeout))
 			}
 		}
@@ -341,13 +342,13 @@ func (j *assessment) outcome() Outcome {
 			fail(then)
 		}
 	}
-	progress := reason.New(reason.HealthyCount, s.healthy, s.desired)
+	progress := reason.HealthyCount.New(s.healthy, s.desired)
 	progressed := s.healthy > j.d.Healthy
 	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
-		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.New(reason.PausedTooLong, api.MaxHold),
-			cmp.Or(j.d.Reason, reason.New(reason.Paused)))
+		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.PausedTooLong.New(api.MaxHold),
+			cmp.Or(j.d.Reason, reason.Paused.New()))
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = api.StepSucceed, progress
 	case j.cause != "":
@@ -356,22 +357,22 @@ func (j *assessment) outcome() Outcome {
 	case j.release.reason != "":
 		j.awaitRelease(&v, s.deadline)
 	case s.unpromoted && s.ready && s.autoPromote:
-		v.Step, v.Reason = api.StepPromote, reason.New(reason.CanariesHealthy)
+		v.Step, v.Reason = api.StepPromote, reason.CanariesHealthy.New()
 	case j.resized(), progressed && !j.now.Before(storeAt):
 		v.Step = api.StepProgress
 	case j.heldUp(s):
 		j.awaitRecovery(&v, progress)
 	case s.unpromoted && (s.ready || s.wereReady):
-		meanwhile := reason.New(reason.AwaitPromotion, j.d.Version)
+		meanwhile := reason.AwaitPromotion.New(j.d.Version)
 		if !s.ready {
 			// A previously healthy canary was moved or lost. Keep waiting, since its replacement has its own health
 			// deadline.
-			meanwhile = reason.Join(reason.New(reason.CanaryReplaced), progress)
+			meanwhile = reason.Join(reason.CanaryReplaced.New(), progress)
 		}
-		wait(j.d.ProgressAt.Add(api.MaxHold), reason.New(reason.NotPromoted, api.MaxHold),
+		wait(j.d.ProgressAt.Add(api.MaxHold), reason.NotPromoted.New(api.MaxHold),
 			meanwhile)
 	default:
-		wait(j.d.ProgressAt.Add(s.deadline), reason.New(reason.NoProgress, s.healthy, s.desired,
+		wait(j.d.ProgressAt.Add(s.deadline), reason.NoProgress.New(s.healthy, s.desired,
 			s.deadline), progress)
 	}
 	j.setNext(&v, progressed, storeAt)

@@ -32,9 +32,9 @@ func (j *assessment) checkReleases(runs []api.OneOffRun) {
 		switch {
 		case run.Job.IsConsole():
 		case ours && run.Status == api.OneOffFailed && !run.Job.SubmittedAt.Before(j.d.Since) && j.cause == "":
-			j.cause, j.culprit = reason.New(reason.ReleaseFailed, run.Task()), run.Allocation
+			j.cause, j.culprit = reason.ReleaseFailed.New(run.Task()), run.Allocation
 			if volumes := run.Job.OneOff.ReadOnly; len(volumes) > 0 {
-				j.advice = reason.New(reason.ReleaseReadOnly, volumes[0])
+				j.advice = reason.ReleaseReadOnly.New(volumes[0])
 			}
 		case run.Active:
 			j.release = waitFor(run, ours)
@@ -43,7 +43,7 @@ func (j *assessment) checkReleases(runs []api.OneOffRun) {
 	i := slices.IndexFunc(j.job.Unreleased, j.dependenciesMet)
 	if i >= 0 && j.release.reason == "" {
 		j.release = release{start: j.job.Unreleased[i],
-			reason: reason.New(reason.AwaitRelease, j.job.Unreleased[i])}
+			reason: reason.AwaitRelease.New(j.job.Unreleased[i])}
 	}
 }
 
@@ -63,13 +63,13 @@ func waitFor(run *api.OneOffRun, ours bool) (r release) {
 	}
 	switch {
 	case run.DownNode != "":
-		r.reason = reason.New(reason.ReleaseUnreachable, run.Job.Name, run.DownNode)
+		r.reason = reason.ReleaseUnreachable.New(run.Job.Name, run.DownNode)
 	case !ours:
-		r.reason = reason.New(reason.ReleaseEarlier, run.Job.Name)
+		r.reason = reason.ReleaseEarlier.New(run.Job.Name)
 	case run.Status == api.OneOffRunning:
-		r.reason = reason.New(reason.ReleaseRunning, run.Task())
+		r.reason = reason.ReleaseRunning.New(run.Task())
 	default:
-		r.reason = reason.New(reason.ReleaseNotStarted, run.Task(), run.Job.Name)
+		r.reason = reason.ReleaseNotStarted.New(run.Task(), run.Job.Name)
 	}
 	return r
 }

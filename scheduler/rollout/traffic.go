@@ -59,7 +59,7 @@ func (c Comparison) Enough() bool { return c.Requests >= enoughRequests }
 
 // Reason describes a comparison that is Worse.
 func (c Comparison) Reason(task string) api.Reason {
-	return reason.New(reason.MoreErrors, task, c.Failed, c.Requests,
+	return reason.MoreErrors.New(task, c.Failed, c.Requests,
 		int(math.Round(100*c.expected/float64(c.Requests))))
 }
 

@@ -65,13 +65,13 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 // firstRun describes when a periodic or parameterized job will first run.
 func firstRun(j *api.Job, now time.Time) api.Reason {
 	if j.Periodic == nil {
-		return reason.New(reason.DispatchOnly, j.Name)
+		return reason.DispatchOnly.New(j.Name)
 	}
 	next, err := j.Periodic.Next(now)
 	if err != nil || next.IsZero() {
-		return reason.New(reason.NeverRuns)
+		return reason.NeverRuns.New()
 	}
-	return reason.New(reason.FirstRun, j.Periodic.Local(next))
+	return reason.FirstRun.New(j.Periodic.Local(next))
 }
 
 // fate is the predicted outcome for a running instance.
@@ -323,7 +323,7 @@ func unplacedDependency(t *api.Task, tasks []api.TaskForecast) api.Reason {
 	for _, d := range t.DependsOn {
 		on := tasks[slices.IndexFunc(tasks, func(f api.TaskForecast) bool { return f.Task == d.Task })]
 		if x := on.Explanation; x != nil && x.Placed < x.Wanted {
-			return reason.New(reason.Dependency, d.Task, d.Condition, on.Wanted-(x.Wanted-x.Placed), on.Wanted)
+			return reason.Dependency.New(d.Task, d.Condition, on.Wanted-(x.Wanted-x.Placed), on.Wanted, "")
 		}
 	}
 	return ""

@@ -134,7 +134,7 @@ func TestPlanChanges(t *testing.T) {
 			webJob(1, func(t *api.Task) { t.Resources.Memory = 600 }),
 			webJob(1, func(t *api.Task) { t.Resources.Memory = 900 }),
 			api.TaskForecast{Effect: api.EffectDestructive, Wanted: 1, Replace: 1,
-				Gap:   &api.Gap{Instances: 1, RawReason: reason.New(reason.OrderNoRoom)},
+				Gap:   &api.Gap{Instances: 1, RawReason: reason.OrderNoRoom.New()},
 				Nodes: []api.NodeCount{{Node: "n1", Count: 1}}}, ""},
 		{"more than fits at all", []int64{1000}, webJob(2, func(t *api.Task) { t.Resources.Memory = 400 }),
 			webJob(2, func(t *api.Task) { t.Resources.Memory = 700 }),
@@ -147,7 +147,7 @@ func TestPlanChanges(t *testing.T) {
 			t.Ports = []api.Port{{Label: "http", Static: 80}}
 			t.Devices = []api.DeviceRequest{{Type: "gpu", Count: 2}}
 		}), api.TaskForecast{Effect: api.EffectDestructive, Wanted: 1, Replace: 1,
-			Gap:   &api.Gap{Instances: 1, RawReason: reason.New(reason.OrderStaticPort, 80)},
+			Gap:   &api.Gap{Instances: 1, RawReason: reason.OrderStaticPort.New(80)},
 			Nodes: []api.NodeCount{{Node: "n1", Count: 1}}}, ""},
 		{"a constraint that its node does not meet", []int64{1000, 1000}, webJob(1, nil), webJob(1, func(t *api.Task) {
 			t.Constraints = []api.Constraint{{Attribute: "attr.class", Value: "edge"}}

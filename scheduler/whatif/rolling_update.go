@@ -80,9 +80,7 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
 	down := map[taskOf]int{}
 	for _, stop := range p.Stops {
-		why := reason.Pick(stop.Reason, func(code reason.Code) bool {
-			return code == reason.OrderNoRoom || code == reason.OrderNoQuota || code == reason.OrderRoomNeeded
-		})
+		why := reason.Only(stop.Reason, reason.OrderNoRoom, reason.OrderNoQuota, reason.OrderRoomNeeded)
 		if why == "" {
 			continue
 		}

@@ -138,7 +138,7 @@ func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 				row.Desired = api.DesiredStop
 				m.end(row, api.PhaseComplete)
 				m.fates(x.Job)[row.ID] = isPreempted
-				m.preempted[row.ID] = reason.New(reason.About, api.InstanceName(row.Job, row.Task, row.Slot),
+				m.preempted[row.ID] = reason.About.New(reason.FromText(api.InstanceName(row.Job, row.Task, row.Slot)),
 					x.Reason)
 				m.leave[row.NodeOrdinal]++
 				found = true

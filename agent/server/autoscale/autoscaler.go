@@ -176,11 +176,11 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	if count < t.count {
 		if slot, ok := lastPinned(a.Machine.Snapshot(), name, count, t.count); ok {
 			count = int(slot) + 1
-			why = reason.Join(why, reason.New(reason.About, api.InstanceName(name.job, name.task, slot),
-				reason.New(reason.ImageData)))
+			why = reason.Join(why, reason.About.New(reason.FromText(api.InstanceName(name.job, name.task, slot)),
+				reason.ImageData.New()))
 		}
 	}
-	t.decision = reason.New(reason.CountKept, t.count, why)
+	t.decision = reason.CountKept.New(t.count, why)
 	// Measuring takes time. If a user has changed the job since then, the user's change takes precedence.
 	current := a.Machine.Snapshot().Job(name.job)
 	if count == t.count || !t.sameIn(current, name.task) {
@@ -189,13 +189,13 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	err := a.Apply(&fsm.ScaleJob{Name: name.job, Task: name.task, Count: count, CheckIndex: &current.ModifyIndex,
 		Why: why})
 	if len(api.LossesOf(err)) > 0 {
-		t.decision = reason.New(reason.CountKept, t.count, reason.FromText(err.Error()))
+		t.decision = reason.CountKept.New(t.count, reason.FromText(err.Error()))
 	}
 	if code := api.CodeOf(err); code == api.CodeConflict || code == api.CodeNotFound {
 		return nil
 	}
 	if err == nil {
-		t.decision = reason.New(reason.CountChanged, t.count, count, why)
+		t.decision = reason.CountChanged.New(t.count, count, why)
 		t.samples = nil
 		a.Logger.Info("scaled task", "job", name.job, "task", name.task, "from", t.count, "to", count,
 			"reason", wording.Reason(why))

@@ -48,15 +48,15 @@ type scaleInput struct {
 // unchanged. decideCount is a pure function.
 func decideCount(in scaleInput) (int, api.Reason) {
 	limits, err := in.policy.LimitsAt(in.now)
-	atMin := reason.New(reason.ScaleMin, limits.Min, limits.Cron)
-	atMax := reason.New(reason.ScaleMax, limits.Max, limits.Cron)
+	atMin := reason.ScaleMin.New(limits.Min, limits.Cron)
+	atMax := reason.ScaleMax.New(limits.Max, limits.Cron)
 	switch {
 	case err != nil:
 		return in.count, reason.FromText(err.Error())
 	case in.deploying:
-		return in.count, reason.New(reason.JobUpdating)
+		return in.count, reason.JobUpdating.New()
 	case !in.policy.HasTarget():
-		return limits.Min, reason.New(reason.ScaleScheduled, limits.Cron)
+		return limits.Min, reason.ScaleScheduled.New(limits.Cron)
 	case in.count < limits.Min:
 		return limits.Min, atMin
 	case in.count > limits.Max || limits.Max == 0:
@@ -79,16 +79,16 @@ func decideCount(in scaleInput) (int, api.Reason) {
 // doesn't keep growing. Likewise, an incomplete request count can scale a task up, but never down.
 func (in *scaleInput) followUsage() (int, api.Reason) {
 	if len(in.samples) == 0 {
-		return in.count, reason.New(reason.UsageMissing)
+		return in.count, reason.UsageMissing.New()
 	}
 	latest := in.samples[len(in.samples)-1]
 	switch {
 	case latest.missing || in.now.Sub(latest.at) > maxSampleGap:
-		return in.count, reason.New(reason.UsageMissing)
+		return in.count, reason.UsageMissing.New()
 	case latest.measured == 0 && !in.policy.HasResourceTarget():
-		return in.count, reason.New(reason.NoneHealthy)
+		return in.count, reason.NoneHealthy.New()
 	case latest.measured == 0:
-		return in.count, reason.New(reason.WarmingUp, warmUp)
+		return in.count, reason.WarmingUp.New(warmUp)
 	}
 	count := float64(in.count)
 	high := func(s usageSample) bool { return in.needed(s) > count*(1+scaleTolerance) }
@@ -101,7 +101,7 @@ func (in *scaleInput) followUsage() (int, api.Reason) {
 		return int(math.Ceil(needed - roundingError)), in.describe(window, brief.Duration(scaleUpAfter))
 	}
 	if latest.requestsMissing {
-		return in.count, reason.New(reason.RequestsMissing)
+		return in.count, reason.RequestsMissing.New()
 	}
 	// Only remove instances if the remaining ones would stay within the target. Otherwise, they would be added again.
 	fewer := in.count - max(1, in.count/10)
@@ -167,8 +167,8 @@ func (in *scaleInput) describe(window []usageSample, period string) api.Reason {
 	m := in.busiest(sum)
 	if m.name == requestsMetric {
 		requests := int64(math.Round(m.total / float64(len(window))))
-		return reason.New(reason.Requests, requests, in.policy.Requests, period)
+		return reason.Requests.New(requests, in.policy.Requests, period)
 	}
 	percent := int64(math.Round(m.total / float64(sum.measured)))
-	return reason.New(reason.Utilization, m.name, percent, m.target, period)
+	return reason.Utilization.New(m.name, percent, m.target, period)
 }

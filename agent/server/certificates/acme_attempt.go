@@ -87,7 +87,7 @@ func (a *attempt) run(leadership context.Context) error {
 	}
 	var event api.Reason
 	if a.row.Current == nil || a.row.Progress.Warned {
-		event = reason.New(reason.CertificateIssued, a.row.Host)
+		event = reason.CertificateIssued.New(a.row.Host)
 	}
 	a.row.Current = pair
 	a.row.Renewal = planRenewal(pair, time.Time{}, info, a.now())

@@ -34,14 +34,14 @@ func (a *attempt) recordFailure(err error) error {
 	case isPostponed:
 		p.Problem, p.NextAttempt = wait.why, wait.until
 	case a.observed.outage != nil:
-		p.Problem = reason.New(reason.AuthorityDown, a.observed.outage)
+		p.Problem = reason.AuthorityDown.New(a.observed.outage)
 		p.NextAttempt = now.Add(min(max(now.Sub(p.Since)/2, time.Second), maxOutageDelay))
 	case a.observed.limited && a.observed.retryAfter > 0:
-		p.Problem = reason.New(reason.RateLimited, detailOf(err))
+		p.Problem = reason.RateLimited.New(detailOf(err))
 		p.NextAttempt = p.RetryAfter
 	default:
 		p.Failures++
-		p.Problem = reason.New(reason.OrderFailed, detailOf(err))
+		p.Problem = reason.OrderFailed.New(detailOf(err))
 		p.NextAttempt = now.Add(retryDelay(p.Failures, a.row.Current, now))
 		if a.orderIsDead(err) {
 			p.Order, p.Challenge = nil, nil
@@ -61,9 +61,9 @@ func (a *attempt) recordFailure(err error) error {
 		return a.save(fsm.UpdateACME{})
 	}
 	p.Warned = true
-	warning := reason.New(reason.IssueFailed, a.row.Host, p.Problem)
+	warning := reason.IssueFailed.New(a.row.Host, p.Problem)
 	if a.row.Current != nil {
-		warning = reason.New(reason.RenewalFailed, a.row.Host, p.Problem)
+		warning = reason.RenewalFailed.New(a.row.Host, p.Problem)
 	}
 	a.loop.Logger.Warn(wording.Reason(warning))
 	return a.save(fsm.UpdateACME{Event: warning})

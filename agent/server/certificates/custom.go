@@ -55,13 +55,13 @@ func (read SecretReader) in(namespace, name string) ([]byte, error) {
 func Unusable(snapshot *fsm.Snapshot, clusterKey *seal.Key, name, host string, now time.Time) api.Reason {
 	switch c := snapshot.CustomCertificate(name); {
 	case c == nil:
-		return reason.New(reason.CertificateUnknown, name)
+		return reason.CertificateUnknown.New(name)
 	case !readable(clusterKey, customLabel+name, c.SealedKey):
-		return reason.New(reason.CertificateLost, name)
+		return reason.CertificateLost.New(name)
 	case host != "" && !c.Covers(host):
-		return reason.New(reason.HostNotCovered, name, host, brief.List(c.Hosts, 5))
+		return reason.HostNotCovered.New(name, host, brief.List(c.Hosts, 5))
 	case now.After(c.NotAfter):
-		return reason.New(reason.CertificateExpired, name, c.NotAfter.Format(time.DateOnly))
+		return reason.CertificateExpired.New(name, c.NotAfter.Format(time.DateOnly))
 	}
 	return ""
 }

@@ -13,5 +13,5 @@ func expiryWarning(c *fsm.CustomCertificate, now time.Time) api.Reason {
 	if c.NotAfter.Sub(now) > min(14*day, c.Lifetime()/6) {
 		return ""
 	}
-	return reason.New(reason.CertificateExpiring, c.Name, c.NotAfter.Format(time.DateOnly))
+	return reason.CertificateExpiring.New(c.Name, c.NotAfter.Format(time.DateOnly))
 }

@@ -72,12 +72,12 @@ func (l *CustomLoop) followSecrets(snapshot *fsm.Snapshot, clusterKey *seal.Key,
 		err = snapshot.CheckRoomForCustom(next)
 	}
 	if err != nil {
-		c.Problem = reason.New(reason.SecretsUnusable, err)
+		c.Problem = reason.SecretsUnusable.New(reason.FromText(err.Error()))
 		return
 	}
 	if host := snapshot.UncoveredHost(c.Name, &next.CertificateInfo); host != "" {
-		c.Problem = reason.New(reason.SecretsUnusable,
-			reason.New(reason.HostNotCovered, c.Name, host, brief.List(next.Hosts, 5)))
+		c.Problem = reason.SecretsUnusable.New(
+			reason.HostNotCovered.New(c.Name, host, brief.List(next.Hosts, 5)))
 		return
 	}
 	c.Warned = c.Warned && samePair(&c.KeyPair, &next.KeyPair)

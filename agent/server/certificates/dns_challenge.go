@@ -44,7 +44,7 @@ func (a *attempt) startDNSChallenge(ctx context.Context, offered []acme.Challeng
 		err = a.createRecord(ctx, client, fsm.DNSRecord{Zone: zone.name, Name: name, Value: c.DNS01KeyAuthorization()})
 	}
 	if err != nil {
-		return a.checkLater(reason.New(reason.DNSUpdateFailed, name, err))
+		return a.checkLater(reason.DNSUpdateFailed.New(name, err))
 	}
 	if err := a.awaitRecord(ctx, zone); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (a *attempt) awaitRecord(ctx context.Context, zone *dnsZone) error {
 		case behind == "" && (seen || late):
 			return nil
 		case late:
-			return a.checkLater(reason.New(reason.DNSNotPropagated, a.row.Record.Name, behind))
+			return a.checkLater(reason.DNSNotPropagated.New(a.row.Record.Name, behind))
 		case !signal.Pause(ctx, time.Second):
 			return ctx.Err()
 		}

@@ -14,9 +14,9 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 	switch host := h.Host; {
 	case !api.IsWildcardHost(host), inDomain(host, "localhost"):
 	case a.providerOf(host) == nil:
-		return reason.New(reason.WildcardHost)
+		return reason.WildcardHost.New()
 	case a.allowedProvider(snapshot, h) == nil:
-		return reason.New(reason.DNSNotAllowed, api.NamespaceOf(h.Job))
+		return reason.DNSNotAllowed.New(api.NamespaceOf(h.Job))
 	}
 	return a.ineligibleName(h.Host)
 }
@@ -25,13 +25,13 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 func (a *Authority) ineligibleName(host string) api.Reason {
 	switch _, notIP := netip.ParseAddr(host); {
 	case notIP == nil, inDomain(host, "localhost"):
-		return reason.New(reason.HostNotPublic)
+		return reason.HostNotPublic.New()
 	case a.Dev:
-		return reason.New(reason.ACMEDev)
+		return reason.ACMEDev.New()
 	case a.Disabled:
-		return reason.New(reason.ACMEDisabled)
+		return reason.ACMEDisabled.New()
 	case strings.Contains(a.directory(), ".api.letsencrypt.org/") && !publicName(host):
-		return reason.New(reason.HostNotPublic)
+		return reason.HostNotPublic.New()
 	}
 	return ""
 }

@@ -41,9 +41,9 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	}
 	addresses, err := resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
-		return a.checkLater(reason.New(reason.HostUnknown))
+		return a.checkLater(reason.HostUnknown.New())
 	} else if err != nil {
-		return a.checkLater(reason.New(reason.LookupFailed))
+		return a.checkLater(reason.LookupFailed.New())
 	}
 	edges := allowedEdges(a.loop.Machine.Snapshot())
 	if slices.ContainsFunc(edges, func(n *api.Node) bool { return slices.Contains(addresses, addressOf(n)) }) {
@@ -59,7 +59,7 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	addresses = addresses[:min(len(addresses), maxAddresses)]
 	method, why := probe(ctx, probeTargets(addresses, edges), a.row.Progress.Challenge)
 	if method == "" {
-		return a.checkLater(cmp.Or(why, reason.New(reason.HostElsewhere, addresses[0])))
+		return a.checkLater(cmp.Or(why, reason.HostElsewhere.New(addresses[0])))
 	}
 	if a.row.Progress.Failures == 0 { // otherwise, rely on the CA's validation result
 		a.row.Method = method
@@ -182,9 +182,9 @@ func explainStatus(address netip.Addr, status int) api.Reason {
 		netip.MustParsePrefix("198.18.0.0/15").Contains(address):
 		return ""
 	case status == invalidOriginCertificate:
-		return reason.New(reason.ProxyRejectsEdge, address)
+		return reason.ProxyRejectsEdge.New(address)
 	}
-	return reason.New(reason.HostAnswers, address, status)
+	return reason.HostAnswers.New(address, status)
 }
 
 // dial returns a connection that is closed when ctx is done.

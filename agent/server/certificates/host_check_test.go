@@ -39,7 +39,7 @@ func TestProbeOnlyFollowsRedirectsToTheSameURL(t *testing.T) {
 
 func TestOnlyPublicAnswersAreExplained(t *testing.T) {
 	public := netip.MustParseAddr("203.0.113.1")
-	for status, want := range map[int]reason.Code{403: reason.HostAnswers, 526: reason.ProxyRejectsEdge} {
+	for status, want := range map[int]reason.Kind{403: reason.HostAnswers, 526: reason.ProxyRejectsEdge} {
 		if got := explainStatus(public, status); !reason.Has(got, want) {
 			t.Errorf("%d: got %q, want %s", status, got, want)
 		}

@@ -45,7 +45,7 @@ func (a *attempt) checkOrderLimit() error {
 	now := a.now()
 	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
 		!scheduledRenewal(&a.row, now) {
-		return &postponed{reason.New(reason.OrderLimit, ordersPerHour), at}
+		return &postponed{reason.OrderLimit.New(ordersPerHour), at}
 	}
 	if a.row.Current == nil {
 		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())

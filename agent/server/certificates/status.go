@@ -46,7 +46,7 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	}
 	status.Since = row.Progress.Since
 	if !hasEdge {
-		return explained(status, reason.New(reason.WaitingForEdge))
+		return explained(status, reason.WaitingForEdge.New())
 	}
 	why, next := row.Progress.Problem, nextAttempt(&row)
 	if account := snapshot.ACMEAccount(a.directory()); account.RetryAfter.After(now) {
@@ -55,9 +55,9 @@ func (a *Authority) automaticStatus(snapshot *fsm.Snapshot, h fsm.TLSHost, row f
 	if next.After(now) {
 		status.NextAttempt = next
 	}
-	status = explained(status, cmp.Or(why, reason.New(reason.Ordering)))
+	status = explained(status, cmp.Or(why, reason.Ordering.New()))
 	if why != "" && a.providerOf(h.Host) != nil && a.allowedProvider(snapshot, h) == nil {
-		status.Message += ". Also, " + wording.Reason(reason.New(reason.DNSNotAllowed, api.NamespaceOf(h.Job)))
+		status.Message += ". Also, " + wording.Reason(reason.DNSNotAllowed.New(api.NamespaceOf(h.Job)))
 	}
 	return status
 }

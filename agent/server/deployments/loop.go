@@ -177,7 +177,7 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 	if v.Step == api.StepFail && v.Culprit != 0 {
 		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
 			cause := reason.Without(a.Message, reason.Restart) // "restart in 8s" would stay there forever
-			return reason.New(reason.About, v.Reason, reason.Limit(cause, maxQuoted))
+			return reason.About.New(v.Reason, reason.Limit(cause, maxQuoted))
 		}
 	}
 	return v.Reason

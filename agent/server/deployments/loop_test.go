@@ -1,6 +1,7 @@
 package deployments
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -124,7 +125,7 @@ func TestMissingImage(t *testing.T) {
 		for row := range r.Machine.Snapshot().JobRows("web") {
 			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{
 				{ID: row.ID, Seq: row.Seq + 1, Restarts: row.Restarts + 1, Failure: f,
-					Message: reason.New(reason.StartFailed, "image web:9 not found")}}}}})
+					Message: reason.StartFailed.New(errors.New("image web:9 not found"))}}}}})
 		}
 	}
 	r.at = r.at.Add(time.Second)

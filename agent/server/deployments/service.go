@@ -43,7 +43,7 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 		now := Assess(s, d, time.Now())
 		v.Tasks = now.Tasks
 		if now.Step == api.StepSucceed && len(watchedTasks(s, d)) > 0 {
-			now.Reason = reason.Join(now.Reason, reason.New(reason.AwaitRequests))
+			now.Reason = reason.Join(now.Reason, reason.AwaitRequests.New())
 		}
 		v.Reason = wording.Reason(now.Reason)
 		v.Deadline = now.Deadline

@@ -204,7 +204,7 @@ func unprovenReason(s *fsm.Snapshot, d *api.Deployment, task string, all, next [
 	if !rollout.Compare(good, next).Suspect() || !stillFails(next) {
 		return ""
 	}
-	return reason.New(reason.StillFailing, task, stable.Version)
+	return reason.StillFailing.New(task, stable.Version)
 }
 
 // stillFails reports whether a request has failed in the last seconds, or among the last few.

@@ -115,7 +115,7 @@ func faults() []fault {
 		}},
 		{"warning route shop.test", "HTTPS works until 2030-01-04", "'cube route'", func(c cluster) {
 			p, _ := wording.CertificateProblem("shop.test",
-				&api.CertificateStatus{Code: reason.CertificateExpiring, NotAfter: now().Add(3 * day)}, now())
+				&api.CertificateStatus{Code: reason.CertificateExpiring.Code(), NotAfter: now().Add(3 * day)}, now())
 			c.problem(p)
 		}},
 		{"warning no-response n1", "timeout", "'journalctl -u cube'", func(c cluster) {

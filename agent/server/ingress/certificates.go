@@ -198,7 +198,7 @@ func (s *Service) CertificateMetrics() (m CertificateMetrics) {
 		if !c.NotAfter.IsZero() && (m.FirstExpiry.IsZero() || c.NotAfter.Before(m.FirstExpiry)) {
 			m.FirstExpiry = c.NotAfter
 		}
-		if !c.Since.IsZero() || c.Code == reason.WaitingForEdge {
+		if !c.Since.IsZero() || c.Code == reason.WaitingForEdge.Code() {
 			m.Pending++
 		}
 	}

@@ -70,17 +70,17 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 		pending := j.PendingReleases(snapshot.Versions(j.Name))
 		if j.Launches() && len(j.Holds) > 0 { // Its forecast has no tasks.
 			f.Jobs[i].RawMessage = reason.Join(f.Jobs[i].RawMessage,
-				reason.New(reason.LaunchWillWait, j.Holds[0].Step(j.Name)))
+				reason.LaunchWillWait.New(j.Holds[0].Step(j.Name)))
 		}
 		for k := range f.Jobs[i].Tasks {
 			task := &f.Jobs[i].Tasks[k]
 			if !slices.Contains(pending, task.Task) {
 				if step := j.HeldBy(task.Task); step != "" {
-					task.RawRelease = reason.New(reason.ReleaseWillHold, step)
+					task.RawRelease = reason.ReleaseWillHold.New(step)
 				}
 				continue
 			}
-			task.RawRelease = reason.New(reason.ReleaseWillRun)
+			task.RawRelease = reason.ReleaseWillRun.New()
 			if task.Replace+task.InPlace+task.Keep > 0 {
 				task.RawRelease = reason.Join(task.RawRelease, singleWriterNote(j.Task(task.Task)))
 			}
@@ -93,9 +93,9 @@ func singleWriterNote(t *api.Task) (note api.Reason) {
 		switch {
 		case v.Access != api.AccessSingleWriter:
 		case slices.Contains(t.Release.Volumes, v.Name):
-			return reason.New(reason.ReleaseWillStop, v.Name)
+			return reason.ReleaseWillStop.New(v.Name)
 		case note == "":
-			note = reason.New(reason.ReleaseReadOnly, v.Name)
+			note = reason.ReleaseReadOnly.New(v.Name)
 		}
 	}
 	return note

@@ -61,7 +61,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
 	case volumes != "":
-		i.Waits = wording.Reason(reason.New(reason.Bound, i.Name, volumes, n.Name))
+		i.Waits = wording.Reason(reason.Bound.New(i.Name, volumes, n.Name))
 		i.Stuck = true
 	default:
 		i.Waits, i.Stuck = unplacedReason(s, row)

@@ -121,15 +121,15 @@ func (g GracePeriods) deadline(c sessions.Contact, gossip api.MemberStatus,
 		return time.Time{}, "", false
 	// An agent that left gracefully may be restarting, so it gets more time.
 	case c.Observed && gossip == api.MemberFailed:
-		return c.Since.Add(g.Node), reason.New(reason.AgentFailed), true
+		return c.Since.Add(g.Node), reason.AgentFailed.New(), true
 	// Nobody sees a session end if its server fails too. That server's other nodes need time to find a new one, but
 	// the node in the same agent has failed with it.
 	case silentServer && gossip == api.MemberFailed:
 		grace := min(max(g.Node, sessions.ServerTimeout), g.Disconnect)
-		return c.Since.Add(grace), reason.New(reason.AgentFailed), true
+		return c.Since.Add(grace), reason.AgentFailed.New(), true
 	case c.Observed:
-		return c.Since.Add(g.Disconnect), reason.New(reason.ConnectionLost, g.Disconnect), true
+		return c.Since.Add(g.Disconnect), reason.ConnectionLost.New(g.Disconnect), true
 	default:
-		return c.Since.Add(g.Disconnect), reason.New(reason.NoConnection, g.Disconnect), true
+		return c.Since.Add(g.Disconnect), reason.NoConnection.New(g.Disconnect), true
 	}
 }

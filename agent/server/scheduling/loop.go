@@ -156,6 +156,6 @@ func (s *Loop) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
 		}
 		s.Logger.Warn("the job's plans were rejected repeatedly", "job", j.Job, "plans", e.Rejections)
 		j.Message = reason.Join(j.Message,
-			reason.New(reason.PlansRejected, e.Rejections, retryDelay(e.Rejections+1)))
+			reason.PlansRejected.New(e.Rejections, retryDelay(e.Rejections+1)))
 	}
 }

@@ -140,7 +140,7 @@ func TestSecretUsersDuringRollout(t *testing.T) {
 
 func TestJobViewDoesNotModifyTheState(t *testing.T) {
 	j := cubetest.Job("web", 1)
-	j.Origin = reason.New(reason.SecretChanged, "db", 2)
+	j.Origin = reason.SecretChanged.New("db", 2)
 	if view := view.Job(j); view.Origin == j.Origin {
 		t.Errorf("the stored origin became %q", j.Origin)
 	}

@@ -29,10 +29,8 @@ func Allocation(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 
 // partOf returns the name of the sidecar or hook that r refers to, or "" for the main instance.
 func partOf(r api.Reason) string {
-	if parts := reason.Parts(r); len(parts) > 0 && parts[0].Code == reason.Hook && len(parts[0].Args) > 1 {
-		return parts[0].Args[1]
-	}
-	return ""
+	_, name, _, _ := reason.Hook.Parse(r)
+	return name
 }
 
 // Allocations converts allocation rows to their API representation, preserving the order.

@@ -125,7 +125,7 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 		return nil, err
 	}
 	cancel := &fsm.AdvanceVolumeMove{ID: found[0].ID, Stage: api.MoveReverting,
-		Failure: reason.New(reason.VolumeCancelled, cmp.Or(w.Who, "unknown"))}
+		Failure: reason.VolumeCancelled.New(cmp.Or(w.Who, "unknown"))}
 	if _, err := s.replica.Apply(cancel, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}

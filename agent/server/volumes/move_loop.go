@@ -126,10 +126,10 @@ func (v *moveLoop) advance(m *api.VolumeMove, c fsm.AdvanceVolumeMove) {
 // lostNode returns a failure reason if the source or destination node is down or has been removed.
 func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 	if n := s.Node(m.From); m.Backup == nil && (n == nil || n.Status == api.NodeDown) {
-		return reason.New(reason.VolumeNodeLost, m.FromName)
+		return reason.VolumeNodeLost.New(m.FromName)
 	}
 	if n := s.Node(m.To); n == nil || n.Status == api.NodeDown {
-		return reason.New(reason.VolumeNodeLost, m.ToName)
+		return reason.VolumeNodeLost.New(m.ToName)
 	}
 	return ""
 }

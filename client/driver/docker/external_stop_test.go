@@ -61,7 +61,7 @@ func TestExplainExit(t *testing.T) {
 		flag bool
 		past past
 		oom  bool
-		by   reason.Code
+		by   reason.Plain
 	}{
 		"out of memory":                   {137, true, past{ago(1, events.ActionOOM), die}, true, ""},
 		"the flag is late":                {137, false, past{die, ago(0, events.ActionOOM)}, true, ""},

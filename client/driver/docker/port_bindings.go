@@ -84,7 +84,7 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 		}
 		for _, p := range s.Ports {
 			if int(p.PublicPort) == conflict.Port && (p.IP == c.Address || p.IP == "0.0.0.0") {
-				conflict.Holder = reason.New(reason.PortHolder, containerName(s), s.Labels[labelJob])
+				conflict.Holder = reason.PortHolder.New(containerName(s), s.Labels[labelJob])
 				conflict.Err = fmt.Errorf("port %d on %s is in use", conflict.Port, c.Address)
 				return conflict
 			}
