@@ -10,12 +10,13 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
 
 func TestClockWarning(t *testing.T) {
 	key := seal.NewKey()
-	trust, trustErr := identity.WithNewRoot(api.Trust{}, key, time.Now())
+	trust, trustErr := identity.WithNewRoot(model.Trust{}, key, time.Now())
 	root, rootErr := identity.OpenRoot(&trust, key)
 	c, err := identity.New(api.RoleClient, "n1")
 	if err := errors.Join(trustErr, rootErr, err); err != nil {
@@ -28,7 +29,7 @@ func TestClockWarning(t *testing.T) {
 		warnings int
 	}{{-time.Hour, 0}, {59 * time.Minute, 0}, {time.Since(time.Unix(0, 0)), 1}, {0, 0}, {2 * time.Hour, 1}} {
 		chain, err := root.Issue(c.Self().Subject, c.Self().PublicKey, time.Now().Add(step.behind))
-		if err := errors.Join(err, c.Install(&api.MemberCredentials{Chain: chain})); err != nil {
+		if err := errors.Join(err, c.Install(&model.MemberCredentials{Chain: chain})); err != nil {
 			t.Fatal(err)
 		}
 		log.Reset()

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
@@ -100,10 +101,10 @@ func (c *Connector) verifyServer(p identity.Peer) error {
 }
 
 func (c *Connector) receiveCredentials(_ context.Context, method string, body []byte) ([]byte, error) {
-	if method != api.MethodCredentials {
+	if method != model.MethodCredentials {
 		return nil, api.Errorf(api.CodeNotFound, "unknown RPC method %s", method)
 	}
-	var credentials api.MemberCredentials
+	var credentials model.MemberCredentials
 	if err := json.Unmarshal(body, &credentials); err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -28,12 +28,12 @@ const (
 )
 
 // hostMeasurer returns the function that the server and the client use to collect host facts.
-func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFacts {
+func (a *Agent) hostMeasurer() func(context.Context, model.HostQuery) model.HostFacts {
 	measure, started := a.cfg.MeasureHost, time.Now()
 	if measure == nil {
 		measure = measureHost
 	}
-	return func(ctx context.Context, q api.HostQuery) api.HostFacts {
+	return func(ctx context.Context, q model.HostQuery) model.HostFacts {
 		facts := measure(ctx, q)
 		if skew := a.cfg.Server.Faults.ClockSkew; skew != nil {
 			facts.Clock = facts.Clock.Add(skew())
@@ -44,12 +44,12 @@ func (a *Agent) hostMeasurer() func(context.Context, api.HostQuery) api.HostFact
 }
 
 // measureHost collects facts about this machine. Facts that can't be read are left at zero.
-func measureHost(ctx context.Context, q api.HostQuery) api.HostFacts {
-	f := api.HostFacts{Clock: time.Now(), BootID: readText("/proc/sys/kernel/random/boot_id")}
+func measureHost(ctx context.Context, q model.HostQuery) model.HostFacts {
+	f := model.HostFacts{Clock: time.Now(), BootID: readText("/proc/sys/kernel/random/boot_id")}
 	for _, dir := range append([]string{q.DataDir}, q.Dirs...) {
 		disk, err := measureDisk(dir)
-		known := slices.ContainsFunc(f.Disks, func(d api.DiskFacts) bool { return d.Mount == disk.Mount })
-		if err == nil && !known && len(f.Disks) < api.MaxDisks {
+		known := slices.ContainsFunc(f.Disks, func(d model.DiskFacts) bool { return d.Mount == disk.Mount })
+		if err == nil && !known && len(f.Disks) < model.MaxDisks {
 			f.Disks = append(f.Disks, disk)
 		}
 	}
@@ -59,7 +59,7 @@ func measureHost(ctx context.Context, q api.HostQuery) api.HostFacts {
 	}
 	f.Files = openFiles()
 	f.Memory = parseMemory(readText("/proc/meminfo"))
-	f.Connections = api.Utilization{Used: readNumber("/proc/sys/net/netfilter/nf_conntrack_count"),
+	f.Connections = model.Utilization{Used: readNumber("/proc/sys/net/netfilter/nf_conntrack_count"),
 		Total: readNumber("/proc/sys/net/netfilter/nf_conntrack_max")}
 	f.Unit = systemdUnit(ctx)
 	f.Took = time.Since(f.Clock)
@@ -76,17 +76,17 @@ func readNumber(path string) uint64 {
 	return n
 }
 
-func measureDisk(dir string) (api.DiskFacts, error) {
+func measureDisk(dir string) (model.DiskFacts, error) {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
-		return api.DiskFacts{}, err
+		return model.DiskFacts{}, err
 	}
 	// Like df, exclude the blocks reserved for root. Otherwise, we would report higher usage than df does.
 	used, available := (fs.Blocks-fs.Bfree)*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
-	return api.DiskFacts{
+	return model.DiskFacts{
 		Mount:    mountPoint(dir),
-		Space:    api.Utilization{Used: used, Total: used + available},
-		Inodes:   api.Utilization{Used: fs.Files - min(fs.Ffree, fs.Files), Total: fs.Files},
+		Space:    model.Utilization{Used: used, Total: used + available},
+		Inodes:   model.Utilization{Used: fs.Files - min(fs.Ffree, fs.Files), Total: fs.Files},
 		InMemory: uint32(fs.Type) == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC,
 	}, nil
 }
@@ -145,20 +145,20 @@ func writeFailure(dir string, err error) error {
 	return err
 }
 
-func openFiles() api.Utilization {
+func openFiles() model.Utilization {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return api.Utilization{}
+		return model.Utilization{}
 	}
 	open, err := os.ReadDir("/proc/self/fd")
 	if errors.Is(err, unix.EMFILE) {
-		return api.Utilization{Used: limit.Cur, Total: limit.Cur}
+		return model.Utilization{Used: limit.Cur, Total: limit.Cur}
 	}
-	return api.Utilization{Used: uint64(len(open)), Total: limit.Cur}
+	return model.Utilization{Used: uint64(len(open)), Total: limit.Cur}
 }
 
 // parseMemory parses the contents of /proc/meminfo.
-func parseMemory(meminfo string) api.Utilization {
+func parseMemory(meminfo string) model.Utilization {
 	values := map[string]uint64{}
 	for line := range strings.Lines(meminfo) {
 		var name string
@@ -169,24 +169,24 @@ func parseMemory(meminfo string) api.Utilization {
 	}
 	available, ok := values["MemAvailable:"]
 	if !ok {
-		return api.Utilization{}
+		return model.Utilization{}
 	}
 	total := values["MemTotal:"]
-	return api.Utilization{Used: total - min(available, total), Total: total}
+	return model.Utilization{Used: total - min(available, total), Total: total}
 }
 
 // systemdUnit asks systemd for the effective settings of the agent's service, which include all drop-in files.
-func systemdUnit(ctx context.Context) api.SystemdUnit {
+func systemdUnit(ctx context.Context) model.SystemdUnit {
 	name := serviceName(readText("/proc/self/cgroup"))
 	if name == "" {
-		return api.SystemdUnit{}
+		return model.SystemdUnit{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=Id,MainPID,KillMode,Restart,UnitFileState",
 		"--", name).Output()
 	if err != nil {
-		return api.SystemdUnit{}
+		return model.SystemdUnit{}
 	}
 	return parseUnit(string(out), os.Getpid())
 }
@@ -203,15 +203,15 @@ func serviceName(cgroups string) string {
 
 // parseUnit parses the output of 'systemctl show'. It returns the zero value if the service's main process is not pid,
 // for example if a CI runner has started the agent.
-func parseUnit(output string, pid int) api.SystemdUnit {
+func parseUnit(output string, pid int) model.SystemdUnit {
 	values := map[string]string{}
 	for line := range strings.Lines(output) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[key] = value
 	}
 	if values["MainPID"] != strconv.Itoa(pid) {
-		return api.SystemdUnit{}
+		return model.SystemdUnit{}
 	}
-	return api.SystemdUnit{Name: values["Id"], KillMode: values["KillMode"], Restart: values["Restart"],
+	return model.SystemdUnit{Name: values["Id"], KillMode: values["KillMode"], Restart: values["Restart"],
 		UnitFileState: values["UnitFileState"]}
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestMeasureHost(t *testing.T) {
 	dir := t.TempDir()
 	f := measureHost(t.Context(),
-		api.HostQuery{DataDir: dir, Dirs: []string{dir, "/missing", "/proc/self"}, Sync: true})
+		model.HostQuery{DataDir: dir, Dirs: []string{dir, "/missing", "/proc/self"}, Sync: true})
 	if len(f.Disks) != 2 || f.Disks[0].Space.Total == 0 || f.Disks[1].Mount != "/proc" {
 		t.Errorf("want the data directory's file system and /proc, got %+v", f.Disks)
 	}
@@ -24,7 +24,7 @@ func TestMeasureHost(t *testing.T) {
 		t.Errorf("the data directory contains %v, error %v", left, err)
 	}
 	missing := filepath.Join(dir, "missing")
-	f = measureHost(t.Context(), api.HostQuery{DataDir: missing})
+	f = measureHost(t.Context(), model.HostQuery{DataDir: missing})
 	if !strings.HasPrefix(f.WriteError, missing+": no") {
 		t.Errorf("got the write error %q", f.WriteError)
 	}
@@ -42,11 +42,11 @@ func TestSystemdUnit(t *testing.T) {
 		}
 	}
 	const shown = "Restart=no\nMainPID=42\nKillMode=control-group\nId=cube.service\nUnitFileState=enabled\n"
-	want := api.SystemdUnit{Name: "cube.service", KillMode: "control-group", Restart: "no", UnitFileState: "enabled"}
+	want := model.SystemdUnit{Name: "cube.service", KillMode: "control-group", Restart: "no", UnitFileState: "enabled"}
 	if got := parseUnit(shown, 42); got != want {
 		t.Errorf("got %+v", got)
 	}
-	if got := parseUnit(shown, 43); got != (api.SystemdUnit{}) {
+	if got := parseUnit(shown, 43); got != (model.SystemdUnit{}) {
 		t.Errorf("another program's unit was reported: %+v", got)
 	}
 }

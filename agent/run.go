@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -126,7 +126,7 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // followGossip broadcasts a notification for every gossip event. It blocks until ctx is done even if the events channel
 // is closed, because returning early would shut down the agent.
-func followGossip(ctx context.Context, events <-chan api.MemberEvent, changed *signal.Broadcast) error {
+func followGossip(ctx context.Context, events <-chan model.MemberEvent, changed *signal.Broadcast) error {
 	for {
 		select {
 		case _, ok := <-events:

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"cube/api/reason"
 )
 
 // Desired is the state that the scheduler wants an allocation to be in. It is only changed by plans.
@@ -70,122 +68,6 @@ func enumParse[E ~uint8](v *E, b []byte, names []string, what string) error {
 		}
 	}
 	return Errorf(CodeInvalid, "unknown %s %q", what, b)
-}
-
-// Failure is the reason why an instance failed or was restarted.
-type Failure uint8
-
-const (
-	FailureNone Failure = iota
-	FailureExit         // the instance exited on its own
-	// The instance could not be started because of a problem with its image, its command or the container engine.
-	FailureStart
-	FailureOOM        // out of memory
-	FailurePortTaken  // a host port was already in use; the replacement gets different ports
-	FailureCheck      // a failing health check reached its restart_after limit
-	FailureTimeout    // the instance ran longer than MaxRunDuration
-	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
-	FailureImage      // The image or an artifact is missing, forbidden or invalid. The client keeps retrying.
-	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
-	// instance only fails with it if it has never started, and should be placed on another node.
-	FailureEngine
-)
-
-// External reports whether the failure was caused by the environment rather than the instance. In that case, the
-// instance is replaced immediately without using up a reschedule attempt.
-func (f Failure) External() bool {
-	return f == FailurePortTaken || f == FailureDisconnect || f == FailureEngine
-}
-
-// Reason returns the reason to record when an instance on the named node is replaced because of this failure.
-func (f Failure) Reason(node string) Reason {
-	switch f {
-	case FailurePortTaken:
-		return reason.PortTakenOn.New(node)
-	case FailureDisconnect:
-		return reason.CutOffOn.New(node)
-	}
-	return reason.FailedOn.New(node)
-}
-
-// AllocationStatus is a client's status update for a single allocation. Seq increases with each update. The servers
-// ignore updates that don't advance Seq or that would move the allocation's progress backward.
-type AllocationStatus struct {
-	ID         ID
-	Seq        uint64
-	Restarts   uint32
-	Phase      Phase
-	Health     HealthStatus // HealthUnknown unless the instance is running
-	Routing    RoutingState `json:",omitempty"`
-	Failure    Failure
-	ExitCode   int32
-	Signal     uint8  // signal that terminated the instance; 0 if none
-	Port       uint16 // host port to quarantine; only set for FailurePortTaken
-	Message    Reason // what the instance is waiting for, or why it exited
-	StartedAt  int64  // last start time in Unix milliseconds (node's clock)
-	FinishedAt int64  // last exit time in Unix milliseconds (node's clock)
-	// ProvenVersion is the job version of the most recent files with which the instance stayed healthy for
-	// min_healthy_time. The field is 0 unless the task is Reloadable.
-	ProvenVersion uint64         `json:",omitempty"`
-	ImageVolumes  ImageVolumeUse `json:",omitempty"`
-	HasDisk       bool           `json:",omitempty"` // the allocation has taken over its slot's sticky disk
-}
-
-// MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.
-const MaxStatusMessage = 512
-
-// ProgressLess reports whether progress (r1, p1) comes before (r2, p2). Restarts are compared first, then phases. A
-// terminal phase comes after everything else.
-func ProgressLess(r1 uint32, p1 Phase, r2 uint32, p2 Phase) bool {
-	if p1.Terminal() {
-		return false
-	}
-	if p2.Terminal() {
-		return true
-	}
-	return r1 < r2 || r1 == r2 && p1 < p2
-}
-
-// AllocationRow is the internal representation of an allocation, used by the scheduler and the servers. Building a row
-// does not allocate, because it shares its strings with the state store.
-type AllocationRow struct {
-	ID                ID
-	Job               string
-	Task              string
-	Slot              uint32
-	Version           uint64 // job version the instance is running; bumped by in-place updates
-	Node              string // node ID
-	NodeOrdinal       int    // index into this snapshot's State.Nodes; -1 if the node no longer exists
-	Replaces          ID     // the allocation being replaced; 0 if none
-	Evaluation        ID     // the evaluation that placed this allocation
-	Desired           Desired
-	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
-	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
-	Reloading         bool // the instance is not yet known to be healthy after a reload
-	Phase             Phase
-	Health            HealthStatus
-	Routing           RoutingState
-	ImageVolumes      ImageVolumeUse
-	Failure           Failure
-	Restarts          uint32
-	Seq               uint64
-	Held              Resources // resources reserved on the node until the allocation is terminal
-	CreatedAt         int64     // Unix nanoseconds (leader's clock)
-	ReloadedAt        int64     // start of the latest reload, in Unix nanoseconds; 0 if there was none
-	CreateIndex       uint64
-	ModifyIndex       uint64
-}
-
-// Live reports whether the allocation is non-terminal and therefore still holds resources on its node.
-func (r *AllocationRow) Live() bool { return !r.Phase.Terminal() }
-
-// Wanted reports whether the instance should be running: it is neither terminal nor being stopped.
-func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == DesiredRun }
-
-// FailedPermanently reports whether the instance failed and has no restarts left. External failures, such as port
-// conflicts, are excluded.
-func (r *AllocationRow) FailedPermanently() bool {
-	return r.Phase == PhaseFailed && !r.Failure.External()
 }
 
 // Allocation is the API representation of an allocation.
@@ -323,33 +205,6 @@ const (
 func InstanceStates() []InstanceState {
 	return []InstanceState{StateFailed, StateLost, StateFailing, StateUnhealthy, StateUnplaced, StateDisconnected,
 		StateUnknown, StateStarting, StateStopping, StateRunning, StateComplete, StateStopped}
-}
-
-// State returns the state of the instance.
-func (r *AllocationRow) State() InstanceState {
-	switch {
-	case r.Phase == PhaseFailed:
-		return StateFailed
-	case r.Phase == PhaseLost:
-		return StateLost
-	case r.Phase == PhaseComplete && r.Desired == DesiredRun:
-		return StateComplete
-	case r.Phase == PhaseComplete:
-		return StateStopped
-	case r.Desired == DesiredStop:
-		return StateStopping
-	case r.Unknown():
-		return StateUnknown
-	case r.Disconnected:
-		return StateDisconnected
-	case r.Health == HealthHealthy:
-		return StateRunning
-	case r.Health == HealthUnhealthy:
-		return StateUnhealthy
-	case r.Failure != FailureNone:
-		return StateFailing
-	}
-	return StateStarting
 }
 
 // Note explains why the instance is stopping or not running. It returns "" if no explanation applies.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"fmt"
 )
 
 // AuthMethod is the method used to authenticate a caller.
@@ -41,18 +40,4 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 func CallerFrom(ctx context.Context) (c Caller, ok bool) {
 	c, ok = ctx.Value(callerKey{}).(Caller)
 	return c, ok
-}
-
-// LocalUser is an account on a server's machine.
-type LocalUser struct {
-	Name  string
-	UID   int
-	Owner bool // see Caller.Owner
-}
-
-// LocalCaller returns the identity of a user who connects to a server's Unix socket. The subject includes the server,
-// because the same UID can be a different person on another machine.
-func LocalCaller(u LocalUser, serverID, serverName string) Caller {
-	return Caller{Name: u.Name + "@" + serverName, Subject: fmt.Sprintf("unix:%d@%s", u.UID, serverID),
-		Method: AuthSocket, From: serverName, Owner: u.Owner}
 }

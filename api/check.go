@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cube/api/brief"
-	"cube/api/reason"
 )
 
 // HealthStatus is the result of an instance's health checks. It is HealthUnknown for instances that are not running.
@@ -31,14 +30,6 @@ func (h HealthStatus) MarshalText() ([]byte, error) { return []byte(h.String()),
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (h *HealthStatus) UnmarshalText(b []byte) error {
 	return enumParse(h, b, healthNames[:], "health")
-}
-
-// HealthOf returns h if p is PhaseRunning, and HealthUnknown otherwise.
-func HealthOf(p Phase, h HealthStatus) HealthStatus {
-	if p != PhaseRunning || h > HealthUnhealthy {
-		return HealthUnknown
-	}
-	return h
 }
 
 // CheckType is the protocol that a health check uses.
@@ -292,12 +283,4 @@ func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
 func (t *Task) publishes(label string) bool {
 	return slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Port == label }) ||
 		slices.ContainsFunc(t.Exposes, func(e Expose) bool { return e.Port == label })
-}
-
-// ListensElsewhere reports whether r says that a check failed because the program listens on the wrong address or port.
-func ListensElsewhere(r Reason) bool {
-	if _, output, ok := reason.Check.Parse(r); ok {
-		r, _ = reason.As(output)
-	}
-	return reason.Has(r, reason.OtherPort, reason.LoopbackOnly)
 }

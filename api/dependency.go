@@ -21,24 +21,6 @@ type Dependency struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// Deadline returns the time at which the dependency times out, or the zero time if there is no timeout. The timer
-// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
-// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
-// may be nil.
-func (d Dependency) Deadline(j *Job, deployment *Deployment) time.Time {
-	if d.Timeout == 0 {
-		return time.Time{}
-	}
-	since := j.SubmittedAt
-	if j.Scaled != nil && j.Scaled.At.After(since) {
-		since = j.Scaled.At
-	}
-	if deployment != nil && deployment.Version == j.Version && deployment.Since.After(since) {
-		since = deployment.Since
-	}
-	return since.Add(d.Timeout)
-}
-
 // Values of Dependency.Condition. A completed instance satisfies all of them.
 const (
 	DependRunning  = "running"

@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 	"time"
-
-	"cube/api/reason"
 )
 
 // DeploymentStatus is the status of a deployment.
@@ -25,40 +23,6 @@ const (
 // for the current version.
 func (s DeploymentStatus) Active() bool { return s == DeploymentRunning || s == DeploymentPaused }
 
-// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
-// deployments from staying active forever.
-const MaxHold = 24 * time.Hour
-
-// KeptDeployments is the maximum number of deployments retained per job.
-const KeptDeployments = 10
-
-// Deployment rolls out one version of a service job. Stored deployments are immutable: to change one, store a new copy.
-type Deployment struct {
-	ID      ID
-	Job     string
-	Version uint64
-	Before  uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
-	// Automatic is true if the deployment is an automatic revert. If such a deployment fails, the job is not reverted
-	// again.
-	Automatic bool `json:",omitempty"`
-	// Repair is true if the site was down when the deployment began. Failed requests then don't stop it.
-	Repair     bool `json:",omitempty"`
-	Status     DeploymentStatus
-	Reason     Reason           `json:",omitempty"` // reason for the current status
-	By         string           // user or leader loop that made the last change
-	RevertedTo uint64           `json:",omitempty"` // version that the job was reverted to after the deployment failed
-	Healthy    int              `json:",omitempty"` // highest number of healthy instances so far
-	Tasks      []DeploymentTask // sorted by name
-	// Since holds the time at which the deployment was started or last resumed. Time elapsed before then doesn't count
-	// toward the deadlines.
-	Since      time.Time
-	ProgressAt time.Time // when the deployment last made progress
-	CreatedAt  time.Time // all timestamps use the leader's clock
-	ModifiedAt time.Time
-	CreateIndex,
-	ModifyIndex uint64
-}
-
 // DeploymentTask tracks a single task's progress within a deployment.
 type DeploymentTask struct {
 	Task      string
@@ -73,54 +37,6 @@ type DeploymentTask struct {
 	Unproven bool `json:",omitempty"`
 	// Release is the one-off job that the deployment has started for the task's release step, if any.
 	Release string `json:",omitempty"`
-}
-
-// Task returns the named task's progress, or nil if the task isn't part of the deployment.
-func (d *Deployment) Task(name string) *DeploymentTask {
-	for i := range d.Tasks {
-		if d.Tasks[i].Task == name {
-			return &d.Tasks[i]
-		}
-	}
-	return nil
-}
-
-// Change returns a reason that describes the deployment's latest transition, or "" if d is nil.
-func (d *Deployment) Change() Reason {
-	if d == nil {
-		return ""
-	}
-	change := DeploymentContinued
-	switch d.Status {
-	case DeploymentPaused:
-		change = DeploymentPausedNow
-	case DeploymentSuccessful:
-		change = DeploymentSucceeded
-	case DeploymentFailed, DeploymentReverted:
-		change = DeploymentFailedNow
-	case DeploymentCancelled:
-		change = DeploymentReplaced
-	}
-	return reason.Deployment.New(d.Version, string(change))
-}
-
-// OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because
-// the deployment is paused or has failed. It returns false if d is nil.
-func (d *Deployment) OnHold(task string) bool {
-	if d == nil {
-		return false
-	}
-	return d.Status == DeploymentPaused || d.Status == DeploymentFailed || d.Status == DeploymentReverted ||
-		d.Unpromoted(task)
-}
-
-// Unpromoted reports whether the task has canaries that have not been promoted.
-func (d *Deployment) Unpromoted(task string) bool {
-	if d == nil || !d.Status.Active() && d.Status != DeploymentFailed {
-		return false
-	}
-	t := d.Task(task)
-	return t != nil && t.Canaries > 0 && !t.Promoted
 }
 
 // DeploymentView is the API representation of a deployment.
@@ -142,16 +58,6 @@ type DeploymentView struct {
 	ModifyIndex uint64
 }
 
-// View returns the representation of the deployment used by the HTTP API and the CLI. Pass wording.Reason as render.
-func (d *Deployment) View(text IDText, render func(Reason) string) *DeploymentView {
-	return &DeploymentView{
-		ID: text.Format(d.ID), Job: d.Job, Version: d.Version, Before: d.Before, Automatic: d.Automatic,
-		Status: d.Status, Reason: render(d.Reason),
-		By: d.By, RevertedTo: d.RevertedTo, Tasks: d.Tasks, CreatedAt: d.CreatedAt, ModifiedAt: d.ModifiedAt,
-		CreateIndex: d.CreateIndex, ModifyIndex: d.ModifyIndex,
-	}
-}
-
 // Values of DeploymentAction.Action.
 const (
 	DeploymentPause = "pause" // pause a running deployment
@@ -159,16 +65,6 @@ const (
 	DeploymentResume  = "resume"
 	DeploymentPromote = "promote" // accept the canaries and update the other instances
 	DeploymentFail    = "fail"    // fail the deployment; with auto_revert, also revert to the last stable version
-)
-
-// Steps the leader takes to advance an active deployment.
-const (
-	StepProgress = "progress" // record progress
-	StepExtend   = "extend"   // start the deadlines again, because a node's outage holds the deployment up
-	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
-	StepRelease  = "release"  // start a task's release step
-	StepSucceed  = "succeed"
-	StepFail     = "fail"
 )
 
 // DeploymentAction is a user's request to change a deployment.
@@ -187,17 +83,3 @@ type Deployments interface {
 	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
 	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }
-
-// DeploymentChange describes what happened to a deployment. It is passed as an argument to reason.Deployment.
-type DeploymentChange string
-
-const (
-	DeploymentStarted   DeploymentChange = "started"
-	DeploymentContinued DeploymentChange = "continued"
-	DeploymentPromoted  DeploymentChange = "promoted"
-	DeploymentPausedNow DeploymentChange = "paused"
-	DeploymentResumed   DeploymentChange = "resumed"
-	DeploymentSucceeded DeploymentChange = "succeeded"
-	DeploymentFailedNow DeploymentChange = "failed"
-	DeploymentReplaced  DeploymentChange = "cancelled"
-)

@@ -1,8 +1,8 @@
-// Package api defines the types shared by users, servers and clients.
+// Package api defines what users send and receive, with its defaults and validation. The types that only Cube's own
+// parts exchange are in internal/lib/model.
 //
-// Of Cube's packages, it only imports api/cron. It never performs I/O, reads the clock or
-// generates random numbers. The same structs are parsed from task files, stored in the Raft log and in snapshots, sent
-// over HTTP and used by the scheduler, so no conversions are needed.
+// It never performs I/O, reads the clock or generates random numbers. The same job structs are parsed from task files,
+// stored in the Raft log and in snapshots, sent over HTTP and used by the scheduler, so no conversions are needed.
 //
 // Values read from the state store are shared and must be copied before being modified.
 //

@@ -40,7 +40,3 @@ func (n *Node) EngineDown() bool {
 func (n *Node) EngineLost() bool {
 	return n.Disconnection != nil && n.Disconnection.Engine && n.Disconnection.Until.IsZero()
 }
-
-// Unknown reports whether the instance was running when its engine stopped responding. It is unhealthy unless it still
-// answers.
-func (r *AllocationRow) Unknown() bool { return r.Phase == PhaseRunning && r.Failure == FailureEngine }

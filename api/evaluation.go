@@ -84,18 +84,6 @@ func (e *Evaluation) NumReserved() int {
 	return len(e.Reservations)
 }
 
-// UnrelatedTo reports whether the given allocation is being replaced for a reason other than the event that triggered
-// the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. In that
-// case, the allocation is replaced because it is older than the given version, not because of the event.
-func (e *Evaluation) UnrelatedTo(last *AllocationRow, version uint64) bool {
-	switch e.Cause {
-	case CauseNodeDown, CauseNodeUp, CauseReconnect, CauseDrain, CauseRebalance:
-		return last.Version < version && last.Node != e.Node && !last.Disconnected && last.Phase != PhaseLost &&
-			last.Phase != PhaseFailed
-	}
-	return false
-}
-
 // EvaluationView is the API representation of an evaluation.
 type EvaluationView struct {
 	ID           string
@@ -118,14 +106,9 @@ type EvaluationView struct {
 	ModifyIndex  uint64 // Raft index of the latest change
 }
 
-// View returns the representation of the evaluation used by the HTTP API and the CLI. Pass wording.Reason as render.
-func (e *Evaluation) View(text IDText, render func(Reason) string) *EvaluationView {
-	return &EvaluationView{
-		ID: text.Format(
-			e.ID,
-		), Job: e.Job, Type: e.Type, Priority: e.Priority, Cause: e.Cause, Node: e.Node, By: e.By, Status: e.Status,
-		Message: render(e.Message), JobVersion: e.JobVersion, Placed: e.Placed, Stopped: e.Stopped,
-		Explanations: e.Explanations, WakeAt: e.WakeAt,
-		At: e.At, ModifiedAt: e.ModifiedAt, CreateIndex: e.CreateIndex, ModifyIndex: e.ModifyIndex,
-	}
+// Reservation holds capacity on a node for a blocked job until enough has been freed to place an instance.
+// Lower-priority jobs cannot use the reserved capacity.
+type Reservation struct {
+	Node      string // node ID
+	Resources Resources
 }

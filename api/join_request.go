@@ -1,34 +1,8 @@
 package api
 
 import (
-	"cmp"
-	"encoding/hex"
 	"time"
 )
-
-// JoinRequest is a request for a member certificate. A machine that is already a member sets neither Invitation nor
-// Ticket.
-type JoinRequest struct {
-	ID         string
-	Role       Role
-	Name       string
-	Invitation string `json:",omitempty"`
-	Ticket     []byte `json:",omitempty"` // used by the leader to match this request to a user-entered code
-	Edge       bool   `json:",omitempty"` // requests the edge permission; see MemberKey.Edge
-}
-
-// Check validates the request, which may come from an unauthenticated sender.
-func (r *JoinRequest) Check() error {
-	const idBytes, maxProof = 16, 128
-	id, _ := hex.DecodeString(r.ID)
-	switch {
-	case len(id) != idBytes || hex.EncodeToString(id) != r.ID:
-		return Errorf(CodeInvalid, "the ID must be %d lowercase hexadecimal digits", 2*idBytes)
-	case len(r.Invitation) > maxProof || len(r.Ticket) > maxProof:
-		return Errorf(CodeInvalid, "the invitation or ticket is too long")
-	}
-	return cmp.Or(CheckAgentName(r.Name), r.Role.Check())
-}
 
 // Check returns an error unless r is RoleClient or RoleServer.
 func (r Role) Check() error {
@@ -36,31 +10,6 @@ func (r Role) Check() error {
 		return Errorf(CodeInvalid, "the role must be client or server, got %.20q", r)
 	}
 	return nil
-}
-
-// Applicant combines a JoinRequest with what the receiving server knows about the sender.
-type Applicant struct {
-	JoinRequest
-	PublicKey []byte // from the TLS handshake
-	Address   string // source IP address
-	Sponsor   string `json:",omitempty"` // name of the server, if the applicant is a client in the same process
-}
-
-// JoinAnswer is the response to a JoinRequest. If all fields are empty, the machine has not been accepted yet and
-// should retry.
-type JoinAnswer struct {
-	Credentials *MemberCredentials `json:",omitempty"`
-	Receipt     []byte             `json:",omitempty"` // proves that a user has entered the machine's code
-	Error       *Error             `json:",omitempty"`
-}
-
-// MethodCredentials is the RPC that a server uses to send new MemberCredentials to a client, encoded as JSON.
-const MethodCredentials = "credentials"
-
-// MemberCredentials holds the credentials a member needs to communicate with the cluster, except for its private key.
-type MemberCredentials struct {
-	Chain      [][]byte // the member's certificate, followed by Trust.Chain
-	GossipKeys [][]byte // the first key is used for encryption
 }
 
 // WaitingMachine is a machine that has asked to join. Only its address has been verified.

@@ -41,9 +41,6 @@ type Member struct {
 	Voter         bool   `json:",omitempty"` // filled in by the responding server
 }
 
-// MemberEvent reports that a member joined, failed, left or was updated. Member.Status indicates which.
-type MemberEvent struct{ Member Member }
-
 // RefusedClient describes a client that cannot join because it belongs to another cluster. Apart from the address, the
 // details are reported by the client and are not verified.
 type RefusedClient struct {

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"time"
 )
 
 // NotifyEvent is a kind of event that a notify block can subscribe to.
@@ -39,44 +38,6 @@ func (e NotifyEvent) Namespaced() bool {
 // Routine reports whether events of this kind happen when all is well.
 func (e NotifyEvent) Routine() bool {
 	return e == NotifyDeploymentStarted || e == NotifyDeploymentSucceeded || e == NotifyDeploymentCancelled
-}
-
-// Notification is an event that is waiting to be sent to webhooks. Stored notifications are immutable.
-type Notification struct {
-	Seq   uint64 // consecutive, starting at 1
-	Event NotifyEvent
-	Index uint64 // the log entry that caused the event
-	At    int64  // Unix nanoseconds, from the leader's clock
-
-	Entry      *TimelineEntry `json:",omitempty"` // nil if Backup, Volume or Upload is set
-	Deployment *Deployment    `json:",omitempty"` // for deployment events: the deployment right after the event
-	Backup     *BackupError   `json:",omitempty"` // for NotifyBackupFailed
-	Volume     *VolumeNotice  `json:",omitempty"` // for NotifyVolumeProblem
-	Upload     *RefusedUpload `json:",omitempty"` // for NotifyUploadRefused
-	Route      string         `json:",omitempty"` // for route events
-}
-
-// Namespace returns "" unless the event is Namespaced.
-func (n *Notification) Namespace() string {
-	switch {
-	case n.Upload != nil:
-		return n.Upload.Namespace
-	case n.Entry != nil && n.Event.Namespaced():
-		return NamespaceOf(n.Entry.Job)
-	}
-	return ""
-}
-
-// RefusedUpload is an image or an artifact for which the image store had no room.
-type RefusedUpload struct {
-	Namespace, Name string
-	At              time.Time
-}
-
-// VolumeNotice describes a volume that was emptied, or a replaced copy that has returned.
-type VolumeNotice struct {
-	Copy NodeVolume
-	Data VolumeData
 }
 
 // Notifier is the API for the webhooks configured in the servers' notify blocks.

@@ -36,9 +36,6 @@ func (j *Job) CheckNotOneOff() error {
 	return Errorf(CodeConflict, "job %.80q only runs once, for job %.80q. Use that job instead", j.Name, j.Parent)
 }
 
-// ConsolePlacementTimeout is how long a console may wait for a node. It leaves time for an instance to stop.
-const ConsolePlacementTimeout = 2 * time.Minute
-
 // ConsoleRequest asks for a fresh container of a task. The command is not part of it, because it may contain passwords.
 // It is sent in an ExecRequest instead.
 type ConsoleRequest struct {
@@ -157,17 +154,3 @@ const (
 	OneOffComplete OneOffStatus = "complete"
 	OneOffFailed   OneOffStatus = "failed" // includes jobs that were stopped, lost or never placed
 )
-
-// OneOffRun is the state of a one-off job.
-type OneOffRun struct {
-	Job    *Job
-	Status OneOffStatus
-	// Active is set as long as the container may exist, now or later. This includes failed runs that are still
-	// stopping, or whose node is down.
-	Active     bool
-	Allocation ID     // 0 if it has not been placed
-	DownNode   string // name of its node, if that node is down
-}
-
-// Task returns the name of the task that is run.
-func (r *OneOffRun) Task() string { return r.Job.Tasks[0].Name }

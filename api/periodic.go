@@ -28,12 +28,6 @@ type Periodic struct {
 
 const maxCrons = 32
 
-// LaunchName returns the name for a child job: the parent's name followed by the scheduled time in UTC, truncated to
-// the minute.
-func LaunchName(parent string, due time.Time) string {
-	return parent + due.UTC().Format("-20060102-1504")
-}
-
 // maxPeriodicName is the maximum length of a periodic job's name. It leaves room for the timestamp appended to child
 // job names.
 const maxPeriodicName = MaxNameLength - len("-20060102-1504")

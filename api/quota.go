@@ -82,12 +82,6 @@ func (u QuotaUsage) AddInstances(n int64, each Resources) QuotaUsage {
 	return u.Add(QuotaUsage{n * each.CPU, n * each.Memory, n})
 }
 
-// Reserved is everything that a namespace's non-terminal instances hold on the nodes.
-type Reserved struct {
-	Resources Resources
-	Devices   map[string]int64 // thousandths of a device, by type
-}
-
 // QuotaStatus is a namespace's quota and current usage. The zero value has no limits.
 type QuotaStatus struct {
 	Quota Quota
@@ -166,11 +160,4 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with "+
 		"'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
 		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
-}
-
-// IsMovedBy reports whether replacing this instance with one of the given version and size amounts to migrating it off
-// its current node n. Such a replacement may exceed the quota until the original has stopped. Otherwise, a namespace at
-// its quota could block drains, rebalances and failover.
-func (r *AllocationRow) IsMovedBy(version uint64, ask Resources, n *Node) bool {
-	return r.Live() && ask.Fits(r.Held) && (version == r.Version || n.Drain.Active() || n.Status != NodeReady)
 }

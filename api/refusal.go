@@ -1,9 +1,6 @@
 package api
 
 import (
-	"net/netip"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -20,37 +17,6 @@ const (
 	UnresolvedName  RefusalKind = "full name" // a name that doesn't resolve, relative to Zone
 	BrokenTunnel    RefusalKind = "tunnel"    // only in a RefusalView; nodes report this in their attributes
 )
-
-// RefusedTarget is what an instance has failed to reach.
-type RefusedTarget struct {
-	Kind RefusalKind
-	Name string
-	Port uint16 `json:",omitempty"`
-	UDP  bool   `json:",omitempty"`
-}
-
-// Valid reports whether the kind is known and the name is safe to show.
-func (t RefusedTarget) Valid() bool {
-	const maxName = 253 // as in DNS
-	switch t.Kind {
-	case RefusedAddress, RefusedMetadata:
-		address, err := netip.ParseAddr(t.Name)
-		return err == nil && address.Zone() == ""
-	case RefusedPort, RefusedNeighbor, UnresolvedWord, UnresolvedName:
-		// No service has an underscore, but the names in Compose files do, so it is a likely mistake.
-		invalid := func(label string) bool { return CheckName(strings.ReplaceAll(label, "_", "-")) != nil }
-		return len(t.Name) <= maxName && !slices.ContainsFunc(strings.Split(t.Name, "."), invalid)
-	}
-	return false
-}
-
-// Refusal counts an instance's failed attempts to reach one target, since its node last reported them.
-type Refusal struct {
-	Caller SlotName
-	RefusedTarget
-	Count uint32
-	Age   time.Duration // time since the latest attempt
-}
 
 // RefusalView explains a recent refusal. Only the leader knows refusals, and it doesn't store them.
 type RefusalView struct {

@@ -154,12 +154,6 @@ func (j *Job) Released(t *Task) *Job {
 	return &next
 }
 
-// RetriesRelease reports whether submitting next creates a new version although it has the same content as j. d is the
-// deployment of j, or nil.
-func (j *Job) RetriesRelease(next *Job, d *Deployment) bool {
-	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == DeploymentFailed
-}
-
 // ReleaseStatus describes the latest run of a task's release step.
 type ReleaseStatus struct {
 	Task       string

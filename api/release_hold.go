@@ -3,8 +3,6 @@ package api
 import (
 	"cmp"
 	"slices"
-
-	"cube/api/reason"
 )
 
 // ReleaseHold keeps a task from running a version until another task's release step has succeeded. Both tasks come from
@@ -176,18 +174,4 @@ func (j *Job) WithoutHolds(owner *Job, t *Task) *Job {
 	next := *j
 	next.Holds = append([]ReleaseHold(nil), slices.DeleteFunc(slices.Clone(j.Holds), ends)...)
 	return &next
-}
-
-// ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.
-type ReleaseWait struct {
-	Job, Step string
-	Failed    bool // the step has failed, or will not run
-}
-
-// Reason says what the job waits for.
-func (w ReleaseWait) Reason() Reason {
-	if w.Failed {
-		return reason.NotReleased.New(w.Step)
-	}
-	return reason.AwaitRelease.New(w.Step)
 }

@@ -18,10 +18,3 @@ type RestartLock struct {
 	// PausesWrites is true if the cluster has only two voters, and so has no majority during the restart.
 	PausesWrites bool `json:",omitempty"`
 }
-
-// ServerProgress reports a server's replication status to the leader.
-type ServerProgress struct {
-	Boot   uint64 // changes each time the server starts
-	Leader string // Raft ID of the server's leader; "" if it has none
-	Index  uint64 // last applied index
-}

@@ -49,12 +49,6 @@ const (
 	routeTLSAuto = "auto"
 )
 
-// JobRoute is a route together with the task that defines it.
-type JobRoute struct {
-	Job, Task string
-	Route
-}
-
 // NewRoute returns the route for a pattern such as "example.com/shop". It does not validate the pattern.
 func NewRoute(pattern string) Route {
 	host, _, _ := strings.Cut(pattern, "/")

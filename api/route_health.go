@@ -1,7 +1,5 @@
 package api
 
-import "time"
-
 // RequestOutcome is what a visitor got for a request, or for a connection to an exposed port.
 type RequestOutcome string
 
@@ -33,15 +31,4 @@ type RouteFailure struct {
 	Percent int    // rough percentage of the recent requests at Edge
 	Edge    string // name of the node that sees the most failures
 	Down    bool   `json:",omitempty"` // as far as Cube knows, no visitor is served
-}
-
-// RequestSample is a recent request that an edge has sent to a version of a task. Hashes stand for what was asked and
-// by whom. They are the same on all edges.
-type RequestSample struct {
-	Version uint64
-	Age     time.Duration
-	URL     uint32 // the method, the route, the path and the query
-	Page    uint32 // like URL, without the words that contain a digit, which are usually IDs
-	Visitor uint32
-	Failed  bool `json:",omitempty"`
 }

@@ -86,52 +86,7 @@ type ServiceInstance struct {
 // EndpointCounts counts a service's instances by EndpointState. Total also includes instances that are still starting.
 type EndpointCounts struct{ Healthy, Disconnected, Unhealthy, Total int }
 
-// Add counts an instance.
-func (c *EndpointCounts) Add(row *AllocationRow) {
-	if row.Wanted() {
-		c.Total++
-	}
-	switch state, listed := row.EndpointState(); {
-	case !listed, row.Standby():
-	case state == EndpointHealthy:
-		c.Healthy++
-	case state == EndpointDisconnected:
-		c.Disconnected++
-	default:
-		c.Unhealthy++
-	}
-}
-
-// RoutingState says how the traffic to a running instance differs from what its health implies.
-type RoutingState uint8
-
-const (
-	RoutingByHealth RoutingState = iota
-	// The instance passes its checks but has not run for min_healthy_time. It gets traffic if no instance is healthy.
-	RoutingEarly
-	// The instance doesn't pass a routing-only check. Only its own name leads to it.
-	RoutingStandby
-)
-
-// RoutingOf returns r if p is PhaseRunning, and RoutingByHealth otherwise.
-func RoutingOf(p Phase, r RoutingState) RoutingState {
-	if p != PhaseRunning || r > RoutingStandby {
-		return RoutingByHealth
-	}
-	return r
-}
-
 // HasStandbys reports whether the task has a routing-only check.
 func (t *Task) HasStandbys() bool {
 	return slices.ContainsFunc(t.Checks, func(c Check) bool { return c.RoutingOnly })
-}
-
-// Standby reports whether the instance is healthy, but a routing-only check keeps traffic away from it.
-func (r *AllocationRow) Standby() bool {
-	return r.Wanted() && r.Health == HealthHealthy && r.Routing == RoutingStandby
-}
-
-// Early reports whether the instance is not healthy yet, but can stand in while no other instance is.
-func (r *AllocationRow) Early() bool {
-	return r.Wanted() && r.Health == HealthUnknown && r.Routing == RoutingEarly && !r.Disconnected
 }

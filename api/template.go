@@ -232,8 +232,3 @@ func (t *Task) liveTemplates() (live []Template) {
 	}
 	return live
 }
-
-// Proven reports whether the instance is healthy and has finished its latest reload, if any. A rolling update waits for
-// this condition before it proceeds. Routing only considers Health, so an instance keeps receiving requests during a
-// reload.
-func (r *AllocationRow) Proven() bool { return r.Health == HealthHealthy && !r.Reloading }

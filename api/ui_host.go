@@ -23,11 +23,3 @@ func (u *UIHost) Complete() (err error) {
 	}
 	return err
 }
-
-// UIBackend tells an edge how to forward requests for the UI's host to the servers.
-type UIBackend struct {
-	Servers []string // host:port
-	Pin     string   // identifies the root CA that signed the servers' certificates
-	// Key proves to a server that a request comes from this edge. It grants no access to the API.
-	Key string
-}

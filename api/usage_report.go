@@ -21,15 +21,6 @@ type CheckStatus struct {
 	Message string `json:",omitempty"` // result of the latest probe, if it failed
 }
 
-// AllocationUsage holds an allocation's check statuses and resource usage, including that of its sidecars and hooks.
-// Usage.At is zero if usage cannot be measured.
-type AllocationUsage struct {
-	ID ID
-	Usage
-	Checks []CheckStatus
-	Parts  []PartStatus // in the same order as Task.Parts
-}
-
 // UsageQuery selects running instances by job, node or allocation. An instance is included if it matches any of these.
 type UsageQuery struct {
 	Jobs        []string // job names

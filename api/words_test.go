@@ -11,65 +11,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestIDTextIsABijection(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		text := NewIDText(rapid.String().Draw(t, "cluster"))
-		id := ID(rapid.Uint64().Draw(t, "id"))
-		s := text.Format(id)
-		back, ok := text.Parse(s)
-		if !ok || back != id || len(s) != 16 {
-			t.Fatalf("%d is %q, which is %d, %v", id, s, back, ok)
-		}
-	})
-}
-
-func TestConsecutiveIDsLookDifferent(t *testing.T) {
-	text := NewIDText("a cluster")
-	firsts := map[byte]int{}
-	for i := range uint32(1000) {
-		firsts[text.Format(MakeID(1, i))[0]]++
-	}
-	if len(firsts) != 16 {
-		t.Errorf("1,000 consecutive IDs have only %d distinct first digits", len(firsts))
-	}
-	for _, s := range []string{"", "abc", "zzzzzzzzzzzzzzzz", "+123456789abcdef", "0123456789abcdef0"} {
-		if id, ok := text.Parse(s); ok {
-			t.Errorf("%q is read as %d", s, id)
-		}
-	}
-}
-
-// TestProgressIsAnOrder checks that ProgressLess is a strict order for small values, and that nothing comes after a
-// terminal phase.
-func TestProgressIsAnOrder(t *testing.T) {
-	type progress struct {
-		r uint32
-		p Phase
-	}
-	var all []progress
-	for r := range uint32(3) {
-		for p := PhasePending; p <= PhaseLost; p++ {
-			all = append(all, progress{r, p})
-		}
-	}
-	less := func(a, b progress) bool { return ProgressLess(a.r, a.p, b.r, b.p) }
-	for _, a := range all {
-		for _, b := range all {
-			if less(a, b) && less(b, a) {
-				t.Errorf("%v and %v are each less than the other", a, b)
-			}
-			if a.p.Terminal() && less(a, b) {
-				t.Errorf("%v follows the end %v", b, a)
-			}
-			for _, c := range all {
-				if less(a, b) && less(b, c) && !less(a, c) {
-					t.Errorf("%v < %v < %v, but not %v < %v", a, b, c, a, c)
-				}
-			}
-		}
-	}
-}
-
 func TestInterpolate(t *testing.T) {
 	known := map[string]string{"node.name": "n1", "CUBE_PORT_http": "8080", "meta.rack": ""}
 	lookup := func(name string) (string, bool) { v, ok := known[name]; return v, ok }

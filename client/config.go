@@ -12,6 +12,7 @@ import (
 	"cube/client/logship"
 	"cube/client/pause"
 	"cube/client/storage"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
@@ -40,7 +41,7 @@ type Config struct {
 
 	// AwaitRefusals blocks until instances have failed to reach something, and returns at most rpc.MaxReportRefusals
 	// entries. It is optional.
-	AwaitRefusals func(context.Context) ([]api.Refusal, error)
+	AwaitRefusals func(context.Context) ([]model.Refusal, error)
 	// AccessLog implements rpc.Worker.AccessLog. It is optional.
 	AccessLog func(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error)
 	// TakeTraffic returns what the edge has counted since the previous call. It is optional.
@@ -98,7 +99,7 @@ type Config struct {
 	SetEdgeMode func(context.Context, api.EdgeMode) error
 
 	// MeasureHost is optional. It collects the host information returned by Client.Facts.
-	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
+	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 	// Machine reports the host's resources and load. The default implementation reads /proc.
 	Machine fingerprint.Machine
 	Tuning  Tuning

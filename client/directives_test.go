@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func TestUnknownInstanceIsStopped(t *testing.T) {
@@ -83,7 +84,7 @@ func TestOrphanKeepsDynamicPort(t *testing.T) {
 		w.after(time.Minute)
 		rival := w.s.place(w.c.NodeID(), job(nil), 1, port)
 		w.after(time.Minute)
-		if st := w.wantPhase(rival, 0, api.PhaseFailed); st.Failure != api.FailurePortTaken || st.Port != 20001 {
+		if st := w.wantPhase(rival, 0, api.PhaseFailed); st.Failure != model.FailurePortTaken || st.Port != 20001 {
 			t.Errorf("unexpected status: %+v", st)
 		}
 		if i := w.only(); i.Handle.Key.Allocation != forgotten || !i.Running {

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // stopOnClientAfter sets stop_on_client_after.
@@ -31,7 +32,7 @@ func TestStopOnClientAfter(t *testing.T) {
 		w.wantCount(3)
 		w.s.cut(3*time.Minute, w)
 		w.wantCount(2)
-		if st := w.wantPhase(short, 0, api.PhaseFailed); st.Failure != api.FailureDisconnect ||
+		if st := w.wantPhase(short, 0, api.PhaseFailed); st.Failure != model.FailureDisconnect ||
 			wording.Reason(st.Message) != "disconnected from all servers for 2m (stop_on_client_after is 2m)" {
 			t.Errorf("unexpected status: %+v", st)
 		}

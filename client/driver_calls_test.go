@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func TestFailedStartIsRetried(t *testing.T) {
@@ -16,7 +17,7 @@ func TestFailedStartIsRetried(t *testing.T) {
 		id := w.s.place(w.c.NodeID(), job(map[string]any{"start_error": "no such program"}), 0)
 		w.after(500 * time.Millisecond)
 		st := w.wantMessage(id, 1, api.PhasePending, "start failed: no such program; restart 1 in 1s")
-		if st.Failure != api.FailureStart {
+		if st.Failure != model.FailureStart {
 			t.Errorf("a start that failed is reported as %+v", st)
 		}
 		w.after(time.Second)
@@ -43,7 +44,7 @@ func TestPortInUseFailsAtOnce(t *testing.T) {
 		id := w.s.place(w.c.NodeID(), job(nil), 0, api.PortBinding{Label: "http", Host: 20001, To: 80})
 		w.after(time.Second)
 		st := w.wantPhase(id, 0, api.PhaseFailed)
-		if st.Failure != api.FailurePortTaken || st.Port != 20001 {
+		if st.Failure != model.FailurePortTaken || st.Port != 20001 {
 			t.Errorf("a taken port is reported as %+v", st)
 		}
 	})
@@ -113,7 +114,7 @@ func TestCrashLoopBacksOff(t *testing.T) {
 		w.after(1100 * time.Millisecond)
 		st := w.wantPhase(id, 1, api.PhasePending)
 		if wording.Reason(st.Message) != "exit code 3; restart 1 in 1s" || st.ExitCode != 3 ||
-			st.Failure != api.FailureExit {
+			st.Failure != model.FailureExit {
 			t.Errorf("a crash is reported as %+v", st)
 		}
 		// Each run takes 1 s. The delays between the runs are 1, 2, 4 and 8 s.
@@ -136,8 +137,8 @@ func TestRestartPolicyUsedUp(t *testing.T) {
 		w.after(time.Minute)
 		st := w.wantMessage(id, 2, api.PhaseFailed,
 			"out of memory (limit 128 MiB); restart limit reached (2 in 10m)")
-		if st.Failure != api.FailureOOM {
-			t.Errorf("failure %v, want %v", st.Failure, api.FailureOOM)
+		if st.Failure != model.FailureOOM {
+			t.Errorf("failure %v, want %v", st.Failure, model.FailureOOM)
 		}
 		w.wantCount(0)
 	})
@@ -153,10 +154,10 @@ func TestBatchCompletes(t *testing.T) {
 			j.Tasks[0].Restart.Mode = api.RestartFail
 		}), 0)
 		w.after(6 * time.Second)
-		if st := w.wantPhase(good, 0, api.PhaseComplete); st.ExitCode != 0 || st.Failure != api.FailureNone {
+		if st := w.wantPhase(good, 0, api.PhaseComplete); st.ExitCode != 0 || st.Failure != model.FailureNone {
 			t.Errorf("unexpected status of a successful batch instance: %+v", st)
 		}
-		if st := w.wantPhase(bad, 0, api.PhaseFailed); st.ExitCode != 1 || st.Failure != api.FailureExit {
+		if st := w.wantPhase(bad, 0, api.PhaseFailed); st.ExitCode != 1 || st.Failure != model.FailureExit {
 			t.Errorf("a batch instance that failed is reported as %+v", st)
 		}
 	})
@@ -167,7 +168,7 @@ func TestServiceMustNotExit(t *testing.T) {
 		w.up()
 		id := w.s.place(w.c.NodeID(), job(map[string]any{"run_for": "1s"}), 0)
 		w.after(1500 * time.Millisecond)
-		if st := w.wantPhase(id, 1, api.PhasePending); st.Failure != api.FailureExit {
+		if st := w.wantPhase(id, 1, api.PhasePending); st.Failure != model.FailureExit {
 			t.Errorf("a service that exited with 0 is reported as %+v", st)
 		}
 	})
@@ -194,7 +195,7 @@ func TestMaxRunDurationWhileAgentIsDown(t *testing.T) {
 		w.after(20 * time.Minute)
 		w.up()
 		w.after(2 * time.Minute)
-		if st := w.wantPhase(long, 0, api.PhaseFailed); st.Failure != api.FailureTimeout ||
+		if st := w.wantPhase(long, 0, api.PhaseFailed); st.Failure != model.FailureTimeout ||
 			wording.Reason(st.Message) != "exceeded max_run_duration (10m)" {
 			t.Errorf("unexpected final status: %+v", st)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/client/state"
+	"cube/internal/lib/model"
 )
 
 func withoutRestarts(j *api.Job) {
@@ -28,7 +29,7 @@ func TestEngineFailureIsNotChargedToTheTask(t *testing.T) {
 		w.engine.Recover()
 		w.after(3 * time.Second)
 		for id, restarts := range map[api.ID]uint32{killed: 1, erased: 1, late: 0} {
-			if st := w.wantPhase(id, restarts, api.PhaseRunning); st.Failure != api.FailureNone {
+			if st := w.wantPhase(id, restarts, api.PhaseRunning); st.Failure != model.FailureNone {
 				t.Errorf("after the outage: %+v", st)
 			}
 		}

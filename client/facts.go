@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // engineFactsTimeout is the timeout for calls to the container engine and to registries. The server's timeout is twice
@@ -13,17 +14,17 @@ import (
 const engineFactsTimeout = 5 * time.Second
 
 // Facts implements rpc.Worker.
-func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
+func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
 	start := time.Now()
 	silent := c.probePeers(ctx, r.Peers)
-	facts := &api.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
-	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), api.MaxImageChecks)])
+	facts := &model.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), model.MaxImageChecks)])}
+	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), model.MaxImageChecks)])
 	facts.SilentPeers = <-silent
 	facts.LogShipping = c.shipping.Facts()
 	if c.cfg.MeasureHost == nil {
 		return facts, nil
 	}
-	q := api.HostQuery{DataDir: c.cfg.DataDir}
+	q := model.HostQuery{DataDir: c.cfg.DataDir}
 	if facts.Engine != nil && facts.Engine.Dir != "" {
 		q.Dirs = append(q.Dirs, facts.Engine.Dir)
 	}
@@ -41,7 +42,7 @@ func (c *Client) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFa
 
 // engineFacts inspects the container engine. It returns nil if there is no engine or the engine doesn't respond. The
 // driver's fingerprint reports the reason.
-func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.EngineFacts {
+func (c *Client) engineFacts(ctx context.Context, images []model.JobImage) *model.EngineFacts {
 	drivers, _ := c.drivers.All()
 	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout)
 	defer cancel()
@@ -58,7 +59,7 @@ func (c *Client) engineFacts(ctx context.Context, images []api.JobImage) *api.En
 }
 
 // imageCopies leaves out what the engine doesn't say in time.
-func (c *Client) imageCopies(ctx context.Context, images []api.JobImage) (all []api.ImageCopy) {
+func (c *Client) imageCopies(ctx context.Context, images []model.JobImage) (all []model.ImageCopy) {
 	ctx, cancel := context.WithTimeout(ctx, engineFactsTimeout/2)
 	defer cancel()
 	if resolver := c.drivers.TagResolver(api.DefaultDriver); resolver != nil {

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/storage"
+	"cube/internal/lib/model"
 )
 
 // The node reports changes to its devices. An instance starts as soon as its devices are available.
@@ -79,19 +80,19 @@ func (*memVolumes) WatchStop(_ []api.NodeVolume, stop func()) { stop() }
 func (*memVolumes) Trash() []api.TrashedCopy                  { return nil }
 func (*memVolumes) TidyTrash(context.Context) error           { return nil }
 
-func (s *memVolumes) Change(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *memVolumes) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := api.NodeVolume{Name: c.Name, Path: "/volumes/" + c.Name}
 	switch c.Step {
-	case api.VolumeMake:
+	case model.VolumeMake:
 		s.list = append(s.list, v)
-	case api.VolumeWithdraw:
+	case model.VolumeWithdraw:
 		s.list = slices.DeleteFunc(s.list, func(o api.NodeVolume) bool { return o.Name == c.Name })
 	default:
 		return nil, errors.New("it is full")
 	}
-	return &api.VolumeDone{Volume: v}, nil
+	return &model.VolumeDone{Volume: v}, nil
 }
 
 // The servers learn about changes to volumes immediately. A volume that is in use cannot be withdrawn.
@@ -100,36 +101,36 @@ func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 		w.tune = func(c *Config) { c.Volumes = &memVolumes{} }
 		w.up()
 		w.after(time.Second)
-		change := func(step api.VolumeStep) error {
-			_, err := w.c.Volume(t.Context(), api.VolumeChange{Step: step, Name: "data"})
+		change := func(step model.VolumeStep) error {
+			_, err := w.c.Volume(t.Context(), model.VolumeChange{Step: step, Name: "data"})
 			w.after(100 * time.Millisecond)
 			return err
 		}
 		known := func() bool { return w.s.node(w.c.NodeID()).Volume("data") != nil }
-		if err := change(api.VolumeMake); err != nil || !known() {
+		if err := change(model.VolumeMake); err != nil || !known() {
 			t.Fatalf("made: %v; the servers know it: %v", err, known())
 		}
 		held := job(nil)
 		held.Tasks[0].Volumes = []api.VolumeRequest{{Name: "v", Source: "data", Access: api.AccessSingleWriter}}
 		id := w.s.place(w.c.NodeID(), held, 0)
 		w.after(time.Second)
-		for _, step := range []api.VolumeStep{api.VolumeWithdraw, api.VolumeRemove} {
+		for _, step := range []model.VolumeStep{model.VolumeWithdraw, model.VolumeRemove} {
 			if err := change(step); api.CodeOf(err) != api.CodeConflict || !known() {
 				t.Errorf("%s while it is held: %v; the servers know it: %v", step, err, known())
 			}
 		}
 		w.s.stop(id)
 		w.after(time.Minute)
-		if err := change(api.VolumeWithdraw); err != nil || known() {
+		if err := change(model.VolumeWithdraw); err != nil || known() {
 			t.Errorf("withdrawn: %v; the servers know it: %v", err, known())
 		}
-		if err := change(api.VolumeRemove); err == nil || err.Error() != "it is full" {
+		if err := change(model.VolumeRemove); err == nil || err.Error() != "it is full" {
 			t.Errorf("disk failure: got error %v", err)
 		}
 	})
 }
 
-func (*memVolumes) Receive(api.VolumeChange, io.Reader) error {
+func (*memVolumes) Receive(model.VolumeChange, io.Reader) error {
 	return api.Errorf(api.CodeNotSupported, "volumes in memory have no data")
 }
 
@@ -155,7 +156,7 @@ func (w *world) removeMountedVolume(j *api.Job) api.ID {
 func TestAttackReusingNameOfMountedVolume(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		id := w.removeMountedVolume(job(nil))
-		create := api.VolumeChange{Step: api.VolumeMake, Name: "data"}
+		create := model.VolumeChange{Step: model.VolumeMake, Name: "data"}
 		if _, err := w.c.Volume(t.Context(), create); api.CodeOf(err) != api.CodeConflict {
 			t.Errorf("create: %v", err)
 		}
@@ -170,8 +171,8 @@ func TestAttackReusingNameOfMountedVolume(t *testing.T) {
 	})
 }
 
-func (s *memVolumes) CreateOnce(c api.VolumeChange) error {
-	c.Step = api.VolumeMake
+func (s *memVolumes) CreateOnce(c model.VolumeChange) error {
+	c.Step = model.VolumeMake
 	_, err := s.Change(c)
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // part adds a hook with the given script to the task.
@@ -151,7 +152,7 @@ func TestPrestartFails(t *testing.T) {
 		st := w.wantMessage(id, 1, api.PhasePending,
 			"prestart migrate: exit code 3; restart 1 in 1s")
 		if st.ExitCode != 3 ||
-			st.Failure != api.FailureExit {
+			st.Failure != model.FailureExit {
 			t.Errorf("after the first try it is %+v", st)
 		}
 		w.after(time.Minute)
@@ -173,13 +174,13 @@ func TestPrestartStartFailsOrTimesOut(t *testing.T) {
 		w.after(500 * time.Millisecond)
 		st := w.wantMessage(broken, 1, api.PhasePending,
 			"prestart migrate: start failed: no such image; restart 1 in 1s")
-		if st.Failure != api.FailureStart {
+		if st.Failure != model.FailureStart {
 			t.Errorf("it is %+v", st)
 		}
 		w.after(10 * time.Second)
 		st = w.wantMessage(slow, 1, api.PhasePending,
 			"prestart migrate: timed out after 10s; restart 1 in 1s")
-		if st.Failure != api.FailureTimeout {
+		if st.Failure != model.FailureTimeout {
 			t.Errorf("it is %+v", st)
 		}
 	})
@@ -210,7 +211,7 @@ func TestSidecarRestarts(t *testing.T) {
 		}
 		st := w.wantMessage(id, 0, api.PhaseFailed,
 			"sidecar proxy: exit code 139 (SIGSEGV); restart limit reached (2 in 1h)")
-		if st.Failure != api.FailureExit {
+		if st.Failure != model.FailureExit {
 			t.Errorf("unexpected final status: %+v", st)
 		}
 		w.wantCount(0)

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/client/logship"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 )
 
 // logServer accepts requests for Loki's push API. Create it outside the test's bubble.
@@ -127,7 +128,7 @@ func TestUnreachableLogServerDelaysOnlyRemoval(t *testing.T) {
 		w.wantCount(1)
 		w.after(30 * time.Second)
 		w.wantCount(0)
-		facts, err := w.c.Facts(t.Context(), &api.FactsRequest{})
+		facts, err := w.c.Facts(t.Context(), &model.FactsRequest{})
 		if err != nil || !strings.HasPrefix(facts.LogShipping.Error, "503") {
 			t.Errorf("facts = %+v, %v", facts.LogShipping, err)
 		}

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -11,7 +11,7 @@ import (
 // Outcomes tells what the visitors of the node's edge get. See outcome.Recorder.
 type Outcomes interface {
 	FailingRoutes(ctx context.Context, wait bool) ([]rpc.FailingRoute, error)
-	RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error)
+	RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error)
 }
 
 // reportRoutes repeats the list of failing routes for as long as it has entries, and then sends it once more. So a lost
@@ -31,7 +31,7 @@ func (s *session) reportRoutes(ctx context.Context) error {
 }
 
 // RequestSamples implements rpc.Worker.
-func (c *Client) RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error) {
+func (c *Client) RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error) {
 	if c.cfg.Outcomes == nil {
 		return nil, nil
 	}

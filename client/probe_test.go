@@ -13,6 +13,7 @@ import (
 	"cube/client/check"
 	"cube/client/probe"
 	"cube/client/state"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -109,7 +110,7 @@ func TestFailedCheckReachesRestartLimit(t *testing.T) {
 			t.Errorf("while it is killed: %+v", w.s.status(id))
 		}
 		w.after(5 * time.Second)
-		if st := w.wantPhase(id, 1, api.PhaseFailed); st.Failure != api.FailureCheck || st.Health != api.HealthUnknown {
+		if st := w.wantPhase(id, 1, api.PhaseFailed); st.Failure != model.FailureCheck || st.Health != api.HealthUnknown {
 			t.Errorf("%+v", st)
 		}
 		w.wantCount(0)
@@ -176,7 +177,7 @@ func TestProbesAreLimited(t *testing.T) {
 	})
 }
 
-func (w *world) wantHealth(id api.ID, want api.HealthStatus) api.AllocationStatus {
+func (w *world) wantHealth(id api.ID, want api.HealthStatus) model.AllocationStatus {
 	w.Helper()
 	st := w.s.status(id)
 	if st.Health != want {

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func TestIdleNodeReportsLoad(t *testing.T) {
@@ -71,7 +72,7 @@ func TestStatusNumbersGrow(t *testing.T) {
 		}
 		h := w.s.history(id)
 		for i := 1; i < len(h); i++ {
-			if h[i].Seq <= h[i-1].Seq || api.ProgressLess(h[i].Restarts, h[i].Phase, h[i-1].Restarts, h[i-1].Phase) {
+			if h[i].Seq <= h[i-1].Seq || model.ProgressLess(h[i].Restarts, h[i].Phase, h[i-1].Restarts, h[i-1].Phase) {
 				t.Errorf("status %+v follows %+v", h[i], h[i-1])
 			}
 		}

@@ -12,11 +12,12 @@ import (
 
 	"cube/api"
 	"cube/client/state"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // servers is an in-memory cluster for the client's tests. It stores allocations, answers polls and inventories, and
-// accepts statuses according to the rules of api.AllocationStatus.
+// accepts statuses according to the rules of model.AllocationStatus.
 type servers struct {
 	mu         sync.Mutex
 	cluster    string
@@ -34,8 +35,8 @@ type servers struct {
 	busy       map[string]bool    // addresses whose servers ask nodes to move to other servers
 	conns      map[*memConn]bool
 	changed    chan struct{}
-	seen       []api.AllocationStatus // every accepted status, in order
-	ready      int                    // number of reports in which Ready was set
+	seen       []model.AllocationStatus // every accepted status, in order
+	ready      int                      // number of reports in which Ready was set
 	enrolled   []rpc.Registration
 	reports    int
 	anew       bool // the next registration asks the node to report everything again
@@ -45,10 +46,10 @@ type servers struct {
 
 // row is the servers' record of an allocation.
 type row struct {
-	api.Assignment
+	model.Assignment
 	node   string
 	index  uint64
-	status api.AllocationStatus
+	status model.AllocationStatus
 }
 
 func newServers() *servers {
@@ -81,11 +82,11 @@ func (s *servers) place(node string, job *api.Job, slot uint32, ports ...api.Por
 // placeWith assigns an instance with devices.
 func (s *servers) placeWith(node string, job *api.Job, slot uint32, devices []api.DeviceClaim,
 	ports ...api.PortBinding) api.ID {
-	return s.placeAs(node, job, api.Assignment{Slot: slot, Ports: ports, Devices: devices})
+	return s.placeAs(node, job, model.Assignment{Slot: slot, Ports: ports, Devices: devices})
 }
 
 // placeAs assigns an instance with the given fields.
-func (s *servers) placeAs(node string, job *api.Job, a api.Assignment) api.ID {
+func (s *servers) placeAs(node string, job *api.Job, a model.Assignment) api.ID {
 	s.change(func(index uint64) {
 		s.jobs[state.SpecKey{Job: job.Name, Version: job.Version}] = job
 		a.ID, a.Job, a.Version, a.Task = api.MakeID(s.epoch, uint32(index)), job.Name, job.Version, job.Tasks[0].Name
@@ -107,17 +108,17 @@ func (s *servers) stopNow(id api.ID) {
 	})
 }
 
-func (s *servers) status(id api.ID) api.AllocationStatus {
+func (s *servers) status(id api.ID) model.AllocationStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.rows[id]; r != nil {
 		return r.status
 	}
-	return api.AllocationStatus{}
+	return model.AllocationStatus{}
 }
 
 // history returns all statuses of an allocation.
-func (s *servers) history(id api.ID) (out []api.AllocationStatus) {
+func (s *servers) history(id api.ID) (out []model.AllocationStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, st := range s.seen {
@@ -265,17 +266,17 @@ func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 	a := &rpc.RegistrationAnswer{ClusterID: s.cluster, Epoch: s.epoch, Index: s.index, Ready: true,
 		Redirect: s.busy[c.addr]}
 	for _, item := range r.Inventory {
-		v := api.DirectiveUnknown
+		v := model.DirectiveUnknown
 		if w := s.rows[item.ID]; w != nil && w.node == r.Node.ID {
-			v = api.DirectiveRun
+			v = model.DirectiveRun
 			switch {
 			case w.SkipShutdownDelay || w.status.Phase.Terminal():
-				v = api.DirectiveStop
+				v = model.DirectiveStop
 			case w.Desired == api.DesiredStop:
-				v = api.DirectiveShutdown
+				v = model.DirectiveShutdown
 			}
 		}
-		if v != api.DirectiveRun && v != api.DirectiveShutdown {
+		if v != model.DirectiveRun && v != model.DirectiveShutdown {
 			a.Ready = false
 		}
 		a.Directives = append(a.Directives, v)
@@ -343,7 +344,7 @@ func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
 			a.Specs = append(a.Specs, rpc.JobSpec{Job: key.Job, Version: key.Version, Body: body})
 		}
 	}
-	slices.SortFunc(a.Assignments, func(x, y api.Assignment) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.Assignments, func(x, y model.Assignment) int { return cmp.Compare(x.ID, y.ID) })
 	return a
 }
 
@@ -367,7 +368,7 @@ func (c *memConn) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer,
 			a.Unknown = append(a.Unknown, st.ID)
 		case st.Seq > w.status.Seq && (w.status.Phase == st.Phase && w.status.Restarts == st.Restarts &&
 			!st.Phase.Terminal() ||
-			api.ProgressLess(w.status.Restarts, w.status.Phase, st.Restarts, st.Phase)):
+			model.ProgressLess(w.status.Restarts, w.status.Phase, st.Restarts, st.Phase)):
 			w.status = st
 			s.seen = append(s.seen, st)
 		}

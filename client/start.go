@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/launch"
+	"cube/internal/lib/model"
 )
 
 // prepareStart creates and populates the allocation directory and returns the driver configuration. Non-retryable
@@ -123,7 +124,7 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 			address = ""
 		}
 		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(address, p.Host, isUDP(t, p.Label)) {
-			return &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
+			return &driver.StartError{Failure: model.FailurePortTaken, Port: p.Host,
 				Holder: reason.PortEdge.New(),
 				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
 		}

@@ -15,6 +15,7 @@ import (
 	"cube/api/wording"
 	"cube/client/migrate"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -26,8 +27,8 @@ func TestMovedInstanceUsesMigrateSettings(t *testing.T) {
 		slow := func(j *api.Job) {
 			j.Tasks[0].Update.MinHealthyTime, j.Tasks[0].Migrate.MinHealthyTime = 5*time.Second, 20*time.Second
 		}
-		placed := w.s.placeAs(w.c.NodeID(), job(nil, slow), api.Assignment{})
-		moved := w.s.placeAs(w.c.NodeID(), job(nil, slow), api.Assignment{Slot: 1, Moved: true})
+		placed := w.s.placeAs(w.c.NodeID(), job(nil, slow), model.Assignment{})
+		moved := w.s.placeAs(w.c.NodeID(), job(nil, slow), model.Assignment{Slot: 1, Moved: true})
 		w.after(7 * time.Second)
 		w.wantHealth(placed, api.HealthHealthy)
 		w.wantHealth(moved, api.HealthUnknown)
@@ -50,7 +51,7 @@ func TestStickyDataOnSameNode(t *testing.T) {
 				Sticky: true}
 		}
 		own := func(id api.ID) string {
-			return migrate.DataDir(filepath.Join(w.dir, "client", "alloc", api.NewIDText("c0ffee").Format(id)))
+			return migrate.DataDir(filepath.Join(w.dir, "client", "alloc", model.NewIDText("c0ffee").Format(id)))
 		}
 		said := func(id api.ID) string {
 			b, _ := os.ReadFile(filepath.Join(own(id), "said"))
@@ -104,11 +105,11 @@ func (w *world) inherits(t *testing.T) (place func(slot uint32, more ...func(*ap
 			j.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/alloc", Sticky: true, Move: j.Meta["move"]}
 		})
 		return w.s.placeAs(w.c.NodeID(), job(nil, more...),
-			api.Assignment{Slot: slot, Previous: api.PreviousAllocation{
+			model.Assignment{Slot: slot, Previous: model.PreviousAllocation{
 				Allocation: api.ID(slot), Node: "n0", NodeName: "n0"}})
 	}
 	own = func(id api.ID) string {
-		return migrate.DataDir(filepath.Join(w.dir, "client", "alloc", api.NewIDText("c0ffee").Format(id)))
+		return migrate.DataDir(filepath.Join(w.dir, "client", "alloc", model.NewIDText("c0ffee").Format(id)))
 	}
 	return place, own
 }
@@ -216,7 +217,7 @@ func TestStickyDiskIsReportedBeforeItIsUsed(t *testing.T) {
 		w.after(10 * time.Second)
 		w.wantPhase(id, 0, api.PhaseRunning)
 		w.s.set(func() {
-			i := slices.IndexFunc(w.s.seen, func(s api.AllocationStatus) bool { return s.HasDisk })
+			i := slices.IndexFunc(w.s.seen, func(s model.AllocationStatus) bool { return s.HasDisk })
 			if w.s.seen[i].StartedAt != 0 {
 				t.Error("the instance ran before the servers knew of its disk")
 			}

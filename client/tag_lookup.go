@@ -6,10 +6,11 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // LookUpTag implements rpc.Worker. It applies the rules for a pull, so that a plan reaches no further than a job.
-func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.TagAnswer, err error) {
+func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model.TagAnswer, err error) {
 	access, namespace := c.node.Settings().Access, api.NamespaceOf(q.Job)
 	if !access.AllowsImage(namespace, q.NoHost, q.Image) {
 		return nil, api.Errorf(api.CodeInvalid, "namespace %s may not use image %s", namespace, q.Image)
@@ -18,9 +19,9 @@ func (c *Client) LookUpTag(ctx context.Context, q api.TagQuery) (answer *api.Tag
 	if resolver == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "driver %s uses no registries", q.Driver)
 	}
-	ctx, cancel := context.WithTimeout(ctx, api.RegistryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, model.RegistryTimeout)
 	defer cancel()
-	answer = &api.TagAnswer{}
+	answer = &model.TagAnswer{}
 	if q.Copies {
 		answer.Copies, err = resolver.ImageCopies(ctx, q.JobImage)
 	} else {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -51,7 +52,7 @@ func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 }
 
 // Usage implements rpc.Worker.
-func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
+func (c *Client) Usage(ctx context.Context, allocations []api.ID) ([]model.AllocationUsage, error) {
 	return c.metering.Usage(ctx, allocations)
 }
 
@@ -61,12 +62,12 @@ func (c *Client) History(ctx context.Context, q rpc.HistoryQuery) (*rpc.History,
 }
 
 // ImageData implements rpc.Worker.
-func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
 	return c.imageVolumes.ImageData(ctx, allocations)
 }
 
 // Volume implements rpc.Worker.
-func (c *Client) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
+func (c *Client) Volume(ctx context.Context, change model.VolumeChange) (*model.VolumeDone, error) {
 	return c.storage.Volume(ctx, change)
 }
 
@@ -76,7 +77,7 @@ func (c *Client) SendVolume(ctx context.Context, name string) (io.ReadCloser, er
 }
 
 // ReceiveVolume implements rpc.Worker.
-func (c *Client) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
+func (c *Client) ReceiveVolume(ctx context.Context, change model.VolumeChange, data io.Reader) error {
 	return c.storage.ReceiveVolume(ctx, change, data)
 }
 

@@ -17,6 +17,7 @@ import (
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/lib/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -155,7 +156,7 @@ func (w *world) only() driver.Instance {
 	return l[0]
 }
 
-func (w *world) wantPhase(id api.ID, restarts uint32, phase api.Phase) api.AllocationStatus {
+func (w *world) wantPhase(id api.ID, restarts uint32, phase api.Phase) model.AllocationStatus {
 	w.Helper()
 	st := w.s.status(id)
 	if st.Phase != phase || st.Restarts != restarts {
@@ -166,7 +167,7 @@ func (w *world) wantPhase(id api.ID, restarts uint32, phase api.Phase) api.Alloc
 }
 
 // wantMessage is like wantPhase, but also checks the status message.
-func (w *world) wantMessage(id api.ID, restarts uint32, phase api.Phase, message string) api.AllocationStatus {
+func (w *world) wantMessage(id api.ID, restarts uint32, phase api.Phase, message string) model.AllocationStatus {
 	w.Helper()
 	st := w.wantPhase(id, restarts, phase)
 	if got := wording.Reason(st.Message); got != message {

@@ -17,6 +17,7 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // fakeCluster is an in-memory api.Cluster that supports blocking queries, request IDs and log streams. Tests drive it
@@ -28,7 +29,7 @@ type fakeCluster struct {
 	mu       sync.Mutex
 	index    uint64
 	changed  chan struct{} // closed and replaced with each change
-	text     api.IDText
+	text     model.IDText
 	minted   uint32
 	jobs     map[string]*api.Job
 	jobIndex map[string]uint64
@@ -97,7 +98,7 @@ type fakeLine struct {
 
 func newFakeCluster() *fakeCluster {
 	return &fakeCluster{
-		changed: make(chan struct{}), text: api.NewIDText("fake"), index: 1, jobs: map[string]*api.Job{},
+		changed: make(chan struct{}), text: model.NewIDText("fake"), index: 1, jobs: map[string]*api.Job{},
 		jobIndex: map[string]uint64{},
 		output:   map[string]*fakeOutput{}, requests: map[string]api.WriteMeta{}, settle: func() {},
 	}
@@ -482,7 +483,7 @@ func (c *fakeCluster) StopJob(_ context.Context, name string, _ api.StopRequest,
 		}
 	}
 	c.touch()
-	return e.View(c.text, wording.Reason), nil
+	return model.EvaluationView(e, c.text, wording.Reason), nil
 }
 
 func (c *fakeCluster) PurgeJob(_ context.Context, name string, w api.WriteMeta) error {
@@ -944,7 +945,7 @@ func (c *fakeCluster) StopAllocation(_ context.Context, id string, _ api.StopReq
 	defer c.mu.Unlock()
 	c.requests[w.RequestID] = w
 	e := &api.Evaluation{ID: c.mint(), Cause: api.CauseAllocStop, Status: api.EvalPending}
-	return e.View(c.text, wording.Reason), nil
+	return model.EvaluationView(e, c.text, wording.Reason), nil
 }
 
 func (c *fakeCluster) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
@@ -1093,7 +1094,7 @@ func (c *fakeCluster) ListEvaluations(_ context.Context, q api.Query) ([]*api.Ev
 func (c *fakeCluster) evaluations() []*api.EvaluationView {
 	var out []*api.EvaluationView
 	for _, e := range slices.Backward(c.evals) {
-		out = append(out, e.View(c.text, wording.Reason))
+		out = append(out, model.EvaluationView(e, c.text, wording.Reason))
 	}
 	return out
 }

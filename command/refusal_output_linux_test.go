@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
@@ -25,9 +26,9 @@ func withRefusals(t *testing.T, test func(u user, c *cubetest.Cluster, refuse re
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.New(t, 3, 1)
 		c.NodesReady(1, time.Minute)
-		reports := make(chan []api.Refusal)
+		reports := make(chan []model.Refusal)
 		c.Clients[0].RestartWith(func(cfg *client.Config) {
-			cfg.AwaitRefusals = func(ctx context.Context) (list []api.Refusal, _ error) {
+			cfg.AwaitRefusals = func(ctx context.Context) (list []model.Refusal, _ error) {
 				select {
 				case list = <-reports:
 				case <-ctx.Done():
@@ -40,8 +41,8 @@ func withRefusals(t *testing.T, test func(u user, c *cubetest.Cluster, refuse re
 		u.runs(0, databaseWith("")+fakeTask("web", ""))
 		u.runs(0, fakeTask("reports", ""), "-namespace", "billing")
 		test(u, c, func(job string, kind api.RefusalKind, name string, port uint16) {
-			reports <- []api.Refusal{{Caller: api.SlotName{Job: job, Task: api.ShortName(job)}, Count: 3,
-				RefusedTarget: api.RefusedTarget{Kind: kind, Name: name, Port: port}}}
+			reports <- []model.Refusal{{Caller: api.SlotName{Job: job, Task: api.ShortName(job)}, Count: 3,
+				RefusedTarget: model.RefusedTarget{Kind: kind, Name: name, Port: port}}}
 			reports <- nil // is taken once the server has answered
 		})
 	})

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -28,13 +29,13 @@ type allocation struct {
 	exit     int32
 	desiredState
 	phase   api.Phase
-	failure api.Failure
+	failure model.Failure
 	signal  uint8
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
-	routing api.RoutingState
+	routing model.RoutingState
 
-	imageVolumes api.ImageVolumeUse
-	reloading    bool // see api.AllocationRow.Reloading
+	imageVolumes model.ImageVolumeUse
+	reloading    bool // see model.AllocationRow.Reloading
 	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
 	// updates. It stays set when the newer allocations are deleted, so it can differ between servers.
 	followed bool
@@ -47,17 +48,17 @@ type position struct{ job, task, slot, node uint32 }
 
 func (a *allocation) live() bool { return !a.phase.Terminal() }
 
-// wanted reports whether the instance should be running (see api.AllocationRow.Wanted).
+// wanted reports whether the instance should be running (see model.AllocationRow.Wanted).
 func (a *allocation) wanted() bool { return a.live() && a.desired == api.DesiredRun }
 
 // keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
 // count, because a reboot has the same effect.
 func (a *allocation) keepsFailing() bool {
-	return a.failure != api.FailureEngine && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
+	return a.failure != model.FailureEngine && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
 }
 
 // proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see
-// api.AllocationRow.Proven).
+// model.AllocationRow.Proven).
 func (a *allocation) proven() bool { return a.health == api.HealthHealthy && !a.reloading }
 
 // nodeKey orders a node's allocations by modify index so that polls only read the rows that have changed.
@@ -154,8 +155,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 // change overwrites an allocation's row and updates the indexes and counters. Only the desired state, version and
 // reported status may change. When an allocation becomes terminal, its resources, ports and devices are released.
 func (s *state) change(j *job, old, a allocation) {
-	a.modify, a.modifiedAt, a.health = s.index, s.now, api.HealthOf(a.phase, a.health)
-	a.routing = api.RoutingOf(a.phase, a.routing)
+	a.modify, a.modifiedAt, a.health = s.index, s.now, model.HealthOf(a.phase, a.health)
+	a.routing = model.RoutingOf(a.phase, a.routing)
 	before, after := old, a
 	// The job's counters track one representative allocation per slot. If this allocation is the newest in its slot and
 	// is not a replacement, it must be the representative, so we can skip the lookup.
@@ -180,7 +181,7 @@ func (s *state) change(j *job, old, a allocation) {
 	if ended {
 		t.ended = s.index
 	}
-	stuck := a.failure != old.failure && (a.failure == api.FailureImage || a.failure == api.FailureEngine)
+	stuck := a.failure != old.failure && (a.failure == model.FailureImage || a.failure == model.FailureEngine)
 	if ended || stuck || old.countsHealthy() && !a.countsHealthy() {
 		t.degraded = s.index
 	}
@@ -307,9 +308,9 @@ func (l *loader) restoreAllocation(r *reader) {
 		version:  r.Uvarint32(), restarts: r.Uvarint32(),
 		exit: int32(r.Varint()), desiredState: desiredState{desired: api.Desired(r.Uint8()),
 			skipShutdownDelay: r.Bool()},
-		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: api.Failure(r.Uint8()),
-		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: api.RoutingState(r.Uint8()),
-		imageVolumes: api.ImageVolumeUse(r.Uint8())}
+		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: model.Failure(r.Uint8()),
+		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: model.RoutingState(r.Uint8()),
+		imageVolumes: model.ImageVolumeUse(r.Uint8())}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))
@@ -323,7 +324,7 @@ func (l *loader) restoreAllocation(r *reader) {
 		r.Fail("allocation %d is out of order or refers to an unknown job or node", a.id)
 		return
 	}
-	if api.HealthOf(a.phase, a.health) != a.health {
+	if model.HealthOf(a.phase, a.health) != a.health {
 		r.Fail("allocation %d has an invalid health status", a.id)
 		return
 	}

@@ -8,10 +8,11 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
-func (t *tables) row(a *allocation) api.AllocationRow {
-	return api.AllocationRow{
+func (t *tables) row(a *allocation) model.AllocationRow {
+	return model.AllocationRow{
 		ID: a.id, Job: t.names[a.job], Task: t.names[a.task], Slot: a.slot, Version: uint64(a.version),
 		Node: t.names[a.node], NodeOrdinal: t.nodes.order.ordinal(&t.nodes, a.node), Replaces: a.replaces,
 		Evaluation: a.evaluation, Desired: a.desired, SkipShutdownDelay: a.skipShutdownDelay,
@@ -25,25 +26,25 @@ func (t *tables) row(a *allocation) api.AllocationRow {
 }
 
 // Row returns the internal representation of an allocation.
-func (s *Snapshot) Row(id api.ID) (api.AllocationRow, bool) {
+func (s *Snapshot) Row(id api.ID) (model.AllocationRow, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {
-		return api.AllocationRow{}, false
+		return model.AllocationRow{}, false
 	}
 	return s.row(&a), true
 }
 
 // Rows yields all allocations, ordered by ID.
-func (s *Snapshot) Rows() iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (s *Snapshot) Rows() iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		s.allocations.rows.Scan(func(a allocation) bool { return yield(s.row(&a)) })
 	}
 }
 
 // NodeRows yields the node's allocations that changed after the given index, in order of modification. If the index is
 // 0, it yields all non-terminal allocations.
-func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		n, ok := s.nodes.get(node)
 		if !ok {
 			return
@@ -56,8 +57,8 @@ func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[api.AllocationRo
 
 // JobRows yields the allocations that the scheduler needs in order to plan a job: all non-terminal allocations, plus
 // the newest allocation in each slot. They are ordered by task, slot and ID.
-func (s *Snapshot) JobRows(name string) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (s *Snapshot) JobRows(name string) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		s.eachByTask(name, func(a allocation) bool {
 			if !a.live() && s.allocations.newest(a.job, a.task, a.slot) != a.id {
 				return true
@@ -68,8 +69,8 @@ func (s *Snapshot) JobRows(name string) iter.Seq[api.AllocationRow] {
 }
 
 // JobAllRows yields all of the job's allocations, ordered by task, slot and ID.
-func (s *Snapshot) JobAllRows(name string) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (s *Snapshot) JobAllRows(name string) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		s.eachByTask(name, func(a allocation) bool { return yield(s.row(&a)) })
 	}
 }
@@ -113,12 +114,12 @@ func (t *tables) eachByTask(name string, visit func(allocation) bool) {
 }
 
 // AllocationStatusOf returns the most recently accepted status for the given allocation.
-func (s *Snapshot) AllocationStatusOf(id api.ID) (api.AllocationStatus, bool) {
+func (s *Snapshot) AllocationStatusOf(id api.ID) (model.AllocationStatus, bool) {
 	a, ok := s.allocations.get(id)
 	if !ok {
-		return api.AllocationStatus{}, false
+		return model.AllocationStatus{}, false
 	}
-	return api.AllocationStatus{ID: a.id, Seq: a.seq, Restarts: a.restarts, Phase: a.phase, Health: a.health,
+	return model.AllocationStatus{ID: a.id, Seq: a.seq, Restarts: a.restarts, Phase: a.phase, Health: a.health,
 		Routing: a.routing, Failure: a.failure, ImageVolumes: a.imageVolumes,
 		ExitCode: a.exit, Signal: a.signal, Message: s.messages(id).message, StartedAt: a.started,
 		FinishedAt: a.finished}, true
@@ -142,7 +143,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		ID: s.text.Format(id), Name: api.InstanceName(job, task, a.slot), Job: job, Task: task, Slot: int(a.slot),
 		JobVersion: uint64(a.version), NodeID: s.names[a.node], Desired: a.desired,
 		Phase: a.phase, Health: a.health,
-		Restarts: int(a.restarts), Signal: int(a.signal), OOM: a.failure == api.FailureOOM,
+		Restarts: int(a.restarts), Signal: int(a.signal), OOM: a.failure == model.FailureOOM,
 		Disconnected: s.disconnectionOf(&a),
 		Ports:        s.Ports(id), Devices: s.Claims(id), Volumes: s.volumesOf(&a), Resources: a.held,
 		CreatedAt:  time.Unix(0, a.createdAt).UTC(),
@@ -150,7 +151,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		FinishedAt:  milliseconds(a.finished),
 		CreateIndex: a.create, ModifyIndex: a.modify,
 		Unknown: a.unknown(),
-		Excused: a.restarts > 0 && (a.failure == api.FailureNone || a.failure == api.FailureEngine),
+		Excused: a.restarts > 0 && (a.failure == model.FailureNone || a.failure == model.FailureEngine),
 	}
 	if node := s.Node(out.NodeID); node != nil {
 		out.NodeName, out.NodeAddress = node.Name, node.PortAddress()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestNodeRows(t *testing.T) {
@@ -81,7 +82,7 @@ func TestJobRowsOrder(t *testing.T) {
 	equal(t, "stopping early", len(first3(c.m.Snapshot())), 3)
 }
 
-func first3(s *Snapshot) (out []api.AllocationRow) {
+func first3(s *Snapshot) (out []model.AllocationRow) {
 	for row := range s.JobRows("shop") {
 		if out = append(out, row); len(out) == 3 {
 			break
@@ -103,10 +104,10 @@ func TestAllocationView(t *testing.T) {
 	if a.ExitCode != nil || !a.StartedAt.IsZero() || !a.FinishedAt.IsZero() {
 		t.Fatalf("it has not run yet: %+v", a)
 	}
-	c.report(id, api.PhaseFailed, func(st *api.AllocationStatus) {
+	c.report(id, api.PhaseFailed, func(st *model.AllocationStatus) {
 		st.ExitCode = 137
 		st.Signal = 9
-		st.Failure = api.FailureOOM
+		st.Failure = model.FailureOOM
 		st.Message = "killed for want of memory"
 		st.FinishedAt = 9000
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Size of the benchmarks: number of nodes, number of allocations, and placements per log entry.
@@ -26,7 +27,7 @@ type bench struct {
 
 func newBench() *bench {
 	b := &bench{m: New()}
-	b.m.Observe(&ring{events: make([]api.Event, 0, 32<<10)})
+	b.m.Observe(&ring{events: make([]model.Event, 0, 32<<10)})
 	b.apply(&InitCluster{ClusterID: "bench"})
 	for i := range benchNodes {
 		n := testNode(benchNode(i))
@@ -38,11 +39,11 @@ func newBench() *bench {
 
 // ring stores the latest events, as a server does.
 type ring struct {
-	events []api.Event
+	events []model.Event
 	next   int
 }
 
-func (r *ring) Applied(_ uint64, events []api.Event) {
+func (r *ring) Applied(_ uint64, events []model.Event) {
 	for _, e := range events {
 		if len(r.events) < cap(r.events) {
 			r.events = append(r.events, e)
@@ -68,16 +69,16 @@ func (b *bench) entry(tb testing.TB) []byte {
 	name := fmt.Sprintf("job-%d", b.jobs)
 	r := b.apply(&RegisterJobs{Jobs: []*api.Job{testJob(name, api.JobService, benchBatch)}})
 	s := b.m.Snapshot()
-	jp := api.JobPlan{Job: name, JobModifyIndex: s.Job(name).ModifyIndex, Evaluation: r.Registered[0].Evaluation,
+	jp := model.JobPlan{Job: name, JobModifyIndex: s.Job(name).ModifyIndex, Evaluation: r.Registered[0].Evaluation,
 		Status: api.EvalComplete}
 	for slot := range benchBatch {
 		node := (b.jobs*benchBatch + slot*7) % benchNodes
 		port := api.MinDynamicPort + (b.jobs*benchBatch+slot)/benchNodes%12000
-		jp.Placements = append(jp.Placements, api.Placement{Task: name, Slot: uint32(slot), Version: 1,
+		jp.Placements = append(jp.Placements, model.Placement{Task: name, Slot: uint32(slot), Version: 1,
 			Node: benchNode(node), Held: oneSize,
 			Ports: []api.PortBinding{{Label: "http", Host: port, To: 80}}})
 	}
-	return encoded(tb, &Command{Body: &CommitPlan{Plan: &api.Plan{BaseIndex: s.Index(), Jobs: []api.JobPlan{jp}}}})
+	return encoded(tb, &Command{Body: &CommitPlan{Plan: &model.Plan{BaseIndex: s.Index(), Jobs: []model.JobPlan{jp}}}})
 }
 
 func (b *bench) commit(tb testing.TB, raw []byte) {
@@ -136,7 +137,7 @@ func BenchmarkEncodePlan(b *testing.B) {
 // BenchmarkUpdateStatuses applies entries with 1,000 statuses from 1,000 nodes to a state with 200,000 allocations.
 func BenchmarkUpdateStatuses(b *testing.B) {
 	st := filled(b)
-	var rows []api.AllocationRow
+	var rows []model.AllocationRow
 	for row := range st.m.Snapshot().Rows() {
 		rows = append(rows, row)
 	}
@@ -152,7 +153,7 @@ func BenchmarkUpdateStatuses(b *testing.B) {
 			row := rows[next%len(rows)]
 			next++
 			reports = append(reports, NodeReport{Node: row.Node,
-				Statuses: []api.AllocationStatus{{ID: row.ID, Seq: seq, Phase: api.PhaseRunning,
+				Statuses: []model.AllocationStatus{{ID: row.ID, Seq: seq, Phase: api.PhaseRunning,
 					StartedAt: 1_700_000_000_000}}})
 		}
 		raw := encoded(b, &Command{Body: &UpdateStatuses{Reports: reports}})

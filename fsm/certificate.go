@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // KeyPair is a certificate chain with its private key. The state machine only ever sees the key as ciphertext.
@@ -68,13 +69,13 @@ type Renewal struct {
 // Progress records the attempts to obtain a certificate, so that a new leader can pick up where the old one left off.
 type Progress struct {
 	Since       time.Time
-	Order       *ACMEOrder     `json:",omitempty"`
-	Challenge   *api.Challenge `json:",omitempty"` // the challenge that the edges serve for the host
-	Failures    int            `json:",omitempty"`
-	Problem     api.Reason     `json:",omitempty"`
-	Warned      bool           `json:",omitempty"`
-	NextAttempt time.Time      `json:",omitzero"`
-	RetryAfter  time.Time      `json:",omitzero"` // set by the CA; users can't override it
+	Order       *ACMEOrder       `json:",omitempty"`
+	Challenge   *model.Challenge `json:",omitempty"` // the challenge that the edges serve for the host
+	Failures    int              `json:",omitempty"`
+	Problem     api.Reason       `json:",omitempty"`
+	Warned      bool             `json:",omitempty"`
+	NextAttempt time.Time        `json:",omitzero"`
+	RetryAfter  time.Time        `json:",omitzero"` // set by the CA; users can't override it
 }
 
 // ACMEOrder holds a pending ACME order and the private key for the requested certificate.
@@ -286,7 +287,7 @@ func (b *RenewCertificate) apply(s *state, _ string) Result {
 
 func (s *state) emitCertificate(job string, detail api.Reason) {
 	if j := s.jobs.get(job); detail != "" && j != nil && j.current() != nil {
-		s.emit(api.Event{Type: api.EventCertificate, Job: job, Version: j.current().Version, Detail: detail})
+		s.emit(model.Event{Type: model.EventCertificate, Job: job, Version: j.current().Version, Detail: detail})
 	}
 }
 

@@ -6,11 +6,12 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // checkPlacement checks a placement against the current state, which includes the plan's earlier placements. It returns
 // the task's handle, or the reason for rejecting the placement.
-func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) (task uint32, why api.Reason) {
+func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool) (task uint32, why api.Reason) {
 	current := &j.versions[0]
 	if current.job.Stopped {
 		return 0, reason.RejectJobStopped.New()
@@ -49,7 +50,7 @@ func (s *state) checkPlacement(j *job, p *api.Placement, stops map[api.ID]bool) 
 // checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is
 // true, the new allocation runs alongside the one it replaces. Otherwise, it can only replace an allocation that is
 // stopping.
-func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.ID]bool) api.Reason {
+func (s *state) checkSlot(j *job, task uint32, p *model.Placement, stops map[api.ID]bool) api.Reason {
 	var holder allocation
 	for _, a := range s.allocations.ofSlot(j.handle, task, p.Slot) {
 		if !a.live() {
@@ -75,7 +76,7 @@ func (s *state) checkSlot(j *job, task uint32, p *api.Placement, stops map[api.I
 }
 
 // checkNode returns a rejection reason if the node cannot run the instance.
-func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) api.Reason {
+func (s *state) checkNode(p *model.Placement, j *api.Job, task *api.Task) api.Reason {
 	n, ok := s.nodes.get(p.Node)
 	switch {
 	case !ok:
@@ -112,7 +113,7 @@ func (s *state) checkNode(p *api.Placement, j *api.Job, task *api.Task) api.Reas
 	return s.checkDevices(n.node, n.devices, task, p)
 }
 
-func (s *state) place(j *job, task uint32, evaluation api.ID, p *api.Placement) {
+func (s *state) place(j *job, task uint32, evaluation api.ID, p *model.Placement) {
 	id := s.newID()
 	s.insert(j, allocation{
 		id: id, replaces: p.Replaces, evaluation: evaluation, create: s.index, modify: s.index,
@@ -121,11 +122,11 @@ func (s *state) place(j *job, task uint32, evaluation api.ID, p *api.Placement) 
 		version:  uint32(p.Version), desiredState: desiredState{desired: api.DesiredRun}, phase: api.PhasePending,
 	}, p.Ports, p.Devices)
 	s.bind(j.version(p.Version).job, p)
-	if p.Tracker != (api.RescheduleTracker{}) {
+	if p.Tracker != (model.RescheduleTracker{}) {
 		s.allocations.trackers.Set(tracker{id, p.Tracker})
 	}
 }
 
-func rejection(job string, p *api.Placement, reason api.Reason) api.Rejection {
-	return api.Rejection{Job: job, Task: p.Task, Slot: p.Slot, Node: p.Node, Reason: reason}
+func rejection(job string, p *model.Placement, reason api.Reason) model.Rejection {
+	return model.Rejection{Job: job, Task: p.Task, Slot: p.Slot, Node: p.Node, Reason: reason}
 }

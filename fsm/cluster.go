@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // InitCluster sets the cluster ID and keys. It is the first log entry in a new cluster and can only be applied once.
@@ -19,7 +20,7 @@ func (b *InitCluster) apply(s *state, _ string) Result {
 	if b.ClusterID == "" {
 		return refused(s.index, api.Errorf(api.CodeInvalid, "cluster ID must not be empty"))
 	}
-	s.clusterID, s.text = b.ClusterID, api.NewIDText(b.ClusterID)
+	s.clusterID, s.text = b.ClusterID, model.NewIDText(b.ClusterID)
 	s.replaceTrust(b.Trust)
 	return s.done()
 }

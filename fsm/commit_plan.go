@@ -6,10 +6,11 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // CommitPlan applies the valid parts of a scheduler's plan.
-type CommitPlan struct{ Plan *api.Plan }
+type CommitPlan struct{ Plan *model.Plan }
 
 // apply checks the plan against the current state and applies the parts that are still valid. If two plans are
 // based on the same snapshot and conflict, the first one in the log wins.
@@ -37,7 +38,7 @@ type jobResult struct {
 	rejected int
 }
 
-func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
+func (s *state) commitJob(base uint64, p *model.JobPlan, r *Result) {
 	j := s.jobs.get(p.Job)
 	var o jobResult
 	if current := j.current(); current == nil || current.ModifyIndex != p.JobModifyIndex {
@@ -59,7 +60,7 @@ func (s *state) commitJob(base uint64, p *api.JobPlan, r *Result) {
 
 // applyJobPlan applies placements, stops and in-place updates. An allocation is not stopped if its replacement is
 // rejected.
-func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
+func (s *state) applyJobPlan(j *job, p *model.JobPlan, r *Result) jobResult {
 	var o jobResult
 	// Only use this map for lookups. Iterating over it would be nondeterministic.
 	stops := make(map[api.ID]bool, len(p.Stops))
@@ -95,7 +96,7 @@ func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 		if s.updateInPlace(j, id) {
 			o.inPlace++
 			a, _ := s.allocations.get(id)
-			s.emit(s.eventOf(api.EventUpdated, &a, ""))
+			s.emit(s.eventOf(model.EventUpdated, &a, ""))
 		}
 	}
 	o.stopped += s.preempt(j, p.Preemptions)
@@ -104,14 +105,14 @@ func (s *state) applyJobPlan(j *job, p *api.JobPlan, r *Result) jobResult {
 
 // preempt stops allocations that have a lower priority than j and evaluates the affected jobs. It returns the number of
 // allocations stopped.
-func (s *state) preempt(j *job, list []api.Preemption) (stopped int) {
+func (s *state) preempt(j *job, list []model.Preemption) (stopped int) {
 	var affected []string
 	for _, x := range list {
 		other := s.jobs.get(x.Job)
 		if other.current() == nil || other.current().Priority >= j.current().Priority {
 			continue
 		}
-		if s.stop(other, api.Stop{Allocation: x.Allocation, Reason: x.Reason}) {
+		if s.stop(other, model.Stop{Allocation: x.Allocation, Reason: x.Reason}) {
 			stopped++
 			s.emitPreempted(x)
 			if !slices.Contains(affected, x.Job) {
@@ -150,7 +151,7 @@ func (s *state) updateInPlace(j *job, id api.ID) bool {
 
 // finishEvaluation records the plan's outcome in the evaluation. If anything relevant has happened since the plan's
 // snapshot was taken, the evaluation stays pending. This prevents lost wakeups regardless of the order of log entries.
-func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *api.JobPlan, o jobResult) {
+func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *model.JobPlan, o jobResult) {
 	e := *old
 	e.SeenIndex, e.WakeAt = base, time.Time{}
 	e.Placed += o.placed
@@ -183,7 +184,7 @@ func (s *state) finishEvaluation(j *job, old *api.Evaluation, base uint64, p *ap
 // happened after the plan's snapshot that could change the result. For example, another part of the plan may have been
 // rejected, one of the job's allocations may have terminated, or resources may have been freed for a blocked
 // evaluation.
-func (s *state) mayClose(j *job, e *api.Evaluation, base uint64, p *api.JobPlan) bool {
+func (s *state) mayClose(j *job, e *api.Evaluation, base uint64, p *model.JobPlan) bool {
 	t := s.counters(j.handle)
 	switch p.Status {
 	case api.EvalComplete, api.EvalFailed:

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestFirstPlanWins(t *testing.T) {
@@ -69,12 +70,12 @@ func TestStalePlanIsRejected(t *testing.T) {
 	ids := c.run("web", 2, "n1")
 	c.register(testJob("web", api.JobService, 1))
 	p := c.plan("web", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[1]}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: ids[1]}}
 	c.ok(&StopAllocation{ID: ids[0]}) // supersedes the evaluation without changing the job
 	c.ok(&CommitPlan{Plan: p})
 	equal(t, "the facts hold", c.desired(ids[1]), api.DesiredStop)
 	equal(t, "the newer evaluation", c.status("web"), api.EvalPending)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[0]}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: ids[0]}}
 	c.register(testJob("web", api.JobService, 3))
 	c.ok(&CommitPlan{Plan: p})
 	equal(t, "they hold no more", c.desired(ids[0]), api.DesiredRun)
@@ -122,12 +123,12 @@ func TestPreemption(t *testing.T) {
 	for name, id := range map[string]api.ID{"low": low, "equal": equalTo, "high": high, "web": web, "gone": 999} {
 		p.Jobs[0].Preemptions = append(
 			p.Jobs[0].Preemptions,
-			api.Preemption{Allocation: id, Job: name, Reason: "gives way to web"},
+			model.Preemption{Allocation: id, Job: name, Reason: "gives way to web"},
 		)
 	}
 	p.Jobs[0].Preemptions = append(
 		p.Jobs[0].Preemptions,
-		api.Preemption{Allocation: high, Job: "low", Reason: "is not of that job"},
+		model.Preemption{Allocation: high, Job: "low", Reason: "is not of that job"},
 	)
 	p.Jobs[0].Reservations = []api.Reservation{{Node: "n1", Resources: oneSize}}
 	c.ok(&CommitPlan{Plan: p})

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 )
 
 // beginDeployment starts a deployment for a new version of a service job and cancels the previous deployment. The
@@ -16,7 +17,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	if before != nil && before.Stopped {
 		before = nil
 	}
-	var d *api.Deployment
+	var d *model.Deployment
 	if j.Type == api.JobService {
 		d = deployment.Begin(s.newID(), j, before, last, r.who, time.Unix(0, s.now).UTC())
 		d.CreateIndex, d.Automatic = s.index, r.automatic
@@ -32,7 +33,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 	s.cancelDeployment(j.Name, reason.Superseded.New(j.Version), r.who)
 	if d != nil {
 		s.putDeployment(d)
-		s.pruneDeployments(j.Name, api.KeptDeployments)
+		s.pruneDeployments(j.Name, model.KeptDeployments)
 	}
 }
 
@@ -62,7 +63,7 @@ func (s *state) cancelDeployment(job string, reason api.Reason, who string) {
 	}
 }
 
-func (s *state) putDeployment(d *api.Deployment) {
+func (s *state) putDeployment(d *model.Deployment) {
 	d.ModifyIndex, d.ModifiedAt = s.index, time.Unix(0, s.now).UTC()
 	s.emitDeployment(s.deployments.Get(d.ID), d)
 	s.deployments.Set(d)
@@ -94,7 +95,7 @@ func (b *ChangeDeployment) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	d.Reason = reason.Limit(d.Reason, api.MaxStatusMessage)
+	d.Reason = reason.Limit(d.Reason, model.MaxStatusMessage)
 	s.updateDeployment(d)
 	return s.done()
 }
@@ -110,7 +111,7 @@ func (b *AdvanceDeployments) apply(s *state, who string) Result {
 			continue
 		}
 		d := deployment.Apply(old, &b.Moves[i], s.deploymentInputs(old, who))
-		if d != nil && (b.Moves[i].To != api.StepRelease || s.startRelease(d, b.Moves[i].Task)) {
+		if d != nil && (b.Moves[i].To != model.StepRelease || s.startRelease(d, b.Moves[i].Task)) {
 			s.updateDeployment(d)
 		}
 	}
@@ -118,7 +119,7 @@ func (b *AdvanceDeployments) apply(s *state, who string) Result {
 }
 
 // deploymentInputs collects the state that a deployment transition depends on.
-func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Inputs {
+func (s *state) deploymentInputs(d *model.Deployment, who string) deployment.Inputs {
 	j := s.jobs.get(d.Job)
 	current := j.current()
 	return deployment.Inputs{
@@ -139,7 +140,7 @@ func (s *state) deploymentInputs(d *api.Deployment, who string) deployment.Input
 
 // updateDeployment stores a deployment and applies its side effects: marking the version stable, reverting the job, or
 // creating an evaluation.
-func (s *state) updateDeployment(d *api.Deployment) {
+func (s *state) updateDeployment(d *model.Deployment) {
 	old := s.deployments.Get(d.ID)
 	row := s.jobs.get(d.Job)
 	if d.Status == api.DeploymentFailed {
@@ -160,7 +161,7 @@ func (s *state) updateDeployment(d *api.Deployment) {
 }
 
 // promoted counts the tasks whose canaries have been promoted.
-func promoted(d *api.Deployment) (n int) {
+func promoted(d *model.Deployment) (n int) {
 	for i := range d.Tasks {
 		if d.Tasks[i].Promoted {
 			n++
@@ -170,7 +171,7 @@ func promoted(d *api.Deployment) (n int) {
 }
 
 // Deployment returns the deployment for the job's current version, or nil if there is none.
-func (s *Snapshot) Deployment(job string) *api.Deployment {
+func (s *Snapshot) Deployment(job string) *model.Deployment {
 	d, j := s.deployments.Newest(job), s.Job(job)
 	if d == nil || j == nil || d.Version != j.Version {
 		return nil
@@ -182,14 +183,14 @@ func (s *Snapshot) Deployment(job string) *api.Deployment {
 func (s *Snapshot) Deployments() *deployment.Table { return &s.deployments }
 
 func (t *tables) persistDeployments(k *snapshotWriter) {
-	t.deployments.Each(func(d *api.Deployment) bool {
+	t.deployments.Each(func(d *model.Deployment) bool {
 		k.json(d)
 		return k.row()
 	})
 }
 
 func (s *state) restoreDeployment(r *reader) {
-	d := &api.Deployment{}
+	d := &model.Deployment{}
 	if r.json(d); r.Err != nil {
 		return
 	}

@@ -10,10 +10,11 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 )
 
 // deploy submits a new version of the "web" job with the given image.
-func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deployment {
+func (c *cluster) deploy(image string, edit ...func(*api.Update)) *model.Deployment {
 	c.t.Helper()
 	j := imageJob("web", image, 2)
 	for _, e := range edit {
@@ -24,7 +25,7 @@ func (c *cluster) deploy(image string, edit ...func(*api.Update)) *api.Deploymen
 }
 
 // judge applies a leader's step to the current deployment and returns the result.
-func (c *cluster) judge(to, why string) *api.Deployment {
+func (c *cluster) judge(to, why string) *model.Deployment {
 	c.t.Helper()
 	d := c.m.Snapshot().Deployment("web")
 	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: to,
@@ -44,16 +45,16 @@ func autoRevert(u *api.Update) { u.AutoRevert = true }
 func TestFailedDeploymentRevertsOnce(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1", autoRevert)
-	if d := c.judge(api.StepFail, "web[0] failed"); d.Status != api.DeploymentFailed ||
+	if d := c.judge(model.StepFail, "web[0] failed"); d.Status != api.DeploymentFailed ||
 		!strings.Contains(wording.Reason(d.Reason), "no stable version") {
 		t.Fatalf("the first version was reverted: %+v", d)
 	}
 	c.deploy("v2", autoRevert)
-	equal(t, "status", c.judge(api.StepSucceed, "").Status, api.DeploymentSuccessful)
+	equal(t, "status", c.judge(model.StepSucceed, "").Status, api.DeploymentSuccessful)
 	equal(t, "stable", c.m.Snapshot().JobVersion("web", 2).Stable, true)
 
 	c.deploy("v3", autoRevert)
-	d := c.judge(api.StepFail, "web[0] failed")
+	d := c.judge(model.StepFail, "web[0] failed")
 	equal(t, "status", d.Status, api.DeploymentReverted)
 	equal(t, "reverted to", d.RevertedTo, uint64(4))
 	now := c.m.Snapshot().Job("web")
@@ -62,13 +63,13 @@ func TestFailedDeploymentRevertsOnce(t *testing.T) {
 		"rolled back to version 2 because version 3 failed: web[0] failed")
 	equal(t, "the new version is not stable yet", now.Stable, false)
 
-	d = c.judge(api.StepFail, "web[1] failed")
+	d = c.judge(model.StepFail, "web[1] failed")
 	equal(t, "the revert's own failure", d.Status, api.DeploymentFailed)
 	equal(t, "reason", wording.Reason(d.Reason), "web[1] failed; not rolled back: this version is itself a rollback")
 	equal(t, "version", c.m.Snapshot().Job("web").Version, uint64(4))
 
 	c.deploy("v5")
-	equal(t, "without auto_revert", c.judge(api.StepFail, "slow").Status, api.DeploymentFailed)
+	equal(t, "without auto_revert", c.judge(model.StepFail, "slow").Status, api.DeploymentFailed)
 	equal(t, "version", c.m.Snapshot().Job("web").Version, uint64(5))
 }
 
@@ -76,7 +77,7 @@ func TestStaleDeploymentStepIsIgnored(t *testing.T) {
 	c := newCluster(t)
 	d := c.deploy("v1")
 	c.act(d.ID, api.DeploymentPause)
-	late := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepFail}
+	late := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepFail}
 	c.ok(&AdvanceDeployments{Moves: []deployment.Step{late, {ID: 12345}}})
 	equal(t, "status", c.m.Snapshot().Deployment("web").Status, api.DeploymentPaused)
 	c.ok(&StopJob{Name: "web"})
@@ -85,7 +86,7 @@ func TestStaleDeploymentStepIsIgnored(t *testing.T) {
 	next := c.deploy("v3")
 	equal(t, "of an older version", wording.Reason(c.m.Snapshot().Deployments().Get(old.ID).Reason),
 		"replaced by version 3")
-	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: old.ID, Seen: old.ModifyIndex, To: api.StepSucceed}}})
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: old.ID, Seen: old.ModifyIndex, To: model.StepSucceed}}})
 	equal(t, "the newer one", c.m.Snapshot().Deployment("web").Status, next.Status)
 }
 
@@ -100,7 +101,7 @@ func TestDeploymentActions(t *testing.T) {
 	c.nodes("n1")
 	c.deploy("v1")
 	ids := c.run("web", 2, "n1")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	d := c.deploy("v2", func(u *api.Update) { u.Canary = 1 })
 	equal(t, "canaries", d.Tasks[0].Canaries, 1)
 	conflicts("only 0 of 1 canaries are healthy in task web", c.act(d.ID, api.DeploymentPromote))
@@ -142,9 +143,9 @@ func TestCanariesOnlyForReplacedTasks(t *testing.T) {
 	equal(t, "of a version that was never promoted", c.deploy("v2", canary, autoRevert).Tasks[0].Canaries, 1)
 	c.ok(&StopJob{Name: "web"})
 	equal(t, "a job that was stopped", c.deploy("v4", canary).Tasks[0].Canaries, 0)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("v5", canary, autoRevert)
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	equal(t, "an automatic revert", c.m.Snapshot().Deployment("web").Automatic, true)
 	equal(t, "its canaries", c.m.Snapshot().Deployment("web").Tasks[0].Canaries, 0)
 }
@@ -152,14 +153,14 @@ func TestCanariesOnlyForReplacedTasks(t *testing.T) {
 func TestLastStableVersionIsKept(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("good")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	for i := range 15 {
 		c.deploy(fmt.Sprint("bad", i))
 	}
 	equals(t, "kept", c.kept("web"), []uint64{16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1})
-	equal(t, "deployments", c.m.Snapshot().Deployments().Len(), api.KeptDeployments)
+	equal(t, "deployments", c.m.Snapshot().Deployments().Len(), model.KeptDeployments)
 	c.deploy("better")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("next")
 	equals(t, "kept", c.kept("web"), []uint64{18, 17, 16, 15, 14, 13, 12, 11, 10, 9})
 	c.ok(&StopJob{Name: "web"})
@@ -177,7 +178,7 @@ func deploymentStory(t failer) *cluster {
 	for _, id := range ids {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.StepSucceed, "2 of 2 healthy")
+	c.judge(model.StepSucceed, "2 of 2 healthy")
 	d := c.deploy("v2", autoRevert, func(u *api.Update) {
 		u.Canary = 1
 		u.MaxParallel = 2
@@ -187,13 +188,13 @@ func deploymentStory(t failer) *cluster {
 	canary := c.put(p, 0, "n2")
 	canary.Replaces, canary.Beside = ids[0], true
 	c.ok(&CommitPlan{Plan: p})
-	c.judge(api.StepProgress, "")
+	c.judge(model.StepProgress, "")
 	c.act(d.ID, api.DeploymentPause)
 	c.act(d.ID, api.DeploymentResume)
 	c.report(c.live("web")[1], api.PhaseRunning)
 	c.act(d.ID, api.DeploymentPromote)
-	c.judge(api.StepFail, "web[1] was not healthy within 5m0s")
-	c.judge(api.StepFail, "web[1] failed")
+	c.judge(model.StepFail, "web[1] was not healthy within 5m0s")
+	c.judge(model.StepFail, "web[1] failed")
 	c.deploy("v4")
 	c.request("r1", &RevertJob{Name: "web", To: "1"})
 	return c
@@ -203,12 +204,12 @@ func TestRevertToLatestStableVersion(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1")
 	c.refusedSaying(api.CodeNotFound, `job "web" has no earlier version to revert to`, &RevertJob{Name: "web"})
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.refusedSaying(api.CodeNotFound, `job "web" has no earlier version to revert to`, &RevertJob{Name: "web"})
 	c.deploy("v2")
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	c.deploy("v3")
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	c.ok(&RevertJob{Name: "web"})
 	job := c.m.Snapshot().Job("web")
 	equal(t, "image", job.Tasks[0].Image, "v1")
@@ -218,16 +219,16 @@ func TestRevertToLatestStableVersion(t *testing.T) {
 func TestScaledToZeroProvesNothing(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1", autoRevert)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("v2", autoRevert)
 	c.ok(&ScaleJob{Name: "web", Count: 0})
 	d := c.m.Snapshot().Deployment("web")
 	tasks := []api.DeploymentTask{{Task: "web"}}
-	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed,
+	c.ok(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, To: model.StepSucceed,
 		Tasks: tasks}}})
 	equal(t, "status", c.m.Snapshot().Deployment("web").Status, api.DeploymentSuccessful)
 	equal(t, "stable", c.m.Snapshot().Job("web").Stable, false)
 	c.deploy("v3", autoRevert)
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	equal(t, "image after the rollback", c.m.Snapshot().Job("web").Tasks[0].Image, "v1")
 }

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -144,7 +145,7 @@ func (s *state) deleteClaims(owner api.ID) {
 }
 
 // checkDevices returns a rejection reason if the placement's devices are unavailable.
-func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *api.Placement) api.Reason {
+func (s *state) checkDevices(n *api.Node, held []deviceUse, task *api.Task, p *model.Placement) api.Reason {
 	if len(task.Devices) == 0 && len(p.Devices) == 0 {
 		return ""
 	}

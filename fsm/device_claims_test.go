@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // deviceNode returns a node with one device group per argument, in the format type:model:id,id.
@@ -153,7 +154,7 @@ func TestDeviceIsFreedWhenAllocationEnds(t *testing.T) {
 	freed := c.m.Snapshot().freed
 	c.ok(&StopJob{Name: "holder"})
 	p := c.plan("holder", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: id}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: id}}
 	c.ok(&CommitPlan{Plan: p})
 	equal(t, "until its client says so", c.use("n1"), "gpu a=0, gpu b=300")
 	c.report(id, api.PhaseComplete)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // DrainNode starts, updates or cancels a drain. If neither Begin nor Cancel is set, it advances the current drain if
@@ -109,7 +110,7 @@ func (s *state) endRebootDrain(n, old *api.Node) {
 	if old.AwaitsReboot() && old.Incarnation != n.Incarnation && (n.BootID == "" || n.BootID != old.BootID) {
 		*n = *s.withEligibility(n, true, "")
 		n.Drain = nil
-		s.emit(api.Event{Type: api.EventEligible, Node: n.ID})
+		s.emit(model.Event{Type: model.EventEligible, Node: n.ID})
 	}
 }
 

@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // SetEligibility controls whether the scheduler can place new instances on a node. Reason is a user-supplied message.
 type SetEligibility struct {
@@ -23,9 +26,9 @@ func (b *SetEligibility) apply(s *state, _ string) Result {
 	}
 	changed := s.withEligibility(old, !b.Ineligible, b.Reason)
 	// The user's text is not wrapped in a TextReason. It reads as an unknown code, which is displayed as is.
-	event := api.Event{Type: api.EventEligible, Node: b.Node, By: s.by, Detail: api.Reason(b.Reason)}
+	event := model.Event{Type: model.EventEligible, Node: b.Node, By: s.by, Detail: api.Reason(b.Reason)}
 	if b.Ineligible {
-		event.Type = api.EventIneligible
+		event.Type = model.EventIneligible
 	}
 	switch {
 	case old.Ineligible != b.Ineligible:

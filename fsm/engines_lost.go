@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // EnginesLost ends the grace period of nodes whose container engine is down. Until the engine is back, the instances
@@ -31,21 +32,21 @@ func (b *EnginesLost) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// unknown is api.AllocationRow.Unknown.
+// unknown is model.AllocationRow.Unknown.
 func (a *allocation) unknown() bool {
-	return a.failure == api.FailureEngine && a.phase == api.PhaseRunning
+	return a.failure == model.FailureEngine && a.phase == api.PhaseRunning
 }
 
 // silent reports whether the allocation's engine is down, and its instance doesn't answer or is not running.
 func (a *allocation) silent() bool {
-	return a.failure == api.FailureEngine && a.live() &&
+	return a.failure == model.FailureEngine && a.live() &&
 		(a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy)
 }
 
 // stranded reports whether the allocation is silent, and its node's grace period is over. One with an image
 // volume waits for the engine until it is told to stop, because the node can't look for recent writes.
 func (t *tables) stranded(a *allocation) bool {
-	if !a.silent() || a.wanted() && a.imageVolumes != api.ImageVolumesNone {
+	if !a.silent() || a.wanted() && a.imageVolumes != model.ImageVolumesNone {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])
@@ -94,7 +95,7 @@ func whyLost(n *api.Node) api.Reason {
 func (s *state) emitFaults(n, old *api.Node) {
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		if d := n.Drivers[name]; d.Fault != "" && !old.Unhealthy() {
-			s.emit(api.Event{Type: api.EventFault, Node: n.ID,
+			s.emit(model.Event{Type: model.EventFault, Node: n.ID,
 				Detail: reason.DriverUnhealthy.New(name, d.Reason)})
 			return
 		}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // evaluationRow is a row of the evaluation table. Stored evaluations are immutable: to change one, store a new copy.
@@ -95,7 +96,7 @@ func (s *state) evaluate(j *job, cause, node string, stop []api.ID) api.ID {
 		Stop: slices.Compact(stop), Status: api.EvalPending, JobVersion: current.Version, At: time.Unix(0, s.now).UTC(),
 		CreateIndex: s.index, By: s.by}
 	s.putEvaluation(j, nil, e)
-	s.emit(api.Event{Type: api.EventEvalCreated, Job: j.name, Version: e.JobVersion, Evaluation: e.ID, Cause: cause,
+	s.emit(model.Event{Type: model.EventEvalCreated, Job: j.name, Version: e.JobVersion, Evaluation: e.ID, Cause: cause,
 		By:     s.by,
 		Detail: s.causeDetail(e)})
 	return e.ID

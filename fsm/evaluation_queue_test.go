@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 func TestNoMissedWakeUps(t *testing.T) {
@@ -180,7 +181,7 @@ func TestEvaluationWakesAtItsTime(t *testing.T) {
 	wait()
 	e := c.m.Snapshot().Open("web")
 	equal(t, "it says until when", e.WakeAt.UnixNano(), due)
-	equal(t, "people see it", e.View(c.m.Snapshot().Text(), wording.Reason).WakeAt.UnixNano(), due)
+	equal(t, "people see it", model.EvaluationView(e, c.m.Snapshot().Text(), wording.Reason).WakeAt.UnixNano(), due)
 
 	c.report(other[0], api.PhaseFailed) // frees resources
 	equals(t, "runnable", c.runnable(), []string{"other"})

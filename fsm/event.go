@@ -5,10 +5,11 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // emit adds an event for the current log entry.
-func (s *state) emit(e api.Event) {
+func (s *state) emit(e model.Event) {
 	e.Index, e.At = s.index, s.now
 	e.Detail = reason.Limit(e.Detail, maxEventDetail)
 	s.events = append(s.events, e)
@@ -26,15 +27,15 @@ func userOf(who string) string {
 }
 
 // eventOf builds an event for the given allocation.
-func (s *state) eventOf(t api.EventType, a *allocation, detail api.Reason) api.Event {
-	return api.Event{Type: t, Job: s.names[a.job], Task: s.names[a.task], Slot: a.slot, Version: uint64(a.version),
+func (s *state) eventOf(t model.EventType, a *allocation, detail api.Reason) model.Event {
+	return model.Event{Type: t, Job: s.names[a.job], Task: s.names[a.task], Slot: a.slot, Version: uint64(a.version),
 		Node: s.names[a.node], Allocation: a.id, Detail: detail}
 }
 
 // emitPlaced emits a placement event. It must be called right after state.place, because it assumes that the allocation
 // has the latest ID.
-func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
-	event := api.Event{Type: api.EventPlaced, Job: j.name, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
+func (s *state) emitPlaced(j *job, e *api.Evaluation, p *model.Placement) {
+	event := model.Event{Type: model.EventPlaced, Job: j.name, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
 		Allocation: api.MakeID(s.epoch, s.counter)}
 	if e != nil {
 		event.Evaluation, event.Cause, event.By, event.Detail = e.ID, e.Cause, e.By, s.causeDetail(e)
@@ -51,12 +52,12 @@ func (s *state) emitPlaced(j *job, e *api.Evaluation, p *api.Placement) {
 
 // causeOf infers the cause of a placement from the allocation being replaced, which may be failed or outdated. It
 // returns "" if no cause can be inferred.
-func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, detail api.Reason) {
+func (s *state) causeOf(e *api.Evaluation, p *model.Placement) (cause string, detail api.Reason) {
 	last, ok := s.allocations.get(p.Replaces)
 	if !ok {
 		return "", ""
 	}
-	row := api.AllocationRow{
+	row := model.AllocationRow{
 		Version:      uint64(last.version),
 		Phase:        last.phase,
 		Node:         s.names[last.node],
@@ -66,7 +67,7 @@ func (s *state) causeOf(e *api.Evaluation, p *api.Placement) (cause string, deta
 	case row.Phase == api.PhaseFailed && row.Version == p.Version:
 		n, _ := s.nodes.get(row.Node)
 		return api.CauseAllocEnded, last.failure.Reason(n.node.Name)
-	case e != nil && e.UnrelatedTo(&row, p.Version):
+	case e != nil && model.EvaluationUnrelatedTo(e, &row, p.Version):
 		return api.CauseUpdate, ""
 	}
 	return "", ""
@@ -92,9 +93,9 @@ func (s *state) causeDetail(e *api.Evaluation) api.Reason {
 	return ""
 }
 
-func (s *state) emitStopping(e *api.Evaluation, stop api.Stop) {
+func (s *state) emitStopping(e *api.Evaluation, stop model.Stop) {
 	a, _ := s.allocations.get(stop.Allocation)
-	event := s.eventOf(api.EventStopping, &a, stop.Reason)
+	event := s.eventOf(model.EventStopping, &a, stop.Reason)
 	if e != nil {
 		event.Evaluation, event.Cause = e.ID, e.Cause
 	}
@@ -102,16 +103,16 @@ func (s *state) emitStopping(e *api.Evaluation, stop api.Stop) {
 }
 
 // emitPreempted emits an event for an allocation that is being preempted by a higher-priority job.
-func (s *state) emitPreempted(x api.Preemption) {
+func (s *state) emitPreempted(x model.Preemption) {
 	a, _ := s.allocations.get(x.Allocation)
-	event := s.eventOf(api.EventStopping, &a, x.Reason)
+	event := s.eventOf(model.EventStopping, &a, x.Reason)
 	event.Cause = api.CausePreempted
 	s.emit(event)
 }
 
 // emitReplaceRequested reports that a user asked Cube to replace an instance.
 func (s *state) emitReplaceRequested(a *allocation) {
-	e := s.eventOf(api.EventStopRequested, a, "")
+	e := s.eventOf(model.EventStopRequested, a, "")
 	e.By = s.by
 	s.emit(e)
 }
@@ -124,7 +125,7 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 	}
 	// The event omits the number of kills, so that the timeline can merge repeated kills into one entry.
 	if _, cause, ok := reason.Killed.Parse(kill); ok {
-		s.emit(s.eventOf(api.EventKilled, a, cause))
+		s.emit(s.eventOf(model.EventKilled, a, cause))
 	}
 }
 
@@ -132,7 +133,7 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 // instance that starts out healthy, and no start event after a restart unless it has news about a sticky disk.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	if a.restarts > old.restarts {
-		e := s.eventOf(api.EventRestarted, a, reason.Without(endReason(a, message), reason.Restart))
+		e := s.eventOf(model.EventRestarted, a, reason.Without(endReason(a, message), reason.Restart))
 		e.Times = a.restarts - old.restarts
 		s.emit(e)
 	}
@@ -140,21 +141,21 @@ func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && (a.restarts == 0 || data != "")
 	switch {
 	case started:
-		s.emit(s.eventOf(api.EventStarted, a, data))
+		s.emit(s.eventOf(model.EventStarted, a, data))
 	case a.live():
 	case a.desired == api.DesiredStop:
-		s.emit(s.eventOf(api.EventTerminated, a, ""))
+		s.emit(s.eventOf(model.EventTerminated, a, ""))
 	case a.phase == api.PhaseComplete:
-		s.emit(s.eventOf(api.EventCompleted, a, message))
+		s.emit(s.eventOf(model.EventCompleted, a, message))
 	default:
-		s.emit(s.eventOf(api.EventFailed, a, message))
+		s.emit(s.eventOf(model.EventFailed, a, message))
 	}
 	switch {
 	case a.health == old.health:
 	case a.health == api.HealthUnhealthy:
-		s.emit(s.eventOf(api.EventUnhealthy, a, message))
+		s.emit(s.eventOf(model.EventUnhealthy, a, message))
 	case a.health == api.HealthHealthy && !started:
-		s.emit(s.eventOf(api.EventHealthy, a, ""))
+		s.emit(s.eventOf(model.EventHealthy, a, ""))
 	}
 }
 
@@ -164,7 +165,7 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 	if message != "" {
 		return message
 	}
-	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != api.FailureExit {
+	if a.live() && a.exit == 0 && a.signal == 0 && a.failure != model.FailureExit {
 		return reason.CauseUnseen.New() // A later report has overtaken that of a failed start.
 	}
 	return reason.Exit.New(int(a.exit), int(a.signal))
@@ -172,7 +173,7 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 
 // emitEvaluated emits an event when an evaluation is closed or fails to place some instances.
 func (s *state) emitEvaluated(old, e *api.Evaluation) {
-	event := api.Event{Type: api.EventUnplaced, Job: e.Job, Version: e.JobVersion, Evaluation: e.ID, Detail: e.Message}
+	event := model.Event{Type: model.EventUnplaced, Job: e.Job, Version: e.JobVersion, Evaluation: e.ID, Detail: e.Message}
 	switch {
 	case e.Status == api.EvalFailed:
 		s.emit(event)
@@ -183,55 +184,55 @@ func (s *state) emitEvaluated(old, e *api.Evaluation) {
 		s.emit(event)
 	}
 	if !e.Status.Open() {
-		event.Type, event.Detail = api.EventEvaluated, reason.Evaluation.New(string(e.Status))
+		event.Type, event.Detail = model.EventEvaluated, reason.Evaluation.New(string(e.Status))
 		s.emit(event)
 	}
 }
 
 // emitDeployment emits an event when a deployment starts or changes status. The first argument is the deployment's
 // previous state, or nil if it is new.
-func (s *state) emitDeployment(before, d *api.Deployment) {
+func (s *state) emitDeployment(before, d *model.Deployment) {
 	if before != nil && before.Status == d.Status && promoted(before) == promoted(d) {
 		return
 	}
-	change := api.DeploymentReplaced
+	change := model.DeploymentReplaced
 	switch {
 	case before == nil:
-		change = api.DeploymentStarted
+		change = model.DeploymentStarted
 	case d.Status == before.Status:
-		change = api.DeploymentPromoted
+		change = model.DeploymentPromoted
 	case d.Status == api.DeploymentRunning:
-		change = api.DeploymentResumed
+		change = model.DeploymentResumed
 	case d.Status == api.DeploymentPaused:
-		change = api.DeploymentPausedNow
+		change = model.DeploymentPausedNow
 	case d.Status == api.DeploymentSuccessful:
-		change = api.DeploymentSucceeded
+		change = model.DeploymentSucceeded
 	case d.Status == api.DeploymentFailed, d.Status == api.DeploymentReverted:
-		change = api.DeploymentFailedNow
+		change = model.DeploymentFailedNow
 	}
 	what := []api.Reason{reason.Deployment.New(d.Version, string(change)), d.Reason}
 	if d.Status == api.DeploymentReverted {
 		what = append(what, reason.Superseded.New(d.RevertedTo))
 	}
-	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version, By: userOf(d.By),
+	s.emit(model.Event{Type: model.EventDeployment, Job: d.Job, Version: d.Version, By: userOf(d.By),
 		Detail: reason.Join(what...)})
 	s.queueDeploymentChange(change, d)
 }
 
 // drainEvent returns an event that describes how a node's drain has changed.
-func (s *state) drainEvent(n *api.Node) api.Event {
-	e := api.Event{Node: n.ID, By: s.by}
+func (s *state) drainEvent(n *api.Node) model.Event {
+	e := model.Event{Node: n.ID, By: s.by}
 	switch {
 	case n.Drain.Active() && n.Drain.Stage == api.DrainForced:
-		e.Type, e.Detail = api.EventDraining, reason.DrainDeadline.New()
+		e.Type, e.Detail = model.EventDraining, reason.DrainDeadline.New()
 	case n.Drain.Active():
-		e.Type, e.Detail = api.EventDraining, reason.FromText(n.Drain.Message)
+		e.Type, e.Detail = model.EventDraining, reason.FromText(n.Drain.Message)
 	case n.Drain != nil:
-		e.Type = api.EventDrained
+		e.Type = model.EventDrained
 	case n.Ineligible:
-		e.Type, e.Detail = api.EventIneligible, reason.DrainCancelled.New()
+		e.Type, e.Detail = model.EventIneligible, reason.DrainCancelled.New()
 	default:
-		e.Type, e.Detail = api.EventEligible, reason.DrainCancelled.New()
+		e.Type, e.Detail = model.EventEligible, reason.DrainCancelled.New()
 	}
 	return e
 }

@@ -12,15 +12,16 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // recorder is an Observer that stores all events.
 type recorder struct {
-	events   []api.Event
+	events   []model.Event
 	restored uint64
 }
 
-func (o *recorder) Applied(index uint64, events []api.Event) {
+func (o *recorder) Applied(index uint64, events []model.Event) {
 	for _, e := range events {
 		if e.Index != index {
 			panic(fmt.Sprintf("an event of entry %d is told with entry %d", e.Index, index))
@@ -31,8 +32,8 @@ func (o *recorder) Applied(index uint64, events []api.Event) {
 
 func (o *recorder) Restored(index uint64) { o.events, o.restored = nil, index }
 
-func (o *recorder) after(index uint64) []api.Event {
-	return slices.DeleteFunc(slices.Clone(o.events), func(e api.Event) bool { return e.Index <= index })
+func (o *recorder) after(index uint64) []model.Event {
+	return slices.DeleteFunc(slices.Clone(o.events), func(e model.Event) bool { return e.Index <= index })
 }
 
 // newRecorder returns a cluster whose events are stored in a recorder.
@@ -65,7 +66,7 @@ func (c *cluster) as(who string, body Body) {
 }
 
 // eventLines returns one line for each event, as users see it.
-func (c *cluster) eventLines(events []api.Event) []string {
+func (c *cluster) eventLines(events []model.Event) []string {
 	var out []string
 	for i := range events {
 		m := events[i].TimelineEntry()
@@ -141,7 +142,7 @@ func life(c *cluster) {
 	c.ok(&CommitPlan{Plan: p}) // changes nothing
 	c.as("bob", &ScaleJob{Name: "web", Count: 2})
 	p = c.plan("web", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[2], Reason: "count reduced by bob"}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: ids[2], Reason: "count reduced by bob"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(ids[2], api.PhaseComplete)
 	c.as("leader/liveness", &NodesDown{Nodes: []string{"n1"}, Reason: reason.FromText("no session for 30s")})
@@ -155,12 +156,12 @@ func life(c *cluster) {
 
 var exited = reason.Exit.New(1, 0)
 
-func says(reasons ...api.Reason) func(*api.AllocationStatus) {
-	return func(st *api.AllocationStatus) { st.Message = reason.Join(reasons...) }
+func says(reasons ...api.Reason) func(*model.AllocationStatus) {
+	return func(st *model.AllocationStatus) { st.Message = reason.Join(reasons...) }
 }
 
-func again(times uint32) func(*api.AllocationStatus) {
-	return func(st *api.AllocationStatus) { st.Restarts += times }
+func again(times uint32) func(*model.AllocationStatus) {
+	return func(st *model.AllocationStatus) { st.Restarts += times }
 }
 
 func TestEvents(t *testing.T) {
@@ -276,9 +277,9 @@ func (o *recorder) explain(t failer, s *Snapshot) {
 	stopping, ended := map[api.ID]int{}, map[api.ID]int{}
 	for _, e := range o.events {
 		switch e.Type {
-		case api.EventStopping:
+		case model.EventStopping:
 			stopping[e.Allocation]++
-		case api.EventTerminated, api.EventCompleted, api.EventFailed, api.EventLost:
+		case model.EventTerminated, model.EventCompleted, model.EventFailed, model.EventLost:
 			ended[e.Allocation]++
 		}
 	}
@@ -313,7 +314,7 @@ func TestDeploymentEvents(t *testing.T) {
 	c.as("leader/deployments", &ChangeDeployment{ID: d.ID,
 		DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "web[0] is not healthy"}})
 	moved := slices.DeleteFunc(slices.Clone(o.events),
-		func(e api.Event) bool { return e.Type.Topic() != api.TopicDeployment })
+		func(e model.Event) bool { return e.Type.Topic() != api.TopicDeployment })
 	wants(t, "the events of the deployments", c.eventLines(moved), `
 		deployment of version 1 started by ada
 		deployment of version 1 cancelled by ada: replaced by version 2
@@ -330,7 +331,7 @@ func TestPlacementEventCause(t *testing.T) {
 	c.nodes("n1", "n2")
 	c.deploy("one")
 	c.run("web", 2, "n1")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	first := func() (id api.ID) {
 		for row := range c.m.Snapshot().JobRows("web") {
 			if row.Slot == 0 {
@@ -351,7 +352,7 @@ func TestPlacementEventCause(t *testing.T) {
 	c.report(first(), api.PhaseFailed)
 	again(2, "n1", false)
 	c.report(first(), api.PhaseFailed)
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	again(2, "n2", false)
 	c.report(first(), api.PhaseFailed)
 	id := c.m.Snapshot().Deployment("web").ID
@@ -381,9 +382,9 @@ func TestPlacementEventNamesFailureCause(t *testing.T) {
 	c.nodes("n1", "n2")
 	c.deploy("one")
 	id := c.run("web", 1, "n1")[0]
-	for _, f := range []api.Failure{api.FailureDisconnect, api.FailurePortTaken, api.FailureOOM} {
+	for _, f := range []model.Failure{model.FailureDisconnect, model.FailurePortTaken, model.FailureOOM} {
 		row, _ := c.m.Snapshot().Row(id)
-		c.report(id, api.PhaseFailed, func(s *api.AllocationStatus) { s.Failure = f })
+		c.report(id, api.PhaseFailed, func(s *model.AllocationStatus) { s.Failure = f })
 		p := c.plan("web", api.EvalComplete)
 		placement := c.put(p, 0, map[string]string{"n1": "n2", "n2": "n1"}[row.Node])
 		placement.Version, placement.Replaces = 1, id
@@ -412,7 +413,7 @@ func TestNodeDownDuringUpdate(t *testing.T) {
 	c.nodes("n1", "n2", "n3")
 	c.deploy("one")
 	ids := c.run("web", 2, "n1")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	place := func(slot int, node string) {
 		p := c.plan("web", api.EvalBlocked)
 		placement := c.put(p, uint32(slot), node)

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/balance"
+	"cube/internal/lib/model"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
@@ -34,8 +35,8 @@ func story(t failer) *cluster {
 	web := c.live("web")
 	sum := c.run("sum", 3, "n2", "n3")
 	c.report(web[0], api.PhaseRunning)
-	c.report(web[1], api.PhaseFailed, func(st *api.AllocationStatus) {
-		st.Failure = api.FailurePortTaken
+	c.report(web[1], api.PhaseFailed, func(st *model.AllocationStatus) {
+		st.Failure = model.FailurePortTaken
 		st.Port = 20001
 		st.Message = "port 20001 is taken"
 		st.ExitCode = 1
@@ -51,14 +52,14 @@ func story(t failer) *cluster {
 	c.register(changed)
 	p = c.plan("web", api.EvalComplete)
 	c.put(p, 0, "n2").Replaces = web[0]
-	p.Jobs[0].Stops = []api.Stop{{Allocation: web[0], Reason: "a newer version"}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: web[0], Reason: "a newer version"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.register(testJob("old", api.JobService, 1))
 	c.ok(&StopJob{Name: "old"})
 	c.ok(&Reap{Jobs: []string{"old"}, Allocations: []api.ID{web[0]}})
-	c.ok(&RaiseEpoch{Trust: &TrustState{Trust: api.Trust{Version: 1}}})
-	c.ok(&SetTrust{Trust: api.Trust{Version: 2, Root: []byte("root")}})
-	c.refused(api.CodeBusy, &SetTrust{Trust: api.Trust{Version: 2}})
+	c.ok(&RaiseEpoch{Trust: &TrustState{Trust: model.Trust{Version: 1}}})
+	c.ok(&SetTrust{Trust: model.Trust{Version: 2, Root: []byte("root")}})
+	c.refused(api.CodeBusy, &SetTrust{Trust: model.Trust{Version: 2}})
 	for _, id := range []string{"used", "revoked"} {
 		c.ok(&InviteMachines{Invitation: api.NodeInvitation{ID: id, Role: api.RoleClient, Remaining: 2,
 			Expires: time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)}})
@@ -127,11 +128,11 @@ func healthStory(t failer) *cluster {
 	for i, h := range []api.HealthStatus{api.HealthUnknown, api.HealthHealthy, api.HealthUnhealthy,
 		api.HealthUnhealthy} {
 		c.report(ids[i], api.PhaseRunning, health(h),
-			func(st *api.AllocationStatus) { st.Message = api.Reason("check web: " + h.String()) })
+			func(st *model.AllocationStatus) { st.Message = api.Reason("check web: " + h.String()) })
 	}
 	c.report(ids[4], api.PhaseFailed, health(api.HealthUnhealthy),
-		func(st *api.AllocationStatus) { st.Failure = api.FailureCheck })
-	c.report(ids[3], api.PhasePending, func(st *api.AllocationStatus) { st.Restarts = 1 })
+		func(st *model.AllocationStatus) { st.Failure = model.FailureCheck })
+	c.report(ids[3], api.PhasePending, func(st *model.AllocationStatus) { st.Restarts = 1 })
 	return c
 }
 
@@ -188,10 +189,10 @@ func restartStory(t failer) *cluster {
 	web, sum := c.run("web", 3, "n1", "n2"), c.run("sum", 2, "n1")
 	c.report(web[0], api.PhaseRunning)
 	c.report(sum[0], api.PhaseComplete)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.request("r1", &RestartJob{Name: "web", RestartRequest: api.RestartRequest{Instances: []int{2, 0}}})
 	c.refused(api.CodeConflict, &RestartJob{Name: "web"})
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	c.ok(&RestartJob{Name: "web"})
 	c.register(imageJob("web", "v4", 3))
 	c.ok(&RestartJob{Name: "sum", RestartRequest: api.RestartRequest{Task: "sum"}})
@@ -207,7 +208,7 @@ func rebalanceStory(t failer) *cluster {
 	for _, id := range web {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.ok(&Rebalance{Begin: &balance.Request{Budget: api.RebalanceBudget{MaxMoves: 3, MinGain: 0.5}, Automatic: true,
 		Moves: append(c.moves("n2", web[0]), c.moves("n1", web[1], web[1])...)}})
 	c.ok(&Rebalance{})
@@ -245,8 +246,8 @@ func TestGoldenHistory(t *testing.T) {
 			equal(t, "the state that the log leads to", hex(replayed), hex(m.Snapshot()))
 		})
 	}
-	for _, kind := range api.EventTypes() {
-		if !slices.ContainsFunc(events.events, func(e api.Event) bool { return e.Type == kind }) {
+	for _, kind := range model.EventTypes() {
+		if !slices.ContainsFunc(events.events, func(e model.Event) bool { return e.Type == kind }) {
 			t.Errorf("no golden log has an event %q: add one to a story", kind)
 		}
 	}

@@ -6,9 +6,10 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
-// This part of the guard protects the data that ends with its instance (see api.ImageData), and sticky disks.
+// This part of the guard protects the data that ends with its instance (see model.ImageData), and sticky disks.
 
 // stopCauses is a set of reasons why an instance is going to be stopped.
 type stopCauses uint8
@@ -23,7 +24,7 @@ const (
 
 func (c *comparison) instances(ids ...api.ID) {
 	for _, id := range ids {
-		if a, ok := c.before.allocations.get(id); ok && a.imageVolumes != api.ImageVolumesNone {
+		if a, ok := c.before.allocations.get(id); ok && a.imageVolumes != model.ImageVolumesNone {
 			c.instance(&a, c.after.currentJob(c.before.names[a.job]))
 		}
 	}
@@ -67,13 +68,13 @@ func (c *comparison) instance(a *allocation, next *api.Job) {
 }
 
 func (c *comparison) mayHaveData(a *allocation) bool {
-	if a.imageVolumes == api.ImageVolumesNone {
+	if a.imageVolumes == model.ImageVolumesNone {
 		return false
 	}
 	if node := c.before.names[a.node]; c.statedOff(node) {
 		return false // The command only records that the machine is off.
 	}
-	if a.imageVolumes != api.ImageVolumesWritten {
+	if a.imageVolumes != model.ImageVolumesWritten {
 		return a.wanted() && !c.automatic
 	}
 	j := c.before.jobs.get(c.before.names[a.job])

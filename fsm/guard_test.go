@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // losing applies a command that the guard must refuse for these kinds of loss, and then accepts them.
@@ -169,7 +170,7 @@ func TestEveryStopOfImageDataIsALoss(t *testing.T) {
 		if d := c.m.Snapshot().Deployment("db"); d != nil { // It would hold up the restart.
 			c.ok(&ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail}})
 		}
-		c.report(id, api.PhaseRunning, func(s *api.AllocationStatus) { s.ImageVolumes = api.ImageVolumesWritten })
+		c.report(id, api.PhaseRunning, func(s *model.AllocationStatus) { s.ImageVolumes = model.ImageVolumesWritten })
 		if stop, ok := body.(*StopAllocation); ok {
 			stop.ID = id
 		}
@@ -191,7 +192,7 @@ func TestAutomaticRevertLosesNothing(t *testing.T) {
 	c := newCluster(t)
 	c.volumeNodes("n1")
 	web := func(t *api.Task) { t.Name, t.Update.AutoRevert = "web", true }
-	deploy := func(outcome string, edits ...func(*api.Task)) *api.Deployment {
+	deploy := func(outcome string, edits ...func(*api.Task)) *model.Deployment {
 		submission := dbWith(append(edits, web)...).(*RegisterJobs)
 		submission.Jobs[0].Name = "web"
 		c.consenting(submission)
@@ -200,12 +201,12 @@ func TestAutomaticRevertLosesNothing(t *testing.T) {
 		}
 		return c.judge(outcome, "")
 	}
-	deploy(api.StepSucceed)
-	d := deploy(api.StepFail, withBackup, func(t *api.Task) { t.Image = "broken" })
+	deploy(model.StepSucceed)
+	d := deploy(model.StepFail, withBackup, func(t *api.Task) { t.Image = "broken" })
 	equal(t, "status", d.Status, api.DeploymentReverted)
 	equal(t, "backups go on", c.m.Snapshot().Job("web").Tasks[0].Volumes[0].Backup != nil, true)
 
-	d = deploy(api.StepFail, withBackup, func(t *api.Task) { t.Volumes[0].Destination = "/w" })
+	d = deploy(model.StepFail, withBackup, func(t *api.Task) { t.Volumes[0].Destination = "/w" })
 	equal(t, "status", d.Status, api.DeploymentFailed)
 	equal(t, "says why", reason.Has(d.Reason, reason.RevertLosesData), true)
 }

@@ -9,6 +9,7 @@ import (
 	"cube/fsm/deployment"
 	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // devices checks each device's counters against the claims held by live allocations.
@@ -173,7 +174,7 @@ func (c *checker) allocations() {
 	})
 	t.trackers.Scan(func(row tracker) bool {
 		_, ok := t.get(row.id)
-		c.that(ok && row.RescheduleTracker != (api.RescheduleTracker{}),
+		c.that(ok && row.RescheduleTracker != (model.RescheduleTracker{}),
 			"reschedule count refers to allocation %d, which does not exist or was never rescheduled", row.id)
 		return true
 	})
@@ -190,7 +191,7 @@ func (c *checker) allocation(a *allocation) {
 	c.that(a.create <= a.modify && a.modify <= c.s.index,
 		"allocation %d has create index %d and modify index %d, but the state is at index %d",
 		a.id, a.create, a.modify, c.s.index)
-	c.that(api.HealthOf(a.phase, a.health) == a.health, "allocation %d is %v, but its health status is %v",
+	c.that(model.HealthOf(a.phase, a.health) == a.health, "allocation %d is %v, but its health status is %v",
 		a.id, a.phase,
 		a.health)
 	_, inSlot := c.s.allocations.bySlot.Get(a.slotKey())
@@ -464,7 +465,7 @@ func (c *checker) evaluations() {
 // deployments checks that every active deployment is its job's latest deployment and targets the current version.
 func (c *checker) deployments() {
 	of := map[string]int{}
-	c.s.deployments.Each(func(d *api.Deployment) bool {
+	c.s.deployments.Each(func(d *model.Deployment) bool {
 		of[d.Job]++
 		j := c.s.Job(d.Job)
 		c.that(c.issued(d.ID) && j != nil, "deployment ID %d was never issued, or job %q does not exist",
@@ -476,7 +477,7 @@ func (c *checker) deployments() {
 			c.s.JobVersion(d.Job, d.Version) == nil ||
 			c.s.JobVersion(d.Job, d.Version).Stable,
 			"deployment %d for job %q succeeded, but version %d is not stable", d.ID, d.Job, d.Version)
-		c.that(of[d.Job] <= api.KeptDeployments, "job %q has too many deployments: %d", d.Job, of[d.Job])
+		c.that(of[d.Job] <= model.KeptDeployments, "job %q has too many deployments: %d", d.Job, of[d.Job])
 		return true
 	})
 }
@@ -498,7 +499,7 @@ func (c *checker) requests() {
 
 func (c *checker) timelines() {
 	rows := map[string]int{}
-	c.s.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
+	c.s.timeline.Scan(func(number uint64, m *model.TimelineEntry) bool {
 		c.that(c.s.jobs.get(m.Job).current() != nil, "timeline entry %d refers to unknown job %q", number,
 			m.Job)
 		c.that(m.Type.InTimeline() && m.Count > 0 && m.Since <= m.At && m.At <= c.s.now && m.Index <= c.s.index,

@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // counters caches per-job totals so that readers do not have to scan allocations. The totals are stored separately from
 // the job because they change with every allocation update.
@@ -111,7 +114,7 @@ func (t *counters) countLive(j *job, a allocation, by int32) {
 		return
 	}
 	t.wanted += by
-	if a.health == api.HealthUnknown && a.failure != api.FailureNone {
+	if a.health == api.HealthUnknown && a.failure != model.FailureNone {
 		t.failing += by // even while the instance that it replaces still serves
 	}
 	if current := j.current(); current != nil && uint64(a.version) == current.Version {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestStatusFollowsTheHealthOfInstances(t *testing.T) {
@@ -25,14 +26,14 @@ func TestStatusFollowsTheHealthOfInstances(t *testing.T) {
 	c.report(one, api.PhaseRunning)
 	c.report(two, api.PhaseRunning)
 	is("both are healthy", api.JobRunning)
-	c.report(one, api.PhasePending, func(s *api.AllocationStatus) {
+	c.report(one, api.PhasePending, func(s *model.AllocationStatus) {
 		s.Restarts = 1
-		s.Failure = api.FailureExit
+		s.Failure = model.FailureExit
 	})
 	is("one has crashed", api.JobDegraded)
 	c.report(two, api.PhaseRunning, health(api.HealthUnhealthy))
 	is("the other fails its check", api.JobUnhealthy)
-	c.report(one, api.PhaseRunning, func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
+	c.report(one, api.PhaseRunning, func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
 	c.report(two, api.PhaseRunning)
 	is("both have recovered", api.JobRunning)
 }

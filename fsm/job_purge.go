@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // finished reports whether a job has no live allocations and nothing left to schedule.
@@ -98,7 +99,7 @@ func (s *state) deleteJob(j *job) {
 	purged := &job{name: j.name, handle: j.handle, next: j.next}
 	s.dropCompleted(purged)
 	s.timeline.Delete(j.name)
-	s.emit(api.Event{Type: api.EventPurged, Job: j.name, By: s.by})
+	s.emit(model.Event{Type: model.EventPurged, Job: j.name, By: s.by})
 	s.jobs.counters.Delete(counters{job: j.handle})
 	s.putJob(purged)
 	for _, table := range []Table{TableJobs, TableJobAllocations, TableJobEvaluations} {

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Summary returns the named job's summary, as shown in the job list. The Name field is empty if the job does not exist.
@@ -143,7 +144,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 }
 
 // leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
-func leftUnfinished(d *api.Deployment, t *counters, desired int) bool {
+func leftUnfinished(d *model.Deployment, t *counters, desired int) bool {
 	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy) < desired ||
 		reason.Has(d.Reason, reason.MoreErrors)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestStatusDuringUpdate(t *testing.T) {
@@ -26,7 +27,7 @@ func TestStatusDuringUpdate(t *testing.T) {
 	equal(t, "no node fits", status(), api.JobUpdateStuck)
 
 	p = c.plan("web", api.EvalBlocked)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: ids[0]}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: ids[0]}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(ids[0], api.PhaseComplete)
 	equal(t, "one instance is being replaced", status(), api.JobUpdating)
@@ -52,7 +53,7 @@ func TestStatusWithoutOldInstances(t *testing.T) {
 		next.Tasks[0].Image = "hello:2"
 		c.register(next)
 		p := c.plan("web", api.EvalBlocked)
-		p.Jobs[0].Stops = []api.Stop{{Allocation: old}}
+		p.Jobs[0].Stops = []model.Stop{{Allocation: old}}
 		c.ok(&CommitPlan{Plan: p})
 		c.report(old, api.PhaseComplete)
 		c.run("web", 1, "n1")

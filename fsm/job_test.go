@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestStopAndResubmitJob(t *testing.T) {
@@ -21,7 +22,7 @@ func TestStopAndResubmitJob(t *testing.T) {
 	}
 
 	p := c.plan("web", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: id, Reason: "the job is stopped"}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: id, Reason: "the job is stopped"}}
 	c.ok(&CommitPlan{Plan: p})
 	equal(t, "status", c.m.Snapshot().Summary("web").Status, api.JobStopping)
 	c.report(id, api.PhaseComplete)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // cluster applies commands to a Machine as a leader would: it encodes and decodes each command and advances the index
@@ -130,23 +131,23 @@ func (c *cluster) register(j *api.Job) RegisteredJob {
 var oneSize = api.Resources{CPU: 100, Memory: 128}
 
 // plan returns an empty plan for a job's open evaluation.
-func (c *cluster) plan(job string, status api.EvaluationStatus) *api.Plan {
+func (c *cluster) plan(job string, status api.EvaluationStatus) *model.Plan {
 	c.t.Helper()
 	s := c.m.Snapshot()
-	p := api.JobPlan{Job: job, Status: status}
+	p := model.JobPlan{Job: job, Status: status}
 	if e := s.Open(job); e != nil {
 		p.Evaluation = e.ID
 	}
 	if j := s.Job(job); j != nil {
 		p.JobModifyIndex = j.ModifyIndex
 	}
-	return &api.Plan{BaseIndex: s.Index(), Jobs: []api.JobPlan{p}}
+	return &model.Plan{BaseIndex: s.Index(), Jobs: []model.JobPlan{p}}
 }
 
 // put adds a placement to the plan, for the current version of the job.
-func (c *cluster) put(p *api.Plan, slot uint32, node string, ports ...int) *api.Placement {
+func (c *cluster) put(p *model.Plan, slot uint32, node string, ports ...int) *model.Placement {
 	jp := &p.Jobs[len(p.Jobs)-1]
-	placement := api.Placement{Task: jp.Job, Slot: slot, Version: c.m.Snapshot().Job(jp.Job).Version, Node: node,
+	placement := model.Placement{Task: jp.Job, Slot: slot, Version: c.m.Snapshot().Job(jp.Job).Version, Node: node,
 		Held: oneSize}
 	for i, port := range ports {
 		placement.Ports = append(placement.Ports, api.PortBinding{Label: fmt.Sprintf("p%d", i), Host: port, To: 80})
@@ -180,20 +181,20 @@ func (c *cluster) live(job string) []api.ID {
 }
 
 // report applies a status update for an allocation.
-func (c *cluster) report(id api.ID, phase api.Phase, edit ...func(*api.AllocationStatus)) Result {
+func (c *cluster) report(id api.ID, phase api.Phase, edit ...func(*model.AllocationStatus)) Result {
 	c.t.Helper()
 	row, _ := c.m.Snapshot().Row(id)
-	st := api.AllocationStatus{ID: id, Seq: row.Seq + 1, Restarts: row.Restarts, Phase: phase,
-		Health: api.HealthOf(phase, api.HealthHealthy), StartedAt: 5}
+	st := model.AllocationStatus{ID: id, Seq: row.Seq + 1, Restarts: row.Restarts, Phase: phase,
+		Health: model.HealthOf(phase, api.HealthHealthy), StartedAt: 5}
 	for _, e := range edit {
 		e(&st)
 	}
-	return c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: row.Node, Statuses: []api.AllocationStatus{st}}}})
+	return c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: row.Node, Statuses: []model.AllocationStatus{st}}}})
 }
 
 // health returns an option for cluster.report that sets the health status.
-func health(h api.HealthStatus) func(*api.AllocationStatus) {
-	return func(st *api.AllocationStatus) { st.Health = h }
+func health(h api.HealthStatus) func(*model.AllocationStatus) {
+	return func(st *model.AllocationStatus) { st.Health = h }
 }
 
 func (c *cluster) phase(id api.ID) api.Phase {

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 // LaunchJob launches a run of a periodic or parameterized job. The run is a separate job. See package launch.
@@ -44,7 +45,7 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	if skipped, ok := launch.SkippedEvent(noted); ok {
 		s.emit(skipped)
 		if noted.Launched.Blocked && !parent.Launched.Blocked {
-			s.queueLastEvent(api.Notification{Event: api.NotifyScheduleBlocked})
+			s.queueLastEvent(model.Notification{Event: api.NotifyScheduleBlocked})
 		}
 	}
 	if child != nil {

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 func periodicJob(name string, change ...func(*api.Periodic)) *api.Job {
@@ -107,7 +108,7 @@ func TestSkippedLaunches(t *testing.T) {
 	c.wait(time.Hour)
 	full := note(c.ok(&LaunchJob{launch.Request{Name: "backup", Time: due.Unix(), Full: true}}))
 	equal(t, "too many", wording.Reason(full), "1000 earlier runs have not finished")
-	taken := api.LaunchName("backup", due.Add(time.Hour))
+	taken := model.LaunchName("backup", due.Add(time.Hour))
 	c.register(testJob(taken, api.JobService, 1))
 	equal(t, "the name is taken", wording.Reason(note(c.launch("backup"))), "job "+taken+" already exists")
 }
@@ -280,7 +281,7 @@ func TestLaunchEvents(t *testing.T) {
 	var got []string
 	for _, e := range o.after(from) {
 		if e.Type.Topic() == api.TopicJob {
-			got = append(got, e.Job+": "+c.eventLines([]api.Event{e})[0])
+			got = append(got, e.Job+": "+c.eventLines([]model.Event{e})[0])
 		}
 	}
 	name := c.m.Snapshot().Launches().Children("resize")[0]

@@ -12,6 +12,7 @@ import (
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -22,7 +23,7 @@ func everyCommand() []*Command {
 	job.Tasks[0].Env = map[string]string{"A": "<&>", "B": ""}
 	job.Tasks[0].Ports = []api.Port{{Label: "http", To: 80}}
 	job.Source = &api.Source{FileName: "web.hcl", HCL: "task \"web\" {}\n"}
-	plan := &api.Plan{BaseIndex: 99, Jobs: []api.JobPlan{
+	plan := &model.Plan{BaseIndex: 99, Jobs: []model.JobPlan{
 		{
 			Evaluation:     api.MakeID(1, 7),
 			Job:            "web",
@@ -51,7 +52,7 @@ func everyCommand() []*Command {
 						FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterMemory}},
 					},
 				}},
-			Placements: []api.Placement{
+			Placements: []model.Placement{
 				{
 					Task:     "web",
 					Slot:     1,
@@ -69,13 +70,13 @@ func everyCommand() []*Command {
 					Node:    "n1",
 					Held:    api.Resources{CPU: -1, Memory: 1 << 60, Disk: 3},
 				}},
-			Stops:   []api.Stop{{Allocation: 9, Reason: "older"}, {Allocation: 2, Reason: "older"}},
+			Stops:   []model.Stop{{Allocation: 9, Reason: "older"}, {Allocation: 2, Reason: "older"}},
 			InPlace: []api.ID{5, 4, api.MakeID(1<<32-1, 1<<32-1)},
 		},
 		{Job: "gone", Status: api.EvalComplete}}}
-	devices := &api.Plan{
+	devices := &model.Plan{
 		BaseIndex: 1,
-		Jobs: []api.JobPlan{{Job: "web", Status: api.EvalComplete, Placements: []api.Placement{
+		Jobs: []model.JobPlan{{Job: "web", Status: api.EvalComplete, Placements: []model.Placement{
 			{
 				Task: "web",
 				Node: "n1",
@@ -91,38 +92,38 @@ func everyCommand() []*Command {
 			}, {Task: "web", Slot: 2, Node: "n2",
 				Devices: []api.DeviceClaim{{Type: "fpga", ID: "GPU-1", Share: 1 << 40}}}}}},
 	}
-	beside := &api.Plan{
+	beside := &model.Plan{
 		BaseIndex: 1,
-		Jobs: []api.JobPlan{{Job: "web", Status: api.EvalComplete, Placements: []api.Placement{
+		Jobs: []model.JobPlan{{Job: "web", Status: api.EvalComplete, Placements: []model.Placement{
 			{Task: "web", Node: "n1", Replaces: 3, Beside: true}, {Task: "web", Slot: 1, Node: "n1", Replaces: 4}}}},
 	}
-	preempt := &api.Plan{
+	preempt := &model.Plan{
 		BaseIndex: 1,
-		Jobs: []api.JobPlan{{Job: "web", Status: api.EvalBlocked, Preemptions: []api.Preemption{
+		Jobs: []model.JobPlan{{Job: "web", Status: api.EvalBlocked, Preemptions: []model.Preemption{
 			{Allocation: 7, Job: "sum", Reason: "gives way"}, {Allocation: 3, Job: "web", Reason: "gives way"}},
 			Reservations: []api.Reservation{{Node: "n1", Resources: oneSize}}}, {Job: "db", Status: api.EvalComplete}},
 	}
-	retried := &api.Plan{
+	retried := &model.Plan{
 		BaseIndex: 1,
-		Jobs: []api.JobPlan{
-			{Job: "web", Status: api.EvalWaiting, WakeAt: 1_700_000_000_000_000_000, Placements: []api.Placement{
+		Jobs: []model.JobPlan{
+			{Job: "web", Status: api.EvalWaiting, WakeAt: 1_700_000_000_000_000_000, Placements: []model.Placement{
 				{
 					Task:     "web",
 					Node:     "n1",
 					Replaces: 3,
-					Tracker:  api.RescheduleTracker{Since: -1, Used: 3, Streak: 1<<32 - 1},
+					Tracker:  model.RescheduleTracker{Since: -1, Used: 3, Streak: 1<<32 - 1},
 				}, {Task: "web", Slot: 1, Node: "n1"}}},
 			{Job: "sum", Status: api.EvalBlocked, WakeAt: 1},
 			{Job: "gone", Status: api.EvalComplete},
 		},
 	}
-	reports := []NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{
+	reports := []NodeReport{{Node: "n1", Statuses: []model.AllocationStatus{
 		{
 			ID:         9,
 			Seq:        4,
 			Restarts:   2,
 			Phase:      api.PhaseFailed,
-			Failure:    api.FailureOOM,
+			Failure:    model.FailureOOM,
 			ExitCode:   -1,
 			Signal:     9,
 			Port:       65535,
@@ -145,9 +146,9 @@ func everyCommand() []*Command {
 		&DrainNode{Node: "n1", Begin: &api.DrainRequest{Deadline: time.Minute, Message: "disk"}},
 		&DrainNode{Node: "n1", Cancel: &api.CancelDrainRequest{KeepIneligible: true}}, &DrainNode{Node: "n1"},
 		&Rebalance{Begin: &balance.Request{Budget: api.RebalanceBudget{MaxMoves: 2, Per: time.Hour, MinGain: 0.5},
-			Moves: []api.Move{{Allocation: 7, Job: "web", Task: "web", Slot: 3, From: "n1", To: "n2", Gain: 12.25}}}},
+			Moves: []model.Move{{Allocation: 7, Job: "web", Task: "web", Slot: 3, From: "n1", To: "n2", Gain: 12.25}}}},
 		&Rebalance{Cancel: true}, &Rebalance{}, &CommitPlan{Plan: plan},
-		&CommitPlan{Plan: &api.Plan{}}, &CommitPlan{Plan: devices}, &CommitPlan{Plan: beside},
+		&CommitPlan{Plan: &model.Plan{}}, &CommitPlan{Plan: devices}, &CommitPlan{Plan: beside},
 		&CommitPlan{Plan: preempt}, &CommitPlan{Plan: retried}, &UpdateStatuses{Reports: reports},
 		&UpdateStatuses{},
 		&Reap{Allocations: []api.ID{1}, Evaluations: []api.ID{2}, Jobs: []string{"web"}, Nodes: []string{"n1"}},
@@ -177,7 +178,7 @@ func everyCommand() []*Command {
 			Suppressed: map[api.NotifyEvent]int{api.NotifyNodeDown: 2}}},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
 		&RaiseFSMVersion{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
-		&SetTrust{Trust: api.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},
+		&SetTrust{Trust: model.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},
 		&InviteMachines{Invitation: api.NodeInvitation{ID: "i"}}, &RevokeNodeInvitation{ID: "i"},
 		&GrantRole{Subject: "user:ada", GrantRequest: api.GrantRequest{Who: "ada", Role: api.RoleCI, For: time.Hour}},
 		&RevokeRoles{Subjects: []string{"user:ada"}}, &RecordAccess{},
@@ -191,7 +192,7 @@ func everyCommand() []*Command {
 		&TagVersion{Name: "web", Tag: "stable", Remove: true},
 		&RevertJob{Name: "web", To: "stable", CheckIndex: &nine},
 		&ChangeDeployment{ID: 9, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail, Reason: "slow"}},
-		&AdvanceDeployments{Moves: []deployment.Step{{ID: 9, Seen: 8, To: api.StepFail, Reason: "web[0] failed",
+		&AdvanceDeployments{Moves: []deployment.Step{{ID: 9, Seen: 8, To: model.StepFail, Reason: "web[0] failed",
 			Healthy: 2, Tasks: []api.DeploymentTask{{Task: "web", Desired: 3}}}}},
 		&ScaleJob{Name: "shop", Task: "web", CheckIndex: &nine},
 		&RestartJob{Name: "shop", RestartRequest: api.RestartRequest{Task: "web", Instances: []int{0, 2},
@@ -290,7 +291,7 @@ func TestDecodeDetectsFlippedBytes(t *testing.T) {
 
 func TestEncodeErrors(t *testing.T) {
 	for _, c := range []*Command{{}, {Body: &CommitPlan{}},
-		{Body: &CommitPlan{Plan: &api.Plan{Jobs: []api.JobPlan{{Status: "odd"}}}}}} {
+		{Body: &CommitPlan{Plan: &model.Plan{Jobs: []model.JobPlan{{Status: "odd"}}}}}} {
 		if _, err := c.Encode(); err == nil {
 			t.Fatalf("%+v was encoded", c)
 		}

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // Machine is the replicated state. Its methods are safe for concurrent use, except that Apply and Restore must be
@@ -46,7 +47,7 @@ type sharedSnapshot struct {
 type Observer interface {
 	// Applied is called with the events produced by a single log entry, in order. The slice is reused after the call
 	// returns.
-	Applied(index uint64, events []api.Event)
+	Applied(index uint64, events []model.Event)
 	// Restored is called after the state is restored from a snapshot. No events are delivered for the skipped entries.
 	Restored(index uint64)
 }
@@ -69,8 +70,8 @@ type Result struct {
 	Registered []RegisteredJob // set by commands that can create or change a job version
 	// Evaluation is the job's open evaluation, or 0 if it has none. It is set by StopJob and StopAllocation.
 	Evaluation api.ID
-	Rejections []api.Rejection // set by CommitPlan
-	Accepted   int             // Accepted is the number of accepted placements. It is set by CommitPlan.
+	Rejections []model.Rejection // set by CommitPlan
+	Accepted   int               // Accepted is the number of accepted placements. It is set by CommitPlan.
 	// Unknown lists the reported allocations that don't belong to the reporting node. It is set by UpdateStatuses.
 	Unknown  []api.ID
 	Replayed bool // true if this is the saved result of a request that was already applied
@@ -154,7 +155,7 @@ type state struct {
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs rowtree.Dense[string] // system jobs to evaluate when a node becomes available
-	events     []api.Event           // events emitted by the current entry
+	events     []model.Event         // events emitted by the current entry
 	addressed  []string              // jobs that the current entry has changed; see assignOptionalAddresses
 	by         string                // user who issued the current command; "" if a server issued it
 

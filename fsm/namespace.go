@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Namespaces returns the sorted names of the default namespace and of all namespaces that have a job or a quota.
@@ -49,8 +50,8 @@ func (t *tables) namespace(name string) *api.Namespace {
 }
 
 // Reserved returns what a namespace's instances hold. It only scans the allocations of jobs that use devices.
-func (s *Snapshot) Reserved(namespace string) api.Reserved {
-	r := api.Reserved{Devices: map[string]int64{}}
+func (s *Snapshot) Reserved(namespace string) model.Reserved {
+	r := model.Reserved{Devices: map[string]int64{}}
 	prefix := api.QualifiedName(namespace, "")
 	s.jobs.rows.Ascend(prefix, func(j *job) bool {
 		if api.NamespaceOf(j.name) != namespace {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // nodeRow is a row in the node table, holding a node and its counters.
@@ -31,7 +32,7 @@ type nodeTables struct {
 	// copy-on-write.
 	disconnected []uint32
 
-	rebalance *api.Rebalance // most recent rebalance, if any; immutable
+	rebalance *model.Rebalance // most recent rebalance, if any; immutable
 }
 
 func newNodeTables() nodeTables {

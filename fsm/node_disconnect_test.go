@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // keptJob returns a job whose instances are kept while their node is disconnected.
@@ -18,7 +19,7 @@ func (c *cluster) stops(job string, status api.EvaluationStatus, ids ...api.ID) 
 	c.t.Helper()
 	p := c.plan(job, status)
 	for _, id := range ids {
-		p.Jobs[0].Stops = append(p.Jobs[0].Stops, api.Stop{Allocation: id, Reason: "given up"})
+		p.Jobs[0].Stops = append(p.Jobs[0].Stops, model.Stop{Allocation: id, Reason: "given up"})
 	}
 	c.ok(&CommitPlan{Plan: p})
 }
@@ -36,7 +37,7 @@ func TestDisconnectedNode(t *testing.T) {
 		c.report(id, api.PhaseRunning)
 	}
 	c.stops("web", api.EvalComplete, web[2])
-	row := func(id api.ID) api.AllocationRow { r, _ := c.m.Snapshot().Row(id); return r }
+	row := func(id api.ID) model.AllocationRow { r, _ := c.m.Snapshot().Row(id); return r }
 
 	c.ok(&NodesDown{Nodes: []string{"n1"}, Reason: "silent"})
 	since := c.m.Snapshot().Now()
@@ -66,7 +67,7 @@ func TestDisconnectedNode(t *testing.T) {
 	equal(t, "it was away all the time", c.m.Snapshot().Node("n1").Disconnection.Since.UnixNano(), since)
 	c.ok(&RegisterNode{Node: testNode("n1"), Ready: true})
 	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n1",
-		Statuses: []api.AllocationStatus{{ID: web[0], Seq: 1, Phase: api.PhaseRunning, Health: api.HealthHealthy,
+		Statuses: []model.AllocationStatus{{ID: web[0], Seq: 1, Phase: api.PhaseRunning, Health: api.HealthHealthy,
 			StartedAt: 5}}}}})
 	c.stops("web", api.EvalComplete)
 	c.ok(&NodeReady{Node: "n1", Incarnation: 1})

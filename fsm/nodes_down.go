@@ -3,6 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // NodesDown marks nodes as down. Their allocations are lost, unless their tasks tolerate a disconnect.
@@ -24,7 +25,7 @@ func (s *state) nodesDown(b *NodesDown) Result {
 			continue
 		}
 		s.putNode(s.withStatus(n, api.NodeDown, b.Reason))
-		s.emit(api.Event{Type: api.EventDown, Node: id, Detail: b.Reason})
+		s.emit(model.Event{Type: model.EventDown, Node: id, Detail: b.Reason})
 		why := reason.NodeDown.New(n.node.Name, b.Reason)
 		kept := false
 		for _, a := range s.liveAllocations(n.handle) {
@@ -58,8 +59,8 @@ func (s *state) markLost(j *job, old allocation, why api.Reason) {
 	lost := old
 	lost.phase = api.PhaseLost
 	text := s.messages(old.id)
-	text.message = reason.Limit(why, api.MaxStatusMessage)
+	text.message = reason.Limit(why, model.MaxStatusMessage)
 	s.setMessages(text)
-	s.emit(s.eventOf(api.EventLost, &lost, why))
+	s.emit(s.eventOf(model.EventLost, &lost, why))
 	s.change(j, old, lost)
 }

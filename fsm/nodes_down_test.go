@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestNodeDown(t *testing.T) {
@@ -16,7 +17,7 @@ func TestNodeDown(t *testing.T) {
 	stopped := c.live("c")
 	c.ok(&StopJob{Name: "c"})
 	p := c.plan("c", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: stopped[0]}, {Allocation: stopped[1]}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: stopped[0]}, {Allocation: stopped[1]}}
 	c.ok(&CommitPlan{Plan: p})
 
 	c.ok(&NodesDown{Nodes: []string{"n1", "n9", "n1"}, Reason: "silent for 30 s"})

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // MaxNotifications bounds the queue. If a receiver falls further behind, it loses notifications; see evict.
@@ -21,9 +22,9 @@ const maxBackupError = 512
 // Snapshots share both slices with the state. Cursors is replaced on every change, and Pending is only appended to,
 // trimmed from the front or replaced.
 type notificationQueue struct {
-	Last    uint64              // Seq of the latest notification
-	Cursors []NotifyCursor      `json:",omitempty"`
-	Pending []*api.Notification `json:",omitempty"`
+	Last    uint64                // Seq of the latest notification
+	Cursors []NotifyCursor        `json:",omitempty"`
+	Pending []*model.Notification `json:",omitempty"`
 }
 
 // NotifyCursor records a receiver's progress and the state of its rate limit, so that a new leader can resume both.
@@ -80,7 +81,7 @@ type RecordBackupFailure struct{ api.BackupError }
 func (b *RecordBackupFailure) apply(s *state, _ string) Result { return s.recordBackupFailure(b) }
 
 func (s *state) recordBackupFailure(b *RecordBackupFailure) Result {
-	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
+	s.queueNotification(model.Notification{Event: api.NotifyBackupFailed,
 		Backup: &api.BackupError{To: b.To, Message: brief.Text(b.Message, maxBackupError)}})
 	return s.done()
 }
@@ -97,7 +98,7 @@ func (s *state) setNotifyCursors(cursors []NotifyCursor) {
 	s.touch(WatchKey{Table: TableNotifications})
 }
 
-func (s *state) queueNotification(n api.Notification) {
+func (s *state) queueNotification(n model.Notification) {
 	q := &s.notifications
 	if len(q.Cursors) == 0 {
 		return
@@ -113,16 +114,16 @@ func (s *state) queueNotification(n api.Notification) {
 
 // queueDeploymentChange queues a notification if a deployment has started or ended. It must be called right after the
 // corresponding event is emitted.
-func (s *state) queueDeploymentChange(change api.DeploymentChange, d *api.Deployment) {
-	n := api.Notification{Deployment: d}
+func (s *state) queueDeploymentChange(change model.DeploymentChange, d *model.Deployment) {
+	n := model.Notification{Deployment: d}
 	switch change {
-	case api.DeploymentStarted:
+	case model.DeploymentStarted:
 		n.Event = api.NotifyDeploymentStarted
-	case api.DeploymentSucceeded:
+	case model.DeploymentSucceeded:
 		n.Event = api.NotifyDeploymentSucceeded
-	case api.DeploymentFailedNow:
+	case model.DeploymentFailedNow:
 		n.Event = api.NotifyDeploymentFailed
-	case api.DeploymentReplaced:
+	case model.DeploymentReplaced:
 		n.Event = api.NotifyDeploymentCancelled
 	default:
 		return
@@ -131,7 +132,7 @@ func (s *state) queueDeploymentChange(change api.DeploymentChange, d *api.Deploy
 }
 
 // queueLastEvent queues a notification about the event that was just emitted.
-func (s *state) queueLastEvent(n api.Notification) {
+func (s *state) queueLastEvent(n model.Notification) {
 	entry := s.events[len(s.events)-1].TimelineEntry()
 	n.Entry = &entry
 	s.queueNotification(n)
@@ -143,22 +144,22 @@ func (s *state) queueFailures() {
 	if len(s.notifications.Cursors) == 0 {
 		return
 	}
-	var failures []api.Event
+	var failures []model.Event
 	for i := range s.events {
 		if s.currentJob(s.events[i].Job).IsConsole() { // Its user has already seen the exit code.
 			continue
 		}
 		switch s.events[i].Type {
-		case api.EventRestarted, api.EventFailed, api.EventDown, api.EventFault:
+		case model.EventRestarted, model.EventFailed, model.EventDown, model.EventFault:
 			failures = append(failures, s.events[i])
 		}
 	}
 	for _, entry := range timeline.Merge(failures) {
-		n := api.Notification{Event: api.NotifyInstanceFailed, Entry: &entry}
+		n := model.Notification{Event: api.NotifyInstanceFailed, Entry: &entry}
 		switch entry.Type {
-		case api.EventRestarted:
+		case model.EventRestarted:
 			n.Event = api.NotifyInstanceRestarted
-		case api.EventDown, api.EventFault:
+		case model.EventDown, model.EventFault:
 			n.Event = api.NotifyNodeDown
 		}
 		s.queueNotification(n)
@@ -178,8 +179,8 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 		// Nobody can tell a spool from a volume that was wiped under its program, so the user hears of it once.
 		drained := v.Drains && was != nil && was.ID == v.ID && !was.Drains
 		if (returned || emptied || drained) && !slices.Contains(n.MovingVolumes, v.Name) {
-			s.queueNotification(api.Notification{Event: api.NotifyVolumeProblem,
-				Volume: &api.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
+			s.queueNotification(model.Notification{Event: api.NotifyVolumeProblem,
+				Volume: &model.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
 		}
 	}
 }
@@ -187,9 +188,9 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 // evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
 // more namespace. As long as there are routine events or restarts, only those are considered.
 func (q *notificationQueue) evict() {
-	expendable := func(n *api.Notification) bool { return n.Event.Routine() || n.Event == api.NotifyInstanceRestarted }
+	expendable := func(n *model.Notification) bool { return n.Event.Routine() || n.Event == api.NotifyInstanceRestarted }
 	if !slices.ContainsFunc(q.Pending, expendable) {
-		expendable = func(*api.Notification) bool { return true }
+		expendable = func(*model.Notification) bool { return true }
 	}
 	counts := map[string]int{}
 	most := 0
@@ -199,7 +200,7 @@ func (q *notificationQueue) evict() {
 			most = max(most, counts[namespace])
 		}
 	}
-	i := slices.IndexFunc(q.Pending, func(n *api.Notification) bool {
+	i := slices.IndexFunc(q.Pending, func(n *model.Notification) bool {
 		return expendable(n) && counts[n.Namespace()] == most
 	})
 	q.Pending = slices.Concat(q.Pending[:i], q.Pending[i+1:])
@@ -209,7 +210,7 @@ func (q *notificationQueue) find(receiver string) int {
 	return slices.IndexFunc(q.Cursors, func(c NotifyCursor) bool { return c.Receiver == receiver })
 }
 
-func (q *notificationQueue) after(position uint64) []*api.Notification {
+func (q *notificationQueue) after(position uint64) []*model.Notification {
 	if position >= q.Last {
 		return nil
 	}
@@ -221,7 +222,7 @@ func (s *Snapshot) NotifyCursors() []NotifyCursor { return slices.Clip(s.notific
 
 // NotificationsAfter returns the queued notifications whose Seq is greater than position, oldest first. If the queue
 // has overflowed, there are gaps in the sequence. The caller must not modify the result.
-func (s *Snapshot) NotificationsAfter(position uint64) []*api.Notification {
+func (s *Snapshot) NotificationsAfter(position uint64) []*model.Notification {
 	return slices.Clip(s.notifications.after(position))
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func queuedEvents(s *Snapshot, after uint64) (events []string) {
@@ -67,9 +68,9 @@ func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 	s := newState()
 	s.setNotifyReceivers(&SetNotifyReceivers{Receivers: []string{"a"}})
 	fail := func(job string) {
-		entry := &api.TimelineEntry{}
+		entry := &model.TimelineEntry{}
 		entry.Job = job
-		s.queueNotification(api.Notification{Event: api.NotifyInstanceFailed, Entry: entry})
+		s.queueNotification(model.Notification{Event: api.NotifyInstanceFailed, Entry: entry})
 	}
 	fail("shop:db")
 	for range MaxNotifications + 5 {
@@ -93,9 +94,9 @@ func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
 }
 
 func TestFullQueueKeepsFailures(t *testing.T) {
-	entry := &api.TimelineEntry{Event: api.Event{Job: "web"}}
-	failure := &api.Notification{Event: api.NotifyDeploymentFailed, Entry: entry}
-	q := notificationQueue{Pending: []*api.Notification{failure, {Event: api.NotifyDeploymentStarted, Entry: entry}}}
+	entry := &model.TimelineEntry{Event: model.Event{Job: "web"}}
+	failure := &model.Notification{Event: api.NotifyDeploymentFailed, Entry: entry}
+	q := notificationQueue{Pending: []*model.Notification{failure, {Event: api.NotifyDeploymentStarted, Entry: entry}}}
 	q.evict()
 	equal(t, "the remaining event", q.Pending[0].Event, failure.Event)
 }

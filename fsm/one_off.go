@@ -6,18 +6,19 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // OneOffs returns the state of a job's release steps and consoles, newest first.
-func (t *tables) OneOffs(parent string) (runs []api.OneOffRun) {
+func (t *tables) OneOffs(parent string) (runs []model.OneOffRun) {
 	for _, name := range t.jobs.launches.OneOffs(parent) {
 		runs = append(runs, t.oneOffRun(t.jobs.get(name)))
 	}
 	return runs
 }
 
-func (t *tables) oneOffRun(j *job) api.OneOffRun {
-	run := api.OneOffRun{Job: j.current(), Status: api.OneOffFailed}
+func (t *tables) oneOffRun(j *job) model.OneOffRun {
+	run := model.OneOffRun{Job: j.current(), Status: api.OneOffFailed}
 	var a allocation
 	t.eachOfJob(j.handle, func(only allocation) bool { a = only; return false })
 	if a.id != 0 {
@@ -90,7 +91,7 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 	o, task := child.OneOff, child.Tasks[0]
 	instances := s.slotInstances(parent.Name, task.Name, o.Slot)
 	// A second console doesn't wait for the first, because somebody is waiting for it in turn.
-	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r api.OneOffRun) bool {
+	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r model.OneOffRun) bool {
 		return r.Active && r.Job.OneOff.Exclusive && r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
 	})
 	var shared []int // positions of the volumes that an instance keeps writing to

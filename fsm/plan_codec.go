@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -36,7 +37,7 @@ type planWriter struct {
 	sizes dictionary[api.Resources]
 }
 
-func encodePlan(p *api.Plan) ([]byte, error) {
+func encodePlan(p *model.Plan) ([]byte, error) {
 	if p == nil {
 		return nil, fmt.Errorf("a plan is required")
 	}
@@ -62,7 +63,7 @@ func encodePlan(p *api.Plan) ([]byte, error) {
 
 func (w *planWriter) name(s string) { w.Uvarint(w.names.index(s)) }
 
-func (w *planWriter) jobPlan(p *api.JobPlan) error {
+func (w *planWriter) jobPlan(p *model.JobPlan) error {
 	w.Uvarint(uint64(p.Evaluation))
 	w.name(p.Job)
 	w.Uvarint(p.JobModifyIndex)
@@ -100,7 +101,7 @@ func (w *planWriter) jobPlan(p *api.JobPlan) error {
 	return nil
 }
 
-func (w *planWriter) placements(placements []api.Placement) {
+func (w *planWriter) placements(placements []model.Placement) {
 	w.Uvarint(uint64(len(placements)))
 	for i := range placements {
 		w.name(placements[i].Task)
@@ -146,7 +147,7 @@ func (w *planWriter) placements(placements []api.Placement) {
 	}
 }
 
-func (w *planWriter) preemptions(list []api.Preemption) {
+func (w *planWriter) preemptions(list []model.Preemption) {
 	w.Uvarint(uint64(len(list)))
 	for _, x := range list {
 		w.Uvarint(uint64(x.Allocation))
@@ -180,9 +181,9 @@ const (
 	sizeSize      = 3
 )
 
-func decodePlan(raw []byte) (*api.Plan, error) {
+func decodePlan(raw []byte) (*model.Plan, error) {
 	r := planReader{reader: newReader(raw)}
-	p := &api.Plan{BaseIndex: r.Uvarint()}
+	p := &model.Plan{BaseIndex: r.Uvarint()}
 	r.names = wire.Slice[string](r.Count(1))
 	for i := range r.names {
 		r.names[i] = r.String()
@@ -191,7 +192,7 @@ func decodePlan(raw []byte) (*api.Plan, error) {
 	for i := range r.sizes {
 		r.sizes[i] = r.resources()
 	}
-	p.Jobs = wire.Slice[api.JobPlan](r.Count(jobPlanSize))
+	p.Jobs = wire.Slice[model.JobPlan](r.Count(jobPlanSize))
 	for i := range p.Jobs {
 		r.jobPlan(&p.Jobs[i])
 	}
@@ -214,7 +215,7 @@ func (r *planReader) size() api.Resources {
 	return api.Resources{}
 }
 
-func (r *planReader) jobPlan(p *api.JobPlan) {
+func (r *planReader) jobPlan(p *model.JobPlan) {
 	p.Evaluation = api.ID(r.Uvarint())
 	p.Job = r.name()
 	p.JobModifyIndex = r.Uvarint()
@@ -229,11 +230,11 @@ func (r *planReader) jobPlan(p *api.JobPlan) {
 	}
 	p.WakeAt = r.Varint()
 	p.Placements = r.placements()
-	p.Stops = wire.Slice[api.Stop](r.Count(stopSize))
+	p.Stops = wire.Slice[model.Stop](r.Count(stopSize))
 	last := api.ID(0)
 	for i := range p.Stops {
 		last += api.ID(r.Varint())
-		p.Stops[i] = api.Stop{Allocation: last, Reason: api.Reason(r.name())}
+		p.Stops[i] = model.Stop{Allocation: last, Reason: api.Reason(r.name())}
 	}
 	p.InPlace = wire.Slice[api.ID](r.Count(1))
 	last = 0
@@ -245,8 +246,8 @@ func (r *planReader) jobPlan(p *api.JobPlan) {
 	p.Reservations = r.reservations()
 }
 
-func (r *planReader) placements() []api.Placement {
-	out := wire.Slice[api.Placement](r.Count(placementSize))
+func (r *planReader) placements() []model.Placement {
+	out := wire.Slice[model.Placement](r.Count(placementSize))
 	for i := range out {
 		out[i].Task = r.name()
 	}
@@ -299,11 +300,11 @@ func (r *planReader) reservations() []api.Reservation {
 	return out
 }
 
-func (r *planReader) preemptions() []api.Preemption {
+func (r *planReader) preemptions() []model.Preemption {
 	const size = 3
-	out := wire.Slice[api.Preemption](r.Count(size))
+	out := wire.Slice[model.Preemption](r.Count(size))
 	for i := range out {
-		out[i] = api.Preemption{Allocation: api.ID(r.Uvarint()), Job: r.name(), Reason: api.Reason(r.name())}
+		out[i] = model.Preemption{Allocation: api.ID(r.Uvarint()), Job: r.name(), Reason: api.Reason(r.name())}
 	}
 	return out
 }

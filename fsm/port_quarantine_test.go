@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestPortInUseIsQuarantined(t *testing.T) {
@@ -17,7 +18,7 @@ func TestPortInUseIsQuarantined(t *testing.T) {
 	id := c.live("web")[0]
 	equal(t, "held", c.m.Snapshot().PortHeld(1, 8080), true)
 	equal(t, "held elsewhere", c.m.Snapshot().PortHeld(0, 8080), false)
-	c.report(id, api.PhaseFailed, func(st *api.AllocationStatus) { st.Failure, st.Port = api.FailurePortTaken, 8080 })
+	c.report(id, api.PhaseFailed, func(st *model.AllocationStatus) { st.Failure, st.Port = model.FailurePortTaken, 8080 })
 	s := c.m.Snapshot()
 	equal(t, "held", s.PortHeld(1, 8080), false)
 	equal(t, "quarantine", s.Quarantine(1, 8080), minQuarantine)
@@ -50,8 +51,8 @@ func TestQuarantineGrows(t *testing.T) {
 		p := c.plan("web", api.EvalPending)
 		c.put(p, 0, "n1", 8080)
 		c.ok(&CommitPlan{Plan: p})
-		c.report(c.live("web")[0], api.PhaseFailed, func(st *api.AllocationStatus) {
-			st.Failure, st.Port = api.FailurePortTaken, 8080
+		c.report(c.live("web")[0], api.PhaseFailed, func(st *model.AllocationStatus) {
+			st.Failure, st.Port = model.FailurePortTaken, 8080
 		})
 		wait := c.m.Snapshot().Quarantine(0, 8080)
 		c.wait(wait)

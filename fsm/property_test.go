@@ -13,6 +13,7 @@ import (
 	"cube/fsm/balance"
 	"cube/fsm/deployment"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 // TestRandomHistories applies random commands and checks all invariants after each one. It then replays the log on two
@@ -115,10 +116,10 @@ func (h *history) eligibility() {
 	case 6:
 		h.apply(&Rebalance{Cancel: h.n(4, "cancel") == 0})
 	case 7:
-		var moves []api.Move
+		var moves []model.Move
 		for row := range h.m.Snapshot().Rows() {
 			if h.n(2, "moves") == 0 {
-				moves = append(moves, api.Move{Allocation: row.ID, Job: row.Job, Task: row.Task, Slot: row.Slot,
+				moves = append(moves, model.Move{Allocation: row.ID, Job: row.Job, Task: row.Task, Slot: row.Slot,
 					From: row.Node, To: node})
 			}
 		}
@@ -159,7 +160,7 @@ func (h *history) step() {
 		if d := h.deployment(); d != nil {
 			h.apply(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, Reason: "so",
 				Tasks: d.Tasks, Healthy: h.n(3, "healthy"),
-				To: pick(h, []string{api.StepProgress, api.StepPromote, api.StepSucceed, api.StepSucceed, api.StepFail},
+				To: pick(h, []string{model.StepProgress, model.StepPromote, model.StepSucceed, model.StepSucceed, model.StepFail},
 					"move")}}})
 		}
 	case 0, 1:
@@ -325,7 +326,7 @@ func (h *history) claims(task *api.Task, node *api.Node) (claims []api.DeviceCla
 }
 
 // deployment draws a deployment, usually the one for a job's current version.
-func (h *history) deployment() *api.Deployment {
+func (h *history) deployment() *model.Deployment {
 	d := h.past.Deployment(h.name("job", 3))
 	if all := h.past.deployments.OfJob(h.name("job", 3)); h.n(4, "old one") == 0 {
 		d = pick(h, all, "deployment")
@@ -344,14 +345,14 @@ func (h *history) allocation() api.ID {
 	return pick(h, append(ids, 12345), "allocation")
 }
 
-func (h *history) someplan() *api.Plan {
-	p := &api.Plan{BaseIndex: h.past.Index()}
+func (h *history) someplan() *model.Plan {
+	p := &model.Plan{BaseIndex: h.past.Index()}
 	for range 1 + h.n(2, "plans") {
 		job := h.past.Job(h.name("job", 3))
 		if job == nil {
 			continue
 		}
-		jp := api.JobPlan{Job: job.Name, JobModifyIndex: job.ModifyIndex, Message: "so it is",
+		jp := model.JobPlan{Job: job.Name, JobModifyIndex: job.ModifyIndex, Message: "so it is",
 			Status: pick(h, []api.EvaluationStatus{api.EvalPending, api.EvalBlocked, api.EvalComplete, api.EvalFailed},
 				"status")}
 		if e := h.past.Open(job.Name); e != nil {
@@ -365,7 +366,7 @@ func (h *history) someplan() *api.Plan {
 			jp.Placements = append(jp.Placements, h.placement(job, &jp))
 		}
 		if h.n(3, "stop") == 0 {
-			jp.Stops = append(jp.Stops, api.Stop{Allocation: h.allocation(), Reason: "enough"})
+			jp.Stops = append(jp.Stops, model.Stop{Allocation: h.allocation(), Reason: "enough"})
 		}
 		if h.n(3, "in place") == 0 {
 			jp.InPlace = append(jp.InPlace, h.allocation())
@@ -375,16 +376,16 @@ func (h *history) someplan() *api.Plan {
 	return p
 }
 
-func (h *history) placement(job *api.Job, jp *api.JobPlan) api.Placement {
+func (h *history) placement(job *api.Job, jp *model.JobPlan) model.Placement {
 	task := pick(h, job.Tasks, "task")
-	p := api.Placement{Task: task.Name, Slot: uint32(h.n(min(job.Slots(task), 5)+1, "slot")),
+	p := model.Placement{Task: task.Name, Slot: uint32(h.n(min(job.Slots(task), 5)+1, "slot")),
 		Version: job.Version - uint64(h.n(8, "version")/7),
 		Node:    h.name("node", 4), Held: api.Resources{CPU: int64(100 * h.n(3, "size")), Memory: 32}}
 	for range h.n(6, "ports") / 3 {
 		p.Ports = append(p.Ports, api.PortBinding{Label: h.name("port", 2), Host: 8000 + h.n(5, "port"), To: 80})
 	}
 	if h.n(4, "again") == 0 {
-		p.Tracker = api.RescheduleTracker{Since: h.past.Now(), Used: uint32(h.n(3, "used")),
+		p.Tracker = model.RescheduleTracker{Since: h.past.Now(), Used: uint32(h.n(3, "used")),
 			Streak: uint32(h.n(9, "streak"))}
 	}
 	if n := h.past.Node(p.Node); n != nil {
@@ -397,7 +398,7 @@ func (h *history) placement(job *api.Job, jp *api.JobPlan) api.Placement {
 				if p.Beside {
 					continue
 				}
-				jp.Stops = append(jp.Stops, api.Stop{Allocation: row.ID, Reason: "replaced"})
+				jp.Stops = append(jp.Stops, model.Stop{Allocation: row.ID, Reason: "replaced"})
 			}
 		}
 	}
@@ -407,18 +408,18 @@ func (h *history) placement(job *api.Job, jp *api.JobPlan) api.Placement {
 func (h *history) reports() (out []NodeReport) {
 	for range 1 + h.n(5, "reports") {
 		row, _ := h.past.Row(h.allocation())
-		st := api.AllocationStatus{ID: row.ID, Seq: row.Seq + uint64(h.n(4, "seq")),
+		st := model.AllocationStatus{ID: row.ID, Seq: row.Seq + uint64(h.n(4, "seq")),
 			Restarts: row.Restarts + uint32(h.n(2, "restarts")),
 			Phase:    api.Phase(h.n(6, "phase")), Message: pick(h, []api.Reason{"", "why"}, "message"), FinishedAt: 7}
 		st.Health = api.HealthStatus(h.n(4, "health")) // 3 is invalid
 		if h.n(3, "failure") == 0 {
-			st.Failure, st.Port = api.FailurePortTaken, uint16(8000+h.n(5, "port"))
+			st.Failure, st.Port = model.FailurePortTaken, uint16(8000+h.n(5, "port"))
 		}
 		node := row.Node
 		if h.n(8, "stranger") == 0 {
 			node = h.name("node", 5)
 		}
-		out = append(out, NodeReport{Node: node, Statuses: []api.AllocationStatus{st}})
+		out = append(out, NodeReport{Node: node, Statuses: []model.AllocationStatus{st}})
 	}
 	return out
 }

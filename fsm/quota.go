@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // quotaRow holds a namespace's limits and a running total of its usage. Namespaces without limits have no row.
@@ -75,13 +76,13 @@ func (s *state) chargeQuota(j *job, held api.Resources, by int64) {
 }
 
 // checkQuota returns a rejection reason if the placement exceeds its namespace's quota.
-func (s *state) checkQuota(j *job, p *api.Placement) api.Reason {
+func (s *state) checkQuota(j *job, p *model.Placement) api.Reason {
 	row, ok := s.quotas.get(api.NamespaceOf(j.name))
 	if !ok || row.Fits(p.Held) {
 		return ""
 	}
 	if a, ok := s.allocations.get(p.Replaces); ok {
-		old := api.AllocationRow{Phase: a.phase, Held: a.held, Version: uint64(a.version)}
+		old := model.AllocationRow{Phase: a.phase, Held: a.held, Version: uint64(a.version)}
 		if n, _ := s.nodes.get(s.names[a.node]); old.IsMovedBy(p.Version, p.Held, n.node) {
 			return ""
 		}

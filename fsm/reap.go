@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Retention limits. They are based on counts rather than age, so that the state cannot grow without bound.
@@ -181,7 +182,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})
-	s.emit(api.Event{Type: api.EventDeregistered, Node: n.id, By: s.by, Detail: reason.FromText(n.node.Name)})
+	s.emit(model.Event{Type: model.EventDeregistered, Node: n.id, By: s.by, Detail: reason.FromText(n.node.Name)})
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index
 }
 

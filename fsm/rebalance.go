@@ -6,6 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/balance"
+	"cube/internal/lib/model"
 )
 
 // Rebalance starts or cancels a rebalance. If neither Begin nor Cancel is set, it advances the active rebalance based
@@ -17,7 +18,7 @@ type Rebalance struct {
 
 // apply updates the current rebalance and evaluates the jobs whose instances are due to move.
 func (b *Rebalance) apply(s *state, who string) Result {
-	var next *api.Rebalance
+	var next *model.Rebalance
 	var err error
 	var toEvaluate []int
 	switch {
@@ -50,7 +51,7 @@ func (b *Rebalance) apply(s *state, who string) Result {
 }
 
 // moveState returns the current state of the instance being moved.
-func (t *tables) moveState(m *api.Move) (f balance.State) {
+func (t *tables) moveState(m *model.Move) (f balance.State) {
 	f.Target = m.To
 	f.Deadline = api.DefaultHealthyDeadline
 	f.TargetUnready = true
@@ -102,7 +103,7 @@ func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 }
 
 // Rebalancing returns the active rebalance, or nil if there is none.
-func (s *Snapshot) Rebalancing() *api.Rebalance {
+func (s *Snapshot) Rebalancing() *model.Rebalance {
 	if r := s.nodes.rebalance; r.Active() {
 		return r
 	}
@@ -110,7 +111,7 @@ func (s *Snapshot) Rebalancing() *api.Rebalance {
 }
 
 // LatestRebalance returns the most recent rebalance, whether active or finished, or nil if none has been started.
-func (s *Snapshot) LatestRebalance() *api.Rebalance { return s.nodes.rebalance }
+func (s *Snapshot) LatestRebalance() *model.Rebalance { return s.nodes.rebalance }
 
 // RebalanceDue reports whether the active rebalance can advance at the given time, in Unix nanoseconds. If so, the
 // leader commits a Rebalance command. Otherwise, the second result is the time to check again, or 0 if no timer is
@@ -133,7 +134,7 @@ func (t *nodeTables) persistRebalance(k *snapshotWriter) {
 }
 
 func (s *state) restoreRebalance(r *reader) {
-	row := &api.Rebalance{}
+	row := &model.Rebalance{}
 	if r.json(row); r.Err != nil {
 		return
 	}

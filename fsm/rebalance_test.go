@@ -7,13 +7,14 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm/balance"
+	"cube/internal/lib/model"
 )
 
 // moves returns a move to the given node for each of the given instances.
-func (c *cluster) moves(to string, ids ...api.ID) (out []api.Move) {
+func (c *cluster) moves(to string, ids ...api.ID) (out []model.Move) {
 	for _, id := range ids {
 		row, _ := c.m.Snapshot().Row(id)
-		out = append(out, api.Move{Allocation: id, Job: row.Job, Task: row.Task, Slot: row.Slot, From: row.Node, To: to,
+		out = append(out, model.Move{Allocation: id, Job: row.Job, Task: row.Task, Slot: row.Slot, From: row.Node, To: to,
 			Gain: 10})
 	}
 	return out
@@ -38,7 +39,7 @@ func (c *cluster) takesOver(id api.ID) {
 	c.t.Helper()
 	row, _ := c.m.Snapshot().Row(id)
 	p := c.plan(row.Job, api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: id, Reason: "moved"}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: id, Reason: "moved"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(id, api.PhaseComplete)
 }
@@ -66,7 +67,7 @@ func TestRebalanceBudget(t *testing.T) {
 	for _, id := range web {
 		c.report(id, api.PhaseRunning)
 	}
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.ok(&CommitPlan{Plan: c.plan("web", api.EvalComplete)})
 	budget := api.RebalanceBudget{MaxMoves: 1, Per: time.Minute, MinGain: 5}
 	c.refused(api.CodeConflict, &Rebalance{Cancel: true})
@@ -99,7 +100,7 @@ func TestRebalanceBudget(t *testing.T) {
 	equal(t, "stages after a replacement was not healthy in time", c.stages(),
 		"done undone dropped waiting ")
 	p := c.plan("web", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: late, Reason: "late"}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: late, Reason: "late"}}
 	c.ok(&CommitPlan{Plan: p})
 	c.ok(&Rebalance{})
 	equal(t, "and the last one begins", c.stages(), "done dropped dropped moving ")

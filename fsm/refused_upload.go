@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -18,10 +19,10 @@ const (
 type RecordRefusedUpload struct{ Namespace, Name string }
 
 func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
-	refused := api.RefusedUpload{Namespace: b.Namespace, Name: b.Name, At: s.time()}
+	refused := model.RefusedUpload{Namespace: b.Namespace, Name: b.Name, At: s.time()}
 	all := s.RefusedUploads(s.time())
-	if !slices.ContainsFunc(all, func(u api.RefusedUpload) bool { return u.Namespace == b.Namespace }) {
-		s.queueNotification(api.Notification{Event: api.NotifyUploadRefused, Upload: &refused})
+	if !slices.ContainsFunc(all, func(u model.RefusedUpload) bool { return u.Namespace == b.Namespace }) {
+		s.queueNotification(model.Notification{Event: api.NotifyUploadRefused, Upload: &refused})
 	}
 	s.refusedUploads = all[max(0, len(all)-maxRefusedUploads+1):]
 	s.forgetRefusedUpload(b.Namespace, "")
@@ -31,7 +32,7 @@ func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
 
 // forgetRefusedUpload replaces the list, which snapshots share. An empty name matches any.
 func (s *state) forgetRefusedUpload(namespace, name string) {
-	var kept []api.RefusedUpload
+	var kept []model.RefusedUpload
 	for _, u := range s.refusedUploads {
 		if u.Namespace != namespace || name != "" && u.Name != name {
 			kept = append(kept, u)
@@ -41,8 +42,8 @@ func (s *state) forgetRefusedUpload(namespace, name string) {
 }
 
 // RefusedUploads returns the uploads that still count as a problem, oldest first.
-func (t *tables) RefusedUploads(now time.Time) []api.RefusedUpload {
-	return slices.DeleteFunc(slices.Clone(t.refusedUploads), func(u api.RefusedUpload) bool {
+func (t *tables) RefusedUploads(now time.Time) []model.RefusedUpload {
+	return slices.DeleteFunc(slices.Clone(t.refusedUploads), func(u model.RefusedUpload) bool {
 		return now.Sub(u.At).Abs() >= refusedUploadMemory // The clock may have been set back.
 	})
 }

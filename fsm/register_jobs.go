@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 // RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped,
@@ -134,7 +135,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	s.dropVersions(next)
 	s.putJob(next)
 	s.recount(next)
-	s.emit(api.Event{Type: api.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
+	s.emit(model.Event{Type: model.EventSubmitted, Job: next.name, Version: accepted.Version, By: s.by,
 		Detail: accepted.Provenance()})
 	s.beginDeployment(&accepted, old, r)
 	s.stopBrokenRuns(&accepted, r.who)

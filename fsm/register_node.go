@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // RegisterNode adds or updates a node. Ready means that the node has no leftover instances to clean up. SeenIndex is
@@ -61,7 +62,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.Restored = false
 	node.MovingVolumes = s.volumes.locked(node.ID)
 	s.noteReplaced(&node)
-	status, event := api.NodeInitializing, api.Event{Type: api.EventRegistered, Node: node.ID}
+	status, event := api.NodeInitializing, model.Event{Type: model.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	old := row.node
 	if known {
@@ -76,7 +77,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		s.endRebootDrain(&node, old)
 		if staysReady(old, &node) {
 			status = api.NodeReady
-			event.Type, event.Detail = api.EventChanged, node.Changes(old)
+			event.Type, event.Detail = model.EventChanged, node.Changes(old)
 		}
 	} else {
 		row.id, row.handle = node.ID, s.intern(node.ID)
@@ -112,11 +113,11 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	if engineBack {
 		s.evaluateKept(row)
 	}
-	if event.Type == api.EventRegistered || event.Detail != "" {
+	if event.Type == model.EventRegistered || event.Detail != "" {
 		s.emit(event)
 	}
 	if status == api.NodeReady && node.Status != status {
-		s.emit(api.Event{Type: api.EventReady, Node: node.ID})
+		s.emit(model.Event{Type: model.EventReady, Node: node.ID})
 	}
 	return s.done()
 }
@@ -149,7 +150,7 @@ func (b *NodeReady) apply(s *state, _ string) Result {
 	case n.node.Status == api.NodeInitializing:
 		ready := s.withStatus(n, api.NodeReady, "")
 		s.putNode(s.reconnected(ready))
-		s.emit(api.Event{Type: api.EventReady, Node: b.Node})
+		s.emit(model.Event{Type: model.EventReady, Node: b.Node})
 		if n.node.Disconnected() {
 			s.evaluateKept(ready)
 		}

@@ -6,13 +6,14 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 )
 
 // startRelease launches a task's release step and records it in d, which the caller must store. It returns false if the
 // step must not start now. A job never has two release steps that could be running, whatever the leader proposes.
-func (s *state) startRelease(d *api.Deployment, task string) bool {
+func (s *state) startRelease(d *model.Deployment, task string) bool {
 	parent := s.currentJob(d.Job)
-	busy := slices.ContainsFunc(s.OneOffs(d.Job), func(r api.OneOffRun) bool { return r.Active && !r.Job.IsConsole() })
+	busy := slices.ContainsFunc(s.OneOffs(d.Job), func(r model.OneOffRun) bool { return r.Active && !r.Job.IsConsole() })
 	if busy || d.Status != api.DeploymentRunning || !parent.AwaitsRelease(task) || d.Task(task) == nil {
 		return false
 	}
@@ -23,7 +24,7 @@ func (s *state) startRelease(d *api.Deployment, task string) bool {
 		return false
 	}
 	d.Task(task).Release = s.launchOneOff(child, "-release-", "").Name
-	s.emit(api.Event{Type: api.EventDeployment, Job: d.Job, Version: d.Version,
+	s.emit(model.Event{Type: model.EventDeployment, Job: d.Job, Version: d.Version,
 		Detail: reason.ReleaseStarted.New(task, child.Name)})
 	return true
 }
@@ -41,7 +42,7 @@ func (s *state) releaseSucceeded(run *api.Job) {
 			row = s.replaceVersion(row, i, released)
 		}
 	}
-	s.emit(api.Event{Type: api.EventDeployment, Job: row.name, Version: run.OneOff.Version,
+	s.emit(model.Event{Type: model.EventDeployment, Job: row.name, Version: run.OneOff.Version,
 		Detail: reason.ReleaseSucceeded.New(task)})
 	s.endHolds(row.current(), source.job.Task(task))
 	s.continueAfterRelease(s.jobs.get(row.name))
@@ -70,14 +71,14 @@ func (s *state) endHolds(owner *api.Job, t *api.Task) {
 }
 
 // ReleaseWait returns the release step of another job that j waits for. One that has failed comes first.
-func (t *tables) ReleaseWait(j *api.Job) (w api.ReleaseWait) {
+func (t *tables) ReleaseWait(j *api.Job) (w model.ReleaseWait) {
 	for _, h := range j.Holds {
 		if h.StepJob == j.Name || j.Stopped || w.Failed {
 			continue
 		}
 		d := t.deployments.Newest(h.StepJob)
 		pending := d != nil && d.Status.Active() && h.PendingIn(t.currentJob(h.StepJob))
-		w = api.ReleaseWait{Job: h.StepJob, Step: h.Step(j.Name), Failed: !pending}
+		w = model.ReleaseWait{Job: h.StepJob, Step: h.Step(j.Name), Failed: !pending}
 	}
 	return w
 }
@@ -134,7 +135,7 @@ func (s *state) stopReleases(job string, failed bool) {
 
 // retriesRelease reports whether an unchanged job gets a new version because of a release step.
 func (t *tables) retriesRelease(old, next *api.Job) bool {
-	return old.RetriesRelease(next, t.deployments.Newest(old.Name))
+	return model.RetriesRelease(old, next, t.deployments.Newest(old.Name))
 }
 
 // pendingReleases returns the tasks of a new version that have to wait for their release step. A revert restores a

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // RestartJob replaces a job's instances by deploying a new version with identical content.
@@ -63,7 +64,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 }
 
 // checkRestartAfter returns an error if a restart would overrule the job's latest deployment, which may be nil.
-func checkRestartAfter(d *api.Deployment) error {
+func checkRestartAfter(d *model.Deployment) error {
 	switch {
 	case d == nil:
 	case d.Status.Active():

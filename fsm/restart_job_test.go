@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // restart restarts the "web" job.
@@ -21,7 +22,7 @@ func TestRestartCreatesEqualVersion(t *testing.T) {
 	c.register(imageJob("web", "v1", 3))
 	c.run("web", 3, "n1")
 	c.deploy("v2")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	r := c.request("once", &RestartJob{Name: "web"}).Registered[0]
 	s := c.m.Snapshot()
 	equal(t, "result", r, RegisteredJob{Name: "web", Version: 3, Changed: true, Evaluation: s.Open("web").ID})
@@ -36,7 +37,7 @@ func TestRestartCreatesEqualVersion(t *testing.T) {
 	equal(t, "the same request again", c.request("once", &RestartJob{Name: "web"}).Registered[0], r)
 	c.refusedSaying(api.CodeConflict, `version 3 of job "web" is being deployed`, &RestartJob{Name: "web"})
 
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	equal(t, "another one", c.restart(1, 0, 1).Registered[0].Version, 4)
 	equal(t, "origin", wording.Reason(c.m.Snapshot().Job("web").Origin), "restart of version 2 (web[0], web[1])")
 	equal(t, "the file says this already", c.register(imageJob("web", "v2", 2)).Changed, false)
@@ -51,7 +52,7 @@ func TestUnfinishedRestartCarriesOver(t *testing.T) {
 	c.nodes("n1")
 	c.register(imageJob("web", "v1", 3))
 	c.run("web", 3, "n1")
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.ok(&RestartJob{Name: "web", RestartRequest: api.RestartRequest{Instances: []int{1}}})
 	changed := imageJob("web", "v1", 3)
 	changed.Priority = 70
@@ -72,11 +73,11 @@ func TestUnfinishedRestartCarriesOver(t *testing.T) {
 func TestFailedRestartIsNotReverted(t *testing.T) {
 	c := newCluster(t)
 	c.deploy("v1", autoRevert)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("v2", autoRevert)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.restart()
-	d := c.judge(api.StepFail, "web[0] failed")
+	d := c.judge(model.StepFail, "web[0] failed")
 	equal(t, "status", d.Status, api.DeploymentFailed)
 	equal(t, "reason", wording.Reason(d.Reason),
 		"web[0] failed; not rolled back: this was a restart, so the previous version is identical")
@@ -89,7 +90,7 @@ func TestRestartsKeepOldVersions(t *testing.T) {
 		c.register(imageJob("web", fmt.Sprint("v", i), 1))
 	}
 	for range 20 {
-		c.judge(api.StepFail, "web[0] failed")
+		c.judge(model.StepFail, "web[0] failed")
 		c.ok(&RestartJob{Name: "web"})
 	}
 	equals(t, "kept", c.kept("web"), []uint64{32, 31, 30, 29, 28, 27, 26, 25, 24, 23, 12, 11, 10, 9, 8, 7, 6, 5, 4, 3})

@@ -6,7 +6,7 @@ import "cube/api"
 // because only the leader can tell whether the server has finished restarting.
 type RestartLock struct {
 	Server  string // Raft ID
-	Boot    uint64 // identifies the process that is going to be restarted; see api.ServerProgress
+	Boot    uint64 // identifies the process that is going to be restarted; see model.ServerProgress
 	Index   uint64 // log entry that granted the lock
 	Expires int64  // Unix nanoseconds
 }

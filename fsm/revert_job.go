@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // RevertJob resubmits an older version as a new version. The To field holds a version number, a tag, api.VersionCurrent
@@ -114,7 +115,7 @@ func (j *job) revertsOnFailure() bool {
 
 // revertFailed resubmits the last stable version after a failed deployment, subject to revertsOnFailure. A failed
 // revert is never itself reverted, since the job could otherwise alternate between two versions forever.
-func (s *state) revertFailed(d *api.Deployment) {
+func (s *state) revertFailed(d *model.Deployment) {
 	row := s.jobs.get(d.Job)
 	current := row.current()
 	if current.Stopped || current.Version != d.Version || !row.revertsOnFailure() {

@@ -40,12 +40,12 @@ var keptTimes = []string{
 	"api.VolumeMove.StartedAt", "api.VolumeRestore.Time", "fsm.CustomCertificate.SetAt", "fsm.SecretVersion.SetAt",
 	"api.Maintenance.Since",
 	// It expires in both directions.
-	"api.RefusedUpload.At",
+	"model.RefusedUpload.At",
 	// Queued notifications.
-	"api.Notification.At", "api.Event.At", "api.TimelineEntry.Since",
+	"model.Notification.At", "model.Event.At", "model.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.
 	"api.Job.SubmittedAt", "api.Launched.Time", "api.Scaling.At",
-	"api.Deployment.CreatedAt", "api.Deployment.ModifiedAt", "api.Deployment.ProgressAt", "api.Deployment.Since",
+	"model.Deployment.CreatedAt", "model.Deployment.ModifiedAt", "model.Deployment.ProgressAt", "model.Deployment.Since",
 	// Backups identify their cluster by these.
 	"fsm.tables.ancestry",
 	// The scheduler computes these again.

@@ -9,19 +9,20 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // routeRow holds the routes and exposed ports of a job's current version. Jobs without any have no row.
 // The rows are derived from the job table, so they are not persisted in snapshots.
 type routeRow struct {
 	job    string
-	routes []api.JobRoute
-	ports  []api.IngressPort
+	routes []model.JobRoute
+	ports  []model.IngressPort
 	claims []api.RouteClaim
 	bytes  int // see routeBytes
 
-	scaledToZero []string       // tasks
-	stopped      []api.JobRoute // replaces routes, ports and claims while the job is stopped
+	scaledToZero []string         // tasks
+	stopped      []model.JobRoute // replaces routes, ports and claims while the job is stopped
 }
 
 func (r *routeRow) empty() bool { return len(r.claims)+len(r.stopped) == 0 }
@@ -40,16 +41,16 @@ func routeRowOf(j *job) routeRow {
 			row.scaledToZero = append(row.scaledToZero, t.Name)
 		}
 		for _, r := range t.Routes {
-			row.routes = append(row.routes, api.JobRoute{Job: j.name, Task: t.Name, Route: r})
+			row.routes = append(row.routes, model.JobRoute{Job: j.name, Task: t.Name, Route: r})
 		}
 		for _, e := range t.Exposes {
 			row.ports = append(row.ports,
-				api.IngressPort{Expose: e, UDP: t.IsUDP(e.Port), Service: api.ServiceName(j.name, t.Name)})
+				model.IngressPort{Expose: e, UDP: t.IsUDP(e.Port), Service: api.ServiceName(j.name, t.Name)})
 		}
 	}
 	if spec.Stopped {
 		row = routeRow{job: j.name, stopped: row.routes}
-		if slices.ContainsFunc(row.stopped, func(r api.JobRoute) bool { return r.Restricted() }) {
+		if slices.ContainsFunc(row.stopped, func(r model.JobRoute) bool { return r.Restricted() }) {
 			row.bytes = routeBytes(spec) // Restrictions must reach the edges, so the job keeps its space.
 		}
 		return row
@@ -74,8 +75,8 @@ func (s *state) indexRoutes(j *job) bool {
 }
 
 // Routes yields the routes of all jobs that are not stopped, ordered by job, task and pattern.
-func (s *Snapshot) Routes() iter.Seq[api.JobRoute] {
-	return func(yield func(api.JobRoute) bool) {
+func (s *Snapshot) Routes() iter.Seq[model.JobRoute] {
+	return func(yield func(model.JobRoute) bool) {
 		s.routes.Scan(func(row routeRow) bool {
 			for _, r := range row.routes {
 				if !yield(r) {
@@ -96,11 +97,11 @@ func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
 
 // Ingress builds the list of all routes and exposed ports. The list's version is the index of TableRoutes, so callers
 // can check for changes without rebuilding the list.
-func (s *Snapshot) Ingress() *api.Ingress {
-	out := &api.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
+func (s *Snapshot) Ingress() *model.Ingress {
+	out := &model.Ingress{Version: s.TableIndex(WatchKey{Table: TableRoutes}), UIHost: s.UIHost().Host}
 	s.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {
-			route := api.IngressRoute{Route: r.Route, Job: r.Job}
+			route := model.IngressRoute{Route: r.Route, Job: r.Job}
 			if r.Redirect == "" {
 				route.Service = api.ServiceName(r.Job, r.Task)
 				route.ScaledToZero = slices.Contains(row.scaledToZero, r.Task)
@@ -109,12 +110,12 @@ func (s *Snapshot) Ingress() *api.Ingress {
 		}
 		out.Ports = append(out.Ports, row.ports...)
 		for _, m := range s.jobs.get(row.job).maintenance {
-			out.Maintenance = append(out.Maintenance, api.IngressMaintenance{Job: row.job, Host: m.Host, Page: m.Page})
+			out.Maintenance = append(out.Maintenance, model.IngressMaintenance{Job: row.job, Host: m.Host, Page: m.Page})
 		}
 		return true
 	})
 	for _, r := range s.StoppedRoutes() {
-		out.Routes = append(out.Routes, api.IngressRoute{Route: r.Route, Job: r.Job, Stopped: true})
+		out.Routes = append(out.Routes, model.IngressRoute{Route: r.Route, Job: r.Job, Stopped: true})
 	}
 	return out
 }
@@ -175,7 +176,7 @@ const (
 	maxNamespaceRouteBytes = 4 << 20
 )
 
-// routeBytes estimates how many bytes a job adds to the encoded api.Ingress.
+// routeBytes estimates how many bytes a job adds to the encoded model.Ingress.
 func routeBytes(j *api.Job) (n int) {
 	const overhead = len(`,"UDP":true,"Service":"","Job":""`)
 	for _, t := range j.Tasks {

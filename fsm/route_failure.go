@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // SetRouteFailures replaces the list of a job's failing routes. It ignores routes that aren't meant to serve, because
@@ -23,19 +24,19 @@ func (b *SetRouteFailures) apply(s *state, _ string) Result {
 	next := *old
 	next.failures = b.Failures
 	s.putJob(&next)
-	announce := func(t api.EventType, n api.NotifyEvent, route string, detail api.Reason) {
-		s.emit(api.Event{Type: t, Job: b.Job, Version: old.current().Version, Detail: detail})
-		s.queueLastEvent(api.Notification{Event: n, Route: route})
+	announce := func(t model.EventType, n api.NotifyEvent, route string, detail api.Reason) {
+		s.emit(model.Event{Type: t, Job: b.Job, Version: old.current().Version, Detail: detail})
+		s.queueLastEvent(model.Notification{Event: n, Route: route})
 	}
 	for _, f := range next.failures {
 		if !old.fails(f.Route) {
-			announce(api.EventRouteFailing, api.NotifyRouteFailing, f.Route,
+			announce(model.EventRouteFailing, api.NotifyRouteFailing, f.Route,
 				reason.RouteFailing.New(f.Route, string(f.Cause), f.Percent, f.Edge))
 		}
 	}
 	for _, f := range old.failures {
 		if !next.fails(f.Route) {
-			announce(api.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
+			announce(model.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
 				reason.RouteRecovered.New(f.Route))
 		}
 	}

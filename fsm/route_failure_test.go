@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestOnlyAuthorizedEdgesAreAsked(t *testing.T) {
@@ -51,7 +52,7 @@ func TestOnlyASiteThatIsDownEverywhereNeedsRepair(t *testing.T) {
 		c.nodes("n1")
 		c.ok(submitRouted("site", "a.test", "a.test/x"))
 		c.report(c.run("site", 1, "n1")[0], api.PhaseRunning,
-			func(s *api.AllocationStatus) { s.Health = api.HealthHealthy })
+			func(s *model.AllocationStatus) { s.Health = api.HealthHealthy })
 		c.ok(&SetRouteFailures{"site", failures})
 		c.ok(submitRouted("site", "a.test", "a.test/x", "b.test"))
 		equal(t, "repair", c.m.Snapshot().Deployment("site").Repair, len(failures) == 2)

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func TestIngressOnlyChangesWithRoutes(t *testing.T) {
@@ -90,10 +91,10 @@ func TestRouteHostBelongsToOneNamespace(t *testing.T) {
 func TestRouteTakenBeforeAutoRevert(t *testing.T) {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test"))
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("v2", autoRevert)
 	c.ok(submitRouted("blog", "a.test"))
-	d := c.judge(api.StepFail, "web[0] failed")
+	d := c.judge(model.StepFail, "web[0] failed")
 	equal(t, "status", d.Status, api.DeploymentFailed)
 	equal(t, "explained", reason.Has(d.Reason, reason.RevertRouteLost), true)
 }
@@ -203,7 +204,7 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			c.ok(together(submitRouted("web", "a.test"), submitRouted("blog", "b.test")))
-			c.judge(api.StepSucceed, "")
+			c.judge(model.StepSucceed, "")
 			stable := c.m.Snapshot().Job("web").Tasks[0]
 			update := restricted(submitRouted("web", "a.test", "a.test/x", "b.test/x", "c.test"), test.restrict)
 			task := update.Jobs[0].Tasks[0]
@@ -213,7 +214,7 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 			autoRevert(&task.Update)
 			c.ok(update)
 			equal(t, "during the deployment", c.restrictions(), test.restrict)
-			d := c.judge(api.StepFail, "web[0] failed")
+			d := c.judge(model.StepFail, "web[0] failed")
 			equal(t, "afterwards", c.restrictions(), test.want)
 			equal(t, "rolled back", c.m.Snapshot().Job("web").Tasks[0].Image == stable.Image, test.refusal == "")
 			equal(t, "explained", test.refusal == "" || reason.Has(d.Reason, test.refusal), true)
@@ -225,13 +226,13 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 func TestRollbackRestrictsAPathThatComesBack(t *testing.T) {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test", "a.test/api"))
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	stable := c.m.Snapshot().Job("web")
 	update := restricted(submitRouted("web", "a.test"), "a.test")
 	update.Jobs[0].Tasks[0].Image = "broken"
 	autoRevert(&update.Jobs[0].Tasks[0].Update)
 	c.ok(update)
 	equal(t, "a revert opens", strings.Join(update.Jobs[0].RestrictionsMissingIn(stable), " "), "a.test a.test/api")
-	c.judge(api.StepFail, "web[0] failed")
+	c.judge(model.StepFail, "web[0] failed")
 	equal(t, "after the rollback", c.restrictions(), "a.test a.test/api")
 }

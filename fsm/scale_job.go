@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // ScaleJob changes a task's instance count. Task may be empty if the job has only one task. Scaling does not create a
@@ -52,7 +53,7 @@ func (b *ScaleJob) apply(s *state, who string) Result {
 	scaled.Scaled = &api.Scaling{At: time.Unix(0, s.now).UTC(), By: userOf(who), What: what}
 	next := s.replaceVersion(row, 0, &scaled)
 	s.recount(next)
-	s.emit(api.Event{Type: api.EventScaled, Job: old.Name, Version: old.Version, By: s.by, Detail: what})
+	s.emit(model.Event{Type: model.EventScaled, Job: old.Name, Version: old.Version, By: s.by, Detail: what})
 	r.Registered = []RegisteredJob{{Name: old.Name, Version: old.Version, Changed: true,
 		Evaluation: s.evaluate(next, api.CauseScale, "", nil)}}
 	return r

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // secretJob returns a job that uses the secret db.
@@ -28,9 +29,9 @@ func secretStory(t failer) *cluster {
 	c.ok(&DeleteSecret{Name: "db"})
 	c.setSecret("good")
 	c.register(secretJob("web", api.JobService))
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.setSecret("bad")
-	c.judge(api.StepFail, "broken")
+	c.judge(model.StepFail, "broken")
 	c.ok(&RevertSecret{Name: "db"})
 	return c
 }
@@ -49,7 +50,7 @@ func TestSecretRotation(t *testing.T) {
 		c.register(j)
 	}
 	c.ok(&StopJob{Name: "off"})
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	equal(t, "the same value", c.setSecret("good")[0], RegisteredJob{Name: "db", Version: 1})
 
 	first := c.request("once", &SetSecret{Name: "db", Sealed: []byte("bad")}).Registered[0]
@@ -58,21 +59,21 @@ func TestSecretRotation(t *testing.T) {
 		equal(t, "version used by "+job, c.pinned(job), want)
 	}
 	equal(t, "the same file changes the job", c.register(web).Changed, false)
-	equal(t, "without auto_revert", c.judge(api.StepFail, "broken").Status, api.DeploymentReverted)
+	equal(t, "without auto_revert", c.judge(model.StepFail, "broken").Status, api.DeploymentReverted)
 	equal(t, "after the revert", c.pinned("web"), 1)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	equal(t, "the same file retries the bad value", c.register(web).Changed, false)
 	web.Tasks[0].Image = "newer"
 	c.register(web)
 	equal(t, "after an unrelated change", c.pinned("web"), 1)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	equal(t, "setting the value again changes the secret", c.setSecret("bad")[0].Changed, false)
 	equal(t, "setting the value again retries", c.pinned("web"), 2)
 
 	web.Tasks[0].Image = "other"
 	c.register(web)
 	c.setSecret("worse")
-	equal(t, "together with another change", c.judge(api.StepFail, "broken").Status, api.DeploymentFailed)
+	equal(t, "together with another change", c.judge(model.StepFail, "broken").Status, api.DeploymentFailed)
 }
 
 func TestSecretRetention(t *testing.T) {
@@ -97,14 +98,14 @@ func TestDeleteSecret(t *testing.T) {
 	c.register(secretJob("web", api.JobService))
 	inUse()
 	id := c.run("web", 1, "n1")[0]
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.deploy("without-secret")
-	c.judge(api.StepFail, "broken")
+	c.judge(model.StepFail, "broken")
 	inUse() // still used by the old instance
 	c.report(id, api.PhaseFailed)
 	c.deploy("another-try")
 	inUse() // still used by the version that the deployment could revert to
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	c.ok(&DeleteSecret{Name: "db"})
 	c.refused(api.CodeNotFound, &DeleteSecret{Name: "db"})
 	c.refusedSaying(api.CodeInvalid, "does not exist", &RevertJob{Name: "web", To: "1"})
@@ -115,9 +116,9 @@ func TestSecretDoesNotResumeRollout(t *testing.T) {
 	c := newCluster(t)
 	c.setSecret("wrong")
 	c.register(secretJob("web", api.JobService))
-	c.judge(api.StepFail, "wrong password")
+	c.judge(model.StepFail, "wrong password")
 	equal(t, "retries the first deployment", c.setSecret("right")[1].Changed, true)
-	c.judge(api.StepSucceed, "")
+	c.judge(model.StepSucceed, "")
 	bad := secretJob("web", api.JobService)
 	bad.Tasks[0].Image = "bad"
 	c.register(bad)

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // AllSlots is the ServiceTarget.Slot value that selects all of a task's instances.
@@ -126,13 +127,13 @@ func (s *Snapshot) CanaryVersion(job, task string) uint64 {
 }
 
 // IsCanary reports whether an instance is a canary that has not been promoted.
-func (s *Snapshot) IsCanary(row *api.AllocationRow) bool {
+func (s *Snapshot) IsCanary(row *model.AllocationRow) bool {
 	return row.Version == s.CanaryVersion(row.Job, row.Task)
 }
 
 // ServedTask returns the task that an instance serves traffic for. This is the instance's own task, unless the current
 // version of the job has renamed that task (see api.Job.RenamedIn).
-func (s *Snapshot) ServedTask(row *api.AllocationRow) string {
+func (s *Snapshot) ServedTask(row *model.AllocationRow) string {
 	j := s.jobs.get(row.Job)
 	if v := j.version(row.Version); v != nil {
 		if t := v.job.RenamedIn(j.current(), row.Task); t != nil {
@@ -146,7 +147,7 @@ func (s *Snapshot) ServedTask(row *api.AllocationRow) string {
 // take the new ones meanwhile. Pooled connections never close, so the wait would only prolong the outage.
 //
 // A task keeps its drain if it sets one, or if it has routes, whose connections close when their requests end.
-func (s *Snapshot) SkipsDrain(row *api.AllocationRow) bool {
+func (s *Snapshot) SkipsDrain(row *model.AllocationRow) bool {
 	if row.Desired != api.DesiredStop || row.Phase != api.PhaseRunning {
 		return false
 	}
@@ -165,7 +166,7 @@ func (s *Snapshot) SkipsDrain(row *api.AllocationRow) bool {
 			return false
 		}
 		o, _ := s.allocations.get(k.id)
-		last = !o.wanted() || o.health != api.HealthHealthy || o.routing == api.RoutingStandby
+		last = !o.wanted() || o.health != api.HealthHealthy || o.routing == model.RoutingStandby
 		return last
 	})
 	return last

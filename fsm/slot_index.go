@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // slotKey orders allocations by slot, oldest first. Jobs and tasks are sorted by handle, and handles differ between
@@ -92,7 +93,7 @@ func (t *allocationTables) representativeOf(p position) (a allocation) {
 }
 
 // Successor returns the live allocation that replaces the given one.
-func (s *Snapshot) Successor(of api.ID) (row api.AllocationRow, ok bool) {
+func (s *Snapshot) Successor(of api.ID) (row model.AllocationRow, ok bool) {
 	a, _ := s.allocations.get(of)
 	for _, other := range s.allocations.ofSlot(a.job, a.task, a.slot) {
 		if other.replaces == of && other.live() {
@@ -104,7 +105,7 @@ func (s *Snapshot) Successor(of api.ID) (row api.AllocationRow, ok bool) {
 
 // CurrentFirst is a comparison function that sorts a slot's current allocation first. The current allocation is not
 // always the newest. If a replacement fails, the original keeps running and may later be updated in place.
-func CurrentFirst(a, b api.AllocationRow) int {
+func CurrentFirst(a, b model.AllocationRow) int {
 	switch {
 	case a.Wanted() == b.Wanted():
 		return cmp.Or(cmp.Compare(b.Version, a.Version), cmp.Compare(b.ID, a.ID))

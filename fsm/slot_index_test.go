@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 func TestReplacementTakesSlot(t *testing.T) {
@@ -21,7 +22,7 @@ func TestReplacementTakesSlot(t *testing.T) {
 		p := c.plan("web", api.EvalComplete)
 		c.put(p, 0, "n2").Replaces = replaces
 		if stop {
-			p.Jobs[0].Stops = []api.Stop{{Allocation: old, Reason: "a newer version"}}
+			p.Jobs[0].Stops = []model.Stop{{Allocation: old, Reason: "a newer version"}}
 		}
 		return c.ok(&CommitPlan{Plan: p})
 	}
@@ -72,7 +73,7 @@ func TestRejectedReplacementCancelsStop(t *testing.T) {
 	c := newClusterWithOneOld(t, &old)
 	p := c.plan("web", api.EvalComplete)
 	c.put(p, 0, "n9").Replaces = old
-	p.Jobs[0].Stops = []api.Stop{{Allocation: old}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: old}}
 	equal(t, "accepted", c.ok(&CommitPlan{Plan: p}).Accepted, 0)
 	equal(t, "desired", c.desired(old), api.DesiredRun)
 	equal(t, "evaluation", c.status("web"), api.EvalPending)
@@ -110,7 +111,7 @@ func TestReplacementStartsFirst(t *testing.T) {
 	}
 	stop := func(t *testing.T, c *cluster, id api.ID) {
 		p := c.plan("web", api.EvalComplete)
-		p.Jobs[0].Stops = []api.Stop{{Allocation: id, Reason: "succeeded"}}
+		p.Jobs[0].Stops = []model.Stop{{Allocation: id, Reason: "succeeded"}}
 		c.ok(&CommitPlan{Plan: p})
 		row, _ := c.m.Snapshot().Row(id)
 		equal(t, "desired", row.Desired, api.DesiredStop)
@@ -152,8 +153,8 @@ func TestReplacementStartsFirst(t *testing.T) {
 }
 
 func TestCurrentFirst(t *testing.T) {
-	abandoned := api.AllocationRow{ID: 2, Version: 2, Desired: api.DesiredStop, Phase: api.PhaseComplete}
-	for name, current := range map[string]api.AllocationRow{
+	abandoned := model.AllocationRow{ID: 2, Version: 2, Desired: api.DesiredStop, Phase: api.PhaseComplete}
+	for name, current := range map[string]model.AllocationRow{
 		"survivor":                      {ID: 1, Version: 1, Phase: api.PhaseRunning},
 		"updated in place, then failed": {ID: 1, Version: 3, Phase: api.PhaseFailed},
 		"later attempt":                 {ID: 3, Version: 2, Phase: api.PhaseFailed},

@@ -1,6 +1,9 @@
 package fsm
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // Snapshot is a point-in-time view of the state. It is immutable and safe for concurrent use. Returned values are
 // shared and must be copied before being modified. A snapshot keeps old rows in memory, so do not hold on to it longer
@@ -24,7 +27,7 @@ func (s *Snapshot) Epoch() uint32 { return s.epoch }
 func (s *Snapshot) FSMVersion() uint16 { return s.fsmVersion }
 
 // Text returns the codec used to format and parse IDs.
-func (s *Snapshot) Text() api.IDText { return s.text }
+func (s *Snapshot) Text() model.IDText { return s.text }
 
 // Now returns the state machine's logical time in Unix nanoseconds: the highest timestamp of any applied command
 // since the last RewindClock.

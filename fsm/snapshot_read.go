@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // snapshotReader reads a snapshot and computes its digest.
@@ -203,7 +204,7 @@ func (s *state) restoreState(r *reader) {
 	}
 	r.json(&s.ancestry)
 	if s.clusterID != "" {
-		s.text = api.NewIDText(s.clusterID)
+		s.text = model.NewIDText(s.clusterID)
 	}
 }
 

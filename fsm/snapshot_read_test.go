@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func TestPersistAndRestore(t *testing.T) {
@@ -82,9 +83,9 @@ func TestPersistedBytesDoNotDependOnHandles(t *testing.T) {
 		p := c.plan("web", api.EvalComplete)
 		c.put(p, uint32(i), node, 9000)
 		c.ok(&CommitPlan{Plan: p})
-		c.report(c.live("web")[0], api.PhaseFailed, func(st *api.AllocationStatus) {
+		c.report(c.live("web")[0], api.PhaseFailed, func(st *model.AllocationStatus) {
 			st.Failure,
-				st.Port = api.FailurePortTaken, 9000
+				st.Port = model.FailurePortTaken, 9000
 			st.Message = reason.PortHolder.New("cube-1", "db")
 		})
 	}

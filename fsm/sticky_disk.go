@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // stickyDisk records which allocation has a slot's sticky disk. It outlives that allocation's row and its node, so that
@@ -16,7 +17,7 @@ type stickyDisk struct {
 	Job, Task string
 	Slot      uint32
 	Surplus   bool `json:",omitempty"` // the task's latest count other than 0 leaves the slot out
-	api.PreviousAllocation
+	model.PreviousAllocation
 }
 
 type stickyTables struct{ bySlot, byNode rowtree.Tree[stickyDisk] }
@@ -57,7 +58,7 @@ func (t *stickyTables) ofJob(job string) (disks []stickyDisk) {
 }
 
 func (t *stickyTables) on(node string) (disks []stickyDisk) {
-	t.byNode.Ascend(stickyDisk{PreviousAllocation: api.PreviousAllocation{Node: node}}, func(d stickyDisk) bool {
+	t.byNode.Ascend(stickyDisk{PreviousAllocation: model.PreviousAllocation{Node: node}}, func(d stickyDisk) bool {
 		if d.Node == node {
 			disks = append(disks, d)
 		}
@@ -67,10 +68,10 @@ func (t *stickyTables) on(node string) (disks []stickyDisk) {
 }
 
 // StickyDisk returns who has the sticky disk of an allocation's slot. It is zero if nobody has had one.
-func (s *Snapshot) StickyDisk(row *api.AllocationRow) api.PreviousAllocation {
+func (s *Snapshot) StickyDisk(row *model.AllocationRow) model.PreviousAllocation {
 	d, ok := s.sticky.bySlot.Get(stickyDisk{Job: row.Job, Task: row.Task, Slot: row.Slot})
 	if ok && d.Node != row.Node && s.jobs.get(row.Job).everyNode() {
-		return api.PreviousAllocation{} // Another node has had the slot's number before.
+		return model.PreviousAllocation{} // Another node has had the slot's number before.
 	}
 	return d.PreviousAllocation
 }
@@ -85,8 +86,8 @@ func (s *Snapshot) StickyDisksOn(node string) (ids []api.ID) {
 
 // WantedStickyDisks yields the disks on a node that running jobs would need on another one. For each, it yields the
 // allocation that has the disk, and the newest allocation of the slot.
-func (s *Snapshot) WantedStickyDisks(node string) iter.Seq2[api.ID, api.AllocationRow] {
-	return func(yield func(api.ID, api.AllocationRow) bool) {
+func (s *Snapshot) WantedStickyDisks(node string) iter.Seq2[api.ID, model.AllocationRow] {
+	return func(yield func(api.ID, model.AllocationRow) bool) {
 		for _, d := range s.sticky.on(node) {
 			j := s.jobs.get(d.Job)
 			t := j.current().Task(d.Task)
@@ -112,7 +113,7 @@ func (s *state) recordStickyDisk(a *allocation) {
 		return
 	}
 	n, _ := s.nodes.get(s.names[a.node])
-	key.PreviousAllocation = api.PreviousAllocation{Allocation: a.id, Node: n.id, NodeName: n.node.Name}
+	key.PreviousAllocation = model.PreviousAllocation{Allocation: a.id, Node: n.id, NodeName: n.node.Name}
 	key.Surplus = key.surplusIn(s.currentJob(key.Job))
 	s.sticky.put(key)
 }
@@ -169,7 +170,7 @@ func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDis
 		}
 		return !slices.ContainsFunc(s.allocations.ofSlot(j.handle, s.handles[d.Task], d.Slot), func(a allocation) bool {
 			// A successor gets the disk before anything else, so nothing else can have failed.
-			return a.id > d.Allocation && a.failure == api.FailureStart ||
+			return a.id > d.Allocation && a.failure == model.FailureStart ||
 				a.id == d.Allocation && reason.Has(s.messages(a.id).message, reason.DataRequired)
 		})
 	})

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // desiredState specifies whether an allocation should run, and how it should stop.
@@ -50,13 +51,13 @@ func (s *state) stillToStop(ids []api.ID) []api.ID {
 
 // stop sets an allocation's desired state to stop. It returns false if there was nothing to change. If the node is
 // down, no client can stop the allocation, so it is immediately marked as lost, which frees its slot.
-func (s *state) stop(j *job, stop api.Stop) bool {
+func (s *state) stop(j *job, stop model.Stop) bool {
 	old, ok := s.allocations.get(stop.Allocation)
 	if !ok || old.job != j.handle || !old.wanted() {
 		return false
 	}
 	text := s.messages(old.id)
-	text.reason = reason.Limit(stop.Reason, api.MaxStatusMessage)
+	text.reason = reason.Limit(stop.Reason, model.MaxStatusMessage)
 	s.setMessages(text)
 	a := old
 	a.desired = api.DesiredStop
@@ -120,7 +121,7 @@ func (s *state) stopJob(b *StopJob, who string) Result {
 	if stopped.SkipShutdownDelay {
 		s.skipDelayOfStopping(next)
 	}
-	s.emit(api.Event{Type: api.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
+	s.emit(model.Event{Type: model.EventStopped, Job: next.name, Version: stopped.Version, By: s.by})
 	s.cancelDeployment(b.Name, reason.JobStopped.New(), who)
 	s.stopReleases(b.Name, false)
 	r.Evaluation = s.evaluate(next, api.CauseStop, "", nil)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestStopAllocation(t *testing.T) {
@@ -42,7 +43,7 @@ func TestStopWithoutShutdownDelay(t *testing.T) {
 	stop := func(ids ...api.ID) {
 		p := c.plan("web", api.EvalComplete)
 		for _, id := range ids {
-			p.Jobs[0].Stops = append(p.Jobs[0].Stops, api.Stop{Allocation: id, Reason: "job stopped"})
+			p.Jobs[0].Stops = append(p.Jobs[0].Stops, model.Stop{Allocation: id, Reason: "job stopped"})
 		}
 		c.ok(&CommitPlan{Plan: p})
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Stopping a job can't be refused, so the routes beyond these sizes are left out instead. Jobs with a restricted
@@ -17,7 +18,7 @@ const (
 // StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job claims nothing,
 // so a route is left out if a running job, or one that was submitted later, has the same pattern or has taken the host
 // to another namespace. Nothing else ends a restriction.
-func (s *Snapshot) StoppedRoutes() (out []api.JobRoute) {
+func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	stopped := slices.DeleteFunc(s.routes.Items(), func(row routeRow) bool { return len(row.stopped) == 0 })
 	if len(stopped) == 0 {
 		return nil
@@ -26,7 +27,7 @@ func (s *Snapshot) StoppedRoutes() (out []api.JobRoute) {
 		return cmp.Compare(s.Job(b.job).SubmittedAt.UnixNano(), s.Job(a.job).SubmittedAt.UnixNano())
 	})
 	var claims api.RouteClaimSet
-	claim := func(r api.JobRoute) error { // without the TLS setting, which running jobs are free to change
+	claim := func(r model.JobRoute) error { // without the TLS setting, which running jobs are free to change
 		return claims.Add(api.RouteClaim{Job: r.Job, Name: r.Pattern(), Host: r.Host})
 	}
 	for r := range s.Routes() {

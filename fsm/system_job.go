@@ -3,6 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // updateSystemJobs maintains the set of jobs to evaluate when a node becomes available. Stopped jobs are excluded. So
@@ -37,7 +38,7 @@ func (s *state) nodeUnavailable() {
 
 // checkNodeSlot ensures that each slot in a system job is tied to a single node. All allocations in the slot must be on
 // the same node, and the task must have no other slot on that node.
-func (s *state) checkNodeSlot(j *job, task uint32, p *api.Placement) (why api.Reason) {
+func (s *state) checkNodeSlot(j *job, task uint32, p *model.Placement) (why api.Reason) {
 	node, _ := s.nodes.get(p.Node)
 	if id := s.allocations.newest(j.handle, task, p.Slot); id != 0 {
 		if a, _ := s.allocations.get(id); a.node != node.handle {

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // causes returns the causes of a job's evaluations, newest first.
@@ -111,7 +112,7 @@ func TestSystemJobSlotBelongsToNode(t *testing.T) {
 
 	// The same applies if the node does not have any live instances.
 	p = c.plan("logger", api.EvalComplete)
-	p.Jobs[0].Stops = []api.Stop{{Allocation: first}}
+	p.Jobs[0].Stops = []model.Stop{{Allocation: first}}
 	c.ok(&CommitPlan{Plan: p})
 	c.report(first, api.PhaseComplete)
 	rejected(1, "n1", "the node is already assigned slot 0 for this task")
@@ -219,7 +220,7 @@ func TestNodeWithAStickyDiskKeepsItsSlot(t *testing.T) {
 	c.register(j)
 	id := c.run("logger", 2, "n1", "n2")[0] // n2 never gets to make its disk.
 	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n1",
-		Statuses: []api.AllocationStatus{{ID: id, Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
+		Statuses: []model.AllocationStatus{{ID: id, Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
 
 	c.ok(&NodesDown{Nodes: []string{"n1", "n2"}})
 	c.wait(25 * time.Hour)

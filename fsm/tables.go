@@ -5,6 +5,7 @@ import (
 	"cube/fsm/deployment"
 	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // tables holds the replicated data and its indexes. Copying takes constant time because tree nodes are shared and
@@ -13,7 +14,7 @@ type tables struct {
 	index      uint64
 	now        int64 // highest timestamp of any command, in Unix nanoseconds
 	clusterID  string
-	text       api.IDText
+	text       model.IDText
 	fsmVersion uint16
 	ancestry   api.Ancestry // immutable once stored
 	epoch      uint32
@@ -49,7 +50,7 @@ type tables struct {
 	certificates  certificateTables
 	notifications notificationQueue
 
-	refusedUploads []api.RefusedUpload
+	refusedUploads []model.RefusedUpload
 }
 
 // tableSchema says how a part of tables is created, isolated from snapshots, persisted and restored.

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 // These tests find the tables by reflection, so they cover a new table or index without being told about it.
@@ -184,7 +185,7 @@ func otherTablesStory(t failer) *cluster {
 	queue.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/data", Sticky: true}
 	queue.Tasks[0].Update.Order, queue.Tasks[0].Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
 	c.register(queue)
-	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n2", Statuses: []api.AllocationStatus{
+	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n2", Statuses: []model.AllocationStatus{
 		{ID: c.run("queue", 1, "n2")[0], Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
 
 	c.register(testJob("web", api.JobService, 1))

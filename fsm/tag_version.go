@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // TagVersion adds or removes a tag on a job version. Version has the same format as RevertJob.To.
@@ -59,10 +60,10 @@ func (b *TagVersion) apply(s *state, _ string) Result {
 	r.Registered = []RegisteredJob{{Name: row.name, Version: version, Changed: b.Remove || had != to}}
 	switch {
 	case b.Remove:
-		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
+		s.emit(model.Event{Type: model.EventTagged, Job: row.name, Version: version, By: s.by,
 			Detail: reason.Untagged.New(version, b.Tag)})
 	case had != to:
-		s.emit(api.Event{Type: api.EventTagged, Job: row.name, Version: version, By: s.by,
+		s.emit(model.Event{Type: model.EventTagged, Job: row.name, Version: version, By: s.by,
 			Detail: reason.Tagged.New(version, b.Tag)})
 	}
 	return r

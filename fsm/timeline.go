@@ -1,13 +1,13 @@
 package fsm
 
-import "cube/api"
+import "cube/internal/lib/model"
 
 // Timeline returns the given job's timeline, oldest row first. The caller must not modify the rows.
-func (s *Snapshot) Timeline(job string) []*api.TimelineEntry { return s.timeline.Of(job) }
+func (s *Snapshot) Timeline(job string) []*model.TimelineEntry { return s.timeline.Of(job) }
 
 // persistTimeline writes the rows, ordered by job.
 func (t *tables) persistTimeline(k *snapshotWriter) {
-	t.timeline.Scan(func(number uint64, m *api.TimelineEntry) bool {
+	t.timeline.Scan(func(number uint64, m *model.TimelineEntry) bool {
 		k.Uvarint(number)
 		k.json(m)
 		return k.row()
@@ -15,7 +15,7 @@ func (t *tables) persistTimeline(k *snapshotWriter) {
 }
 
 func (s *state) restoreTimeline(r *reader) {
-	number, m := r.Uvarint(), &api.TimelineEntry{}
+	number, m := r.Uvarint(), &model.TimelineEntry{}
 	if r.json(m); r.Err == nil && (s.jobs.get(m.Job).current() == nil || !s.timeline.Load(number, m)) {
 		r.Fail("timeline entry %d for job %q is out of order or refers to an unknown job", number, m.Job)
 	}

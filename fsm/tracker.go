@@ -5,13 +5,14 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // tracker records how many times an instance was rescheduled before this allocation was placed. Most allocations have
 // no tracker.
 type tracker struct {
 	id api.ID
-	api.RescheduleTracker
+	model.RescheduleTracker
 }
 
 func newTrackers() rowtree.Dense[tracker] {
@@ -20,13 +21,13 @@ func newTrackers() rowtree.Dense[tracker] {
 
 // RescheduleHistory returns the history that the scheduler needs to replace a terminal allocation. It is empty if the
 // allocation does not exist.
-func (s *Snapshot) RescheduleHistory(id api.ID) api.RescheduleHistory {
+func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	last, ok := s.allocations.get(id)
 	if !ok {
-		return api.RescheduleHistory{}
+		return model.RescheduleHistory{}
 	}
 	row, _ := s.allocations.trackers.Get(tracker{id: id})
-	history := api.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt, EndedAt: last.modifiedAt}
+	history := model.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt, EndedAt: last.modifiedAt}
 	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
 		failed := a.phase == api.PhaseFailed && !a.failure.External() && a.desired == api.DesiredRun
 		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(history.FailedNodes, node) {
@@ -36,14 +37,14 @@ func (s *Snapshot) RescheduleHistory(id api.ID) api.RescheduleHistory {
 	return history
 }
 
-func (w *writer) rescheduleTracker(t api.RescheduleTracker) {
+func (w *writer) rescheduleTracker(t model.RescheduleTracker) {
 	w.Varint(t.Since)
 	w.Uvarint(uint64(t.Used))
 	w.Uvarint(uint64(t.Streak))
 }
 
-func (r *reader) rescheduleTracker() api.RescheduleTracker {
-	return api.RescheduleTracker{Since: r.Varint(), Used: r.Uvarint32(), Streak: r.Uvarint32()}
+func (r *reader) rescheduleTracker() model.RescheduleTracker {
+	return model.RescheduleTracker{Since: r.Varint(), Used: r.Uvarint32(), Streak: r.Uvarint32()}
 }
 
 func (t *allocationTables) persistTrackers(k *snapshotWriter) {
@@ -56,7 +57,7 @@ func (t *allocationTables) persistTrackers(k *snapshotWriter) {
 
 func (s *state) restoreTracker(r *reader) {
 	row := tracker{id: api.ID(r.Uvarint()), RescheduleTracker: r.rescheduleTracker()}
-	if _, ok := s.allocations.get(row.id); !ok || row.RescheduleTracker == (api.RescheduleTracker{}) {
+	if _, ok := s.allocations.get(row.id); !ok || row.RescheduleTracker == (model.RescheduleTracker{}) {
 		r.Fail("allocation %d does not exist or has an empty reschedule history", row.id)
 		return
 	}

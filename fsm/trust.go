@@ -5,11 +5,12 @@ import (
 
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // trustTables records which machines belong to the cluster. Stored rows are immutable.
 type trustTables struct {
-	root         *api.Trust // nil until the cluster is initialized
+	root         *model.Trust // nil until the cluster is initialized
 	members      rowtree.Dense[*api.MemberKey]
 	revoked      int // number of members with Revoked set
 	revokedNodes int // number of revoked members that are clients
@@ -51,7 +52,7 @@ func (t *trustTables) countRevoked(role api.Role, delta int) {
 }
 
 // Trust returns the cluster's root CA and gossip keys, or nil if the cluster is not initialized yet.
-func (s *Snapshot) Trust() *api.Trust { return s.trust.root }
+func (s *Snapshot) Trust() *model.Trust { return s.trust.root }
 
 // MemberKey returns the key of the server or client with the given ID, or nil if it was never a member.
 func (s *Snapshot) MemberKey(id string) *api.MemberKey { return s.trust.member(id) }
@@ -79,7 +80,7 @@ func (s *Snapshot) NodeInvitations() iter.Seq[*api.NodeInvitation] { return s.tr
 
 // trustRow is a row in a snapshot. Exactly one field is set.
 type trustRow struct {
-	Root        *api.Trust          `json:",omitempty"`
+	Root        *model.Trust        `json:",omitempty"`
 	Member      *api.MemberKey      `json:",omitempty"`
 	Invitation  *api.NodeInvitation `json:",omitempty"`
 	RestartLock *RestartLock        `json:",omitempty"`
@@ -117,7 +118,7 @@ func (t *trustTables) restore(r *reader) {
 
 // TrustState is the complete contents of the trust tables. It is set when a cluster is created or restored.
 type TrustState struct {
-	Trust       api.Trust
+	Trust       model.Trust
 	Members     []api.MemberKey
 	Invitations []api.NodeInvitation `json:",omitempty"`
 }
@@ -155,7 +156,7 @@ func (s *state) replaceTrust(t *TrustState) {
 
 // SetTrust replaces the root CA or the gossip keys. The version must be the current version plus one, so that
 // concurrent rotations can't overwrite each other.
-type SetTrust struct{ Trust api.Trust }
+type SetTrust struct{ Trust model.Trust }
 
 func (b *SetTrust) apply(s *state, _ string) Result {
 	if s.trust.root == nil || b.Trust.Version != s.trust.root.Version+1 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // SetUIHost sets or removes the web UI's host name.
@@ -11,7 +12,7 @@ type SetUIHost struct{ api.UIHost }
 
 func (b *SetUIHost) apply(s *state, _ string) Result {
 	for _, row := range s.routes.Items() {
-		if slices.ContainsFunc(row.routes, func(r api.JobRoute) bool { return r.Host == b.Host }) {
+		if slices.ContainsFunc(row.routes, func(r model.JobRoute) bool { return r.Host == b.Host }) {
 			return refused(s.index, api.Errorf(api.CodeConflict,
 				"job %q already has a route for %s. The web UI requires a dedicated host name", row.job, b.Host))
 		}

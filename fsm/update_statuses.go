@@ -3,6 +3,7 @@ package fsm
 import (
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -12,7 +13,7 @@ type UpdateStatuses struct{ Reports []NodeReport }
 // NodeReport contains the statuses of a node's allocations.
 type NodeReport struct {
 	Node     string
-	Statuses []api.AllocationStatus
+	Statuses []model.AllocationStatus
 }
 
 // apply applies the reported statuses. It ignores stale ones, since a report may be a duplicate, arrive late
@@ -42,18 +43,18 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 
 // outdated reports whether a status is stale or a duplicate. It also rejects PhaseLost, which only the state machine
 // can set.
-func outdated(a *allocation, st *api.AllocationStatus) bool {
+func outdated(a *allocation, st *model.AllocationStatus) bool {
 	return !a.live() || st.Seq <= a.seq || st.Phase >= api.PhaseLost ||
-		api.ProgressLess(st.Restarts, st.Phase, a.restarts, a.phase)
+		model.ProgressLess(st.Restarts, st.Phase, a.restarts, a.phase)
 }
 
-func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
+func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	a := old
 	a.seq = st.Seq
 	a.restarts = st.Restarts
 	a.phase = st.Phase
 	a.failure = st.Failure
-	a.health = api.HealthOf(st.Phase, st.Health)
+	a.health = model.HealthOf(st.Phase, st.Health)
 	a.routing = st.Routing
 	a.imageVolumes = st.ImageVolumes
 	a.exit = st.ExitCode
@@ -63,11 +64,11 @@ func (s *state) applyStatus(old allocation, st *api.AllocationStatus) {
 	a.reloading = a.reloading && st.ProvenVersion != uint64(a.version)
 	text := s.messages(a.id)
 	before := text.message
-	if message := reason.Limit(st.Message, api.MaxStatusMessage); message != text.message {
+	if message := reason.Limit(st.Message, model.MaxStatusMessage); message != text.message {
 		text.message = message
 		s.setMessages(text)
 	}
-	if st.Failure == api.FailurePortTaken && st.Port != 0 {
+	if st.Failure == model.FailurePortTaken && st.Port != 0 {
 		s.quarantinePort(a.node, st.Port, text.message)
 	}
 	j := s.jobs.get(s.names[a.job])
@@ -141,7 +142,7 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 	reports := wire.Slice[NodeReport](r.Count(2))
 	for i := range reports {
 		reports[i].Node = r.String()
-		statuses := wire.Slice[api.AllocationStatus](r.Count(statusSize))
+		statuses := wire.Slice[model.AllocationStatus](r.Count(statusSize))
 		last := api.ID(0)
 		for k := range statuses {
 			last += api.ID(r.Varint())
@@ -150,12 +151,12 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 		for k := range statuses {
 			st := &statuses[k]
 			st.Phase, st.Health = api.Phase(r.Uint8()), api.HealthStatus(r.Uint8())
-			st.Failure, st.Signal = api.Failure(r.Uint8()), r.Uint8()
+			st.Failure, st.Signal = model.Failure(r.Uint8()), r.Uint8()
 			st.Seq, st.Restarts = r.Uvarint(), r.Uvarint32()
 			st.ExitCode, st.Port = int32(r.Varint()), r.Uvarint16()
 			st.ProvenVersion = r.Uvarint()
-			st.Routing = api.RoutingState(r.Uint8())
-			st.ImageVolumes = api.ImageVolumeUse(r.Uint8())
+			st.Routing = model.RoutingState(r.Uint8())
+			st.ImageVolumes = model.ImageVolumeUse(r.Uint8())
 			st.HasDisk = r.Bool()
 		}
 		lastStart := int64(0)

@@ -6,32 +6,33 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func TestStatusOnlyMovesForward(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
-		status  api.AllocationStatus // the stored status has Seq 5 and is running after one restart
+		status  model.AllocationStatus // the stored status has Seq 5 and is running after one restart
 		phase   api.Phase
 		message api.Reason
 	}{
-		{"a newer message", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning, Message: "new"},
+		{"a newer message", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning, Message: "new"},
 			api.PhaseRunning, "new"},
-		{"the same again", api.AllocationStatus{Seq: 5, Restarts: 1, Phase: api.PhaseRunning, Message: "new"},
+		{"the same again", model.AllocationStatus{Seq: 5, Restarts: 1, Phase: api.PhaseRunning, Message: "new"},
 			api.PhaseRunning, "old"},
-		{"a late one", api.AllocationStatus{Seq: 4, Restarts: 1, Phase: api.PhaseComplete, Message: "new"},
+		{"a late one", model.AllocationStatus{Seq: 4, Restarts: 1, Phase: api.PhaseComplete, Message: "new"},
 			api.PhaseRunning, "old"},
-		{"a step back", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhasePreparing, Message: "new"},
+		{"a step back", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhasePreparing, Message: "new"},
 			api.PhaseRunning, "old"},
-		{"a restart back", api.AllocationStatus{Seq: 6, Phase: api.PhaseRunning, Message: "new"}, api.PhaseRunning,
+		{"a restart back", model.AllocationStatus{Seq: 6, Phase: api.PhaseRunning, Message: "new"}, api.PhaseRunning,
 			"old"},
-		{"the next restart", api.AllocationStatus{Seq: 6, Restarts: 2, Phase: api.PhasePreparing, Message: "new"},
+		{"the next restart", model.AllocationStatus{Seq: 6, Restarts: 2, Phase: api.PhasePreparing, Message: "new"},
 			api.PhasePreparing, "new"},
-		{"the end", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseFailed}, api.PhaseFailed, ""},
-		{"lost is not a client's word", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseLost},
+		{"the end", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseFailed}, api.PhaseFailed, ""},
+		{"lost is not a client's word", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseLost},
 			api.PhaseRunning, "old"},
-		{"no phase at all", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: 77}, api.PhaseRunning, "old"},
-		{"too long a message", api.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning,
+		{"no phase at all", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: 77}, api.PhaseRunning, "old"},
+		{"too long a message", model.AllocationStatus{Seq: 6, Restarts: 1, Phase: api.PhaseRunning,
 			Message: reason.Join(reason.FromText(strings.Repeat("é", 170)),
 				reason.FromText(strings.Repeat("é", 170)))},
 			api.PhaseRunning, reason.FromText(strings.Repeat("é", 170))},
@@ -41,13 +42,13 @@ func TestStatusOnlyMovesForward(t *testing.T) {
 			c.nodes("n1")
 			c.register(testJob("web", api.JobService, 1))
 			id := c.run("web", 1, "n1")[0]
-			c.report(id, api.PhaseRunning, func(st *api.AllocationStatus) {
+			c.report(id, api.PhaseRunning, func(st *model.AllocationStatus) {
 				st.Seq = 5
 				st.Restarts = 1
 				st.Message = "old"
 			})
 			tc.status.ID = id
-			c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{tc.status}}}})
+			c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n1", Statuses: []model.AllocationStatus{tc.status}}}})
 			st, _ := c.m.Snapshot().AllocationStatusOf(id)
 			equal(t, "phase", st.Phase, tc.phase)
 			equal(t, "message", st.Message, tc.message)
@@ -106,7 +107,7 @@ func TestTerminalStatusIsFinal(t *testing.T) {
 	c.register(testJob("web", api.JobService, 1))
 	id := c.run("web", 1, "n1")[0]
 	c.report(id, api.PhaseComplete)
-	c.report(id, api.PhaseRunning, func(st *api.AllocationStatus) { st.Restarts = 9 })
+	c.report(id, api.PhaseRunning, func(st *model.AllocationStatus) { st.Restarts = 9 })
 	equal(t, "phase", c.phase(id), api.PhaseComplete)
 	equal(t, "cause of the evaluation after a service ended", c.m.Snapshot().Open("web").Cause, api.CauseAllocEnded)
 	c.refused(api.CodeConflict, &StopAllocation{ID: id})
@@ -118,7 +119,7 @@ func TestReportsAboutOtherNodes(t *testing.T) {
 	c.nodes("n1", "n2")
 	c.register(testJob("web", api.JobService, 1))
 	id := c.run("web", 1, "n1")[0]
-	st := []api.AllocationStatus{{ID: id, Seq: 1, Phase: api.PhaseRunning}, {ID: 77, Seq: 1}}
+	st := []model.AllocationStatus{{ID: id, Seq: 1, Phase: api.PhaseRunning}, {ID: 77, Seq: 1}}
 	r := c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n2", Statuses: st}, {Node: "n9", Statuses: st[:1]},
 		{Node: "n1", Statuses: st}}})
 	equals(t, "unknown", r.Unknown, []api.ID{id, 77, id, 77})

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // VolumeKey names a node's volume. NodeID is empty for a shared volume, which has the same data on all nodes.
@@ -260,7 +261,7 @@ func (c *RecordOverdueBackup) apply(s *state, _ string) Result {
 }
 
 func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
-	s.queueNotification(api.Notification{Event: api.NotifyBackupFailed,
+	s.queueNotification(model.Notification{Event: api.NotifyBackupFailed,
 		Backup: &api.BackupError{To: to, Message: message, Volume: k.Volume,
 			Job: s.VolumeData(k.NodeID, k.Volume).Job}})
 }

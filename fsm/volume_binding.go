@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // volumeTables holds slot-to-volume bindings and volume moves. Rows outlive the jobs and nodes they refer to, so they
@@ -145,7 +146,7 @@ func (t *tables) checkSoleWriter(job *api.Job, task string, slot uint32, node st
 }
 
 // checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
-func (t *tables) checkLostVolumes(job *api.Job, p *api.Placement) api.Reason {
+func (t *tables) checkLostVolumes(job *api.Job, p *model.Placement) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		n, _ := t.nodes.get(p.Node)
 		if b, ok := t.volumes.of(job, p.Task, p.Slot, volume); ok && b.Lost(n.node) {
@@ -157,7 +158,7 @@ func (t *tables) checkLostVolumes(job *api.Job, p *api.Placement) api.Reason {
 
 // bind binds the placement's slot to its writable volumes. This must happen at placement time, because an instance
 // could write data and its node could go down before reporting that the instance has started.
-func (s *state) bind(job *api.Job, p *api.Placement) {
+func (s *state) bind(job *api.Job, p *model.Placement) {
 	for _, v := range job.Task(p.Task).Volumes {
 		if !v.Reads() && s.volumes.unbound(p.Node, v.Source) {
 			// This volume is being claimed, so wake any jobs that were waiting for it. They may now be able to use a
@@ -293,9 +294,9 @@ func (s *state) stopWithoutData(node string) {
 	for _, a := range s.liveAllocations(s.handles[node]) {
 		j := s.jobs.get(s.names[a.job])
 		version, task := j.version(uint64(a.version)).job, s.names[a.task]
-		stop := api.Stop{Allocation: a.id, Reason: cmp.Or(s.checkBindings(version, task, a.slot, node),
+		stop := model.Stop{Allocation: a.id, Reason: cmp.Or(s.checkBindings(version, task, a.slot, node),
 			s.checkSoleWriter(version, task, a.slot, node))}
-		if stop.Reason != "" && a.imageVolumes == api.ImageVolumesWritten {
+		if stop.Reason != "" && a.imageVolumes == model.ImageVolumesWritten {
 			stop.Reason = reason.Join(stop.Reason, reason.ImageDataLost.New())
 		}
 		if stop.Reason != "" && s.stop(j, stop) {
@@ -317,7 +318,7 @@ func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
 		alone := slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool {
 			return v.Shared && version.WritesAlone(version.Task(s.names[a.task]), v.Name)
 		})
-		stop := api.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
+		stop := model.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
 		if alone && !slices.Contains(running, a.id) && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
 			s.evaluate(j, api.CauseRestore, "", nil)

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // keptVolumeMoves is the number of volume moves to retain. Beyond this limit, the oldest finished move is deleted.
@@ -35,7 +36,7 @@ func (s *state) stopUsers(node, volume string, why api.Reason) {
 	var jobs []string
 	for _, a := range s.liveAllocations(n.handle) {
 		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == volume })
-		stop := api.Stop{Allocation: a.id, Reason: why}
+		stop := model.Stop{Allocation: a.id, Reason: why}
 		if uses && s.stop(s.jobs.get(s.names[a.job]), stop) {
 			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
 			jobs = append(jobs, s.names[a.job])
@@ -68,7 +69,7 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	}
 	switch c.Stage {
 	case api.MoveReverting:
-		m.Failure = reason.Limit(c.Failure, api.MaxStatusMessage)
+		m.Failure = reason.Limit(c.Failure, model.MaxStatusMessage)
 	case api.MoveStopping:
 		for _, node := range []string{m.From, m.To} {
 			s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestWatch(t *testing.T) {
@@ -23,7 +24,7 @@ func TestWatch(t *testing.T) {
 		{&SetEligibility{Node: "n2", Ineligible: true}, []WatchKey{{Table: TableNodes}, {Table: TableNodes, Key: "n2"}},
 			[]WatchKey{{Table: TableNodes, Key: "n1"}, {Table: TableRunnable}}},
 		{&UpdateStatuses{Reports: []NodeReport{{Node: "n1",
-			Statuses: []api.AllocationStatus{{ID: id, Seq: 1, Phase: api.PhaseRunning}}}}},
+			Statuses: []model.AllocationStatus{{ID: id, Seq: 1, Phase: api.PhaseRunning}}}}},
 			[]WatchKey{{Table: TableAllocations}, {Table: TableAllocations, ID: id},
 				{Table: TableNodeAllocations, Key: "n1"}, {Table: TableJobAllocations, Key: "web"}},
 			[]WatchKey{{Table: TableAllocations, ID: id + 1}, {Table: TableNodeAllocations, Key: "n2"},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -118,7 +119,7 @@ func churn(b *testing.B, batch int, memory *scheduler.Cache, edit func(*api.Job)
 			e := evals[placed%jobs]
 			for row := range w.Allocations(e.Job) { // end the instance from the previous round
 				if row.Live() {
-					w.Report(row.ID, api.PhaseLost, api.FailureNone)
+					w.Report(row.ID, api.PhaseLost, model.FailureNone)
 				}
 			}
 			some = append(some, e)
@@ -195,7 +196,7 @@ func BenchmarkRebalance(b *testing.B) {
 					Tasks: []*api.Task{t}}
 				w.PutJob(j)
 				for slot := range t.Count {
-					w.PutAllocation(api.AllocationRow{Job: j.Name, Task: t.Name, Slot: uint32(slot), Version: 1,
+					w.PutAllocation(model.AllocationRow{Job: j.Name, Task: t.Name, Slot: uint32(slot), Version: 1,
 						Node:    fmt.Sprintf("n%04d", (i*37+slot*13)%2500),
 						Desired: api.DesiredRun, Phase: api.PhaseRunning, Health: api.HealthHealthy, Held: t.Resources},
 						nil)

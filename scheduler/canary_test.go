@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -36,16 +37,16 @@ func TestDrainWithCanaries(t *testing.T) {
 					Drivers:   map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}})
 			}
 			place := func(slot, version int, node string, replaces api.ID) {
-				w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-					Placements: []api.Placement{{Task: "web", Slot: uint32(slot), Version: uint64(version), Node: node,
+				w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+					Placements: []model.Placement{{Task: "web", Slot: uint32(slot), Version: uint64(version), Node: node,
 						Replaces: replaces, Beside: replaces != 0}}}}})
 			}
 			act := func() {
 				for row := range w.Allocations("web") {
 					if row.Live() && row.Desired == api.DesiredStop {
-						w.Report(row.ID, api.PhaseComplete, api.FailureNone)
+						w.Report(row.ID, api.PhaseComplete, model.FailureNone)
 					} else if row.Live() {
-						w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+						w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 					}
 				}
 			}
@@ -63,7 +64,7 @@ func TestDrainWithCanaries(t *testing.T) {
 					place(slot, 1, c.holders, 0)
 				}
 			}
-			w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+			w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 				Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: c.count}}})
 			place(0, 2, c.canary, 1)
 			act()

@@ -1,6 +1,9 @@
 package scheduler
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // counts holds per-node instance counts for a task and its job.
 type counts struct {
@@ -28,7 +31,7 @@ func (c *counts) clear() {
 }
 
 // count computes the view's per-node instance counts for the task and its job, including instances placed by this plan.
-func (r *request) count(rows []api.AllocationRow, placed []api.Placement) {
+func (r *request) count(rows []model.AllocationRow, placed []model.Placement) {
 	c := &r.view.counts
 	c.clear()
 	for i := range rows {

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // wait describes why a task has to wait for its dependencies.
@@ -65,7 +66,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 		if why := c.neverReady(on); why != "" {
 			return wait{failed: true, reason: reason.DependencyFailed.New(on.Name, d.Condition, why)}
 		}
-		timeout := d.Deadline(c.job, c.state.Deployment(c.job.Name))
+		timeout := model.DependencyDeadline(d, c.job, c.state.Deployment(c.job.Name))
 		// If the task has started before, the timeout no longer applies.
 		if !timeout.IsZero() && c.placedSince(t, timeout.Add(-d.Timeout)) {
 			timeout = time.Time{}
@@ -94,14 +95,14 @@ func (c *reconciler) unmet(t *api.Task) wait {
 
 // placedSince reports whether an instance of the task's current version was placed after the given time.
 func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
-	return slices.ContainsFunc(c.rows, func(row api.AllocationRow) bool {
+	return slices.ContainsFunc(c.rows, func(row model.AllocationRow) bool {
 		return row.Task == t.Name && row.Version == c.job.Version && row.CreatedAt >= since.UnixNano()
 	})
 }
 
 // isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
 // is true if there is no previous instance, the task has changed, or the job was stopped in the meantime.
-func (c *reconciler) isFirstStart(r *request, last *api.AllocationRow) bool {
+func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
 	}
@@ -146,7 +147,7 @@ func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
 		}
 		if c.job.Type.Completes() && c.state.Completed(c.job.Name, t.Name, c.job.Version, rows[0].Slot) {
 			n++ // A completed slot counts as ready, even if a later attempt failed.
-		} else if slices.ContainsFunc(rows, func(row api.AllocationRow) bool {
+		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
 			return (row.Version == c.job.Version || c.unchanged(r, &row)) && !row.Disconnected &&
 				row.Phase == api.PhaseRunning &&
 				row.Desired == api.DesiredRun &&

@@ -6,12 +6,13 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // disconnected reports whether the instance should be treated as disconnected. An instance stays marked as disconnected
 // until its node has reconnected and reported its status. Once the node is back up, the mark is ignored if the instance
 // is outdated or being drained.
-func (c *reconciler) disconnected(row *api.AllocationRow) bool {
+func (c *reconciler) disconnected(row *model.AllocationRow) bool {
 	return row.Disconnected && (c.down(row) || row.Version == c.job.Version && c.evicting(row) == nil)
 }
 
@@ -33,7 +34,7 @@ func (c *reconciler) disconnectedSlot(r *request, number uint32, in occupants) s
 
 // stopDisconnected stops a disconnected instance once it should no longer be kept. If both instances in a slot are
 // disconnected, one of them is stopped.
-func (c *reconciler) stopDisconnected(r *request, h, successor *api.AllocationRow) {
+func (c *reconciler) stopDisconnected(r *request, h, successor *model.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
 	due := lostAt(node.Disconnection, r.task.Disconnect)
 	switch {
@@ -60,7 +61,7 @@ func lostAt(disconnection *api.Disconnection, d api.Disconnect) time.Time {
 
 // down reports whether the instance's node is down, or the instance was lost with the node's engine. Stopping such an
 // instance immediately marks it as lost.
-func (c *reconciler) down(row *api.AllocationRow) bool {
+func (c *reconciler) down(row *model.AllocationRow) bool {
 	if row.NodeOrdinal < 0 {
 		return false
 	}
@@ -96,7 +97,7 @@ func (c *reconciler) describeDisconnected(t *api.Task, slots []slot) api.Reason 
 
 // reconnected reports whether successor was placed as a temporary replacement while instance h was disconnected. If so,
 // one of the two instances is now redundant. It returns false if h is due to be replaced anyway.
-func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bool {
+func (c *reconciler) reconnected(r *request, h, successor *model.AllocationRow) bool {
 	return h.NodeOrdinal >= 0 &&
 		placedForDisconnection(c.view.nodes[h.NodeOrdinal].Disconnection, successor.CreatedAt) &&
 		r.task.Disconnect.Tolerated() &&
@@ -106,7 +107,7 @@ func (c *reconciler) reconnected(r *request, h, successor *api.AllocationRow) bo
 
 // reconnect stops either the original instance or its replacement after the original reconnects. The decision is
 // deferred until one of them is healthy or the deadline passes.
-func (c *reconciler) reconnect(r *request, h, successor *api.AllocationRow) {
+func (c *reconciler) reconnect(r *request, h, successor *model.AllocationRow) {
 	node := c.view.nodes[h.NodeOrdinal]
 	// An instance can answer again while its engine is still lost.
 	due := cmp.Or(node.Disconnection.Until, time.Unix(0, c.options.Now)).Add(r.task.Update.HealthyDeadline)
@@ -186,7 +187,7 @@ func placedForDisconnection(disconnection *api.Disconnection, placed int64) bool
 }
 
 // contender extracts the instance properties needed by chooseOne.
-func (c *reconciler) contender(row *api.AllocationRow) contender {
+func (c *reconciler) contender(row *model.AllocationRow) contender {
 	return contender{healthy: row.Health == api.HealthHealthy && !row.Disconnected, draining: c.evicting(row) != nil,
 		started: c.state.StartedAt(row.ID)}
 }

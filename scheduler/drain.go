@@ -6,10 +6,11 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // evicting returns the instance's node if a drain is evicting the instance, and nil otherwise.
-func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
+func (c *reconciler) evicting(row *model.AllocationRow) *api.Node {
 	if row == nil || row.NodeOrdinal < 0 || !c.view.nodes[row.NodeOrdinal].Evicts(c.job.Type) {
 		return nil
 	}
@@ -22,7 +23,7 @@ func (c *reconciler) evicting(row *api.AllocationRow) *api.Node {
 
 // leaving returns the instance in a slot that the drain must migrate, or nil. Outdated instances are normally left to
 // the rolling update. The drain only migrates them if the deployment is on hold and a previous version is available.
-func (c *reconciler) leaving(r *request, s *slot) *api.AllocationRow {
+func (c *reconciler) leaving(r *request, s *slot) *model.AllocationRow {
 	live := s.state == slotStarting || s.state == slotHealthy || s.state == slotOutdated
 	switch {
 	case !live || s.last == nil || !s.last.Live():
@@ -124,7 +125,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 // movedAtOldVersion reports whether the replacement was placed by a drain and runs the same outdated version as the
 // original instance. Normally, the rolling update moves outdated instances off draining nodes. While the deployment is
 // on hold, the update makes no progress, so the drain moves them itself.
-func (c *reconciler) movedAtOldVersion(r *request, holder, successor *api.AllocationRow) bool {
+func (c *reconciler) movedAtOldVersion(r *request, holder, successor *model.AllocationRow) bool {
 	return successor.Version == holder.Version && holder.Version != c.job.Version && c.evicting(holder) != nil &&
 		c.evicting(successor) == nil && !c.job.Type.EveryNode() &&
 		(c.state.Deployment(c.job.Name).OnHold(r.task.Name) || c.heldByRelease(r.task))
@@ -148,7 +149,7 @@ func (c *reconciler) reportHeldUpdate(r *request, slots []slot) {
 
 // cannotLeave records why an instance cannot be migrated yet. If the filters flag is set, the explanation also says why
 // the other nodes were rejected.
-func (c *reconciler) cannotLeave(r *request, s *slot, row *api.AllocationRow, why api.Reason, filters bool) {
+func (c *reconciler) cannotLeave(r *request, s *slot, row *model.AllocationRow, why api.Reason, filters bool) {
 	note := reason.CannotLeave.New(api.InstanceName(c.job.Name, r.task.Name, s.number),
 		c.view.nodes[row.NodeOrdinal].Name, why)
 	if e, fresh := c.addNote(r.task, note); fresh && filters {
@@ -248,7 +249,7 @@ func (c *reconciler) listOfStaying(t *api.Task, s *slot, p *drainProgress) *[]in
 
 // listOfLeaving classifies a slot that is being drained. It returns the list that the slot belongs in, or nil if the
 // slot's instance cannot move yet.
-func (p *drainProgress) listOfLeaving(s *slot, leaving *api.AllocationRow, order string) *[]int {
+func (p *drainProgress) listOfLeaving(s *slot, leaving *model.AllocationRow, order string) *[]int {
 	unhealthy := s.last.Health != api.HealthHealthy
 	switch {
 	case s.isUpdating() && unhealthy && leaving == s.beside && s.next == slotHealthy && order == api.OrderStartFirst:
@@ -278,7 +279,7 @@ func (s *slot) moveTimedOut() bool {
 }
 
 // healthyBy returns the health deadline for a migrated instance, in Unix nanoseconds.
-func (c *reconciler) healthyBy(t *api.Task, row *api.AllocationRow) int64 {
+func (c *reconciler) healthyBy(t *api.Task, row *model.AllocationRow) int64 {
 	_, deadline := t.MigrateTimes()
 	return row.CreatedAt + int64(deadline)
 }

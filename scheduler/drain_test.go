@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -39,15 +40,15 @@ func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 			if n == 0 {
 				node("n1", nil, true)
 				for slot := range uint32(2) {
-					w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-						Placements: []api.Placement{{Task: "web", Slot: slot, Version: 1, Node: "n1"}}}}})
-					w.Report(api.ID(slot+1), api.PhaseRunning, api.FailureNone)
+					w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+						Placements: []model.Placement{{Task: "web", Slot: slot, Version: 1, Node: "n1"}}}}})
+					w.Report(api.ID(slot+1), api.PhaseRunning, model.FailureNone)
 				}
 			}
 		}
-		w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: c.status})
+		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: c.status})
 		node("n1", &api.Drain{Stage: api.DrainMoving, By: "ada"}, false)
-		schedule := func() api.JobPlan {
+		schedule := func() model.JobPlan {
 			p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{})
 			w.Apply(p)
 			return p.Jobs[0]
@@ -64,9 +65,9 @@ func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 				then          func()
 			}{
 				{"is to leave", true, false, nil},
-				{"stops", false, false, func() { w.Report(old, api.PhaseComplete, api.FailureNone) }},
+				{"stops", false, false, func() { w.Report(old, api.PhaseComplete, model.FailureNone) }},
 				{"has stopped", false, true, nil},
-				{"starts", false, false, func() { w.Report(next, api.PhaseRunning, api.FailureNone) }},
+				{"starts", false, false, func() { w.Report(next, api.PhaseRunning, model.FailureNone) }},
 			}
 			if c.order == api.OrderStartFirst {
 				steps = []struct {
@@ -75,9 +76,9 @@ func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 					then          func()
 				}{
 					{"is to leave", false, true, nil},
-					{"starts elsewhere", false, false, func() { w.Report(next, api.PhaseRunning, api.FailureNone) }},
+					{"starts elsewhere", false, false, func() { w.Report(next, api.PhaseRunning, model.FailureNone) }},
 					{"is healthy elsewhere", true, slot == 0,
-						func() { w.Report(old, api.PhaseComplete, api.FailureNone) }},
+						func() { w.Report(old, api.PhaseComplete, model.FailureNone) }},
 				}
 				if slot == 1 {
 					steps = steps[1:]
@@ -131,20 +132,20 @@ func TestReplacementMatchesNewVersion(t *testing.T) {
 		}
 		version(1, "")
 		place := func(slot uint32, node string, replaces api.ID) {
-			w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-				Placements: []api.Placement{{Task: "web", Slot: slot, Version: 1, Node: node, Replaces: replaces,
+			w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+				Placements: []model.Placement{{Task: "web", Slot: slot, Version: 1, Node: node, Replaces: replaces,
 					Beside: replaces != 0}}}}})
 		}
 		place(0, "n1", 0)
 		place(1, "n3", 0)
 		place(0, "n2", 1)
 		for id := range api.ID(3) {
-			w.Report(id+1, api.PhaseRunning, api.FailureNone)
+			w.Report(id+1, api.PhaseRunning, model.FailureNone)
 		}
 		version(2, "n1")
-		w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: c.status})
+		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: c.status})
 		p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{}).Jobs[0]
-		if !slices.ContainsFunc(p.Stops, func(s api.Stop) bool { return s.Allocation == 1 }) ||
+		if !slices.ContainsFunc(p.Stops, func(s model.Stop) bool { return s.Allocation == 1 }) ||
 			p.Status == api.EvalFailed {
 			t.Errorf("%s, %v: %+v", c.status, c.drains, p)
 		}
@@ -176,19 +177,19 @@ func TestDrainOfUnhealthyInstanceWithCanary(t *testing.T) {
 		}
 		version(1, "web:1")
 		place := func(slot uint32, version uint64, node string, replaces api.ID) {
-			w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-				Placements: []api.Placement{{Task: "web", Slot: slot, Version: version, Node: node, Replaces: replaces,
+			w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+				Placements: []model.Placement{{Task: "web", Slot: slot, Version: version, Node: node, Replaces: replaces,
 					Beside: replaces != 0}}}}})
 		}
 		place(0, 1, "n1", 0)
 		place(1, 1, "n1", 0)
 		node("n2", nil)
 		version(2, "web:2")
-		w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 			Tasks: []api.DeploymentTask{{Task: "web", Desired: 2, Canaries: 1}}})
 		place(0, 2, "n2", 1)
 		for id := range api.ID(2) {
-			w.Report(id+1, api.PhaseRunning, api.FailureNone)
+			w.Report(id+1, api.PhaseRunning, model.FailureNone)
 		}
 		w.SetHealth(1, c.health)
 		node("n1", &api.Drain{Stage: api.DrainMoving, By: "ada"})
@@ -216,7 +217,7 @@ func TestDrainWithoutWorkingVersion(t *testing.T) {
 		w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: n, ModifyIndex: w.Index() + 1,
 			Tasks: []*api.Task{task}})
 	}
-	look := func() api.JobPlan {
+	look := func() model.JobPlan {
 		p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{})
 		w.Apply(p)
 		return p.Jobs[0]
@@ -224,11 +225,11 @@ func TestDrainWithoutWorkingVersion(t *testing.T) {
 	node("n1", nil)
 	version(1, "web:1")
 	look()
-	w.Report(1, api.PhaseRunning, api.FailureNone)
-	w.Report(2, api.PhaseFailed, api.FailureExit)
+	w.Report(1, api.PhaseRunning, model.FailureNone)
+	w.Report(2, api.PhaseFailed, model.FailureExit)
 	node("n2", nil)
 	version(2, "web:2")
-	w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentFailed})
+	w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentFailed})
 	node("n1", &api.Drain{Stage: api.DrainMoving, By: "ada"})
 
 	p := look()
@@ -236,7 +237,7 @@ func TestDrainWithoutWorkingVersion(t *testing.T) {
 		!strings.Contains(wording.Reason(p.Message), "draining n1: web[0] will move when the update continues") {
 		t.Errorf("want web[1] in version 2 and web[0] waiting, got %+v", p)
 	}
-	w.Report(3, api.PhaseRunning, api.FailureNone)
+	w.Report(3, api.PhaseRunning, model.FailureNone)
 	w.SetHealth(3, api.HealthHealthy)
 	if p := look(); len(p.Stops) != 1 || p.Stops[0].Allocation != 1 {
 		t.Errorf("want web[0] stopped, got %+v", p)
@@ -257,15 +258,15 @@ func TestDrainKeepsCanaryOfUnhealthyInstance(t *testing.T) {
 		task.Update.Canary = 1
 		w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: version, ModifyIndex: w.Index() + 1,
 			Tasks: []*api.Task{task}})
-		w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web", Placements: []api.Placement{
+		w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web", Placements: []model.Placement{
 			{Task: "web", Version: version, Node: name, Replaces: api.ID(i), Beside: i > 0}}}}})
-		w.Report(api.ID(i+1), api.PhaseRunning, api.FailureNone)
+		w.Report(api.ID(i+1), api.PhaseRunning, model.FailureNone)
 		node.Drain, node.Ineligible = drain, drain != nil
 		w.PutNode(&node)
 	}
-	w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+	w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 		Tasks: []api.DeploymentTask{{Task: "web", Desired: 1, Canaries: 1}}})
-	schedule := func(old api.HealthStatus) api.JobPlan {
+	schedule := func(old api.HealthStatus) model.JobPlan {
 		w.SetHealth(1, old)
 		return scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{}).Jobs[0]
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // turnSize is the fraction of the cluster by which a namespace may overtake the next one before its turn ends. Each
@@ -31,7 +32,7 @@ func (a amounts) add(r api.Resources) {
 	a[resource{name: "disk"}] += r.Disk
 }
 
-func amountsOf(r api.Reserved) amounts {
+func amountsOf(r model.Reserved) amounts {
 	a := amounts{}
 	a.add(r.Resources)
 	for kind, n := range r.Devices {
@@ -84,7 +85,7 @@ type fairShares struct {
 }
 
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
-func takeTurns(s State, ordered []*api.Evaluation, usage func(string) api.Reserved) (f fairShares) {
+func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Reserved) (f fairShares) {
 	if usage == nil || !slices.ContainsFunc(ordered, func(e *api.Evaluation) bool {
 		return api.NamespaceOf(e.Job) != api.NamespaceOf(ordered[0].Job)
 	}) {

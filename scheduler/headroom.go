@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Headroom checks whether instances are guaranteed to fit, without running the scheduler. It is valid only for the
@@ -176,7 +177,7 @@ func (r *Headroom) task(w *Demand) *taskRoom {
 	t := &taskRoom{request: q, nodes: newBitmap(len(r.view.nodes)), devices: len(w.Task.Devices) > 0,
 		static: slices.ContainsFunc(w.Task.Ports, func(p api.Port) bool { return p.Static != 0 })}
 	if q.distinct {
-		var rows []api.AllocationRow
+		var rows []model.AllocationRow
 		for row := range r.view.state.JobRows(w.Job.Name) {
 			rows = append(rows, row)
 		}

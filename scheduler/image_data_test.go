@@ -4,20 +4,21 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
 
 func TestImageDataIsNeitherPreemptedNorRebalanced(t *testing.T) {
-	for use, movable := range map[api.ImageVolumeUse]int{
-		api.ImageVolumesUnused: 1, api.ImageVolumesUnchecked: 0, api.ImageVolumesWritten: 0,
+	for use, movable := range map[model.ImageVolumeUse]int{
+		model.ImageVolumesUnused: 1, model.ImageVolumesUnchecked: 0, model.ImageVolumesWritten: 0,
 	} {
 		w, task := &schedtest.World{}, api.DefaultTask("web")
 		w.PutNode(&api.Node{ID: "n1", Name: "n1", Status: api.NodeReady, Resources: task.Reserved(),
 			Drivers: map[string]api.DriverInfo{task.Driver: {Detected: true, Healthy: true}}})
 		w.PutJob(&api.Job{Name: "low", Type: api.JobService, Priority: 10, Version: 1, Tasks: []*api.Task{task}})
 		w.PutJob(&api.Job{Name: "high", Type: api.JobService, Priority: 90, Version: 1, Tasks: []*api.Task{task}})
-		w.PutAllocation(api.AllocationRow{Job: "low", Task: "web", Version: 1, Node: "n1", Held: task.Reserved(),
+		w.PutAllocation(model.AllocationRow{Job: "low", Task: "web", Version: 1, Node: "n1", Held: task.Reserved(),
 			Phase: api.PhaseRunning, Health: api.HealthHealthy, ImageVolumes: use}, nil)
 		o := scheduler.Options{Algorithm: api.AlgorithmBinpack, Preempt: []api.JobType{api.JobService}}
 		plan := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "high"}}, o)

@@ -6,18 +6,19 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // oneOff reconciles a one-off job. It gets a single allocation, which is not replaced however it ends.
 func (c *reconciler) oneOff() {
 	t := c.job.Tasks[0]
-	giveUp := c.job.SubmittedAt.Add(api.ConsolePlacementTimeout)
+	giveUp := c.job.SubmittedAt.Add(model.ConsolePlacementTimeout)
 	switch {
 	case len(c.rows) > 0:
 		c.stopUnwanted()
 		c.stopSurplus(newRequest(c.view, c.job, t))
 	case c.job.IsConsole() && giveUp.UnixNano() <= c.options.Now:
-		c.report(reason.ConsoleNotPlaced.New(api.ConsolePlacementTimeout))
+		c.report(reason.ConsoleNotPlaced.New(model.ConsolePlacementTimeout))
 	default:
 		c.task(t)
 		if c.job.IsConsole() && len(c.result.Placements) == 0 {
@@ -65,7 +66,7 @@ func (c *reconciler) stopForBorrowers(t *api.Task, borrowers []*api.Job) {
 }
 
 // fitsInPlaceOf reports whether a one-off job could be placed once the instance has stopped.
-func (c *reconciler) fitsInPlaceOf(j *api.Job, row *api.AllocationRow) bool {
+func (c *reconciler) fitsInPlaceOf(j *api.Job, row *model.AllocationRow) bool {
 	r := newRequest(c.view, j, j.Tasks[0])
 	quota := quotaWithout(c.quota, row)
 	return quota.Fits(r.task.Reserved()) && r.forSlot(0).canReplace(row)

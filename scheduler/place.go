@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
@@ -135,9 +136,9 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 }
 
 // put adds a placement to the plan and returns the placement. The plan must not be full.
-func (c *reconciler) put(r *request, s *slot, node int, given grant) *api.Placement {
+func (c *reconciler) put(r *request, s *slot, node int, given grant) *model.Placement {
 	c.takeBudget()
-	p := api.Placement{Task: r.task.Name, Slot: s.number, Version: r.job.Version, Node: c.view.nodes[node].ID,
+	p := model.Placement{Task: r.task.Name, Slot: s.number, Version: r.job.Version, Node: c.view.nodes[node].ID,
 		Held: r.task.Reserved(), Ports: given.ports, Devices: given.devices}
 	if s.last != nil {
 		p.Replaces = s.last.ID

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 type nodePort struct{ node, port int }
@@ -21,7 +22,7 @@ func (r *request) requirePort(port int) {
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
 				if holder := r.view.state.PortHolder(node, port); holder != "" {
 					if _, job, ok := reason.PortHolder.Parse(holder); !ok ||
-						api.NameSeenBy(r.job.Name, job) == api.HiddenName {
+						model.NameSeenBy(r.job.Name, job) == model.HiddenName {
 						holder = reason.PortHeld.New()
 					}
 					return reason.PortRetry.New(holder, wait)

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -29,11 +30,11 @@ func portWorld(count, ports, free int) *schedtest.World {
 	for port := api.MinDynamicPort; port <= api.MaxDynamicPort-free; port++ {
 		held = append(held, api.PortBinding{Host: port, To: port})
 	}
-	w.PutAllocation(api.AllocationRow{Job: "hog", Task: "hog", Node: "n1"}, held)
+	w.PutAllocation(model.AllocationRow{Job: "hog", Task: "hog", Node: "n1"}, held)
 	return w
 }
 
-func scheduleWeb(w *schedtest.World) api.JobPlan {
+func scheduleWeb(w *schedtest.World) model.JobPlan {
 	p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web"}}, scheduler.Options{})
 	w.Apply(p)
 	return p.Jobs[0]
@@ -73,7 +74,7 @@ func TestDynamicPortsRotate(t *testing.T) {
 		}
 		seen[port] = true
 		for row := range w.Allocations("web") {
-			w.Report(row.ID, api.PhaseLost, api.FailureNone)
+			w.Report(row.ID, api.PhaseLost, model.FailureNone)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/scheduler/preempt"
 )
 
@@ -40,10 +41,10 @@ func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[
 			if !c.takeBudget() {
 				return
 			}
-			c.result.Preemptions = append(c.result.Preemptions, api.Preemption{Allocation: i.ID, Job: i.Job,
-				Reason: reason.Preempted.New(api.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
+			c.result.Preemptions = append(c.result.Preemptions, model.Preemption{Allocation: i.ID, Job: i.Job,
+				Reason: reason.Preempted.New(model.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
 					i.Priority)})
-			victims = append(victims, api.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
+			victims = append(victims, model.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
 		}
 	}
 	if reserved == 0 {

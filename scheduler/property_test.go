@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -114,7 +115,7 @@ func drawTask(t *rapid.T, name string) *api.Task {
 func (h *history) happen(t *rapid.T) {
 	w := h.world
 	name := rapid.SampledFrom(jobNames).Draw(t, "job")
-	var live []api.AllocationRow
+	var live []model.AllocationRow
 	for _, n := range jobNames {
 		for row := range w.Allocations(n) {
 			if row.Live() {
@@ -155,9 +156,9 @@ func (h *history) happen(t *rapid.T) {
 			if phase == api.PhaseComplete && row.Desired == api.DesiredRun && row.Job != "sum" {
 				phase = api.PhaseFailed // a service that exits counts as failed
 			}
-			failure := api.FailureNone
+			failure := model.FailureNone
 			if phase == api.PhaseFailed && rapid.Bool().Draw(t, "bind") {
-				failure = api.FailurePortTaken
+				failure = model.FailurePortTaken
 			}
 			w.Report(row.ID, phase, failure)
 			if rapid.IntRange(0, 3).Draw(t, "ill") == 0 {
@@ -216,7 +217,7 @@ func (h *history) loseInstances(node string) {
 	for _, name := range jobNames {
 		for _, row := range slices.Collect(h.world.Allocations(name)) {
 			if row.Node == node {
-				h.world.Report(row.ID, api.PhaseLost, api.FailureNone)
+				h.world.Report(row.ID, api.PhaseLost, model.FailureNone)
 			}
 		}
 	}
@@ -275,13 +276,13 @@ func (h *history) schedule(t *rapid.T) {
 
 // checkRetry checks the replacement of a failed instance. It must respect the delay and the maximum number of attempts,
 // and must count as another attempt.
-func (h *history) checkRetry(t *rapid.T, name string, p api.Placement) {
+func (h *history) checkRetry(t *rapid.T, name string, p model.Placement) {
 	last, _, ok := h.world.Allocation(p.Replaces)
 	if !ok || last.Version != p.Version || last.Live() {
 		return
 	}
 	job, past := h.world.Job(name), h.world.RescheduleHistory(last.ID)
-	failed := last.Phase == api.PhaseFailed && last.Failure != api.FailurePortTaken && last.Desired == api.DesiredRun
+	failed := last.Phase == api.PhaseFailed && last.Failure != model.FailurePortTaken && last.Desired == api.DesiredRun
 	switch {
 	case !failed && last.Desired == api.DesiredRun && p.Tracker != past.Tracker:
 		t.Fatalf("%s[%d] did not fail, but its attempts change from %+v to %+v", p.Task, p.Slot, past.Tracker,
@@ -297,7 +298,7 @@ func (h *history) checkRetry(t *rapid.T, name string, p api.Placement) {
 }
 
 // checkOverlap checks that a replacement only starts alongside a live instance if the task's order allows it.
-func (h *history) checkOverlap(t *rapid.T, name string, p api.Placement) {
+func (h *history) checkOverlap(t *rapid.T, name string, p model.Placement) {
 	last, _, ok := h.world.Allocation(p.Replaces)
 	if !ok || !last.Live() {
 		return
@@ -313,12 +314,12 @@ func (h *history) checkOverlap(t *rapid.T, name string, p api.Placement) {
 	}
 }
 
-func text(p *api.Plan) string {
+func text(p *model.Plan) string {
 	b, _ := json.MarshalIndent(p, "", " ")
 	return string(b)
 }
 
-func (h *history) checkNode(t *rapid.T, job string, p api.Placement) {
+func (h *history) checkNode(t *rapid.T, job string, p model.Placement) {
 	task := h.world.Job(job).Task(p.Task)
 	for n := range h.world.Nodes() {
 		if n.ID == p.Node && suits(n, task) {
@@ -401,7 +402,7 @@ func (h *history) checkWorld(t *rapid.T) {
 		port int
 	}
 	ports := map[place]api.ID{}
-	slots := map[string][]api.AllocationRow{}
+	slots := map[string][]model.AllocationRow{}
 	held := map[string]api.Resources{}
 	devices := map[string]int{}
 	for _, name := range jobNames {
@@ -437,7 +438,7 @@ func (h *history) checkWorld(t *rapid.T) {
 }
 
 // checkExplained checks that every missing instance has a correct explanation.
-func (h *history) checkExplained(t *rapid.T, j api.JobPlan) {
+func (h *history) checkExplained(t *rapid.T, j model.JobPlan) {
 	job := h.world.Job(j.Job)
 	if job == nil || job.Stopped {
 		return
@@ -485,7 +486,7 @@ func (h *history) checkExplained(t *rapid.T, j api.JobPlan) {
 // emptySlots counts the slots without an instance. vacant reports whether one of them could be filled now.
 func (h *history) emptySlots(job *api.Job, task *api.Task) (empty int, vacant bool) {
 	for slot := range task.Count {
-		newest, live := api.AllocationRow{}, false
+		newest, live := model.AllocationRow{}, false
 		for row := range h.world.Allocations(job.Name) {
 			if row.Task == task.Name && int(row.Slot) == slot {
 				newest, live = row, live || row.Live()
@@ -495,11 +496,11 @@ func (h *history) emptySlots(job *api.Job, task *api.Task) (empty int, vacant bo
 			continue
 		}
 		empty++
-		waits := newest.Phase == api.PhaseFailed && newest.Failure != api.FailurePortTaken &&
+		waits := newest.Phase == api.PhaseFailed && newest.Failure != model.FailurePortTaken &&
 			newest.Version == job.Version &&
 			newest.Desired == api.DesiredRun
 		if past := h.world.RescheduleHistory(newest.ID); waits && (job.Type != api.JobBatch || past.Tracker.Used == 0) {
-			_, due, _ := api.DefaultReschedule(job.Type).Next(past)
+			_, due, _ := model.NextReschedule(api.DefaultReschedule(job.Type), past)
 			waits = h.world.Now() < due
 		}
 		vacant = vacant || !waits
@@ -535,7 +536,7 @@ func TestInsertionOrderIsIrrelevant(t *testing.T) {
 		job := &api.Job{Name: "web", Type: api.JobService, Version: 1,
 			Scheduler: rapid.SampledFrom(api.Algorithms()).Draw(t, "scheduler"),
 			Tasks:     []*api.Task{drawTask(t, "one"), drawTask(t, "two")}}
-		plan := func(nodes []*api.Node) *api.Plan {
+		plan := func(nodes []*api.Node) *model.Plan {
 			w := &schedtest.World{}
 			for _, n := range nodes {
 				w.PutNode(n)

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // quotaOf returns a namespace's quota. The usage accounts for the jobs already processed in this batch.
@@ -49,7 +50,7 @@ func (c *reconciler) quotaAfterStops(r *request, slots []slot) api.QuotaStatus {
 }
 
 // quotaWithout returns q with the given instance's usage subtracted.
-func quotaWithout(q api.QuotaStatus, old *api.AllocationRow) api.QuotaStatus {
+func quotaWithout(q api.QuotaStatus, old *model.AllocationRow) api.QuotaStatus {
 	q.Used = q.Used.AddInstances(-1, old.Held)
 	return q
 }
@@ -91,7 +92,7 @@ func (c *reconciler) reclaimQuota(r *request) {
 	if len(holders) == 0 || slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon) {
 		return
 	}
-	var rows []*api.AllocationRow
+	var rows []*model.AllocationRow
 	for node := range c.view.nodes {
 		rows = append(rows, holders[node]...)
 	}

@@ -3,7 +3,7 @@ package scheduler
 import (
 	"slices"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // ranking is a heap of the nodes that can run an instance of a task, with the best node at the top. A placement only
@@ -56,7 +56,7 @@ func better(a, b candidate) bool {
 }
 
 // newRanking ranks the nodes for r, whose counts must be up to date. rows holds the job's allocation rows.
-func newRanking(r *request, score scoring, rows []api.AllocationRow) *ranking {
+func newRanking(r *request, score scoring, rows []model.AllocationRow) *ranking {
 	k := &ranking{request: r, score: score, spreads: newSpreadTables(r, rows)}
 	k.before = k.betterGroup
 	return k

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler/schedtest"
 )
 
@@ -132,7 +133,7 @@ func useSome(t *rapid.T, w *schedtest.World) {
 		for _, g := range n.Devices {
 			for _, id := range g.IDs {
 				if share := rapid.IntRange(-500, api.WholeDevice).Draw(t, "in use"); share > 0 {
-					w.PutAllocation(api.AllocationRow{Job: "old", Task: "old", Node: n.ID, Desired: api.DesiredRun,
+					w.PutAllocation(model.AllocationRow{Job: "old", Task: "old", Node: n.ID, Desired: api.DesiredRun,
 						Phase: api.PhaseRunning,
 						Held:  api.Resources{CPU: int64(share), Memory: int64(share)}}, nil,
 						api.DeviceClaim{Type: g.Type, ID: id, Share: share})

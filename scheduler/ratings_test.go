@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler/schedtest"
 )
 
@@ -84,9 +85,9 @@ func drawShapes(t *rapid.T, devices bool) (shapes []*api.Task) {
 }
 
 // drawRows draws instances of the job on some of the nodes.
-func drawRows(t *rapid.T, task *api.Task, nodes int) (rows []api.AllocationRow) {
+func drawRows(t *rapid.T, task *api.Task, nodes int) (rows []model.AllocationRow) {
 	for i := range rapid.IntRange(0, 3).Draw(t, "rows") {
-		rows = append(rows, api.AllocationRow{ID: api.ID(i + 1),
+		rows = append(rows, model.AllocationRow{ID: api.ID(i + 1),
 			Task:        rapid.SampledFrom([]string{task.Name, "other"}).Draw(t, "of"),
 			NodeOrdinal: rapid.IntRange(-1, nodes-1).Draw(t, "on"), Phase: api.PhaseRunning,
 			Desired: rapid.SampledFrom([]api.Desired{api.DesiredRun, api.DesiredStop}).Draw(t, "desired")})
@@ -111,13 +112,13 @@ func drawChanged(t *rapid.T, w *schedtest.World) *api.Node {
 		n.Ineligible = !n.Ineligible
 	case 2: // the free resources stay the same, but the used fraction changes
 		n.Resources.CPU += 500
-		w.PutAllocation(api.AllocationRow{Job: "old", Task: "old", Node: n.ID, Held: api.Resources{CPU: 500}}, nil)
+		w.PutAllocation(model.AllocationRow{Job: "old", Task: "old", Node: n.ID, Held: api.Resources{CPU: 500}}, nil)
 	}
 	return &n
 }
 
 // sameChoices places a few instances in two views of the same state, and checks that both choose the same nodes.
-func sameChoices(t *rapid.T, job *api.Job, o Options, rows []api.AllocationRow, fast, slow *view) {
+func sameChoices(t *rapid.T, job *api.Job, o Options, rows []model.AllocationRow, fast, slow *view) {
 	ranked := func(v *view) (*reconciler, *request) {
 		c := &reconciler{batch: &batch{state: v.state, options: o, view: v}, job: job, rows: rows}
 		r := newRequest(v, job, job.Tasks[0])

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // rebalance advances the task's moves in the current rebalance. It places replacements on the target nodes and reports
@@ -43,7 +44,7 @@ func (c *reconciler) rebalance(r *request, slots []slot) {
 }
 
 // moveOf returns the given instance's unfinished move in the current rebalance, or nil if there is none.
-func (c *reconciler) moveOf(id api.ID) *api.Move {
+func (c *reconciler) moveOf(id api.ID) *model.Move {
 	if r := c.state.Rebalancing(); r != nil {
 		for i := range r.Moves {
 			if m := &r.Moves[i]; m.Allocation == id && m.InProgress() {

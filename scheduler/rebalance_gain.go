@@ -4,11 +4,12 @@ import (
 	"cmp"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // rows returns the job's allocations with the planned moves applied.
-func (t *movableTask) rows() []api.AllocationRow {
-	out := make([]api.AllocationRow, len(*t.instances))
+func (t *movableTask) rows() []model.AllocationRow {
+	out := make([]model.AllocationRow, len(*t.instances))
 	for i, s := range *t.instances {
 		out[i] = *s.row
 		out[i].NodeOrdinal = s.node

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Cluster extends State with the ability to list all jobs.
@@ -20,7 +21,7 @@ type Cluster interface {
 
 // Relocation is a proposed move of an instance to another node.
 type Relocation struct {
-	Row  api.AllocationRow
+	Row  model.AllocationRow
 	To   int        // ordinal of the target node
 	Gain float64    // score improvement in points (1 point = 0.01)
 	Why  api.Reason // breakdown of the gain
@@ -110,7 +111,7 @@ type movableTask struct {
 
 // location tracks which node an instance is on, given the moves planned so far.
 type location struct {
-	row   *api.AllocationRow
+	row   *model.AllocationRow
 	node  int
 	moved bool
 }
@@ -205,7 +206,7 @@ func (h *search) addJob(job *api.Job) {
 	if job.Stopped {
 		return
 	}
-	var rows []api.AllocationRow
+	var rows []model.AllocationRow
 	for row := range h.state.JobRows(job.Name) {
 		if row.Wanted() {
 			rows = append(rows, row)
@@ -240,7 +241,7 @@ func (h *search) addJob(job *api.Job) {
 
 // unsettled returns the reason the job cannot be rebalanced, or "" if it can. rows holds the instances that should be
 // running.
-func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
+func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason {
 	switch {
 	case job.Type != api.JobService:
 		return reason.TypeNotMoved.New(string(job.Type))
@@ -267,7 +268,7 @@ func (h *search) unsettled(job *api.Job, rows []api.AllocationRow) api.Reason {
 }
 
 // pinned returns the reason the instance cannot be moved, or "" if it can.
-func (h *search) pinned(t *api.Task, row *api.AllocationRow) api.Reason {
+func (h *search) pinned(t *api.Task, row *model.AllocationRow) api.Reason {
 	switch {
 	case t.Sticky():
 		return reason.StickyDisk.New()

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -80,7 +81,7 @@ func drawUneven(t *rapid.T) (*schedtest.World, scheduler.Options) {
 		w.Apply(scheduler.Schedule(w, []*api.Evaluation{{ID: api.ID(i + 1), Job: name}},
 			scheduler.Options{Algorithm: rapid.SampledFrom(api.Algorithms()).Draw(t, "then")}))
 		for row := range w.Allocations(name) {
-			w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+			w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 		}
 		for range rapid.IntRange(0, 2).Draw(t, "more nodes") {
 			node(rapid.IntRange(1, 6).Draw(t, "which"))
@@ -118,7 +119,7 @@ func carry(t *rapid.T, w *schedtest.World, o scheduler.Options, m scheduler.Relo
 	w.Apply(plan)
 	for r := range w.Allocations(row.Job) {
 		if r.Live() && r.Phase != api.PhaseRunning {
-			w.Report(r.ID, api.PhaseRunning, api.FailureNone)
+			w.Report(r.ID, api.PhaseRunning, model.FailureNone)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // reconciler processes one evaluation by comparing a job with its allocations.
@@ -18,9 +19,9 @@ type reconciler struct {
 	toReplace []api.ID  // allocations that a user asked to replace
 	by        string    // user who requested the replacements, if known
 	since     time.Time // when the evaluation was created
-	rows      []api.AllocationRow
+	rows      []model.AllocationRow
 	quota     api.QuotaStatus // includes the placements in this plan
-	result    *api.JobPlan
+	result    *model.JobPlan
 	messages  []api.Reason
 	unplaced  []*request // one per task that has an instance that doesn't fit on any node; see reclaimRoom
 	// unsatisfiable caches the results of neverReady by task name. The map is only used for lookups.
@@ -38,9 +39,9 @@ func (c *reconciler) takeBudget() bool {
 	return true
 }
 
-func (c *reconciler) stop(row *api.AllocationRow, reason api.Reason) {
+func (c *reconciler) stop(row *model.AllocationRow, reason api.Reason) {
 	if row.Wanted() && c.takeBudget() {
-		c.result.Stops = append(c.result.Stops, api.Stop{Allocation: row.ID, Reason: reason})
+		c.result.Stops = append(c.result.Stops, model.Stop{Allocation: row.ID, Reason: reason})
 		// Mark our copy of the row as stopping, so that later steps don't count the instance.
 		row.Desired = api.DesiredStop
 	}

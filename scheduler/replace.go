@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Updates, drains and rebalances share this replacement logic. With start-first, the new instance (the successor)
@@ -113,7 +114,7 @@ func firstFree(limit, busy int, slots ...[]int) (next []int) {
 }
 
 // failed reports whether a deployment has failed.
-func failed(d *api.Deployment) bool {
+func failed(d *model.Deployment) bool {
 	return d != nil && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
 }
 
@@ -210,7 +211,7 @@ func (c *reconciler) reclaimRoom() {
 }
 
 // stopEarly stops the given outdated instances to free resources for the task in request r.
-func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
+func (c *reconciler) stopEarly(r *request, rows []*model.AllocationRow) {
 	for _, row := range rows {
 		c.stop(row, reason.Join(c.whyReplaced(), reason.OrderRoomNeeded.New(r.task.Name)))
 	}
@@ -219,7 +220,7 @@ func (c *reconciler) stopEarly(r *request, rows []*api.AllocationRow) {
 // optionalHolders returns the outdated instances that reclaimRoom may stop early, keyed by node ordinal. These
 // instances belong to the job's other tasks and already have a replacement. Tasks with an explicit update order are
 // excluded.
-func (c *reconciler) optionalHolders(r *request) (holders map[int][]*api.AllocationRow) {
+func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.AllocationRow) {
 	d := c.state.Deployment(c.job.Name)
 	var replaced map[api.ID]bool // allocations that this plan replaces
 	for i := range c.result.Placements {

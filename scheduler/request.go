@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // request holds a task's placement requirements.
@@ -90,7 +91,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 
 // canReplace reports whether a replacement would fit on any node once the old instance has stopped. The old instance's
 // resources are treated as free, but its ports and devices are not.
-func (r *request) canReplace(old *api.AllocationRow) bool {
+func (r *request) canReplace(old *model.AllocationRow) bool {
 	own := old.NodeOrdinal
 	if own >= 0 && r.feasible.has(own) && r.task.Reserved().Fits(r.view.free[own].Add(old.Held)) {
 		return true

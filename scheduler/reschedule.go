@@ -6,11 +6,12 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // retry describes when and where to replace a failed or lost instance.
 type retry struct {
-	tracker api.RescheduleTracker
+	tracker model.RescheduleTracker
 	due     int64    // earliest time for the placement, in Unix nanoseconds
 	failed  []string // IDs of the nodes where this slot recently failed, most recent first
 }
@@ -80,7 +81,7 @@ func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
 // the slot is left unchanged.
 func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 	history := c.state.RescheduleHistory(s.last.ID)
-	tracker, at, ok := t.Rescheduling(c.job.Type).Next(history)
+	tracker, at, ok := model.NextReschedule(t.Rescheduling(c.job.Type), history)
 	if !ok {
 		return
 	}
@@ -92,9 +93,9 @@ func (c *reconciler) reschedule(t *api.Task, s *slot, due slotState) {
 
 // sameAttempt returns a retry that does not use up an attempt, for instances that were lost or failed for external
 // reasons.
-func (c *reconciler) sameAttempt(row *api.AllocationRow) *retry {
+func (c *reconciler) sameAttempt(row *model.AllocationRow) *retry {
 	history := c.state.RescheduleHistory(row.ID)
-	if history.Tracker == (api.RescheduleTracker{}) && len(history.FailedNodes) == 0 {
+	if history.Tracker == (model.RescheduleTracker{}) && len(history.FailedNodes) == 0 {
 		return nil
 	}
 	return &retry{tracker: history.Tracker, failed: history.FailedNodes}

@@ -24,6 +24,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/scheduler/preempt"
 )
 
@@ -56,12 +57,12 @@ type State interface {
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
 	VolumeData(node, volume string) api.VolumeData
 	// StickyDisk returns who has the sticky disk of an allocation's slot. It is zero if nobody has had one.
-	StickyDisk(row *api.AllocationRow) api.PreviousAllocation
+	StickyDisk(row *model.AllocationRow) model.PreviousAllocation
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
-	JobRows(job string) iter.Seq[api.AllocationRow]
+	JobRows(job string) iter.Seq[model.AllocationRow]
 	// RescheduleHistory returns the reschedule history for an instance that has terminated.
-	RescheduleHistory(id api.ID) api.RescheduleHistory
+	RescheduleHistory(id api.ID) model.RescheduleHistory
 	// StartedAt returns the start time of the instance's most recent run, in Unix milliseconds according to the node's
 	// clock, or 0 if the instance has not started. This method is rarely called.
 	StartedAt(id api.ID) int64
@@ -69,20 +70,20 @@ type State interface {
 	// again.
 	Completed(job, task string, version uint64, slot uint32) bool
 	// Deployment returns the deployment for the job's current version, or nil if there is none.
-	Deployment(job string) *api.Deployment
+	Deployment(job string) *model.Deployment
 	// OneOffs returns the state of the job's release steps and consoles.
-	OneOffs(job string) []api.OneOffRun
+	OneOffs(job string) []model.OneOffRun
 	// PortHeld reports whether a host port is in use on the node with the given ordinal.
 	PortHeld(node int, port int) bool
 	// NumPortsHeld returns the number of host ports in use on that node.
 	NumPortsHeld(node int) int
 	// NodeRows yields the allocations on a node that have changed since the given index, or all of its live allocations
 	// if the index is 0. It is only called for a few nodes: to preempt, or if a node is short of ports.
-	NodeRows(node string, since uint64) iter.Seq[api.AllocationRow]
+	NodeRows(node string, since uint64) iter.Seq[model.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
 	Quota(namespace string) api.QuotaStatus
 	// Rebalancing returns the current rebalance, or nil.
-	Rebalancing() *api.Rebalance
+	Rebalancing() *model.Rebalance
 	// WithReservations yields all blocked evaluations with reserved resources, highest priority first.
 	WithReservations() iter.Seq[*api.Evaluation]
 	// Quarantine returns the quarantine period for a host port that was unexpectedly found to be in use.
@@ -110,7 +111,7 @@ type Options struct {
 	MaxPlacements int
 	// Usage returns what a namespace's instances have reserved. If it is set, namespaces take turns, and a plan may end
 	// early, as if it had reached MaxPlacements.
-	Usage func(namespace string) api.Reserved
+	Usage func(namespace string) model.Reserved
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
 	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to compute the final state.
@@ -126,8 +127,8 @@ type Options struct {
 //
 // If the scheduler panics while processing an evaluation, that evaluation fails with the panic as its reason. Other
 // evaluations are not affected. Schedule does not modify any value returned by s.
-func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
-	b := &batch{state: s, options: o, plan: &api.Plan{BaseIndex: s.Index()}, budget: o.MaxPlacements}
+func Schedule(s State, evaluations []*api.Evaluation, o Options) *model.Plan {
+	b := &batch{state: s, options: o, plan: &model.Plan{BaseIndex: s.Index()}, budget: o.MaxPlacements}
 	if b.budget <= 0 {
 		b.budget = math.MaxInt
 	}
@@ -157,7 +158,7 @@ func Schedule(s State, evaluations []*api.Evaluation, o Options) *api.Plan {
 type batch struct {
 	state    State
 	options  Options
-	plan     *api.Plan
+	plan     *model.Plan
 	view     *view             // created lazily; reset to nil after a panic
 	capacity *preempt.Capacity // nil until needed
 	reserved []*api.Evaluation // other evaluations with reservations, highest priority first
@@ -173,12 +174,12 @@ type batch struct {
 
 // attempt processes one evaluation. If it panics, only that evaluation fails. The inconsistent view is then discarded
 // and rebuilt from the state and the plan so far.
-func (b *batch) attempt(e *api.Evaluation) (result api.JobPlan) {
+func (b *batch) attempt(e *api.Evaluation) (result model.JobPlan) {
 	left := b.budget
 	defer func() {
 		if r := recover(); r != nil {
 			b.view, b.budget = nil, left
-			result = api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalFailed, Message: panicReason(r)}
+			result = model.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalFailed, Message: panicReason(r)}
 		}
 	}()
 	if b.view == nil {
@@ -197,9 +198,9 @@ func (b *batch) attempt(e *api.Evaluation) (result api.JobPlan) {
 	return b.process(e)
 }
 
-func (b *batch) process(e *api.Evaluation) api.JobPlan {
+func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	job := b.state.Job(e.Job)
-	result := api.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalComplete}
+	result := model.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalComplete}
 	if job != nil {
 		result.JobModifyIndex = job.ModifyIndex
 	}

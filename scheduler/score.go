@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // These constants weight placement preferences relative to the algorithm's base score, which is at most 1:
@@ -91,13 +92,13 @@ func (r *request) leastLoaded() scoring {
 // roundRobin cycles through the nodes in ID order. It starts after the last node used in this batch or, failing that,
 // the node that received the job's latest allocation. If neither exists, the starting point is derived from the state
 // index. Each round-robin placement lowers the chosen node's score by 1.
-func (r *request) roundRobin(rows []api.AllocationRow) scoring {
+func (r *request) roundRobin(rows []model.AllocationRow) scoring {
 	v := r.view
 	size := len(v.nodes)
 	last := v.lastRotated
 	if last < 0 && size > 0 {
 		last = int(v.base % uint64(size))
-		var newest *api.AllocationRow
+		var newest *model.AllocationRow
 		for i := range rows {
 			if rows[i].NodeOrdinal >= 0 && (newest == nil || rows[i].ID > newest.ID) {
 				newest, last = &rows[i], rows[i].NodeOrdinal

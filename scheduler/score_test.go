@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler/schedtest"
 )
 
@@ -29,7 +30,7 @@ func TestEPVMUsesCPUAndMemory(t *testing.T) {
 						return l, true
 					}
 				} else {
-					w.PutAllocation(api.AllocationRow{Job: "other", Task: "other", Node: busy, Held: used}, nil)
+					w.PutAllocation(model.AllocationRow{Job: "other", Task: "other", Node: busy, Held: used}, nil)
 				}
 				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Tasks: []*api.Task{api.DefaultTask("web")}})
 				p := Schedule(w, []*api.Evaluation{{ID: 1, Job: "web"}}, o)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // slotState is the state of a slot relative to the job's current version. The vacant states are listed first.
@@ -34,15 +35,15 @@ const (
 type slot struct {
 	number uint32
 	state  slotState
-	last   *api.AllocationRow // current or most recent instance; nil if the slot was never filled
+	last   *model.AllocationRow // current or most recent instance; nil if the slot was never filled
 	// beside is the slot's second instance, if any: either a replacement, which may have failed, or an instance that is
 	// stopping.
-	beside *api.AllocationRow
+	beside *model.AllocationRow
 	// next is the state of the second instance: slotStarting, slotHealthy, slotFailed or slotStopping, or slotVacant if
 	// it has stopped.
 	next slotState
 	// absent is the slot's disconnected instance, if any. It may already have a temporary replacement.
-	absent *api.AllocationRow
+	absent *model.AllocationRow
 	// node is the ordinal of the slot's node. It is set only for jobs that run on every node.
 	node  int
 	retry *retry // set if the last instance failed and will be rescheduled
@@ -67,16 +68,16 @@ func (s *slot) broken() bool {
 
 // occupants holds a slot's instances by role. Any field may be nil.
 type occupants struct {
-	holder    *api.AllocationRow // current instance; the older one if two are running
-	successor *api.AllocationRow // replacement that runs alongside the holder
-	stopping  *api.AllocationRow // instance that was told to stop but has not exited yet
+	holder    *model.AllocationRow // current instance; the older one if two are running
+	successor *model.AllocationRow // replacement that runs alongside the holder
+	stopping  *model.AllocationRow // instance that was told to stop but has not exited yet
 	// lost is a stopping instance whose node is down. It is marked as lost when the plan is applied.
-	lost  *api.AllocationRow
-	ended *api.AllocationRow // most recently terminated instance
+	lost  *model.AllocationRow
+	ended *model.AllocationRow // most recently terminated instance
 }
 
 // occupants classifies a slot's rows by role. rows must be sorted oldest first.
-func (c *reconciler) occupants(rows []api.AllocationRow) (in occupants) {
+func (c *reconciler) occupants(rows []model.AllocationRow) (in occupants) {
 	for i := range rows {
 		row := &rows[i]
 		switch {
@@ -96,10 +97,10 @@ func (c *reconciler) occupants(rows []api.AllocationRow) (in occupants) {
 }
 
 // outgoing returns the instance that was told to stop, or nil if there is none.
-func (in *occupants) outgoing() *api.AllocationRow { return cmp.Or(in.stopping, in.lost) }
+func (in *occupants) outgoing() *model.AllocationRow { return cmp.Or(in.stopping, in.lost) }
 
 // last returns the slot's current or most recent instance, or nil if the slot was never filled.
-func (in *occupants) last() *api.AllocationRow {
+func (in *occupants) last() *model.AllocationRow {
 	return cmp.Or(in.holder, in.stopping, in.lost, in.ended)
 }
 
@@ -116,7 +117,7 @@ func (c *reconciler) slots(r *request) []slot {
 }
 
 // slot classifies a slot. It assumes that updateInPlace and stopSurplus have already run.
-func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) slot {
+func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow) slot {
 	in := c.occupants(rows)
 	switch {
 	case in.holder == nil:
@@ -148,7 +149,7 @@ func (c *reconciler) slot(r *request, number uint32, rows []api.AllocationRow) s
 }
 
 // holderState returns the state of a slot that is occupied by the given allocation.
-func (c *reconciler) holderState(row *api.AllocationRow) slotState {
+func (c *reconciler) holderState(row *model.AllocationRow) slotState {
 	switch {
 	case row.Version != c.job.Version:
 		return slotOutdated
@@ -182,7 +183,7 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 
 // slotWithout returns the state the slot would be in if its instance were lost. If a replacement has already failed,
 // the replacement determines the state.
-func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *api.AllocationRow) slot {
+func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *model.AllocationRow) slot {
 	if ended != nil && ended.Replaces == lost.ID {
 		s := c.endedSlot(r.task, number, ended)
 		s.last = lost
@@ -193,7 +194,7 @@ func (c *reconciler) slotWithout(r *request, number uint32, lost, ended *api.All
 
 // endedState returns the state of a slot whose last allocation is terminal, before the reschedule policy is applied.
 // version is the job version that the slot should run.
-func (c *reconciler) endedState(row *api.AllocationRow, version uint64) slotState {
+func (c *reconciler) endedState(row *model.AllocationRow, version uint64) slotState {
 	switch {
 	case row.Desired == api.DesiredStop || slices.Contains(c.toReplace, row.ID) || row.Version != version:
 		return slotVacant
@@ -206,13 +207,13 @@ func (c *reconciler) endedState(row *api.AllocationRow, version uint64) slotStat
 }
 
 // endedSlot classifies a slot whose last allocation is terminal, applying the reschedule policy.
-func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRow) slot {
+func (c *reconciler) endedSlot(t *api.Task, number uint32, row *model.AllocationRow) slot {
 	s := slot{number: number, state: c.endedState(row, c.job.Version), last: row}
 	switch {
 	case row.Version != c.job.Version || row.Desired == api.DesiredStop:
 	case s.state == slotVacant: // the instance was lost or its port was taken, so this does not count as an attempt
 		s.retry = c.sameAttempt(row)
-	case s.state == slotFailed && row.Failure == api.FailureTimeout && t.Reschedule == (api.Reschedule{}):
+	case s.state == slotFailed && row.Failure == model.FailureTimeout && t.Reschedule == (api.Reschedule{}):
 		// A retry would probably time out too, so timeouts are only rescheduled with an explicit policy.
 	case s.state == slotFailed:
 		c.reschedule(t, &s, slotVacant)
@@ -221,16 +222,16 @@ func (c *reconciler) endedSlot(t *api.Task, number uint32, row *api.AllocationRo
 }
 
 // rowsOf returns the job's rows, starting at the first row for t.
-func (c *reconciler) rowsOf(t *api.Task) []api.AllocationRow {
-	first, _ := slices.BinarySearchFunc(c.rows, t.Name, func(row api.AllocationRow, name string) int {
+func (c *reconciler) rowsOf(t *api.Task) []model.AllocationRow {
+	first, _ := slices.BinarySearchFunc(c.rows, t.Name, func(row model.AllocationRow, name string) int {
 		return cmp.Compare(row.Task, name)
 	})
 	return c.rows[first:]
 }
 
 // bySlot yields each of the task's slots along with its rows, which are sorted oldest first.
-func (c *reconciler) bySlot(t *api.Task) iter.Seq2[int, []api.AllocationRow] {
-	return func(yield func(int, []api.AllocationRow) bool) {
+func (c *reconciler) bySlot(t *api.Task) iter.Seq2[int, []model.AllocationRow] {
+	return func(yield func(int, []model.AllocationRow) bool) {
 		rest := c.rowsOf(t)
 		for n := range t.Count {
 			end := 0
@@ -246,8 +247,8 @@ func (c *reconciler) bySlot(t *api.Task) iter.Seq2[int, []api.AllocationRow] {
 }
 
 // heldSlots is like bySlot, but only yields slots that have rows.
-func (c *reconciler) heldSlots(t *api.Task) iter.Seq2[uint32, []api.AllocationRow] {
-	return func(yield func(uint32, []api.AllocationRow) bool) {
+func (c *reconciler) heldSlots(t *api.Task) iter.Seq2[uint32, []model.AllocationRow] {
+	return func(yield func(uint32, []model.AllocationRow) bool) {
 		rest := c.rowsOf(t)
 		for len(rest) > 0 && rest[0].Task == t.Name {
 			end := 1

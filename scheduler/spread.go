@@ -1,6 +1,9 @@
 package scheduler
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // spreadTable describes how a task's instances are spread over the values of one attribute.
 //
@@ -19,7 +22,7 @@ const minShare = 1.0 / 1000
 
 func (t *spreadTable) cost(value int32) float64 { return float64(t.counts[value]+1) * t.unit[value] }
 
-func newSpreadTables(r *request, rows []api.AllocationRow) []spreadTable {
+func newSpreadTables(r *request, rows []model.AllocationRow) []spreadTable {
 	var tables []spreadTable
 	for _, s := range r.task.Spreads {
 		tables = append(tables, newSpreadTable(r, s, rows))
@@ -29,7 +32,7 @@ func newSpreadTables(r *request, rows []api.AllocationRow) []spreadTable {
 
 // newSpreadTable counts the task's instances by attribute value, considering only values found on nodes that can run
 // the task. Nodes that lack the attribute are grouped under an extra value whose target share is zero.
-func newSpreadTable(r *request, s api.Spread, rows []api.AllocationRow) spreadTable {
+func newSpreadTable(r *request, s api.Spread, rows []model.AllocationRow) spreadTable {
 	v := r.view
 	t := spreadTable{of: make([]int32, len(v.nodes))}
 	known := map[string]int32{}

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // gainsVolume reports whether the task has a writable volume where the previous instance of a slot had none. On the
@@ -71,7 +72,7 @@ func (c *reconciler) nodesWithData(t *api.Task, s *slot) (nodes []int) {
 }
 
 // leftImageData reports whether an instance has failed, and left data in its image's VOLUME on a node that still lives.
-func (c *reconciler) leftImageData(row *api.AllocationRow) bool {
+func (c *reconciler) leftImageData(row *model.AllocationRow) bool {
 	return row != nil && row.LeftImageData() && !c.down(row) && !slices.Contains(c.toReplace, row.ID)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func (c *reconciler) stopAll() {
@@ -90,7 +91,7 @@ func (c *reconciler) stopRemoved() {
 
 // outlastsRelease reports whether an instance of a removed task keeps serving because a release step has yet to
 // succeed. It doesn't if it holds something exclusive, such as a volume, which the new version may need first.
-func (c *reconciler) outlastsRelease(old *api.AllocationRow) bool {
+func (c *reconciler) outlastsRelease(old *model.AllocationRow) bool {
 	if !c.job.Held() {
 		return false
 	}
@@ -99,7 +100,7 @@ func (c *reconciler) outlastsRelease(old *api.AllocationRow) bool {
 }
 
 // awaitsRenamed reports whether the instance's task has been renamed and the new task is not healthy yet.
-func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
+func (c *reconciler) awaitsRenamed(old *model.AllocationRow) bool {
 	t := c.state.JobVersion(old.Job, old.Version).RenamedIn(c.job, old.Task)
 	if t == nil || t.StopsFirst(c.job.Type) != "" {
 		return false
@@ -107,7 +108,7 @@ func (c *reconciler) awaitsRenamed(old *api.AllocationRow) bool {
 	var counts api.EndpointCounts
 	for i := range c.rows {
 		if c.rows[i].Task == t.Name {
-			counts.Add(&c.rows[i])
+			model.CountEndpoint(&counts, &c.rows[i])
 			if c.rows[i].Standby() {
 				counts.Healthy++
 			}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // stopMargin is the time allowed for a client to receive a stop request and report the result.
@@ -16,7 +17,7 @@ const stopMargin = 30 * time.Second
 // running until its dependents have exited or their shutdown timeouts have passed. Instances on down nodes are stopped
 // immediately and never delay other tasks.
 func (c *reconciler) stopInOrder(ends func(task string) bool, why api.Reason) {
-	var rows []*api.AllocationRow
+	var rows []*model.AllocationRow
 	o := stopOrder{live: map[string]bool{}, waits: map[*api.Task]stopWait{}}
 	for i := range c.rows {
 		switch row := &c.rows[i]; {
@@ -49,7 +50,7 @@ func (c *reconciler) stopInOrder(ends func(task string) bool, why api.Reason) {
 
 // stopsNow reports whether the instance must be stopped without waiting for its dependents, either because a user
 // requested it or because a drain has reached its deadline.
-func (c *reconciler) stopsNow(row *api.AllocationRow) bool {
+func (c *reconciler) stopsNow(row *model.AllocationRow) bool {
 	if c.job == nil || slices.Contains(c.toReplace, row.ID) {
 		return true
 	}

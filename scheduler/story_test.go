@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -327,7 +328,7 @@ func (s *story) schedule(d *datadriven.TestData) (string, error) {
 // sourceLines matches the source locations in the message of a panic, which change with every edit.
 var sourceLines = regexp.MustCompile(` \w+\.go:\d+`)
 
-func (s *story) format(p *api.Plan) string {
+func (s *story) format(p *model.Plan) string {
 	var b strings.Builder
 	for _, j := range p.Jobs {
 		fmt.Fprintf(&b, "%s: %s", j.Job, j.Status)
@@ -390,7 +391,7 @@ func (s *story) name(id api.ID) string {
 var slotName = regexp.MustCompile(`^(?:(.+)/)?(.+)\[(\d+|\*)\]$`)
 
 // slotRows returns the latest allocations of the slots that match a name such as web[0] or shop/web[*].
-func (s *story) slotRows(name string, live bool) []api.AllocationRow {
+func (s *story) slotRows(name string, live bool) []model.AllocationRow {
 	m := slotName.FindStringSubmatch(name)
 	if m == nil {
 		return nil
@@ -399,7 +400,7 @@ func (s *story) slotRows(name string, live bool) []api.AllocationRow {
 	if job == "" {
 		job = m[2]
 	}
-	var out []api.AllocationRow
+	var out []model.AllocationRow
 	for row := range s.world.Allocations(job) {
 		if row.Task == m[2] && (m[3] == "*" || m[3] == fmt.Sprint(row.Slot)) && (row.Live() || !live) {
 			if last := len(out) - 1; last >= 0 && out[last].Slot == row.Slot {
@@ -417,9 +418,9 @@ func (s *story) report(words []string) error {
 	if err := phase.UnmarshalText([]byte(words[1])); err != nil {
 		return err
 	}
-	failure, health := api.FailureNone, api.HealthOf(phase, api.HealthHealthy)
+	failure, health := model.FailureNone, model.HealthOf(phase, api.HealthHealthy)
 	if len(words) > 2 && words[2] == "port" {
-		failure = api.FailurePortTaken
+		failure = model.FailurePortTaken
 	} else if len(words) > 2 {
 		if err := health.UnmarshalText([]byte(words[2])); err != nil {
 			return err
@@ -431,7 +432,7 @@ func (s *story) report(words []string) error {
 	}
 	for _, row := range rows {
 		s.world.Report(row.ID, phase, failure)
-		if health != api.HealthOf(phase, api.HealthHealthy) {
+		if health != model.HealthOf(phase, api.HealthHealthy) {
 			s.world.SetHealth(row.ID, health)
 		}
 	}
@@ -449,7 +450,7 @@ func (s *story) nodeDown(id string, forget bool) {
 	for _, job := range s.jobs {
 		for row := range s.world.Allocations(job) {
 			if row.Node == id && (forget || !s.keeps(&row)) {
-				defer s.world.Report(row.ID, api.PhaseLost, api.FailureNone)
+				defer s.world.Report(row.ID, api.PhaseLost, model.FailureNone)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -226,8 +227,8 @@ func (s *story) move(d *datadriven.TestData) {
 		s.world.PutRebalance(&r)
 	default:
 		row := s.slotRows(d.CmdArgs[0].Key, true)[0]
-		s.world.PutRebalance(&api.Rebalance{Stage: api.RebalanceMoving, By: "alice",
-			Moves: []api.Move{{Allocation: row.ID, Job: row.Job, Task: row.Task,
+		s.world.PutRebalance(&model.Rebalance{Stage: api.RebalanceMoving, By: "alice",
+			Moves: []model.Move{{Allocation: row.ID, Job: row.Job, Task: row.Task,
 				Slot: row.Slot, From: row.Node, To: d.CmdArgs[1].Key, Stage: api.MoveActive, Begun: s.world.Index()}}})
 	}
 }
@@ -251,7 +252,7 @@ func disconnectLine(t *api.Task, words []string) (err error) {
 }
 
 // keeps reports whether an allocation is kept for a while when its node goes down.
-func (s *story) keeps(row *api.AllocationRow) bool {
+func (s *story) keeps(row *model.AllocationRow) bool {
 	j := s.world.JobVersion(row.Job, row.Version)
 	return j != nil && j.Task(row.Task) != nil && j.Task(row.Task).Disconnect.Tolerated() &&
 		row.Desired == api.DesiredRun

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // For jobs that run on every node, each slot is tied to a single node. A new node gets the lowest available slot
@@ -50,7 +51,7 @@ func (c *reconciler) slotsOfNodes(r *request) []slot {
 // slotOfNode classifies a node's slot. If the node is not accepting new instances (for example, because it is down or
 // ineligible), the existing instance is kept even if outdated. If the node no longer matches the task, the instance is
 // stopped.
-func (c *reconciler) slotOfNode(r *request, number uint32, rows []api.AllocationRow) slot {
+func (c *reconciler) slotOfNode(r *request, number uint32, rows []model.AllocationRow) slot {
 	s := c.slot(r, number, rows)
 	s.node = s.last.NodeOrdinal
 	open := s.node >= 0 && r.feasible.has(s.node)

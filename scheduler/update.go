@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // updateProgress groups a task's slots by update status.
@@ -281,6 +282,6 @@ func (c *reconciler) fillInPrevious(before *request, s *slot) {
 }
 
 // outdated reports whether the instance is from an older job version and its task has since changed. row may be nil.
-func (c *reconciler) outdated(r *request, row *api.AllocationRow) bool {
+func (c *reconciler) outdated(r *request, row *model.AllocationRow) bool {
 	return row != nil && row.Version != c.job.Version && (!c.unchanged(r, row) || c.needsReload(r, row))
 }

@@ -1,6 +1,9 @@
 package scheduler
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 // updateInPlace updates instances from older job versions to the current version without restarting them. An instance
 // qualifies if its configuration is unchanged and it can stay on its node. The rest must be replaced. This function
@@ -31,7 +34,7 @@ func (c *reconciler) updateInPlace(r *request) {
 // unchanged reports whether an instance from an older job version can be kept, meaning that its program and settings
 // match the current version and neither a restart nor a release step is pending. The comparison is expensive, so the
 // result is cached per version.
-func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
+func (c *reconciler) unchanged(r *request, row *model.AllocationRow) bool {
 	same, known := r.unchanged[row.Version]
 	if !known {
 		if old := c.state.JobVersion(c.job.Name, row.Version); old != nil {
@@ -52,7 +55,7 @@ func (c *reconciler) unchanged(r *request, row *api.AllocationRow) bool {
 
 // needsReload reports whether an in-place update would change the instance's files. It is always false for batch jobs,
 // which have no health status to wait for. The result is cached per version.
-func (c *reconciler) needsReload(r *request, row *api.AllocationRow) bool {
+func (c *reconciler) needsReload(r *request, row *model.AllocationRow) bool {
 	if c.job.Type.Completes() {
 		return false
 	}
@@ -66,7 +69,7 @@ func (c *reconciler) needsReload(r *request, row *api.AllocationRow) bool {
 
 // defersReload reports whether an in-place update must be deferred to the rolling update. A disconnected instance is
 // updated immediately, because the deployment could not finish otherwise.
-func (c *reconciler) defersReload(r *request, row *api.AllocationRow) bool {
+func (c *reconciler) defersReload(r *request, row *model.AllocationRow) bool {
 	return !c.options.ReloadAtOnce && c.needsReload(r, row) &&
 		(!row.Disconnected || c.state.Deployment(c.job.Name).OnHold(r.task.Name))
 }

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -35,26 +36,26 @@ func TestUpdateRespectsMaxParallel(t *testing.T) {
 		version(1, "v1")
 		schedule()
 		for row := range w.Allocations("web") {
-			w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+			w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 		}
 		version(2, "v2")
 		was := map[uint32]bool{} // slots whose new instance has been healthy at least once
-		act := func(row api.AllocationRow, choice int) {
+		act := func(row model.AllocationRow, choice int) {
 			switch {
 			case !row.Live():
 			case row.Desired == api.DesiredStop:
-				w.Report(row.ID, api.PhaseComplete, api.FailureNone)
+				w.Report(row.ID, api.PhaseComplete, model.FailureNone)
 			case row.Version == 1:
 			case choice == 0:
-				w.Report(row.ID, api.PhasePending, api.FailureNone)
+				w.Report(row.ID, api.PhasePending, model.FailureNone)
 			case choice == 1:
-				w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 				w.SetHealth(row.ID, api.HealthUnknown)
 			case choice == 2:
-				w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 				w.SetHealth(row.ID, api.HealthUnhealthy)
 			default:
-				w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 				was[row.Slot] = true
 			}
 		}
@@ -122,7 +123,7 @@ func TestHealthyReplacementTakesOver(t *testing.T) {
 				task.Image = image
 				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: uint64(n + 1), Tasks: []*api.Task{task}})
 			}
-			row := api.AllocationRow{Job: "web", Task: "web", Node: "n1", Version: c.holder, Phase: api.PhaseRunning,
+			row := model.AllocationRow{Job: "web", Task: "web", Node: "n1", Version: c.holder, Phase: api.PhaseRunning,
 				Health: api.HealthHealthy}
 			row.Replaces = w.PutAllocation(row, nil)
 			row.Version = c.version
@@ -153,23 +154,23 @@ func TestCanaryNeedsOldInstance(t *testing.T) {
 		w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: n, ModifyIndex: w.Index() + 1,
 			Tasks: []*api.Task{task}})
 	}
-	schedule := func() api.JobPlan {
+	schedule := func() model.JobPlan {
 		plan := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{})
 		w.Apply(plan)
 		return plan.Jobs[0]
 	}
 	version(1, "v1")
 	schedule()
-	w.Report(1, api.PhaseLost, api.FailureNone)
+	w.Report(1, api.PhaseLost, model.FailureNone)
 	version(2, "v2")
-	w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+	w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 		Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 1}}})
 	p := schedule()
 	if len(p.Placements) != 1 || p.Placements[0].Version != 1 || p.Status != api.EvalBlocked ||
 		wording.Reason(p.Message) != "updating to version 2: waiting for web[0] to start" {
 		t.Fatalf("without an old instance: %+v", p)
 	}
-	w.Report(2, api.PhaseRunning, api.FailureNone)
+	w.Report(2, api.PhaseRunning, model.FailureNone)
 	if p = schedule(); len(p.Placements) != 1 || p.Placements[0].Version != 2 || !p.Placements[0].Beside {
 		t.Fatalf("with the old instance back: %+v", p)
 	}
@@ -199,21 +200,21 @@ func TestStartedReplacementEndsWhileTaskWaits(t *testing.T) {
 				Tasks: []*api.Task{app, db}})
 		}
 		place := func(task string, version uint64, replaces api.ID) {
-			w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-				Placements: []api.Placement{{Task: task, Version: version, Node: "n1", Replaces: replaces,
+			w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+				Placements: []model.Placement{{Task: task, Version: version, Node: "n1", Replaces: replaces,
 					Beside: replaces != 0}}}}})
 		}
 		version(1, "v1")
 		place("app", 1, 0)
 		place("db", 1, 0)
 		version(2, "v2")
-		w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: c.status})
+		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: c.status})
 		place("app", 2, 1)
 		for id := range api.ID(3) {
-			w.Report(id+1, api.PhaseRunning, api.FailureNone)
+			w.Report(id+1, api.PhaseRunning, model.FailureNone)
 		}
 		p := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: "web", Priority: 50}}, scheduler.Options{}).Jobs[0]
-		if !slices.ContainsFunc(p.Stops, func(s api.Stop) bool { return s.Allocation == c.want }) ||
+		if !slices.ContainsFunc(p.Stops, func(s model.Stop) bool { return s.Allocation == c.want }) ||
 			p.Status != api.EvalBlocked {
 			t.Errorf("while the deployment is %s: %+v", c.status, p)
 		}
@@ -232,8 +233,8 @@ func TestNoThirdInstance(t *testing.T) {
 		w.PutJob(&api.Job{Name: "web", Type: api.JobService, Priority: 50, Version: uint64(n + 1),
 			ModifyIndex: w.Index() + 1, Tasks: []*api.Task{task}})
 		if n < 2 {
-			w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-				Placements: []api.Placement{{Task: "web", Version: uint64(n + 1), Node: "n1", Replaces: api.ID(n),
+			w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+				Placements: []model.Placement{{Task: "web", Version: uint64(n + 1), Node: "n1", Replaces: api.ID(n),
 					Beside: n > 0}}}}})
 		}
 	}
@@ -247,11 +248,11 @@ func TestNoThirdInstance(t *testing.T) {
 // TestHeldBackVersion checks which version is used for missing instances while a deployment is on hold. It must be a
 // version that has worked, is not broken, and was not replaced by an automatic rollback.
 func TestHeldBackVersion(t *testing.T) {
-	canary := &api.Deployment{Job: "web", Version: 3, Status: api.DeploymentRunning,
+	canary := &model.Deployment{Job: "web", Version: 3, Status: api.DeploymentRunning,
 		Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 1}}}
 	for _, c := range []struct {
 		name    string
-		d       *api.Deployment
+		d       *model.Deployment
 		stable  bool // whether version 2 is stable; one of its instances has failed
 		wait    time.Duration
 		want    uint64 // version of the new instance; 0 if none is placed
@@ -263,8 +264,8 @@ func TestHeldBackVersion(t *testing.T) {
 		{"it was good, and is not to be tried again", canary, true, time.Minute, 3, 0, 0},
 		{"it never was", canary, false, 0, 3, 0, -1},
 		{"it never was, and the next one is paused",
-			&api.Deployment{Job: "web", Version: 3, Status: api.DeploymentPaused}, false, 0, 3, 0, -1},
-		{"what reverts it has failed, too", &api.Deployment{Job: "web", Version: 3, Status: api.DeploymentFailed,
+			&model.Deployment{Job: "web", Version: 3, Status: api.DeploymentPaused}, false, 0, 3, 0, -1},
+		{"what reverts it has failed, too", &model.Deployment{Job: "web", Version: 3, Status: api.DeploymentFailed,
 			Automatic: true}, true, 0, 3, 0, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -279,9 +280,9 @@ func TestHeldBackVersion(t *testing.T) {
 				w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: uint64(n + 1), Stable: n != 1 || c.stable,
 					Tasks: []*api.Task{task}})
 				if n == 1 {
-					w.Apply(&api.Plan{Jobs: []api.JobPlan{{Job: "web",
-						Placements: []api.Placement{{Task: "web", Version: 2, Node: "n1"}}}}})
-					w.Report(1, api.PhaseFailed, api.FailureExit)
+					w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
+						Placements: []model.Placement{{Task: "web", Version: 2, Node: "n1"}}}}})
+					w.Report(1, api.PhaseFailed, model.FailureExit)
 				}
 			}
 			w.PutDeployment(c.d)

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // foreignVolume is a volume that holds another job's data. The task must not write to it, even while it is idle:
@@ -28,10 +29,10 @@ func (r *request) loadForeignVolumes(volume string) {
 		if len(bound) == 0 || own || r.sharesWith(bound, n.Volume(volume).Made == nil) {
 			continue
 		}
-		f := foreignVolume{volume: volume, owner: api.NameSeenBy(r.job.Name, bound[0].Job), left: true}
+		f := foreignVolume{volume: volume, owner: model.NameSeenBy(r.job.Name, bound[0].Job), left: true}
 		for _, b := range bound {
 			if job := r.view.state.Job(b.Job); job != nil && !job.Stopped {
-				f.owner = api.NameSeenBy(r.job.Name, b.Job)
+				f.owner = model.NameSeenBy(r.job.Name, b.Job)
 				f.left = false
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"cube/client/logship"
 	"cube/client/volume"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 // Config holds the agent configuration. Call Complete to fill in defaults for unset fields.
@@ -53,7 +54,7 @@ type Config struct {
 	DisableUI bool // don't serve the web UI; the documentation is always served
 
 	// MeasureHost lets tests replace the host checks run by 'cube operator doctor'.
-	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
+	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 
 	Network Network // defaults to the host network
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in

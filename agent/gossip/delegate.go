@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // delegate receives callbacks from memberlist. Most are invoked with a memberlist lock held, so they must not block or
@@ -42,7 +43,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.p.table.markGone(n.Name)
 
 func (d *delegate) recordAlive(n *memberlist.Node) {
 	if m, incarnation, err := decodeNode(n); err == nil { // NotifyAlive has already rejected invalid members
-		api.Sanitize(&m)
+		model.Sanitize(&m)
 		if m.Role == api.RoleClient {
 			m.NodeID = m.ID // a client can't speak for another node
 		}

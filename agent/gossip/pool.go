@@ -25,6 +25,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
 
@@ -59,7 +60,7 @@ type Pool struct {
 	incarnation   uint64 // creation time in Unix microseconds
 	table         *memberTable
 	leaveMessages *memberlist.TransmitLimitedQueue
-	events        chan api.MemberEvent
+	events        chan model.MemberEvent
 
 	saveServers func([]string) // can be nil
 	transport   *filteredTransport
@@ -94,7 +95,7 @@ func New(c Config) (*Pool, error) {
 		role:        c.Self.Role,
 		incarnation: uint64(time.Now().UnixMicro()),
 		table:       newMemberTable(),
-		events:      make(chan api.MemberEvent),
+		events:      make(chan model.MemberEvent),
 		self:        c.Self,
 
 		saveServers: c.SaveServers,
@@ -158,7 +159,7 @@ func (p *Pool) Servers() []string { return p.table.servers(p.cluster()) }
 // Events returns a channel that receives an event whenever a member, including this agent, joins, changes, fails or
 // leaves. A slow reader may miss a member's intermediate states but always sees the latest one. The channel is closed
 // when Run returns.
-func (p *Pool) Events() <-chan api.MemberEvent { return p.events }
+func (p *Pool) Events() <-chan model.MemberEvent { return p.events }
 
 // Update modifies this agent's metadata, which Run then broadcasts asynchronously. f must not change ID or Role, or
 // call back into the pool. If the result is too large, Update logs an error and discards the change.
@@ -224,7 +225,7 @@ func (p *Pool) deliver(ctx context.Context) {
 			}
 			servers = servers || m.Role == api.RoleServer
 			select {
-			case p.events <- api.MemberEvent{Member: m}:
+			case p.events <- model.MemberEvent{Member: m}:
 			case <-ctx.Done():
 				return
 			}

@@ -14,6 +14,7 @@ import (
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
+	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
@@ -57,8 +58,8 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *authenticator) localCaller(peer localPeer) api.Caller {
-	user := api.LocalUser{Name: peer.name(), UID: peer.uid, Owner: local.IsOwner(peer.uid)}
-	return api.LocalCaller(user, a.serverID, a.self.Name)
+	user := model.LocalUser{Name: peer.name(), UID: peer.uid, Owner: local.IsOwner(peer.uid)}
+	return model.LocalCaller(user, a.serverID, a.self.Name)
 }
 
 func isHealthCheck(r *http.Request) bool {

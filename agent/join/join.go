@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -28,7 +29,7 @@ var ErrWaiting = errors.New("waiting to be accepted")
 type Joiner struct {
 	Credentials *identity.Credentials
 	Name        string
-	Edge        bool // see api.JoinRequest.Edge
+	Edge        bool // see model.JoinRequest.Edge
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	Invitation  *identity.Invitation // optional
 	// LocalInvitation gets an invitation from the server at addr. It returns nil, nil unless that server runs on this
@@ -77,7 +78,7 @@ func Permanent(err error) bool {
 
 // Renew gets a new certificate and gossip keys for an agent that is already a member.
 func (j *Joiner) Renew(ctx context.Context, servers []string) error {
-	answer, err := j.ask(ctx, servers, j.Credentials.Self().RootPin(), api.JoinRequest{})
+	answer, err := j.ask(ctx, servers, j.Credentials.Self().RootPin(), model.JoinRequest{})
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func (j *Joiner) Renew(ctx context.Context, servers []string) error {
 
 // WithInvitation joins with an invitation. The secret is only sent to servers of the cluster that issued it.
 func (j *Joiner) WithInvitation(ctx context.Context, servers []string, i identity.Invitation) error {
-	answer, err := j.ask(ctx, servers, i.Pin, api.JoinRequest{Invitation: i.Secret})
+	answer, err := j.ask(ctx, servers, i.Pin, model.JoinRequest{Invitation: i.Secret})
 	if errors.Is(err, identity.ErrUnknownRoot) {
 		return api.Errorf(api.CodeForbidden,
 			"the invitation is for a different cluster than the one at %s. Check the -join address", servers[0])
@@ -99,7 +100,7 @@ func (j *Joiner) WithInvitation(ctx context.Context, servers []string, i identit
 
 // ask sends the request to each server in turn until one of them returns a definitive response. If the error is nil,
 // the response contains credentials. The error wraps ErrUnknownRoot only if that was the sole cause of failure.
-func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r api.JoinRequest) (*api.JoinAnswer, error) {
+func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r model.JoinRequest) (*model.JoinAnswer, error) {
 	self := j.Credentials.Self()
 	r.Role, r.ID = self.Role, self.ID
 	r.Name = j.Name
@@ -125,7 +126,7 @@ func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r api.Jo
 	return nil, failure
 }
 
-func (j *Joiner) send(ctx context.Context, addr, pin string, r api.JoinRequest) (*api.JoinAnswer, error) {
+func (j *Joiner) send(ctx context.Context, addr, pin string, r model.JoinRequest) (*model.JoinAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	conn, err := j.connect(ctx, addr, func(p identity.Peer) error { return p.VerifyServer(pin, time.Now()) })
@@ -138,7 +139,7 @@ func (j *Joiner) send(ctx context.Context, addr, pin string, r api.JoinRequest) 
 		return nil, err
 	}
 	j.code.latestPin = conn.Peer.RootPin()
-	answer := new(api.JoinAnswer)
+	answer := new(model.JoinAnswer)
 	return answer, json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(answer)
 }
 

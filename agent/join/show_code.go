@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -37,7 +38,7 @@ func (j *Joiner) withCode(ctx context.Context, servers []string) error {
 			return err
 		}
 	}
-	answer, err := j.ask(ctx, servers, c.pin, api.JoinRequest{Ticket: c.Ticket, Edge: j.Edge})
+	answer, err := j.ask(ctx, servers, c.pin, model.JoinRequest{Ticket: c.Ticket, Edge: j.Edge})
 	switch {
 	case errors.Is(err, identity.ErrUnknownRoot):
 		c.JoinCode = nil

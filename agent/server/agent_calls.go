@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -73,7 +74,7 @@ func (c peerCalls) DeliverRoutes(ctx context.Context, in *rpc.RouteReport) (*str
 	return c.server.RouteHealth.DeliverRoutes(ctx, in)
 }
 
-func (c peerCalls) ServerFacts(ctx context.Context, in *struct{}) (*api.MachineFacts, error) {
+func (c peerCalls) ServerFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
 	return c.server.Status.ServerFacts(ctx, in)
 }
 
@@ -81,11 +82,11 @@ func (c peerCalls) Clocks(ctx context.Context, in *struct{}) (*rpc.Clocks, error
 	return c.server.Clock.Clocks(ctx, in)
 }
 
-func (c peerCalls) Admit(ctx context.Context, in *api.Applicant) (*api.JoinAnswer, error) {
+func (c peerCalls) Admit(ctx context.Context, in *model.Applicant) (*model.JoinAnswer, error) {
 	return c.server.Membership.Admit(ctx, in)
 }
 
-func (c peerCalls) LookupUser(ctx context.Context, in *string) (*api.LocalUser, error) {
+func (c peerCalls) LookupUser(ctx context.Context, in *string) (*model.LocalUser, error) {
 	return c.server.Access.LookupUser(ctx, in)
 }
 
@@ -109,6 +110,6 @@ func (c peerCalls) GrantRestartLock(ctx context.Context, in *rpc.RestartLockRequ
 	return c.server.Membership.GrantRestartLock(ctx, in)
 }
 
-func (c peerCalls) Progress(ctx context.Context, in *uint64) (*api.ServerProgress, error) {
+func (c peerCalls) Progress(ctx context.Context, in *uint64) (*model.ServerProgress, error) {
 	return c.server.Membership.Progress(ctx, in)
 }

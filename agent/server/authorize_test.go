@@ -17,6 +17,7 @@ import (
 	"cube/fsm"
 	"cube/fsm/deployment"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 )
 
 var execBody = api.ExecRequest{Command: []string{"sh"}}
@@ -138,12 +139,12 @@ func TestAttackReadingOtherNamespaces(t *testing.T) {
 		}
 		searchAll()
 		urgent := big("shop:urgent", 70, 3900)
-		if plan := search("POST /v1/plan", api.Submission{Job: urgent}); !strings.Contains(plan, api.HiddenName) {
+		if plan := search("POST /v1/plan", api.Submission{Job: urgent}); !strings.Contains(plan, model.HiddenName) {
 			t.Errorf("the plan preempts nothing in the other namespace: %s", plan)
 		}
 		w.Register(big("hidden:urgent", 90, 4000))
 		searchAll()
-		u.Expect(200, "preempted by job "+api.HiddenName, "GET /v1/jobs/shop:web", "")
+		u.Expect(200, "preempted by job "+model.HiddenName, "GET /v1/jobs/shop:web", "")
 		w.As("root").Expect(200, "", "POST /v1/nodes/node-1/drain", "{}")
 		searchAll()
 		u.Expect(200, "other namespaces", "GET /v1/nodes/node-1/drain", "")
@@ -281,7 +282,7 @@ func TestAttackOldHostVersion(t *testing.T) {
 		old.Tasks[0].Env = map[string]string{"A": api.SecretPlaceholder("script")}
 		w.Deploy(old)
 		d := w.Snapshot().Deployment(old.Name)
-		succeed := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Healthy: 1, Tasks: d.Tasks}
+		succeed := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepSucceed, Healthy: 1, Tasks: d.Tasks}
 		_, err := w.Replica.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{succeed}}, replica.Origin{})
 		if err != nil {
 			t.Fatal(err)

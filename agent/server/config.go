@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 )
 
@@ -39,7 +40,7 @@ type Config struct {
 	Dev bool
 
 	// MeasureHost is optional. It collects host facts for status.Service.Diagnose.
-	MeasureHost func(context.Context, api.HostQuery) api.HostFacts
+	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 
 	Membership Membership
 
@@ -86,7 +87,7 @@ type Membership interface {
 	// Members returns all known members, including this server.
 	Members() []api.Member
 	// Events reports membership changes. The server is the only reader. The channel must stay open until Run returns.
-	Events() <-chan api.MemberEvent
+	Events() <-chan model.MemberEvent
 	// Update modifies this server's gossip metadata.
 	Update(func(self *api.Member))
 }

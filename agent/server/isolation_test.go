@@ -19,6 +19,7 @@ import (
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/memnet"
@@ -133,7 +134,7 @@ func TestFileOfSeveralNamespacesIsNotStored(t *testing.T) {
 // TestNodeCannotFloodTheLog checks that each kind of write from a node is slowed down, and only for that node.
 func TestNodeCannotFloodTheLog(t *testing.T) {
 	text := strings.Repeat("x", 500)
-	statuses := slices.Repeat([]api.AllocationStatus{{ID: 1, Message: reason.FromText(text)}}, rpc.MaxReportStatuses)
+	statuses := slices.Repeat([]model.AllocationStatus{{ID: 1, Message: reason.FromText(text)}}, rpc.MaxReportStatuses)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.Empty(t)
 		m := cubetest.LeaderOf(c.StartServer(1, "s1"))

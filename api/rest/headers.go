@@ -17,7 +17,7 @@ const (
 	NoRecoveryKey     = "none"
 )
 
-// HeaderEdgeKey carries api.UIBackend.Key in requests that an edge forwards to a server.
+// HeaderEdgeKey carries model.UIBackend.Key in requests that an edge forwards to a server.
 const HeaderEdgeKey = "X-Cube-Edge-Key"
 
 // HeaderClientOnly is set in the response to a health check if the agent doesn't run a server. In that case, the UI's

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
@@ -161,7 +162,7 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 }
 
 // RefusedUploadProblem describes an image store that had no room.
-func RefusedUploadProblem(u api.RefusedUpload) api.Problem {
+func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 	return api.Problem{Kind: api.ProblemNamespace, Name: u.Namespace, Severity: api.SeverityError,
 		Summary: "The image store refuses uploads",
 		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +

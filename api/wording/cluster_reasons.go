@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // clusterTexts contains the text for each code in api/reason/cluster.go.
@@ -153,19 +154,19 @@ var clusterPhrases = map[reason.Kind]func(a arguments) string{
 }
 
 // deploymentVerbs contains a verb for each kind of deployment change.
-var deploymentVerbs = map[api.DeploymentChange]string{
-	api.DeploymentStarted:   "started",
-	api.DeploymentContinued: "continued",
-	api.DeploymentPromoted:  "promoted",
-	api.DeploymentPausedNow: "paused",
-	api.DeploymentResumed:   "resumed",
-	api.DeploymentSucceeded: "succeeded",
-	api.DeploymentFailedNow: "failed",
-	api.DeploymentReplaced:  "cancelled",
+var deploymentVerbs = map[model.DeploymentChange]string{
+	model.DeploymentStarted:   "started",
+	model.DeploymentContinued: "continued",
+	model.DeploymentPromoted:  "promoted",
+	model.DeploymentPausedNow: "paused",
+	model.DeploymentResumed:   "resumed",
+	model.DeploymentSucceeded: "succeeded",
+	model.DeploymentFailedNow: "failed",
+	model.DeploymentReplaced:  "cancelled",
 }
 
 func deployment(a arguments) string {
-	change := api.DeploymentChange(a.text(2))
+	change := model.DeploymentChange(a.text(2))
 	verb, ok := deploymentVerbs[change]
 	if !ok {
 		verb = string(change)

@@ -10,10 +10,11 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Event converts a timeline entry or a single event for display. The name callback resolves node IDs to names.
-func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *api.EventView {
+func Event(m *model.TimelineEntry, ids model.IDText, name func(id string) string) *api.EventView {
 	v := &api.EventView{
 		Index: m.Index, At: time.Unix(0, m.At).UTC(), Topic: m.Type.Topic(), Type: m.Type.String(), Job: m.Job,
 		Task:    m.Task,
@@ -25,7 +26,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 	if m.Count > 1 {
 		v.Count = int(m.Count)
 	}
-	if m.Task != "" && m.Incomplete&api.GapSlots == 0 {
+	if m.Task != "" && m.Incomplete&model.GapSlots == 0 {
 		v.Instances = instances(m)
 		v.Slots = m.Slots
 	}
@@ -47,7 +48,7 @@ func Event(m *api.TimelineEntry, ids api.IDText, name func(id string) string) *a
 }
 
 // describe returns the text of an event and its reason, if known.
-func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
+func describe(m *model.TimelineEntry, nodes []string) (what, why string) {
 	detail := Reason(m.Detail)
 	switch m.Type.Topic() {
 	case api.TopicNode:
@@ -56,19 +57,19 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 		return describeInstances(m, nodes, detail)
 	}
 	switch m.Type {
-	case api.EventSubmitted:
+	case model.EventSubmitted:
 		return fmt.Sprintf("version %d submitted%s", m.Version, by(m)), detail
-	case api.EventScaled:
+	case model.EventScaled:
 		return "scaled " + detail + by(m), ""
-	case api.EventStopped:
+	case model.EventStopped:
 		return "job stopped" + by(m), ""
-	case api.EventPurged:
+	case model.EventPurged:
 		return "job purged" + by(m), ""
-	case api.EventEvalCreated:
+	case model.EventEvalCreated:
 		return "evaluation created", causeText(m)
-	case api.EventEvaluated:
+	case model.EventEvaluated:
 		return "evaluation " + detail, ""
-	case api.EventUnplaced:
+	case model.EventUnplaced:
 		if parts := reason.Parts(m.Detail); len(parts) > 1 && !parts[1].Is(reason.Unplaced) {
 			return severalTasks(parts), ""
 		}
@@ -82,52 +83,52 @@ func describe(m *api.TimelineEntry, nodes []string) (what, why string) {
 	return parts[0] + by(m), strings.Join(parts[1:], "; ")
 }
 
-var nodeVerbs = map[api.EventType]string{
-	api.EventRegistered:   "registered",
-	api.EventReady:        "is ready",
-	api.EventDown:         "is down",
-	api.EventFault:        "is unhealthy",
-	api.EventEligible:     "is eligible again",
-	api.EventIneligible:   "is no longer eligible",
-	api.EventDeregistered: "was removed",
-	api.EventDraining:     "is draining",
-	api.EventDrained:      "is drained",
-	api.EventChanged:      "changed",
+var nodeVerbs = map[model.EventType]string{
+	model.EventRegistered:   "registered",
+	model.EventReady:        "is ready",
+	model.EventDown:         "is down",
+	model.EventFault:        "is unhealthy",
+	model.EventEligible:     "is eligible again",
+	model.EventIneligible:   "is no longer eligible",
+	model.EventDeregistered: "was removed",
+	model.EventDraining:     "is draining",
+	model.EventDrained:      "is drained",
+	model.EventChanged:      "changed",
 }
 
 // describeInstances is like describe, but for instance events.
-func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (what, why string) {
+func describeInstances(m *model.TimelineEntry, nodes []string, detail string) (what, why string) {
 	who := subject(m)
 	is := func(health string) string {
 		if times := repeats(m); times != "" {
 			return who + " became " + health + times
 		}
-		if m.Incomplete&api.GapSlots == 0 && distinct(m) == 1 {
+		if m.Incomplete&model.GapSlots == 0 && distinct(m) == 1 {
 			return who + " is " + health
 		}
 		return who + " are " + health
 	}
 	switch m.Type {
-	case api.EventStopRequested:
+	case model.EventStopRequested:
 		return "replacement of " + who + " requested" + by(m), ""
-	case api.EventPlaced:
+	case model.EventPlaced:
 		return who + " placed" + repeats(m) + onNodes(m, nodes), causeText(m)
-	case api.EventStarted:
+	case model.EventStarted:
 		return who + " started" + repeats(m) + onNodes(m, nodes), detail
-	case api.EventUpdated:
+	case model.EventUpdated:
 		return fmt.Sprintf("%s updated to version %d without a restart%s", who, m.Version, repeats(m)), ""
-	case api.EventStopping:
+	case model.EventStopping:
 		return "stopping " + who + repeats(m), detail
-	case api.EventTerminated:
+	case model.EventTerminated:
 		return who + " stopped" + repeats(m), detail
-	case api.EventKilled:
+	case model.EventKilled:
 		if times := repeats(m); times != "" {
 			return who + "," + times, detail
 		}
 		return who, detail
-	case api.EventHealthy:
+	case model.EventHealthy:
 		return is("healthy"), detail
-	case api.EventUnhealthy:
+	case model.EventUnhealthy:
 		return is("unhealthy"), detail
 	}
 	// This covers restarted, completed, failed and lost instances.
@@ -135,18 +136,18 @@ func describeInstances(m *api.TimelineEntry, nodes []string, detail string) (wha
 }
 
 // subject returns the instance names, or a count if there are too many to list.
-func subject(m *api.TimelineEntry) string {
+func subject(m *model.TimelineEntry) string {
 	switch {
-	case m.Incomplete&api.GapSlots == 0:
+	case m.Incomplete&model.GapSlots == 0:
 		return instances(m)
-	case m.Type == api.EventRestarted:
+	case m.Type == model.EventRestarted:
 		return "instances of " + m.Task
 	}
 	return fmt.Sprintf("%d instances of %s", max(distinct(m), m.Count), m.Task)
 }
 
 // instances returns the names of the instances, such as "web[1]" or "web[0..2,5]".
-func instances(m *api.TimelineEntry) string {
+func instances(m *model.TimelineEntry) string {
 	var b strings.Builder
 	for i, s := range m.Slots {
 		if i > 0 {
@@ -164,7 +165,7 @@ func instances(m *api.TimelineEntry) string {
 	return name + "[" + b.String() + "]"
 }
 
-func distinct(m *api.TimelineEntry) (n uint32) {
+func distinct(m *model.TimelineEntry) (n uint32) {
 	for _, s := range m.Slots {
 		n += s.To - s.From + 1
 	}
@@ -172,9 +173,9 @@ func distinct(m *api.TimelineEntry) (n uint32) {
 }
 
 // repeats returns " 3 times in 5m" if the event happened more than once to each instance.
-func repeats(m *api.TimelineEntry) string {
-	named := m.Incomplete&api.GapSlots == 0
-	if !named && m.Type != api.EventRestarted || named && m.Count <= distinct(m) {
+func repeats(m *model.TimelineEntry) string {
+	named := m.Incomplete&model.GapSlots == 0
+	if !named && m.Type != model.EventRestarted || named && m.Count <= distinct(m) {
 		return ""
 	}
 	text := fmt.Sprintf(" %d times", m.Count)
@@ -185,11 +186,11 @@ func repeats(m *api.TimelineEntry) string {
 }
 
 // onNodes returns " on n1, n2", or the number of nodes if there are more than three.
-func onNodes(m *api.TimelineEntry, nodes []string) string {
+func onNodes(m *model.TimelineEntry, nodes []string) string {
 	switch {
 	case len(nodes) == 0:
 		return ""
-	case m.Incomplete&api.GapNodes != 0:
+	case m.Incomplete&model.GapNodes != 0:
 		return fmt.Sprintf(" on more than %d nodes", len(nodes))
 	case len(nodes) > 3:
 		return fmt.Sprintf(" on %d nodes", len(nodes))
@@ -197,7 +198,7 @@ func onNodes(m *api.TimelineEntry, nodes []string) string {
 	return " on " + strings.Join(nodes, ", ")
 }
 
-func by(m *api.TimelineEntry) string {
+func by(m *model.TimelineEntry) string {
 	if m.By == "" {
 		return ""
 	}
@@ -206,7 +207,7 @@ func by(m *api.TimelineEntry) string {
 
 // causeText describes what triggered an evaluation or placement. The event's detail takes precedence over its cause
 // because it is more specific.
-func causeText(m *api.TimelineEntry) string {
+func causeText(m *model.TimelineEntry) string {
 	if m.Detail != "" {
 		return Reason(m.Detail)
 	}
@@ -272,8 +273,8 @@ func severalTasks(parts []reason.Part) string {
 	return strings.Join(texts, "; ")
 }
 
-func deploymentFailed(m *api.TimelineEntry) bool {
-	return m.Type == api.EventDeployment && slices.ContainsFunc(reason.Parts(m.Detail), func(p reason.Part) bool {
-		return p.Is(reason.Deployment) && slices.Contains(p.Args, string(api.DeploymentFailedNow))
+func deploymentFailed(m *model.TimelineEntry) bool {
+	return m.Type == model.EventDeployment && slices.ContainsFunc(reason.Parts(m.Detail), func(p reason.Part) bool {
+		return p.Is(reason.Deployment) && slices.Contains(p.Args, string(model.DeploymentFailedNow))
 	})
 }

@@ -5,11 +5,12 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func TestOneTaskDoesNotExplainAnother(t *testing.T) {
-	var m api.TimelineEntry
-	m.Type = api.EventUnplaced
+	var m model.TimelineEntry
+	m.Type = model.EventUnplaced
 	m.Detail = reason.Join(reason.NotPlaced.New("db", 1, 1),
 		reason.About.New(reason.FromText("web"), reason.FromText("waiting for db")))
 	if what, why := describe(&m, nil); what != "db: 1 of 1 instance not placed; web: waiting for db" || why != "" {
@@ -24,10 +25,10 @@ func TestOneTaskDoesNotExplainAnother(t *testing.T) {
 }
 
 func TestOnlyAFailedDeploymentIsMarked(t *testing.T) {
-	for _, change := range []api.DeploymentChange{api.DeploymentSucceeded, api.DeploymentFailedNow} {
-		e := api.Event{Type: api.EventDeployment, Detail: reason.Deployment.New(2, string(change))}
+	for _, change := range []model.DeploymentChange{model.DeploymentSucceeded, model.DeploymentFailedNow} {
+		e := model.Event{Type: model.EventDeployment, Detail: reason.Deployment.New(2, string(change))}
 		m := e.TimelineEntry()
-		if got := deploymentFailed(&m); got != (change == api.DeploymentFailedNow) {
+		if got := deploymentFailed(&m); got != (change == model.DeploymentFailedNow) {
 			t.Errorf("%s: got %v", change, got)
 		}
 	}

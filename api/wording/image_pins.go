@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // TagUnknown warns that a tag could not be looked up. kept is the digest that the job has instead, or "".
@@ -39,13 +40,13 @@ func TagHeld(job, image string) api.Problem {
 const MixedImagesHint = "Upload the image with 'cube image push'. If it is in a registry, run the task file with -pull."
 
 // MixedImages says where two copies of an image are.
-func MixedImages(c *[2]api.NodeImage) string {
+func MixedImages(c *[2]model.NodeImage) string {
 	return fmt.Sprintf("%.20s on %s, but %.20s on %s", api.ShortDigest(c[0].ID), c[0].Node, api.ShortDigest(c[1].ID),
 		c[1].Node)
 }
 
 // MixedImagesProblem describes a version whose instances run different copies of an image.
-func MixedImagesProblem(job string, c *[2]api.NodeImage) api.Problem {
+func MixedImagesProblem(job string, c *[2]model.NodeImage) api.Problem {
 	hint := MixedImagesHint
 	if c[0].Node == c[1].Node {
 		hint = "To run the newer one everywhere, run 'cube task restart " + job + "'."

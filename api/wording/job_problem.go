@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func jobProblem(job string, severity api.Severity, summary, reason, hint string) api.Problem {
@@ -100,8 +101,8 @@ func exactAmount(f api.Filter, n int64) string {
 // an example.
 type FailingInstances struct {
 	Count, Desired int
-	Row            api.AllocationRow
-	Status         api.AllocationStatus
+	Row            model.AllocationRow
+	Status         model.AllocationStatus
 	Node           string // name of the example's node
 }
 
@@ -132,7 +133,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	retrying := "the node is trying again. For the last error, run 'cube task timeline " + f.Row.Job + "'"
 	switch f.Row.Failure {
-	case api.FailureImage:
+	case model.FailureImage:
 		if len(t.Artifacts) > 0 {
 			return f.describe(api.SeverityError, "cannot start", "cannot get its files", cmp.Or(message, retrying),
 				"Fix the error in the task file, then run the job again.")
@@ -149,15 +150,15 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
 				". If it is private, the node needs credentials for the registry.")
-	case api.FailureStart, api.FailurePortTaken:
+	case model.FailureStart, model.FailurePortTaken:
 		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
-	case api.FailureOOM:
+	case model.FailureOOM:
 		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
 			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
 			api.FormatMiB(t.Resources.MemoryLimit())))
-	case api.FailureCheck:
+	case model.FailureCheck:
 		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
-	case api.FailureTimeout:
+	case model.FailureTimeout:
 		return f.describe(severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
@@ -201,7 +202,7 @@ func startHint(f *FailingInstances) string {
 }
 
 func checkHint(f *FailingInstances) string {
-	if api.ListensElsewhere(f.Status.Message) {
+	if model.ListensElsewhere(f.Status.Message) {
 		return "Make the program listen on 0.0.0.0, and on the port that its port block names."
 	}
 	return "Make sure that the check uses the right port and path. To see the program's output, run " +
@@ -209,7 +210,7 @@ func checkHint(f *FailingInstances) string {
 }
 
 // DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.
-func DeploymentProblem(d *api.Deployment) api.Problem {
+func DeploymentProblem(d *model.Deployment) api.Problem {
 	update := fmt.Sprintf("Update to version %d", d.Version)
 	command := func(verb string) string { return "'cube deployment " + verb + " " + d.Job + "'" }
 	switch d.Status {
@@ -231,7 +232,7 @@ func DeploymentProblem(d *api.Deployment) api.Problem {
 
 // HeldProblem describes a job that can't run its version, because the release step of another job has failed. launched
 // is the version that its runs use instead, or nil.
-func HeldProblem(j *api.Job, w api.ReleaseWait, launched *api.Job) api.Problem {
+func HeldProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) api.Problem {
 	reason := fmt.Sprintf("It has the same code as %s, whose release step has not succeeded", w.Step)
 	if launched != nil {
 		reason += fmt.Sprintf(". Its runs use version %d", launched.Version)

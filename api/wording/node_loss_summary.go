@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // NodeLossCheck summarizes in one line whether the cluster can tolerate the loss of any single node.
@@ -12,7 +13,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 	case s.Tolerated == api.ToleratedNo:
 		l := &s.Critical[0]
 		instance := l.Instance
-		if instance == api.HiddenName {
+		if instance == model.HiddenName {
 			instance = "in another namespace"
 		}
 		line := fmt.Sprintf("no. Without %s, %s would not fit (%s", l.Name, count(l.Missing, "instance"), instance)

@@ -7,10 +7,11 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/model"
 )
 
 // Notification describes a notification in one line. The name callback resolves node IDs to names.
-func Notification(n *api.Notification, name func(id string) string) string {
+func Notification(n *model.Notification, name func(id string) string) string {
 	if b := n.Backup; b != nil && b.Volume != "" {
 		return "Backup of volume " + b.Volume + " to " + b.To + " failed: " + b.Message
 	}
@@ -33,7 +34,7 @@ func Notification(n *api.Notification, name func(id string) string) string {
 		}
 		return p.Reason + " " + p.Hint
 	}
-	v := Event(n.Entry, api.IDText{}, name)
+	v := Event(n.Entry, model.IDText{}, name)
 	if n.Event != api.NotifyNodeDown {
 		if v.Topic == api.TopicAllocation {
 			v.Text += " (" + strings.TrimSpace(onNodes(n.Entry, v.Nodes)) + ")"
@@ -72,7 +73,7 @@ func AffectedJobs(jobs []*api.Job) string {
 
 // NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended
 // to the last message sent before the limit takes effect.
-func NotifyLimitReached(n *api.Notification, limit int, until time.Time) string {
+func NotifyLimitReached(n *model.Notification, limit int, until time.Time) string {
 	source := string(n.Event) + " events"
 	if n.Event.Routine() {
 		source = "routine events"

@@ -5,11 +5,12 @@ import (
 	"strconv"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Refusal holds the facts about a refusal that its reader may see.
 type Refusal struct {
-	api.RefusedTarget
+	model.RefusedTarget
 	Caller api.SlotName // zero if the reader may not see the caller
 	Count  uint64
 	// Hidden is set if the reader may not see the target.

@@ -19,6 +19,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
@@ -88,7 +89,7 @@ func (c *Cache) Link(ctx context.Context, r Request, dir string) error {
 	}
 	err = fmt.Errorf("artifact %q: %w", r.Name, err)
 	if isRefusal(err) {
-		return &driver.StartError{Failure: api.FailureImage, Permanent: true, Err: err}
+		return &driver.StartError{Failure: model.FailureImage, Permanent: true, Err: err}
 	}
 	return err
 }

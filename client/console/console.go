@@ -11,6 +11,7 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 )
 
 // The container of a console ('cube task exec -fresh') is an ordinary allocation with one more rule: it only runs while
@@ -28,7 +29,7 @@ type console struct {
 
 // consoleExit says how a console's allocation has ended.
 type consoleExit struct {
-	status  api.AllocationStatus
+	status  model.AllocationStatus
 	stopped bool
 	memory  int64 // the limit, in MiB
 }
@@ -136,7 +137,7 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	case <-ctx.Done():
 		return -1, ctx.Err()
 	}
-	if exit.status.Failure == api.FailureOOM {
+	if exit.status.Failure == model.FailureOOM {
 		newline := "\n"
 		if request.TTY { // The user's terminal is in raw mode.
 			newline = "\r\n"

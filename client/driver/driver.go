@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Owner identifies the client that owns an instance. Several clients can share an engine, so each driver sees only its
@@ -169,9 +170,9 @@ type Progress func(message string)
 
 // StartError tells the client why an instance failed to start.
 type StartError struct {
-	Failure api.Failure // FailureStart, FailurePortTaken, FailureImage, or FailureEngine if the machine is at fault
-	Port    int         // the host port; only set with FailurePortTaken
-	Holder  api.Reason  // Holder is set if one of Cube's containers or the edge is using the port.
+	Failure model.Failure // FailureStart, FailurePortTaken, FailureImage, or FailureEngine if the machine is at fault
+	Port    int           // the host port; only set with FailurePortTaken
+	Holder  api.Reason    // Holder is set if one of Cube's containers or the edge is using the port.
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,
 	// but only after the restart policy's max_delay.
 	Permanent bool

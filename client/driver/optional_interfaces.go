@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // ImageUse is an image that a task refers to.
@@ -34,10 +35,10 @@ type ImageStore interface {
 
 // TagResolver is implemented by drivers whose images come from registries.
 type TagResolver interface {
-	// ResolveTag returns api.TagAnswer.Digest. It only uses the node's login if logIn is set.
-	ResolveTag(ctx context.Context, q api.TagQuery, logIn bool) (digest string, err error)
+	// ResolveTag returns model.TagAnswer.Digest. It only uses the node's login if logIn is set.
+	ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (digest string, err error)
 	// ImageCopies returns what the tag stands for on this node, without asking a registry.
-	ImageCopies(ctx context.Context, use api.JobImage) ([]api.ImageCopy, error)
+	ImageCopies(ctx context.Context, use model.JobImage) ([]model.ImageCopy, error)
 }
 
 // DiskUser is implemented by drivers whose instances write files outside the client's data directory.
@@ -80,7 +81,7 @@ type Engine interface {
 type EngineInspector interface {
 	// EngineFacts returns information about the engine and checks whether the given images can still be pulled, using
 	// only the permitted registry logins. No layers are downloaded. On error, the result is nil.
-	EngineFacts(ctx context.Context, access api.NodeAccess, images []api.JobImage) (*api.EngineFacts, error)
+	EngineFacts(ctx context.Context, access api.NodeAccess, images []model.JobImage) (*model.EngineFacts, error)
 }
 
 // SocketLister is implemented by drivers whose instances have real sockets. Only those get default checks.
@@ -115,7 +116,7 @@ type OOMWatcher interface {
 type ImageVolumes interface {
 	// ImageData returns the image volumes of the allocations that hold files written by their programs. Volumes that
 	// can't be read before ctx is done are included.
-	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
+	ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error)
 	// ImageVolumeOwners returns the allocations that have image volumes.
 	ImageVolumeOwners(ctx context.Context) ([]api.ID, error)
 	// RemoveImageVolumes removes the allocations' image volumes. It fails for those that a container still uses.

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 )
 
 const namesProblem = "containers on this node can't reach services by name: "
@@ -100,7 +101,7 @@ func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u := s.table.Update
-	return u != nil && u.Ingress != nil && slices.ContainsFunc(u.Ingress.Ports, func(p api.IngressPort) bool {
+	return u != nil && u.Ingress != nil && slices.ContainsFunc(u.Ingress.Ports, func(p model.IngressPort) bool {
 		return p.Listen == port && p.UDP == udp
 	})
 }

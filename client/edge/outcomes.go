@@ -4,14 +4,14 @@ import (
 	"context"
 	"net"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // outcomes wraps the lists in a struct, for the same reason as requestTotals.
 type outcomes struct {
-	Failing []rpc.FailingRoute  `json:",omitempty"`
-	Samples []api.RequestSample `json:",omitempty"`
+	Failing []rpc.FailingRoute    `json:",omitempty"`
+	Samples []model.RequestSample `json:",omitempty"`
 }
 
 // FailingRoutes implements client.Outcomes. It fails or returns nothing when the process ends.
@@ -22,7 +22,7 @@ func (s *Supervisor) FailingRoutes(ctx context.Context, wait bool) ([]rpc.Failin
 }
 
 // RequestSamples implements client.Outcomes.
-func (s *Supervisor) RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error) {
+func (s *Supervisor) RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error) {
 	var out outcomes
 	err := call(ctx, s.cfg.Dir, request{Method: methodSamples, Service: service}, &out)
 	return out.Samples, err

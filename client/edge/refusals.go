@@ -7,13 +7,14 @@ import (
 	"cube/api"
 	"cube/client/edge/refusal"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 )
 
 // refusalList wraps the list in a struct, for the same reason as requestTotals.
-type refusalList struct{ Refusals []api.Refusal }
+type refusalList struct{ Refusals []model.Refusal }
 
 // AwaitRefusals implements client.Config.AwaitRefusals. It fails or returns nothing when the process ends.
-func (s *Supervisor) AwaitRefusals(ctx context.Context) ([]api.Refusal, error) {
+func (s *Supervisor) AwaitRefusals(ctx context.Context) ([]model.Refusal, error) {
 	var list refusalList
 	err := s.await(ctx, request{Method: methodRefusals}, &list)
 	return list.Refusals, err
@@ -28,12 +29,12 @@ func (n *serviceNames) countKernelRefusals() {
 		n.Logger.Debug("failed to read the kernel's refusals", "error", err)
 	}
 	for _, r := range list {
-		target := api.RefusedTarget{Kind: api.RefusedAddress, Name: r.To.Addr().String(), Port: r.To.Port(), UDP: r.UDP}
+		target := model.RefusedTarget{Kind: api.RefusedAddress, Name: r.To.Addr().String(), Port: r.To.Port(), UDP: r.UDP}
 		if neighbor, ok := n.Streams.Caller(r.To.Addr()); ok {
 			target.Kind = api.RefusedNeighbor
 			target.Name = api.ServiceName(neighbor.Job, neighbor.Task)
 		} else if vip.IsMetadata(r.To.Addr()) {
-			target = api.RefusedTarget{Kind: api.RefusedMetadata, Name: target.Name}
+			target = model.RefusedTarget{Kind: api.RefusedMetadata, Name: target.Name}
 		}
 		// Programs that look for their peers by broadcast have no name to use instead.
 		broadcast := r.To.Addr() == api.AddressAt(n.Block.Prefix(), api.PrefixSize(n.Block.Prefix())-1)

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"cube/api"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -32,8 +32,8 @@ type savedTable struct {
 // merge applies an update and drops any services that the node no longer subscribes to.
 func (t *savedTable) merge(u *rpc.RoutingUpdate, followed []rpc.FollowedName) {
 	old := cmp.Or(t.Update, &rpc.RoutingUpdate{})
-	services := make(map[string]*api.Service, len(followed))
-	for _, list := range [][]*api.Service{old.Services, u.Services} {
+	services := make(map[string]*model.Service, len(followed))
+	for _, list := range [][]*model.Service{old.Services, u.Services} {
 		for _, service := range list {
 			if service != nil {
 				services[service.Name] = service

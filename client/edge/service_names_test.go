@@ -28,6 +28,7 @@ import (
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -171,22 +172,22 @@ func (c *namesClient) start() {
 
 // run replaces a service's instances. It starts one instance per text, which replies with that text.
 func (c *namesClient) run(name string, texts ...string) {
-	s := &api.Service{Name: name, Version: 1, Ports: []api.ServicePort{{Label: "a", At: 80}, {Label: "b", At: 80,
+	s := &model.Service{Name: name, Version: 1, Ports: []api.ServicePort{{Label: "a", At: 80}, {Label: "b", At: 80,
 		UDP: true}}}
 	s.Address = api.AddressAt(api.Network{}.Services(), crc32.ChecksumIEEE([]byte(name))>>16)
 	for _, text := range texts {
 		c.lastPort++
 		c.reply(nil, c.lastPort, text)
-		s.Endpoints = append(s.Endpoints, api.Endpoint{ID: api.ID(c.lastPort),
+		s.Endpoints = append(s.Endpoints, model.Endpoint{ID: api.ID(c.lastPort),
 			Address: netip.MustParseAddr("127.0.0.1"),
 			Ports:   []uint16{c.lastPort, c.lastPort}})
 	}
-	c.table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{s}})
+	c.table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{s}})
 }
 
 func (c *namesClient) missing(names ...string) {
 	for _, name := range names {
-		c.table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1, Missing: true}}})
+		c.table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Version: 1, Missing: true}}})
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/client/edge/dns"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -117,7 +118,7 @@ func (s *Supervisor) checkPortsFree(m driver.Member) error {
 		}
 		for _, host := range hosts {
 			if portInUse(host, p) {
-				return &driver.StartError{Failure: api.FailurePortTaken, Port: int(p.Number),
+				return &driver.StartError{Failure: model.FailurePortTaken, Port: int(p.Number),
 					Err: fmt.Errorf("port %d on %s is in use by another program", p.Number, host)}
 			}
 		}

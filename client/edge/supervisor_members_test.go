@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func TestMembersGetAddressesInTurn(t *testing.T) {
@@ -61,7 +62,7 @@ func TestMemberCannotCloseAPortOfTheMachine(t *testing.T) {
 	address := netip.MustParseAddrPort(ssh.Addr().String())
 	s := &Supervisor{cfg: Config{Address: address.Addr()}}
 	_, err = s.addMember(driver.Member{Ports: []driver.HostPort{{Number: address.Port()}}}, netip.Prefix{}, nil)
-	if e, ok := errors.AsType[*driver.StartError](err); !ok || e.Failure != api.FailurePortTaken {
+	if e, ok := errors.AsType[*driver.StartError](err); !ok || e.Failure != model.FailurePortTaken {
 		t.Errorf("got %v, want a port conflict", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/driverset"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -57,7 +58,7 @@ const (
 )
 
 // ImageData implements rpc.Worker.
-func (t *Tracker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+func (t *Tracker) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
 	volumes := t.cfg.Drivers.ImageVolumes()
 	if volumes == nil {
 		return nil, nil
@@ -113,7 +114,7 @@ func expiredVolumes(r *runner.Loop, owners []api.ID, before map[api.ID]time.Time
 	unused = map[api.ID]time.Time{}
 	used := map[api.ID]bool{}
 	for a := range r.Allocations() {
-		awaitsRetry := a.Status().Phase == api.PhaseFailed && a.Status().ImageVolumes == api.ImageVolumesWritten &&
+		awaitsRetry := a.Status().Phase == api.PhaseFailed && a.Status().ImageVolumes == model.ImageVolumesWritten &&
 			now.Sub(time.UnixMilli(a.Status().FinishedAt)) < failedDataRetention
 		if !a.Ended() || awaitsRetry {
 			used[a.ImageVolumeOwner()] = true

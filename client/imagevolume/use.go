@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/client/instance"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -36,11 +37,11 @@ func (t *Tracker) Find(ctx context.Context) {
 
 func foundImageVolumes(r *runner.Loop, owners []api.ID) {
 	for a := range r.Allocations() {
-		if a.Ended() || a.Status().ImageVolumes != api.ImageVolumesNone {
+		if a.Ended() || a.Status().ImageVolumes != model.ImageVolumesNone {
 			continue
 		}
 		if p := r.Policy(a); p != nil && !p.Batch && slices.Contains(owners, a.ImageVolumeOwner()) {
-			r.SetImageVolumes(a.ID(), api.ImageVolumesUnchecked)
+			r.SetImageVolumes(a.ID(), model.ImageVolumesUnchecked)
 		}
 	}
 }
@@ -60,9 +61,9 @@ func (t *Tracker) Check(ctx context.Context) {
 			if err != nil || ctx.Err() != nil {
 				break
 			}
-			use := api.ImageVolumesUnused
+			use := model.ImageVolumesUnused
 			if len(found) > 0 {
-				use = api.ImageVolumesWritten
+				use = model.ImageVolumesWritten
 			}
 			t.cfg.Runner.Post(func(r *runner.Loop) { r.SetImageVolumes(id, use) })
 		}
@@ -73,8 +74,8 @@ func (t *Tracker) Check(ctx context.Context) {
 func imageVolumesToCheck(r *runner.Loop, writtenToo bool) (ids []api.ID) {
 	for a := range r.Allocations() {
 		use := a.Status().ImageVolumes
-		if !a.Ended() && a.Outage() == instance.OutageNone && use != api.ImageVolumesNone &&
-			(writtenToo || use != api.ImageVolumesWritten) {
+		if !a.Ended() && a.Outage() == instance.OutageNone && use != model.ImageVolumesNone &&
+			(writtenToo || use != model.ImageVolumesWritten) {
 			ids = append(ids, a.ID())
 		}
 	}

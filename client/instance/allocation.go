@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // Allocation holds the current State of an allocation or hook. Its methods only read, so Step is the only way to change
@@ -79,38 +80,38 @@ func (a *Allocation) Hook(name string, run uint32) *Allocation {
 
 // The methods below return the State's field of the same name.
 
-func (a *Allocation) ID() api.ID                       { return a.s.ID }
-func (a *Allocation) Job() string                      { return a.s.Job }
-func (a *Allocation) Task() string                     { return a.s.Task }
-func (a *Allocation) Slot() uint32                     { return a.s.Slot }
-func (a *Allocation) Version() uint64                  { return a.s.Version }
-func (a *Allocation) Driver() string                   { return a.s.Driver }
-func (a *Allocation) Ports() []api.PortBinding         { return a.s.Ports }
-func (a *Allocation) Devices() []api.DeviceClaim       { return a.s.Devices }
-func (a *Allocation) Moved() bool                      { return a.s.Moved }
-func (a *Allocation) Previous() api.PreviousAllocation { return a.s.Previous }
-func (a *Allocation) DataTaken() bool                  { return a.s.DataTaken }
-func (a *Allocation) Part() string                     { return a.s.Part }
-func (a *Allocation) Of() uint32                       { return a.s.Of }
-func (a *Allocation) Stage() Stage                     { return a.s.Stage }
-func (a *Allocation) Status() api.AllocationStatus     { return a.s.Status }
-func (a *Allocation) Instance() driver.Handle          { return a.s.Instance }
-func (a *Allocation) Old() []driver.Handle             { return a.s.Old }
-func (a *Allocation) Outage() Outage                   { return a.s.Outage }
-func (a *Allocation) ImageVolumesOf() api.ID           { return a.s.ImageVolumesOf }
-func (a *Allocation) StopReason() api.Reason           { return a.s.StopReason }
-func (a *Allocation) Replacing() bool                  { return a.s.Replacing }
-func (a *Allocation) StopAt() time.Time                { return a.s.StopAt }
-func (a *Allocation) CountAt() time.Time               { return a.s.CountAt }
-func (a *Allocation) Failures() int                    { return a.s.Failures }
-func (a *Allocation) Acked() uint64                    { return a.s.Acked }
-func (a *Allocation) Busy() Op                         { return a.s.Busy }
-func (a *Allocation) Queued() bool                     { return a.s.Queued }
-func (a *Allocation) Counting() bool                   { return a.s.Counting }
-func (a *Allocation) Announced() bool                  { return a.s.Announced }
-func (a *Allocation) SightAt() time.Time               { return a.s.SightAt }
-func (a *Allocation) Wake() time.Time                  { return a.s.Wake }
-func (a *Allocation) Data() DataState                  { return a.s.Data }
+func (a *Allocation) ID() api.ID                         { return a.s.ID }
+func (a *Allocation) Job() string                        { return a.s.Job }
+func (a *Allocation) Task() string                       { return a.s.Task }
+func (a *Allocation) Slot() uint32                       { return a.s.Slot }
+func (a *Allocation) Version() uint64                    { return a.s.Version }
+func (a *Allocation) Driver() string                     { return a.s.Driver }
+func (a *Allocation) Ports() []api.PortBinding           { return a.s.Ports }
+func (a *Allocation) Devices() []api.DeviceClaim         { return a.s.Devices }
+func (a *Allocation) Moved() bool                        { return a.s.Moved }
+func (a *Allocation) Previous() model.PreviousAllocation { return a.s.Previous }
+func (a *Allocation) DataTaken() bool                    { return a.s.DataTaken }
+func (a *Allocation) Part() string                       { return a.s.Part }
+func (a *Allocation) Of() uint32                         { return a.s.Of }
+func (a *Allocation) Stage() Stage                       { return a.s.Stage }
+func (a *Allocation) Status() model.AllocationStatus     { return a.s.Status }
+func (a *Allocation) Instance() driver.Handle            { return a.s.Instance }
+func (a *Allocation) Old() []driver.Handle               { return a.s.Old }
+func (a *Allocation) Outage() Outage                     { return a.s.Outage }
+func (a *Allocation) ImageVolumesOf() api.ID             { return a.s.ImageVolumesOf }
+func (a *Allocation) StopReason() api.Reason             { return a.s.StopReason }
+func (a *Allocation) Replacing() bool                    { return a.s.Replacing }
+func (a *Allocation) StopAt() time.Time                  { return a.s.StopAt }
+func (a *Allocation) CountAt() time.Time                 { return a.s.CountAt }
+func (a *Allocation) Failures() int                      { return a.s.Failures }
+func (a *Allocation) Acked() uint64                      { return a.s.Acked }
+func (a *Allocation) Busy() Op                           { return a.s.Busy }
+func (a *Allocation) Queued() bool                       { return a.s.Queued }
+func (a *Allocation) Counting() bool                     { return a.s.Counting }
+func (a *Allocation) Announced() bool                    { return a.s.Announced }
+func (a *Allocation) SightAt() time.Time                 { return a.s.SightAt }
+func (a *Allocation) Wake() time.Time                    { return a.s.Wake }
+func (a *Allocation) Data() DataState                    { return a.s.Data }
 
 // The methods below call the State's method of the same name.
 
@@ -131,7 +132,7 @@ func (a *Allocation) Key() driver.Key                           { return a.s.Key
 func (a *Allocation) NeedsServer(p *Policy) reason.Plain        { return a.s.NeedsServer(p) }
 func (a *Allocation) Ref() Ref                                  { return a.s.Ref() }
 func (a *Allocation) ReloadedVersion() uint64                   { return a.s.ReloadedVersion() }
-func (a *Allocation) Report() api.AllocationStatus              { return a.s.Report() }
+func (a *Allocation) Report() model.AllocationStatus            { return a.s.Report() }
 func (a *Allocation) SameSlot(o *Allocation) bool               { return a.s.SameSlot(&o.s) }
 func (a *Allocation) Settled() bool                             { return a.s.Settled() }
 func (a *Allocation) StartedRuns() uint64                       { return a.s.StartedRuns() }

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // action is the client's response to an assignment.
@@ -22,13 +23,13 @@ const (
 // Change is a single difference between the servers' assignments and the client's allocations. It is an Event.
 type Change struct {
 	do         action
-	Assignment *api.Assignment
+	Assignment *model.Assignment
 	reason     api.Reason // reason for the final status; only set with actionStop
 }
 
 // Diff compares the servers' assignments with the client's allocations. It ignores allocations that have no matching
 // assignment, so an instance is never stopped just because its assignment is missing.
-func Diff(assigned []api.Assignment, known map[api.ID]*Allocation) []Change {
+func Diff(assigned []model.Assignment, known map[api.ID]*Allocation) []Change {
 	return changesFor(assigned, func(id api.ID) *State {
 		if a := known[id]; a != nil {
 			return &a.s
@@ -37,7 +38,7 @@ func Diff(assigned []api.Assignment, known map[api.ID]*Allocation) []Change {
 	})
 }
 
-func changesFor(assigned []api.Assignment, known func(api.ID) *State) []Change {
+func changesFor(assigned []model.Assignment, known func(api.ID) *State) []Change {
 	var changes []Change
 	for i := range assigned {
 		w := &assigned[i]
@@ -80,7 +81,7 @@ func changesFor(assigned []api.Assignment, known func(api.ID) *State) []Change {
 // serversMissStatus reports whether the servers' copy of the status is out of sync, in which case the status must be
 // resent. This can happen after a snapshot restore. It can also happen if the agent crashes between reporting a status
 // and persisting it, because the agent then reuses the sequence number.
-func serversMissStatus(w *api.Assignment, a *State) bool {
+func serversMissStatus(w *model.Assignment, a *State) bool {
 	if w.Seq == a.Status.Seq {
 		return w.Restarts != a.Status.Restarts || w.Phase != a.Status.Phase
 	}
@@ -89,14 +90,14 @@ func serversMissStatus(w *api.Assignment, a *State) bool {
 
 // NewAllocation creates the allocation for a new assignment, starting from the status that the servers last saw. It
 // begins in StageUnknown because the driver may already have an instance for it.
-func NewAllocation(w *api.Assignment) *Allocation {
+func NewAllocation(w *model.Assignment) *Allocation {
 	return &Allocation{State{
 		ID: w.ID, Stage: StageUnknown,
 		Assigned: Assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
 			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
 		},
-		Status: api.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
+		Status: model.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
 	}}
 }
 
@@ -133,13 +134,13 @@ func (c Change) record(a *State, p *Policy, now time.Time) {
 
 // newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
 // the servers.
-func newerRun(a State, w *api.Assignment) State {
+func newerRun(a State, w *model.Assignment) State {
 	a.retire()
 	a.Stage = StagePending
 	a.Exit = nil
 	a.Due = time.Time{}
 	a.Status.Seq = max(a.Status.Seq, w.Seq)
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts, s.Phase = w.Restarts+1, api.PhasePending
 		s.Message = reason.LaterRun.New()
 	})
@@ -147,7 +148,7 @@ func newerRun(a State, w *api.Assignment) State {
 }
 
 // update applies assignment w to the allocation, copying only the fields that can be updated in place.
-func update(a State, w *api.Assignment) State {
+func update(a State, w *model.Assignment) State {
 	a.Job = w.Job
 	a.Task = w.Task
 	a.Slot = w.Slot
@@ -169,18 +170,18 @@ func renumber(a State, seq uint64) State {
 // applyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
 // from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
 // running for orphanAfter, which gives operators time to restore a newer snapshot.
-func applyDirective(a State, v api.Directive, p *Policy, restored bool, now time.Time,
+func applyDirective(a State, v model.Directive, p *Policy, restored bool, now time.Time,
 	orphanAfter time.Duration) State {
 	if a.Stage == StageTerminal {
 		return a
 	}
 	switch v {
-	case api.DirectiveRun:
+	case model.DirectiveRun:
 		a.OrphanDeadline = time.Time{}
 	// There is no shutdown delay, because the servers may already have assigned the resources to other instances.
-	case api.DirectiveStop:
+	case model.DirectiveStop:
 		a.stopNow(reason.Stopped.New())
-	case api.DirectiveShutdown:
+	case model.DirectiveShutdown:
 		a.stopGracefully(p, reason.Stopped.New(), now)
 	default:
 		switch {

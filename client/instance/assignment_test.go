@@ -7,24 +7,25 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestDiff(t *testing.T) {
-	assigned := func(change func(*api.Assignment)) []api.Assignment {
-		w := api.Assignment{ID: 7, Job: "web", Task: "web", Version: 1, Phase: api.PhaseRunning, Seq: 5}
+	assigned := func(change func(*model.Assignment)) []model.Assignment {
+		w := model.Assignment{ID: 7, Job: "web", Task: "web", Version: 1, Phase: api.PhaseRunning, Seq: 5}
 		change(&w)
-		return []api.Assignment{w}
+		return []model.Assignment{w}
 	}
-	as := func(*api.Assignment) {}
-	stop := func(w *api.Assignment) { w.Desired = api.DesiredStop }
-	lost := func(w *api.Assignment) { w.Phase = api.PhaseLost }
+	as := func(*model.Assignment) {}
+	stop := func(w *model.Assignment) { w.Desired = api.DesiredStop }
+	lost := func(w *model.Assignment) { w.Phase = api.PhaseLost }
 	running := run(0)
 	reported := with(running, func(a *State) { a.Acked = 5 })
 	done := with(running, func(a *State) { a.finish(api.PhaseComplete, "stopped") })
 	for _, c := range []struct {
 		name   string
 		known  *State
-		change func(*api.Assignment)
+		change func(*model.Assignment)
 		want   []action
 	}{
 		{"new", nil, as, []action{actionCreate}},
@@ -32,17 +33,17 @@ func TestDiff(t *testing.T) {
 		{"terminal and unknown", nil, lost, nil},
 		{"unchanged", &reported, as, nil},
 		{"to stop", &running, stop, []action{actionStop}},
-		{"stop with a higher server Seq", &reported, func(w *api.Assignment) { stop(w); w.Seq = 9 },
+		{"stop with a higher server Seq", &reported, func(w *model.Assignment) { stop(w); w.Seq = 9 },
 			[]action{actionReport, actionStop}},
 		{"lost allocation stays lost", &running, lost, []action{actionStop}},
-		{"another version", &reported, func(w *api.Assignment) { w.Version = 2 }, []action{actionUpdate}},
-		{"not reported yet", &running, func(w *api.Assignment) { w.Seq = 3 }, nil},
-		{"reported, and forgotten by the servers", &reported, func(w *api.Assignment) { w.Seq = 3 },
+		{"another version", &reported, func(w *model.Assignment) { w.Version = 2 }, []action{actionUpdate}},
+		{"not reported yet", &running, func(w *model.Assignment) { w.Seq = 3 }, nil},
+		{"reported, and forgotten by the servers", &reported, func(w *model.Assignment) { w.Seq = 3 },
 			[]action{actionReport}},
-		{"higher server Seq", &reported, func(w *api.Assignment) { w.Seq = 9 }, []action{actionReport}},
-		{"different status with the same Seq", &reported, func(w *api.Assignment) { w.Phase = api.PhasePreparing },
+		{"higher server Seq", &reported, func(w *model.Assignment) { w.Seq = 9 }, []action{actionReport}},
+		{"different status with the same Seq", &reported, func(w *model.Assignment) { w.Phase = api.PhasePreparing },
 			[]action{actionReport}},
-		{"a later run is known", &running, func(w *api.Assignment) { w.Restarts = 4 }, []action{actionRestart}},
+		{"a later run is known", &running, func(w *model.Assignment) { w.Restarts = 4 }, []action{actionRestart}},
 		{"terminal only on the client", &done, as, []action{actionReport}},
 		{"stop of a terminal allocation", &done, stop, []action{actionReport}},
 		{"ended on both sides", &done, lost, nil},
@@ -61,15 +62,15 @@ func TestDiff(t *testing.T) {
 func BenchmarkDiff(b *testing.B) {
 	const instances = 200
 	known := make(map[api.ID]*State, instances)
-	var assigned []api.Assignment
+	var assigned []model.Assignment
 	for id := api.ID(1); id <= instances; id++ {
 		a := run(0)
 		a.ID, a.Acked = id, 5
 		known[id] = &a
-		assigned = append(assigned, api.Assignment{ID: id, Job: "web", Task: "web", Version: 1,
+		assigned = append(assigned, model.Assignment{ID: id, Job: "web", Task: "web", Version: 1,
 			Phase: api.PhaseRunning, Seq: 5})
 	}
-	assigned = append(assigned, api.Assignment{ID: instances + 1, Job: "web", Task: "web", Version: 1})
+	assigned = append(assigned, model.Assignment{ID: instances + 1, Job: "web", Task: "web", Version: 1})
 	b.ReportAllocs()
 	for b.Loop() {
 		if got := changesFor(assigned, func(id api.ID) *State { return known[id] }); len(got) != 1 ||
@@ -85,18 +86,18 @@ func TestApplyDirective(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		a         State
-		directive api.Directive
+		directive model.Directive
 		strange   bool
 		stage     Stage
 		orphan    time.Time
 	}{
-		{"run", run(0), api.DirectiveRun, false, StageRunning, time.Time{}},
-		{"run again", orphan, api.DirectiveRun, true, StageRunning, time.Time{}},
-		{"stop", run(0), api.DirectiveStop, true, StageStopping, time.Time{}},
-		{"leave", run(0), api.DirectiveShutdown, true, StageStopping, time.Time{}},
-		{"unknown", run(0), api.DirectiveUnknown, false, StageStopping, time.Time{}},
-		{"unknown to a restored state", run(0), api.DirectiveUnknown, true, StageRunning, at(610)},
-		{"unknown still", orphan, api.DirectiveUnknown, false, StageRunning, at(100)},
+		{"run", run(0), model.DirectiveRun, false, StageRunning, time.Time{}},
+		{"run again", orphan, model.DirectiveRun, true, StageRunning, time.Time{}},
+		{"stop", run(0), model.DirectiveStop, true, StageStopping, time.Time{}},
+		{"leave", run(0), model.DirectiveShutdown, true, StageStopping, time.Time{}},
+		{"unknown", run(0), model.DirectiveUnknown, false, StageStopping, time.Time{}},
+		{"unknown to a restored state", run(0), model.DirectiveUnknown, true, StageRunning, at(610)},
+		{"unknown still", orphan, model.DirectiveUnknown, false, StageRunning, at(100)},
 	} {
 		if a := applyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
 			!a.OrphanDeadline.Equal(c.orphan) {

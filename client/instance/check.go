@@ -8,6 +8,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // checkState tracks the results of a single health check.
@@ -49,7 +50,7 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 		}
 		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(probeJitter(a.ID, i, spread))}
 		t.checks[i].routingOnly = p.Checks[i].RoutingOnly
-		if p.Checks[i].RoutingOnly && (a.Status.Routing == api.RoutingStandby || a.Status.Health != api.HealthHealthy) {
+		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby || a.Status.Health != api.HealthHealthy) {
 			t.checks[i].health = api.HealthUnknown
 		}
 	}
@@ -91,7 +92,7 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	}
 	c.due = a.nextProbe(p, check, c, e.Began, starting, now)
 	if check.RestartAfter > 0 && c.failed >= check.RestartAfter && a.Outage == OutageNone {
-		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureCheck })
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureCheck })
 		a.replace(p, reason.CheckRestart.New(check.Name, c.failed, c.output), now)
 	}
 }
@@ -217,6 +218,6 @@ const elsewhereGrace = 40 * time.Second
 // isOrdinaryStart reports whether a default check only fails because the program has just started, which is not worth
 // a status update.
 func (a *State) isOrdinaryStart(p *Policy, failure api.Reason, now time.Time) bool {
-	return p.DefaultChecks && !api.ListensElsewhere(failure) &&
+	return p.DefaultChecks && !model.ListensElsewhere(failure) &&
 		now.Before(time.UnixMilli(a.Status.StartedAt).Add(api.DefaultCheckStartPeriod))
 }

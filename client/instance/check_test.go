@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // After a failed check, the next instance waits until the previous one has been removed.
@@ -21,7 +22,7 @@ func TestReplacementWaitsForOldInstance(t *testing.T) {
 	a.dueChecks(p, at(0))
 	a = step(a, Probed{Key: a.Key(), Version: 1, Failure: "EOF", Began: at(1)}, p, at(1))
 	if wording.Reason(a.Status.Message) != "check web failed once: EOF; restart 1 in 1s" ||
-		a.Status.Failure != api.FailureCheck || a.Status.Restarts != 1 {
+		a.Status.Failure != model.FailureCheck || a.Status.Restarts != 1 {
 		t.Fatalf("%+v", a.Status)
 	}
 	if next, _ := a.next(at(1), true, true); next != OpRemove {

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Deadline returns when the allocation needs a Tick to enforce a time limit, or zero if it has none.
@@ -46,7 +47,7 @@ func (a *State) stopOverdue(p *Policy, now time.Time) {
 	if p.RunsOnce {
 		why = reason.HookTimeout.New(rounded(p.MaxRun))
 	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureTimeout })
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureTimeout })
 	if p.RunsOnce || p.Restart.Mode != api.RestartFail || p.Restart == api.DefaultBatchRestart() {
 		a.stopFailed(why)
 		return
@@ -71,7 +72,7 @@ func (a *State) DisconnectDeadline(p *Policy) time.Time {
 func (a *State) stopDisconnected(p *Policy, now time.Time) {
 	elapsed := now.Sub(a.Disconnected).Round(time.Second)
 	why := reason.Disconnected.New(rounded(elapsed), rounded(p.StopDisconnected))
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureDisconnect })
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureDisconnect })
 	if a.Stage == StagePending && !a.waitsForOld() {
 		a.finish(api.PhaseFailed, why)
 		return

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // TestMaxRunDuration runs an instance past its time limit under each kind of restart policy.
@@ -39,7 +40,7 @@ func TestMaxRunDuration(t *testing.T) {
 		}
 		a = step(a, Tick{}, p, over)
 		if a.Stage != c.stage || wording.Reason(a.Status.Message) != c.message ||
-			a.Status.Failure != api.FailureTimeout ||
+			a.Status.Failure != model.FailureTimeout ||
 			a.Status.Phase.Terminal() {
 			t.Errorf("%s: %d, %+v", c.name, a.Stage, a.Status)
 		}
@@ -53,7 +54,7 @@ func TestMaxRunDuration(t *testing.T) {
 		a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{FinishedAt: over.Add(time.Second)}}, p,
 			over.Add(time.Second))
 		a = step(a, Stopped{}, p, over.Add(time.Second))
-		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureTimeout ||
+		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != model.FailureTimeout ||
 			wording.Reason(s.Message) != c.message {
 			t.Errorf("%s: unexpected final status: %+v", c.name, s)
 		}
@@ -103,7 +104,7 @@ func TestStopDisconnected(t *testing.T) {
 		default:
 			continue
 		}
-		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != api.FailureDisconnect ||
+		if s := a.Status; s.Phase != api.PhaseFailed || s.Failure != model.FailureDisconnect ||
 			wording.Reason(s.Message) != text {
 			t.Errorf("%s: unexpected final status: %+v", c.name, s)
 		}

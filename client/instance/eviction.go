@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // evictionDelay is the shortest delay before an evicted instance restarts. It is likely to fill the disk again.
@@ -19,7 +20,7 @@ func (e Evicted) apply(a *State, p *Policy, now time.Time) {
 	if a.Stage != StageRunning {
 		return
 	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
 	if e.Final {
 		a.stopFailed(e.Reason)
 		return

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // shortRun is the uptime below which a crash may be due to missing sticky data. If an instance starts without its
@@ -17,7 +18,7 @@ const shortRun = time.Minute
 func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	if p == nil {
 		a.Stage, a.Exit = StageExited, &x
-		a.setStatus(func(s *api.AllocationStatus) {
+		a.setStatus(func(s *model.AllocationStatus) {
 			s.Message = reason.Join(exitReason(x, 0), reason.AwaitingJob.New())
 		})
 		return
@@ -42,7 +43,7 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		if !x.Interrupted {
 			why = reason.Join(why, reason.ServiceExit.New())
 		}
-		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureExit })
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
 	}
 	uptime := time.Duration(0)
 	if a.Status.StartedAt > 0 {

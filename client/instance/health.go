@@ -6,6 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 )
 
 // healthTracker tracks the health of an allocation's current instance. It is only used for tasks that have checks and
@@ -78,7 +79,7 @@ func (a *State) updateHealth(event Event, p *Policy, now time.Time) {
 		if a.Status.Health != api.HealthUnhealthy {
 			a.recordUnhealthy(now)
 			a.setHealth(p, api.HealthUnhealthy, failure)
-		} else if api.ListensElsewhere(failure) != api.ListensElsewhere(a.Status.Message) {
+		} else if model.ListensElsewhere(failure) != model.ListensElsewhere(a.Status.Message) {
 			a.reportCheckOutput(failure, now) // A slow program has opened its port in the meantime.
 		}
 		return
@@ -103,7 +104,7 @@ func (a *State) reportCheckOutput(failure api.Reason, now time.Time) {
 		t := *a.health
 		t.reported = now
 		a.health = &t
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = failure })
+		a.setStatus(func(s *model.AllocationStatus) { s.Message = failure })
 	}
 }
 
@@ -175,9 +176,9 @@ func (a *State) recordUnhealthy(now time.Time) {
 }
 
 // routing returns how traffic to a running instance should differ from what its health implies.
-func (a *State) routing(p *Policy, health api.HealthStatus) api.RoutingState {
+func (a *State) routing(p *Policy, health api.HealthStatus) model.RoutingState {
 	if len(p.Checks) == 0 {
-		return api.RoutingByHealth
+		return model.RoutingByHealth
 	}
 	if a.health == nil || len(a.health.checks) != len(p.Checks) || a.health.version != a.Version {
 		return a.Status.Routing // the checks are about to start, with this state
@@ -185,18 +186,18 @@ func (a *State) routing(p *Policy, health api.HealthStatus) api.RoutingState {
 	_, passing := a.sidecarsRunningSince(p)
 	for i, c := range a.health.checks {
 		if p.Checks[i].RoutingOnly && c.health != api.HealthHealthy && health != api.HealthUnknown {
-			return api.RoutingStandby
+			return model.RoutingStandby
 		}
 		passing = passing && c.health == api.HealthHealthy && c.output == ""
 	}
 	if passing && health == api.HealthUnknown && p.RoutesEarly {
-		return api.RoutingEarly
+		return model.RoutingEarly
 	}
-	return api.RoutingByHealth
+	return model.RoutingByHealth
 }
 
 // setHealth changes the health and the routing in one update, so that a standby is never reported as just healthy.
 func (a *State) setHealth(p *Policy, health api.HealthStatus, message api.Reason) {
 	routing := a.routing(p, health)
-	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Routing, s.Message = health, routing, message })
+	a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Routing, s.Message = health, routing, message })
 }

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // webCheck is a check that is probed every ten seconds and has no start period.
@@ -123,7 +124,7 @@ func TestHealthMessages(t *testing.T) {
 	a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 143, Signal: 15, FinishedAt: at(11)}}, p, at(11))
 	a = step(a, Stopped{}, p, at(11))
 	if s := a.Status; s.Phase != api.PhaseFailed || wording.Reason(s.Message) != doom ||
-		s.Failure != api.FailureCheck ||
+		s.Failure != model.FailureCheck ||
 		s.Health != api.HealthUnknown || s.ExitCode != 143 {
 		t.Errorf("%+v", s)
 	}
@@ -195,7 +196,7 @@ func TestRouting(t *testing.T) {
 func TestStartTimeFollowsClockBack(t *testing.T) {
 	now := time.Now()
 	a := State{Stage: StageRunning,
-		Status: api.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
+		Status: model.AllocationStatus{Phase: api.PhaseRunning, StartedAt: now.Add(5 * time.Hour).UnixMilli()}}
 	p := NewPolicy(&api.Job{Type: api.JobService}, api.DefaultTask("web"), false)
 	a = step(a, Tick{}, p, now)
 	if a = step(a, Tick{}, p, now.Add(time.Minute)); a.Status.Health != api.HealthHealthy {

@@ -9,6 +9,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // In this package, "hook" covers sidecars as well as prestart and poststop hooks. Hooks have the same lifecycle as main
@@ -123,11 +124,11 @@ func (a *State) reportHookProgress() {
 		}
 		switch {
 		case h.Kind == api.KindPrestart && a.Stage == StagePending:
-			a.setStatus(func(s *api.AllocationStatus) {
+			a.setStatus(func(s *model.AllocationStatus) {
 				s.Phase, s.Message = api.PhasePreparing, h.HookReason(progress)
 			})
 		case h.Kind == api.KindPoststop && a.Stage == StageCleanup:
-			a.setStatus(func(s *api.AllocationStatus) {
+			a.setStatus(func(s *model.AllocationStatus) {
 				s.Message = reason.Join(a.Outcome.Message, h.HookReason(progress))
 			})
 		}
@@ -187,7 +188,7 @@ func (a *State) addHooks(p *Policy, mayStart bool) {
 		h := a.Hook(hook.Name, a.Status.Restarts)
 		if h == nil {
 			added := State{
-				ID: a.ID, Stage: StagePending, Status: api.AllocationStatus{ID: a.ID},
+				ID: a.ID, Stage: StagePending, Status: model.AllocationStatus{ID: a.ID},
 				Assigned: a.hookAssigned(hook.Name, a.Status.Restarts, kind),
 			}
 			if kind == api.KindPrestart {
@@ -282,8 +283,8 @@ func (a *State) applyHookFailures(p *Policy, now time.Time) {
 
 // recordHookFailure copies the result of a failed hook to the allocation's status.
 func (a *State) recordHookFailure(h *State) {
-	a.setStatus(func(s *api.AllocationStatus) {
-		s.Failure = cmp.Or(h.Status.Failure, api.FailureExit)
+	a.setStatus(func(s *model.AllocationStatus) {
+		s.Failure = cmp.Or(h.Status.Failure, model.FailureExit)
 		s.ExitCode = h.Status.ExitCode
 		s.Signal = h.Status.Signal
 		s.FinishedAt = h.Status.FinishedAt
@@ -297,13 +298,13 @@ func (a *State) reportMissingImage() {
 		return
 	}
 	missing := slices.ContainsFunc(a.Hooks, func(h State) bool {
-		return a.currentHook(&h) && h.Status.Failure == api.FailureImage
+		return a.currentHook(&h) && h.Status.Failure == model.FailureImage
 	})
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		if missing {
-			s.Failure = api.FailureImage
-		} else if s.Failure == api.FailureImage {
-			s.Failure = api.FailureNone
+			s.Failure = model.FailureImage
+		} else if s.Failure == model.FailureImage {
+			s.Failure = model.FailureNone
 		}
 	})
 }
@@ -317,7 +318,7 @@ func (a *State) finishCleanup() {
 		}
 	}
 	a.Stage, a.Outcome = StageTerminal, nil
-	a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = phase, message })
+	a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = phase, message })
 }
 
 // HookStatuses returns the state of the current run's hooks, in the order they appear in the task file.
@@ -339,7 +340,7 @@ func (a *State) HookStatuses(p *Policy) []api.PartStatus {
 				s.FinishedAt = time.UnixMilli(st.FinishedAt).UTC()
 				s.ExitCode = &code
 				s.Signal = int(st.Signal)
-				s.OOM = st.Failure == api.FailureOOM
+				s.OOM = st.Failure == model.FailureOOM
 			}
 		}
 		out = append(out, s)

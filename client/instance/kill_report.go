@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // killShown is how long an instance's status mentions a kill. After that, only the timeline does.
@@ -30,7 +31,7 @@ func (k killReport) appendTo(message api.Reason) api.Reason {
 	if reason.Has(message, reason.Killed) {
 		message = reason.Without(message, reason.Killed)
 	}
-	return reason.Join(reason.Limit(message, api.MaxStatusMessage-len(report)), report)
+	return reason.Join(reason.Limit(message, model.MaxStatusMessage-len(report)), report)
 }
 
 func (a *State) recordKill(cause api.Reason, now time.Time) {
@@ -42,7 +43,7 @@ func (a *State) recordKill(cause api.Reason, now time.Time) {
 	}
 	a.Kills.Times++
 	a.Kills.Until = now.Add(killShown)
-	a.setStatus(func(*api.AllocationStatus) {})
+	a.setStatus(func(*model.AllocationStatus) {})
 }
 
 // killExpiry returns when to remove the kill report from the status, or the zero time if it stays.
@@ -55,5 +56,5 @@ func (a *State) killExpiry() time.Time {
 
 func (a *State) forgetKills() {
 	a.Kills = killReport{}
-	a.setStatus(func(*api.AllocationStatus) {})
+	a.setStatus(func(*model.AllocationStatus) {})
 }

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // Outage is what the client knows about an instance while its engine doesn't respond.
@@ -75,18 +76,18 @@ func (a *State) setOutage(o Outage) {
 }
 
 // Report returns the status to send to the servers. During an outage, Status itself keeps what was last known.
-func (a *State) Report() api.AllocationStatus {
+func (a *State) Report() model.AllocationStatus {
 	s := a.Status
 	if a.Outage == OutageNone {
 		return s
 	}
-	s.Failure = api.FailureEngine
+	s.Failure = model.FailureEngine
 	switch {
 	case s.Phase == api.PhasePending: // Keep the cause of the restart.
 		s.Message = reason.Join(reason.Without(s.Message, reason.Restart),
 			reason.AwaitEngine.New())
 	case s.Phase != api.PhaseRunning || a.StopReason != "":
-		s.Health = api.HealthOf(s.Phase, api.HealthUnhealthy)
+		s.Health = model.HealthOf(s.Phase, api.HealthUnhealthy)
 		s.Message = reason.AwaitEngine.New()
 	case a.Outage == OutageSilent || s.Health == api.HealthUnhealthy:
 		s.Health = api.HealthUnhealthy
@@ -97,7 +98,7 @@ func (a *State) Report() api.AllocationStatus {
 	if a.DiskStalled {
 		s.Message = reason.DiskStalled.New()
 	}
-	if s.ImageVolumes != api.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
+	if s.ImageVolumes != model.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
 		s.Message = reason.Join(s.Message, reason.ImageData.New())
 	}
 	s.Message = a.Kills.appendTo(s.Message)
@@ -137,10 +138,10 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 	a.retire()
 	a.Stage = StagePending
 	a.Due = due
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending
-		s.Failure = api.FailureNone
+		s.Failure = model.FailureNone
 		s.Message = reason
 	})
 }
@@ -150,7 +151,7 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 func (a *State) retryStart(err error, now time.Time) {
 	a.Stage = StagePending
 	a.Due = now.Add(machineRetry)
-	a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
+	a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
 }
 
 // mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
@@ -175,6 +176,6 @@ func (e AddressChanged) apply(a *State, _ *Policy, _ time.Time) {
 // could not become healthy before that time.
 func (a *State) followClock(now time.Time) {
 	if a.Stage == StageRunning && a.Status.StartedAt > now.Add(clockSlack).UnixMilli() {
-		a.setStatus(func(s *api.AllocationStatus) { s.StartedAt = now.UnixMilli() })
+		a.setStatus(func(s *model.AllocationStatus) { s.StartedAt = now.UnixMilli() })
 	}
 }

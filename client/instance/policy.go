@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Policy holds the task or hook settings that drive an allocation's lifecycle. It is nil until the job spec has
@@ -15,7 +16,7 @@ type Policy struct {
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
 	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
-	RoutesEarly      bool // see api.RoutingEarly
+	RoutesEarly      bool // see model.RoutingEarly
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
@@ -85,7 +86,7 @@ func hasInputs(t *api.Task) bool {
 
 // startPeriod returns for how long after the instance's start the given failure of a check is ignored.
 func (p *Policy) startPeriod(c *api.Check, failure string) time.Duration {
-	if r, _ := reason.As(failure); p.DefaultChecks && api.ListensElsewhere(r) {
+	if r, _ := reason.As(failure); p.DefaultChecks && model.ListensElsewhere(r) {
 		return min(c.StartPeriod, elsewhereGrace)
 	}
 	return c.StartPeriod

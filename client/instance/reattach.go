@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // markUnknown moves the allocation and its hooks to StageUnknown, skipping any that are terminal.
@@ -50,7 +51,7 @@ func (a *State) reattach(driverName string, found []driver.Instance, policy func
 // adopt returns a copy of the allocation, reconciled with the instances listed by its driver. The first argument is nil
 // if the allocation is not in state.db. The latest instance is adopted if its labels match. All others will be removed.
 func adopt(known *State, id api.ID, found []driver.Instance, p *Policy, now time.Time) State {
-	a := State{ID: id, Stage: StageUnknown, Status: api.AllocationStatus{ID: id}}
+	a := State{ID: id, Stage: StageUnknown, Status: model.AllocationStatus{ID: id}}
 	if known != nil {
 		a = *known
 	}
@@ -100,7 +101,7 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 	}
 	a.Instance, a.StartedVersion = in.Handle, in.Version
 	a.Stage, a.Replacing = StageRunning, false
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		if s.Phase != api.PhaseRunning || s.Restarts != in.Handle.Key.Restarts {
 			s.Message, s.Health = "", api.HealthUnknown
 		}
@@ -170,7 +171,7 @@ func (a *State) adoptHooks(found []driver.Instance, p *Policy, now time.Time) {
 	for ref, instances := range byHook {
 		first := &instances[0]
 		h := State{
-			ID: ref.ID, Stage: StageUnknown, StartedVersion: first.Version, Status: api.AllocationStatus{ID: ref.ID},
+			ID: ref.ID, Stage: StageUnknown, StartedVersion: first.Version, Status: model.AllocationStatus{ID: ref.ID},
 			Assigned: Assigned{Job: first.Job, Task: first.Task, Version: first.Version, Part: ref.Part, Of: ref.Of,
 				Kind: p.HookKind(ref.Part)},
 		}

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // record is an event that says nothing about how the program is doing, so its health is not judged again. It is a
@@ -15,7 +16,7 @@ type record interface {
 
 // Directed is the servers' answer to the node's inventory.
 type Directed struct {
-	Directive   api.Directive
+	Directive   model.Directive
 	Restored    bool // a snapshot has been restored since the last registration
 	OrphanAfter time.Duration
 }
@@ -83,12 +84,12 @@ type ImageVolumesChosen struct{ Owner api.ID }
 func (e ImageVolumesChosen) record(a *State, _ *Policy, _ time.Time) { a.ImageVolumesOf = e.Owner }
 
 // ImageVolumesSeen says what the node knows about the image volumes.
-type ImageVolumesSeen struct{ Use api.ImageVolumeUse }
+type ImageVolumesSeen struct{ Use model.ImageVolumeUse }
 
 func (e ImageVolumesSeen) record(a *State, _ *Policy, _ time.Time) { a.setImageVolumes(e.Use) }
 
 // DataLocated says where to look for the sticky data.
-type DataLocated struct{ At api.PreviousAllocation }
+type DataLocated struct{ At model.PreviousAllocation }
 
 func (e DataLocated) record(a *State, _ *Policy, _ time.Time) { a.Previous = e.At }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // reloadState tracks whether an instance stays healthy after its files have changed. It is not persisted. After a
@@ -54,7 +55,7 @@ func (a *State) updateReload(p *Policy, now time.Time) {
 	probed := len(checks) == len(p.Checks) &&
 		!slices.ContainsFunc(checks, func(c checkState) bool { return c.began.Before(end) })
 	if a.Status.Health == api.HealthHealthy && !now.Before(end) && probed {
-		a.setStatus(func(s *api.AllocationStatus) { s.ProvenVersion = a.Version })
+		a.setStatus(func(s *model.AllocationStatus) { s.ProvenVersion = a.Version })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 )
 
 // restartTracker counts an allocation's restarts to enforce its restart policy.
@@ -42,7 +43,7 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 	}
 	a.retire()
 	a.Stage, a.Due = StagePending, now.Add(delay)
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending
 		s.Message = reason.Join(r.reason, reason.Restart.New(s.Restarts, rounded(delay)))

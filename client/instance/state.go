@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // Stage is the state of an allocation on this node. It is more detailed than api.Phase, which is reported to the
@@ -44,7 +45,7 @@ type State struct {
 	Assigned
 
 	Stage  Stage
-	Status api.AllocationStatus // the latest status, which may not have been reported yet
+	Status model.AllocationStatus // the latest status, which may not have been reported yet
 	// Instance is the current instance, or the zero value if there is none. The instance may have exited without the
 	// client having noticed.
 	Instance       driver.Handle
@@ -96,13 +97,13 @@ type Assigned struct {
 	Devices []api.DeviceClaim `json:",omitempty"`
 	// Moved is set if the allocation replaces an instance that is migrating off another node.
 	Moved bool `json:",omitempty"`
-	// HadVolumes lists the volumes that existed when the allocation was assigned; see api.Assignment.
+	// HadVolumes lists the volumes that existed when the allocation was assigned; see model.Assignment.
 	HadVolumes  []string `json:",omitempty"`
 	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
 
-	Previous  api.PreviousAllocation `json:",omitzero"`  // see api.Assignment
-	DataNote  api.Reason             `json:",omitempty"` // result of the data migration, shown in the status
-	DataTaken bool                   `json:",omitempty"` // a successor has taken this allocation's data
+	Previous  model.PreviousAllocation `json:",omitzero"`  // see model.Assignment
+	DataNote  api.Reason               `json:",omitempty"` // result of the data migration, shown in the status
+	DataTaken bool                     `json:",omitempty"` // a successor has taken this allocation's data
 
 	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
@@ -115,7 +116,7 @@ type Assigned struct {
 // outcome describes how an allocation ends.
 type outcome struct {
 	Phase   api.Phase
-	Failure api.Failure // StageStopping only
+	Failure model.Failure // StageStopping only
 	Message api.Reason
 }
 
@@ -194,12 +195,12 @@ func (a *State) retire() {
 
 // setStatus applies a change to the status and, if anything changed, increments Seq so that the runner reports it. All
 // status updates must go through this method.
-func (a *State) setStatus(change func(*api.AllocationStatus)) {
+func (a *State) setStatus(change func(*model.AllocationStatus)) {
 	s := a.Status
 	change(&s)
 	s.Message = a.Kills.appendTo(s.Message)
-	s.Health = api.HealthOf(s.Phase, s.Health)
-	s.Routing = api.RoutingOf(s.Phase, s.Routing)
+	s.Health = model.HealthOf(s.Phase, s.Health)
+	s.Routing = model.RoutingOf(s.Phase, s.Routing)
 	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
 	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun
 	if s != a.Status {
@@ -212,9 +213,9 @@ func (a *State) setStatus(change func(*api.AllocationStatus)) {
 func (a *State) ImageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
 
 // setImageVolumes records what the node knows about the allocation's image volumes.
-func (a *State) setImageVolumes(use api.ImageVolumeUse) {
+func (a *State) setImageVolumes(use model.ImageVolumeUse) {
 	if !a.Ended() && a.Status.ImageVolumes != use {
-		a.setStatus(func(s *api.AllocationStatus) { s.ImageVolumes = use })
+		a.setStatus(func(s *model.AllocationStatus) { s.ImageVolumes = use })
 	}
 }
 

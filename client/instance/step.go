@@ -9,6 +9,7 @@ import (
 	"cube/api/brief"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // Event is something that has happened to an allocation: one of the types below, or Probed, Counted, Killed,
@@ -53,7 +54,7 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 		a.Stage, a.Exit = StageStarting, nil
 		a.Address = e.Address
 		a.StartedVersion, a.HasHooks = a.Version, p.hasHooks()
-		a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
+		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
 	case Progress:
 		a.progressed(e.Message)
 	case Migrated:
@@ -100,9 +101,9 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 func (a *State) progressed(message api.Reason) {
 	switch a.Stage {
 	case StageStarting:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = message })
+		a.setStatus(func(s *model.AllocationStatus) { s.Message = message })
 	case StagePending:
-		a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, message })
+		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, message })
 	}
 }
 
@@ -113,14 +114,14 @@ func (a *State) started(e Started, p *Policy, now time.Time) {
 		return // the next driver call will stop this instance
 	}
 	a.Stage = StageRunning
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.Phase = api.PhaseRunning
 		s.Health = api.HealthUnknown
 		s.Message = a.DataNote
 		s.StartedAt, s.Port = e.At.UnixMilli(), 0
 		switch s.Failure {
-		case api.FailureStart, api.FailurePortTaken, api.FailureImage:
-			s.Failure = api.FailureNone
+		case model.FailureStart, model.FailurePortTaken, model.FailureImage:
+			s.Failure = model.FailureNone
 		}
 	})
 	if early != nil {
@@ -149,14 +150,14 @@ func (a *State) exited(e Exited, p *Policy, now time.Time) {
 
 // recordExit copies the instance's exit result to the status.
 func (a *State) recordExit(x driver.Exit) {
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.ExitCode, s.Signal, s.FinishedAt = int32(x.Code), uint8(x.Signal), x.FinishedAt.UnixMilli()
-		s.Failure = api.FailureExit
+		s.Failure = model.FailureExit
 		switch {
 		case x.OOM:
-			s.Failure = api.FailureOOM
+			s.Failure = model.FailureOOM
 		case x.Code == 0 && x.Signal == 0:
-			s.Failure = api.FailureNone
+			s.Failure = model.FailureNone
 		}
 	})
 }
@@ -168,27 +169,27 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 		return
 	}
 	var start *driver.StartError
-	failure, permanent := api.FailureStart, false
+	failure, permanent := model.FailureStart, false
 	if errors.As(err, &start) {
 		permanent = start.Permanent
-		if start.Failure != api.FailureNone {
+		if start.Failure != model.FailureNone {
 			failure = start.Failure
 		}
 	}
-	if failure == api.FailureEngine && permanent && a.mayStartElsewhere(p) {
-		a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
+	if failure == model.FailureEngine && permanent && a.mayStartElsewhere(p) {
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
 		a.finish(api.PhaseFailed, reason.StartFailed.New(err))
 		return
 	}
-	if a.Outage != OutageNone || failure == api.FailureEngine {
+	if a.Outage != OutageNone || failure == model.FailureEngine {
 		a.retryStart(err, now)
 		return
 	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
-	if failure == api.FailurePortTaken {
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
+	if failure == model.FailurePortTaken {
 		// The port is in use, so restarting would fail again. Fail the allocation and let the scheduler choose another
 		// port or node.
-		a.setStatus(func(s *api.AllocationStatus) { s.Port = uint16(start.Port) })
+		a.setStatus(func(s *model.AllocationStatus) { s.Port = uint16(start.Port) })
 		a.finish(api.PhaseFailed, reason.Join(reason.StartFailed.New(err), start.Holder))
 		return
 	}
@@ -211,7 +212,7 @@ func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 		a.Status.HasDisk = true // It is too late to tell the servers, but the node must keep the data.
 	case e.Err == nil:
 		a.DataNote = cmp.Or(e.Note, a.DataNote)
-		a.setStatus(func(s *api.AllocationStatus) {
+		a.setStatus(func(s *model.AllocationStatus) {
 			s.HasDisk = true
 			s.Message = cmp.Or(e.Note, s.Message)
 		})
@@ -219,8 +220,8 @@ func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 	case a.Previous.Allocation == 0:
 		a.startFailed(e.Err, p, now)
 	default:
-		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
-		a.setStatus(func(s *api.AllocationStatus) { s.Failure = api.FailureStart })
+		const maxError = 150 // leaves room for the command in model.MaxStatusMessage
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureStart })
 		a.restartOrFail(p, restartRequest{reason: reason.Join(
 			reason.DataNotFetched.New(a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),
 			reason.DataRequired.New(a.Job, a.Task, a.Slot))}, now)

@@ -13,6 +13,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // at returns a time n seconds after a fixed point in time.
@@ -22,7 +23,7 @@ func at(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
 func run(n uint32) State {
 	a := State{ID: 7, Stage: StageRunning, StartedVersion: 1,
 		Assigned: Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
-	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
+	a.Status = model.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: at(0).UnixMilli()}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
 	return a
 }
@@ -96,18 +97,18 @@ func TestStep(t *testing.T) {
 		{"a start that fails", starting, StartFailed{Err: errors.New("no such image")}, forever, StagePending,
 			api.PhasePending, 7,
 			"start failed: no such image; restart 1 in 1s", OpNone},
-		{"permanent start failure", starting, StartFailed{Err: &driver.StartError{Failure: api.FailureStart,
+		{"permanent start failure", starting, StartFailed{Err: &driver.StartError{Failure: model.FailureStart,
 			Permanent: true, Err: errors.New("bad name")}},
 			forever, StagePending, api.PhasePending, 7, "start failed: bad name; restart 1 in 5m", OpNone},
 		{"a batch instance that was stopped outside of Cube", run(0),
 			Exited{Key: driver.Key{Allocation: 7}, Exit: driver.Exit{Interrupted: true, FinishedAt: at(2)}}, batch,
 			StagePending, api.PhasePending, 8,
 			"exit code 0; stopped outside of Cube; restart 1 in 1s", OpRemove},
-		{"an image that does not exist", starting, StartFailed{Err: &driver.StartError{Failure: api.FailureImage,
+		{"an image that does not exist", starting, StartFailed{Err: &driver.StartError{Failure: model.FailureImage,
 			Permanent: true, Err: errors.New("image web:9 not found")}},
 			forever, StagePending, api.PhasePending, 7, "start failed: image web:9 not found; restart 1 in 5m", OpNone},
 		{"a port that is taken", starting, StartFailed{Err: fmt.Errorf("start: %w",
-			&driver.StartError{Failure: api.FailurePortTaken, Port: 80, Err: errors.New("port 80 is taken")})},
+			&driver.StartError{Failure: model.FailurePortTaken, Port: 80, Err: errors.New("port 80 is taken")})},
 			forever, StageTerminal, api.PhaseFailed, 8, "start failed: start: port 80 is taken", OpNone},
 		{"progress", starting, Progress{Message: TextReason(reason.Progress, "pulling\nredis")}, forever,
 			StageStarting, api.PhasePreparing, 6,
@@ -183,7 +184,7 @@ func TestRandomEvents(t *testing.T) {
 			MaxDelay: 8 * time.Second, Mode: rapid.SampledFrom([]string{api.RestartDelay, api.RestartFail}).Draw(t,
 				"mode")},
 			Batch: rapid.Bool().Draw(t, "batch")}
-		a := NewAllocation(&api.Assignment{ID: 7, Job: "web", Task: "web", Version: 1}).State()
+		a := NewAllocation(&model.Assignment{ID: 7, Job: "web", Task: "web", Version: 1}).State()
 		a = adopt(&a, 7, nil, p, at(0))
 		exists := map[driver.Handle]bool{}
 		now := 0
@@ -195,7 +196,7 @@ func TestRandomEvents(t *testing.T) {
 			if a.Status.Seq < before.Status.Seq || a.Status != before.Status && a.Status.Seq == before.Status.Seq {
 				t.Fatalf("after %#v status %+v follows %+v", ev, a.Status, before.Status)
 			}
-			if api.ProgressLess(a.Status.Restarts, a.Status.Phase, before.Status.Restarts, before.Status.Phase) ||
+			if model.ProgressLess(a.Status.Restarts, a.Status.Phase, before.Status.Restarts, before.Status.Phase) ||
 				before.Status.Phase.Terminal() && a.Status.Phase != before.Status.Phase {
 				t.Fatalf("after %#v progress went from %+v to %+v", ev, before.Status, a.Status)
 			}

@@ -8,6 +8,7 @@ import (
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 )
 
 // requestStop begins stopping the allocation. If a shutdown delay is in progress, the instance keeps running until
@@ -42,7 +43,7 @@ func (a *State) stopFailed(reason api.Reason) {
 	a.Failures = 0
 	a.Due = time.Time{}
 	a.Outcome = &outcome{Phase: api.PhaseFailed, Failure: a.Status.Failure, Message: reason}
-	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
+	a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Message = api.HealthUnhealthy, reason })
 }
 
 // These constants control the backoff after a failed attempt to stop or remove an instance. Retrying more often would
@@ -55,7 +56,7 @@ const (
 func (a *State) stopped(err error, now time.Time) {
 	if err == nil {
 		if a.Status.FinishedAt < a.Status.StartedAt || a.Status.FinishedAt == 0 {
-			a.setStatus(func(s *api.AllocationStatus) { s.FinishedAt = now.UnixMilli() })
+			a.setStatus(func(s *model.AllocationStatus) { s.FinishedAt = now.UnixMilli() })
 		}
 		a.finishStop()
 		return
@@ -63,7 +64,7 @@ func (a *State) stopped(err error, now time.Time) {
 	delay := backoff.Delay(stopRetryDelay, stopMaxRetryDelay, a.Failures)
 	a.Failures++
 	a.Due = now.Add(delay)
-	a.setStatus(func(s *api.AllocationStatus) {
+	a.setStatus(func(s *model.AllocationStatus) {
 		s.Message = reason.StopFailed.New(err, delay)
 	})
 }
@@ -105,7 +106,7 @@ func (a *State) finishStop() {
 		a.finish(api.PhaseComplete, a.StopReason)
 		return
 	}
-	a.setStatus(func(s *api.AllocationStatus) { s.Failure = o.Failure })
+	a.setStatus(func(s *model.AllocationStatus) { s.Failure = o.Failure })
 	a.finish(o.Phase, o.Message)
 }
 
@@ -119,11 +120,11 @@ func (a *State) finish(phase api.Phase, message api.Reason) {
 	a.OrphanDeadline, a.StopAt = time.Time{}, time.Time{}
 	if a.HasHooks || len(a.Hooks) > 0 {
 		a.Stage, a.Outcome = StageCleanup, &outcome{Phase: phase, Message: message}
-		a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
+		a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
 		return
 	}
 	a.Stage = StageTerminal
-	a.setStatus(func(s *api.AllocationStatus) { s.Phase, s.Message = phase, message })
+	a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = phase, message })
 }
 
 // stopAfter stops the allocation after its shutdown delay. During the delay, the instance keeps running but is no
@@ -132,7 +133,7 @@ func (a *State) finish(phase api.Phase, message api.Reason) {
 func (a *State) stopAfter(delay time.Duration, why api.Reason, now time.Time) {
 	if a.mayDelayStop() && delay > 0 && a.Status.Health != api.HealthUnhealthy {
 		a.StopAt = now.Add(delay)
-		a.setStatus(func(s *api.AllocationStatus) {
+		a.setStatus(func(s *model.AllocationStatus) {
 			s.Health = api.HealthUnknown
 			s.Message = reason.ShutdownDelay.New(rounded(delay))
 		})
@@ -187,7 +188,7 @@ func (a *State) stopGracefully(p *Policy, why api.Reason, now time.Time) {
 	}
 	a.StopAt = now.Add(p.Drain)
 	a.CountAt = now.Add(max(delay, rotationDelay))
-	a.setStatus(func(s *api.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
+	a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })
 	a.requestStop(why)
 }
 
@@ -204,9 +205,9 @@ func (a *State) counted(e Counted, now time.Time) {
 	switch {
 	case !a.Draining(now) || e.Err != nil:
 	case e.Open == 0:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.LeavingRotation.New() })
+		a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.LeavingRotation.New() })
 		a.stopNow(a.StopReason)
 	default:
-		a.setStatus(func(s *api.AllocationStatus) { s.Message = reason.ConnectionsLeft.New(e.Open) })
+		a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.ConnectionsLeft.New(e.Open) })
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // TestStopStages stops allocations in each stage, with and without a shutdown delay.
@@ -56,10 +57,10 @@ func TestStopStages(t *testing.T) {
 
 // Only an instance that has been healthy in its current run can have received traffic.
 func TestDrainNeedsEarlierHealth(t *testing.T) {
-	healthy := func(s *api.AllocationStatus) { s.Health = api.HealthHealthy }
-	unhealthy := func(s *api.AllocationStatus) { s.Health = api.HealthUnhealthy }
-	restarted := func(s *api.AllocationStatus) { s.Restarts, s.Health = 1, api.HealthUnknown }
-	type history []func(*api.AllocationStatus)
+	healthy := func(s *model.AllocationStatus) { s.Health = api.HealthHealthy }
+	unhealthy := func(s *model.AllocationStatus) { s.Health = api.HealthUnhealthy }
+	restarted := func(s *model.AllocationStatus) { s.Restarts, s.Health = 1, api.HealthUnknown }
+	type history []func(*model.AllocationStatus)
 	for name, c := range map[string]struct {
 		history history
 		drains  bool

@@ -13,6 +13,7 @@ import (
 	"cube/client/device"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 )
 
 // Request describes an instance to start.
@@ -41,7 +42,7 @@ type Inputs interface {
 
 // PermanentFailure marks an error that a quick retry won't fix.
 func PermanentFailure(err error) error {
-	return &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}
+	return &driver.StartError{Failure: model.FailureStart, Permanent: true, Err: err}
 }
 
 // Placement holds the node-specific parts of an instance's configuration.

@@ -16,6 +16,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 )
 
 func specWorld(change func(*api.Task)) (*instance.State, *api.Task, *api.Node) {
@@ -31,7 +32,7 @@ func specWorld(change func(*api.Task)) (*instance.State, *api.Task, *api.Node) {
 
 func TestEnvironment(t *testing.T) {
 	a, task, n := specWorld(func(*api.Task) {})
-	a.SlotAddress = instance.NewAllocation(&api.Assignment{Address: "198.19.0.7"}).State().SlotAddress
+	a.SlotAddress = instance.NewAllocation(&model.Assignment{Address: "198.19.0.7"}).State().SlotAddress
 	task.StableAddress = true
 	want := map[string]string{
 		"CUBE_IP":       "198.19.0.7",
@@ -256,7 +257,7 @@ func TestAttackHugeExpansion(t *testing.T) {
 func run(n uint32) instance.State {
 	a := instance.State{ID: 7, Stage: instance.StageRunning, StartedVersion: 1,
 		Assigned: instance.Assigned{Job: "web", Task: "web", Version: 1, Driver: "fake"}}
-	a.Status = api.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: 1}
+	a.Status = model.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: 1}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
 	return a
 }

@@ -12,6 +12,7 @@ import (
 	"cube/client/instance"
 	"cube/client/logship"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 )
 
 // maxRemovalsForLogs limits how many times removing an exited instance can be postponed while its log is being shipped.
@@ -43,7 +44,7 @@ func (s *Shipping) Feature() *runner.Feature {
 }
 
 // Facts returns the shipper's status, or nil if no logs are shipped.
-func (s *Shipping) Facts() *api.LogShippingFacts {
+func (s *Shipping) Facts() *model.LogShippingFacts {
 	if shipper := s.shipper.Load(); shipper != nil {
 		return shipper.Facts()
 	}

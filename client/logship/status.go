@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // lossReportDelay gives all readers time to find their gaps after an outage, so that one log line covers them all.
@@ -28,11 +28,11 @@ type status struct {
 type loss struct{ gaps, rejectedLines int }
 
 // Facts returns the shipper's status for 'cube operator doctor'.
-func (s *Shipper) Facts() *api.LogShippingFacts {
+func (s *Shipper) Facts() *model.LogShippingFacts {
 	st := &s.status
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	facts := &api.LogShippingFacts{To: s.target.Load().to, Error: st.failure, Gaps: st.total.gaps,
+	facts := &model.LogShippingFacts{To: s.target.Load().to, Error: st.failure, Gaps: st.total.gaps,
 		RejectedLines: st.total.rejectedLines}
 	if st.failure != "" {
 		facts.FailingFor = time.Since(st.failingSince).Round(time.Second)

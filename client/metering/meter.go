@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -45,7 +46,7 @@ type sample struct {
 
 // measure returns resource usage for the given targets, omitting any that the driver cannot measure. It blocks for at
 // least minSample if any target has not been sampled within the last maxSample.
-func (m *meter) measure(ctx context.Context, targets []meterTarget) []api.AllocationUsage {
+func (m *meter) measure(ctx context.Context, targets []meterTarget) []model.AllocationUsage {
 	if again := m.sampleStale(ctx, targets); len(again) > 0 {
 		signal.Pause(ctx, minSample)
 		if ctx.Err() == nil {
@@ -55,10 +56,10 @@ func (m *meter) measure(ctx context.Context, targets []meterTarget) []api.Alloca
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.last, func(_ driver.Key, s sample) bool { return time.Since(s.At) > maxSample })
-	var all []api.AllocationUsage
+	var all []model.AllocationUsage
 	for _, t := range targets {
 		if s := m.last[t.Handle.Key]; s.usage != nil {
-			all = append(all, api.AllocationUsage{ID: t.Handle.Key.Allocation, Usage: *s.usage})
+			all = append(all, model.AllocationUsage{ID: t.Handle.Key.Allocation, Usage: *s.usage})
 		}
 	}
 	return all

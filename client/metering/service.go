@@ -10,6 +10,7 @@ import (
 	"cube/client/fingerprint"
 	"cube/client/instance"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -43,14 +44,14 @@ func (s *Service) Feature() *runner.Feature {
 
 // Usage returns the resource usage, check results and hook statuses of the given allocations. Usage includes sidecars
 // and hooks. Allocations with nothing to report are omitted.
-func (s *Service) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
+func (s *Service) Usage(ctx context.Context, allocations []api.ID) ([]model.AllocationUsage, error) {
 	var targets []meterTarget
-	found := map[api.ID]*api.AllocationUsage{}
+	found := map[api.ID]*model.AllocationUsage{}
 	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 		for _, id := range allocations {
 			if a := r.Allocation(id); a != nil && !a.Ended() {
 				p := r.Policy(a)
-				found[id] = &api.AllocationUsage{ID: id, Checks: a.CheckStatuses(p), Parts: a.HookStatuses(p)}
+				found[id] = &model.AllocationUsage{ID: id, Checks: a.CheckStatuses(p), Parts: a.HookStatuses(p)}
 				targets = append(targets, meterTargets(r, a)...)
 			}
 		}
@@ -66,7 +67,7 @@ func (s *Service) Usage(ctx context.Context, allocations []api.ID) ([]api.Alloca
 			sum.At = u.At
 		}
 	}
-	var all []api.AllocationUsage
+	var all []model.AllocationUsage
 	for _, id := range allocations {
 		if u := found[id]; u != nil && (!u.At.IsZero() || len(u.Checks)+len(u.Parts) > 0) {
 			all = append(all, *u)

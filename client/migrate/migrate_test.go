@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // node simulates the node that has the data.
@@ -80,7 +81,7 @@ func newTaking(t *testing.T) *taking {
 	}
 	k.Migration = &Migration{
 		Dir: heir, Fetch: k.give, Progress: func(r api.Reason) { k.said = append(k.said, wording.Reason(r)) },
-		Previous: api.PreviousAllocation{Allocation: 7, Node: "n1", NodeName: "n1"}, Remote: true,
+		Previous: model.PreviousAllocation{Allocation: 7, Node: "n1", NodeName: "n1"}, Remote: true,
 	}
 	return k
 }

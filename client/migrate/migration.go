@@ -13,14 +13,15 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
 // Migration moves sticky data from a slot's previous allocation to a new one.
 type Migration struct {
-	Dir      string                 // the allocation's directory; it must exist
-	Previous api.PreviousAllocation // who has the data, according to the servers; zero if nobody
-	Remote   bool                   // Previous ran on another node
+	Dir      string                   // the allocation's directory; it must exist
+	Previous model.PreviousAllocation // who has the data, according to the servers; zero if nobody
+	Remote   bool                     // Previous ran on another node
 	// Local has the directories of the slot's allocations on this node from Previous on, newest first. A later one may
 	// have taken the data without getting to report that.
 	Local     []string
@@ -72,7 +73,7 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 
 // fetch copies a previous allocation's data directory from another node. It retries on temporary errors but gives up if
 // no new data arrives within retryTimeout.
-func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Unpacked, err error) {
+func (m *Migration) fetch(ctx context.Context, f model.PreviousAllocation) (got Unpacked, err error) {
 	partial := DataDir(m.Dir) + ".part"
 	defer os.RemoveAll(partial)
 	since := time.Now()
@@ -106,7 +107,7 @@ func (m *Migration) fetch(ctx context.Context, f api.PreviousAllocation) (got Un
 
 // stream makes a single attempt to download the data. If the attempt fails, the boolean result reports whether it is
 // worth retrying.
-func (m *Migration) stream(ctx context.Context, f api.PreviousAllocation, dir string) (got Unpacked, temporary bool,
+func (m *Migration) stream(ctx context.Context, f model.PreviousAllocation, dir string) (got Unpacked, temporary bool,
 	err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

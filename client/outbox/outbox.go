@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -29,7 +30,7 @@ type Outbox struct {
 	wake chan struct{} // signals that the next report may be due earlier
 
 	mu          sync.Mutex // guards the fields below
-	pending     map[api.ID]api.AllocationStatus
+	pending     map[api.ID]model.AllocationStatus
 	urgent      bool // true if a pending status must be sent immediately
 	failing     bool // a pending status takes an instance out of rotation, so it doesn't wait for spacedUntil
 	busy        bool // the server has asked for spacing
@@ -43,11 +44,11 @@ type Outbox struct {
 
 // New returns an empty Outbox.
 func New() *Outbox {
-	return &Outbox{wake: make(chan struct{}, 1), pending: map[api.ID]api.AllocationStatus{}}
+	return &Outbox{wake: make(chan struct{}, 1), pending: map[api.ID]model.AllocationStatus{}}
 }
 
 // Put queues s, replacing any pending status for the same allocation.
-func (o *Outbox) Put(s api.AllocationStatus, now time.Time) {
+func (o *Outbox) Put(s model.AllocationStatus, now time.Time) {
 	o.mu.Lock()
 	o.pending[s.ID] = s
 	switch {
@@ -64,10 +65,10 @@ func (o *Outbox) Put(s api.AllocationStatus, now time.Time) {
 }
 
 // isFailure reports whether a status may take an instance out of rotation.
-func isFailure(s api.AllocationStatus) bool {
+func isFailure(s model.AllocationStatus) bool {
 	exited := s.Phase == api.PhaseRunning && s.FinishedAt > s.StartedAt // The phase stays while hooks run.
 	return exited || s.Phase == api.PhaseFailed || s.Health == api.HealthUnhealthy ||
-		s.Routing == api.RoutingStandby || s.Restarts > 0 && s.Phase < api.PhaseRunning
+		s.Routing == model.RoutingStandby || s.Restarts > 0 && s.Phase < api.PhaseRunning
 }
 
 // SetReady sets whether the next report marks the node as ready. It is called with false when a registration begins,
@@ -117,7 +118,7 @@ func (o *Outbox) Space(sent time.Time, spacing time.Duration) {
 
 // Report is the payload of a single report.
 type Report struct {
-	Statuses     []api.AllocationStatus
+	Statuses     []model.AllocationStatus
 	Ready        bool
 	registration uint64
 }
@@ -127,11 +128,11 @@ type Report struct {
 func (o *Outbox) Take() Report {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	statuses := slices.Grow([]api.AllocationStatus(nil), len(o.pending))
+	statuses := slices.Grow([]model.AllocationStatus(nil), len(o.pending))
 	for _, s := range o.pending {
 		statuses = append(statuses, s)
 	}
-	slices.SortFunc(statuses, func(a, b api.AllocationStatus) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(statuses, func(a, b model.AllocationStatus) int { return cmp.Compare(a.ID, b.ID) })
 	o.urgent, o.lazyAt = false, time.Time{}
 	o.failing = o.failing && len(statuses) > maxReport
 	if len(statuses) > maxReport {

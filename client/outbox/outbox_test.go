@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // If "ready" could not be sent, it must not be sent again after the next registration.
@@ -25,19 +26,19 @@ func TestReadyBelongsToRegistration(t *testing.T) {
 }
 
 func TestWhenStatusesAreDue(t *testing.T) {
-	leaving := api.AllocationStatus{Phase: api.PhaseRunning, Message: reason.LeavingRotation.New()}
+	leaving := model.AllocationStatus{Phase: api.PhaseRunning, Message: reason.LeavingRotation.New()}
 	for _, c := range []struct {
-		status        api.AllocationStatus
+		status        model.AllocationStatus
 		spacing, want time.Duration
 	}{
 		{leaving, 0, 0},
 		{leaving, time.Second, leavingDelay},
-		{api.AllocationStatus{Phase: api.PhasePreparing}, 0, startingDelay},
-		{api.AllocationStatus{Phase: api.PhaseRunning}, time.Second, time.Second},
-		{api.AllocationStatus{Phase: api.PhaseRunning, Health: api.HealthUnhealthy}, time.Second, 0},
-		{api.AllocationStatus{Phase: api.PhaseRunning, FinishedAt: 1}, time.Second, 0},
-		{api.AllocationStatus{Phase: api.PhaseFailed}, time.Second, 0},
-		{api.AllocationStatus{Phase: api.PhasePreparing, Restarts: 1, Message: "exited"}, time.Second, 0},
+		{model.AllocationStatus{Phase: api.PhasePreparing}, 0, startingDelay},
+		{model.AllocationStatus{Phase: api.PhaseRunning}, time.Second, time.Second},
+		{model.AllocationStatus{Phase: api.PhaseRunning, Health: api.HealthUnhealthy}, time.Second, 0},
+		{model.AllocationStatus{Phase: api.PhaseRunning, FinishedAt: 1}, time.Second, 0},
+		{model.AllocationStatus{Phase: api.PhaseFailed}, time.Second, 0},
+		{model.AllocationStatus{Phase: api.PhasePreparing, Restarts: 1, Message: "exited"}, time.Second, 0},
 	} {
 		o, now := New(), time.Now()
 		o.Space(now, c.spacing)

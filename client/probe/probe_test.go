@@ -9,6 +9,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func TestPortProblem(t *testing.T) {
@@ -36,7 +37,7 @@ func TestPortProblem(t *testing.T) {
 		if got := wording.Reason(problem); got != c.want {
 			t.Errorf("%q: got %q, want %q", c.sockets, got, c.want)
 		}
-		if got := api.ListensElsewhere(reason.Check.New("http", string(problem))); got != c.elsewhere {
+		if got := model.ListensElsewhere(reason.Check.New("http", string(problem))); got != c.elsewhere {
 			t.Errorf("%q: listens elsewhere is %v", c.sockets, got)
 		}
 	}

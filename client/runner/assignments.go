@@ -5,11 +5,12 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // ApplyAssignments applies the assignments and job specs returned by a poll.
-func (r *Loop) ApplyAssignments(assignments []api.Assignment, specs []rpc.JobSpec, stickyDisks []api.ID) {
+func (r *Loop) ApplyAssignments(assignments []model.Assignment, specs []rpc.JobSpec, stickyDisks []api.ID) {
 	r.stickyDisks = &stickyDisks
 	arrived := make(map[string]bool, len(specs))
 	for i := range specs {

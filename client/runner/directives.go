@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -34,7 +35,7 @@ func (r *Loop) Inventory() []rpc.InventoryItem {
 
 // ApplyDirectives applies the servers' response to the node's inventory. The "restored" flag means that a snapshot has
 // been restored since the last registration. The "ready" flag means that the servers already consider the node ready.
-func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []api.Directive, restored, ready bool) {
+func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Directive, restored, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)
@@ -53,7 +54,7 @@ func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []api.Direc
 			r.pending.allocs[a.ID()] = struct{}{}
 		}
 		if a.StopReason() != "" && !a.Ended() {
-			if directives[i] != api.DirectiveShutdown {
+			if directives[i] != model.DirectiveShutdown {
 				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
 				// resources are still reserved.
 				r.pending.allocs[a.ID()] = struct{}{}

@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/launch"
 	"cube/internal/lib/background"
+	"cube/internal/lib/model"
 )
 
 // MarkDirty makes the runner advance the allocation once the current function has returned.
@@ -137,7 +137,7 @@ func (r *Loop) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 	switch do {
 	case instance.OpStart:
 		r.Send(ref, instance.Starting{})
-		r.Send(ref, instance.StartFailed{Err: &driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err}})
+		r.Send(ref, instance.StartFailed{Err: &driver.StartError{Failure: model.FailureStart, Permanent: true, Err: err}})
 	case instance.OpStop:
 		r.Send(ref, instance.Stopped{Err: err})
 	case instance.OpRemove:
@@ -202,7 +202,7 @@ func (r *Handle) startInstance(ctx context.Context, d *managedDriver, request *l
 	h, at, err := r.cfg.Start(ctx, request, c)
 	if err != nil {
 		r.pingEngine(ctx, d)
-		if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == api.FailureEngine {
+		if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == model.FailureEngine {
 			// Until the node is unhealthy, a replacement could be placed here again.
 			reported := r.cfg.Node.Describe().Drivers[d.Name()].Fault != ""
 			err = &driver.StartError{Failure: failed.Failure, Permanent: reported, Err: failed.Err}

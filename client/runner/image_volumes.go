@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 )
 
 // imageVolumesFor returns the owner of the image volumes that a new allocation gets, or 0 if it has to wait until their
@@ -59,15 +60,15 @@ func (r *Loop) predecessors(a *instance.Allocation) (ids []api.ID) {
 
 // inheritedUse returns what is known about the image volumes that a has just taken over, if any. It may fail before
 // the next check.
-func (r *Loop) inheritedUse(a *instance.Allocation) api.ImageVolumeUse {
+func (r *Loop) inheritedUse(a *instance.Allocation) model.ImageVolumeUse {
 	if a.ImageVolumesOf() == a.ID() {
-		return api.ImageVolumesNone
+		return model.ImageVolumesNone
 	}
 	return r.endedInSlot(a)[0].Status().ImageVolumes
 }
 
 // SetImageVolumes reports what the node knows about an allocation's image volumes.
-func (r *Loop) SetImageVolumes(id api.ID, use api.ImageVolumeUse) {
+func (r *Loop) SetImageVolumes(id api.ID, use model.ImageVolumeUse) {
 	if a := r.allocs[id]; a != nil {
 		seq := a.Status().Seq
 		if note(a, instance.ImageVolumesSeen{Use: use}); a.Status().Seq != seq {

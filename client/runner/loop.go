@@ -11,6 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/client/instance"
 	"cube/client/state"
+	"cube/internal/lib/model"
 )
 
 // Loop is the state of the goroutine that owns all allocations. Code only gets it as an argument, on that goroutine,
@@ -22,7 +23,7 @@ type Loop struct {
 	allocs     map[api.ID]*instance.Allocation
 	specs      map[state.SpecKey]*spec
 	drivers    map[string]*managedDriver
-	text       api.IDText
+	text       model.IDText
 	dirty      []api.ID     // allocations that may need a driver call; see advanceAll
 	timers     timerHeap    // when to check allocations again
 	migrations Gate[api.ID] // limits concurrent data migrations from other nodes

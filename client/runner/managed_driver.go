@@ -14,6 +14,7 @@ import (
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -46,7 +47,7 @@ func (r *Loop) Driver(a *instance.Allocation) driver.Driver {
 // first attempt to list its instances. Allocations fail if their driver is no longer enabled, because the client can
 // neither watch nor stop them.
 func (r *Loop) UseDrivers(list []driver.Driver, clusterID string, listed func()) {
-	r.text = api.NewIDText(clusterID)
+	r.text = model.NewIDText(clusterID)
 	for _, d := range list {
 		engine, _ := d.(driver.Engine)
 		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: Gate[api.ID]{Limit: r.cfg.Starts},

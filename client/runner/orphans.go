@@ -9,6 +9,7 @@ import (
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 )
 
 // predecessorPoll is how often an allocation checks whether the one that is in its way has ended.
@@ -59,7 +60,7 @@ func (r *Loop) portOfOrphan(a *instance.Allocation) int {
 
 // yieldPort fails a, so that the servers replace it at once with an instance that has another port.
 func (r *Loop) yieldPort(a *instance.Allocation, port int) {
-	r.Step(a, instance.StartFailed{Err: &driver.StartError{Failure: api.FailurePortTaken, Port: port,
+	r.Step(a, instance.StartFailed{Err: &driver.StartError{Failure: model.FailurePortTaken, Port: port,
 		Err: fmt.Errorf("port %d is in use by an instance that is not in the restored snapshot", port)}})
 }
 

@@ -6,11 +6,12 @@ import (
 
 	"cube/api"
 	"cube/client/instance"
+	"cube/internal/lib/model"
 )
 
 // Acknowledged records which statuses the servers have accepted. If an allocation is unknown to them, the node
 // re-registers to find out whether to stop it.
-func (r *Loop) Acknowledged(statuses []api.AllocationStatus, unknown []api.ID) {
+func (r *Loop) Acknowledged(statuses []model.AllocationStatus, unknown []api.ID) {
 	register := false
 	for i := range statuses {
 		s := &statuses[i]

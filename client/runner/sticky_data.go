@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/client/instance"
 	"cube/client/migrate"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -70,7 +71,7 @@ func (r *Loop) dataReady(a *instance.Allocation) bool {
 		}
 	}
 	if a.Status().HasDisk { // The agent has restarted, and only checks that the disk is still there.
-		here := api.PreviousAllocation{Allocation: a.ID(), Node: r.cfg.NodeID, NodeName: r.cfg.NodeName}
+		here := model.PreviousAllocation{Allocation: a.ID(), Node: r.cfg.NodeID, NodeName: r.cfg.NodeName}
 		note(a, instance.DataLocated{At: here})
 	}
 	remote := a.Previous().Allocation != 0 && a.Previous().Node != r.cfg.NodeID

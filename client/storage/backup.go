@@ -11,6 +11,7 @@ import (
 	"cube/client/driver"
 	"cube/client/runner"
 	"cube/client/volume"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
@@ -78,7 +79,7 @@ func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupR
 // RestoreVolume implements rpc.Worker.
 func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
 	query := o.Change
-	query.Step = api.VolumeProgress
+	query.Step = model.VolumeProgress
 	done, err := s.Volume(ctx, query)
 	if err = cmp.Or(err, s.checkNameUnmounted(ctx, query.Name)); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/client/fingerprint"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
@@ -68,11 +69,11 @@ func (s *Service) Wait() { s.running.Wait() }
 type Volumes interface {
 	fingerprint.VolumeFinder
 	// CreateOnce creates a volume unless it exists.
-	CreateOnce(api.VolumeChange) error
-	// Change executes one step of creating, moving or deleting a volume; see api.VolumeStep.
-	Change(api.VolumeChange) (*api.VolumeDone, error)
+	CreateOnce(model.VolumeChange) error
+	// Change executes one step of creating, moving or deleting a volume; see model.VolumeStep.
+	Change(model.VolumeChange) (*model.VolumeDone, error)
 	// Receive creates a volume with data from another node; see rpc.Worker.ReceiveVolume.
-	Receive(api.VolumeChange, io.Reader) error
+	Receive(model.VolumeChange, io.Reader) error
 	// Restore takes a volume's files from a backup; see rpc.Worker.RestoreVolume.
 	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
 	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.

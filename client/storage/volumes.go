@@ -12,26 +12,27 @@ import (
 	"cube/client/launch"
 	"cube/client/migrate"
 	"cube/client/runner"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
 // Volume performs one step of a volume create, move or delete operation on this node; see rpc.Worker. Before returning,
 // it triggers a re-registration to publish the updated volumes.
-func (s *Service) Volume(ctx context.Context, change api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model.VolumeDone, error) {
 	if s.cfg.Volumes == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
 	}
 	switch change.Step {
-	case api.VolumeMake, api.VolumeAccept:
+	case model.VolumeMake, model.VolumeAccept:
 		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
 		}
-	case api.VolumeWithdraw, api.VolumeRemove, api.VolumeRetire, api.VolumeInstall, api.VolumeMarkReplaced:
+	case model.VolumeWithdraw, model.VolumeRemove, model.VolumeRetire, model.VolumeInstall, model.VolumeMarkReplaced:
 		s.stopOrphansUsing(ctx, change.Name)
 		if err := s.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
 		}
-	case api.VolumeRenew: // An orphan that waits for the volume would start on it.
+	case model.VolumeRenew: // An orphan that waits for the volume would start on it.
 		s.stopOrphansUsing(ctx, change.Name)
 	}
 	defer s.registerVolumes() // Re-register even on error, because the change may have been partly applied.
@@ -64,7 +65,7 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 }
 
 // ReceiveVolume implements rpc.Worker.
-func (s *Service) ReceiveVolume(ctx context.Context, change api.VolumeChange, data io.Reader) error {
+func (s *Service) ReceiveVolume(ctx context.Context, change model.VolumeChange, data io.Reader) error {
 	if s.cfg.Volumes == nil {
 		return api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
 	}
@@ -91,7 +92,7 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 			continue
 		}
 		if !a.EverStarted() && !slices.Contains(a.HadVolumes, v.Source) {
-			err := s.cfg.Volumes.CreateOnce(api.VolumeChange{Name: v.Source, By: "Cube",
+			err := s.cfg.Volumes.CreateOnce(model.VolumeChange{Name: v.Source, By: "Cube",
 				Namespaces: api.NamespaceList{j.Namespace()}})
 			if err != nil {
 				return fmt.Errorf("volume %s: %w", v.Source, err)

@@ -18,6 +18,7 @@ import (
 
 	"cube/agent/server/backup"
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
@@ -82,7 +83,7 @@ func TestBackupWithRestic(t *testing.T) {
 
 	fill := func(dir string, progress func(int64)) error { return owner.Restore(ctx, first.Snapshot, dir, progress) }
 	noError(t, s.Restore(s.order, fill))
-	s.step(api.VolumeInstall)
+	s.step(model.VolumeInstall)
 	s.want("a=two b=old lost+found=")
 
 	packs, _ := filepath.Glob(stored + "/r/data/*/*")

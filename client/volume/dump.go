@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -64,7 +65,7 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 		text = redact(text)
 		problem += ": " + brief.Text(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]), maxDumpMessage)
 	}
-	return errors.New("the backup command " + api.SanitizeText(problem))
+	return errors.New("the backup command " + model.SanitizeText(problem))
 }
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // wipe removes the volume's files after the node has seen them.
@@ -20,7 +20,7 @@ func TestEmptiedVolumeDoesNotStart(t *testing.T) {
 		name := s.order.Change.Name
 		s.wipe()
 		s.Store = New(s.dir, s.static, s.guard)
-		s.order.Change.Copy = s.step(api.VolumeProgress).Volume.ID
+		s.order.Change.Copy = s.step(model.VolumeProgress).Volume.ID
 		wantError(t, s.CheckStart(name, false), "is now empty")
 
 		noError(t, os.WriteFile(s.data+"/a", nil, 0o600), s.CheckStart(name, false)) // The disk is mounted again.
@@ -29,7 +29,7 @@ func TestEmptiedVolumeDoesNotStart(t *testing.T) {
 			t.Error("the files have not lifted the mark")
 		}
 		wantError(t, s.CheckStart(name, false), "is now empty")
-		if s.step(api.VolumeRenew).Volume.ID == s.order.Change.Copy {
+		if s.step(model.VolumeRenew).Volume.ID == s.order.Change.Copy {
 			t.Error("the empty volume passes for the old data")
 		}
 		noError(t, s.CheckStart(name, true))

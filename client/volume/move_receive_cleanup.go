@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/migrate"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -51,7 +52,7 @@ func (s *Store) accept(name string) error {
 
 // Receive creates a volume from a stream written by migrate.PackExact. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
-func (s *Store) Receive(c api.VolumeChange, data io.Reader) error {
+func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
 	t, err := s.beginTransfer(c, func() error { return cmp.Or(s.accept(c.Name), s.checkShare(c)) })
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (c connection) Read(p []byte) (int, error) {
 }
 
 // beginTransfer calls accept with s.mu held. An error from it fails the move.
-func (s *Store) beginTransfer(c api.VolumeChange, accept func() error) (*transfer, error) {
+func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*transfer, error) {
 	if api.CheckVolumeName(c.Name) != nil || c.Request == "" {
 		return nil, api.Errorf(api.CodeInvalid, "invalid move request for volume %.80q", c.Name)
 	}
@@ -116,7 +117,7 @@ func (s *Store) beginTransfer(c api.VolumeChange, accept func() error) (*transfe
 // adopt installs a completed copy as the volume. It writes the volume's record first and then renames the directory
 // into place. A crash between the two steps leaves a record with no directory, in which case the data must be copied
 // again.
-func (s *Store) adopt(c api.VolumeChange, partial string) error {
+func (s *Store) adopt(c model.VolumeChange, partial string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := os.Remove(s.path(c.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -133,17 +134,17 @@ func (s *Store) adopt(c api.VolumeChange, partial string) error {
 	return s.sync()
 }
 
-func (s *Store) createdBy(c api.VolumeChange) bool {
+func (s *Store) createdBy(c model.VolumeChange) bool {
 	return c.Request != "" && s.made[c.Name].Request == c.Request
 }
 
-func (s *Store) received(c api.VolumeChange) bool {
+func (s *Store) received(c model.VolumeChange) bool {
 	return s.createdBy(c) && s.exists(c.Name) || s.staged(c) && s.directory(c.Name) != ""
 }
 
-func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) progress(c model.VolumeChange) (*model.VolumeDone, error) {
 	t := s.incoming[c.Name]
-	done := &api.VolumeDone{Volume: s.volume(c.Name), Received: s.received(c), NeedsStop: s.restoresInside(c.Name)}
+	done := &model.VolumeDone{Volume: s.volume(c.Name), Received: s.received(c), NeedsStop: s.restoresInside(c.Name)}
 	if err := s.checkStillEmpty(c); err != nil {
 		return nil, err
 	}
@@ -156,7 +157,7 @@ func (s *Store) progress(c api.VolumeChange) (*api.VolumeDone, error) {
 }
 
 // discard cleans up after a failed move. It only deletes files created by that move.
-func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) discard(c model.VolumeChange) (*model.VolumeDone, error) {
 	if t := s.incoming[c.Name]; t != nil && t.running {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
 	}
@@ -169,21 +170,21 @@ func (s *Store) discard(c api.VolumeChange) (*api.VolumeDone, error) {
 		return s.remove(c)
 	}
 	_, made := s.made[c.Name]
-	return &api.VolumeDone{Kept: made || s.named(c.Name)}, nil
+	return &model.VolumeDone{Kept: made || s.named(c.Name)}, nil
 }
 
 // retire deletes the source copy of a moved volume. Cube does not own the files in a statically configured volume, so
 // they are left in place and the volume is just made unavailable to tasks.
-func (s *Store) retire(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) retire(c model.VolumeChange) (*model.VolumeDone, error) {
 	r, made := s.made[c.Name]
 	switch {
 	case s.named(c.Name):
-		return &api.VolumeDone{},
+		return &model.VolumeDone{},
 			errors.Join(os.MkdirAll(s.dir, 0o711), os.WriteFile(s.path(movedPrefix+c.Name), nil, 0o600), s.sync())
 	case made && r.ID == c.Copy:
 		return s.remove(c)
 	}
-	return &api.VolumeDone{Kept: made}, nil
+	return &model.VolumeDone{Kept: made}, nil
 }
 
 // configured returns the statically configured volumes, excluding any that have been moved. The moved volumes are

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/client/migrate"
+	"cube/internal/lib/model"
 )
 
 func succeed(t *testing.T, errs ...error) {
@@ -65,7 +66,7 @@ func TestReceive(t *testing.T) {
 	original, stream := oddFiles(t)
 	dir := t.TempDir()
 	s := New(dir, nil, NewGuard(nil, nil, ""))
-	move := api.VolumeChange{Step: api.VolumeProgress, Name: "data", Request: "move"}
+	move := model.VolumeChange{Step: model.VolumeProgress, Name: "data", Request: "move"}
 	fails := func(data []byte, want api.Code) {
 		t.Helper()
 		err := s.Receive(move, bytes.NewReader(data))
@@ -87,18 +88,18 @@ func TestReceive(t *testing.T) {
 		t.Errorf("after a restart: %+v, %v", done, err)
 	}
 	// Other moves can neither overwrite nor delete the data.
-	other := api.VolumeChange{Name: "data", Request: "other"}
+	other := model.VolumeChange{Name: "data", Request: "other"}
 	if err := s.Receive(other, bytes.NewReader(stream)); api.CodeOf(err) != api.CodeConflict {
 		t.Errorf("another move: %v", err)
 	}
-	for _, other.Step = range []api.VolumeStep{api.VolumeDiscard, api.VolumeRetire} {
+	for _, other.Step = range []model.VolumeStep{model.VolumeDiscard, model.VolumeRetire} {
 		_, err := s.Change(other)
 		succeed(t, err)
 	}
 	if got, want := describeFiles(t, dir+"/data"), describeFiles(t, original); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
-	move.Step = api.VolumeDiscard
+	move.Step = model.VolumeDiscard
 	_, err := s.Change(move)
 	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("after the discard: %v, files %v", err, left)
@@ -107,7 +108,7 @@ func TestReceive(t *testing.T) {
 
 func TestRetireConfiguredVolume(t *testing.T) {
 	dir, static := t.TempDir(), []api.NodeVolume{{Name: "data", Path: t.TempDir()}}
-	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(api.VolumeChange{Step: api.VolumeRetire, Name: "data"})
+	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(model.VolumeChange{Step: model.VolumeRetire, Name: "data"})
 	succeed(t, err)
 	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) > 0 || err == nil {
 		t.Errorf("the outdated data is still offered: %v, %v", found, err)

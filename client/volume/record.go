@@ -18,6 +18,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -42,7 +43,7 @@ type record struct {
 	unsaved bool // the file is behind, because the disk was full
 }
 
-func newRecord(c api.VolumeChange) record {
+func newRecord(c model.VolumeChange) record {
 	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
 		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
 		CopyRecord: api.CopyRecord{ID: newID(), VolumeContents: c.Contents}}
@@ -125,7 +126,7 @@ func (s *Store) loadHosted() (problems error) {
 }
 
 // continueHistory records that a move has made the volume the one that its instances use.
-func (s *Store) continueHistory(c api.VolumeChange) error {
+func (s *Store) continueHistory(c model.VolumeChange) error {
 	r := s.record(c.Name)
 	if r.ID == "" || r.Continued == c.Request {
 		return nil
@@ -143,13 +144,13 @@ func (s *Store) continueHistory(c api.VolumeChange) error {
 }
 
 // changeRecord performs the steps that leave a volume's files alone.
-func (s *Store) changeRecord(c api.VolumeChange) error {
+func (s *Store) changeRecord(c model.VolumeChange) error {
 	switch r := s.record(c.Name); {
-	case c.Step == api.VolumeContinue && s.createdBy(c):
+	case c.Step == model.VolumeContinue && s.createdBy(c):
 		return s.continueHistory(c)
-	case c.Step == api.VolumeContinue, r.ID == "", r.ID != c.Copy:
+	case c.Step == model.VolumeContinue, r.ID == "", r.ID != c.Copy:
 		return nil // The copy has gone on to something else.
-	case c.Step == api.VolumeMarkReplaced:
+	case c.Step == model.VolumeMarkReplaced:
 		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
 		return s.write(c.Name, r)
 	default:

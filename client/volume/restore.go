@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -49,7 +50,7 @@ type replacement struct {
 type FillFunc = func(dir string, progress func(written int64)) error
 
 // Restore is like Receive, with a backup or a copy in the trash as the source. If the volume exists, the files wait
-// for api.VolumeInstall. Instances may use the volume until then, unless VolumeProgress reports NeedsStop.
+// for model.VolumeInstall. Instances may use the volume until then, unless VolumeProgress reports NeedsStop.
 func (s *Store) Restore(o rpc.RestoreOrder, fill FillFunc) error {
 	var dir string
 	var r replacement
@@ -145,7 +146,7 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 }
 
 // awaitInstall records that the new files are ready. A deleted volume is created again, to receive them.
-func (s *Store) awaitInstall(c api.VolumeChange, r replacement) error {
+func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := cmp.Or(checkMovable(r.New), os.MkdirAll(s.dir, 0o711)); err != nil {
@@ -278,25 +279,25 @@ func (s *Store) readReplacement(phase, name string) (r replacement, err error) {
 	return r, err
 }
 
-func (s *Store) staged(c api.VolumeChange) bool {
+func (s *Store) staged(c model.VolumeChange) bool {
 	r, err := s.readReplacement(phaseStaged, c.Name)
 	return err == nil && r.Move == c.Request
 }
 
 // checkStillEmpty returns an error if a restore would overwrite files that have appeared since it began.
-func (s *Store) checkStillEmpty(c api.VolumeChange) error {
+func (s *Store) checkStillEmpty(c model.VolumeChange) error {
 	if r, _ := s.readReplacement(phaseStaged, c.Name); s.staged(c) && !r.Replace && !isEmpty(s.directory(c.Name)) {
 		return api.Errorf(api.CodeConflict, "volume %s now contains data: run the command again", c.Name)
 	}
 	return nil
 }
 
-func (s *Store) install(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) install(c model.VolumeChange) (*model.VolumeDone, error) {
 	if err := s.replaceFiles(c); err != nil {
 		return nil, err
 	}
 	err := s.continueHistory(c)
-	done := &api.VolumeDone{Volume: s.volume(c.Name)}
+	done := &model.VolumeDone{Volume: s.volume(c.Name)}
 	for _, t := range s.trash() {
 		if t.Move == c.Request {
 			done.Trashed = &t
@@ -305,7 +306,7 @@ func (s *Store) install(c api.VolumeChange) (*api.VolumeDone, error) {
 	return done, err
 }
 
-func (s *Store) replaceFiles(c api.VolumeChange) error {
+func (s *Store) replaceFiles(c model.VolumeChange) error {
 	switch r, err := s.readReplacement(phaseStaged, c.Name); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
@@ -400,7 +401,7 @@ func (s *Store) finishReplacements(all []api.NodeVolume) (whole []api.NodeVolume
 }
 
 // discardStaged deletes the files of a restore that wasn't installed.
-func (s *Store) discardStaged(c api.VolumeChange) error {
+func (s *Store) discardStaged(c model.VolumeChange) error {
 	r, err := s.readReplacement(phaseStaged, c.Name)
 	if err == nil && r.Move != c.Request {
 		return nil

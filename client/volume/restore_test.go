@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -37,7 +38,7 @@ type restoreScene struct {
 
 func newRestoreScene(t *testing.T) *restoreScene {
 	s := &restoreScene{T: t, data: t.TempDir(), order: rpc.RestoreOrder{Replace: true,
-		Change: api.VolumeChange{Name: "data", Request: "move"},
+		Change: model.VolumeChange{Name: "data", Request: "move"},
 		Root:   rpc.VolumeRoot{UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Mode: 0o750}}}
 	static := []api.NodeVolume{{Name: "data", Path: s.data}}
 	s.Store = New(t.TempDir(), static, NewGuard(nil, static, filepath.Join(t.TempDir(), "history")))
@@ -52,7 +53,7 @@ func (s *restoreScene) restore(failure error) error {
 	})
 }
 
-func (s *restoreScene) step(step api.VolumeStep) *api.VolumeDone {
+func (s *restoreScene) step(step model.VolumeStep) *model.VolumeDone {
 	s.Helper()
 	s.order.Change.Step = step
 	done, err := s.Change(s.order.Change)
@@ -86,18 +87,18 @@ func TestRestoreChangesNothingUntilInstalled(t *testing.T) {
 		s.want("a=old b=old")
 	}
 	noError(t, s.restore(nil))
-	s.step(api.VolumeDiscard)
-	s.step(api.VolumeInstall)
+	s.step(model.VolumeDiscard)
+	s.step(model.VolumeInstall)
 	s.want("a=old b=old")
 
 	noError(t, s.restore(nil))
 	s.Store = New(s.dir, s.static, s.guard)
-	if done := s.step(api.VolumeProgress); !done.Received || done.Volume.Path != s.data {
+	if done := s.step(model.VolumeProgress); !done.Received || done.Volume.Path != s.data {
 		t.Fatalf("after a restart: %+v", done)
 	}
-	s.step(api.VolumeInstall)
-	s.step(api.VolumeInstall)
-	s.step(api.VolumeDiscard)
+	s.step(model.VolumeInstall)
+	s.step(model.VolumeInstall)
+	s.step(model.VolumeDiscard)
 	s.want("b=new c=new")
 	if info, _ := os.Stat(s.data); info.Mode().Perm() != 0o750 {
 		t.Errorf("the directory has mode %v", info.Mode())
@@ -108,7 +109,7 @@ func TestRestoreCreatesAVolume(t *testing.T) {
 	s := newRestoreScene(t)
 	s.order.Change.Name = "other"
 	noError(t, s.restore(nil))
-	s.data = s.step(api.VolumeInstall).Volume.Path
+	s.data = s.step(model.VolumeInstall).Volume.Path
 	s.want("b=new c=new")
 
 	// The next restore keeps out of the volume, where an instance can go on writing.
@@ -118,10 +119,10 @@ func TestRestoreCreatesAVolume(t *testing.T) {
 	s.want("d=")
 	_, err := s.progress(s.order.Change)
 	wantError(t, err, "contains data")
-	s.step(api.VolumeDiscard)
+	s.step(model.VolumeDiscard)
 	s.order.Replace = true
 	noError(t, s.restore(nil))
-	s.step(api.VolumeInstall)
+	s.step(model.VolumeInstall)
 	s.want("b=new c=new")
 }
 
@@ -151,7 +152,7 @@ func TestReplacementSurvivesACrashAtEveryStep(t *testing.T) {
 		noError(t, err)
 		s.want("b=new c=new")
 		s.stageTrash()
-		s.step(api.VolumeInstall)
+		s.step(model.VolumeInstall)
 		s.want("a=old b=old")
 	}
 }

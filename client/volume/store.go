@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 )
 
@@ -99,7 +100,7 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 
 // Change performs one step of a volume create, move or remove operation. Invalid requests return an *api.Error and have
 // no side effects. A failed VolumeMake also has no side effects.
-func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	problem := s.load()
@@ -112,25 +113,25 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 		}
 	}
 	switch c.Step {
-	case api.VolumeMake:
+	case model.VolumeMake:
 		return s.create(c)
-	case api.VolumeAccept:
-		return &api.VolumeDone{}, cmp.Or(s.accept(c.Name), s.checkShare(c))
-	case api.VolumeProgress:
+	case model.VolumeAccept:
+		return &model.VolumeDone{}, cmp.Or(s.accept(c.Name), s.checkShare(c))
+	case model.VolumeProgress:
 		return s.progress(c)
-	case api.VolumeDiscard:
+	case model.VolumeDiscard:
 		return s.discard(c)
-	case api.VolumeInstall:
+	case model.VolumeInstall:
 		return s.install(c)
-	case api.VolumeContinue, api.VolumeMarkReplaced, api.VolumeRenew:
+	case model.VolumeContinue, model.VolumeMarkReplaced, model.VolumeRenew:
 		err := s.changeRecord(c)
-		return &api.VolumeDone{Volume: s.volume(c.Name)}, err
-	case api.VolumeErase:
+		return &model.VolumeDone{Volume: s.volume(c.Name)}, err
+	case model.VolumeErase:
 		if err := s.checkTrashed(c.Name, c.Copy); err != nil {
 			return nil, err
 		}
-		return &api.VolumeDone{}, s.erase(c.Name, c.Copy)
-	case api.VolumeRetire:
+		return &model.VolumeDone{}, s.erase(c.Name, c.Copy)
+	case model.VolumeRetire:
 		return s.retire(c)
 	}
 	return s.removalStep(c)
@@ -138,7 +139,7 @@ func (s *Store) Change(c api.VolumeChange) (*api.VolumeDone, error) {
 
 // CreateOnce creates a volume unless it exists. Normally, the servers decide whether a volume that has disappeared may
 // be replaced. They don't track the volumes of jobs that run on every node, so CreateOnce never replaces those.
-func (s *Store) CreateOnce(c api.VolumeChange) error {
+func (s *Store) CreateOnce(c model.VolumeChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := api.CheckVolumeName(c.Name); err != nil {
@@ -168,7 +169,7 @@ func (s *Store) Missing(found []api.NodeVolume) (names []string) {
 	return names
 }
 
-func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) removalStep(c model.VolumeChange) (*model.VolumeDone, error) {
 	if _, ok := s.made[c.Name]; !ok {
 		if s.named(c.Name) {
 			return nil, api.Errorf(api.CodeConflict,
@@ -176,13 +177,13 @@ func (s *Store) removalStep(c api.VolumeChange) (*api.VolumeDone, error) {
 		}
 		return nil, api.Errorf(api.CodeNotFound, "volume %s not found", c.Name)
 	}
-	done := &api.VolumeDone{Volume: s.volume(c.Name)}
+	done := &model.VolumeDone{Volume: s.volume(c.Name)}
 	switch c.Step {
-	case api.VolumeWithdraw:
+	case model.VolumeWithdraw:
 		s.withdrawn[c.Name] = time.Now().Add(withdrawTime)
-	case api.VolumeOffer:
+	case model.VolumeOffer:
 		delete(s.withdrawn, c.Name)
-	case api.VolumeRemove:
+	case model.VolumeRemove:
 		if until, ok := s.withdrawn[c.Name]; !ok || !time.Now().Before(until) {
 			return nil, api.Errorf(api.CodeConflict,
 				"timed out removing volume %s; it is still available to tasks. Try again", c.Name)
@@ -256,10 +257,10 @@ func (s *Store) load() error {
 	return problems
 }
 
-func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
+func (s *Store) create(c model.VolumeChange) (*model.VolumeDone, error) {
 	if r, ok := s.made[c.Name]; ok && s.exists(c.Name) {
 		if c.Request != "" && r.Request == c.Request {
-			return &api.VolumeDone{Volume: s.volume(c.Name)}, nil
+			return &model.VolumeDone{Volume: s.volume(c.Name)}, nil
 		}
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists on this node", c.Name)
 	}
@@ -280,7 +281,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 		return nil, fmt.Errorf("failed to create volumes directory: %w", err)
 	}
 	err := os.Mkdir(path, 0o777)
-	done := &api.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}
+	done := &model.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}
 	if err == nil {
 		err = os.Chmod(path, 0o777) // override the umask, since containers can run as any user
 	}
@@ -296,7 +297,7 @@ func (s *Store) create(c api.VolumeChange) (*api.VolumeDone, error) {
 }
 
 // checkShare returns an error if another volume for c's namespace would leave too few for the other namespaces.
-func (s *Store) checkShare(c api.VolumeChange) error {
+func (s *Store) checkShare(c model.VolumeChange) error {
 	_, replaces := s.made[c.Name]
 	own := 0
 	for _, r := range s.made {
@@ -313,8 +314,8 @@ func (s *Store) checkShare(c api.VolumeChange) error {
 }
 
 // remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.
-func (s *Store) remove(c api.VolumeChange) (*api.VolumeDone, error) {
-	done, removed := &api.VolumeDone{Volume: s.volume(c.Name)}, s.path(".removed-"+c.Name)
+func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
+	done, removed := &model.VolumeDone{Volume: s.volume(c.Name)}, s.path(".removed-"+c.Name)
 	if err := dirtree.Remove(removed); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestNamespaceCannotTakeAllVolumes(t *testing.T) {
@@ -12,10 +13,10 @@ func TestNamespaceCannotTakeAllVolumes(t *testing.T) {
 	for n := range api.MaxNodeVolumes * 4 / 5 {
 		s.made[fmt.Sprint("v", n)] = record{Namespaces: api.NamespaceList{"blog"}}
 	}
-	if _, err := s.create(api.VolumeChange{Name: "more", Namespaces: api.NamespaceList{"blog"}}); err == nil {
+	if _, err := s.create(model.VolumeChange{Name: "more", Namespaces: api.NamespaceList{"blog"}}); err == nil {
 		t.Error("blog has exceeded its share")
 	}
-	if _, err := s.create(api.VolumeChange{Name: "db", Namespaces: api.NamespaceList{"shop"}}); err != nil {
+	if _, err := s.create(model.VolumeChange{Name: "db", Namespaces: api.NamespaceList{"shop"}}); err != nil {
 		t.Error(err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // node simulates a node with volumes.
@@ -31,7 +32,7 @@ func (n *node) offers(want string) {
 	}
 }
 
-func (n *node) change(c api.VolumeChange) *api.VolumeDone {
+func (n *node) change(c model.VolumeChange) *model.VolumeDone {
 	n.Helper()
 	done, err := n.s.Change(c)
 	if err != nil {
@@ -40,7 +41,7 @@ func (n *node) change(c api.VolumeChange) *api.VolumeDone {
 	return done
 }
 
-func (n *node) refuses(c api.VolumeChange, code api.Code, says string) {
+func (n *node) refuses(c model.VolumeChange, code api.Code, says string) {
 	n.Helper()
 	if _, err := n.s.Change(c); api.CodeOf(err) != code || !strings.Contains(fmt.Sprint(err), says) {
 		n.Errorf("%+v: %v; want %s containing %q", c, err, code, says)
@@ -66,7 +67,7 @@ func (n *node) start() {
 func TestLifecycle(t *testing.T) {
 	n := newNode(t)
 	n.offers("assets multi-reader")
-	order := api.VolumeChange{Step: api.VolumeMake, Name: "data", By: "ann@host", Request: "r1"}
+	order := model.VolumeChange{Step: model.VolumeMake, Name: "data", By: "ann@host", Request: "r1"}
 	done := n.change(order)
 	if v := done.Volume; done.Kept || v.Made == nil || v.Made.By != "ann@host" ||
 		v.Path != filepath.Join(n.dir, "volumes", "data") {
@@ -75,8 +76,8 @@ func TestLifecycle(t *testing.T) {
 	if info, err := os.Stat(done.Volume.Path); err != nil || info.Mode().Perm() != 0o777 {
 		t.Errorf("the directory: %v, %v", info, err)
 	}
-	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "one", Access: api.AccessSingleWriter})
-	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "still", Access: api.AccessMultiReader})
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "one", Access: api.AccessSingleWriter})
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "still", Access: api.AccessMultiReader})
 	const all = "assets multi-reader, data multi-writer, one single-writer, still multi-reader"
 	n.offers(all)
 	file := filepath.Join(done.Volume.Path, "deep", "file")
@@ -91,26 +92,26 @@ func TestLifecycle(t *testing.T) {
 	n.offers(all)
 	// Retry the request, as if the answer had been lost.
 	n.change(order)
-	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "data", Request: "r2"}, api.CodeConflict,
+	n.refuses(model.VolumeChange{Step: model.VolumeMake, Name: "data", Request: "r2"}, api.CodeConflict,
 		"volume data already exists")
 
-	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "data", NoUndo: true}, api.CodeConflict, "Try again")
-	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
+	n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "data", NoUndo: true}, api.CodeConflict, "Try again")
+	n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
-	trashed := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}).Trashed
-	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"}, api.CodeNotFound, "volume data not found")
+	trashed := n.change(model.VolumeChange{Step: model.VolumeRemove, Name: "data"}).Trashed
+	n.refuses(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"}, api.CodeNotFound, "volume data not found")
 	n.start()
 	n.offers("assets multi-reader, one single-writer, still multi-reader")
 
-	if done := n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"}); !isEmpty(done.Volume.Path) {
+	if done := n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"}); !isEmpty(done.Volume.Path) {
 		t.Error("a new volume has the data of the deleted one")
 	}
 	if b, err := os.ReadFile(trashed.Path + "/deep/file"); err != nil || string(b) != "kept" {
 		t.Errorf("the file holds %q, %v", b, err)
 	}
-	n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
+	n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
 	noError(t, os.Mkdir(filepath.Dir(file), 0o700))
-	if done := n.change(api.VolumeChange{Step: api.VolumeRemove, Name: "data", NoUndo: true}); done.Trashed != nil {
+	if done := n.change(model.VolumeChange{Step: model.VolumeRemove, Name: "data", NoUndo: true}); done.Trashed != nil {
 		t.Error("deleted data was reported as kept")
 	}
 	left, err := filepath.Glob(filepath.Join(n.dir, "volumes", "*"))
@@ -123,13 +124,13 @@ func TestLifecycle(t *testing.T) {
 func TestWithdrawalExpires(t *testing.T) {
 	n := newNode(t)
 	synctest.Test(t, func(*testing.T) {
-		n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"})
-		n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
-		n.change(api.VolumeChange{Step: api.VolumeOffer, Name: "data"})
+		n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"})
+		n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
+		n.change(model.VolumeChange{Step: model.VolumeOffer, Name: "data"})
 		n.offers("assets multi-reader, data multi-writer")
-		n.change(api.VolumeChange{Step: api.VolumeWithdraw, Name: "data"})
+		n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
 		time.Sleep(withdrawTime)
-		n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "data"}, api.CodeConflict,
+		n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "data"}, api.CodeConflict,
 			"still available to tasks")
 		n.offers("assets multi-reader, data multi-writer")
 	})
@@ -138,21 +139,21 @@ func TestWithdrawalExpires(t *testing.T) {
 func TestInvalidChanges(t *testing.T) {
 	n := newNode(t)
 	for _, name := range []string{"", "../client", "a/b", ".hidden", "Data", strings.Repeat("x", 300)} {
-		n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: name}, api.CodeInvalid, "volume name ")
+		n.refuses(model.VolumeChange{Step: model.VolumeMake, Name: name}, api.CodeInvalid, "volume name ")
 	}
-	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "assets"}, api.CodeConflict,
+	n.refuses(model.VolumeChange{Step: model.VolumeMake, Name: "assets"}, api.CodeConflict,
 		"in this node's configuration")
-	n.refuses(api.VolumeChange{Step: api.VolumeWithdraw, Name: "assets"}, api.CodeConflict, "must be removed there")
-	n.refuses(api.VolumeChange{Step: api.VolumeRemove, Name: "nothing"}, api.CodeNotFound, "volume nothing not found")
-	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "data"})
-	n.refuses(api.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "upgrade the agent")
+	n.refuses(model.VolumeChange{Step: model.VolumeWithdraw, Name: "assets"}, api.CodeConflict, "must be removed there")
+	n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "nothing"}, api.CodeNotFound, "volume nothing not found")
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"})
+	n.refuses(model.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "upgrade the agent")
 	n.offers("assets multi-reader, data multi-writer")
 }
 
 func TestUnavailableVolumes(t *testing.T) {
 	n := newNode(t)
 	for _, name := range []string{"spoilt", "gone", "fine", "mine"} {
-		n.change(api.VolumeChange{Step: api.VolumeMake, Name: name})
+		n.change(model.VolumeChange{Step: model.VolumeMake, Name: name})
 	}
 	volumes := filepath.Join(n.dir, "volumes")
 	if err := os.WriteFile(filepath.Join(volumes, "spoilt.json"), []byte("{"), 0o600); err != nil {
@@ -172,13 +173,13 @@ func TestUnavailableVolumes(t *testing.T) {
 			t.Errorf("%v does not contain %q in one line", err, want)
 		}
 	}
-	n.refuses(api.VolumeChange{Step: api.VolumeMake, Name: "spoilt"}, api.CodeInternal,
+	n.refuses(model.VolumeChange{Step: model.VolumeMake, Name: "spoilt"}, api.CodeInternal,
 		"failed to read volume spoilt")
-	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "new"})
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "new"})
 	if err := os.WriteFile(filepath.Join(volumes, "spoilt.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.change(api.VolumeChange{Step: api.VolumeMake, Name: "gone"}) // the deleted directory is created again
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "gone"}) // the deleted directory is created again
 	if found, _ := n.s.Find(); len(found) != 5 {
 		t.Errorf("it offers %+v", found)
 	}

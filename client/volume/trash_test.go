@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // newCreatedScene is like newRestoreScene, with a volume that Cube has created.
 func newCreatedScene(t *testing.T) *restoreScene {
 	s := newRestoreScene(t)
-	s.order.Change = api.VolumeChange{Name: "made"}
-	s.data = s.step(api.VolumeMake).Volume.Path
+	s.order.Change = model.VolumeChange{Name: "made"}
+	s.data = s.step(model.VolumeMake).Volume.Path
 	s.order.Change.Request = "move"
 	noError(t, os.WriteFile(s.data+"/a", []byte("old"), 0o600), os.WriteFile(s.data+"/b", []byte("old"), 0o600))
 	return s
@@ -35,20 +36,20 @@ func (s *restoreScene) stageTrash() {
 func TestRestoreCanBeUndoneAndRedone(t *testing.T) {
 	for _, s := range []*restoreScene{newRestoreScene(t), newCreatedScene(t)} {
 		noError(t, os.Chmod(s.data, 0o711), s.restore(nil))
-		s.step(api.VolumeInstall)
+		s.step(model.VolumeInstall)
 		s.stageTrash()
-		s.step(api.VolumeDiscard)
+		s.step(model.VolumeDiscard)
 		noError(t, s.TidyTrash(t.Context()))
 		s.want("b=new c=new")
 
 		s.stageTrash()
-		s.step(api.VolumeInstall)
+		s.step(model.VolumeInstall)
 		s.want("a=old b=old")
 		if info, _ := os.Stat(s.data); info.Mode().Perm() != 0o711 {
 			t.Errorf("the directory has mode %v", info.Mode())
 		}
 		s.stageTrash()
-		s.step(api.VolumeInstall)
+		s.step(model.VolumeInstall)
 		s.want("b=new c=new")
 	}
 }
@@ -57,8 +58,8 @@ func TestDeletedVolumeComesBackUntilItExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newCreatedScene(t)
 		remove := func(age time.Duration) {
-			s.step(api.VolumeWithdraw)
-			s.step(api.VolumeRemove)
+			s.step(model.VolumeWithdraw)
+			s.step(model.VolumeRemove)
 			time.Sleep(age)
 			noError(t, s.TidyTrash(t.Context()))
 		}
@@ -66,7 +67,7 @@ func TestDeletedVolumeComesBackUntilItExpires(t *testing.T) {
 		s.stageTrash()
 		time.Sleep(time.Hour) // It must not expire halfway.
 		noError(t, s.TidyTrash(t.Context()))
-		s.step(api.VolumeInstall)
+		s.step(model.VolumeInstall)
 		s.want("a=old b=old")
 
 		remove(api.TrashRetention + time.Minute)
@@ -82,7 +83,7 @@ func TestUnusableTrashAsks(t *testing.T) {
 	wantError(t, s.restore(nil), "-no-undo")
 	s.order.Change.NoUndo = true
 	noError(t, s.restore(nil))
-	s.step(api.VolumeInstall)
+	s.step(model.VolumeInstall)
 	s.want("b=new c=new")
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // State is the current state of an instance that is being moved.
@@ -28,12 +29,12 @@ type State struct {
 type Request struct {
 	Budget    api.RebalanceBudget
 	Automatic bool `json:",omitempty"` // started automatically rather than by a user
-	Moves     []api.Move
+	Moves     []model.Move
 }
 
 // Begin starts a rebalance with the given moves. The first argument is the previous rebalance, which must no longer be
 // in progress.
-func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Rebalance, error) {
+func Begin(last *model.Rebalance, o *Request, by string, now time.Time) (*model.Rebalance, error) {
 	if last.Active() {
 		return nil, api.Errorf(api.CodeConflict,
 			"a rebalance is already in progress. Run 'cube rebalance -status' to view it or 'cube rebalance -cancel' "+
@@ -46,7 +47,7 @@ func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Reba
 		return nil, api.Errorf(api.CodeInvalid, "a rebalance must have between 1 and %d moves, got %d",
 			api.MaxRebalanceMoves, n)
 	}
-	r := &api.Rebalance{Stage: api.RebalanceMoving, By: by, Automatic: o.Automatic, StartedAt: now, Budget: o.Budget,
+	r := &model.Rebalance{Stage: api.RebalanceMoving, By: by, Automatic: o.Automatic, StartedAt: now, Budget: o.Budget,
 		Moves: slices.Clone(o.Moves)}
 	for i := range r.Moves {
 		r.Moves[i].Stage = api.MoveWaiting
@@ -55,7 +56,7 @@ func Begin(last *api.Rebalance, o *Request, by string, now time.Time) (*api.Reba
 }
 
 // Cancel cancels all pending moves. Moves already in progress are allowed to finish.
-func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
+func Cancel(r *model.Rebalance, now time.Time) (*model.Rebalance, error) {
 	if !r.Active() {
 		return nil, api.Errorf(api.CodeConflict, "no rebalance is in progress")
 	}
@@ -75,7 +76,7 @@ func Cancel(r *api.Rebalance, now time.Time) (*api.Rebalance, error) {
 //
 // A move waits for any instances that are leaving its target node, since it may need the resources they free up. Once a
 // move fails, no further instances are moved to the same target node.
-func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next *api.Rebalance, evaluate []int) {
+func Step(r *model.Rebalance, stateOf func(*model.Move) State, now time.Time) (next *model.Rebalance, evaluate []int) {
 	if !r.Active() {
 		return nil, nil
 	}
@@ -96,7 +97,7 @@ func Step(r *api.Rebalance, stateOf func(*api.Move) State, now time.Time) (next 
 
 // Next returns the next time Step must be called, either because a deadline expires or because the budget allows
 // another move. It returns the zero time if no timer is needed.
-func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
+func Next(r *model.Rebalance, stateOf func(*model.Move) State) (at time.Time) {
 	if !r.Active() {
 		return at
 	}
@@ -105,7 +106,7 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 			at = t
 		}
 	}
-	waits := slices.ContainsFunc(r.Moves, func(m api.Move) bool { return m.Stage == api.MoveWaiting })
+	waits := slices.ContainsFunc(r.Moves, func(m model.Move) bool { return m.Stage == api.MoveWaiting })
 	var begun []time.Time
 	for i := range r.Moves {
 		m := &r.Moves[i]
@@ -129,14 +130,14 @@ func Next(r *api.Rebalance, stateOf func(*api.Move) State) (at time.Time) {
 
 // step holds the state for a single call to Step or Cancel.
 type step struct {
-	next    api.Rebalance
+	next    model.Rebalance
 	now     time.Time
-	state   func(*api.Move) State
+	state   func(*model.Move) State
 	failed  map[string]bool // target nodes of failed moves
 	changed bool
 }
 
-func (s *step) drop(m *api.Move, why api.Reason) {
+func (s *step) drop(m *model.Move, why api.Reason) {
 	m.Stage = api.MoveDropped
 	m.Reason = why
 	m.EndedAt = s.now
@@ -144,7 +145,7 @@ func (s *step) drop(m *api.Move, why api.Reason) {
 }
 
 // advance updates a move that has already started. It reports whether the move's job needs to be evaluated.
-func (s *step) advance(m *api.Move) (evaluate bool) {
+func (s *step) advance(m *model.Move) (evaluate bool) {
 	if m.InProgress() {
 		evaluate = s.update(m)
 	}
@@ -155,7 +156,7 @@ func (s *step) advance(m *api.Move) (evaluate bool) {
 }
 
 // update updates a move in progress based on the state of its instance and the replacement.
-func (s *step) update(m *api.Move) (evaluate bool) {
+func (s *step) update(m *model.Move) (evaluate bool) {
 	f := s.state(m)
 	switch {
 	case f.Ended && f.OnTarget:
@@ -217,7 +218,7 @@ func (s *step) begin() (begun []int) {
 		case f.TargetUnready:
 			s.drop(m, reason.MoveClosed.New(f.Target))
 		case slices.ContainsFunc(s.next.Moves[:i],
-			func(o api.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
+			func(o model.Move) bool { return !o.Stage.Terminal() && o.From == m.To }):
 		default:
 			m.Stage = api.MoveActive
 			m.BegunAt = s.now
@@ -231,7 +232,7 @@ func (s *step) begin() (begun []int) {
 
 // finishIfDone marks the rebalance as finished once all of its moves are done.
 func (s *step) finishIfDone() {
-	if slices.ContainsFunc(s.next.Moves, func(m api.Move) bool { return !m.Stage.Terminal() }) {
+	if slices.ContainsFunc(s.next.Moves, func(m model.Move) bool { return !m.Stage.Terminal() }) {
 		return
 	}
 	if s.next.Stage == api.RebalanceMoving {

@@ -4,12 +4,13 @@ package deployment
 import (
 	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // Table holds all deployments, indexed by ID and by job. It is not safe for concurrent use. Callers must not modify the
 // returned deployments.
 type Table struct {
-	rows   rowtree.Dense[*api.Deployment]
+	rows   rowtree.Dense[*model.Deployment]
 	byJob  rowtree.Dense[key]
 	active rowtree.Dense[api.ID]
 }
@@ -22,7 +23,7 @@ type key struct {
 // New returns an empty table.
 func New() Table {
 	return Table{
-		rows:   rowtree.NewDense(func(a, b *api.Deployment) bool { return a.ID < b.ID }),
+		rows:   rowtree.NewDense(func(a, b *model.Deployment) bool { return a.ID < b.ID }),
 		byJob:  rowtree.NewDense(func(a, b key) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
 		active: rowtree.NewDense(func(a, b api.ID) bool { return a < b }),
 	}
@@ -37,14 +38,14 @@ func (t *Table) Copy() Table {
 func (t *Table) Len() int { return t.rows.Len() }
 
 // Get returns the deployment with the given ID, or nil if it does not exist.
-func (t *Table) Get(id api.ID) *api.Deployment {
-	d, _ := t.rows.Get(&api.Deployment{ID: id})
+func (t *Table) Get(id api.ID) *model.Deployment {
+	d, _ := t.rows.Get(&model.Deployment{ID: id})
 	return d
 }
 
 // OfJob returns a job's deployments, newest first.
-func (t *Table) OfJob(job string) []*api.Deployment {
-	var out []*api.Deployment
+func (t *Table) OfJob(job string) []*model.Deployment {
+	var out []*model.Deployment
 	t.byJob.Descend(key{job, ^api.ID(0)}, func(k key) bool {
 		if k.job != job {
 			return false
@@ -56,7 +57,7 @@ func (t *Table) OfJob(job string) []*api.Deployment {
 }
 
 // Newest returns a job's newest deployment, or nil if it has none.
-func (t *Table) Newest(job string) (d *api.Deployment) {
+func (t *Table) Newest(job string) (d *model.Deployment) {
 	t.byJob.Descend(key{job, ^api.ID(0)}, func(k key) bool {
 		if k.job == job {
 			d = t.Get(k.id)
@@ -67,13 +68,13 @@ func (t *Table) Newest(job string) (d *api.Deployment) {
 }
 
 // Each visits all deployments, oldest first, until visit returns false.
-func (t *Table) Each(visit func(*api.Deployment) bool) { t.rows.Scan(visit) }
+func (t *Table) Each(visit func(*model.Deployment) bool) { t.rows.Scan(visit) }
 
 // Reverse visits all deployments, newest first, until visit returns false.
-func (t *Table) Reverse(visit func(*api.Deployment) bool) { t.rows.Reverse(visit) }
+func (t *Table) Reverse(visit func(*model.Deployment) bool) { t.rows.Reverse(visit) }
 
 // Active visits the active deployments, oldest first, until visit returns false.
-func (t *Table) Active(visit func(*api.Deployment) bool) {
+func (t *Table) Active(visit func(*model.Deployment) bool) {
 	t.active.Scan(func(id api.ID) bool { return visit(t.Get(id)) })
 }
 
@@ -81,7 +82,7 @@ func (t *Table) Active(visit func(*api.Deployment) bool) {
 func (t *Table) NumActive() int { return t.active.Len() }
 
 // Set adds or replaces a deployment.
-func (t *Table) Set(d *api.Deployment) {
+func (t *Table) Set(d *model.Deployment) {
 	t.rows.Set(d)
 	t.byJob.Set(key{d.Job, d.ID})
 	if d.Status.Active() {
@@ -91,7 +92,7 @@ func (t *Table) Set(d *api.Deployment) {
 	}
 }
 
-func (t *Table) Delete(d *api.Deployment) {
+func (t *Table) Delete(d *model.Deployment) {
 	t.rows.Delete(d)
 	t.byJob.Delete(key{d.Job, d.ID})
 	t.active.Delete(d.ID)

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Statuses returns all possible deployment statuses.
@@ -21,8 +22,8 @@ func Statuses() []api.DeploymentStatus {
 //
 // A task gets canaries only if its existing instances will be replaced. If the canaries of the previous deployment were
 // never promoted, the new version also starts with canaries, which replace the previous ones.
-func Begin(id api.ID, j, before *api.Job, last *api.Deployment, who string, now time.Time) *api.Deployment {
-	d := &api.Deployment{ID: id, Job: j.Name, Version: j.Version, Status: api.DeploymentRunning, By: who,
+func Begin(id api.ID, j, before *api.Job, last *model.Deployment, who string, now time.Time) *model.Deployment {
+	d := &model.Deployment{ID: id, Job: j.Name, Version: j.Version, Status: api.DeploymentRunning, By: who,
 		Since: now, ProgressAt: now, CreatedAt: now}
 	if before != nil {
 		d.Before = before.Version
@@ -50,7 +51,7 @@ type Inputs struct {
 }
 
 // ApplyAction applies a user's action to a copy of the deployment and returns the copy.
-func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.Deployment, error) {
+func ApplyAction(old *model.Deployment, o api.DeploymentAction, f Inputs) (*model.Deployment, error) {
 	d := *old
 	d.By, d.Reason = f.Who, reason.FromText(o.Reason)
 	conflict := func(format string, args ...any) error {
@@ -99,7 +100,7 @@ func ApplyAction(old *api.Deployment, o api.DeploymentAction, f Inputs) (*api.De
 }
 
 // promote marks every task's canaries as promoted. It fails unless all canaries are healthy.
-func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) error {
+func promote(d *model.Deployment, f Inputs, conflict func(string, ...any) error) error {
 	some := false
 	tasks := append([]api.DeploymentTask(nil), d.Tasks...)
 	for i := range tasks {
@@ -124,15 +125,15 @@ func promote(d *api.Deployment, f Inputs, conflict func(string, ...any) error) e
 type Step struct {
 	ID      api.ID
 	Seen    uint64
-	To      string     // one of the steps in package api, such as api.StepProgress
-	Task    string     `json:",omitempty"` // only for api.StepRelease
+	To      string     // one of the steps in package api, such as model.StepProgress
+	Task    string     `json:",omitempty"` // only for model.StepRelease
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`
 	Tasks   []api.DeploymentTask
 }
 
 // Apply applies a step to a copy of the deployment and returns the copy, or nil if the step is stale.
-func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
+func Apply(old *model.Deployment, m *Step, f Inputs) *model.Deployment {
 	if old == nil || old.ModifyIndex != m.Seen || !old.Status.Active() || !f.Current {
 		return nil
 	}
@@ -150,19 +151,19 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 	}
 	d.Reason = m.Reason
 	switch m.To {
-	case api.StepProgress, api.StepRelease:
+	case model.StepProgress, model.StepRelease:
 		d.ProgressAt = f.Now
-	case api.StepExtend:
+	case model.StepExtend:
 		d.Since = f.Now
 		d.ProgressAt = f.Now
-	case api.StepPromote:
+	case model.StepPromote:
 		refused := func(string, ...any) error { return api.Errorf(api.CodeConflict, "not yet") }
 		if promote(&d, f, refused) != nil {
 			return nil
 		}
-	case api.StepSucceed:
+	case model.StepSucceed:
 		d.Status = api.DeploymentSuccessful
-	case api.StepFail:
+	case model.StepFail:
 		d.Status = api.DeploymentFailed
 	default:
 		return nil
@@ -174,7 +175,7 @@ func Apply(old *api.Deployment, m *Step, f Inputs) *api.Deployment {
 // Proven reports whether a successful deployment actually verified the new version. At least one instance must have
 // become healthy. The version is not proven if any task was scaled to 0 before it had a healthy instance, or if
 // it only passed because the version before it was broken too.
-func Proven(d *api.Deployment) bool {
+func Proven(d *model.Deployment) bool {
 	return d.Healthy > 0 && !reason.Has(d.Reason, reason.StillFailing) &&
 		!slices.ContainsFunc(d.Tasks, func(t api.DeploymentTask) bool { return t.Unproven })
 }

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Request is a request to launch a periodic or parameterized job, either on schedule or through a dispatch.
@@ -60,7 +61,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 		return nil, nil, err
 	}
 	due := time.Unix(o.Time, 0).UTC()
-	name := api.LaunchName(o.Name, due)
+	name := model.LaunchName(o.Name, due)
 	note := t.blockedBy(parent, name, jobs)
 	switch {
 	case o.Missed:
@@ -100,8 +101,8 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 
 // LaunchedEvent returns the event that records a child job's launch in its parent's timeline. child must be the job's
 // first version.
-func LaunchedEvent(child *api.Job) api.Event {
-	e := api.Event{Type: api.EventLaunched, Index: child.CreateIndex, At: child.SubmittedAt.UnixNano(),
+func LaunchedEvent(child *api.Job) model.Event {
+	e := model.Event{Type: model.EventLaunched, Index: child.CreateIndex, At: child.SubmittedAt.UnixNano(),
 		Job: child.Parent}
 	e.Detail = reason.Join(reason.Launched.New(child.Name), child.Origin)
 	if d := child.Dispatched; d != nil {
@@ -117,12 +118,12 @@ func LaunchedEvent(child *api.Job) api.Event {
 }
 
 // SkippedEvent returns a timeline event if the parent's most recent launch was skipped. The event has no index.
-func SkippedEvent(parent *api.Job) (e api.Event, ok bool) {
+func SkippedEvent(parent *api.Job) (e model.Event, ok bool) {
 	at := parent.Launched
 	if at == nil || at.Note == "" {
 		return e, false
 	}
-	return api.Event{Type: api.EventSkipped, At: at.Time.UnixNano(), Job: parent.Name,
+	return model.Event{Type: model.EventSkipped, At: at.Time.UnixNano(), Job: parent.Name,
 		Detail: reason.LaunchSkipped.New(at.Time.UTC().Format(time.RFC3339), at.Note)}, true
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -21,14 +22,14 @@ const (
 
 // sameRow reports whether two events can share a row, meaning that they describe the same change with the same cause.
 // Their slots and nodes may differ.
-func sameRow(a, b *api.Event) bool {
+func sameRow(a, b *model.Event) bool {
 	return a.Type == b.Type && a.Job == b.Job && a.Task == b.Task && a.Version == b.Version && a.Cause == b.Cause &&
 		a.By == b.By &&
 		a.Detail == b.Detail && a.Type.Topic() != api.TopicJob
 }
 
 // join merges an event into an entry.
-func join(m *api.TimelineEntry, e *api.Event) {
+func join(m *model.TimelineEntry, e *model.Event) {
 	m.Index = e.Index
 	m.At = e.At
 	m.Slot = e.Slot
@@ -45,7 +46,7 @@ func join(m *api.TimelineEntry, e *api.Event) {
 }
 
 // merge combines a stored entry with a later one and returns the result.
-func merge(first, next *api.TimelineEntry) api.TimelineEntry {
+func merge(first, next *model.TimelineEntry) model.TimelineEntry {
 	sum := *next
 	sum.Since = first.Since
 	sum.Count = addCounts(first.Count, next.Count)
@@ -61,7 +62,7 @@ func merge(first, next *api.TimelineEntry) api.TimelineEntry {
 }
 
 // addSlots adds a range of slots to an entry, unless the entry already lists maxListed ranges.
-func addSlots(m *api.TimelineEntry, s api.Span) {
+func addSlots(m *model.TimelineEntry, s api.Span) {
 	// Find the first range that overlaps, is adjacent to or follows s. Slots usually arrive in order, so search from
 	// the end.
 	at := len(m.Slots)
@@ -74,25 +75,25 @@ func addSlots(m *api.TimelineEntry, s api.Span) {
 		end++
 	}
 	if end == at && len(m.Slots) == maxListed {
-		m.Incomplete |= api.GapSlots
+		m.Incomplete |= model.GapSlots
 		return
 	}
 	m.Slots = slices.Replace(m.Slots, at, end, s)
 }
 
-func addNode(m *api.TimelineEntry, node string) {
+func addNode(m *model.TimelineEntry, node string) {
 	at, found := slices.BinarySearch(m.Nodes, node)
 	switch {
 	case found:
 	case len(m.Nodes) == maxListed:
-		m.Incomplete |= api.GapNodes
+		m.Incomplete |= model.GapNodes
 	default:
 		m.Nodes = slices.Insert(m.Nodes, at, node)
 	}
 }
 
 // Merge combines similar events from a single log entry in the same way as a timeline does.
-func Merge(events []api.Event) []api.TimelineEntry {
+func Merge(events []model.Event) []model.TimelineEntry {
 	var s scratch
 	for i := range events {
 		s.collect(&events[i])

@@ -3,8 +3,8 @@
 package timeline
 
 import (
-	"cube/api"
 	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
 )
 
 // MaxEntries is the maximum number of entries in a job's timeline.
@@ -21,21 +21,21 @@ type Table struct {
 // scratch merges the events from a single log entry before they are added to the table, so that an entry with a
 // thousand statuses touches only a few rows.
 type scratch struct {
-	entries []api.TimelineEntry
+	entries []model.TimelineEntry
 	latest  map[subject]int // position of the latest entry for each subject
 }
 
 // subject contains the fields that must be equal for events to share a row.
 type subject struct {
 	job, task string
-	kind      api.EventType
+	kind      model.EventType
 }
 
 // row is a single row in a job's timeline. Newer rows have higher numbers.
 type row struct {
 	job    string
 	number uint64
-	entry  *api.TimelineEntry
+	entry  *model.TimelineEntry
 }
 
 // count records the number of rows in a job's timeline.
@@ -62,7 +62,7 @@ func (t *Table) Copy() Table { return Table{rows: t.rows.Copy(), counts: t.count
 func (t *Table) Len() int { return t.rows.Len() }
 
 // Record adds the events from a single log entry. It does not retain the slice.
-func (t *Table) Record(events []api.Event) {
+func (t *Table) Record(events []model.Event) {
 	for i := range events {
 		if events[i].Type.InTimeline() {
 			t.collect(&events[i])
@@ -77,7 +77,7 @@ func (t *Table) Record(events []api.Event) {
 }
 
 // collect adds e to the pending rows for the current log entry.
-func (s *scratch) collect(e *api.Event) {
+func (s *scratch) collect(e *model.Event) {
 	if last := len(s.entries) - 1; last >= 0 && sameRow(&s.entries[last].Event, e) {
 		join(&s.entries[last], e)
 		return
@@ -96,7 +96,7 @@ func (s *scratch) collect(e *api.Event) {
 
 // store appends m to the job's timeline. If a recent row matches, m is merged into that row, which then moves to the
 // end.
-func (t *Table) store(m *api.TimelineEntry) {
+func (t *Table) store(m *model.TimelineEntry) {
 	added := *m
 	last, seen := uint64(0), 0
 	var first row
@@ -137,8 +137,8 @@ func (t *Table) grow(job string) {
 }
 
 // Of returns the given job's rows, oldest first. The caller must not modify them.
-func (t *Table) Of(job string) []*api.TimelineEntry {
-	var out []*api.TimelineEntry
+func (t *Table) Of(job string) []*model.TimelineEntry {
+	var out []*model.TimelineEntry
 	t.rows.Ascend(row{job: job}, func(r row) bool {
 		if r.job == job {
 			out = append(out, r.entry)
@@ -175,12 +175,12 @@ func (t *Table) Retime(correct func(int64) int64) {
 }
 
 // Scan visits all rows, ordered by job and age, until visit returns false.
-func (t *Table) Scan(visit func(number uint64, m *api.TimelineEntry) bool) {
+func (t *Table) Scan(visit func(number uint64, m *model.TimelineEntry) bool) {
 	t.rows.Scan(func(r row) bool { return visit(r.number, r.entry) })
 }
 
 // Load restores a row previously produced by Scan. It returns false if the row is out of order.
-func (t *Table) Load(number uint64, m *api.TimelineEntry) bool {
+func (t *Table) Load(number uint64, m *model.TimelineEntry) bool {
 	last, some := t.rows.Max()
 	if number == 0 || !m.Type.InTimeline() || some && (m.Job < last.job || m.Job == last.job && number <= last.number) {
 		return false

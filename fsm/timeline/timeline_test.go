@@ -11,17 +11,18 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
-func restarted(slot uint32, at time.Duration, why string) api.Event {
-	return api.Event{Type: api.EventRestarted, Index: uint64(at/time.Second) + 1, At: int64(at), Job: "web",
+func restarted(slot uint32, at time.Duration, why string) model.Event {
+	return model.Event{Type: model.EventRestarted, Index: uint64(at/time.Second) + 1, At: int64(at), Job: "web",
 		Task: "web", Slot: slot, Node: fmt.Sprintf("n%02d", slot), Detail: api.Reason(why)}
 }
 
 func (t *Table) lines(job string) []string {
 	var out []string
 	for _, m := range t.Of(job) {
-		out = append(out, wording.Event(m, api.NewIDText("c1"), func(id string) string { return id }).Text)
+		out = append(out, wording.Event(m, model.NewIDText("c1"), func(id string) string { return id }).Text)
 	}
 	return out
 }
@@ -32,13 +33,13 @@ func TestSimilarEventsShareARow(t *testing.T) {
 	tab := New()
 	for i := range 20 {
 		at := time.Duration(i) * 30 * time.Second
-		tab.Record([]api.Event{restarted(1, at, "exit code 1"), restarted(2, at, "out of memory"),
+		tab.Record([]model.Event{restarted(1, at, "exit code 1"), restarted(2, at, "out of memory"),
 			restarted(3, at, "exit code 1")})
 	}
-	tab.Record([]api.Event{restarted(1, time.Hour, "exit code 1")})
+	tab.Record([]model.Event{restarted(1, time.Hour, "exit code 1")})
 	before := tab.Copy()
-	tab.Record([]api.Event{{Type: api.EventStopped, Job: "web", At: int64(time.Hour), By: "ada"},
-		{Type: api.EventEvalCreated, Job: "web"}, {Type: api.EventDown, Node: "n1"}})
+	tab.Record([]model.Event{{Type: model.EventStopped, Job: "web", At: int64(time.Hour), By: "ada"},
+		{Type: model.EventEvalCreated, Job: "web"}, {Type: model.EventDown, Node: "n1"}})
 	want := []string{
 		"web[2] restarted 20 times in 9m30s: out of memory", "web[1,3] restarted 40 times in 9m30s: exit code 1",
 		"web[1] restarted: exit code 1",
@@ -60,9 +61,9 @@ func TestSimilarEventsShareARow(t *testing.T) {
 
 func TestLongListsAreCounted(t *testing.T) {
 	tab := New()
-	var events []api.Event
+	var events []model.Event
 	for slot := range uint32(1000) {
-		events = append(events, api.Event{Type: api.EventPlaced, Job: "web", Task: "web", Slot: slot * 2,
+		events = append(events, model.Event{Type: model.EventPlaced, Job: "web", Task: "web", Slot: slot * 2,
 			Node: fmt.Sprintf("n%03d", slot), Version: 3, Cause: api.CauseRegister, By: "ada"})
 	}
 	tab.Record(events)
@@ -76,7 +77,7 @@ func TestLongListsAreCounted(t *testing.T) {
 // TestSlots checks that slots are listed as ranges, regardless of their order, unless there are too many ranges.
 func TestSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var m api.TimelineEntry
+		var m model.TimelineEntry
 		set := map[uint32]bool{}
 		for _, s := range rapid.SliceOf(rapid.Uint32Range(0, 30)).Draw(t, "slots") {
 			addSlots(&m, api.Span{From: s, To: s})
@@ -107,7 +108,7 @@ func TestBounds(t *testing.T) {
 		tab := New()
 		at := time.Duration(0)
 		for range rapid.IntRange(1, 60).Draw(t, "entries") {
-			var events []api.Event
+			var events []model.Event
 			for range rapid.IntRange(0, 8).Draw(t, "events") {
 				e := restarted(rapid.Uint32Range(0, 20).Draw(t, "slot"), at,
 					rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}).Draw(t, "why"))
@@ -118,7 +119,7 @@ func TestBounds(t *testing.T) {
 			at += rapid.SampledFrom([]time.Duration{time.Second, time.Hour}).Draw(t, "pause")
 		}
 		again := New()
-		tab.Scan(func(number uint64, m *api.TimelineEntry) bool {
+		tab.Scan(func(number uint64, m *model.TimelineEntry) bool {
 			if !again.Load(number, m) {
 				t.Fatalf("Load rejected row %d of %s", number, m.Job)
 			}
@@ -138,8 +139,8 @@ func TestBounds(t *testing.T) {
 				}
 			}
 		}
-		again.Record([]api.Event{restarted(1, at, "once more")})
-		tab.Record([]api.Event{restarted(1, at, "once more")})
+		again.Record([]model.Event{restarted(1, at, "once more")})
+		tab.Record([]model.Event{restarted(1, at, "once more")})
 		if !slices.Equal(again.lines("web"), tab.lines("web")) {
 			t.Fatalf("the restored table diverges from the original")
 		}
@@ -147,8 +148,8 @@ func TestBounds(t *testing.T) {
 }
 
 func TestCountDoesNotWrapAround(t *testing.T) {
-	e := api.Event{Type: api.EventRestarted, Job: "web", Task: "web", Times: 1 << 31}
-	if got := Merge([]api.Event{e, e}); len(got) != 1 || got[0].Count != math.MaxInt32 {
+	e := model.Event{Type: model.EventRestarted, Job: "web", Task: "web", Times: 1 << 31}
+	if got := Merge([]model.Event{e, e}); len(got) != 1 || got[0].Count != math.MaxInt32 {
 		t.Errorf("got %+v", got)
 	}
 }

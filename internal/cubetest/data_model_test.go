@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// model knows which writes the programs have acknowledged, and which losses the operator has accepted. It imports
+// dataModel knows which writes the programs have acknowledged, and which losses the operator has accepted. It imports
 // nothing from Cube. It is safe for concurrent use.
-type model struct {
+type dataModel struct {
 	mu        sync.Mutex
 	datasets  map[datasetKey]*dataset
 	stored    map[string]place // the rows in volumes that no fault has destroyed, and where they were written
@@ -61,13 +61,13 @@ func (t *dataset) mayLose(found []string) bool {
 	return t.excused || justStarted || returned || t.reported && len(found) > 0
 }
 
-func (m *model) tell(format string, args ...any) {
+func (m *dataModel) tell(format string, args ...any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tellLocked(format, args...)
 }
 
-func (m *model) tellLocked(format string, args ...any) {
+func (m *dataModel) tellLocked(format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	repeated := slices.ContainsFunc(m.story[max(0, len(m.story)-4):], func(earlier string) bool {
 		return line[0] == ' ' && strings.HasSuffix(earlier, line)
@@ -77,26 +77,26 @@ func (m *model) tellLocked(format string, args ...any) {
 	}
 }
 
-func (m *model) fail(format string, args ...any) {
+func (m *dataModel) fail(format string, args ...any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.failLocked(format, args...)
 }
 
-func (m *model) failLocked(format string, args ...any) {
+func (m *dataModel) failLocked(format string, args ...any) {
 	if m.violation == "" {
 		m.violation = fmt.Sprintf(format, args...)
 	}
 }
 
-func (m *model) failed() bool {
+func (m *dataModel) failed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.violation != ""
 }
 
 // write checks the rows that a program has found, and returns the one that it adds.
-func (m *model) write(k datasetKey, at place, found []string) string {
+func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.datasets[k]
@@ -137,7 +137,7 @@ func continues(rows, earlier []string) bool {
 }
 
 // find returns the datasets that match, in a fixed order.
-func (m *model) find(match func(dataset) bool) (found []dataset) {
+func (m *dataModel) find(match func(dataset) bool) (found []dataset) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, t := range m.datasets {
@@ -151,14 +151,14 @@ func (m *model) find(match func(dataset) bool) (found []dataset) {
 	return found
 }
 
-func (m *model) update(k datasetKey, change func(*dataset)) {
+func (m *dataModel) update(k datasetKey, change func(*dataset)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(m.datasets[k])
 }
 
 // addWriter notes that a program starts while another one still writes to the same dataset.
-func (m *model) addWriter(k datasetKey, first, second place) {
+func (m *dataModel) addWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if (first.sticky || second.sticky) && m.datasets[k].excused {
@@ -170,7 +170,7 @@ func (m *model) addWriter(k datasetKey, first, second place) {
 }
 
 // excuse allows the loss of the datasets that match, unless revoke is called.
-func (m *model) excuse(match func(dataset) bool) (revoke func()) {
+func (m *dataModel) excuse(match func(dataset) bool) (revoke func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var changed []*dataset
@@ -190,7 +190,7 @@ func (m *model) excuse(match func(dataset) bool) (revoke func()) {
 }
 
 // settle notes that an app runs as it should, with count instances. What it doesn't serve now is hidden.
-func (m *model) settle(app string, count int) {
+func (m *dataModel) settle(app string, count int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for k, t := range m.datasets {
@@ -208,7 +208,7 @@ func (m *model) settle(app string, count int) {
 }
 
 // destroy notes that a fault has destroyed these files.
-func (m *model) destroy(files [][]string) {
+func (m *dataModel) destroy(files [][]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, row := range slices.Concat(files...) {
@@ -217,7 +217,7 @@ func (m *model) destroy(files [][]string) {
 }
 
 // checkStored checks that no command has destroyed a row of a volume, not even with consent.
-func (m *model) checkStored(files [][]string) {
+func (m *dataModel) checkStored(files [][]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	found := map[string]bool{}

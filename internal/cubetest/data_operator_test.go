@@ -14,7 +14,7 @@ import (
 // operator is a careless user of a cluster that has bad luck.
 type operator struct {
 	*Cluster
-	*model
+	*dataModel
 	programs *programs
 	r        *rand.Rand
 	dir      string

@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -27,9 +28,9 @@ const (
 // programs gives life to the instances of the fake engines. Each is a database that appends rows to a file in each of
 // the directories in $PATHS, which its image declares as VOLUMEs. It starts over if it finds no file.
 type programs struct {
-	model *model
-	mu    sync.Mutex // guards all, and the files
-	all   []*program
+	dataModel *dataModel
+	mu        sync.Mutex // guards all, and the files
+	all       []*program
 }
 
 // program is the part of an instance that writes to one directory.
@@ -71,14 +72,14 @@ func (ps *programs) find(match func(*program) bool) []*program {
 
 func (ps *programs) write(p *program) {
 	text, _ := p.dir.ReadFile(rowsFile) // The model notices what is missing.
-	row := ps.model.write(p.dataset, p.place, strings.Fields(string(text)))
+	row := ps.dataModel.write(p.dataset, p.place, strings.Fields(string(text)))
 	f, err := p.dir.OpenFile(rowsFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err == nil {
 		defer f.Close()
 		_, err = fmt.Fprintln(f, row)
 	}
 	if err != nil {
-		ps.model.fail("removed while in use: %s: %v", p.place, err)
+		ps.dataModel.fail("removed while in use: %s: %v", p.place, err)
 	}
 }
 
@@ -91,7 +92,7 @@ func (ps *programs) start(p *program, dir string) (err error) {
 		case other.handle == p.handle && other.place == p.place:
 			return nil // The agent has repeated its call.
 		default:
-			ps.model.addWriter(p.dataset, other.place, p.place)
+			ps.dataModel.addWriter(p.dataset, other.place, p.place)
 		}
 	}
 	if p.dir, err = os.OpenRoot(dir); err == nil {
@@ -166,11 +167,11 @@ func (d programDriver) imageVolume(id api.ID) string {
 	return filepath.Join(d.images, fmt.Sprint(uint64(id)))
 }
 
-func (d programDriver) ImageData(ctx context.Context, ids []api.ID) (all []api.ImageData, _ error) {
+func (d programDriver) ImageData(ctx context.Context, ids []api.ID) (all []model.ImageData, _ error) {
 	for _, id := range ids {
 		paths, _ := os.ReadDir(d.imageVolume(id)) // Most allocations have none.
 		for _, path := range paths {
-			all = append(all, api.ImageData{Allocation: id, Path: "/" + path.Name()})
+			all = append(all, model.ImageData{Allocation: id, Path: "/" + path.Name()})
 		}
 	}
 	return all, d.Ping(ctx)

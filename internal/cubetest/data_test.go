@@ -60,8 +60,8 @@ func search(t *testing.T, count uint64, history func(t *testing.T, seed uint64))
 
 func withOperator(t *testing.T, seed uint64, work func(*operator), options ...func(*operator)) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := &model{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}}
-		o := &operator{Cluster: newCluster(t), model: m, programs: &programs{model: m}, dir: t.TempDir(),
+		m := &dataModel{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}}
+		o := &operator{Cluster: newCluster(t), dataModel: m, programs: &programs{dataModel: m}, dir: t.TempDir(),
 			r: rand.New(rand.NewPCG(seed, 3)), faults: map[*Agent]fault{}, machines: map[string]*Agent{}}
 		o.quiet = !*verbose
 		o.setting = settingFor(seed)

@@ -11,15 +11,16 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
 // machineFaults replaces the measurements of the real machine, which all agents in a test share.
 type machineFaults struct {
-	byName sync.Map // func(context.Context, *api.HostFacts)
+	byName sync.Map // func(context.Context, *model.HostFacts)
 }
 
-func (m *machineFaults) set(a *Agent, fault func(context.Context, *api.HostFacts)) {
+func (m *machineFaults) set(a *Agent, fault func(context.Context, *model.HostFacts)) {
 	m.byName.Store(a.Name, fault)
 }
 
@@ -27,10 +28,10 @@ func newDoctorCluster(t *testing.T) (*Cluster, *machineFaults) {
 	c, faults, dir := newCluster(t), &machineFaults{}, t.TempDir()
 	for i := 1; i <= 6; i++ {
 		a := c.agent(dir, fmt.Sprintf("m%d", i), fmt.Sprintf("10.0.0.%d", i))
-		a.cfg.MeasureHost = func(ctx context.Context, _ api.HostQuery) api.HostFacts {
-			facts := api.HostFacts{Clock: time.Now(), BootID: a.Name}
+		a.cfg.MeasureHost = func(ctx context.Context, _ model.HostQuery) model.HostFacts {
+			facts := model.HostFacts{Clock: time.Now(), BootID: a.Name}
 			if fault, ok := faults.byName.Load(a.Name); ok {
-				fault.(func(context.Context, *api.HostFacts))(ctx, &facts)
+				fault.(func(context.Context, *model.HostFacts))(ctx, &facts)
 			}
 			return facts
 		}
@@ -92,13 +93,13 @@ func TestDoctorAsksEveryMachine(t *testing.T) {
 			}
 		}
 
-		full := func(_ context.Context, f *api.HostFacts) {
-			f.Disks = []api.DiskFacts{{Mount: "/", Space: api.Utilization{Used: 100, Total: 100}}}
+		full := func(_ context.Context, f *model.HostFacts) {
+			f.Disks = []model.DiskFacts{{Mount: "/", Space: model.Utilization{Used: 100, Total: 100}}}
 		}
-		faults.set(c.Servers[0], func(_ context.Context, f *api.HostFacts) { f.Clock = f.Clock.Add(time.Hour) })
+		faults.set(c.Servers[0], func(_ context.Context, f *model.HostFacts) { f.Clock = f.Clock.Add(time.Hour) })
 		faults.set(c.Clients[0], full)
 		faults.set(c.Clients[1], full)
-		faults.set(c.Clients[2], func(ctx context.Context, _ *api.HostFacts) { <-ctx.Done() })
+		faults.set(c.Clients[2], func(ctx context.Context, _ *model.HostFacts) { <-ctx.Done() })
 		start := time.Now()
 		got, _ := c.diagnosis(c.Servers[1])
 		want := []string{"error clock m1", "error disk m3 m4", "warning no-response m5"}
@@ -139,8 +140,8 @@ func TestDoctorWithBrokenServers(t *testing.T) {
 func TestDoctorComparesNotifySettings(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, _ := newNotifyCluster(t, 3, func(a *Agent) {
-			a.cfg.MeasureHost = func(context.Context, api.HostQuery) api.HostFacts {
-				return api.HostFacts{Clock: time.Now(), BootID: a.Name}
+			a.cfg.MeasureHost = func(context.Context, model.HostQuery) model.HostFacts {
+				return model.HostFacts{Clock: time.Now(), BootID: a.Name}
 			}
 			a.addWebhook(deploymentsStarted("ops")) // Each server has its own path for the URL.
 			a.addWebhook(deploymentsStarted("dev"))

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
@@ -127,11 +128,11 @@ func (n *FakeNode) Poll() *rpc.PollAnswer {
 }
 
 // Run reports all assignments as running.
-func (n *FakeNode) Run(leader *Server, assignments []api.Assignment) *rpc.ReportAnswer {
+func (n *FakeNode) Run(leader *Server, assignments []model.Assignment) *rpc.ReportAnswer {
 	n.t.Helper()
 	r := &rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation}
 	for _, a := range assignments {
-		r.Statuses = append(r.Statuses, api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning,
+		r.Statuses = append(r.Statuses, model.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning,
 			StartedAt: 1})
 	}
 	resp, err := leader.Dispatcher.Report(context.Background(), r)
@@ -146,18 +147,18 @@ type FakeWorker struct{}
 
 func (FakeWorker) Ping(context.Context) error                   { return nil }
 func (FakeWorker) Stats(context.Context) (*api.NodeLoad, error) { return &api.NodeLoad{CPU: 1}, nil }
-func (FakeWorker) Facts(context.Context, *api.FactsRequest) (*api.MachineFacts, error) {
-	return &api.MachineFacts{}, nil
+func (FakeWorker) Facts(context.Context, *model.FactsRequest) (*model.MachineFacts, error) {
+	return &model.MachineFacts{}, nil
 }
-func (FakeWorker) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, err error) {
+func (FakeWorker) Usage(_ context.Context, ids []api.ID) (all []model.AllocationUsage, err error) {
 	for _, id := range ids {
-		all = append(all, api.AllocationUsage{ID: id, Usage: api.Usage{CPU: 10, Memory: 20}})
+		all = append(all, model.AllocationUsage{ID: id, Usage: api.Usage{CPU: 10, Memory: 20}})
 	}
 	return all, nil
 }
 func (FakeWorker) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
-func (FakeWorker) RequestSamples(context.Context, string) ([]api.RequestSample, error) {
+func (FakeWorker) RequestSamples(context.Context, string) ([]model.RequestSample, error) {
 	return nil, nil
 }
 
@@ -183,11 +184,11 @@ func (FakeWorker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.Re
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("data of %d", id))), nil
 }
 
-func (FakeWorker) LookUpTag(context.Context, api.TagQuery) (*api.TagAnswer, error) {
+func (FakeWorker) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (FakeWorker) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
+func (FakeWorker) ImageData(context.Context, []api.ID) ([]model.ImageData, error) { return nil, nil }
 
 func (FakeWorker) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
@@ -202,11 +203,11 @@ func (FakeWorker) RestoreVolume(context.Context, rpc.RestoreOrder, http.Handler)
 	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (FakeWorker) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
+func (FakeWorker) ReceiveVolume(context.Context, model.VolumeChange, io.Reader) error {
 	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (FakeWorker) Volume(context.Context, api.VolumeChange) (*api.VolumeDone, error) {
+func (FakeWorker) Volume(context.Context, model.VolumeChange) (*model.VolumeDone, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 

@@ -16,6 +16,7 @@ import (
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -318,8 +319,8 @@ func TestTableFromAnotherHistoryIsReplaced(t *testing.T) {
 		a.check(a.Stop())
 		edge.leftOver = true
 		edge.Table.Apply(&rpc.RoutingUpdate{Epoch: edge.Contents().Epoch + 1, Index: 1 << 40,
-			Ingress:  &api.Ingress{Version: edge.Ingress().Version},
-			Services: []*api.Service{{Name: "web.web", Version: 1, Missing: true}}})
+			Ingress:  &model.Ingress{Version: edge.Ingress().Version},
+			Services: []*model.Service{{Name: "web.web", Version: 1, Missing: true}}})
 		a.Start()
 		edge.reaches("web.web", 3, time.Minute)
 		if len(edge.Ingress().Routes) != 1 {

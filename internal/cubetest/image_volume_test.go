@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
@@ -23,9 +24,9 @@ func (d uploadsDriver) ImageVolumeOwners(ctx context.Context) (ids []api.ID, err
 	return ids, err
 }
 
-func (d uploadsDriver) ImageData(ctx context.Context, ids []api.ID) (all []api.ImageData, err error) {
+func (d uploadsDriver) ImageData(ctx context.Context, ids []api.ID) (all []model.ImageData, err error) {
 	for _, id := range ids {
-		all = append(all, api.ImageData{Allocation: id, Path: "/uploads"})
+		all = append(all, model.ImageData{Allocation: id, Path: "/uploads"})
 	}
 	return all, d.Ping(ctx)
 }

@@ -20,6 +20,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -94,7 +95,7 @@ func (l *Liar) Lie(r *rand.Rand) {
 	_, _ = conn.Report(ctx, l.report(f, l.poll(ctx, f, epoch)))
 	_, _ = conn.NeededImages(ctx, &rpc.ImageQuery{Node: l.ID, Epoch: epoch, Images: forge[[]string](f)})
 	_, _ = conn.AllocationSecrets(ctx, &rpc.SecretQuery{Node: l.ID, Epoch: epoch, Allocation: forge[api.ID](f)})
-	_, _ = conn.ReportRefusals(ctx, &rpc.RefusalReport{Node: l.ID, Refusals: forge[[]api.Refusal](f)})
+	_, _ = conn.ReportRefusals(ctx, &rpc.RefusalReport{Node: l.ID, Refusals: forge[[]model.Refusal](f)})
 	_, _ = conn.ReportRoutes(ctx, &rpc.RouteReport{Node: l.ID, Failing: forge[[]rpc.FailingRoute](f)})
 	follow := &rpc.FollowRequest{Node: l.ID, Incarnation: 1, Subscription: forge[rpc.Subscription](f)}
 	follow.Index = 0
@@ -145,7 +146,7 @@ func (l *Liar) describe(f forger, name, address string) *api.Node {
 	return &n
 }
 
-func (l *Liar) poll(ctx context.Context, f forger, epoch uint32) []api.Assignment {
+func (l *Liar) poll(ctx context.Context, f forger, epoch uint32) []model.Assignment {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	answer, err := l.conn.Poll(ctx, &rpc.PollRequest{Node: l.ID, Incarnation: 1, Epoch: epoch,
@@ -157,11 +158,11 @@ func (l *Liar) poll(ctx context.Context, f forger, epoch uint32) []api.Assignmen
 }
 
 // report makes up statuses for the liar's own instances and for those of other nodes.
-func (l *Liar) report(f forger, own []api.Assignment) *rpc.Report {
+func (l *Liar) report(f forger, own []model.Assignment) *rpc.Report {
 	r := &rpc.Report{Node: l.ID, Incarnation: 1, Ready: true, Load: forge[*api.NodeLoad](f),
-		Statuses: forge[[]api.AllocationStatus](f)}
+		Statuses: forge[[]model.AllocationStatus](f)}
 	for _, a := range own {
-		s := forge[api.AllocationStatus](f)
+		s := forge[model.AllocationStatus](f)
 		s.ID = a.ID
 		s.Seq = a.Seq + 1
 		s.Phase = oneOf(f, api.PhaseRunning, api.PhaseRunning, s.Phase)
@@ -176,7 +177,7 @@ func forgedAnswers(seed uint64) http.Handler {
 		var answer any
 		switch path.Base(r.URL.Path) {
 		case "facts":
-			answer = forge[api.MachineFacts](f)
+			answer = forge[model.MachineFacts](f)
 		case "history":
 			now := time.Now().Unix() / 10 * 10
 			p := rpc.Point{At: now - 30, Samples: oneOf[float32](f, 1e-40, 1), CPU: 3e38, Kills: 3e38}
@@ -185,9 +186,9 @@ func forgedAnswers(seed uint64) http.Handler {
 		case "usage":
 			var ids []api.ID
 			_ = json.NewDecoder(r.Body).Decode(&ids)
-			var all []api.AllocationUsage
+			var all []model.AllocationUsage
 			for _, id := range slices.Concat(ids, ids) {
-				u := forge[api.AllocationUsage](f)
+				u := forge[model.AllocationUsage](f)
 				u.ID = id
 				all = append(all, u)
 			}

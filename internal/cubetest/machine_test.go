@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
@@ -156,7 +157,7 @@ func TestClusterFollowsASharedJumpAndReturns(t *testing.T) {
 			jump(0)
 			c.writesAt(s, 0, 40*time.Second)
 			time.Sleep(2 * time.Minute)
-			due := api.LaunchName("tick", time.Now().Add(-time.Second).Truncate(time.Minute).UTC())
+			due := model.LaunchName("tick", time.Now().Add(-time.Second).Truncate(time.Minute).UTC())
 			if _, _, err := s.API().Job(t.Context(), due, api.Query{}); err != nil {
 				t.Error(err)
 			}

@@ -20,6 +20,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
@@ -506,7 +507,7 @@ func (c *Cluster) checkOwnership(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	text := api.NewIDText(health.Cluster)
+	text := model.NewIDText(health.Cluster)
 	expected := map[string]string{} // allocation ID to node name
 	for _, a := range allocs {
 		if !a.Phase.Terminal() {

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
+	"cube/internal/lib/model"
 )
 
 // flaw is what is wrong with the code in an image.
@@ -113,7 +113,7 @@ func (d registryDriver) Start(ctx context.Context, c *driver.Config,
 	s := started{Config: new(*c), build: d.registry.pull(d.machine, c.Image), machine: d.machine}
 	switch {
 	case s.build == nil:
-		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: api.FailureStart, Err: errRegistryDown}
+		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: model.FailureStart, Err: errRegistryDown}
 	case s.isReleaseStep() && s.build.flaw != badMigration:
 		s.Options = map[string]any{"run_for": migrationTime.String()}
 	case s.isReleaseStep() || s.build.flaw == crashes:
@@ -128,7 +128,7 @@ func (d registryDriver) Start(ctx context.Context, c *driver.Config,
 	return h, at, err
 }
 
-func (d registryDriver) ResolveTag(_ context.Context, q api.TagQuery, _ bool) (string, error) {
+func (d registryDriver) ResolveTag(_ context.Context, q model.TagQuery, _ bool) (string, error) {
 	r := d.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,11 +138,11 @@ func (d registryDriver) ResolveTag(_ context.Context, q api.TagQuery, _ bool) (s
 	return r.images[q.Image].digest, nil
 }
 
-func (d registryDriver) ImageCopies(_ context.Context, use api.JobImage) ([]api.ImageCopy, error) {
+func (d registryDriver) ImageCopies(_ context.Context, use model.JobImage) ([]model.ImageCopy, error) {
 	d.registry.mu.Lock()
 	defer d.registry.mu.Unlock()
 	if b := d.registry.cached[[2]string{d.machine, use.Image}]; b != nil {
-		return []api.ImageCopy{{Image: use.Image, Digests: []string{b.digest}}}, nil
+		return []model.ImageCopy{{Image: use.Image, Digests: []string{b.digest}}}, nil
 	}
 	return nil, nil
 }

@@ -88,7 +88,7 @@ task "invoices" {
 func withReleaser(t *testing.T, seed uint64, work func(*releaser)) {
 	memnet.Bubble(t, func(t *testing.T) {
 		o := &releaser{newest: map[string]*build{}, offered: map[*build]bool{}, copies: map[uint64]uint64{}}
-		o.operator = &operator{Cluster: newCluster(t), model: &model{}, dir: t.TempDir(),
+		o.operator = &operator{Cluster: newCluster(t), dataModel: &dataModel{}, dir: t.TempDir(),
 			r: rand.New(rand.NewPCG(seed, 5)), faults: map[*Agent]fault{}, machines: map[string]*Agent{}}
 		o.registry = &registry{check: o.checkStart, images: map[string]*build{}, cached: map[[2]string]*build{}}
 		o.quiet = !*verbose

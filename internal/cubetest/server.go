@@ -20,6 +20,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/session"
 )
 
@@ -133,8 +134,8 @@ func (c *Cluster) Credentials(name string) *identity.Credentials {
 // Gossip makes all Servers hear this about a member, whether it is true or not.
 func (c *Cluster) Gossip(m api.Member) {
 	for _, s := range c.added {
-		heard := make(chan api.MemberEvent, 1)
-		heard <- api.MemberEvent{Member: m}
+		heard := make(chan model.MemberEvent, 1)
+		heard <- model.MemberEvent{Member: m}
 		close(heard)
 		if err := s.Roster.Run(context.Background(), heard); err != nil {
 			c.t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"cube/agent/join"
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 func joinerFor(c *identity.Credentials) *join.Joiner {
@@ -47,7 +48,7 @@ func (c tokenCluster) invite(t *testing.T, role api.Role) identity.Invitation {
 }
 
 // askToJoin sends a join request with a new key, from the given address.
-func askToJoin(ctx context.Context, from string, r api.JoinRequest) error {
+func askToJoin(ctx context.Context, from string, r model.JoinRequest) error {
 	key, err := identity.New(r.Role, r.ID)
 	if err != nil {
 		return err
@@ -63,7 +64,7 @@ func askToJoin(ctx context.Context, from string, r api.JoinRequest) error {
 	if err != nil {
 		return err
 	}
-	var answer api.JoinAnswer
+	var answer model.JoinAnswer
 	if err := errors.Join(json.NewEncoder(conn).Encode(r), json.NewDecoder(conn).Decode(&answer)); err != nil {
 		return err
 	}
@@ -123,17 +124,17 @@ func (c tokenCluster) interceptedJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	var latest atomic.Pointer[api.JoinRequest]
+	var latest atomic.Pointer[model.JoinRequest]
 	var pretend atomic.Bool
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			var r api.JoinRequest
-			var answer api.JoinAnswer
+			var r model.JoinRequest
+			var answer model.JoinAnswer
 			if json.NewDecoder(conn).Decode(&r) == nil {
 				latest.Store(&r)
 			}
 			if pretend.Load() {
-				answer = api.JoinAnswer{Credentials: &api.MemberCredentials{}, Receipt: r.Ticket}
+				answer = model.JoinAnswer{Credentials: &model.MemberCredentials{}, Receipt: r.Ticket}
 			}
 			json.NewEncoder(conn).Encode(answer)
 			conn.Close()
@@ -182,7 +183,7 @@ func (c tokenCluster) joinFlood(t *testing.T) {
 	for range senders {
 		flood.Go(func() {
 			for range count / senders {
-				r := api.JoinRequest{ID: randomID(), Role: api.RoleClient, Name: "flood", Ticket: make([]byte, 32)}
+				r := model.JoinRequest{ID: randomID(), Role: api.RoleClient, Name: "flood", Ticket: make([]byte, 32)}
 				if api.CodeOf(askToJoin(t.Context(), from, r)) == api.CodeBusy {
 					busy.Add(1)
 				}
@@ -194,7 +195,7 @@ func (c tokenCluster) joinFlood(t *testing.T) {
 	if int(busy.Load()) < count*9/10 || c.denied(t, "machine.join", "too many machines") != int(busy.Load()) {
 		t.Errorf("%d of %d were refused, %d audited", busy.Load(), count, c.denied(t, "machine.join", "too many"))
 	}
-	r := api.JoinRequest{ID: randomID(), Role: api.RoleClient, Name: "honest", Ticket: make([]byte, 32)}
+	r := model.JoinRequest{ID: randomID(), Role: api.RoleClient, Name: "honest", Ticket: make([]byte, 32)}
 	wantCode(t, "a machine at another address", askToJoin(t.Context(), "127.0.131.5", r), "")
 	waiting, _, err := c.up().WaitingMachines(t.Context(), api.Query{})
 	names := map[string]int{}

@@ -23,6 +23,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/session"
@@ -61,14 +62,14 @@ func newKey(t *testing.T, role api.Role) *identity.Credentials {
 }
 
 // certify replaces a certificate with one that is signed by the root in trust.
-func certify(t *testing.T, c *identity.Credentials, trust *api.Trust, clusterKey *seal.Key, issued time.Time) {
+func certify(t *testing.T, c *identity.Credentials, trust *model.Trust, clusterKey *seal.Key, issued time.Time) {
 	t.Helper()
 	root, err := identity.OpenRoot(trust, clusterKey)
 	if err != nil {
 		t.Fatal(err)
 	}
 	chain, err := root.Issue(c.Self().Subject, c.Self().PublicKey, issued)
-	if err := errors.Join(err, c.Install(&api.MemberCredentials{Chain: chain})); err != nil {
+	if err := errors.Join(err, c.Install(&model.MemberCredentials{Chain: chain})); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -77,7 +78,7 @@ func certify(t *testing.T, c *identity.Credentials, trust *api.Trust, clusterKey
 func inOtherCluster(t *testing.T, c *identity.Credentials) *identity.Credentials {
 	t.Helper()
 	key := seal.NewKey()
-	trust, err := identity.WithNewRoot(api.Trust{}, key, time.Now())
+	trust, err := identity.WithNewRoot(model.Trust{}, key, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +219,7 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 	poll := &rpc.PollRequest{Node: n1, Incarnation: incarnation}
 	registration := &rpc.Registration{Node: &api.Node{ID: n1, Name: "hijacked", Incarnation: incarnation}}
 	report := rpc.Report{Node: n1, Incarnation: incarnation,
-		Statuses: []api.AllocationStatus{{ID: victim, Seq: 1000, Phase: api.PhaseFailed}}}
+		Statuses: []model.AllocationStatus{{ID: victim, Seq: 1000, Phase: api.PhaseFailed}}}
 	secrets := func(as string, id api.ID) error {
 		return errorOf(node.AllocationSecrets(ctx, &rpc.SecretQuery{Node: as, Allocation: id, Epoch: state.Epoch()}))
 	}
@@ -231,7 +232,7 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 		"secrets":  func() error { return secrets(n1, victim) },
 		"enroll":   func() error { return errorOf(peer.Enroll(ctx, registration)) },
 		"deliver":  func() error { return errorOf(peer.Deliver(ctx, &rpc.ReportBatch{Reports: []rpc.Report{report}})) },
-		"admit":    func() error { return errorOf(peer.Admit(ctx, &api.Applicant{Sponsor: "n1"})) },
+		"admit":    func() error { return errorOf(peer.Admit(ctx, &model.Applicant{Sponsor: "n1"})) },
 		"relay":    func() error { return errorOf(streams.Download(ctx, "/v1/relay/"+n1+"/v1/metrics")) },
 
 		"commit-audit": func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },

@@ -15,7 +15,7 @@ var layers = map[string]string{
 	"internal/lib":  "api",
 	"api":           "internal/lib",
 	"jobspec":       "api",
-	"scheduler":     "api",
+	"scheduler":     "api internal/lib/model",
 	"fsm":           "api internal/lib",
 	"website":       "",
 	"client":        "api internal/lib",
@@ -107,8 +107,9 @@ func TestPurePackages(t *testing.T) {
 
 func pure(pkg string) bool {
 	top, _, _ := strings.Cut(pkg, "/")
-	return pkg == "internal/lib/wire" || slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
-		pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
+	return pkg == "internal/lib/wire" || pkg == "internal/lib/model" ||
+		slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
+			pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
 }
 
 // TestOnlyTheRunnerSteps finds changes to an allocation that would be neither saved nor reported.

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // In addition to CPU and memory, instances use ports, volumes and sticky disks.
@@ -101,7 +102,7 @@ type writer struct {
 
 // checkOwnData checks that once a slot has written to one machine's volume, it never writes to another machine's, no
 // matter what happens in between. It considers what the machines have run, not the bindings in the state.
-func (w *world) checkOwnData(m *machine, job *api.Job, row *api.AllocationRow, t *api.Task) {
+func (w *world) checkOwnData(m *machine, job *api.Job, row *model.AllocationRow, t *api.Task) {
 	if len(t.Volumes) == 0 || t.Volumes[0].Reads() || job.Type.EveryNode() {
 		return
 	}
@@ -114,7 +115,7 @@ func (w *world) checkOwnData(m *machine, job *api.Job, row *api.AllocationRow, t
 
 // checkClaims checks a placement. It must have the required ports and volumes, and be on the node with the slot's
 // data if there is room.
-func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *api.Placement, p *api.Plan) {
+func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *model.Placement, p *model.Plan) {
 	t := s.JobVersion(job.Name, a.Version).Task(a.Task)
 	for i, want := range t.Ports {
 		if len(a.Ports) != len(t.Ports) || a.Ports[i].Label != want.Label || a.Ports[i].Host == 0 ||
@@ -137,7 +138,7 @@ func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *api.Placement, p *
 
 // hasRoom reports whether a node is guaranteed to have room for one more instance after a plan. If room is reserved, it
 // returns false.
-func (w *world) hasRoom(s *fsm.Snapshot, node string, t *api.Task, p *api.Plan) bool {
+func (w *world) hasRoom(s *fsm.Snapshot, node string, t *api.Task, p *model.Plan) bool {
 	for e := range s.WithReservations() {
 		if len(e.Reservations) > 0 {
 			return false

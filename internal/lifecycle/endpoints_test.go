@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/routing"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -17,11 +18,11 @@ import (
 type follower struct {
 	call     *routing.Call
 	names    []string
-	services map[string]*api.Service
+	services map[string]*model.Service
 }
 
 func newFollower(m *fsm.Machine) *follower {
-	return &follower{call: routing.New(m).Begin("n0"), services: map[string]*api.Service{}}
+	return &follower{call: routing.New(m).Begin("n0"), services: map[string]*model.Service{}}
 }
 
 func (w *world) catchUp(f *follower, names []string) {
@@ -72,8 +73,8 @@ func (w *world) checkEndpoints(s *fsm.Snapshot) {
 	for _, name := range names {
 		var got []string
 		for _, e := range w.follower.services[name].Endpoints {
-			got = append(got, fmt.Sprintln(e.ID, e.Address, e.State != api.EndpointUnhealthy,
-				e.State == api.EndpointDisconnected, e.Canary))
+			got = append(got, fmt.Sprintln(e.ID, e.Address, e.State != model.EndpointUnhealthy,
+				e.State == model.EndpointDisconnected, e.Canary))
 		}
 		slices.Sort(got)
 		if slices.Sort(want[name]); !slices.Equal(got, want[name]) {

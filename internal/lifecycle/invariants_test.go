@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/rollout"
 )
@@ -17,9 +18,9 @@ import (
 // checkStopReasons checks that an entry only stops instances for a reason, which is recorded in the allocation and in
 // an event.
 func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
-	told := func(id api.ID, types ...api.EventType) bool {
+	told := func(id api.ID, types ...model.EventType) bool {
 		return slices.ContainsFunc(w.events,
-			func(e api.Event) bool { return e.Allocation == id && slices.Contains(types, e.Type) })
+			func(e model.Event) bool { return e.Allocation == id && slices.Contains(types, e.Type) })
 	}
 	for row := range after.Rows() {
 		was, known := before.Row(row.ID)
@@ -30,15 +31,15 @@ func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
 		name := api.InstanceName(row.Job, row.Task, row.Slot)
 		switch {
 		case row.Desired == api.DesiredStop && was.Desired == api.DesiredRun &&
-			(stop == "" || !told(row.ID, api.EventStopping)):
+			(stop == "" || !told(row.ID, model.EventStopping)):
 			w.fatalf("%s #%d is being stopped without a recorded reason (%q)", name, row.ID, stop)
 		case row.Phase == api.PhaseLost && was.Live() && row.Desired == api.DesiredRun &&
 			after.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated():
 			w.fatalf("%s #%d is lost, but should be kept for a while", name, row.ID)
-		case row.Phase == api.PhaseLost && was.Live() && (message == "" || !told(row.ID, api.EventLost)):
+		case row.Phase == api.PhaseLost && was.Live() && (message == "" || !told(row.ID, model.EventLost)):
 			w.fatalf("%s #%d is lost without a recorded reason (%q)", name, row.ID, message)
 		case !row.Live() && was.Live() &&
-			!told(row.ID, api.EventCompleted, api.EventTerminated, api.EventFailed, api.EventLost):
+			!told(row.ID, model.EventCompleted, model.EventTerminated, model.EventFailed, model.EventLost):
 			w.fatalf("%s #%d ended without an event", name, row.ID)
 		}
 	}
@@ -50,7 +51,7 @@ func (w *world) checkStopReasons(before, after *fsm.Snapshot) {
 }
 
 // checkPlan checks a plan against the state it was based on.
-func (w *world) checkPlan(s *fsm.Snapshot, p *api.Plan) {
+func (w *world) checkPlan(s *fsm.Snapshot, p *model.Plan) {
 	for i := range p.Jobs {
 		j := &p.Jobs[i]
 		if j.Status == api.EvalFailed {
@@ -75,7 +76,7 @@ func (w *world) checkPlan(s *fsm.Snapshot, p *api.Plan) {
 	}
 }
 
-func (w *world) notePlan(s *fsm.Snapshot, j *api.JobPlan) {
+func (w *world) notePlan(s *fsm.Snapshot, j *model.JobPlan) {
 	w.note("plan for %s: %s %s", j.Job, j.Status, wording.Reason(j.Message))
 	for _, a := range j.Placements {
 		w.note("    place %s[%d] v%d on %s beside=%v replaces #%d", a.Task, a.Slot, a.Version,
@@ -96,11 +97,11 @@ type slotState struct {
 	live, wanted, healthy int
 	outdated              bool // an instance that should run has an old version
 	away                  bool // an instance that should run is disconnected
-	newest                api.AllocationRow
+	newest                model.AllocationRow
 }
 
 // slots describes all slots of a task after the stops of a plan, which may be nil.
-func slots(s *fsm.Snapshot, job *api.Job, task string, p *api.JobPlan) map[uint32]*slotState {
+func slots(s *fsm.Snapshot, job *api.Job, task string, p *model.JobPlan) map[uint32]*slotState {
 	out := map[uint32]*slotState{}
 	for row := range s.JobAllRows(job.Name) {
 		if row.Task != task {
@@ -113,7 +114,7 @@ func slots(s *fsm.Snapshot, job *api.Job, task string, p *api.JobPlan) map[uint3
 		}
 		b.newest = row
 		stopped := p != nil &&
-			slices.ContainsFunc(p.Stops, func(stop api.Stop) bool { return stop.Allocation == row.ID })
+			slices.ContainsFunc(p.Stops, func(stop model.Stop) bool { return stop.Allocation == row.ID })
 		if row.Live() && !(stopped && s.Node(row.Node).Status == api.NodeDown) { // otherwise it is lost
 			b.live++
 		}
@@ -131,7 +132,7 @@ func slots(s *fsm.Snapshot, job *api.Job, task string, p *api.JobPlan) map[uint3
 
 // checkStops checks the stops of a plan. An update may interrupt at most max_parallel slots. With start_first, an
 // update or a drain must not stop a healthy instance before its replacement is healthy.
-func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
+func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *model.JobPlan) {
 	after := slots(s, job, t.Name, p)
 	updates, moves := false, false
 	for _, stop := range p.Stops {
@@ -190,7 +191,7 @@ func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.Jo
 
 // checkReconnect checks which instance is stopped after a reconnect. Another healthy instance must remain, and it must
 // be the one that the task prefers.
-func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *api.AllocationRow, left *slotState) {
+func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *model.AllocationRow, left *slotState) {
 	original := gone.Replaces == 0
 	if row, ok := s.Row(gone.Replaces); !ok || !row.Live() {
 		original = true
@@ -199,7 +200,7 @@ func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *api.Allocatio
 	if !original {
 		stays, _ = s.Row(gone.Replaces)
 	}
-	leaves := func(row *api.AllocationRow) bool { return s.Node(row.Node).Drain.Active() }
+	leaves := func(row *model.AllocationRow) bool { return s.Node(row.Node).Drain.Active() }
 	switch {
 	case left.healthy == 0 || stays.Health != api.HealthHealthy || stays.Disconnected:
 		w.fatalf("%s[%d] #%d is being stopped, but no healthy instance remains", gone.Task, gone.Slot, gone.ID)
@@ -212,7 +213,7 @@ func (w *world) checkReconnect(s *fsm.Snapshot, t *api.Task, gone *api.Allocatio
 
 // checkPlacements checks a plan's placements. The node must be ready, the dependencies must be met, any delay after a
 // failure must have passed, and no slot may get a third instance.
-func (w *world) checkPlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *api.JobPlan) {
+func (w *world) checkPlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *model.JobPlan) {
 	now := slots(s, job, t.Name, nil)
 	for _, a := range p.Placements {
 		if a.Task != t.Name {
@@ -246,7 +247,7 @@ func (w *world) checkPlacements(s *fsm.Snapshot, job *api.Job, t *api.Task, p *a
 			continue // a user wants a new instance now
 		} else if row.Phase == api.PhaseFailed && row.Desired == api.DesiredRun && !row.Failure.External() &&
 			row.Version == a.Version && a.Version == job.Version && !a.Beside {
-			_, due, ok := placed.Task(t.Name).Rescheduling(job.Type).Next(s.RescheduleHistory(row.ID))
+			_, due, ok := model.NextReschedule(placed.Task(t.Name).Rescheduling(job.Type), s.RescheduleHistory(row.ID))
 			if !ok || due > w.at.UnixNano() {
 				w.fatalf("%s[%d] was placed again, although it should not be (%v), or not before %s", t.Name, a.Slot,
 					ok,
@@ -272,7 +273,7 @@ func (w *world) dependencyMet(s *fsm.Snapshot, job *api.Job, t *api.Task, condit
 	return true
 }
 
-func (w *world) checkPreemptions(s *fsm.Snapshot, job *api.Job, p *api.JobPlan) {
+func (w *world) checkPreemptions(s *fsm.Snapshot, job *api.Job, p *model.JobPlan) {
 	for _, x := range p.Preemptions {
 		row, _ := s.Row(x.Allocation)
 		if other := s.Job(x.Job); other.Priority > job.Priority-10 ||
@@ -296,12 +297,12 @@ func (w *world) checkIdle() {
 				job.Name, plan.Jobs[0], open)
 		}
 	}
-	s.Deployments().Active(func(d *api.Deployment) bool {
+	s.Deployments().Active(func(d *model.Deployment) bool {
 		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at, rollout.Waits{})
 		if v.Step == "" && v.Next.IsZero() {
 			w.fatalf("an active deployment has no deadline: %+v", d)
 		}
-		if v.Step != "" && v.Step != api.StepProgress {
+		if v.Step != "" && v.Step != model.StepProgress {
 			w.fatalf("the deployment of %s should change, but nothing is scheduled: %+v", d.Job, v)
 		}
 		return true
@@ -329,7 +330,7 @@ func (w *world) checkIdle() {
 func (w *world) gaveUp(s *fsm.Snapshot, job *api.Job) bool {
 	for _, t := range job.Tasks {
 		for _, d := range t.DependsOn {
-			if at := d.Deadline(job, s.Deployment(job.Name)); !at.IsZero() && !at.After(w.at) {
+			if at := model.DependencyDeadline(d, job, s.Deployment(job.Name)); !at.IsZero() && !at.After(w.at) {
 				return true
 			}
 		}
@@ -412,7 +413,7 @@ func (w *world) compare(s *fsm.Snapshot, m *machine) {
 			continue // not started yet
 		}
 		if i == nil || i.status.Phase != row.Phase || i.status.Restarts != row.Restarts ||
-			api.HealthOf(i.status.Phase, i.status.Health) != row.Health {
+			model.HealthOf(i.status.Phase, i.status.Health) != row.Health {
 			w.fatalf("%s/%s[%d] #%d is %s and %s according to the state, but on %s it is %+v",
 				row.Job, row.Task, row.Slot,
 				row.ID, row.Phase, row.Health, m.id, i)

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // machine is a simulated client node. It holds the actual status of its instances, which the servers learn about later,
@@ -28,7 +29,7 @@ type machine struct {
 
 // instance is a container and its client-side state.
 type instance struct {
-	status api.AllocationStatus
+	status model.AllocationStatus
 	told   uint64 // latest acknowledged sequence number
 	task   *api.Task
 	ports  []api.PortBinding
@@ -121,7 +122,7 @@ func (w *world) checkInventory(m *machine, s *fsm.Snapshot) (clean bool) {
 	return clean
 }
 
-func newInstance(s *fsm.Snapshot, row *api.AllocationRow, status api.AllocationStatus) *instance {
+func newInstance(s *fsm.Snapshot, row *model.AllocationRow, status model.AllocationStatus) *instance {
 	j := s.JobVersion(row.Job, row.Version)
 	task := j.Task(row.Task)
 	kind, _, _ := strings.Cut(task.Image, "-")
@@ -134,7 +135,7 @@ func (w *world) poll(m *machine) {
 	for row := range s.NodeRows(m.id, 0) {
 		i := m.instances[row.ID]
 		if i == nil && row.Desired == api.DesiredRun && row.Phase == api.PhasePending {
-			begun := newInstance(s, &row, api.AllocationStatus{ID: row.ID, Seq: 1, Phase: api.PhasePreparing})
+			begun := newInstance(s, &row, model.AllocationStatus{ID: row.ID, Seq: 1, Phase: api.PhasePreparing})
 			w.checkExclusive(m, row.ID, begun)
 			w.checkOwnData(m, s.Job(row.Job), &row, begun.task)
 			m.instances[row.ID] = begun
@@ -142,7 +143,7 @@ func (w *world) poll(m *machine) {
 		}
 		if i == nil && !row.Phase.Terminal() { // stopped before it started, or forgotten by the machine
 			i = newInstance(s, &row,
-				api.AllocationStatus{ID: row.ID, Seq: row.Seq, Restarts: row.Restarts,
+				model.AllocationStatus{ID: row.ID, Seq: row.Seq, Restarts: row.Restarts,
 					Phase: row.Phase, Health: row.Health})
 			i.told, i.stop = row.Seq, true
 			m.instances[row.ID] = i
@@ -163,7 +164,7 @@ func (w *world) poll(m *machine) {
 
 // report sends status changes. It also sends a ready message when all old instances have stopped.
 func (w *world) report(m *machine) {
-	var news []api.AllocationStatus
+	var news []model.AllocationStatus
 	clean, told := true, !m.reporting
 	for _, id := range m.ids() {
 		i := m.instances[id]
@@ -213,14 +214,14 @@ func (i *instance) step(luck int) {
 	case luck == luckFail:
 		st.Phase = api.PhaseFailed
 		st.Health = api.HealthUnknown
-		st.Failure = api.FailureExit
+		st.Failure = model.FailureExit
 		st.ExitCode = 1
 	case luck == luckPort && st.Phase == api.PhasePreparing:
-		st.Phase, st.Failure = api.PhaseFailed, api.FailurePortTaken
+		st.Phase, st.Failure = api.PhaseFailed, model.FailurePortTaken
 	case luck == luckRestart && st.Phase == api.PhaseRunning:
 		st.Phase = api.PhasePreparing
 		st.Health = api.HealthUnknown
-		st.Failure = api.FailureExit
+		st.Failure = model.FailureExit
 		st.Restarts++
 	case st.Phase != api.PhaseRunning:
 		st.Phase = api.PhaseRunning
@@ -229,7 +230,7 @@ func (i *instance) step(luck int) {
 	case i.kind == "crash":
 		st.Phase = api.PhaseFailed
 		st.Health = api.HealthUnknown
-		st.Failure = api.FailureExit
+		st.Failure = model.FailureExit
 		st.ExitCode = 1
 	case i.kind == "bad":
 	case i.batch:

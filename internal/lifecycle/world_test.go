@@ -17,6 +17,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -38,7 +39,7 @@ type world struct {
 	follower *follower
 	order    string // scheduling algorithm
 	preempt  []api.JobType
-	events   []api.Event       // events of the latest entry
+	events   []model.Event     // events of the latest entry
 	launched map[string]bool   // all jobs that others have launched, including deleted ones
 	written  map[writer]string // the machine that has the data of each slot
 	trail    []string          // history to include in failure messages
@@ -93,8 +94,8 @@ func newWorld(t *rapid.T) *world {
 }
 
 // Applied and Restored implement fsm.Observer.
-func (w *world) Applied(_ uint64, events []api.Event) { w.events = slices.Clone(events) }
-func (w *world) Restored(uint64)                      {}
+func (w *world) Applied(_ uint64, events []model.Event) { w.events = slices.Clone(events) }
+func (w *world) Restored(uint64)                        {}
 
 func (w *world) pick(what string, of int) int { return rapid.IntRange(0, of-1).Draw(w.t, what) }
 
@@ -197,7 +198,7 @@ func (w *world) commit() {
 func (w *world) logEntry(e entry, r fsm.Result) {
 	for _, x := range w.events {
 		switch x.Type {
-		case api.EventEvalCreated, api.EventEvaluated, api.EventRegistered:
+		case model.EventEvalCreated, model.EventEvaluated, model.EventRegistered:
 		default:
 			w.note("  %T: %s %s/%s[%d] v%d #%d on %s %s %s", e.body, x.Type, x.Job, x.Task, x.Slot, x.Version,
 				x.Allocation, x.Node, x.Cause, x.Detail)

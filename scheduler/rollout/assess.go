@@ -11,15 +11,16 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // Outcome is the result of assessing an active deployment.
 type Outcome struct {
-	Step    string     // transition to commit, such as api.StepProgress; empty if there is none
+	Step    string     // transition to commit, such as model.StepProgress; empty if there is none
 	Reason  api.Reason // reason for the change, or what the deployment is waiting for
 	Culprit api.ID     // instance that caused the failure, if any
 	Advice  api.Reason // what to do about the failure, if there is anything to say
-	Task    string     // only for api.StepRelease
+	Task    string     // only for model.StepRelease
 	Tasks   []api.DeploymentTask
 	Healthy int // number of healthy instances running the target version
 	// Next is the time by which the deployment must be reassessed. It is always set for an active deployment.
@@ -32,8 +33,8 @@ type Outcome struct {
 
 // Waits is what a deployment may wait for, apart from the job's allocations.
 type Waits struct {
-	Runs    []api.OneOffRun // the job's one-off jobs
-	Release api.ReleaseWait
+	Runs    []model.OneOffRun // the job's one-off jobs
+	Release model.ReleaseWait
 	Outage  bool // an instance or a release step is not placed; see api.Explanation.Outage
 }
 
@@ -44,16 +45,16 @@ type Waits struct {
 // A deployment fails if an instance of the target version fails permanently, uses an image that does not exist, or
 // misses its task's healthy_deadline. That deadline is measured from when the instance was placed or the deployment was
 // resumed. A deployment also fails if no additional instance becomes healthy within progress_deadline, if a task times
-// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within api.MaxHold. It
+// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within model.MaxHold. It
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
 // running.
 //
-// The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
+// The deadlines don't run while only a node's outage holds the deployment up, for at most model.MaxHold.
 //
 // Before that, the release steps must succeed.
-func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], now time.Time, w Waits) Outcome {
+func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
-	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
+	j.outage = w.Outage && now.Before(d.CreatedAt.Add(model.MaxHold))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
 			extra: make([]bool, t.Count), kept: make([]bool, t.Count)}
@@ -85,7 +86,7 @@ func Assess(d *api.Deployment, job *api.Job, rows iter.Seq[api.AllocationRow], n
 
 // assessment holds the state of a single Assess call.
 type assessment struct {
-	d       *api.Deployment
+	d       *model.Deployment
 	job     *api.Job
 	now     time.Time
 	tasks   map[string]*count // by name; never iterated
@@ -118,7 +119,7 @@ type count struct {
 	surplus bool
 }
 
-func (j *assessment) count(c *count, row *api.AllocationRow) {
+func (j *assessment) count(c *count, row *model.AllocationRow) {
 	row.CreatedAt = max(row.CreatedAt, row.ReloadedAt) // Like a new placement, a reload resets all deadlines.
 	ours, wanted := row.Version == j.d.Version, row.Wanted()
 	if placed := time.Unix(0, row.CreatedAt); ours && placed.After(c.newest) {
@@ -152,11 +153,11 @@ func (j *assessment) count(c *count, row *api.AllocationRow) {
 }
 
 // checkStarting fails the deployment if an instance of the target version can't become healthy in time.
-func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
+func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	j.starting = true
 	due := j.since(row).Add(c.task.Update.HealthyDeadline)
 	switch {
-	case row.Failure == api.FailureImage && j.isNew(row):
+	case row.Failure == model.FailureImage && j.isNew(row):
 		c.Unhealthy++
 		j.blame(row, fetchFailure(c.task).New)
 	case !due.After(j.now):
@@ -169,7 +170,7 @@ func (j *assessment) checkStarting(c *count, row *api.AllocationRow) {
 	}
 }
 
-// fetchFailure says what api.FailureImage means for a task.
+// fetchFailure says what model.FailureImage means for a task.
 func fetchFailure(t *api.Task) reason.Args1[string] {
 	switch {
 	case len(t.Artifacts) == 0:
@@ -181,9 +182,9 @@ func fetchFailure(t *api.Task) reason.Args1[string] {
 }
 
 // excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
-func (j *assessment) excuses(row *api.AllocationRow) bool {
+func (j *assessment) excuses(row *model.AllocationRow) bool {
 	done := row.Version == j.d.Version && row.Live() && row.Proven()
-	return row.Failure == api.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
+	return row.Failure == model.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(model.MaxHold))
 }
 
 // heldUp reports whether the deployment only waits for an outage to end. Instances on working nodes keep their
@@ -193,13 +194,13 @@ func (j *assessment) heldUp(s sum) bool { return j.outage && !j.starting && !(s.
 // awaitRecovery keeps the deadlines fresh, so that the instances have most of their time when the outage ends.
 func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {
 	v.Reason = progress
-	v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+	v.Deadline = j.d.CreatedAt.Add(model.MaxHold)
 	for _, t := range j.job.Tasks {
 		spare := t.Update.HealthyDeadline - t.Update.MinHealthyTime
 		j.extendAt = api.Earliest(j.extendAt, j.d.Since.Add(max(spare/maxExtensions, time.Second)))
 	}
 	if !j.now.Before(j.extendAt) {
-		v.Step = api.StepExtend
+		v.Step = model.StepExtend
 	}
 }
 
@@ -216,12 +217,12 @@ func (c *count) addDisconnected() {
 
 // isNew reports whether the instance was placed after the deployment started or was last resumed. Earlier failures are
 // ignored because the user may have fixed the problem before resuming.
-func (j *assessment) isNew(row *api.AllocationRow) bool {
+func (j *assessment) isNew(row *model.AllocationRow) bool {
 	return !time.Unix(0, row.CreatedAt).Before(j.d.Since)
 }
 
 // since returns the time from which the instance's healthy_deadline is measured.
-func (j *assessment) since(row *api.AllocationRow) time.Time {
+func (j *assessment) since(row *model.AllocationRow) time.Time {
 	if j.isNew(row) {
 		return time.Unix(0, row.CreatedAt)
 	}
@@ -229,7 +230,7 @@ func (j *assessment) since(row *api.AllocationRow) time.Time {
 }
 
 // blame records an instance as the cause of the deployment's failure, unless a cause is already recorded.
-func (j *assessment) blame(row *api.AllocationRow, why func(instance string) api.Reason) {
+func (j *assessment) blame(row *model.AllocationRow, why func(instance string) api.Reason) {
 	if j.cause == "" {
 		j.cause, j.culprit = why(api.InstanceName(row.Job, row.Task, row.Slot)), row.ID
 	}
@@ -243,7 +244,7 @@ func (j *assessment) checkDependencies() {
 			continue
 		}
 		for _, d := range t.DependsOn {
-			due, met := d.Deadline(j.job, j.d), j.tasks[d.Task].meets(d)
+			due, met := model.DependencyDeadline(d, j.job, j.d), j.tasks[d.Task].meets(d)
 			switch {
 			case due.IsZero():
 			case !c.newest.Before(due.Add(-d.Timeout)):
@@ -336,7 +337,7 @@ func (j *assessment) outcome() Outcome {
 	for _, t := range j.job.Tasks {
 		v.Tasks = append(v.Tasks, j.tasks[t.Name].DeploymentTask)
 	}
-	fail := func(reason api.Reason) { v.Step, v.Reason = api.StepFail, reason }
+	fail := func(reason api.Reason) { v.Step, v.Reason = model.StepFail, reason }
 	wait := func(until time.Time, then, meanwhile api.Reason) {
 		if v.Reason, v.Deadline = meanwhile, until; !until.After(j.now) {
 			fail(then)
@@ -347,19 +348,19 @@ func (j *assessment) outcome() Outcome {
 	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
-		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.PausedTooLong.New(api.MaxHold),
+		wait(j.d.ModifiedAt.Add(model.MaxHold), reason.PausedTooLong.New(model.MaxHold),
 			cmp.Or(j.d.Reason, reason.Paused.New()))
 	case s.complete && !s.unpromoted:
-		v.Step, v.Reason = api.StepSucceed, progress
+		v.Step, v.Reason = model.StepSucceed, progress
 	case j.cause != "":
 		v.Culprit, v.Advice = j.culprit, j.advice
 		fail(j.cause)
 	case j.release.reason != "":
 		j.awaitRelease(&v, s.deadline)
 	case s.unpromoted && s.ready && s.autoPromote:
-		v.Step, v.Reason = api.StepPromote, reason.CanariesHealthy.New()
+		v.Step, v.Reason = model.StepPromote, reason.CanariesHealthy.New()
 	case j.resized(), progressed && !j.now.Before(storeAt):
-		v.Step = api.StepProgress
+		v.Step = model.StepProgress
 	case j.heldUp(s):
 		j.awaitRecovery(&v, progress)
 	case s.unpromoted && (s.ready || s.wereReady):
@@ -369,7 +370,7 @@ func (j *assessment) outcome() Outcome {
 			// deadline.
 			meanwhile = reason.Join(reason.CanaryReplaced.New(), progress)
 		}
-		wait(j.d.ProgressAt.Add(api.MaxHold), reason.NotPromoted.New(api.MaxHold),
+		wait(j.d.ProgressAt.Add(model.MaxHold), reason.NotPromoted.New(model.MaxHold),
 			meanwhile)
 	default:
 		wait(j.d.ProgressAt.Add(s.deadline), reason.NoProgress.New(s.healthy, s.desired,

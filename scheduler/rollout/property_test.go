@@ -13,6 +13,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/rollout"
 )
@@ -163,7 +164,7 @@ func (c *cell) slots(s *fsm.Snapshot) map[uint32]*bench {
 
 // heed checks the stops in a plan. When an update stops a healthy instance, at most max_parallel slots may be left
 // without a healthy instance. With start-first, the replacement must already be healthy.
-func (c *cell) heed(before *fsm.Snapshot, plan *api.Plan) {
+func (c *cell) heed(before *fsm.Snapshot, plan *model.Plan) {
 	after := c.m.Snapshot()
 	job := after.Job("web")
 	slots := c.slots(after)
@@ -199,27 +200,27 @@ func (c *cell) heed(before *fsm.Snapshot, plan *api.Plan) {
 }
 
 // act simulates a report from the client that runs an instance.
-func (c *cell) act(row *api.AllocationRow, how int) {
+func (c *cell) act(row *model.AllocationRow, how int) {
 	if !row.Live() || c.down[row.Node] {
 		return
 	}
 	good := strings.HasPrefix(c.m.Snapshot().JobVersion("web", row.Version).Tasks[0].Image, "good")
-	st := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Restarts: row.Restarts, Phase: api.PhaseRunning,
+	st := model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Restarts: row.Restarts, Phase: api.PhaseRunning,
 		Health: api.HealthUnknown}
 	switch {
 	case row.Desired == api.DesiredStop:
 		st.Phase = api.PhaseComplete
 	case how == 0:
-		st.Phase, st.Failure = api.PhaseFailed, api.FailureExit
+		st.Phase, st.Failure = api.PhaseFailed, model.FailureExit
 	case how == 1:
 		st.Health = api.HealthUnhealthy
 	case good:
 		st.Health = api.HealthHealthy
 	}
-	c.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node, Statuses: []api.AllocationStatus{st}}}})
+	c.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node, Statuses: []model.AllocationStatus{st}}}})
 }
 
-func (c *cell) live() (out []api.AllocationRow) {
+func (c *cell) live() (out []model.AllocationRow) {
 	for row := range c.m.Snapshot().JobRows("web") {
 		if row.Live() {
 			out = append(out, row)
@@ -271,7 +272,7 @@ func TestDeployments(t *testing.T) {
 			c.lead()
 		}
 		c.calm(30, time.Minute)
-		c.calm(int(api.MaxHold/time.Hour)+1, time.Hour) // deployments that wait for a user eventually time out
+		c.calm(int(model.MaxHold/time.Hour)+1, time.Hour) // deployments that wait for a user eventually time out
 		c.calm(30, time.Minute)
 		d := c.m.Snapshot().Deployment("web")
 		if d == nil || d.Status.Active() {

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // releaseRecheck is how often a deployment with a pending release step is assessed if no allocation changes. It has to
@@ -21,7 +22,7 @@ type release struct {
 }
 
 // checkReleases fails the deployment if one of its steps has failed. Otherwise, it decides what to start or wait for.
-func (j *assessment) checkReleases(runs []api.OneOffRun) {
+func (j *assessment) checkReleases(runs []model.OneOffRun) {
 	if len(j.job.Unreleased) == 0 {
 		return
 	}
@@ -48,7 +49,7 @@ func (j *assessment) checkReleases(runs []api.OneOffRun) {
 }
 
 // checkOtherRelease makes the deployment share the fate of another job's step. The job's own steps come first.
-func (j *assessment) checkOtherRelease(w api.ReleaseWait) {
+func (j *assessment) checkOtherRelease(w model.ReleaseWait) {
 	switch {
 	case w.Failed && j.cause == "":
 		j.cause = w.Reason()
@@ -57,7 +58,7 @@ func (j *assessment) checkOtherRelease(w api.ReleaseWait) {
 	}
 }
 
-func waitFor(run *api.OneOffRun, ours bool) (r release) {
+func waitFor(run *model.OneOffRun, ours bool) (r release) {
 	if run.Status == api.OneOffRunning {
 		r.running = run.Job
 	}
@@ -93,7 +94,7 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 	v.Reason, v.Deadline = j.release.reason, j.d.ProgressAt.Add(progressDeadline)
 	switch {
 	case j.release.start != "":
-		v.Step, v.Task = api.StepRelease, j.release.start
+		v.Step, v.Task = model.StepRelease, j.release.start
 	case j.release.foreign:
 		v.Deadline = j.now.Add(progressDeadline)
 	case j.release.running != nil:
@@ -104,11 +105,11 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 		}
 	case j.outage:
 		// StepExtend won't do: it would excuse a later failure of this step, which would then run twice.
-		v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
+		v.Deadline = j.d.CreatedAt.Add(model.MaxHold)
 		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
-			v.Step = api.StepProgress
+			v.Step = model.StepProgress
 		}
 	case !v.Deadline.After(j.now):
-		v.Step = api.StepFail
+		v.Step = model.StepFail
 	}
 }

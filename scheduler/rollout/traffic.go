@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -71,7 +72,7 @@ func (c Comparison) excess() float64 { return float64(c.Failed) - c.expected }
 // visitor, such as a proxy, that kept asking the old version for new pages too. Those requests are its baseline.
 //
 // Both lists must be sorted, newest first.
-func Compare(old, next []api.RequestSample) (c Comparison) {
+func Compare(old, next []model.RequestSample) (c Comparison) {
 	if len(old) == 0 || len(next) == 0 {
 		return c
 	}
@@ -111,8 +112,8 @@ func Compare(old, next []api.RequestSample) (c Comparison) {
 }
 
 // recentOf returns the latest samples, including all up to the given age.
-func recentOf(samples []api.RequestSample, age time.Duration) []api.RequestSample {
-	n, _ := slices.BinarySearchFunc(samples, age, func(s api.RequestSample, age time.Duration) int {
+func recentOf(samples []model.RequestSample, age time.Duration) []model.RequestSample {
+	n, _ := slices.BinarySearchFunc(samples, age, func(s model.RequestSample, age time.Duration) int {
 		return cmp.Compare(s.Age, age)
 	})
 	return samples[:min(max(n, minRecent), len(samples))]
@@ -120,7 +121,7 @@ func recentOf(samples []api.RequestSample, age time.Duration) []api.RequestSampl
 
 // Busy reports whether the old version had steady traffic when the rollout began, which was the given time ago. Only
 // then is it worth waiting for the new version's requests.
-func Busy(old []api.RequestSample, began time.Duration) bool {
+func Busy(old []model.RequestSample, began time.Duration) bool {
 	return len(old) >= busyRequests && old[0].Age <= began+busySpan/busyRequests &&
 		old[busyRequests-1].Age-old[0].Age <= busySpan
 }
@@ -139,7 +140,7 @@ const (
 
 type failures struct{ requests, failed int }
 
-func (f failures) with(s api.RequestSample) failures {
+func (f failures) with(s model.RequestSample) failures {
 	f.requests++
 	if s.Failed {
 		f.failed++
@@ -153,7 +154,7 @@ type baseline struct {
 	typical float64 // the share of failures of an average page
 }
 
-func newBaseline(samples []api.RequestSample) baseline {
+func newBaseline(samples []model.RequestSample) baseline {
 	b := baseline{groups: map[group]failures{}}
 	var pages []group
 	for _, s := range samples {
@@ -176,7 +177,7 @@ func newBaseline(samples []api.RequestSample) baseline {
 }
 
 // share returns the share of failures among the requests that are most like s.
-func (b baseline) share(s api.RequestSample) float64 {
+func (b baseline) share(s model.RequestSample) float64 {
 	f := cmp.Or(b.groups[group{byURL, s.URL}], b.groups[group{byPage, s.Page}], b.groups[group{byVisitor, s.Visitor}])
 	if f.requests > 0 {
 		return float64(f.failed) / float64(f.requests)

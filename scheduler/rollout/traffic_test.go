@@ -5,39 +5,39 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler/rollout"
 )
 
 // TestCompare judges many rollouts of each kind as their requests come in.
 func TestCompare(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	type traffic func(i int) api.RequestSample // 0 is the newest
+	type traffic func(i int) model.RequestSample // 0 is the newest
 	url := func(page, url uint32, share float64) traffic {
-		return func(int) api.RequestSample {
-			return api.RequestSample{Page: page, URL: url, Failed: random.Float64() < share}
+		return func(int) model.RequestSample {
+			return model.RequestSample{Page: page, URL: url, Failed: random.Float64() < share}
 		}
 	}
 	home := func(share float64) traffic { return url(1, 1, share) }
 	items := func(share float64) traffic {
-		return func(i int) api.RequestSample { return url(2, random.Uint32(), share)(i) }
+		return func(i int) model.RequestSample { return url(2, random.Uint32(), share)(i) }
 	}
 	articles := func(share float64, visitors uint32) traffic {
-		return func(i int) api.RequestSample {
+		return func(i int) model.RequestSample {
 			s := url(random.Uint32(), random.Uint32(), share)(i)
 			s.Visitor = random.Uint32N(visitors)
 			return s
 		}
 	}
 	mix := func(one traffic, in int, rest traffic) traffic {
-		return func(i int) api.RequestSample {
+		return func(i int) model.RequestSample {
 			if i%in == 0 {
 				return one(i)
 			}
 			return rest(i)
 		}
 	}
-	justBroken := func(i int) api.RequestSample { return api.RequestSample{Page: 1, URL: 1, Failed: i < 20} }
+	justBroken := func(i int) model.RequestSample { return model.RequestSample{Page: 1, URL: 1, Failed: i < 20} }
 	broken := url(3, 3, 1)
 	for _, c := range []struct {
 		name      string
@@ -61,7 +61,7 @@ func TestCompare(t *testing.T) {
 		{"a broken item is only called now", items(.02), mix(items(.02), 10, url(2, 13, 1)), false},
 		{"a scanner arrives", home(.02), mix(home(.02), 10, articles(1, 1)), false},
 	} {
-		draw := func(from traffic, age time.Duration) (list []api.RequestSample) {
+		draw := func(from traffic, age time.Duration) (list []model.RequestSample) {
 			for i := range 200 {
 				list = append(list, from(i))
 				list[i].Age = age + time.Duration(i)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // World is an in-memory implementation of scheduler.State and scheduler.Cluster. Add nodes, jobs and allocations, call
@@ -18,9 +19,9 @@ import (
 type World struct {
 	index   uint64
 	lastID  api.ID
-	nodes   []*api.Node                    // sorted by ID
-	jobs    map[string][]*api.Job          // all versions by job name, with the current version last
-	rows    map[string][]api.AllocationRow // by job name; sorted by task, slot and ID
+	nodes   []*api.Node                      // sorted by ID
+	jobs    map[string][]*api.Job            // all versions by job name, with the current version last
+	rows    map[string][]model.AllocationRow // by job name; sorted by task, slot and ID
 	jobOf   map[api.ID]string
 	grants  map[api.ID]grant
 	held    map[string]api.Resources // by node ID
@@ -32,11 +33,11 @@ type World struct {
 	numPorts    map[string]int // by node
 	blocked     map[worldPort]bool
 	done        map[worldSlot]bool
-	reserving   map[string]*api.Evaluation       // by job name
-	deployments map[string]*api.Deployment       // by job name
-	now         int64                            // Unix nanoseconds
-	histories   map[api.ID]api.RescheduleHistory // The stored histories omit the nodes on which instances failed.
-	moves       *api.Rebalance
+	reserving   map[string]*api.Evaluation         // by job name
+	deployments map[string]*model.Deployment       // by job name
+	now         int64                              // Unix nanoseconds
+	histories   map[api.ID]model.RescheduleHistory // The stored histories omit the nodes on which instances failed.
+	moves       *model.Rebalance
 	bindings    []api.VolumeBinding // sorted by slot and task
 	started     map[api.ID]int64    // Unix milliseconds
 }
@@ -107,11 +108,11 @@ func (w *World) RemoveJob(name string) {
 
 // PutAllocation adds or replaces an allocation, along with its ports and devices, and returns its ID. If row.ID is
 // zero, the next available ID is assigned.
-func (w *World) PutAllocation(row api.AllocationRow, ports []api.PortBinding, devices ...api.DeviceClaim) api.ID {
+func (w *World) PutAllocation(row model.AllocationRow, ports []api.PortBinding, devices ...api.DeviceClaim) api.ID {
 	return w.put(row, grant{ports, devices})
 }
 
-func (w *World) put(row api.AllocationRow, g grant) api.ID {
+func (w *World) put(row model.AllocationRow, g grant) api.ID {
 	w.index++
 	if row.ID == 0 {
 		row.ID = w.lastID + 1
@@ -123,10 +124,10 @@ func (w *World) put(row api.AllocationRow, g grant) api.ID {
 	if old, _, ok := w.Allocation(row.ID); ok {
 		w.hold(&old, -1, false)
 		rows := w.rows[old.Job]
-		w.rows[old.Job] = slices.DeleteFunc(rows, func(r api.AllocationRow) bool { return r.ID == old.ID })
+		w.rows[old.Job] = slices.DeleteFunc(rows, func(r model.AllocationRow) bool { return r.ID == old.ID })
 	}
 	rows := w.rows[row.Job]
-	i, _ := slices.BinarySearchFunc(rows, row, func(a, b api.AllocationRow) int {
+	i, _ := slices.BinarySearchFunc(rows, row, func(a, b model.AllocationRow) int {
 		return cmp.Or(cmp.Compare(a.Task, b.Task), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.ID, b.ID))
 	})
 	set(&w.rows, row.Job, slices.Insert(rows, i, row))
@@ -144,7 +145,7 @@ func (w *World) Pass(d time.Duration) { w.now += int64(d) }
 func (w *World) Now() int64 { return w.now }
 
 // remember records when an allocation was placed, started and ended.
-func (w *World) remember(row *api.AllocationRow) {
+func (w *World) remember(row *model.AllocationRow) {
 	if row.Phase == api.PhaseRunning && w.started[row.ID] == 0 {
 		set(&w.started, row.ID, w.now/int64(time.Millisecond)+1)
 	}
@@ -159,7 +160,7 @@ func (w *World) remember(row *api.AllocationRow) {
 }
 
 // RescheduleHistory implements State.
-func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
+func (w *World) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	past := w.histories[id]
 	last, _, _ := w.Allocation(id)
 	for _, row := range slices.Backward(w.rows[last.Job]) {
@@ -174,7 +175,7 @@ func (w *World) RescheduleHistory(id api.ID) api.RescheduleHistory {
 
 // hold adds a live allocation's resources and devices to its node's usage, or subtracts them if sign is -1. The ports
 // flag determines whether the allocation's ports are marked as in use or free.
-func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
+func (w *World) hold(row *model.AllocationRow, sign int64, ports bool) {
 	if !row.Live() {
 		return
 	}
@@ -200,31 +201,31 @@ func (w *World) hold(row *api.AllocationRow, sign int64, ports bool) {
 }
 
 // Allocation returns an allocation and its ports.
-func (w *World) Allocation(id api.ID) (row api.AllocationRow, ports []api.PortBinding, ok bool) {
+func (w *World) Allocation(id api.ID) (row model.AllocationRow, ports []api.PortBinding, ok bool) {
 	for _, r := range w.rows[w.jobOf[id]] {
 		if r.ID == id {
 			return r, w.grants[id].ports, true
 		}
 	}
-	return api.AllocationRow{}, nil, false
+	return model.AllocationRow{}, nil, false
 }
 
 // Claims returns the devices assigned to the given allocation.
 func (w *World) Claims(id api.ID) []api.DeviceClaim { return w.grants[id].devices }
 
 // Allocations yields all allocations for the given job, sorted by task, slot and ID.
-func (w *World) Allocations(job string) iter.Seq[api.AllocationRow] {
+func (w *World) Allocations(job string) iter.Seq[model.AllocationRow] {
 	return slices.Values(w.rows[job])
 }
 
 // Report simulates a node reporting an allocation's phase. Running instances are healthy unless overridden with
 // SetHealth. If a batch instance completes without being told to stop, its slot is marked completed.
-func (w *World) Report(id api.ID, phase api.Phase, failure api.Failure) {
+func (w *World) Report(id api.ID, phase api.Phase, failure model.Failure) {
 	row, _, ok := w.Allocation(id)
 	if !ok || row.Phase.Terminal() {
 		return
 	}
-	row.Phase, row.Health, row.Failure = phase, api.HealthOf(phase, api.HealthHealthy), failure
+	row.Phase, row.Health, row.Failure = phase, model.HealthOf(phase, api.HealthHealthy), failure
 	w.put(row, w.grants[id])
 	if j := w.Job(row.Job); j != nil && j.Type.Completes() && phase == api.PhaseComplete &&
 		row.Desired == api.DesiredRun {
@@ -237,7 +238,7 @@ func (w *World) StartedAt(id api.ID) int64 { return w.started[id] }
 
 // stop marks an allocation as stopping. If its node is down, the allocation is marked as lost.
 func (w *World) stop(id api.ID) {
-	w.change(id, func(row *api.AllocationRow) {
+	w.change(id, func(row *model.AllocationRow) {
 		row.Desired = api.DesiredStop
 		if at, found := w.ordinal(row.Node); found && w.nodes[at].Status == api.NodeDown && row.Live() {
 			row.Phase, row.Health = api.PhaseLost, api.HealthUnknown
@@ -247,7 +248,7 @@ func (w *World) stop(id api.ID) {
 
 // SetHealth simulates a node reporting the health status of a running allocation.
 func (w *World) SetHealth(id api.ID, h api.HealthStatus) {
-	w.change(id, func(row *api.AllocationRow) { row.Health = api.HealthOf(row.Phase, h) })
+	w.change(id, func(row *model.AllocationRow) { row.Health = model.HealthOf(row.Phase, h) })
 }
 
 // TakePort marks a host port as used by a program outside Cube.
@@ -257,7 +258,7 @@ func (w *World) TakePort(node string, port int) {
 }
 
 // Apply applies a plan to the state.
-func (w *World) Apply(p *api.Plan) {
+func (w *World) Apply(p *model.Plan) {
 	for i := range p.Jobs {
 		j := &p.Jobs[i]
 		for _, s := range j.Stops {
@@ -272,10 +273,10 @@ func (w *World) Apply(p *api.Plan) {
 			w.stop(p.Allocation)
 		}
 		for _, id := range j.InPlace {
-			w.change(id, func(row *api.AllocationRow) { row.Version = w.Job(j.Job).Version })
+			w.change(id, func(row *model.AllocationRow) { row.Version = w.Job(j.Job).Version })
 		}
 		for _, p := range j.Placements {
-			id := w.put(api.AllocationRow{Job: j.Job, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
+			id := w.put(model.AllocationRow{Job: j.Job, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
 				Replaces: p.Replaces, Evaluation: j.Evaluation, Held: p.Held, CreatedAt: w.now},
 				grant{p.Ports, p.Devices})
 			w.bind(w.JobVersion(j.Job, p.Version), &p)
@@ -286,7 +287,7 @@ func (w *World) Apply(p *api.Plan) {
 	}
 }
 
-func (w *World) change(id api.ID, f func(*api.AllocationRow)) {
+func (w *World) change(id api.ID, f func(*model.AllocationRow)) {
 	if row, _, ok := w.Allocation(id); ok {
 		f(&row)
 		w.put(row, w.grants[id])
@@ -380,8 +381,8 @@ func (w *World) VolumesHeld(node int) map[string]api.VolumeUsers {
 }
 
 // JobRows implements State.
-func (w *World) JobRows(job string) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (w *World) JobRows(job string) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		rows := w.rows[job]
 		for i, row := range rows {
 			newest := i+1 == len(rows) || rows[i+1].Task != row.Task || rows[i+1].Slot != row.Slot
@@ -400,8 +401,8 @@ func (w *World) JobRows(job string) iter.Seq[api.AllocationRow] {
 }
 
 // NodeRows implements State.
-func (w *World) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (w *World) NodeRows(node string, since uint64) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		for _, job := range slices.Sorted(maps.Keys(w.rows)) {
 			for _, row := range w.rows[job] {
 				if row.Node == node && row.ModifyIndex > since && !yield(row) {
@@ -420,13 +421,13 @@ func (w *World) WithReservations() iter.Seq[*api.Evaluation] {
 }
 
 // PutRebalance sets the current rebalance, or removes it if r is nil.
-func (w *World) PutRebalance(r *api.Rebalance) {
+func (w *World) PutRebalance(r *model.Rebalance) {
 	w.index++
 	w.moves = r
 }
 
 // Rebalancing implements State.
-func (w *World) Rebalancing() *api.Rebalance { return w.moves }
+func (w *World) Rebalancing() *model.Rebalance { return w.moves }
 
 // Completed implements State. A completed slot stays completed across restart-only job versions. Any other new version
 // causes the slot to run again.
@@ -440,13 +441,13 @@ func (w *World) Completed(job, task string, version uint64, slot uint32) bool {
 }
 
 // PutDeployment sets the deployment for a job's current version.
-func (w *World) PutDeployment(d *api.Deployment) {
+func (w *World) PutDeployment(d *model.Deployment) {
 	w.index++
 	set(&w.deployments, d.Job, d)
 }
 
 // Deployment implements State.
-func (w *World) Deployment(job string) *api.Deployment {
+func (w *World) Deployment(job string) *model.Deployment {
 	if d, j := w.deployments[job], w.Job(job); d != nil && j != nil && j.Version == d.Version {
 		return d
 	}
@@ -474,10 +475,10 @@ func (w *World) PortHolder(int, int) api.Reason { return "" }
 func (w *World) Quota(string) api.QuotaStatus { return api.QuotaStatus{} }
 
 // OneOffs implements scheduler.State. Only the state machine launches one-off jobs.
-func (w *World) OneOffs(string) []api.OneOffRun { return nil }
+func (w *World) OneOffs(string) []model.OneOffRun { return nil }
 
 // bind binds p's slot to the volumes that its task writes to.
-func (w *World) bind(job *api.Job, p *api.Placement) {
+func (w *World) bind(job *api.Job, p *model.Placement) {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
 		i, _ := w.ordinal(p.Node)
 		n := w.nodes[i]
@@ -502,8 +503,8 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 }
 
 // StickyDisk implements State. A World keeps no record of disks.
-func (w *World) StickyDisk(*api.AllocationRow) api.PreviousAllocation {
-	return api.PreviousAllocation{}
+func (w *World) StickyDisk(*model.AllocationRow) model.PreviousAllocation {
+	return model.PreviousAllocation{}
 }
 
 // AllVolumeBindings implements State.

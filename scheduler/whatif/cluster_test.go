@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -134,7 +135,7 @@ func (c *cluster) settle() {
 	c.t.Helper()
 	for range 10_000 {
 		moved := c.schedule()
-		byNode := map[string][]api.AllocationStatus{}
+		byNode := map[string][]model.AllocationStatus{}
 		for row := range c.machine.Snapshot().Rows() {
 			to := row.Phase
 			switch {
@@ -145,8 +146,8 @@ func (c *cluster) settle() {
 			}
 			if to != row.Phase {
 				byNode[row.Node] = append(byNode[row.Node],
-					api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: to,
-						Health: api.HealthOf(to, api.HealthHealthy)})
+					model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: to,
+						Health: model.HealthOf(to, api.HealthHealthy)})
 			}
 		}
 		for _, n := range slices.Sorted(keys(byNode)) {

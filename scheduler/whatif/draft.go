@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -21,7 +22,7 @@ type State interface {
 	Claims(allocation api.ID) []api.DeviceClaim
 	NextVersion(job string) uint64
 	// Rows yields all allocations.
-	Rows() iter.Seq[api.AllocationRow]
+	Rows() iter.Seq[model.AllocationRow]
 	// Waiting returns up to limit open evaluations, sorted by priority and then by ID.
 	Waiting(status api.EvaluationStatus, limit int) []*api.Evaluation
 }
@@ -33,16 +34,16 @@ type draft struct {
 	held          []api.Resources
 	devices       [][]int16 // indexed by node ordinal; nil if the node has no devices
 	jobs          map[string]*api.Job
-	rows          map[api.ID]api.AllocationRow // rows that differ from the underlying state
-	ports         map[nodePort]bool            // overrides the port usage in the underlying state
-	usage         map[string]api.QuotaUsage    // difference from the underlying state, by namespace
-	freedCapacity bool                         // true if resources were freed on a ready node
+	rows          map[api.ID]model.AllocationRow // rows that differ from the underlying state
+	ports         map[nodePort]bool              // overrides the port usage in the underlying state
+	usage         map[string]api.QuotaUsage      // difference from the underlying state, by namespace
+	freedCapacity bool                           // true if resources were freed on a ready node
 }
 
 type nodePort struct{ node, port int }
 
 func newDraft(s State) *draft {
-	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, ports: map[nodePort]bool{}}
+	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]model.AllocationRow{}, ports: map[nodePort]bool{}}
 	for n, held := range s.Nodes() {
 		d.nodes = append(d.nodes, n)
 		d.held = append(d.held, held)
@@ -58,7 +59,7 @@ func newDraft(s State) *draft {
 func (d *draft) fork() *draft {
 	return &draft{State: d.State, nodes: slices.Clone(d.nodes), held: slices.Clone(d.held),
 		devices: slices.Clone(d.devices),
-		jobs:    map[string]*api.Job{}, rows: map[api.ID]api.AllocationRow{}, ports: map[nodePort]bool{}}
+		jobs:    map[string]*api.Job{}, rows: map[api.ID]model.AllocationRow{}, ports: map[nodePort]bool{}}
 }
 
 // ordinal returns the position of the node with the given ID and reports whether the node exists.
@@ -67,13 +68,13 @@ func (d *draft) ordinal(id string) (int, bool) {
 }
 
 // end marks an instance as ended and frees its resources.
-func (d *draft) end(row api.AllocationRow, phase api.Phase) {
+func (d *draft) end(row model.AllocationRow, phase api.Phase) {
 	row.Phase = phase
 	d.release(row, d.State.Ports(row.ID), d.State.Claims(row.ID))
 }
 
 // release records a terminated instance and frees its resources, ports and devices.
-func (d *draft) release(row api.AllocationRow, ports []api.PortBinding, claims []api.DeviceClaim) {
+func (d *draft) release(row model.AllocationRow, ports []api.PortBinding, claims []api.DeviceClaim) {
 	d.rows[row.ID] = row
 	d.chargeQuota(row.Job, row.Held, -1)
 	node := row.NodeOrdinal
@@ -175,7 +176,7 @@ func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
 }
 
 // holdVolumes records the instance's volume usage in the given map.
-func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *api.AllocationRow) {
+func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *model.AllocationRow) {
 	if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
 		for _, v := range j.Task(row.Task).Volumes {
 			hold := held[v.Source]
@@ -186,20 +187,20 @@ func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *api.Allocation
 }
 
 // JobRows implements scheduler.State.
-func (d *draft) JobRows(job string) iter.Seq[api.AllocationRow] {
+func (d *draft) JobRows(job string) iter.Seq[model.AllocationRow] {
 	return d.overlay(d.State.JobRows(job))
 }
 
 // NodeRows implements scheduler.State. Instances terminated in the draft are still yielded, with their updated status.
-func (d *draft) NodeRows(node string, since uint64) iter.Seq[api.AllocationRow] {
+func (d *draft) NodeRows(node string, since uint64) iter.Seq[model.AllocationRow] {
 	return d.overlay(d.State.NodeRows(node, since))
 }
 
-func (d *draft) overlay(under iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
+func (d *draft) overlay(under iter.Seq[model.AllocationRow]) iter.Seq[model.AllocationRow] {
 	if len(d.rows) == 0 {
 		return under
 	}
-	return func(yield func(api.AllocationRow) bool) {
+	return func(yield func(model.AllocationRow) bool) {
 		for row := range under {
 			if other, is := d.rows[row.ID]; is {
 				row = other
@@ -227,7 +228,7 @@ func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
 }
 
 // Deployment implements scheduler.State. Hypothetical job versions have no deployment.
-func (d *draft) Deployment(job string) *api.Deployment {
+func (d *draft) Deployment(job string) *model.Deployment {
 	if _, assumed := d.jobs[job]; assumed {
 		return nil
 	}
@@ -235,7 +236,7 @@ func (d *draft) Deployment(job string) *api.Deployment {
 }
 
 // Rebalancing implements scheduler.State. Simulations ignore the current rebalance.
-func (d *draft) Rebalancing() *api.Rebalance { return nil }
+func (d *draft) Rebalancing() *model.Rebalance { return nil }
 
 // PortHeld implements scheduler.State.
 func (d *draft) PortHeld(node, port int) bool {
@@ -259,7 +260,7 @@ func (d *draft) evaluations(names []string) []*api.Evaluation {
 }
 
 // spread returns the task's placement count for each node, in descending order.
-func (d *draft) spread(placements []api.Placement, task string) []api.NodeCount {
+func (d *draft) spread(placements []model.Placement, task string) []api.NodeCount {
 	counts := map[int]int{}
 	for i := range placements {
 		if node, ok := d.ordinal(placements[i].Node); ok && placements[i].Task == task {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // future extends draft with the ability to apply plans. It assumes that the submitted jobs' instances always start and
@@ -18,19 +19,19 @@ type future struct {
 	byID        map[api.ID]*instance
 	added       map[int][]*instance // new instances, by node ordinal
 	lastID      api.ID
-	deployments map[string]*api.Deployment
+	deployments map[string]*model.Deployment
 }
 
 // instance is an allocation with its ports and devices.
 type instance struct {
-	api.AllocationRow
+	model.AllocationRow
 	ports  []api.PortBinding
 	claims []api.DeviceClaim
 }
 
 func newFuture(s State, now time.Time) *future {
 	return &future{draft: newDraft(s), now: now, instances: map[string][]*instance{}, byID: map[api.ID]*instance{},
-		added: map[int][]*instance{}, deployments: map[string]*api.Deployment{},
+		added: map[int][]*instance{}, deployments: map[string]*model.Deployment{},
 		lastID: 1 << 63} // Start above all real IDs to avoid collisions.
 }
 
@@ -42,7 +43,7 @@ func (f *future) submit(job *api.Job) {
 		f.byID[row.ID] = i
 		f.instances[job.Name] = append(f.instances[job.Name], i)
 	}
-	d := &api.Deployment{Job: job.Name, Version: job.Version, Status: api.DeploymentRunning, Since: f.now}
+	d := &model.Deployment{Job: job.Name, Version: job.Version, Status: api.DeploymentRunning, Since: f.now}
 	for _, t := range job.Tasks {
 		if effect(f.State.Job(job.Name), t) == api.EffectDestructive ||
 			f.State.Deployment(job.Name).Unpromoted(t.Name) {
@@ -53,7 +54,7 @@ func (f *future) submit(job *api.Job) {
 }
 
 // apply applies the plan for a submitted job.
-func (f *future) apply(p *api.JobPlan) {
+func (f *future) apply(p *model.JobPlan) {
 	for _, stop := range p.Stops {
 		f.byID[stop.Allocation].Desired = api.DesiredStop
 	}
@@ -81,10 +82,10 @@ func (f *future) apply(p *api.JobPlan) {
 	}
 }
 
-func (f *future) place(job string, p *api.Placement) {
+func (f *future) place(job string, p *model.Placement) {
 	node, _ := f.ordinal(p.Node)
 	f.lastID++
-	i := &instance{api.AllocationRow{ID: f.lastID, Job: job, Task: p.Task, Slot: p.Slot, Version: p.Version,
+	i := &instance{model.AllocationRow{ID: f.lastID, Job: job, Task: p.Task, Slot: p.Slot, Version: p.Version,
 		Node: p.Node, NodeOrdinal: node, Replaces: p.Replaces, Held: p.Held, CreatedAt: f.now.UnixNano()},
 		p.Ports, p.Devices}
 	f.byID[i.ID] = i
@@ -155,8 +156,8 @@ func (f *future) promote(job string) (changed bool) {
 }
 
 // JobRows implements scheduler.State for the submitted jobs.
-func (f *future) JobRows(job string) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func (f *future) JobRows(job string) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		all := f.instances[job]
 		for n, i := range all {
 			latest := n+1 == len(all) || all[n+1].Slot != i.Slot || all[n+1].Task != i.Task
@@ -177,4 +178,4 @@ func (f *future) VolumesHeld(node int) map[string]api.VolumeUsers {
 }
 
 // Deployment implements scheduler.State for the submitted jobs.
-func (f *future) Deployment(job string) *api.Deployment { return f.deployments[job] }
+func (f *future) Deployment(job string) *model.Deployment { return f.deployments[job] }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -89,7 +90,7 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 }
 
 // firstMissing returns the slot of the task's first instance that lost its node and was not replaced.
-func (m *simulation) firstMissing(p *api.JobPlan, task string) uint32 {
+func (m *simulation) firstMissing(p *model.JobPlan, task string) uint32 {
 	placed := map[uint32]bool{}
 	for i := range p.Placements {
 		if p.Placements[i].Task == task {

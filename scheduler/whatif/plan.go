@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -39,7 +40,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 	second := scheduler.Schedule(p.draft, p.evaluations(names), o)
 	for i := range f.Jobs {
 		job := &f.Jobs[i]
-		at := slices.IndexFunc(second.Jobs, func(j api.JobPlan) bool { return j.Job == job.Name })
+		at := slices.IndexFunc(second.Jobs, func(j model.JobPlan) bool { return j.Job == job.Name })
 		if at < 0 {
 			continue
 		}
@@ -105,7 +106,7 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	if old != nil {
 		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
-		if f.Diff.Kind == api.DiffNone && !old.Stopped && !old.RetriesRelease(j, p.State.Deployment(j.Name)) {
+		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) {
 			f.Version, f.Changed = old.Version, false
 			return f
 		}
@@ -138,7 +139,7 @@ func withoutDependencies(j *api.Job) *api.Job {
 
 // classify records how the update affects each of the job's live instances. Instances that must be stopped are marked
 // as ended.
-func (p *planning) classify(plan *api.JobPlan) {
+func (p *planning) classify(plan *model.JobPlan) {
 	job := p.Job(plan.Job)
 	stops, inPlace := map[api.ID]bool{}, map[api.ID]bool{}
 	for _, s := range plan.Stops {
@@ -152,7 +153,7 @@ func (p *planning) classify(plan *api.JobPlan) {
 			if row.ID == x.Allocation && row.Live() {
 				row.Desired = api.DesiredStop
 				p.end(row, api.PhaseComplete)
-				name := api.NameSeenBy(plan.Job, api.InstanceName(row.Job, row.Task, row.Slot))
+				name := model.NameSeenBy(plan.Job, api.InstanceName(row.Job, row.Task, row.Slot))
 				p.victims[plan.Job] = append(p.victims[plan.Job], name)
 			}
 		}
@@ -197,7 +198,7 @@ func (p *planning) fates(job string) map[api.ID]fate {
 }
 
 // hasSuccessor reports whether rows[0] shares its slot with a newer instance that should keep running.
-func hasSuccessor(rows []api.AllocationRow) bool {
+func hasSuccessor(rows []model.AllocationRow) bool {
 	for i := 1; i < len(rows) && rows[i].Task == rows[0].Task && rows[i].Slot == rows[0].Slot; i++ {
 		if rows[i].Wanted() {
 			return true
@@ -207,7 +208,7 @@ func hasSuccessor(rows []api.AllocationRow) bool {
 }
 
 // tasks returns a forecast for each task, including removed tasks.
-func (p *planning) tasks(plan *api.JobPlan) []api.TaskForecast {
+func (p *planning) tasks(plan *model.JobPlan) []api.TaskForecast {
 	old, job := p.State.Job(plan.Job), p.submitted[plan.Job]
 	byName := map[string]*api.TaskForecast{}
 	for _, t := range job.Tasks {

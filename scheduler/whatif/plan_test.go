@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
@@ -34,7 +35,7 @@ func (w world) NextVersion(job string) uint64 {
 }
 
 // Rows and Waiting are stubs, because Plan does not call them.
-func (w world) Rows() iter.Seq[api.AllocationRow]                   { return slices.Values([]api.AllocationRow(nil)) }
+func (w world) Rows() iter.Seq[model.AllocationRow]                 { return slices.Values([]model.AllocationRow(nil)) }
 func (w world) Waiting(api.EvaluationStatus, int) []*api.Evaluation { return nil }
 
 // newWorld returns a world with the nodes n1, n2 and so on. Each has 4 cores and the given memory.
@@ -74,9 +75,9 @@ func (w world) settle(j *api.Job) {
 		for row := range w.Allocations(j.Name) {
 			switch {
 			case row.Live() && row.Desired == api.DesiredStop:
-				w.Report(row.ID, api.PhaseComplete, api.FailureNone)
+				w.Report(row.ID, api.PhaseComplete, model.FailureNone)
 			case row.Live() && row.Phase != api.PhaseRunning:
-				w.Report(row.ID, api.PhaseRunning, api.FailureNone)
+				w.Report(row.ID, api.PhaseRunning, model.FailureNone)
 			default:
 				continue
 			}
@@ -236,7 +237,7 @@ func TestPlanKeepsCompletedInstances(t *testing.T) {
 	}
 	w.settle(batch(2, "one"))
 	for row := range w.JobRows("web") {
-		w.Report(row.ID, api.PhaseComplete, api.FailureNone)
+		w.Report(row.ID, api.PhaseComplete, model.FailureNone)
 	}
 	if got := plan(w, batch(3, "one")).Jobs[0].Tasks[0]; got.Place != 1 {
 		t.Errorf("count raised: %+v", got)

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -19,11 +20,11 @@ const maxUpdateWork = 1_000_000
 // side by side. It assumes that every new instance becomes healthy, and that canaries are promoted.
 type rollingUpdate struct {
 	*future
-	placed map[string][]api.Placement // by job
+	placed map[string][]model.Placement // by job
 	// gaps records the downtime that each task incurs because of insufficient capacity.
 	gaps map[taskOf]*api.Gap
 	// final is the plan computed after the update stopped making progress. It is nil if the simulation was cut short.
-	final *api.Plan
+	final *model.Plan
 }
 
 type taskOf struct{ job, task string }
@@ -47,7 +48,7 @@ func (p *planning) predictUpdates(f *api.Forecast, names []string, o scheduler.O
 }
 
 func (p *planning) newRollingUpdate(names []string, now time.Time) *rollingUpdate {
-	u := &rollingUpdate{future: newFuture(p.State, now), placed: map[string][]api.Placement{},
+	u := &rollingUpdate{future: newFuture(p.State, now), placed: map[string][]model.Placement{},
 		gaps: map[taskOf]*api.Gap{}}
 	for _, name := range names {
 		job := *p.Job(name)
@@ -77,7 +78,7 @@ func (u *rollingUpdate) run(names []string, o scheduler.Options) {
 }
 
 // noteGaps records the instances that p stops early because there is no room to start their replacements first.
-func (u *rollingUpdate) noteGaps(p *api.JobPlan) {
+func (u *rollingUpdate) noteGaps(p *model.JobPlan) {
 	down := map[taskOf]int{}
 	for _, stop := range p.Stops {
 		why := reason.Only(stop.Reason, reason.OrderNoRoom, reason.OrderNoQuota, reason.OrderRoomNeeded)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -108,11 +109,11 @@ func TestResumeRetriesFailedSuccessor(t *testing.T) {
 	placed()
 	for row := range w.JobRows("web") {
 		if row.Version == 2 {
-			w.Report(row.ID, api.PhaseFailed, api.FailureExit)
+			w.Report(row.ID, api.PhaseFailed, model.FailureExit)
 		}
 	}
 	before := placed()
-	w.PutDeployment(&api.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning, Since: time.Unix(60, 0)})
+	w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning, Since: time.Unix(60, 0)})
 	if after := placed(); before != 0 || after != 1 {
 		t.Errorf("placed %d before and %d after the deployment was resumed, want 0 and 1", before, after)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/preempt"
 )
@@ -51,7 +52,7 @@ func Simulate(s State, steps []Step, o scheduler.Options) (*api.Simulation, erro
 		m.classify(&first.Jobs[i])
 	}
 	out := &api.Simulation{Index: s.Index()}
-	var second *api.Plan
+	var second *model.Plan
 	for range maxPreemptRounds {
 		var evaluations []*api.Evaluation
 		evaluations, out.Skipped = m.affectedEvaluations()
@@ -102,7 +103,7 @@ func (m *simulation) apply(s *Step) error {
 
 // summarize computes a task's result from its counts. A task's instances are interchangeable, so it does not matter
 // which ones are placed.
-func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
+func (m *simulation) summarize(t *taskTotals, p *model.JobPlan) {
 	unplaced := 0
 	if e := t.Explanation; e != nil {
 		unplaced = e.Wanted - e.Placed
@@ -128,7 +129,7 @@ func (m *simulation) summarize(t *taskTotals, p *api.JobPlan) {
 
 // applyPreemptions removes the instances preempted by p and reports whether there were any. The next scheduler pass
 // uses the freed resources and reschedules the preempted instances on other nodes if they fit.
-func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
+func (m *simulation) applyPreemptions(p *model.Plan) (found bool) {
 	for i := range p.Jobs {
 		for _, x := range p.Jobs[i].Preemptions {
 			for row := range m.JobRows(x.Job) {
@@ -149,7 +150,7 @@ func (m *simulation) applyPreemptions(p *api.Plan) (found bool) {
 }
 
 // fill adds each node's predicted resource usage to the simulation result.
-func (m *simulation) fill(p *api.Plan, before []api.Resources, out *api.Simulation) {
+func (m *simulation) fill(p *model.Plan, before []api.Resources, out *api.Simulation) {
 	arrive := map[int]int{}
 	after := slices.Clone(m.held)
 	for i := range p.Jobs {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -45,7 +46,7 @@ func (m *simulation) affectedEvaluations() (out []*api.Evaluation, left int) {
 }
 
 // outcomes adds the plan's effect on each job to the simulation result.
-func (m *simulation) outcomes(p *api.Plan, out *api.Simulation) {
+func (m *simulation) outcomes(p *model.Plan, out *api.Simulation) {
 	for i := range p.Jobs {
 		j := m.outcome(&p.Jobs[i])
 		for k := range j.Tasks {
@@ -75,7 +76,7 @@ type taskTotals struct {
 	held           map[uint32]bool // slots that currently have an instance
 }
 
-func (m *simulation) outcome(p *api.JobPlan) api.JobOutcome {
+func (m *simulation) outcome(p *model.JobPlan) api.JobOutcome {
 	tasks := map[string]*taskTotals{}
 	task := func(name string) *taskTotals {
 		if tasks[name] == nil {

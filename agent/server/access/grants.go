@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/local"
+	"cube/internal/lib/model"
 )
 
 // Permissions returns the caller's permissions according to this server's state.
@@ -248,12 +249,12 @@ func (s *Service) resolveLocalUser(ctx context.Context, text string) (api.Caller
 	if err != nil {
 		return api.Caller{}, fmt.Errorf("server %s: %w", server, err)
 	}
-	return api.LocalCaller(*u, ids[0], server), nil
+	return model.LocalCaller(*u, ids[0], server), nil
 }
 
 // LookupUser implements rpc.AccessPeer. A numeric user ID is accepted even without an entry in /etc/passwd, which
 // doesn't list users from a directory service.
-func (s *Service) LookupUser(_ context.Context, name *string) (*api.LocalUser, error) {
+func (s *Service) LookupUser(_ context.Context, name *string) (*model.LocalUser, error) {
 	id := *name
 	if u, err := user.Lookup(*name); err == nil {
 		id = u.Uid
@@ -264,5 +265,5 @@ func (s *Service) LookupUser(_ context.Context, name *string) (*api.LocalUser, e
 			*name)
 	}
 	uid := int(n)
-	return &api.LocalUser{Name: local.UserName(uid), UID: uid, Owner: local.IsOwner(uid)}, nil
+	return &model.LocalUser{Name: local.UserName(uid), UID: uid, Owner: local.IsOwner(uid)}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // HostCheck enforces api.CapHost for one request. Callers need this capability to control code that runs with access to
@@ -167,7 +168,7 @@ func (c *HostCheck) SecretUsers(secret string) error {
 }
 
 // Instance checks the version that an instance is running.
-func (c *HostCheck) Instance(row api.AllocationRow) error {
+func (c *HostCheck) Instance(row model.AllocationRow) error {
 	if c.Exempt(row.Job) {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -28,7 +29,7 @@ const (
 type Autoscaler struct {
 	loop.State
 	// Measure returns the current usage of the given instances. It omits those that it can't measure.
-	Measure func(context.Context, *fsm.Snapshot, []api.AllocationRow) []api.InstanceUsage
+	Measure func(context.Context, *fsm.Snapshot, []model.AllocationRow) []api.InstanceUsage
 	// ReadRequests reads the given services' request counters on the given edge nodes. The result has one entry for
 	// each edge, in the same order. The entry is nil if the edge doesn't respond.
 	ReadRequests func(ctx context.Context, edges, services []string) []map[string]rpc.RequestTotal
@@ -43,7 +44,7 @@ type taskName struct{ job, task string }
 type autoscaledTask struct {
 	scaleInput
 	job       *api.Job
-	instances []api.AllocationRow // the running instances
+	instances []model.AllocationRow // the running instances
 	decision  api.Reason
 }
 
@@ -59,7 +60,7 @@ func (a *Autoscaler) Run(ctx context.Context) error {
 func (a *Autoscaler) pass(ctx context.Context, now time.Time) error {
 	snapshot := a.Machine.Snapshot()
 	tasks := autoscaledTasks(snapshot, now)
-	var instances []api.AllocationRow
+	var instances []model.AllocationRow
 	for _, t := range tasks {
 		if t.policy.HasResourceTarget() {
 			instances = append(instances, t.instances...)
@@ -102,7 +103,7 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 		}
 		d := s.Deployment(j.Name)
 		deploying := d != nil && d.Status.Active()
-		running := map[string][]api.AllocationRow{}
+		running := map[string][]model.AllocationRow{}
 		for row := range s.JobRows(j.Name) {
 			// Old instances remain after a failed deployment. New instances would run the version that failed.
 			deploying = deploying || row.Wanted() && row.Version != j.Version && d != nil &&

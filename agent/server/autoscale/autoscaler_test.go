@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -56,7 +57,7 @@ func (r *autoscaleRig) submit(revision string) {
 
 func (r *autoscaleRig) finishDeployment() {
 	d := r.Machine.Snapshot().Deployment("web")
-	step := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Tasks: d.Tasks}
+	step := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepSucceed, Tasks: d.Tasks}
 	r.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{step}})
 }
 
@@ -74,7 +75,7 @@ func (r *autoscaleRig) elect() {
 		r.counts = append(r.counts, b.(*fsm.ScaleJob).Count)
 		return r.Write(b, "leader/autoscaler")
 	}
-	a.Measure = func(_ context.Context, s *fsm.Snapshot, rows []api.AllocationRow) (all []api.InstanceUsage) {
+	a.Measure = func(_ context.Context, s *fsm.Snapshot, rows []model.AllocationRow) (all []api.InstanceUsage) {
 		for i, row := range rows {
 			load := r.load(time.Since(start))
 			if math.IsNaN(load) && i == 0 {
@@ -190,8 +191,8 @@ func TestScalingDownStopsAtImageData(t *testing.T) {
 		for row := range r.Machine.Snapshot().JobRows("web") {
 			if row.Slot == 2 {
 				r.Apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node,
-					Statuses: []api.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
-						Health: row.Health, ImageVolumes: api.ImageVolumesWritten}}}}})
+					Statuses: []model.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
+						Health: row.Health, ImageVolumes: model.ImageVolumesWritten}}}}})
 			}
 		}
 		r.wantCounts(time.Hour, 3)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func (a *attempt) authorize(ctx context.Context, url string) error {
@@ -59,7 +59,7 @@ func (a *attempt) startChallenge(ctx context.Context, offered []acme.Challenge) 
 }
 
 func (a *attempt) publish(ctx context.Context, token, answer string) error {
-	a.row.Progress.Challenge = &api.Challenge{Host: a.row.Host, Token: token, KeyAuthorization: answer}
+	a.row.Progress.Challenge = &model.Challenge{Host: a.row.Host, Token: token, KeyAuthorization: answer}
 	if err := a.save(fsm.UpdateACME{}); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -137,7 +138,7 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 // The addresses come from DNS records that an attacker may control. To prevent scans of the servers' network, the
 // request is fixed, redirects never lead beyond the targets, and all failures at private addresses look the same and
 // take the same time.
-func probe(ctx context.Context, targets []probeTarget, c *api.Challenge) (method string, why api.Reason) {
+func probe(ctx context.Context, targets []probeTarget, c *model.Challenge) (method string, why api.Reason) {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
 	var overTLS, overHTTP atomic.Bool
@@ -197,7 +198,7 @@ func (t probeTarget) dial(ctx context.Context) (net.Conn, error) {
 }
 
 // redirected returns the target of a redirect to the same URL over HTTPS, or the zero value for any other location.
-func (t probeTarget) redirected(location string, c *api.Challenge) probeTarget {
+func (t probeTarget) redirected(location string, c *model.Challenge) probeTarget {
 	u, err := url.Parse(location)
 	if err != nil || u.Scheme != "https" || !strings.EqualFold(u.Hostname(), c.Host) ||
 		u.Path != challengePath+c.Token {
@@ -207,7 +208,7 @@ func (t probeTarget) redirected(location string, c *api.Challenge) probeTarget {
 	return probeTarget{netip.AddrPortFrom(t.address.Addr(), uint16(port)), true}
 }
 
-func answersTLS(conn net.Conn, c *api.Challenge) bool {
+func answersTLS(conn net.Conn, c *model.Challenge) bool {
 	// The certificate is self-signed. Only the digest that it contains is checked (RFC 8737, section 3).
 	client := tls.Client(conn,
 		&tls.Config{ServerName: c.Host, NextProtos: []string{"acme-tls/1"}, InsecureSkipVerify: true})
@@ -222,7 +223,7 @@ type probeAnswer struct {
 }
 
 // fetch requests an HTTP-01 challenge. Like a CA, it accepts any certificate.
-func (t probeTarget) fetch(ctx context.Context, c *api.Challenge) probeAnswer {
+func (t probeTarget) fetch(ctx context.Context, c *model.Challenge) probeAnswer {
 	conn, err := t.dial(ctx)
 	if err != nil {
 		return probeAnswer{}

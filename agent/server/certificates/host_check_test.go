@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"testing"
 
-	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 func TestProbeOnlyFollowsRedirectsToTheSameURL(t *testing.T) {
-	c := &api.Challenge{Host: "shop.test", Token: "token", KeyAuthorization: "answer"}
+	c := &model.Challenge{Host: "shop.test", Token: "token", KeyAuthorization: "answer"}
 	target := func(s *httptest.Server) probeTarget {
 		t.Cleanup(s.Close)
 		return probeTarget{netip.MustParseAddrPort(s.Listener.Addr().String()), s.TLS != nil}

@@ -11,6 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func (b *builder) mark(at time.Time, kind, task, text string) {
@@ -29,7 +30,7 @@ func (b *builder) markVersions(snapshot *fsm.Snapshot, job string) {
 		submitted[v.Version] = v.SubmittedAt
 	}
 	for _, e := range snapshot.Timeline(job) {
-		if e.Type == api.EventSubmitted {
+		if e.Type == model.EventSubmitted {
 			submitted[e.Version] = time.Unix(0, e.At)
 		}
 	}
@@ -43,9 +44,9 @@ func (b *builder) markEvents(snapshot *fsm.Snapshot, job string) {
 	b.markVersions(snapshot, job)
 	for _, e := range snapshot.Timeline(job) {
 		view := wording.Event(e, snapshot.Text(), snapshot.NodeName)
-		ended := e.Type == api.EventRestarted || e.Type == api.EventFailed
+		ended := e.Type == model.EventRestarted || e.Type == model.EventFailed
 		if ended && reason.Has(e.Detail, reason.CheckRestart, reason.MaxRun) ||
-			e.Type == api.EventKilled && reason.Has(e.Detail, reason.KillTimeout) {
+			e.Type == model.EventKilled && reason.Has(e.Detail, reason.KillTimeout) {
 			b.mark(view.At, api.MarkKill, e.Task, view.Text)
 		}
 	}

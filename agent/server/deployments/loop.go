@@ -13,6 +13,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 	"cube/scheduler/rollout"
 )
 
@@ -87,7 +88,7 @@ func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err erro
 	d.watches.update(d, s)
 	var moves []deployment.Step
 	checks := make(map[api.ID]deploymentCheck, table.NumActive())
-	table.Active(func(row *api.Deployment) bool {
+	table.Active(func(row *model.Deployment) bool {
 		j := d.lastChecks[row.ID]
 		if d.due(s, row, j, now) {
 			var m *deployment.Step
@@ -117,7 +118,7 @@ func (d *Loop) Evaluate(now time.Time) (active int, deadline time.Time, err erro
 
 // due reports whether the deployment needs to be re-evaluated. The cost of this check is independent of the instance
 // count, so a large job is only scanned when the outcome may have changed.
-func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, now time.Time) bool {
+func (d *Loop) due(s *fsm.Snapshot, row *model.Deployment, last deploymentCheck, now time.Time) bool {
 	job := s.Job(row.Job)
 	placed, healthy, worsened := s.CurrentHealth(row.Job)
 	desired, unpromoted := 0, false
@@ -137,7 +138,7 @@ func (d *Loop) due(s *fsm.Snapshot, row *api.Deployment, last deploymentCheck, n
 }
 
 // evaluateDeployment evaluates one deployment and returns its status transition, or nil if the status is unchanged.
-func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
+func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (deploymentCheck, *deployment.Step) {
 	job := s.Job(row.Job)
 	_, healthy, worsened := s.CurrentHealth(row.Job)
 	v := Assess(s, row, now)
@@ -156,7 +157,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *api.Deployment, now time.Time) (de
 }
 
 // Assess calls rollout.Assess for an active deployment.
-func Assess(s *fsm.Snapshot, d *api.Deployment, now time.Time) rollout.Outcome {
+func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome {
 	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job)}
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
@@ -174,7 +175,7 @@ func unplacedByOutage(s *fsm.Snapshot, job string) bool {
 // transitionReason returns the reason for a status change. For failures, it includes the message of the offending
 // instance, which is usually more informative.
 func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
-	if v.Step == api.StepFail && v.Culprit != 0 {
+	if v.Step == model.StepFail && v.Culprit != 0 {
 		if a, ok := s.AllocationStatusOf(v.Culprit); ok && a.Message != "" {
 			cause := reason.Without(a.Message, reason.Restart) // "restart in 8s" would stay there forever
 			return reason.About.New(v.Reason, reason.Limit(cause, maxQuoted))
@@ -186,8 +187,8 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 // Rows returns the allocations that determine the health of a job's deployment. For instances on a node that
 // has reconnected, CreatedAt is set to the reconnect time, which resets their healthy_deadline. They need the extra
 // time because their health was unknown during the outage and they may have to restart.
-func Rows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
-	return func(yield func(api.AllocationRow) bool) {
+func Rows(s *fsm.Snapshot, job string) iter.Seq[model.AllocationRow] {
+	return func(yield func(model.AllocationRow) bool) {
 		var node *api.Node // Remember the last node, since consecutive rows are often on the same one.
 		for row := range s.JobRows(job) {
 			if node == nil || node.ID != row.Node {
@@ -196,8 +197,8 @@ func Rows(s *fsm.Snapshot, job string) iter.Seq[api.AllocationRow] {
 			if node != nil && node.Disconnection != nil && !node.Disconnection.Until.IsZero() && row.Live() {
 				row.CreatedAt = max(row.CreatedAt, node.Disconnection.Until.UnixNano())
 			}
-			if row.Phase.Terminal() && row.Failure == api.FailureEngine && (node == nil || !node.Unhealthy()) {
-				row.Failure = api.FailureDisconnect // It is still not the task's fault, but the outage is over.
+			if row.Phase.Terminal() && row.Failure == model.FailureEngine && (node == nil || !node.Unhealthy()) {
+				row.Failure = model.FailureDisconnect // It is still not the task's fault, but the outage is over.
 			}
 			if !yield(row) {
 				return
@@ -215,14 +216,14 @@ func shortestDeadline(job *api.Job) time.Duration {
 	return shortest
 }
 
-func (d *Loop) log(row *api.Deployment, m *deployment.Step) {
+func (d *Loop) log(row *model.Deployment, m *deployment.Step) {
 	switch m.To {
-	case api.StepFail:
+	case model.StepFail:
 		d.Logger.Warn("deployment failed", "job", row.Job, "version", row.Version, "reason",
 			wording.Reason(m.Reason))
-	case api.StepSucceed:
+	case model.StepSucceed:
 		d.Logger.Info("deployment succeeded", "job", row.Job, "version", row.Version)
-	case api.StepPromote:
+	case model.StepPromote:
 		d.Logger.Info("deployment promoted", "job", row.Job, "version", row.Version)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // deploymentRig runs Deployments on a state without Raft, one pass at a time.
@@ -61,10 +62,10 @@ func (r *deploymentRig) sweep(want api.DeploymentStatus) (next time.Time) {
 func (r *deploymentRig) place(slot uint32) {
 	r.Helper()
 	job := r.Machine.Snapshot().Job("web")
-	r.apply(&fsm.CommitPlan{Plan: &api.Plan{BaseIndex: r.index,
-		Jobs: []api.JobPlan{{Evaluation: r.Machine.Snapshot().Open("web").ID, Job: "web",
+	r.apply(&fsm.CommitPlan{Plan: &model.Plan{BaseIndex: r.index,
+		Jobs: []model.JobPlan{{Evaluation: r.Machine.Snapshot().Open("web").ID, Job: "web",
 			JobModifyIndex: job.ModifyIndex, Status: api.EvalBlocked,
-			Placements: []api.Placement{{Task: "web", Slot: slot, Version: job.Version, Node: "n1",
+			Placements: []model.Placement{{Task: "web", Slot: slot, Version: job.Version, Node: "n1",
 				Held: job.Tasks[0].Resources}}}}}})
 }
 
@@ -72,7 +73,7 @@ func (r *deploymentRig) report(slot uint32, health api.HealthStatus) {
 	r.Helper()
 	for row := range r.Machine.Snapshot().JobRows("web") {
 		if row.Slot == slot {
-			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{
+			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []model.AllocationStatus{
 				{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: health}}}}})
 		}
 	}
@@ -121,18 +122,18 @@ func TestMissingImage(t *testing.T) {
 	r := newDeploymentRig(t, 1)
 	r.place(0)
 	r.sweep(api.DeploymentRunning)
-	report := func(f api.Failure) {
+	report := func(f model.Failure) {
 		for row := range r.Machine.Snapshot().JobRows("web") {
-			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []api.AllocationStatus{
+			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []model.AllocationStatus{
 				{ID: row.ID, Seq: row.Seq + 1, Restarts: row.Restarts + 1, Failure: f,
 					Message: reason.StartFailed.New(errors.New("image web:9 not found"))}}}}})
 		}
 	}
 	r.at = r.at.Add(time.Second)
-	report(api.FailureStart)
+	report(model.FailureStart)
 	r.sweep(api.DeploymentRunning)
 	r.at = r.at.Add(time.Second)
-	report(api.FailureImage)
+	report(model.FailureImage)
 	r.sweep(api.DeploymentFailed)
 	if got, want := wording.Reason(r.Machine.Snapshot().Deployment("web").Reason),
 		"web[0] cannot pull its image: start failed: image web:9 not found"; got != want {
@@ -158,26 +159,26 @@ func TestPromoteAfterScaling(t *testing.T) {
 	task.Image, task.Update.Canary = "cube/hello:2", 2
 	job.Tasks = []*api.Task{&task}
 	r.apply(&fsm.RegisterJobs{Jobs: []*api.Job{&job}})
-	commit := func(p api.JobPlan) {
+	commit := func(p model.JobPlan) {
 		s := r.Machine.Snapshot()
 		p.Evaluation, p.Job, p.JobModifyIndex, p.Status = s.Open("web").ID, "web", s.Job("web").ModifyIndex,
 			api.EvalBlocked
-		r.apply(&fsm.CommitPlan{Plan: &api.Plan{BaseIndex: r.index, Jobs: []api.JobPlan{p}}})
+		r.apply(&fsm.CommitPlan{Plan: &model.Plan{BaseIndex: r.index, Jobs: []model.JobPlan{p}}})
 	}
 	for slot := range uint32(2) {
-		commit(api.JobPlan{Placements: []api.Placement{{Task: "web", Slot: slot, Version: 2, Node: "n1",
+		commit(model.JobPlan{Placements: []model.Placement{{Task: "web", Slot: slot, Version: 2, Node: "n1",
 			Held: task.Resources, Replaces: holders[slot], Beside: true}}})
 		r.report(slot, api.HealthHealthy)
 	}
 	r.sweep(api.DeploymentRunning)
 	r.apply(&fsm.ScaleJob{Name: "web", Count: 1})
-	var above []api.Stop
+	var above []model.Stop
 	for row := range r.Machine.Snapshot().JobRows("web") {
 		if row.Slot > 0 {
-			above = append(above, api.Stop{Allocation: row.ID, Reason: "count reduced"})
+			above = append(above, model.Stop{Allocation: row.ID, Reason: "count reduced"})
 		}
 	}
-	commit(api.JobPlan{Stops: above})
+	commit(model.JobPlan{Stops: above})
 	r.sweep(api.DeploymentRunning)
 	d := r.Machine.Snapshot().Deployment("web")
 	if n := d.Tasks[0].Desired; n != 1 {

@@ -13,6 +13,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // Service implements api.Deployments. It is safe for concurrent use.
@@ -34,7 +35,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 
 // View converts a deployment to its API representation, including current progress if it is active. It
 // returns nil if d is nil.
-func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
+func View(s *fsm.Snapshot, d *model.Deployment) *api.DeploymentView {
 	if d == nil {
 		return nil
 	}
@@ -42,7 +43,7 @@ func View(s *fsm.Snapshot, d *api.Deployment) *api.DeploymentView {
 	if job := s.Job(d.Job); d.Status.Active() && job != nil {
 		now := Assess(s, d, time.Now())
 		v.Tasks = now.Tasks
-		if now.Step == api.StepSucceed && len(watchedTasks(s, d)) > 0 {
+		if now.Step == model.StepSucceed && len(watchedTasks(s, d)) > 0 {
 			now.Reason = reason.Join(now.Reason, reason.AwaitRequests.New())
 		}
 		v.Reason = wording.Reason(now.Reason)
@@ -58,7 +59,7 @@ func (s *Service) ListDeployments(ctx context.Context, q api.Query) ([]*api.Depl
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableDeployments}, fsm.WatchKey{Table: fsm.TableAllocations}),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.DeploymentView, error) {
 			out := []*api.DeploymentView{}
-			snapshot.Deployments().Reverse(func(d *api.Deployment) bool {
+			snapshot.Deployments().Reverse(func(d *model.Deployment) bool {
 				if strings.HasPrefix(d.Job, q.Prefix) && p.Sees(d.Job) {
 					out = append(out, View(snapshot, d))
 				}
@@ -70,13 +71,13 @@ func (s *Service) ListDeployments(ctx context.Context, q api.Query) ([]*api.Depl
 }
 
 // findDeployment looks up a deployment by ID, unique ID prefix or job name.
-func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*api.Deployment, error) {
+func findDeployment(p *api.Permissions, s *fsm.Snapshot, id string) (*model.Deployment, error) {
 	if d := s.Deployments().Newest(id); d != nil && p.Sees(d.Job) {
 		return d, nil
 	}
 	namespace, prefix := api.SplitName(id) // IDs look like job names, so the CLI adds a namespace to them too.
-	var found []*api.Deployment
-	s.Deployments().Reverse(func(d *api.Deployment) bool {
+	var found []*model.Deployment
+	s.Deployments().Reverse(func(d *model.Deployment) bool {
 		if strings.HasPrefix(s.Text().Format(d.ID), prefix) && (prefix == id || api.NamespaceOf(d.Job) == namespace) &&
 			p.Sees(d.Job) {
 			found = append(found, d)
@@ -118,9 +119,9 @@ func (s *Service) ChangeDeployment(ctx context.Context, id string, o api.Deploym
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	if len(o.Reason) > api.MaxStatusMessage {
+	if len(o.Reason) > model.MaxStatusMessage {
 		return nil, api.Errorf(api.CodeTooLarge, "the reason must not exceed %d bytes, got %d",
-			api.MaxStatusMessage, len(o.Reason))
+			model.MaxStatusMessage, len(o.Reason))
 	}
 	d, err := findDeployment(p, s.replica.Snapshot(), id)
 	if err != nil {

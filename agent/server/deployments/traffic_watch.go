@@ -11,6 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 	"cube/scheduler/rollout"
 )
@@ -32,11 +33,11 @@ const (
 )
 
 // SampleReader asks all edges for their samples of a service. complete is false if one of them did not answer.
-type SampleReader func(ctx context.Context, s *fsm.Snapshot, service string) (_ []api.RequestSample, complete bool)
+type SampleReader func(ctx context.Context, s *fsm.Snapshot, service string) (_ []model.RequestSample, complete bool)
 
 // watchedTasks returns the tasks whose requests can fail the deployment. Nothing may keep a job from returning to a
 // stable version, from being restarted, or from being repaired.
-func watchedTasks(s *fsm.Snapshot, d *api.Deployment) (tasks []*api.Task) {
+func watchedTasks(s *fsm.Snapshot, d *model.Deployment) (tasks []*api.Task) {
 	job := s.Job(d.Job)
 	if d.Status != api.DeploymentRunning || d.Before == 0 || d.Automatic || d.Repair || job.IsRestart() {
 		return nil
@@ -51,7 +52,7 @@ func watchedTasks(s *fsm.Snapshot, d *api.Deployment) (tasks []*api.Task) {
 
 // accepts reports whether the step declares the new version good.
 func accepts(m *deployment.Step) bool {
-	return m != nil && (m.To == api.StepSucceed || m.To == api.StepPromote)
+	return m != nil && (m.To == model.StepSucceed || m.To == model.StepPromote)
 }
 
 // trafficWatches runs a trafficWatch for each deployment that needs one. Only the loop's goroutine may use it.
@@ -64,7 +65,7 @@ type trafficWatches struct {
 // update starts and stops watches. There are none unless the loop runs.
 func (all *trafficWatches) update(l *Loop, s *fsm.Snapshot) {
 	needed := map[api.ID]*trafficWatch{}
-	s.Deployments().Active(func(d *api.Deployment) bool {
+	s.Deployments().Active(func(d *model.Deployment) bool {
 		if all.ctx == nil || len(watchedTasks(s, d)) == 0 {
 			return true
 		}
@@ -143,11 +144,11 @@ func (w *trafficWatch) check(ctx context.Context) (active bool) {
 	switch {
 	case f.worse != "" && now.Sub(w.worseSince) >= confirmTime:
 		v := Assess(s, d, now)
-		m = &deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepFail, Reason: f.worse, Healthy: v.Healthy,
+		m = &deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepFail, Reason: f.worse, Healthy: v.Healthy,
 			Tasks: v.Tasks}
 	case f.worse != "" || !accepts(m) || now.Sub(w.readySince) < f.wait:
 		return f.active
-	case m.To == api.StepSucceed:
+	case m.To == model.StepSucceed:
 		m.Reason = cmp.Or(f.unproven, m.Reason)
 	}
 	w.loop.log(d, m)
@@ -166,7 +167,7 @@ func since(holds bool, before, now time.Time) time.Time {
 	return api.Earliest(before, now)
 }
 
-func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *api.Deployment) (f findings) {
+func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.Deployment) (f findings) {
 	tasks := watchedTasks(s, d)
 	if len(tasks) > 0 && len(d.Tasks) > 1 && anyServiceDown(s, s.Job(d.Job)) {
 		// While the rollout restarts the database, errors are not the fault of the web app.
@@ -195,12 +196,12 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *api.Depl
 }
 
 // unprovenReason is set for a fix that hasn't helped. It may be deployed, but a revert must find the good version.
-func unprovenReason(s *fsm.Snapshot, d *api.Deployment, task string, all, next []api.RequestSample) api.Reason {
+func unprovenReason(s *fsm.Snapshot, d *model.Deployment, task string, all, next []model.RequestSample) api.Reason {
 	stable, before := s.RevertTarget(d.Job, ""), s.JobVersion(d.Job, d.Before)
 	if stable == nil || before == nil || before.Stable {
 		return ""
 	}
-	good := slices.DeleteFunc(slices.Clone(all), func(x api.RequestSample) bool { return x.Version != stable.Version })
+	good := slices.DeleteFunc(slices.Clone(all), func(x model.RequestSample) bool { return x.Version != stable.Version })
 	if !rollout.Compare(good, next).Suspect() || !stillFails(next) {
 		return ""
 	}
@@ -208,9 +209,9 @@ func unprovenReason(s *fsm.Snapshot, d *api.Deployment, task string, all, next [
 }
 
 // stillFails reports whether a request has failed in the last seconds, or among the last few.
-func stillFails(newestFirst []api.RequestSample) bool {
+func stillFails(newestFirst []model.RequestSample) bool {
 	const few = 15
-	i := slices.IndexFunc(newestFirst, func(s api.RequestSample) bool { return s.Failed })
+	i := slices.IndexFunc(newestFirst, func(s model.RequestSample) bool { return s.Failed })
 	return i >= 0 && (i < few || newestFirst[i].Age < confirmTime/2)
 }
 
@@ -227,9 +228,9 @@ func anyServiceDown(s *fsm.Snapshot, job *api.Job) bool {
 
 // split sorts the samples, newest first, and divides them. The old ones are from the versions that the deployment has
 // found running. If those are too few, earlier versions fill up. The other arguments are ages.
-func split(s *fsm.Snapshot, d *api.Deployment, samples []api.RequestSample,
-	began, countFrom time.Duration) (old, next []api.RequestSample) {
-	slices.SortFunc(samples, func(a, b api.RequestSample) int { return cmp.Compare(a.Age, b.Age) })
+func split(s *fsm.Snapshot, d *model.Deployment, samples []model.RequestSample,
+	began, countFrom time.Duration) (old, next []model.RequestSample) {
+	slices.SortFunc(samples, func(a, b model.RequestSample) int { return cmp.Compare(a.Age, b.Age) })
 	found, rejected := map[uint64]bool{d.Before: true}, map[uint64]bool{}
 	for _, earlier := range s.Deployments().OfJob(d.Job) {
 		rejected[earlier.Version] = earlier.Status == api.DeploymentFailed || earlier.Status == api.DeploymentReverted

@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -69,7 +70,7 @@ func newCommitter() *batcher[[]fsm.NodeReport, commitResult] {
 		}}
 }
 
-func sizeOf(list []api.AllocationStatus) (statuses, bytes int) {
+func sizeOf(list []model.AllocationStatus) (statuses, bytes int) {
 	for i := range list {
 		bytes += statusSize + len(list[i].Message)
 	}
@@ -78,15 +79,15 @@ func sizeOf(list []api.AllocationStatus) (statuses, bytes int) {
 
 // leavesRotation reports whether one of a node's statuses takes an instance out of rotation. Such a report can safely
 // overtake others, because statuses have sequence numbers.
-func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []api.AllocationStatus) bool {
-	return slices.ContainsFunc(statuses, func(s api.AllocationStatus) bool {
+func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []model.AllocationStatus) bool {
+	return slices.ContainsFunc(statuses, func(s model.AllocationStatus) bool {
 		starting := s.Restarts == 0 && s.FinishedAt == 0 && s.Health == api.HealthUnknown
-		if !s.Phase.Terminal() && s.Routing != api.RoutingStandby && (starting || s.Health == api.HealthHealthy) {
+		if !s.Phase.Terminal() && s.Routing != model.RoutingStandby && (starting || s.Health == api.HealthHealthy) {
 			return false
 		}
 		row, ok := snapshot.Row(s.ID)
 		state, listed := row.EndpointState()
-		return ok && row.Node == node && s.Seq > row.Seq && (listed && state != api.EndpointUnhealthy || row.Early())
+		return ok && row.Node == node && s.Seq > row.Seq && (listed && state != model.EndpointUnhealthy || row.Early())
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -36,7 +37,7 @@ func TestBatcher(t *testing.T) {
 		for i := 1; i <= 50; i++ {
 			wait.Go(func() {
 				got, err := g.submit(context.Background(),
-					[]fsm.NodeReport{{Node: fmt.Sprint(i), Statuses: []api.AllocationStatus{{ID: api.ID(i)}}}})
+					[]fsm.NodeReport{{Node: fmt.Sprint(i), Statuses: []model.AllocationStatus{{ID: api.ID(i)}}}})
 				if err != nil || got.index == 0 {
 					t.Errorf("report %d: got %+v and error %v", i, got, err)
 				}
@@ -56,7 +57,7 @@ func TestBatcher(t *testing.T) {
 		if _, err := g.submit(context.Background(), nil); err != nil {
 			t.Errorf("after a failed batch: %v", err)
 		}
-		large := []fsm.NodeReport{{Statuses: make([]api.AllocationStatus, batchStatuses)}}
+		large := []fsm.NodeReport{{Statuses: make([]model.AllocationStatus, batchStatuses)}}
 		full := newCommitter()
 		full.waiting = []*request[[]fsm.NodeReport, commitResult]{{in: large}, {in: large}}
 		if batch, isFull := full.take(); len(batch) != 1 || !isFull {
@@ -85,7 +86,7 @@ func TestCommitInterval(t *testing.T) {
 			var wait sync.WaitGroup
 			for range reports {
 				wait.Go(func() {
-					report := []fsm.NodeReport{{Statuses: make([]api.AllocationStatus, statuses)}}
+					report := []fsm.NodeReport{{Statuses: make([]model.AllocationStatus, statuses)}}
 					if _, err := b.submit(t.Context(), report); err != nil {
 						t.Error(err)
 					}
@@ -115,7 +116,7 @@ func TestFailuresOvertakeOtherReports(t *testing.T) {
 		defer b.end()
 		b.isUrgent = func(r *rpc.Report) bool { return leavesRotation(snapshot, r.Node, r.Statuses) }
 		send := func(node string, seq uint64, phase api.Phase, health api.HealthStatus) *rpc.Report {
-			status := []api.AllocationStatus{{ID: row.ID, Seq: seq, Phase: phase, Health: health}}
+			status := []model.AllocationStatus{{ID: row.ID, Seq: seq, Phase: phase, Health: health}}
 			r := &rpc.Report{Node: node, Statuses: slices.Repeat(status, batchStatuses)}
 			go b.submit(t.Context(), r)
 			synctest.Wait()

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -173,7 +174,7 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cu
 			resp.Index, resp.Next = row.ModifyIndex, row.ID
 			break
 		}
-		assignment := api.Assignment{
+		assignment := model.Assignment{
 			ID: row.ID, Job: row.Job, Version: row.Version, Task: row.Task, Slot: row.Slot, Desired: row.Desired,
 			SkipShutdownDelay: row.SkipShutdownDelay,
 			Ports:             snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID), Restarts: row.Restarts,
@@ -205,12 +206,12 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cu
 }
 
 // assignmentBytes estimates the encoded size of an assignment whose names are long.
-func assignmentBytes(a *api.Assignment) int {
+func assignmentBytes(a *model.Assignment) int {
 	return 128 * (2 + len(a.Ports) + len(a.Devices) + int(min(a.Previous.Allocation, 1)) + len(a.HadVolumes))
 }
 
 // hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.
-func hadVolumes(s *fsm.Snapshot, row *api.AllocationRow) (names []string) {
+func hadVolumes(s *fsm.Snapshot, row *model.AllocationRow) (names []string) {
 	t := view.TaskOf(s, row)
 	if t == nil || row.Desired != api.DesiredRun {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -83,7 +84,7 @@ func TestLostAnswerIsRepeated(t *testing.T) {
 		if got := n.Poll().Assignments; len(got) != 2 || got[0].Job != "db" {
 			t.Errorf("got %+v, want only the new assignments", got)
 		}
-		dbs := func(list []api.Assignment) (n int) {
+		dbs := func(list []model.Assignment) (n int) {
 			for _, a := range list {
 				if a.Job == "db" {
 					n++

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/session"
 )
 
@@ -104,7 +105,7 @@ func (s *Service) CheckClientCluster(h session.Hello, from net.Addr) error {
 		return nil
 	}
 	client := api.RefusedClient{NodeID: h.Sender, Name: h.Name, Address: address, ClusterID: h.ClusterID}
-	api.Sanitize(&client)
+	model.Sanitize(&client)
 	if s.refused.add(client, time.Now()) {
 		s.logger.Warn("refused a client from another cluster: "+HowToJoin, "name", h.Name, "address", address,
 			"cluster", h.ClusterID)

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/sessions"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
@@ -85,7 +86,7 @@ func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.Registr
 // server is no longer the leader. A deposed leader may not know about recently placed instances and would wrongly tell
 // the node to stop them.
 func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
-	r *rpc.Registration) (*fsm.Snapshot, []api.Directive, error) {
+	r *rpc.Registration) (*fsm.Snapshot, []model.Directive, error) {
 	snapshot := s.replica.Snapshot()
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
@@ -175,22 +176,22 @@ func sameDrivers(a, b map[string]api.DriverInfo) bool {
 
 // reconcileInventory decides what to do with each instance in a node's inventory. The boolean result is false if any
 // instance must be stopped before the node can become ready.
-func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives []api.Directive, clean bool) {
-	directives = make([]api.Directive, len(r.Inventory))
+func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives []model.Directive, clean bool) {
+	directives = make([]model.Directive, len(r.Inventory))
 	clean = true
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
 		switch {
 		case !ok:
-			directives[i] = api.DirectiveUnknown
+			directives[i] = model.DirectiveUnknown
 		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
-			directives[i] = api.DirectiveStop
+			directives[i] = model.DirectiveStop
 		case row.Desired == api.DesiredStop:
 			// A graceful shutdown can take a long time, so don't let it keep the node from becoming ready.
-			directives[i] = api.DirectiveShutdown
+			directives[i] = model.DirectiveShutdown
 			continue
 		default:
-			directives[i] = api.DirectiveRun
+			directives[i] = model.DirectiveRun
 			continue
 		}
 		if !item.Phase.Terminal() {

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -89,7 +90,7 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 		if took := time.Since(start); took < time.Second {
 			t.Errorf("the registration did not wait for the old process: %s", took)
 		}
-		if resp.Directives[0] != api.DirectiveStop || resp.Ready {
+		if resp.Directives[0] != model.DirectiveStop || resp.Ready {
 			t.Errorf("a lost instance got directive %d, and ready is %v", resp.Directives[0], resp.Ready)
 		}
 	})
@@ -214,7 +215,7 @@ func TestAttackCommandInNodeName(t *testing.T) {
 			row.Name = name
 			_, err := m.Dispatcher.Register(t.Context(), &rpc.Registration{Node: &row})
 			cubetest.WantCode(t, err, api.CodeInvalid)
-			request := api.JoinRequest{ID: row.ID, Role: api.RoleClient, Name: name}
+			request := model.JoinRequest{ID: row.ID, Role: api.RoleClient, Name: name}
 			cubetest.WantCode(t, request.Check(), api.CodeInvalid)
 		}
 		n.Row.Name = "Büro_1.example-corp.com"

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -41,7 +42,7 @@ func TestReportsShareEntries(t *testing.T) {
 		var wait sync.WaitGroup
 		for _, n := range nodes {
 			for _, a := range n.Poll().Assignments {
-				wait.Go(func() { n.Run(m, []api.Assignment{a}) })
+				wait.Go(func() { n.Run(m, []model.Assignment{a}) })
 			}
 		}
 		synctest.Wait() // one entry is being applied, and the reports that it missed are waiting
@@ -83,9 +84,9 @@ func TestForwardedReports(t *testing.T) {
 		if len(assignments) < 4 {
 			t.Fatalf("got only %d assignments", len(assignments))
 		}
-		report := func(a api.Assignment, n *cubetest.FakeNode, incarnation uint64) (*rpc.ReportAnswer, error) {
+		report := func(a model.Assignment, n *cubetest.FakeNode, incarnation uint64) (*rpc.ReportAnswer, error) {
 			return n.Dispatcher().Report(context.Background(), &rpc.Report{Node: n.Row.ID, Incarnation: incarnation,
-				Statuses: []api.AllocationStatus{{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning},
+				Statuses: []model.AllocationStatus{{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseRunning},
 					{ID: 1 << 40, Seq: 1}}})
 		}
 		before := leader.Status.Metrics()

@@ -7,6 +7,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 )
@@ -16,7 +17,7 @@ import (
 
 // assignPrevious adds details about the slot's previous instances to the assignment. These tell the node where to fetch
 // the data and whether the instance being replaced is still running on another node.
-func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) {
+func assignPrevious(s *fsm.Snapshot, row *model.AllocationRow, a *model.Assignment) {
 	if row.Desired != api.DesiredRun {
 		return
 	}
@@ -30,7 +31,7 @@ func assignPrevious(s *fsm.Snapshot, row *api.AllocationRow, a *api.Assignment) 
 // checkFetch verifies that the given node is allowed to fetch a previous allocation's data and returns that allocation.
 // The node must be running a later instance in the same slot, and the previous allocation must be terminal. See
 // rpc.DataMigrator for the error codes.
-func checkFetch(s *fsm.Snapshot, node string, r rpc.FetchRequest) (previous api.PreviousAllocation, err error) {
+func checkFetch(s *fsm.Snapshot, node string, r rpc.FetchRequest) (previous model.PreviousAllocation, err error) {
 	current, ok := s.Row(r.Allocation)
 	if !ok { // Return a retryable error, since this server's state may be stale.
 		return previous, api.Errorf(api.CodeUnavailable, "allocation %s not found", s.Text().Format(r.Allocation))

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/scheduler"
 )
@@ -71,21 +72,21 @@ func (r *migrationRig) schedule() {
 func (r *migrationRig) report(phase api.Phase) {
 	r.Helper()
 	for _, row := range slices.Collect(r.m.Snapshot().JobRows("web")) {
-		st := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: phase,
+		st := model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: phase,
 			HasDisk: phase == api.PhaseRunning && r.m.Snapshot().Job("web").Tasks[0].Sticky(),
-			Health:  api.HealthOf(phase, api.HealthHealthy)}
+			Health:  model.HealthOf(phase, api.HealthHealthy)}
 		if row.Desired == api.DesiredStop {
 			st.Phase, st.Health = api.PhaseComplete, row.Health
 		}
 		if row.Live() {
 			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node,
-				Statuses: []api.AllocationStatus{st}}}})
+				Statuses: []model.AllocationStatus{st}}}})
 		}
 	}
 }
 
 // row returns the latest allocation.
-func (r *migrationRig) row() (latest api.AllocationRow) {
+func (r *migrationRig) row() (latest model.AllocationRow) {
 	for row := range r.m.Snapshot().JobAllRows("web") {
 		if row.ID > latest.ID {
 			latest = row
@@ -95,7 +96,7 @@ func (r *migrationRig) row() (latest api.AllocationRow) {
 }
 
 // told returns what the node of an allocation learns about previous instances.
-func (r *migrationRig) told(row api.AllocationRow) (a api.Assignment) {
+func (r *migrationRig) told(row model.AllocationRow) (a model.Assignment) {
 	dispatcher.AssignPrevious(r.m.Snapshot(), &row, &a)
 	return a
 }
@@ -126,7 +127,7 @@ func TestDrainMovesData(t *testing.T) {
 	next := r.row()
 	waits("web[0] is starting on n2 and still has to copy its data from this node")
 	a := r.told(next)
-	if !a.Moved || a.Previous != (api.PreviousAllocation{Allocation: first.ID, Node: "n1", NodeName: "n1"}) {
+	if !a.Moved || a.Previous != (model.PreviousAllocation{Allocation: first.ID, Node: "n1", NodeName: "n1"}) {
 		t.Errorf("the new node got %+v", a)
 	}
 	for _, c := range []struct {

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -51,7 +52,7 @@ func (s *Service) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport
 			return nil, err
 		}
 		if row, ok := snapshot.Row(key); ok {
-			req.add(slices.Values([]api.AllocationRow{row}))
+			req.add(slices.Values([]model.AllocationRow{row}))
 		}
 	}
 	return s.sendUsageRequest(ctx, snapshot, req), nil
@@ -66,7 +67,7 @@ func (s *Service) sendUsageRequest(ctx context.Context, snapshot *fsm.Snapshot, 
 
 // usageRequest collects the instances to query for resource usage, grouped by node.
 type usageRequest struct {
-	text    api.IDText
+	text    model.IDText
 	nodes   map[string]*measuredNode
 	count   int
 	limit   int
@@ -80,13 +81,13 @@ type measuredNode struct {
 	instances map[api.ID]*api.InstanceUsage
 }
 
-func newUsageRequest(text api.IDText) *usageRequest {
+func newUsageRequest(text model.IDText) *usageRequest {
 	return &usageRequest{text: text, nodes: map[string]*measuredNode{}, limit: api.MaxUsage}
 }
 
 // add adds the running and preparing allocations to the request, skipping duplicates. Allocations beyond the limit
 // are counted as omitted.
-func (q *usageRequest) add(rows iter.Seq[api.AllocationRow]) {
+func (q *usageRequest) add(rows iter.Seq[model.AllocationRow]) {
 	for r := range rows {
 		if r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing ||
 			q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil {
@@ -153,7 +154,7 @@ func (q *usageRequest) send(ctx context.Context,
 	return report
 }
 
-func (n *measuredNode) measure(ctx context.Context) (measured []api.AllocationUsage, reason string) {
+func (n *measuredNode) measure(ctx context.Context) (measured []model.AllocationUsage, reason string) {
 	if n.worker == nil {
 		return nil, n.reason
 	}
@@ -172,7 +173,7 @@ func (n *measuredNode) measure(ctx context.Context) (measured []api.AllocationUs
 // MeasureInstances asks the nodes for the usage of the given instances. Unlike Usage, it doesn't limit the number of
 // instances.
 func (s *Service) MeasureInstances(ctx context.Context, snapshot *fsm.Snapshot,
-	rows []api.AllocationRow) []api.InstanceUsage {
+	rows []model.AllocationRow) []api.InstanceUsage {
 	req := newUsageRequest(snapshot.Text())
 	req.limit = len(rows)
 	req.add(slices.Values(rows))

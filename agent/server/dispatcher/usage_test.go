@@ -11,28 +11,29 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // measuring is a node that only answers Usage.
 type measuring struct {
 	rpc.Worker
-	answer func(ctx context.Context, ids []api.ID) ([]api.AllocationUsage, error)
+	answer func(ctx context.Context, ids []api.ID) ([]model.AllocationUsage, error)
 }
 
-func (a measuring) Usage(ctx context.Context, ids []api.ID) ([]api.AllocationUsage, error) {
+func (a measuring) Usage(ctx context.Context, ids []api.ID) ([]model.AllocationUsage, error) {
 	return a.answer(ctx, ids)
 }
 
-func usageRow(n uint32, node string, phase api.Phase) api.AllocationRow {
-	return api.AllocationRow{ID: api.MakeID(0, n), Job: "web", Task: "web", Slot: n, Node: node, Phase: phase,
+func usageRow(n uint32, node string, phase api.Phase) model.AllocationRow {
+	return model.AllocationRow{ID: api.MakeID(0, n), Job: "web", Task: "web", Slot: n, Node: node, Phase: phase,
 		Held: api.Resources{CPU: 100, Memory: 64}}
 }
 
 func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newUsageRequest(api.NewIDText("test"))
-		q.add(slices.Values([]api.AllocationRow{
+		q := newUsageRequest(model.NewIDText("test"))
+		q.add(slices.Values([]model.AllocationRow{
 			usageRow(1, "n1", api.PhaseRunning), usageRow(2, "n1", api.PhaseComplete),
 			usageRow(3, "n2", api.PhaseRunning), usageRow(4, "n3", api.PhaseRunning),
 			usageRow(5, "n4", api.PhaseRunning), usageRow(1, "n1", api.PhaseRunning),
@@ -43,19 +44,19 @@ func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 			name := "node-" + id
 			switch id {
 			case "n1":
-				return name, measuring{answer: func(_ context.Context, ids []api.ID) ([]api.AllocationUsage, error) {
+				return name, measuring{answer: func(_ context.Context, ids []api.ID) ([]model.AllocationUsage, error) {
 					if want := []api.ID{api.MakeID(0, 1), api.MakeID(0, 6)}; !slices.Equal(ids, want) {
 						t.Errorf("n1 was asked for %v, want %v", ids, want)
 					}
-					return []api.AllocationUsage{{ID: ids[0], Usage: api.Usage{CPU: 7, Memory: 8}}, {ID: 99}}, nil
+					return []model.AllocationUsage{{ID: ids[0], Usage: api.Usage{CPU: 7, Memory: 8}}, {ID: 99}}, nil
 				}}, nil
 			case "n2":
-				return name, measuring{answer: func(ctx context.Context, _ []api.ID) ([]api.AllocationUsage, error) {
+				return name, measuring{answer: func(ctx context.Context, _ []api.ID) ([]model.AllocationUsage, error) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				}}, nil
 			case "n3":
-				return name, measuring{answer: func(context.Context, []api.ID) ([]api.AllocationUsage, error) {
+				return name, measuring{answer: func(context.Context, []api.ID) ([]model.AllocationUsage, error) {
 					return nil, errors.New("no stats")
 				}}, nil
 			}
@@ -80,8 +81,8 @@ func TestUsageDoesNotWaitForSlowNodes(t *testing.T) {
 }
 
 func TestUsageLimit(t *testing.T) {
-	q := newUsageRequest(api.NewIDText("test"))
-	q.add(func(yield func(api.AllocationRow) bool) {
+	q := newUsageRequest(model.NewIDText("test"))
+	q.add(func(yield func(model.AllocationRow) bool) {
 		for n := range uint32(api.MaxUsage + 5) {
 			if !yield(usageRow(n+1, fmt.Sprint(n%100), api.PhaseRunning)) {
 				return
@@ -89,9 +90,9 @@ func TestUsageLimit(t *testing.T) {
 		}
 	})
 	report := q.send(t.Context(), func(string) (string, rpc.Worker, error) {
-		return "", measuring{answer: func(_ context.Context, ids []api.ID) (all []api.AllocationUsage, _ error) {
+		return "", measuring{answer: func(_ context.Context, ids []api.ID) (all []model.AllocationUsage, _ error) {
 			for _, id := range ids {
-				all = append(all, api.AllocationUsage{ID: id})
+				all = append(all, model.AllocationUsage{ID: id})
 			}
 			return all, nil
 		}}, nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -15,15 +15,15 @@ const (
 )
 
 // disks iterates over the file systems of all agents, without duplicates.
-func (f *Facts) disks() iter.Seq2[*Machine, api.DiskFacts] {
-	return func(yield func(*Machine, api.DiskFacts) bool) {
+func (f *Facts) disks() iter.Seq2[*Machine, model.DiskFacts] {
+	return func(yield func(*Machine, model.DiskFacts) bool) {
 		for _, m := range slices.Concat(responding(f.Servers), responding(f.Nodes)) {
-			var reported []api.DiskFacts
+			var reported []model.DiskFacts
 			if s := f.serverOf(m); s != nil {
 				reported = s.Facts.Disks
 			}
 			for _, d := range m.Facts.Disks {
-				same := func(other api.DiskFacts) bool { return other.Mount == d.Mount }
+				same := func(other model.DiskFacts) bool { return other.Mount == d.Mount }
 				if !slices.ContainsFunc(reported, same) && !yield(m, d) {
 					return
 				}

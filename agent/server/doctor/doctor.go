@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Facts holds the cluster information that Diagnose uses as input.
@@ -42,7 +43,7 @@ type Machine struct {
 	Incompatible string // see api.Member
 
 	// Facts is nil if the machine was not asked or did not respond. In the latter case, Error says why.
-	Facts           *api.MachineFacts
+	Facts           *model.MachineFacts
 	Error           string
 	OutOfTime       bool      // the machine was not asked because the time limit had been reached
 	Asked, Answered time.Time // measured on the server that collected the facts

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // engines returns the nodes whose container engine has responded.
@@ -141,7 +142,7 @@ func checkMovedTags(f *Facts, found *findings) {
 func checkImageCopies(f *Facts, found *findings) {
 	mixed := warning("Different images have the same name", "The instances of one version may run different code.",
 		wording.MixedImagesHint)
-	var copies api.ImageCopies
+	var copies model.ImageCopies
 	reported := map[string]bool{}
 	for _, m := range responding(f.Nodes) {
 		for _, c := range m.Facts.ImageCopies {

@@ -11,6 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -33,7 +34,7 @@ type journal struct {
 	appended signal.Broadcast
 
 	mu           sync.Mutex // guards the fields below
-	ring         []api.Event
+	ring         []model.Event
 	first        int    // position of the oldest event
 	n            int    // number of events
 	bytes        int    // total size of the buffered events
@@ -50,7 +51,7 @@ func newJournal(limits journalLimits, snapshot func() *fsm.Snapshot) *journal {
 }
 
 // Applied implements fsm.Observer.
-func (j *journal) Applied(index uint64, events []api.Event) {
+func (j *journal) Applied(index uint64, events []model.Event) {
 	j.mu.Lock()
 	j.latest = index
 	j.tails.add(events)
@@ -75,18 +76,18 @@ func (j *journal) Restored(index uint64) {
 	j.appended.Notify()
 }
 
-func (j *journal) push(e *api.Event) {
+func (j *journal) push(e *model.Event) {
 	for j.n > 0 && (j.n == j.limits.events || j.bytes+eventBytes(e) > j.limits.bytes) {
 		oldest := j.at(0)
 		j.evictedIndex = oldest.Index
 		j.bytes -= eventBytes(oldest)
-		*oldest = api.Event{}
+		*oldest = model.Event{}
 		j.first = (j.first + 1) % len(j.ring)
 		j.n--
 	}
 	if j.n == len(j.ring) {
 		const minCapacity = 64
-		bigger := make([]api.Event, min(max(minCapacity, 2*j.n), j.limits.events))
+		bigger := make([]model.Event, min(max(minCapacity, 2*j.n), j.limits.events))
 		for i := range j.n {
 			bigger[i] = *j.at(i)
 		}
@@ -97,14 +98,14 @@ func (j *journal) push(e *api.Event) {
 	j.bytes += eventBytes(e)
 }
 
-func eventBytes(e *api.Event) int { return eventSize + len(e.Detail) + len(e.By) }
+func eventBytes(e *model.Event) int { return eventSize + len(e.Detail) + len(e.By) }
 
 // at returns the i-th oldest event.
-func (j *journal) at(i int) *api.Event { return &j.ring[(j.first+i)%len(j.ring)] }
+func (j *journal) at(i int) *model.Event { return &j.ring[(j.first+i)%len(j.ring)] }
 
 // read returns the matching events after the given index, along with the last index it scanned. Events from the same
 // log entry are always returned together.
-func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Event, upTo uint64, err error) {
+func (j *journal) read(after uint64, match func(*model.Event) bool) (out []model.Event, upTo uint64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if after < j.evictedIndex {
@@ -128,7 +129,7 @@ func (j *journal) read(after uint64, match func(*api.Event) bool) (out []api.Eve
 
 // tailIndex returns the starting index for reading the last n matching events. If n is negative or there aren't enough
 // events, the result covers the whole buffer.
-func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
+func (j *journal) tailIndex(n int, match func(*model.Event) bool) uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -148,13 +149,13 @@ func (j *journal) tailIndex(n int, match func(*api.Event) bool) uint64 {
 }
 
 // filter returns a predicate that matches the events selected by the request.
-func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*api.Event) bool, error) {
+func (j *journal) filter(p *api.Permissions, r *api.EventRequest) (func(*model.Event) bool, error) {
 	for _, t := range r.Topics {
 		if !slices.Contains(api.Topics(), t) {
 			return nil, api.Errorf(api.CodeInvalid, "unknown topic %.40q: must be one of %v", t, api.Topics())
 		}
 	}
-	return func(e *api.Event) bool {
+	return func(e *model.Event) bool {
 		return (r.Job == "" || e.Job == r.Job) && (r.Node == "" || e.Node == r.Node) &&
 			(r.Namespace == "" || e.Job == "" || api.NamespaceOf(e.Job) == r.Namespace) &&
 			(len(r.Topics) == 0 || slices.Contains(r.Topics, e.Type.Topic())) && seesEvent(p, e)
@@ -219,7 +220,7 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 
 // start returns the index after which a reader begins, and the evicted events to send first. A reader of the whole
 // cluster gets none of those, because it would take them for everything that happened at the time.
-func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*api.Event) bool) (uint64, []api.Event) {
+func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*model.Event) bool) (uint64, []model.Event) {
 	if r.After != nil {
 		return *r.After, nil
 	}
@@ -237,7 +238,7 @@ func (j *journal) isCaughtUp(index uint64) bool {
 	return index >= j.latest
 }
 
-func (j *journal) views(events []api.Event) []*api.EventView {
+func (j *journal) views(events []model.Event) []*api.EventView {
 	s := j.snapshot()
 	out := make([]*api.EventView, len(events))
 	for i := range events {
@@ -309,7 +310,7 @@ func (j *journal) removeReader(p *api.Permissions) {
 	}
 }
 
-func seesEvent(p *api.Permissions, e *api.Event) bool {
+func seesEvent(p *api.Permissions, e *model.Event) bool {
 	switch {
 	case p.SeesAll():
 		return true

@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // testJournal returns an empty journal. Limits that are zero use the defaults.
@@ -25,14 +26,14 @@ func testJournal(l journalLimits) *journal {
 	return newJournal(l, func() *fsm.Snapshot { return fsm.New().Snapshot() })
 }
 
-func startedEvent(index uint64, job string, slot uint32) api.Event {
-	return api.Event{Type: api.EventStarted, Index: index, Job: job, Task: job, Slot: slot, Node: "n1"}
+func startedEvent(index uint64, job string, slot uint32) model.Event {
+	return model.Event{Type: model.EventStarted, Index: index, Job: job, Task: job, Slot: slot, Node: "n1"}
 }
 
 // fillJournal applies log entries that each contain the given number of events.
 func fillJournal(j *journal, from, to uint64, each int) {
 	for index := from; index <= to; index++ {
-		var events []api.Event
+		var events []model.Event
 		for slot := range each {
 			events = append(events, startedEvent(index, "web", uint32(slot)))
 		}
@@ -90,7 +91,7 @@ func TestJournalLimits(t *testing.T) {
 	small := testJournal(journalLimits{events: 100, bytes: 5000})
 	for index := range uint64(20) {
 		long.Index = index + 1
-		small.Applied(index+1, []api.Event{long})
+		small.Applied(index+1, []model.Event{long})
 	}
 	if lines, _, _ := readJournal(t, small, api.EventRequest{Tail: -1}); len(lines) != 4 || small.bytes > 5000 {
 		t.Errorf("%d events of 1,000 bytes are kept in 5,000 bytes, using %d", len(lines), small.bytes)
@@ -100,7 +101,7 @@ func TestJournalLimits(t *testing.T) {
 	if _, _, err := readJournal(t, j, eventsAfter(99)); api.CodeOf(err) != api.CodeTooOld {
 		t.Errorf("events before a restored snapshot: %v", err)
 	}
-	j.Applied(101, []api.Event{startedEvent(101, "web", 0)})
+	j.Applied(101, []model.Event{startedEvent(101, "web", 0)})
 	if lines, _, err := readJournal(t, j, eventsAfter(100)); err != nil || len(lines) != 1 {
 		t.Errorf("events after a restored snapshot: %q, %v", lines, err)
 	}
@@ -109,8 +110,8 @@ func TestJournalLimits(t *testing.T) {
 // TestEventFilters checks that events can be selected by topic, job and node.
 func TestEventFilters(t *testing.T) {
 	j := testJournal(journalLimits{})
-	j.Applied(1, []api.Event{startedEvent(1, "web", 0), {Type: api.EventDown, Index: 1, Node: "n1"},
-		{Type: api.EventStopped, Index: 1, Job: "db"}, {Type: api.EventEvalCreated, Index: 1, Job: "db"}})
+	j.Applied(1, []model.Event{startedEvent(1, "web", 0), {Type: model.EventDown, Index: 1, Node: "n1"},
+		{Type: model.EventStopped, Index: 1, Job: "db"}, {Type: model.EventEvalCreated, Index: 1, Job: "db"}})
 	for _, c := range []struct {
 		r    api.EventRequest
 		want int
@@ -160,7 +161,7 @@ func TestFollowEvents(t *testing.T) {
 		expect(1, 0, 0)
 		fillJournal(j, 1, 1, 2)
 		expect(2, 1, 2)
-		j.Applied(2, []api.Event{startedEvent(2, "db", 0)})
+		j.Applied(2, []model.Event{startedEvent(2, "db", 0)})
 		expect(2, 1, 2)
 		time.Sleep(api.EventHeartbeat)
 		expect(3, 2, 0)
@@ -202,12 +203,12 @@ func TestSlowEventReader(t *testing.T) {
 func TestEventsArriveOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		j := testJournal(journalLimits{events: rapid.IntRange(50, 5000).Draw(t, "limit")})
-		var want []api.Event
+		var want []model.Event
 		index, at := uint64(0), uint64(0)
-		var got []api.Event
-		keep := func(e *api.Event) bool { return e.Slot%3 == 0 }
+		var got []model.Event
+		keep := func(e *model.Event) bool { return e.Slot%3 == 0 }
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			var events []api.Event
+			var events []model.Event
 			index += rapid.Uint64Range(1, 3).Draw(t, "entries")
 			for slot := range rapid.SampledFrom([]int{0, 1, 5, 300, 3000}).Draw(t, "events") {
 				e := startedEvent(index, "web", uint32(slot))
@@ -227,7 +228,7 @@ func TestEventsArriveOnce(t *testing.T) {
 						t.Fatalf("reading after %d fails, but the journal has those events: %v", at, err)
 					}
 					at = j.evictedIndex // continue after the missed events
-					got = slices.DeleteFunc(slices.Clone(want), func(e api.Event) bool { return e.Index > at })
+					got = slices.DeleteFunc(slices.Clone(want), func(e model.Event) bool { return e.Index > at })
 					continue
 				}
 				got = append(got, some...)
@@ -259,10 +260,10 @@ func asOwner() context.Context { return api.WithCaller(context.Background(), api
 func TestNamespaceKeepsItsLatestEvents(t *testing.T) {
 	j := testJournal(journalLimits{events: 10})
 	for i := range uint64(300) {
-		j.Applied(i+1, []api.Event{startedEvent(i+1, "shop:db", 0)})
+		j.Applied(i+1, []model.Event{startedEvent(i+1, "shop:db", 0)})
 	}
 	fillJournal(j, 301, 400, 5)
-	j.Applied(401, []api.Event{startedEvent(401, "shop:db", 0)})
+	j.Applied(401, []model.Event{startedEvent(401, "shop:db", 0)})
 	for tail, want := range map[int]int{-1: keptPerNamespace, 0: 0, 1: 1, 3: 3} {
 		lines, _, err := readJournal(t, j, api.EventRequest{Namespace: "shop", Tail: tail})
 		if err != nil || len(lines) != want || want > 1 && !strings.HasPrefix(lines[want-2], "300 ") {

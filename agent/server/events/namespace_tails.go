@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // keptPerNamespace is the number of events that a namespace keeps, however many the others cause. They take 42 KiB.
@@ -12,9 +13,9 @@ const keptPerNamespace = 256
 
 // namespaceTails has the latest events of each namespace's jobs, oldest first. The journal itself can't evict by
 // namespace, because a stream that resumes must have no gaps.
-type namespaceTails map[string][]api.Event
+type namespaceTails map[string][]model.Event
 
-func (t namespaceTails) add(events []api.Event) {
+func (t namespaceTails) add(events []model.Event) {
 	for len(events) > 0 {
 		job, n := events[0].Job, 1
 		for n < len(events) && events[n].Job == job {
@@ -29,11 +30,11 @@ func (t namespaceTails) add(events []api.Event) {
 	}
 }
 
-func lastEvents(events []api.Event, n int) []api.Event { return events[max(0, len(events)-n):] }
+func lastEvents(events []model.Event, n int) []model.Event { return events[max(0, len(events)-n):] }
 
 // evictedTail returns the evicted events that belong to the last n matching ones, or all if n is negative. after is the
 // result of tailIndex.
-func (j *journal) evictedTail(n int, after uint64, match func(*api.Event) bool) (out []api.Event) {
+func (j *journal) evictedTail(n int, after uint64, match func(*model.Event) bool) (out []model.Event) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if n == 0 || after != j.evictedIndex {
@@ -46,7 +47,7 @@ func (j *journal) evictedTail(n int, after uint64, match func(*api.Event) bool) 
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b api.Event) int { return cmp.Compare(a.Index, b.Index) })
+	slices.SortStableFunc(out, func(a, b model.Event) int { return cmp.Compare(a.Index, b.Index) })
 	if n < 0 || len(out) == 0 {
 		return out
 	}

@@ -9,6 +9,7 @@ import (
 	"cube/fsm"
 	"cube/fsm/launch"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // Timeline returns a job's events, oldest first. For periodic and parameterized jobs, it includes their launches and
@@ -17,7 +18,7 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 	entries := causesFirst(snapshot.Timeline(name))
 	if job := snapshot.Job(name); job != nil && job.Launches() {
 		entries = append(launchEvents(snapshot, job), entries...)
-		slices.SortStableFunc(entries, func(a, b *api.TimelineEntry) int {
+		slices.SortStableFunc(entries, func(a, b *model.TimelineEntry) int {
 			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Index, b.Index))
 		})
 		entries = entries[max(0, len(entries)-timeline.MaxEntries):]
@@ -30,8 +31,8 @@ func Timeline(snapshot *fsm.Snapshot, name string) []*api.EventView {
 }
 
 // launchEvents returns a job's most recent launches, oldest first, up to timeline.MaxEntries.
-func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntry) {
-	add := func(e api.Event) {
+func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*model.TimelineEntry) {
+	add := func(e model.Event) {
 		m := e.TimelineEntry()
 		out = append(out, &m)
 	}
@@ -52,10 +53,10 @@ func launchEvents(snapshot *fsm.Snapshot, job *api.Job) (out []*api.TimelineEntr
 // Merged entries are ordered by their latest event. During a rolling update, this could put "web[0] stopped" before
 // "stopping web[0..1]". In that case, the "stopped" entry is moved after the "stopping" entry and given the same
 // timestamp.
-func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
+func causesFirst(entries []*model.TimelineEntry) (out []*model.TimelineEntry) {
 	for _, cause := range entries {
-		var effects []*api.TimelineEntry
-		out = slices.DeleteFunc(out, func(e *api.TimelineEntry) bool {
+		var effects []*model.TimelineEntry
+		out = slices.DeleteFunc(out, func(e *model.TimelineEntry) bool {
 			if !resultsFrom(e, cause) {
 				return false
 			}
@@ -71,15 +72,15 @@ func causesFirst(entries []*api.TimelineEntry) (out []*api.TimelineEntry) {
 
 // resultsFrom reports whether e is a consequence of cause, meaning that e describes a later lifecycle stage for any of
 // the same instances.
-func resultsFrom(e, cause *api.TimelineEntry) bool {
+func resultsFrom(e, cause *model.TimelineEntry) bool {
 	later := false
 	switch cause.Type {
-	case api.EventStopping:
-		later = e.Type == api.EventTerminated || e.Type == api.EventLost
-	case api.EventPlaced:
-		later = e.Type == api.EventStarted || e.Type == api.EventHealthy
-	case api.EventStarted:
-		later = e.Type == api.EventHealthy
+	case model.EventStopping:
+		later = e.Type == model.EventTerminated || e.Type == model.EventLost
+	case model.EventPlaced:
+		later = e.Type == model.EventStarted || e.Type == model.EventHealthy
+	case model.EventStarted:
+		later = e.Type == model.EventHealthy
 	}
 	if !later || e.Task != cause.Task || e.Version != cause.Version || e.At < cause.Since {
 		return false

@@ -4,21 +4,21 @@ import (
 	"slices"
 	"testing"
 
-	"cube/api"
 	"cube/fsm/timeline"
+	"cube/internal/lib/model"
 )
 
 // TestCausesComeFirst checks the order of the timeline after each event of a rolling update.
 func TestCausesComeFirst(t *testing.T) {
-	for _, steps := range [][]api.EventType{
-		{api.EventStopping, api.EventTerminated},
-		{api.EventPlaced, api.EventStarted, api.EventHealthy},
+	for _, steps := range [][]model.EventType{
+		{model.EventStopping, model.EventTerminated},
+		{model.EventPlaced, model.EventStarted, model.EventHealthy},
 	} {
 		table := timeline.New()
 		for n := range 3 * len(steps) {
-			table.Record([]api.Event{{Type: steps[n%len(steps)], At: int64(n), Job: "web", Task: "web",
+			table.Record([]model.Event{{Type: steps[n%len(steps)], At: int64(n), Job: "web", Task: "web",
 				Slot: uint32(n / len(steps))}})
-			var types []api.EventType
+			var types []model.EventType
 			var times []int64
 			for _, e := range causesFirst(table.Of("web")) {
 				types = append(types, e.Type)

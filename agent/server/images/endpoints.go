@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/rpc"
 )
@@ -215,7 +216,7 @@ func (s *Service) checkImageConfig(p api.ImagePush) (architecture string, err er
 
 // recordRefusal makes a lack of room a problem of the cluster. The error itself may only reach a pipeline's log.
 func (s *Service) recordRefusal(p api.ImagePush, refusal error) {
-	known := func(u api.RefusedUpload) bool { // Retries must not fill the log.
+	known := func(u model.RefusedUpload) bool { // Retries must not fill the log.
 		return u.Namespace == p.Namespace && s.replica.Time().Sub(u.At) < time.Minute
 	}
 	if api.CodeOf(refusal) != api.CodeTooLarge ||

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -100,7 +101,7 @@ func unpinned(image *string) bool { return *image != "" && !strings.ContainsAny(
 func (m *mixedImages) compare(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) (c comparison) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	var copies api.ImageCopies
+	var copies model.ImageCopies
 	for _, q := range copiesToCompare(snapshot, j) {
 		answer, err := m.service.ask(ctx, q.node.ID, q.TagQuery)
 		if err != nil {
@@ -123,7 +124,7 @@ func (m *mixedImages) compare(ctx context.Context, snapshot *fsm.Snapshot, j *ap
 
 type nodeQuery struct {
 	node *api.Node
-	api.TagQuery
+	model.TagQuery
 }
 
 // copiesToCompare returns nothing while an update or a restart is replacing the job's instances.

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 )
 
@@ -70,7 +71,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 
 // nodesToAsk returns the nodes on which the job may use the image. A node could name any digest of the repository, such
 // as an old and vulnerable one, so a server's own node comes first. Those that run the job are next.
-func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q api.TagQuery) []*api.Node {
+func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) []*api.Node {
 	running := map[string]bool{}
 	for row := range snapshot.JobRows(q.Job) {
 		running[row.Node] = running[row.Node] || row.Live()
@@ -112,7 +113,7 @@ func (s *Service) isServer(n *api.Node) bool {
 func (s *Service) runsOther(ctx context.Context, snapshot *fsm.Snapshot, u *tagUse, digest string) bool {
 	q, asked := u.query(), map[string]bool{}
 	q.Copies = true
-	other := func(c api.ImageCopy) bool { return !slices.Contains(c.Digests, digest) }
+	other := func(c model.ImageCopy) bool { return !slices.Contains(c.Digests, digest) }
 	for row := range snapshot.JobRows(u.job.Name) {
 		if row.Task != u.task.Name || !row.Live() || asked[row.Node] {
 			continue
@@ -125,12 +126,12 @@ func (s *Service) runsOther(ctx context.Context, snapshot *fsm.Snapshot, u *tagU
 	return false
 }
 
-func (s *Service) ask(ctx context.Context, node string, q api.TagQuery) (*api.TagAnswer, error) {
+func (s *Service) ask(ctx context.Context, node string, q model.TagQuery) (*model.TagAnswer, error) {
 	w, err := s.dispatcher.WorkerOf(node)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, api.RegistryTimeout+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, model.RegistryTimeout+time.Second)
 	defer cancel()
 	answer, err := w.LookUpTag(ctx, q)
 	if err != nil && ctx.Err() != nil {

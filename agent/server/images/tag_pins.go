@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // TagPins reports on the tags of a submission.
@@ -170,8 +171,8 @@ func sameInstance(v *api.Job, stored, submitted *api.Task) bool {
 	return api.SameInstance(plain(*stored), plain(*submitted))
 }
 
-func (u *tagUse) query() api.TagQuery {
-	return api.TagQuery{JobImage: api.JobImage{Image: *u.image, Job: u.job.Name}, Driver: u.task.Driver,
+func (u *tagUse) query() model.TagQuery {
+	return model.TagQuery{JobImage: model.JobImage{Image: *u.image, Job: u.job.Name}, Driver: u.task.Driver,
 		NoHost: u.job.NoHostVolumes}
 }
 

@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/routing"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -185,7 +186,7 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.Fo
 }
 
 // routedNames returns the services that an ingress refers to, so that a new route arrives together with its endpoints.
-func routedNames(ingress *api.Ingress) (names []rpc.FollowedName) {
+func routedNames(ingress *model.Ingress) (names []rpc.FollowedName) {
 	for i := range ingress.Routes {
 		if name := ingress.Routes[i].Service; name != "" {
 			names = append(names, rpc.FollowedName{Name: name})

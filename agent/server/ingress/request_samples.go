@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/agent/server/dispatcher"
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // samplesTimeout is short, because the caller asks again.
@@ -17,11 +17,11 @@ const samplesTimeout = 2 * time.Second
 
 // ReadRequestSamples asks the edges for their samples of a service. complete is false if one of them did not answer.
 func (s *Service) ReadRequestSamples(ctx context.Context, snapshot *fsm.Snapshot,
-	service string) (_ []api.RequestSample, complete bool) {
+	service string) (_ []model.RequestSample, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, samplesTimeout)
 	defer cancel()
 	edges := snapshot.TrustedEdges()
-	samples := make([][]api.RequestSample, len(edges))
+	samples := make([][]model.RequestSample, len(edges))
 	var g errgroup.Group
 	g.SetLimit(dispatcher.MaxConcurrentCalls)
 	for i, node := range edges {

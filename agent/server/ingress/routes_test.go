@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -65,7 +66,7 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 		} {
 			report := &rpc.Report{Node: w.Node.Row.ID, Incarnation: w.Node.Row.Incarnation}
 			for row := range w.Snapshot().JobRows("site") {
-				report.Statuses = append(report.Statuses, api.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1),
+				report.Statuses = append(report.Statuses, model.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1),
 					Phase: api.PhaseRunning, Health: step.health[row.Slot]})
 			}
 			if _, err := w.Dispatcher.Report(t.Context(), report); err != nil {

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // ListServices implements api.Routing. The query prefix is matched against job names.
@@ -38,7 +39,7 @@ func (s *Service) JobServices(ctx context.Context, name string, q api.Query) ([]
 			if j == nil {
 				return nil, view.JobNotFound(name)
 			}
-			rows := map[string][]api.AllocationRow{}
+			rows := map[string][]model.AllocationRow{}
 			for row := range snapshot.JobAllRows(name) {
 				if row.Live() {
 					task := snapshot.ServedTask(&row)
@@ -85,7 +86,7 @@ func countEndpoints(snapshot *fsm.Snapshot, job string) map[string]api.EndpointC
 	for row := range snapshot.JobAllRows(job) {
 		task := snapshot.ServedTask(&row)
 		c := counts[task]
-		c.Add(&row)
+		model.CountEndpoint(&c, &row)
 		counts[task] = c
 	}
 	return counts
@@ -95,16 +96,16 @@ func failsOpen(v *api.ServiceView) bool {
 	return slices.ContainsFunc(v.Ports, func(p api.ServicePort) bool { return !p.CloseUnhealthy })
 }
 
-func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []api.AllocationRow) []api.ServiceInstance {
-	inUse := api.EndpointHealthy
+func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []model.AllocationRow) []api.ServiceInstance {
+	inUse := model.EndpointHealthy
 	switch {
 	case v.Counts.Healthy > 0:
 	case v.Counts.Disconnected > 0:
-		inUse = api.EndpointDisconnected
+		inUse = model.EndpointDisconnected
 	case failsOpen(v):
-		inUse = api.EndpointUnhealthy
+		inUse = model.EndpointUnhealthy
 	}
-	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int { return cmp.Compare(a.Slot, b.Slot) })
+	slices.SortStableFunc(rows, func(a, b model.AllocationRow) int { return cmp.Compare(a.Slot, b.Slot) })
 	out := make([]api.ServiceInstance, len(rows))
 	for i, a := range view.Allocations(snapshot, slices.Values(rows)) {
 		state, listed := rows[i].EndpointState()
@@ -115,7 +116,7 @@ func serviceInstances(snapshot *fsm.Snapshot, v *api.ServiceView, rows []api.All
 		}
 		if rows[i].Standby() {
 			out[i].Reason = wording.Standby
-		} else if !listed || state != api.EndpointHealthy {
+		} else if !listed || state != model.EndpointHealthy {
 			out[i].Reason = wording.NotHealthy(a)
 		}
 	}

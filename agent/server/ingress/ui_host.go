@@ -14,11 +14,12 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
 
-// edgeKeyLabel is the label used to seal an edge's node ID, which produces api.UIBackend.Key.
+// edgeKeyLabel is the label used to seal an edge's node ID, which produces model.UIBackend.Key.
 const edgeKeyLabel = "edge key"
 
 // SetUIHost implements api.Routing.
@@ -65,7 +66,7 @@ func (s *Service) UIURL(snapshot *fsm.Snapshot) string {
 
 // withUIBackend returns a copy of set that also lets the given edge serve the UI's host.
 func (s *Service) withUIBackend(set rpc.CertificateSet, key *seal.Key, nodeID string) *rpc.CertificateSet {
-	set.UI = &api.UIBackend{Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(),
+	set.UI = &model.UIBackend{Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(),
 		Key: base64.RawURLEncoding.EncodeToString(key.SealDeterministic(edgeKeyLabel, []byte(nodeID)))}
 	slices.Sort(set.UI.Servers)
 	sum := fnv.New64a()

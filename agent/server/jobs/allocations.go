@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // ListAllocations implements api.Allocations. The query prefix is matched against allocation IDs.
@@ -22,7 +23,7 @@ func (s *Service) ListAllocations(ctx context.Context, q api.Query) ([]*api.Allo
 			if q.Prefix == "" {
 				return view.AllocationPage(snapshot, view.VisibleRows(p, snapshot.Rows()), q)
 			}
-			return view.AllocationPage(snapshot, func(yield func(api.AllocationRow) bool) {
+			return view.AllocationPage(snapshot, func(yield func(model.AllocationRow) bool) {
 				for _, id := range view.MatchAllocations(p, snapshot, q.Prefix) {
 					if row, ok := snapshot.Row(id); ok && !yield(row) {
 						return
@@ -71,7 +72,7 @@ func (s *Service) StopAllocation(ctx context.Context, id string, r api.StopReque
 }
 
 // allocationRow looks up an allocation by ID prefix and checks that the caller has the required capability.
-func (s *Service) allocationRow(p *api.Permissions, c api.Capability, id string) (row api.AllocationRow, err error) {
+func (s *Service) allocationRow(p *api.Permissions, c api.Capability, id string) (row model.AllocationRow, err error) {
 	snapshot := s.replica.Snapshot()
 	key, err := view.FindAllocation(p, snapshot, id)
 	if err != nil {
@@ -138,7 +139,7 @@ func (s *Service) Exec(ctx context.Context, id string, r api.ExecRequest) (io.Re
 
 // recordExec records the program name in the audit log, but not its arguments or environment, which often contain
 // passwords.
-func (s *Service) recordExec(ctx context.Context, row api.AllocationRow, r api.ExecRequest) error {
+func (s *Service) recordExec(ctx context.Context, row model.AllocationRow, r api.ExecRequest) error {
 	request := api.AuditFrom(ctx)
 	if request == nil {
 		return nil

@@ -16,6 +16,7 @@ import (
 	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -36,10 +37,10 @@ func startHealthy(w cubetest.Tenants, j *api.Job, crashing ...uint32) {
 	time.Sleep(time.Second)
 	r := &rpc.Report{Node: w.Node.Row.ID, Incarnation: w.Node.Row.Incarnation}
 	for row := range w.Snapshot().JobRows(j.Name) {
-		s := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
+		s := model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: api.HealthHealthy}
 		if slices.Contains(crashing, row.Slot) {
-			s = api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePreparing, Restarts: 2,
-				Failure: api.FailureOOM, Message: reason.FromText("out of memory")}
+			s = model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePreparing, Restarts: 2,
+				Failure: model.FailureOOM, Message: reason.FromText("out of memory")}
 		}
 		r.Statuses = append(r.Statuses, s)
 	}

@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // volumeProblems returns the worst problems with a job's volumes and their backups. A run of a periodic job has none,
@@ -52,7 +53,7 @@ func (s *Service) worstDataProblem(ctx context.Context, snapshot *fsm.Snapshot, 
 // That usually means that a database's volume is missing, or mounted in the wrong place.
 func withImageDataProblem(problems []api.Problem, snapshot *fsm.Snapshot, job string) []api.Problem {
 	for row := range snapshot.JobRows(job) {
-		if row.ImageVolumes == api.ImageVolumesWritten && row.Wanted() && len(problems) < api.MaxProblems {
+		if row.ImageVolumes == model.ImageVolumesWritten && row.Wanted() && len(problems) < api.MaxProblems {
 			return append(problems, wording.ImageDataProblem(job, api.InstanceName(job, row.Task, row.Slot)))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -60,7 +61,7 @@ func TestDevices(t *testing.T) {
 		// The first instance fails and is not replaced. The waiting instance gets its device.
 		first := poll.Assignments[0]
 		if _, err := m.Dispatcher.Report(ctx, &rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
-			Statuses: []api.AllocationStatus{{ID: first.ID, Seq: first.Seq + 2, Phase: api.PhaseFailed, ExitCode: 1,
+			Statuses: []model.AllocationStatus{{ID: first.ID, Seq: first.Seq + 2, Phase: api.PhaseFailed, ExitCode: 1,
 				FinishedAt: 2}}}); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -13,9 +14,9 @@ import (
 // uploadsWorker is a node on which every instance has written to its image's VOLUME.
 type uploadsWorker struct{ cubetest.FakeWorker }
 
-func (uploadsWorker) ImageData(_ context.Context, ids []api.ID) (all []api.ImageData, err error) {
+func (uploadsWorker) ImageData(_ context.Context, ids []api.ID) (all []model.ImageData, err error) {
 	for _, id := range ids {
-		all = append(all, api.ImageData{Allocation: id, Path: "/uploads"})
+		all = append(all, model.ImageData{Allocation: id, Path: "/uploads"})
 	}
 	return all, nil
 }
@@ -32,8 +33,8 @@ func withUploads(t *testing.T, test func(*testing.T, cubetest.Tenants)) {
 		startHealthy(w, cubetest.Job("blog", 2))
 		r := &rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation}
 		for row := range w.Snapshot().JobRows("blog") {
-			r.Statuses = append(r.Statuses, api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
-				Health: row.Health, ImageVolumes: api.ImageVolumesUnused}) // The files are newer than this report.
+			r.Statuses = append(r.Statuses, model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
+				Health: row.Health, ImageVolumes: model.ImageVolumesUnused}) // The files are newer than this report.
 		}
 		if _, err := w.Dispatcher.Report(t.Context(), r); err != nil {
 			t.Fatal(err)

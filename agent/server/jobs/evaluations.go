@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func newest(all []*api.Evaluation) *api.Evaluation {
@@ -86,7 +87,7 @@ func (s *Service) Evaluation(ctx context.Context, id string, q api.Query) (*api.
 }
 
 func evaluationView(s *fsm.Snapshot, e *api.Evaluation) *api.EvaluationView {
-	v := e.View(s.Text(), wording.Reason)
+	v := model.EvaluationView(e, s.Text(), wording.Reason)
 	v.Explanations = wording.PlainExplanations(v.Explanations)
 	return v
 }

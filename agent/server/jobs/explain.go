@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -70,7 +71,7 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 			case !ok:
 			case last.Phase == api.PhaseFailed && last.Version == row.Version:
 				r.CauseText = wording.Reason(last.Failure.Reason(snapshot.NodeName(last.Node)))
-			case e.UnrelatedTo(&last, row.Version):
+			case model.EvaluationUnrelatedTo(e, &last, row.Version):
 				r.CauseText = fmt.Sprintf("update to version %d", row.Version)
 			}
 			if n := snapshot.Node(e.Node); n != nil {
@@ -83,8 +84,8 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 }
 
 // rowsToExplain returns the rows for instanceReasons, starting with those that are not running.
-func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []api.AllocationRow) {
-	latest := map[uint32]api.AllocationRow{}
+func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []model.AllocationRow) {
+	latest := map[uint32]model.AllocationRow{}
 	for row := range snapshot.JobRows(job) {
 		if row.Task != task || only != nil && int(row.Slot) != *only {
 			continue
@@ -103,14 +104,14 @@ func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []
 			rows = append(rows, row)
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b api.AllocationRow) int {
+	slices.SortStableFunc(rows, func(a, b model.AllocationRow) int {
 		return cmp.Compare(problemsFirst(a), problemsFirst(b))
 	})
 	return rows
 }
 
 // problemsFirst returns a sort key that puts running instances last, since users are most interested in problems.
-func problemsFirst(row api.AllocationRow) int {
+func problemsFirst(row model.AllocationRow) int {
 	if row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun {
 		return 1
 	}

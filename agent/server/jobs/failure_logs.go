@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // maxFailureLines is enough for a stack trace.
@@ -12,7 +13,7 @@ const maxFailureLines = 100
 
 // authorizeLogs returns the part of a request that the caller may read. Without CapLogs, that is the last output of the
 // caller's own failure.
-func authorizeLogs(ctx context.Context, snapshot *fsm.Snapshot, row api.AllocationRow,
+func authorizeLogs(ctx context.Context, snapshot *fsm.Snapshot, row model.AllocationRow,
 	r api.LogRequest) (api.LogRequest, error) {
 	p := api.PermissionsFrom(ctx)
 	err := p.RequireFor(api.CapLogs, row.Job)
@@ -27,7 +28,7 @@ func authorizeLogs(ctx context.Context, snapshot *fsm.Snapshot, row api.Allocati
 }
 
 // isFailureOf reports whether an instance fails in a version that the given user submitted and that has never worked.
-func isFailureOf(who string, snapshot *fsm.Snapshot, row api.AllocationRow) bool {
+func isFailureOf(who string, snapshot *fsm.Snapshot, row model.AllocationRow) bool {
 	j := snapshot.JobVersion(row.Job, row.Version)
 	if j == nil || j.IsConsole() {
 		return false

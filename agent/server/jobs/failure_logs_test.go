@@ -7,6 +7,7 @@ import (
 	"cube/agent/server/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func TestCIOnlyReadsItsOwnFailure(t *testing.T) {
@@ -18,7 +19,7 @@ func TestCIOnlyReadsItsOwnFailure(t *testing.T) {
 	snapshot := c.Machine.Snapshot()
 	snapshot.JobVersion("web", 1).Stable = true
 	type attempt struct {
-		api.AllocationRow
+		model.AllocationRow
 		who, namespace string
 		follow         bool
 	}
@@ -31,7 +32,7 @@ func TestCIOnlyReadsItsOwnFailure(t *testing.T) {
 		"healthy":           func(a *attempt) { a.Phase, a.Health = api.PhaseRunning, api.HealthHealthy },
 		"a stable version":  func(a *attempt) { a.Version, a.who = 1, snapshot.JobVersion("web", 1).SubmittedBy },
 	} {
-		a := attempt{api.AllocationRow{Job: "web", Version: 2, Phase: api.PhaseFailed,
+		a := attempt{model.AllocationRow{Job: "web", Version: 2, Phase: api.PhaseFailed,
 			CreatedAt: time.Now().Add(time.Minute).UnixNano()}, "token:deploy", api.DefaultNamespace, false}
 		change(&a)
 		ctx := api.WithPermissions(api.WithCaller(t.Context(), api.Caller{Name: a.who}),

@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -155,7 +156,7 @@ func (in *inspector) scanInstances(j *api.Job,
 			continue
 		}
 		ready := row.Phase == api.PhaseRunning && (row.Health == api.HealthHealthy || j.Type.Completes())
-		if ready && row.Failure == api.FailureNone {
+		if ready && row.Failure == model.FailureNone {
 			continue
 		}
 		status, _ := in.AllocationStatusOf(row.ID)
@@ -185,9 +186,9 @@ func (in *inspector) scanInstances(j *api.Job,
 
 // matters reports whether the instance should be running. Lost and disconnected instances are reported as a problem
 // with their node instead, and so are those whose engine is down.
-func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
+func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
 	t := j.Task(row.Task)
-	if t == nil || row.Desired != api.DesiredRun || row.Disconnected || row.Failure == api.FailureEngine ||
+	if t == nil || row.Desired != api.DesiredRun || row.Disconnected || row.Failure == model.FailureEngine ||
 		!j.Type.EveryNode() && int(row.Slot) >= t.Count {
 		return false
 	}
@@ -195,8 +196,8 @@ func matters(j *api.Job, summary *api.JobSummary, row *api.AllocationRow) bool {
 }
 
 // hasCrashed is api.Allocation.Crashing, except that a batch job's failure is forgotten after a while.
-func (in *inspector) hasCrashed(j *api.Job, row *api.AllocationRow) bool {
-	if row.Failure == api.FailureNone && row.Phase != api.PhaseFailed {
+func (in *inspector) hasCrashed(j *api.Job, row *model.AllocationRow) bool {
+	if row.Failure == model.FailureNone && row.Phase != api.PhaseFailed {
 		return false // Building an allocation is too slow for a large job that is starting.
 	}
 	a, _ := in.Allocation(row.ID)

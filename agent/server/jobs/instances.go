@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // readJob is like read, for a query about one job and its instances.
@@ -204,8 +205,8 @@ func needsInstance(job *api.Job, task string, slot uint32) bool {
 
 // shownRows returns the rows of a slot that count as instances, starting with the current instance. A stopped job keeps
 // its last instances, so that users can still find their logs.
-func shownRows(job *api.Job, rows []api.AllocationRow) []api.AllocationRow {
-	rows = slices.DeleteFunc(rows, func(r api.AllocationRow) bool {
+func shownRows(job *api.Job, rows []model.AllocationRow) []model.AllocationRow {
+	rows = slices.DeleteFunc(rows, func(r model.AllocationRow) bool {
 		if r.Live() {
 			return false
 		}
@@ -220,9 +221,9 @@ func shownRows(job *api.Job, rows []api.AllocationRow) []api.AllocationRow {
 }
 
 // rowsBySlot groups rows that are sorted by task and slot. It reuses the slice that it yields.
-func rowsBySlot(rows iter.Seq[api.AllocationRow]) iter.Seq[[]api.AllocationRow] {
-	return func(yield func([]api.AllocationRow) bool) {
-		var slot []api.AllocationRow
+func rowsBySlot(rows iter.Seq[model.AllocationRow]) iter.Seq[[]model.AllocationRow] {
+	return func(yield func([]model.AllocationRow) bool) {
+		var slot []model.AllocationRow
 		for row := range rows {
 			if len(slot) > 0 && (slot[0].Task != row.Task || slot[0].Slot != row.Slot) {
 				if !yield(slot) {

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // absentNodes returns a function that reports whether the leader has no connection to a node.
@@ -17,7 +18,7 @@ func (s *Service) absentNodes() func(id string) bool {
 	return func(id string) bool { return !directory.Contact(id, now).Connected }
 }
 
-func countsAsRunning(row *api.AllocationRow) bool {
+func countsAsRunning(row *model.AllocationRow) bool {
 	return row.Wanted() && row.Phase == api.PhaseRunning && !row.Disconnected
 }
 

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // JobVersions implements api.Jobs.
@@ -60,7 +61,7 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 		Keys: historyKeys(name, fsm.TableJobs, fsm.TableDeployments),
 		Get: func(snapshot *fsm.Snapshot) (*api.ChangePage, error) {
 			deployments := map[uint64]api.DeploymentStatus{}
-			snapshot.Deployments().Each(func(d *api.Deployment) bool {
+			snapshot.Deployments().Each(func(d *model.Deployment) bool {
 				if d.Job == name {
 					deployments[d.Version] = d.Status
 				}

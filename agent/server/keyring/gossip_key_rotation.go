@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
 
@@ -86,13 +87,13 @@ func nextRotationStep(snapshot *fsm.Snapshot) time.Time {
 	return keys.Changed.Add(gossipKeyLifetime)
 }
 
-// newGossipKey returns a random key, encrypted for use in api.GossipKeys.
+// newGossipKey returns a random key, encrypted for use in model.GossipKeys.
 func newGossipKey(clusterKey *seal.Key) []byte {
 	return clusterKey.Seal(gossipKeyLabel, seal.NewKey().Bytes())
 }
 
 // OpenGossipKeys decrypts the keys and returns them, starting with the current key.
-func OpenGossipKeys(keys api.GossipKeys, clusterKey *seal.Key) ([][]byte, error) {
+func OpenGossipKeys(keys model.GossipKeys, clusterKey *seal.Key) ([][]byte, error) {
 	var out [][]byte
 	for _, sealed := range [][]byte{keys.Current, keys.Next, keys.Previous} {
 		if sealed == nil {

@@ -9,16 +9,17 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
 
-// Keys is the decrypted form of an api.Trust.
+// Keys is the decrypted form of an model.Trust.
 type Keys struct {
-	Trust      *api.Trust
+	Trust      *model.Trust
 	clusterID  string
 	ClusterKey *seal.Key
 	Root       *identity.Root
-	Gossip     [][]byte // see api.MemberCredentials.GossipKeys
+	Gossip     [][]byte // see model.MemberCredentials.GossipKeys
 }
 
 // Keys decrypts the cluster's keys with this server's private key. It returns CodeUnavailable until this server has
@@ -68,13 +69,13 @@ func (s *Service) ClusterKey() (*seal.Key, error) {
 }
 
 // Issue signs a certificate for a member. The addresses are optional.
-func (k *Keys) Issue(m *api.MemberKey, now time.Time, addresses ...net.IP) (*api.MemberCredentials, error) {
+func (k *Keys) Issue(m *api.MemberKey, now time.Time, addresses ...net.IP) (*model.MemberCredentials, error) {
 	subject := identity.Subject{Cluster: k.clusterID, Role: m.Role, ID: m.ID, Name: m.Name, Version: k.Trust.Version}
 	chain, err := k.Root.Issue(subject, m.PublicKey, now, addresses...)
 	if err != nil {
 		return nil, err
 	}
-	return &api.MemberCredentials{Chain: chain, GossipKeys: k.Gossip}, nil
+	return &model.MemberCredentials{Chain: chain, GossipKeys: k.Gossip}, nil
 }
 
 // ShareClusterKey encrypts the cluster key for m if m is a server.
@@ -93,8 +94,8 @@ func ShareClusterKey(clusterKey *seal.Key, m *api.MemberKey) error {
 // could become the next leader and would then need the cluster key.
 func (s *Service) NewTrust(ctx context.Context) (*fsm.TrustState, error) {
 	clusterKey, now := seal.NewKey(), s.replica.Time().UTC()
-	gossip := api.GossipKeys{Current: newGossipKey(clusterKey), Changed: now}
-	trust, err := identity.WithNewRoot(api.Trust{Gossip: gossip}, clusterKey, now)
+	gossip := model.GossipKeys{Current: newGossipKey(clusterKey), Changed: now}
+	trust, err := identity.WithNewRoot(model.Trust{Gossip: gossip}, clusterKey, now)
 	if err != nil {
 		return nil, err
 	}

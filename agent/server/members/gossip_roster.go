@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -46,7 +47,7 @@ func NewRoster(members []api.Member, onFailed func(node string)) *Roster {
 }
 
 // Run updates the roster until ctx is done or the events channel is closed.
-func (r *Roster) Run(ctx context.Context, events <-chan api.MemberEvent) error {
+func (r *Roster) Run(ctx context.Context, events <-chan model.MemberEvent) error {
 	for {
 		select {
 		case e, ok := <-events:

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -168,20 +169,20 @@ func TestRoster(t *testing.T) {
 			func(node string) {
 				onFailed = append(onFailed, node)
 			})
-		events := make(chan api.MemberEvent)
+		events := make(chan model.MemberEvent)
 		ctx, cancel := context.WithCancel(context.Background())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx, events) }()
 		start := time.Now()
 		time.Sleep(time.Second)
-		events <- api.MemberEvent{Member: api.Member{ID: "s", NodeID: "n", Role: api.RoleServer,
+		events <- model.MemberEvent{Member: api.Member{ID: "s", NodeID: "n", Role: api.RoleServer,
 			Status: api.MemberAlive, Name: "new"}}
 		synctest.Wait()
 		if s, ok := r.Server("s"); !ok || s.Name != "new" || !s.Since.Equal(start) {
 			t.Errorf("Since changed with the name: %+v, %v", s, ok)
 		}
 		changed := r.Changed.Wait()
-		events <- api.MemberEvent{Member: api.Member{ID: "s", NodeID: "n", Role: api.RoleServer,
+		events <- model.MemberEvent{Member: api.Member{ID: "s", NodeID: "n", Role: api.RoleServer,
 			Status: api.MemberFailed}}
 		<-changed
 		if got := r.Node("n"); got != api.MemberFailed {
@@ -194,13 +195,13 @@ func TestRoster(t *testing.T) {
 			{ID: "n", NodeID: "n", Role: api.RoleClient, Status: api.MemberAlive},
 			{ID: "s", NodeID: "n", Role: api.RoleServer, Status: api.MemberLeft},
 		} {
-			events <- api.MemberEvent{Member: m}
+			events <- model.MemberEvent{Member: m}
 		}
 		synctest.Wait()
 		if got := r.Node("n"); got != api.MemberAlive {
 			t.Errorf("the node is %q after its agent changed its role, want alive", got)
 		}
-		events <- api.MemberEvent{Member: api.Member{ID: "c", Role: api.RoleClient, Status: api.MemberAlive}}
+		events <- model.MemberEvent{Member: api.Member{ID: "c", Role: api.RoleClient, Status: api.MemberAlive}}
 		synctest.Wait()
 		if r.Node("c") != api.MemberAlive || r.Node("nobody") != "" || len(r.Servers()) != 1 {
 			t.Errorf("node c is %q, unknown node is %q, and %d servers", r.Node("c"), r.Node("nobody"),

@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -21,7 +22,7 @@ const joinIOTimeout = 5 * time.Second
 func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	a := &api.Applicant{PublicKey: conn.Peer.PublicKey, Address: dispatcher.HostOf(conn.RemoteAddr())}
+	a := &model.Applicant{PublicKey: conn.Peer.PublicKey, Address: dispatcher.HostOf(conn.RemoteAddr())}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
 	if json.NewDecoder(io.LimitReader(conn, maxJoinRequest)).Decode(&a.JoinRequest) != nil {
 		return
@@ -33,7 +34,7 @@ func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 			signal.Pause(ctx, identity.FailureDelay)
 		}
 		s.noteRefusal("join", conn.RemoteAddr(), err)
-		answer = &api.JoinAnswer{Error: errorForStranger(err)}
+		answer = &model.JoinAnswer{Error: errorForStranger(err)}
 	}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
 	_ = json.NewEncoder(conn).Encode(answer) // the machine retries if this fails
@@ -54,8 +55,8 @@ func errorForStranger(err error) *api.Error {
 // JoinOwnClient gets a certificate for the client that runs in the same process as this server.
 func (s *Service) JoinOwnClient(ctx context.Context, name string, client *identity.Credentials) error {
 	self := client.Self()
-	answer, err := s.join(ctx, &api.Applicant{PublicKey: self.PublicKey, Sponsor: s.replica.Name(),
-		JoinRequest: api.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: name}})
+	answer, err := s.join(ctx, &model.Applicant{PublicKey: self.PublicKey, Sponsor: s.replica.Name(),
+		JoinRequest: model.JoinRequest{ID: self.ID, Role: api.RoleClient, Name: name}})
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (s *Service) JoinOwnClient(ctx context.Context, name string, client *identi
 }
 
 // join renews a member's certificate, or forwards a new machine's request to the leader.
-func (s *Service) join(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+func (s *Service) join(ctx context.Context, a *model.Applicant) (*model.JoinAnswer, error) {
 	if err := s.checkApplicant(a); err != nil {
 		return nil, err
 	}
@@ -77,11 +78,11 @@ func (s *Service) join(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, 
 		return nil, api.Errorf(api.CodeBusy, "too many machines are joining at once")
 	}
 	return replica.CallLeader(ctx, s.replica, replica.NotWritten,
-		func() (*api.JoinAnswer, error) { return s.Admit(ctx, a) },
-		func(leader string) (*api.JoinAnswer, error) { return s.peers.Peer(leader).Admit(ctx, a) })
+		func() (*model.JoinAnswer, error) { return s.Admit(ctx, a) },
+		func(leader string) (*model.JoinAnswer, error) { return s.peers.Peer(leader).Admit(ctx, a) })
 }
 
-func (s *Service) checkApplicant(a *api.Applicant) error {
+func (s *Service) checkApplicant(a *model.Applicant) error {
 	if _, err := identity.ParsePublicKey(a.PublicKey); err != nil {
 		return api.Errorf(api.CodeInvalid, "%w", err)
 	}
@@ -96,7 +97,7 @@ func (s *Service) checkApplicant(a *api.Applicant) error {
 }
 
 // Admit implements rpc.Peer.
-func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+func (s *Service) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswer, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
@@ -109,7 +110,7 @@ func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, e
 		err = s.acceptInvited(a)
 	case a.Ticket != nil:
 		if receipt, err = s.waiting.Get(l).add(a, time.Now()); err == nil && receipt == nil {
-			return &api.JoinAnswer{}, nil
+			return &model.JoinAnswer{}, nil
 		}
 	}
 	if err != nil {
@@ -123,7 +124,7 @@ func (s *Service) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, e
 	return answer, nil
 }
 
-func (s *Service) acceptInvited(a *api.Applicant) error {
+func (s *Service) acceptInvited(a *model.Applicant) error {
 	if m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey); m != nil || err != nil {
 		return err // the machine has already used the invitation, but missed the response
 	}
@@ -136,7 +137,7 @@ func (s *Service) acceptInvited(a *api.Applicant) error {
 	return s.acceptMember(a, i.ID, "", i.Edge, replica.Origin{Who: i.CreatedBy})
 }
 
-func (s *Service) acceptMember(a *api.Applicant, invitation, grantor string, edge bool, o replica.Origin) error {
+func (s *Service) acceptMember(a *model.Applicant, invitation, grantor string, edge bool, o replica.Origin) error {
 	clusterKey, err := s.keyring.ClusterKey()
 	if err != nil {
 		return err

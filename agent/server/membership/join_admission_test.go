@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/internal/cubetest"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 )
 
@@ -121,7 +122,7 @@ func TestAttackCodes(t *testing.T) {
 
 // answersJoin lets j ask to join at a port that has m's certificate, but gives any answer that the test likes. It
 // returns the last request, and the result that j got.
-func answersJoin(m *cubetest.Server, j *join.Joiner, answer *api.JoinAnswer) (a *api.Applicant, err error) {
+func answersJoin(m *cubetest.Server, j *join.Joiner, answer *model.JoinAnswer) (a *model.Applicant, err error) {
 	t := m.T
 	listener, err := m.Cluster.Net.Host(m.IP).Listen(m.IP + ":6666")
 	if err != nil {
@@ -131,7 +132,7 @@ func answersJoin(m *cubetest.Server, j *join.Joiner, answer *api.JoinAnswer) (a 
 	serving.Go(func() {
 		for raw, err := listener.Accept(); err == nil; raw, err = listener.Accept() {
 			if conn, err := identity.NewAcceptor(m.Config.Credentials).Accept(t.Context(), raw); err == nil {
-				a = &api.Applicant{PublicKey: conn.Peer.PublicKey}
+				a = &model.Applicant{PublicKey: conn.Peer.PublicKey}
 				json.NewDecoder(conn).Decode(&a.JoinRequest)
 				json.NewEncoder(conn).Encode(answer)
 			}
@@ -155,7 +156,7 @@ func TestAttackImpostor(t *testing.T) {
 		fake := cubetest.LeaderOf(c.StartServer(2, "fake"))
 		var code string
 		j := applicant(t, c, 1, api.RoleClient, &code)
-		stolen, _ := answersJoin(fake, j, &api.JoinAnswer{})
+		stolen, _ := answersJoin(fake, j, &model.JoinAnswer{})
 
 		// The attacker passes the request on, and the user enters the code on the real server.
 		_, err := real.Membership.Admit(t.Context(), stolen)

@@ -18,6 +18,7 @@ import (
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/session"
 	"cube/internal/memnet"
@@ -31,7 +32,7 @@ func TestAttackCertificates(t *testing.T) {
 		selfSigned, _ := identity.New(api.RoleClient, n1.Self().ID)
 		k, _ := m.Keyring.Keys()
 		old, err := k.Root.Issue(expired.Self().Subject, expired.Self().PublicKey, time.Now().Add(-2*identity.Lifetime))
-		if err := errors.Join(err, expired.Install(&api.MemberCredentials{Chain: old}), m.Invite("idle"),
+		if err := errors.Join(err, expired.Install(&model.MemberCredentials{Chain: old}), m.Invite("idle"),
 			m.Membership.RevokeMember(revoked.Self().ID, api.WriteMeta{})); err != nil {
 			t.Fatal(err)
 		}

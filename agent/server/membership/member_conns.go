@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
 )
@@ -74,7 +75,7 @@ func (m *memberConns) list() []*memberConn {
 
 // WatchMembers disconnects revoked members and keeps certificates up to date until ctx is done.
 func (s *Service) WatchMembers(ctx context.Context) error {
-	var trust *api.Trust
+	var trust *model.Trust
 	var revoked int
 	var next time.Time
 	for {

@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 // renewTimeout allows time for a client to sync its new certificate to a slow disk.
@@ -22,7 +23,7 @@ const renewTimeout = 30 * time.Second
 
 // renewal tracks when a certificate has to be replaced.
 type renewal struct {
-	version uint64 // see api.Trust.Version
+	version uint64 // see model.Trust.Version
 	at      time.Time
 	keys    *keyring.Keys // the keys of that version, if known
 }
@@ -131,7 +132,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	if m == nil {
 		return errNotMember
 	}
-	credentials := &api.MemberCredentials{GossipKeys: k.Gossip}
+	credentials := &model.MemberCredentials{GossipKeys: k.Gossip}
 	next := renewal{version: k.Trust.Version, at: c.renewal.at}
 	now := s.replica.Time()
 	keysOnly := !c.renewal.needsCertificate(k, now)
@@ -152,7 +153,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 	}
 	call, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
-	if _, err := c.session.Call(call, api.MethodCredentials, body); err != nil {
+	if _, err := c.session.Call(call, model.MethodCredentials, body); err != nil {
 		if keysOnly && call.Err() == nil { // A client that hasn't been upgraded takes keys only with a certificate.
 			c.renewal.keys = nil
 			return s.sendCredentials(ctx, c, k)
@@ -165,7 +166,7 @@ func (s *Service) sendCredentials(ctx context.Context, c *memberConn, k *keyring
 
 // renewMember issues credentials if the requester's key belongs to a member. The requester's certificate is not
 // checked, so that a machine can rejoin after any length of time.
-func (s *Service) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
+func (s *Service) renewMember(a *model.Applicant) (*model.JoinAnswer, error) {
 	k, err := s.keyring.Keys()
 	if err != nil {
 		return nil, err
@@ -178,7 +179,7 @@ func (s *Service) renewMember(a *api.Applicant) (*api.JoinAnswer, error) {
 		return nil, errNotMember
 	}
 	credentials, err := k.Issue(m, s.replica.Time())
-	return &api.JoinAnswer{Credentials: credentials}, err
+	return &model.JoinAnswer{Credentials: credentials}, err
 }
 
 // auditRenewal records that a member has used its key to get a new certificate. Connected members never need to do

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"cube/agent/server/keyring"
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestRotationNeedsOneCertificate(t *testing.T) {
 	keys := func(root, gossip string) *keyring.Keys {
-		return &keyring.Keys{Trust: &api.Trust{Root: []byte(root)}, Gossip: bytes.Fields([]byte(gossip))}
+		return &keyring.Keys{Trust: &model.Trust{Root: []byte(root)}, Gossip: bytes.Fields([]byte(gossip))}
 	}
 	now := time.Now()
 	for _, c := range []struct {

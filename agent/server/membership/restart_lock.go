@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -67,12 +68,12 @@ func (s *Service) GrantRestartLock(ctx context.Context, r *rpc.RestartLockReques
 }
 
 // Progress implements rpc.Peer.
-func (s *Service) Progress(ctx context.Context, index *uint64) (*api.ServerProgress, error) {
+func (s *Service) Progress(ctx context.Context, index *uint64) (*model.ServerProgress, error) {
 	deadline := time.Now().Add(progressWait)
 	for {
 		applied := s.replica.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		leader, _, _ := s.replica.LeaderInfo()
-		p := &api.ServerProgress{Boot: s.replica.Boot(), Leader: leader.ID, Index: s.replica.Snapshot().Index()}
+		p := &model.ServerProgress{Boot: s.replica.Boot(), Leader: leader.ID, Index: s.replica.Snapshot().Index()}
 		if p.Index >= *index || !time.Now().Before(deadline) || !signal.Wait(ctx, applied, deadline) {
 			return p, nil
 		}

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -33,7 +34,7 @@ type waitingMachines struct {
 }
 
 type waitingMachine struct {
-	*api.Applicant
+	*model.Applicant
 	since, lastSeen time.Time
 	receipt         []byte // set once the machine has been accepted
 }
@@ -47,7 +48,7 @@ func (w *waitingMachines) prune(now time.Time) {
 }
 
 // add records a request. If the machine has been accepted, add returns its receipt.
-func (w *waitingMachines) add(a *api.Applicant, now time.Time) (receipt []byte, err error) {
+func (w *waitingMachines) add(a *model.Applicant, now time.Time) (receipt []byte, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	key := string(a.PublicKey)

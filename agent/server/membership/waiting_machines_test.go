@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestAttackJoinFlood(t *testing.T) {
@@ -13,7 +13,7 @@ func TestAttackJoinFlood(t *testing.T) {
 		var w waitingMachines
 		now := time.Now()
 		for i := range 10_000 {
-			w.add(&api.Applicant{PublicKey: fmt.Append(nil, i), Address: fmt.Sprint(i % addresses)}, now)
+			w.add(&model.Applicant{PublicKey: fmt.Append(nil, i), Address: fmt.Sprint(i % addresses)}, now)
 		}
 		if got := len(w.list(now)); got != want || len(w.list(now.Add(time.Minute))) != 0 {
 			t.Errorf("kept %d requests from %d addresses, want %d for less than a minute", got, addresses, want)

@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // DrainStatus reports the progress of a node's drain.
@@ -36,7 +37,7 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	return out
 }
 
-func drainingInstance(s *fsm.Snapshot, row *api.AllocationRow) api.DrainingInstance {
+func drainingInstance(s *fsm.Snapshot, row *model.AllocationRow) api.DrainingInstance {
 	return api.DrainingInstance{
 		Allocation: s.Text().Format(row.ID), Name: api.InstanceName(row.Job, row.Task, row.Slot), Desired: row.Desired,
 		Phase: row.Phase,
@@ -44,7 +45,7 @@ func drainingInstance(s *fsm.Snapshot, row *api.AllocationRow) api.DrainingInsta
 }
 
 // drainProgress describes why an instance hasn't left the draining node yet.
-func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.DrainingInstance {
+func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.DrainingInstance {
 	i := drainingInstance(s, row)
 	successor, placed := s.Successor(row.ID)
 	if placed {
@@ -70,7 +71,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *api.AllocationRow) api.Dr
 }
 
 // localVolumes returns a space-separated list of the volumes that pin a live instance to its node.
-func localVolumes(s *fsm.Snapshot, n *api.Node, row *api.AllocationRow) string {
+func localVolumes(s *fsm.Snapshot, n *api.Node, row *model.AllocationRow) string {
 	job := s.JobVersion(row.Job, row.Version)
 	return strings.Join(slices.DeleteFunc(job.BoundVolumes(job.Task(row.Task)), func(name string) bool {
 		v := n.Volume(name)
@@ -79,7 +80,7 @@ func localVolumes(s *fsm.Snapshot, n *api.Node, row *api.AllocationRow) string {
 }
 
 // ReplacementProgress describes the progress of a replacement that is not healthy yet.
-func ReplacementProgress(successor *api.AllocationRow, node string) string {
+func ReplacementProgress(successor *model.AllocationRow, node string) string {
 	if successor.Phase == api.PhaseRunning {
 		return "running on " + node + ", but not healthy yet"
 	}
@@ -88,7 +89,7 @@ func ReplacementProgress(successor *api.AllocationRow, node string) string {
 
 // unplacedReason explains why an instance has no replacement yet. stuck is true if the scheduler couldn't find a
 // suitable node.
-func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck bool) {
+func unplacedReason(s *fsm.Snapshot, row *model.AllocationRow) (text string, stuck bool) {
 	e := s.Open(row.Job)
 	if e == nil {
 		return "waiting for job " + row.Job + " to be evaluated", false
@@ -107,13 +108,13 @@ func unplacedReason(s *fsm.Snapshot, row *api.AllocationRow) (text string, stuck
 func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
 	for i, left := range d.Left {
 		if !p.Sees(left.Name) {
-			d.Left[i] = api.DrainingInstance{Name: api.HiddenName, Desired: left.Desired, Phase: left.Phase,
+			d.Left[i] = api.DrainingInstance{Name: model.HiddenName, Desired: left.Desired, Phase: left.Phase,
 				Waits: "waiting for instances in other namespaces"}
 		}
 	}
 	for i, name := range d.Stopped {
 		if !p.Sees(name) {
-			d.Stopped[i] = api.HiddenName
+			d.Stopped[i] = model.HiddenName
 		}
 	}
 	d.Volumes = view.VisibleMoves(p, d.Volumes)

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -76,7 +77,7 @@ func TestNodeFails(t *testing.T) {
 		resp := one.Register(leader,
 			rpc.InventoryItem{ID: before.Assignments[0].ID, Phase: api.PhaseRunning},
 			rpc.InventoryItem{ID: api.MakeID(9, 9), Phase: api.PhaseRunning})
-		if resp.Ready || resp.Directives[0] != api.DirectiveStop || resp.Directives[1] != api.DirectiveUnknown {
+		if resp.Ready || resp.Directives[0] != model.DirectiveStop || resp.Directives[1] != model.DirectiveUnknown {
 			t.Errorf("registration returned %+v", resp)
 		}
 		if _, err := leader.Dispatcher.Report(context.Background(),

@@ -6,13 +6,14 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // maxAffected limits the size of a message.
 const maxAffected = 50
 
 // addAffectedJobs names the jobs that suffer from an event about a node or a volume.
-func (w Webhook) addAffectedJobs(m *message, s *fsm.Snapshot, n *api.Notification) {
+func (w Webhook) addAffectedJobs(m *message, s *fsm.Snapshot, n *model.Notification) {
 	var names []string
 	switch {
 	case n.Event == api.NotifyNodeDown:

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // message is the body of a webhook request. Slack and Mattermost display Text and ignore the other fields, so don't
@@ -40,7 +41,7 @@ type message struct {
 	Dropped    uint64                  `json:"dropped,omitempty"`
 }
 
-func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
+func eventMessage(s *fsm.Snapshot, n *model.Notification) *message {
 	// The ID includes the index, because sequence numbers can repeat after a snapshot is restored.
 	m := &message{Text: escapeMarkup(wording.Notification(n, s.NodeName)), ID: fmt.Sprintf("%d-%d", n.Index, n.Seq),
 		Event: string(n.Event), Time: time.Unix(0, n.At).UTC(), Cluster: s.ClusterID(), Count: eventCount(n)}
@@ -57,7 +58,7 @@ func eventMessage(s *fsm.Snapshot, n *api.Notification) *message {
 		m.Volume, m.Nodes = n.Volume.Copy.Name, []string{n.Volume.Data.NodeName}
 		return m
 	}
-	if n.Entry.Type == api.EventDown {
+	if n.Entry.Type == model.EventDown {
 		m.Text += escapeMarkup(unreachableData(s, n.Entry.Nodes))
 	}
 	v := wording.Event(n.Entry, s.Text(), s.NodeName)
@@ -93,7 +94,7 @@ func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
 }
 
 // eventCount returns the number of events that were merged into a notification.
-func eventCount(n *api.Notification) int {
+func eventCount(n *model.Notification) int {
 	if n.Entry == nil {
 		return 1
 	}

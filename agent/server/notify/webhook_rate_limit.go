@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // A webhook gets at most rateLimit messages per rateWindow from each source, so that a large outage doesn't flood a
@@ -23,7 +24,7 @@ func (w Webhook) receiver(l *Leader) *receiver {
 		endpoint: endpoint{urlFile: w.URLFile, caFile: w.CAFile}, logger: l.Logger.With("webhook", w.Name)}
 }
 
-func (w Webhook) wants(n *api.Notification) bool {
+func (w Webhook) wants(n *model.Notification) bool {
 	return slices.Contains(w.On, n.Event) && (!n.Event.Namespaced() || w.covers(n.Namespace()))
 }
 
@@ -33,7 +34,7 @@ func (w Webhook) covers(namespace string) bool {
 
 // sourceOf returns the key that a notification is counted under. Each kind of failure is counted separately in each
 // namespace, so that neither a busy day nor a crash loop can suppress messages about anything else.
-func sourceOf(n *api.Notification) string {
+func sourceOf(n *model.Notification) string {
 	if n.Event.Routine() {
 		return "routine/" + n.Namespace()
 	}

@@ -18,6 +18,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	order "cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -100,7 +101,7 @@ func TestYearOfLaunches(t *testing.T) {
 				!day.After(time.Date(2000, 10, 29, 0, 0, 0, 0, time.UTC)):
 				at = day.Add(30 * time.Minute) // 02:30 in summer; on 29 October, the first of two
 			}
-			want = append(want, api.LaunchName("job", at))
+			want = append(want, model.LaunchName("job", at))
 		}
 		if len(c.done) < 365 || !slices.Equal(c.done, want) {
 			t.Errorf("got %d launches:\n%s\nwant\n%s", len(c.done), strings.Join(c.done, "\n"),

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // ProgressTimeout is how long nothing must happen before failing instances fail their version. It gives the scheduler
@@ -20,7 +21,7 @@ type Facts struct {
 	Now     time.Time // on the cluster's clock
 	NoNodes bool
 	Reverts bool // a failed deployment will be reverted
-	Release api.ReleaseWait
+	Release model.ReleaseWait
 }
 
 // judge holds the state of one call of Judge.

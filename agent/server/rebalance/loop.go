@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/balance"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -86,7 +87,7 @@ func (r *Loop) due(s *fsm.Snapshot, now time.Time) (entry *fsm.Rebalance, at tim
 }
 
 // earliest returns the earliest start time for the next automatic rebalance, given the previous rebalance.
-func (r *Loop) earliest(last *api.Rebalance) time.Time {
+func (r *Loop) earliest(last *model.Rebalance) time.Time {
 	at := r.lastSearch.Add(r.Auto.Per)
 	if last == nil {
 		return at

@@ -7,28 +7,29 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
 // findMoves returns the moves that a rebalance would make, along with all nodes indexed by ordinal.
 func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
-	o scheduler.Options) (*scheduler.Relocations, []api.Move, []*api.Node) {
+	o scheduler.Options) (*scheduler.Relocations, []model.Move, []*api.Node) {
 	var nodes []*api.Node
 	for n := range s.Nodes() {
 		nodes = append(nodes, n)
 	}
 	found := scheduler.Rebalance(s, limit, b.MinGain, o)
-	moves := make([]api.Move, len(found.Moves))
+	moves := make([]model.Move, len(found.Moves))
 	for i := range found.Moves {
 		f := &found.Moves[i]
-		moves[i] = api.Move{Allocation: f.Row.ID, Job: f.Row.Job, Task: f.Row.Task, Slot: f.Row.Slot, From: f.Row.Node,
+		moves[i] = model.Move{Allocation: f.Row.ID, Job: f.Row.Job, Task: f.Row.Task, Slot: f.Row.Slot, From: f.Row.Node,
 			To: nodes[f.To].ID, Gain: f.Gain}
 	}
 	return found, moves, nodes
 }
 
 // Plan reports what a rebalance would change and returns the initial set of moves.
-func Plan(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []api.Move) {
+func Plan(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []model.Move) {
 	found, moves, nodes := findMoves(s, b, api.MaxRebalanceMoves, o)
 	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.AlgorithmBinpack), Moves: []api.PlannedMove{},
 		More: found.More, Looked: found.Examined, Index: s.Index()}

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/balance"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -66,7 +67,7 @@ func (s *Service) BeginRebalance(ctx context.Context, r api.RebalanceRequest,
 		return nil, err
 	}
 	moves, err := scheduling.OnLeader(ctx, s.scheduling,
-		func(snapshot *fsm.Snapshot, o scheduler.Options) ([]api.Move, error) {
+		func(snapshot *fsm.Snapshot, o scheduler.Options) ([]model.Move, error) {
 			_, moves := Plan(snapshot, r.Budget, o)
 			return moves, nil
 		})

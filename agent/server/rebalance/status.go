@@ -5,6 +5,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // Status reports the progress of the latest rebalance.
@@ -26,7 +27,7 @@ func Status(s *fsm.Snapshot) *api.RebalanceStatus {
 	return out
 }
 
-func moveView(s *fsm.Snapshot, m *api.Move) api.MoveView {
+func moveView(s *fsm.Snapshot, m *model.Move) api.MoveView {
 	v := api.MoveView{Allocation: s.Text().Format(m.Allocation), Name: api.InstanceName(m.Job, m.Task, m.Slot),
 		From: s.NodeName(m.From), To: s.NodeName(m.To), Gain: m.Gain, Stage: m.Stage}
 	row, known := s.Row(m.Allocation)

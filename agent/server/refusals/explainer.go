@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // maxSearches is how often one request may look through all jobs or nodes for a suggestion. Further refusals get
@@ -172,7 +173,7 @@ func (x *Explainer) intended(e entry) (job *api.Job, task *api.Task, port *api.P
 	return job, task, port
 }
 
-func (x *Explainer) hostPortOwner(t api.RefusedTarget) (*api.Job, *api.Task, *api.Port) {
+func (x *Explainer) hostPortOwner(t model.RefusedTarget) (*api.Job, *api.Task, *api.Port) {
 	address, _ := netip.ParseAddr(t.Name)
 	alias := api.IsLoopbackAlias(t.Name)
 	for n := range x.snapshot.Nodes() {
@@ -208,7 +209,7 @@ func taskOf(snapshot *fsm.Snapshot, name string) (*api.Job, *api.Task) {
 	return job, job.Task(cmp.Or(target.Task, api.ShortName(job.Name)))
 }
 
-func servicePort(task *api.Task, t api.RefusedTarget) *api.Port {
+func servicePort(task *api.Task, t model.RefusedTarget) *api.Port {
 	return findPort(task, func(p api.Port) bool { return p.UDP() == t.UDP && p.ServicePort() == int(t.Port) })
 }
 

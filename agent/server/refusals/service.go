@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -100,7 +101,7 @@ func instancesOf(snapshot *fsm.Snapshot, node string) map[api.SlotName][]api.ID 
 
 // oldestAt returns the oldest of the instances that had not ended at the given time. If an update runs two in one slot,
 // the new one is thus not blamed for a mistake that it has fixed.
-func oldestAt(snapshot *fsm.Snapshot, ids []api.ID, at time.Time) (oldest api.AllocationRow, found bool) {
+func oldestAt(snapshot *fsm.Snapshot, ids []api.ID, at time.Time) (oldest model.AllocationRow, found bool) {
 	const maxLooks = 8 // The runs of a periodic job share a slot. Those that changed last are at the end.
 	for _, id := range ids[max(0, len(ids)-maxLooks):] {
 		row, _ := snapshot.Row(id)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 
 // entry counts the attempts of one task's instances to reach one target.
 type entry struct {
-	target api.RefusedTarget
+	target model.RefusedTarget
 	count  uint64
 
 	// These describe the latest attempt.

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -33,11 +34,11 @@ func TestClockAhead(t *testing.T) {
 		n.Register(m)
 		m.Register(cubetest.Job("web", 1))
 		a := n.Poll().Assignments[0]
-		taken := api.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed, Failure: api.FailurePortTaken,
+		taken := model.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed, Failure: model.FailurePortTaken,
 			Port: 8080}
 		if _, err := m.Dispatcher.Report(context.Background(),
 			&rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
-				Statuses: []api.AllocationStatus{taken}}); err != nil {
+				Statuses: []model.AllocationStatus{taken}}); err != nil {
 			t.Fatal(err)
 		}
 		if m.Snapshot().Due() == 0 {

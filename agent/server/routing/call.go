@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -150,7 +151,7 @@ func (c *Call) Subscribe(ctx context.Context, names []rpc.FollowedName) error {
 
 // Changes returns the services that differ from the node's current versions, and the snapshot that they were derived
 // from. It blocks while the node is throttled, but does not wait for changes.
-func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*api.Service,
+func (c *Call) Changes(ctx context.Context, node *api.Node, edge bool) (services []*model.Service,
 	snapshot *fsm.Snapshot, err error) {
 	f, arrival := c.follower, c.cache.machine.Snapshot()
 	epoch, index := arrival.Epoch(), arrival.Index()
@@ -186,7 +187,7 @@ func (c *Call) turn() time.Time {
 	return latest(f.rested(), f.pacedAt.Add(f.pace), f.invalidAt.Add(c.gather))
 }
 
-func (c *Cache) renderInvalid(f *follower) (changed []*api.Service) {
+func (c *Cache) renderInvalid(f *follower) (changed []*model.Service) {
 	var total time.Duration
 	done := 0
 	for ; done < len(f.invalid) && total < maxAnswerCost; done++ {

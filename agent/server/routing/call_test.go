@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -88,7 +89,7 @@ func TestCacheThatFellBehindStartsOver(t *testing.T) {
 	for range 70 {
 		s.report(api.HealthHealthy, ids[1:]...)
 	}
-	if got := node.service().Endpoints; len(got) != 1 || got[0].State != api.EndpointUnready {
+	if got := node.service().Endpoints; len(got) != 1 || got[0].State != model.EndpointUnready {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -46,12 +46,12 @@ func newSubset(s *service, slot int, from location, edge bool) subset {
 	all, healthy, canaries := newLowest(size), newLowest(size/2), newLowest(edgeCanaries)
 	for i := range s.endpoints {
 		e := &s.endpoints[i].instance
-		if e.state == api.EndpointUnready && !e.early {
+		if e.state == model.EndpointUnready && !e.early {
 			continue
 		}
 		rank := sub.rank(e)
 		all.add(rank)
-		if e.state == api.EndpointHealthy {
+		if e.state == model.EndpointHealthy {
 			healthy.add(rank)
 			if e.version == s.canary {
 				canaries.add(rank)
@@ -76,12 +76,12 @@ func (s *subset) contains(e *instance) bool {
 	if s.slot != fsm.AllSlots {
 		return int(e.slot) == s.slot
 	}
-	if e.state == api.EndpointUnready && !e.early {
+	if e.state == model.EndpointUnready && !e.early {
 		return false
 	}
 	rank := s.rank(e)
 	return rank <= s.anyUpTo ||
-		e.state == api.EndpointHealthy && (rank <= s.healthyUpTo || e.version == s.canary && rank <= s.canaryUpTo)
+		e.state == model.EndpointHealthy && (rank <= s.healthyUpTo || e.version == s.canary && rank <= s.canaryUpTo)
 }
 
 // lowest finds the nth lowest of many values without sorting all of them.

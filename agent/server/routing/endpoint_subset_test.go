@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // The hashes are deterministic, so these tests don't depend on chance.
@@ -61,7 +62,7 @@ func TestSubsetKeepsUnhealthyAndAddsHealthy(t *testing.T) {
 	for _, e := range node.service().Endpoints {
 		s.report(api.HealthUnhealthy, e.ID)
 	}
-	healthy := node.count(func(e api.Endpoint) bool { return e.State == api.EndpointHealthy })
+	healthy := node.count(func(e model.Endpoint) bool { return e.State == model.EndpointHealthy })
 	if all := len(node.latest.Endpoints); healthy != subsetSize/2 || all-healthy != subsetSize {
 		t.Errorf("%d of %d endpoints are healthy", healthy, all)
 	}
@@ -79,7 +80,7 @@ func TestEdgeAlwaysGetsCanaries(t *testing.T) {
 	s.start(count, count+1, 2) // in the other datacenter, so it ranks last
 	edge := s.follow(0, "web")
 	edge.edge = true
-	canaries := edge.count(func(e api.Endpoint) bool { return e.Canary })
+	canaries := edge.count(func(e model.Endpoint) bool { return e.Canary })
 	if all := len(edge.latest.Endpoints); canaries != 1 || all != edgeSubsetSize+1 {
 		t.Errorf("%d of %d endpoints are canaries", canaries, all)
 	}

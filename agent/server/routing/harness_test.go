@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -62,10 +63,10 @@ func (s *server) submit(name string, tasks ...*api.Task) {
 func (s *server) start(from, to, nodes int) (ids []api.ID) {
 	s.Helper()
 	job := s.machine.Snapshot().Job("web")
-	plan := api.JobPlan{Job: "web", JobModifyIndex: job.ModifyIndex, Status: api.EvalComplete,
+	plan := model.JobPlan{Job: "web", JobModifyIndex: job.ModifyIndex, Status: api.EvalComplete,
 		Evaluation: s.machine.Snapshot().Open("web").ID}
 	for slot := from; slot < to; slot++ {
-		p := api.Placement{Task: "web", Slot: uint32(slot), Version: job.Version, Node: fmt.Sprint("n", slot%nodes),
+		p := model.Placement{Task: "web", Slot: uint32(slot), Version: job.Version, Node: fmt.Sprint("n", slot%nodes),
 			Held: api.Resources{CPU: 1, Memory: 1}}
 		for _, port := range job.Tasks[0].Ports {
 			s.port++
@@ -73,7 +74,7 @@ func (s *server) start(from, to, nodes int) (ids []api.ID) {
 		}
 		plan.Placements = append(plan.Placements, p)
 	}
-	s.apply(&fsm.CommitPlan{Plan: &api.Plan{BaseIndex: s.index, Jobs: []api.JobPlan{plan}}})
+	s.apply(&fsm.CommitPlan{Plan: &model.Plan{BaseIndex: s.index, Jobs: []model.JobPlan{plan}}})
 	for row := range s.machine.Snapshot().JobRows("web") {
 		if row.Phase == api.PhasePending {
 			ids = append(ids, row.ID)
@@ -92,7 +93,7 @@ func (s *server) reportPhase(phase api.Phase, health api.HealthStatus, ids ...ap
 	for _, id := range ids {
 		row, _ := s.machine.Snapshot().Row(id)
 		reports = append(reports, fsm.NodeReport{Node: row.Node,
-			Statuses: []api.AllocationStatus{{ID: id, Seq: row.Seq + 1, Phase: phase, Health: health}}})
+			Statuses: []model.AllocationStatus{{ID: id, Seq: row.Seq + 1, Phase: phase, Health: health}}})
 	}
 	s.apply(&fsm.UpdateStatuses{Reports: reports})
 }
@@ -103,7 +104,7 @@ type client struct {
 	s      *server
 	node   *api.Node
 	edge   bool
-	latest *api.Service
+	latest *model.Service
 }
 
 func (s *server) follow(node int, name string) *client {
@@ -115,7 +116,7 @@ func (s *server) follow(node int, name string) *client {
 	return c
 }
 
-func (c *client) service() *api.Service {
+func (c *client) service() *model.Service {
 	changes, _, err := c.Changes(c.s.Context(), c.node, c.edge)
 	if err != nil {
 		c.s.Fatal(err)
@@ -136,7 +137,7 @@ func (c *client) woken() bool {
 	}
 }
 
-func (c *client) count(match func(api.Endpoint) bool) (n int) {
+func (c *client) count(match func(model.Endpoint) bool) (n int) {
 	for _, e := range c.service().Endpoints {
 		if match(e) {
 			n++

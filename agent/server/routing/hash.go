@@ -3,7 +3,7 @@ package routing
 import (
 	"encoding/binary"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // mix adds a value to a hash, using the SplitMix64 finalizer. Unlike hash/maphash, it gives the same result on every
@@ -29,8 +29,8 @@ func bit(b bool) uint64 {
 	return 0
 }
 
-// versionOf returns the value of api.Service.Version.
-func versionOf(s *api.Service) uint64 {
+// versionOf returns the value of model.Service.Version.
+func versionOf(s *model.Service) uint64 {
 	h := mixString(mixString(mixString(0, s.Task), s.FullName()), string(s.Address.AsSlice()))
 	for _, p := range s.Ports {
 		h = mix(mixString(h, p.Label), uint64(p.At)<<2|bit(p.UDP)<<1|bit(p.CloseUnhealthy))

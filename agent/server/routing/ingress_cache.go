@@ -1,17 +1,17 @@
 package routing
 
 import (
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 type cachedIngress struct {
 	epoch uint32
-	*api.Ingress
+	*model.Ingress
 }
 
 // Ingress is like snapshot.Ingress, but only builds each version once. The result must not be modified.
-func (c *Cache) Ingress(snapshot *fsm.Snapshot) *api.Ingress {
+func (c *Cache) Ingress(snapshot *fsm.Snapshot) *model.Ingress {
 	version := snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes})
 	cached := c.ingress.Load()
 	if cached == nil || cached.epoch != snapshot.Epoch() || cached.Version != version {

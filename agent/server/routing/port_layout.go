@@ -76,7 +76,7 @@ func servingLabel(p api.ServicePort, has []api.ServicePort, onlyPort bool) strin
 	return ""
 }
 
-// hostPorts returns the value of api.Endpoint.Ports.
+// hostPorts returns the value of model.Endpoint.Ports.
 func (l *portLayout) hostPorts(e *endpoint) []uint16 {
 	ports := make([]uint16, len(l.ports))
 	for i, label := range l.labels[e.version] {

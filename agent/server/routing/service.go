@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // service holds all endpoints of one task, including the starting instances that are only reachable by their slot
@@ -28,8 +29,8 @@ type instance struct {
 	id      api.ID
 	version uint64
 	slot    uint32
-	state   api.EndpointState
-	early   bool // see api.RoutingEarly
+	state   model.EndpointState
+	early   bool // see model.RoutingEarly
 	location
 	address netip.Addr
 	alias   netip.Addr
@@ -42,14 +43,14 @@ func locationOf(n *api.Node) location {
 	return location{mixString(0, n.ID), mixString(0, n.Datacenter)}
 }
 
-func (l location) distance(to location) api.Distance {
+func (l location) distance(to location) model.Distance {
 	switch {
 	case l.node == to.node:
-		return api.SameNode
+		return model.SameNode
 	case l.datacenter == to.datacenter:
-		return api.SameDatacenter
+		return model.SameDatacenter
 	}
-	return api.OtherDatacenter
+	return model.OtherDatacenter
 }
 
 // serviceOf returns the service for a task of a loaded job, creating it if necessary.
@@ -64,7 +65,7 @@ func (c *Cache) serviceOf(j *job, task string) *service {
 }
 
 // patch adds, replaces or removes an allocation's endpoint. The row is empty if the allocation was deleted.
-func (c *Cache) patch(id api.ID, row *api.AllocationRow) {
+func (c *Cache) patch(id api.ID, row *model.AllocationRow) {
 	next, listed := c.instanceOf(row)
 	if at, ok := c.listed[id]; ok {
 		if at.service.endpoints[at.index].instance == next {
@@ -80,10 +81,10 @@ func (c *Cache) patch(id api.ID, row *api.AllocationRow) {
 	}
 }
 
-func (c *Cache) instanceOf(row *api.AllocationRow) (_ instance, listed bool) {
+func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	state, listed := row.EndpointState()
 	if !listed && row.Wanted() && row.Phase == api.PhaseRunning {
-		state, listed = api.EndpointUnready, true
+		state, listed = model.EndpointUnready, true
 	}
 	if j := c.jobs[row.Job]; !listed || j == nil || j.services == nil {
 		return instance{}, false
@@ -128,7 +129,7 @@ func (s *service) changed(e *instance, delta int) {
 			v.invalidate()
 		}
 	}
-	if delta > 0 || e.state != api.EndpointHealthy {
+	if delta > 0 || e.state != model.EndpointHealthy {
 		return
 	}
 	for v := range s.outdated {

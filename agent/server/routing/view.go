@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // view tracks a single node's view of a service name. It doesn't store the endpoints, only enough information to detect
@@ -106,13 +106,13 @@ func (c *Cache) wakeAddresses(job string) {
 }
 
 // render recomputes an invalidated view. It returns the content, without a version, and the estimated cost.
-func (c *Cache) render(v *view) (*api.Service, time.Duration) {
+func (c *Cache) render(v *view) (*model.Service, time.Duration) {
 	v.invalid = false
 	v.detach()
 	cost := costPerView
 	target, ok := c.resolve(v)
 	if !ok {
-		return &api.Service{Name: v.name, Missing: true}, cost
+		return &model.Service{Name: v.name, Missing: true}, cost
 	}
 	if v.job.services == nil {
 		cost += time.Duration(c.load(v.job)) * costPerRow
@@ -122,12 +122,12 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	v.service = s
 	v.subset = newSubset(s, target.Slot, v.follower.location, v.follower.edge)
 	if len(s.endpoints) == 0 && c.snapshot.Job(target.Job).Stopped {
-		return &api.Service{Name: v.name, Missing: true}, cost
+		return &model.Service{Name: v.name, Missing: true}, cost
 	}
 	if s.layout == nil {
 		s.layout = newPortLayout(c.snapshot, s)
 	}
-	out := &api.Service{Name: v.name, Job: target.Job, Task: target.Task, Ports: s.layout.ports}
+	out := &model.Service{Name: v.name, Job: target.Job, Task: target.Task, Ports: s.layout.ports}
 	out.Address = c.snapshot.ServiceAddress(target)
 	named := c.snapshot.AddressedSlots(target.Job, target.Task)
 	if target.Slot != fsm.AllSlots {
@@ -136,20 +136,20 @@ func (c *Cache) render(v *view) (*api.Service, time.Duration) {
 	if target.Slot >= named {
 		out.Address = netip.Addr{}
 	}
-	out.Endpoints = make([]api.Endpoint, 0, min(len(s.endpoints), subsetSize))
+	out.Endpoints = make([]model.Endpoint, 0, min(len(s.endpoints), subsetSize))
 	for i := range s.endpoints {
 		if e := &s.endpoints[i]; v.subset.contains(&e.instance) {
 			state := e.state
-			if target.Slot != fsm.AllSlots && state == api.EndpointUnhealthy {
-				state = api.EndpointUnready
+			if target.Slot != fsm.AllSlots && state == model.EndpointUnhealthy {
+				state = model.EndpointUnready
 			}
-			out.Endpoints = append(out.Endpoints, api.Endpoint{ID: e.id, Slot: e.slot, Address: e.address,
+			out.Endpoints = append(out.Endpoints, model.Endpoint{ID: e.id, Slot: e.slot, Address: e.address,
 				Alias: e.alias, Ports: s.layout.hostPorts(e), State: state,
 				Distance: v.follower.distance(e.location), Canary: e.version == s.canary,
 				Unnamed: int(e.slot) >= named, Version: e.version})
 		}
 	}
-	slices.SortFunc(out.Endpoints, func(a, b api.Endpoint) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(out.Endpoints, func(a, b model.Endpoint) int { return cmp.Compare(a.ID, b.ID) })
 	cost += time.Duration(len(s.endpoints)) * costPerRank
 	return out, cost + time.Duration((1+len(out.Endpoints))*len(out.Ports))*costPerPort
 }

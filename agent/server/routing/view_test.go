@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func TestNames(t *testing.T) {
@@ -48,10 +49,10 @@ func TestOnlySlotNamesLeadToUnreadyInstances(t *testing.T) {
 	slot, all := s.follow(0, "0.web.web"), s.follow(1, "web")
 	for _, health := range []api.HealthStatus{api.HealthUnhealthy, api.HealthUnknown} {
 		s.report(health, ids[:100-subsetSize]...)
-		if got := slot.service().Endpoints; len(got) != 1 || got[0].State != api.EndpointUnready {
+		if got := slot.service().Endpoints; len(got) != 1 || got[0].State != model.EndpointUnready {
 			t.Errorf("%v: the slot has %+v", health, got)
 		}
-		if n := all.count(func(e api.Endpoint) bool { return e.State == api.EndpointUnready }); n != 0 {
+		if n := all.count(func(e model.Endpoint) bool { return e.State == model.EndpointUnready }); n != 0 {
 			t.Errorf("%v: the task has %d unready endpoints", health, n)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 func TestBacklogHoldsBackItsCaller(t *testing.T) {
@@ -57,7 +58,7 @@ func TestBacklogHoldsBackItsCaller(t *testing.T) {
 		c.Report(api.HealthUnknown)
 		passes("the cluster has caught up", "ci", 100)
 		for row := range c.Machine.Snapshot().JobRows("web") {
-			crashed := []api.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePending, Restarts: 1}}
+			crashed := []model.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePending, Restarts: 1}}
 			c.Apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node, Statuses: crashed}}})
 		}
 		passes("the instance waits for a restart", "ci", 100)

@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/retention"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -73,8 +74,8 @@ func (c *crashLoop) fail(restarts int) {
 			if !row.Live() {
 				continue
 			}
-			st := api.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1), Restarts: uint32(seq / 2),
-				Phase: api.PhasePreparing, Failure: api.FailureExit, ExitCode: 3,
+			st := model.AllocationStatus{ID: row.ID, Seq: uint64(seq + 1), Restarts: uint32(seq / 2),
+				Phase: api.PhasePreparing, Failure: model.FailureExit, ExitCode: 3,
 				StartedAt: c.now / 1e6, FinishedAt: c.now / 1e6, Message: "exit code 3; restart 1 in 1s"}
 			switch {
 			case seq == 2*restarts+2:
@@ -84,7 +85,7 @@ func (c *crashLoop) fail(restarts int) {
 			case seq%2 == 1:
 				st.Phase, st.Message = api.PhaseRunning, ""
 			}
-			reports = append(reports, fsm.NodeReport{Node: row.Node, Statuses: []api.AllocationStatus{st}})
+			reports = append(reports, fsm.NodeReport{Node: row.Node, Statuses: []model.AllocationStatus{st}})
 		}
 		c.commit(&fsm.UpdateStatuses{Reports: reports})
 	}

@@ -12,6 +12,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -27,7 +28,7 @@ type Loop struct {
 	loop.State
 	// Begin appends a plan to the log. Entries are committed in call order. The returned function blocks until the
 	// entry is applied.
-	Begin func(*api.Plan) (wait func() (fsm.Result, error))
+	Begin func(*model.Plan) (wait func() (fsm.Result, error))
 	// Options returns the scheduler options, which include the cluster configuration and measured node load.
 	Options       func(now time.Time) scheduler.Options
 	RecordMetrics func(took time.Duration, placed, rejected int) // RecordMetrics is called after each plan.
@@ -147,7 +148,7 @@ func (s *Loop) plan(snapshot *fsm.Snapshot, evaluations []*api.Evaluation, now t
 }
 
 // warn logs a warning for each job whose plans keep being rejected and notes the rejections in the job's evaluation.
-func (s *Loop) warn(plan *api.Plan, snapshot *fsm.Snapshot) {
+func (s *Loop) warn(plan *model.Plan, snapshot *fsm.Snapshot) {
 	for i := range plan.Jobs {
 		j := &plan.Jobs[i]
 		e := snapshot.Evaluation(j.Evaluation)

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/loop/looptest"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -53,7 +54,7 @@ func (c tenants) addNode() {
 func (c tenants) newLoop() *Loop {
 	return &Loop{
 		State: loop.State{Machine: c.Machine, Now: time.Now, Logger: hclog.NewNullLogger()},
-		Begin: func(p *api.Plan) func() (fsm.Result, error) {
+		Begin: func(p *model.Plan) func() (fsm.Result, error) {
 			return func() (fsm.Result, error) { return fsm.Result{}, c.Write(&fsm.CommitPlan{Plan: p}, "") }
 		},
 		Options:       func(time.Time) scheduler.Options { return scheduler.Options{} },

@@ -6,6 +6,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -43,7 +44,7 @@ func (p *pacer) admit(evaluations []*api.Evaluation, now time.Time) (admitted []
 }
 
 // planned records the jobs on which a plan made no progress, so that their next attempt is delayed.
-func (p *pacer) planned(plan *api.Plan, after *fsm.Snapshot, now time.Time) {
+func (p *pacer) planned(plan *model.Plan, after *fsm.Snapshot, now time.Time) {
 	if p.jobs == nil {
 		p.jobs = make(map[string]attempt)
 	}

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -40,7 +41,7 @@ func New(r *replica.Replica, dispatcher *dispatcher.Service, policy Policy) *Ser
 
 // Lead turns evaluations into plans, and commits them.
 func (s *Service) Lead(l *replica.Leadership) {
-	commit := func(p *api.Plan) func() (fsm.Result, error) {
+	commit := func(p *model.Plan) func() (fsm.Result, error) {
 		return s.replica.Begin(&fsm.CommitPlan{Plan: p}, replica.LoopOrigin("schedule")).Wait
 	}
 	planner := &Loop{State: s.replica.LoopState("schedule"), Begin: commit, Options: s.LeaderOptions(l),

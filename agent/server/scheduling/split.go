@@ -1,6 +1,9 @@
 package scheduling
 
-import "cube/api"
+import (
+	"cube/api"
+	"cube/internal/lib/model"
+)
 
 const (
 	// entryChanges and entryBytes limit the size of a single log entry. Larger entries don't improve throughput, and
@@ -12,7 +15,7 @@ const (
 // split divides a plan into chunks, limiting the number of changes and the approximate size in bytes of each chunk.
 // When an instance is replaced, the stop and the new placement go in the same chunk. If a job spans several chunks, its
 // evaluation stays pending until the last chunk is applied.
-func split(p *api.Plan, changes, size int) []*api.Plan {
+func split(p *model.Plan, changes, size int) []*model.Plan {
 	s := splitter{base: p.BaseIndex, changes: changes, size: size}
 	s.begin()
 	for i := range p.Jobs {
@@ -24,19 +27,19 @@ func split(p *api.Plan, changes, size int) []*api.Plan {
 type splitter struct {
 	base          uint64
 	changes, size int
-	parts         []*api.Plan
+	parts         []*model.Plan
 	// Remaining capacity of the last chunk, in changes and bytes.
 	freeChanges int
 	freeBytes   int
 }
 
 func (s *splitter) begin() {
-	s.parts = append(s.parts, &api.Plan{BaseIndex: s.base})
+	s.parts = append(s.parts, &model.Plan{BaseIndex: s.base})
 	s.freeChanges = s.changes
 	s.freeBytes = s.size
 }
 
-func (s *splitter) last() *api.Plan { return s.parts[len(s.parts)-1] }
+func (s *splitter) last() *model.Plan { return s.parts[len(s.parts)-1] }
 
 // fit starts a new chunk if the current one is non-empty and doesn't have room for the given changes and bytes.
 func (s *splitter) fit(changes, bytes int) (begun bool) {
@@ -47,15 +50,15 @@ func (s *splitter) fit(changes, bytes int) (begun bool) {
 	return true
 }
 
-func (s *splitter) job(j *api.JobPlan) {
-	head := api.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
+func (s *splitter) job(j *model.JobPlan) {
+	head := model.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
 	// Reserve space for the job's header, including its explanations. The explanations are only written to the job's
 	// last chunk, but it is simpler to account for them up front.
 	s.fit(1, headSize(j))
 	s.freeBytes -= headSize(j)
 	s.last().Jobs = append(s.last().Jobs, head)
-	current := func() *api.JobPlan { return &s.last().Jobs[len(s.last().Jobs)-1] }
-	take := func(changes, bytes int) *api.JobPlan {
+	current := func() *model.JobPlan { return &s.last().Jobs[len(s.last().Jobs)-1] }
+	take := func(changes, bytes int) *model.JobPlan {
 		if s.fit(changes, bytes) {
 			s.last().Jobs = append(s.last().Jobs, head)
 		}
@@ -63,13 +66,13 @@ func (s *splitter) job(j *api.JobPlan) {
 		s.freeBytes -= bytes
 		return current()
 	}
-	paired := make(map[api.ID]api.Stop)
+	paired := make(map[api.ID]model.Stop)
 	for _, stop := range j.Stops {
 		paired[stop.Allocation] = stop
 	}
 	for i := range j.Placements {
 		p := &j.Placements[i]
-		var part *api.JobPlan
+		var part *model.JobPlan
 		if stop, ok := paired[p.Replaces]; ok && p.Replaces != 0 {
 			delete(paired, p.Replaces)
 			part = take(2, placementSize(p)+stopSize(&stop))
@@ -104,7 +107,7 @@ func (s *splitter) job(j *api.JobPlan) {
 
 // These sizes are upper bounds, since the encoder writes each name only once per entry and packs numbers into a few
 // bytes.
-func placementSize(p *api.Placement) int {
+func placementSize(p *model.Placement) int {
 	n := 80 + 24*len(p.Ports)
 	for i := range p.Devices {
 		n += 16 + len(p.Devices[i].ID)
@@ -112,11 +115,11 @@ func placementSize(p *api.Placement) int {
 	return n
 }
 
-func stopSize(s *api.Stop) int { return 16 + len(s.Reason) }
+func stopSize(s *model.Stop) int { return 16 + len(s.Reason) }
 
-func preemptionSize(p *api.Preemption) int { return 24 + len(p.Job) + len(p.Reason) }
+func preemptionSize(p *model.Preemption) int { return 24 + len(p.Job) + len(p.Reason) }
 
-func headSize(j *api.JobPlan) int {
+func headSize(j *model.JobPlan) int {
 	n := 64 + len(j.Job) + len(j.Message) + 64*len(j.Reservations)
 	for i := range j.Explanations {
 		e := &j.Explanations[i]

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // TestSplit checks that the parts of a plan contain the same changes as the plan. No part may be too large or separate
@@ -19,7 +20,7 @@ func TestSplit(t *testing.T) {
 		plan := drawPlan(t)
 		changes := rapid.IntRange(2, 10).Draw(t, "changes")
 		size := rapid.IntRange(500, 5000).Draw(t, "size")
-		var got api.Plan
+		var got model.Plan
 		for _, part := range split(plan, changes, size) {
 			n := 0
 			for _, j := range part.Jobs {
@@ -55,11 +56,11 @@ func TestSplit(t *testing.T) {
 	})
 }
 
-func drawPlan(t *rapid.T) *api.Plan {
-	plan := &api.Plan{BaseIndex: 7}
+func drawPlan(t *rapid.T) *model.Plan {
+	plan := &model.Plan{BaseIndex: 7}
 	id := api.ID(0)
 	for i := range rapid.IntRange(0, 6).Draw(t, "jobs") {
-		j := api.JobPlan{Evaluation: api.ID(1000 + i), Job: fmt.Sprint("job-", i), Status: api.EvalComplete,
+		j := model.JobPlan{Evaluation: api.ID(1000 + i), Job: fmt.Sprint("job-", i), Status: api.EvalComplete,
 			Message: "done"}
 		if rapid.Bool().Draw(t, "explained") {
 			j.Explanations = []api.Explanation{{Task: "web", Note: api.Reason(strings.Repeat("x", 300))}}
@@ -73,16 +74,16 @@ func drawPlan(t *rapid.T) *api.Plan {
 			id++
 			switch rapid.IntRange(0, 4).Draw(t, "kind") {
 			case 0:
-				j.Placements = append(j.Placements, api.Placement{Task: "web", Slot: uint32(id)})
+				j.Placements = append(j.Placements, model.Placement{Task: "web", Slot: uint32(id)})
 			case 1:
-				j.Placements = append(j.Placements, api.Placement{Task: "web", Slot: uint32(id), Replaces: id})
-				j.Stops = append(j.Stops, api.Stop{Allocation: id, Reason: "replaced"})
+				j.Placements = append(j.Placements, model.Placement{Task: "web", Slot: uint32(id), Replaces: id})
+				j.Stops = append(j.Stops, model.Stop{Allocation: id, Reason: "replaced"})
 			case 2:
-				j.Stops = append(j.Stops, api.Stop{Allocation: id})
+				j.Stops = append(j.Stops, model.Stop{Allocation: id})
 			case 3:
 				j.InPlace = append(j.InPlace, id)
 			case 4:
-				j.Preemptions = append(j.Preemptions, api.Preemption{Allocation: id, Job: "low", Reason: "preempted"})
+				j.Preemptions = append(j.Preemptions, model.Preemption{Allocation: id, Job: "low", Reason: "preempted"})
 			}
 		}
 		plan.Jobs = append(plan.Jobs, j)
@@ -91,7 +92,7 @@ func drawPlan(t *rapid.T) *api.Plan {
 }
 
 // merge joins the parts of a job's plan again. All parts except the last must leave the evaluation pending.
-func merge(t *rapid.T, into *api.Plan, j api.JobPlan) {
+func merge(t *rapid.T, into *model.Plan, j model.JobPlan) {
 	n := len(into.Jobs)
 	if n == 0 || into.Jobs[n-1].Evaluation != j.Evaluation {
 		into.Jobs = append(into.Jobs, j)

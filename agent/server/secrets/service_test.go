@@ -11,6 +11,7 @@ import (
 	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
 )
@@ -67,7 +68,7 @@ func TestAttackSecretsOfOtherAllocations(t *testing.T) {
 		ask(thief, q.Allocation)
 		ask(thief, q.Allocation+1000)
 		if _, err := m.Dispatcher.Report(t.Context(), &rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
-			Statuses: []api.AllocationStatus{{ID: q.Allocation, Seq: 1, Phase: api.PhaseFailed}}}); err != nil {
+			Statuses: []model.AllocationStatus{{ID: q.Allocation, Seq: 1, Phase: api.PhaseFailed}}}); err != nil {
 			t.Fatal(err)
 		}
 		ask(n, q.Allocation)

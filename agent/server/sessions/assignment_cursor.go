@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -114,7 +115,7 @@ func (n *Cursor) HasChanges(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 
 // changed reports whether a row needs to be sent to the node. Terminal allocations are skipped because the node
 // reported that status itself.
-func (n *Cursor) changed(row *api.AllocationRow) bool {
+func (n *Cursor) changed(row *model.AllocationRow) bool {
 	if row.Phase.Terminal() {
 		delete(n.received, row.ID)
 		return false
@@ -125,8 +126,8 @@ func (n *Cursor) changed(row *api.AllocationRow) bool {
 
 // Advance returns the changed allocations and records that the node has received them. If the caller stops at a
 // row, that row is the first of the next poll.
-func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*api.AllocationRow] {
-	return func(yield func(*api.AllocationRow) bool) {
+func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*model.AllocationRow] {
+	return func(yield func(*model.AllocationRow) bool) {
 		n.load(snapshot, r)
 		for row := range snapshot.NodeRows(r.Node, n.scanned) {
 			if !n.changed(&row) {

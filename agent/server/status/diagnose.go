@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -122,7 +123,7 @@ func (s *Service) askServer(ctx context.Context, m *doctor.Machine) {
 	if m.ID != s.replica.ID() {
 		get = s.peers.Peer(m.ID).ServerFacts
 	}
-	askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return get(ctx, &struct{}{}) })
+	askMachine(ctx, m, func(ctx context.Context) (*model.MachineFacts, error) { return get(ctx, &struct{}{}) })
 }
 
 // askNodes fills in the facts of all nodes for which WorkerOf returns a client.
@@ -144,8 +145,8 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images imageChecks,
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			r := api.FactsRequest{Images: images.byNode[m.ID], Unpinned: images.unpinned[m.ID], Peers: m.Probes}
-			askMachine(ctx, m, func(ctx context.Context) (*api.MachineFacts, error) { return w.Facts(ctx, &r) })
+			r := model.FactsRequest{Images: images.byNode[m.ID], Unpinned: images.unpinned[m.ID], Peers: m.Probes}
+			askMachine(ctx, m, func(ctx context.Context) (*model.MachineFacts, error) { return w.Facts(ctx, &r) })
 			if m.Facts != nil {
 				m.Facts.LimitForNode(r)
 			}
@@ -155,7 +156,7 @@ func askNodes(ctx context.Context, nodes []doctor.Machine, images imageChecks,
 }
 
 // askMachine queries a machine and records its response, along with the request and response times.
-func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context) (*api.MachineFacts, error)) {
+func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context) (*model.MachineFacts, error)) {
 	const maxError = 300 // bytes
 	timeout := factsTimeout
 	if len(m.Probes) > 0 {
@@ -178,16 +179,16 @@ func askMachine(ctx context.Context, m *doctor.Machine, get func(context.Context
 
 // imageChecks assigns image registry lookups to nodes.
 type imageChecks struct {
-	byNode   map[string][]api.JobImage
-	unpinned map[string][]api.JobImage // by node: what it runs without a digest
-	omitted  int                       // images skipped because all eligible nodes had reached their limit
+	byNode   map[string][]model.JobImage
+	unpinned map[string][]model.JobImage // by node: what it runs without a digest
+	omitted  int                         // images skipped because all eligible nodes had reached their limit
 }
 
 // assignImageChecks picks one node for each image and namespace. The node must be running the image. Such a node has
 // the right registry login, and learns nothing about jobs that run elsewhere.
 func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool) imageChecks {
 	type use struct{ image, namespace string }
-	out := imageChecks{byNode: map[string][]api.JobImage{}, unpinned: map[string][]api.JobImage{}}
+	out := imageChecks{byNode: map[string][]model.JobImage{}, unpinned: map[string][]model.JobImage{}}
 	assigned := map[use]bool{}
 	for j := range snapshot.Jobs() {
 		for row := range snapshot.JobRows(j.Name) {
@@ -196,13 +197,13 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 				continue
 			}
 			for _, image := range fixedImages(t) {
-				out.addUnpinned(row.Node, api.JobImage{Image: image, Job: j.Name})
+				out.addUnpinned(row.Node, model.JobImage{Image: image, Job: j.Name})
 				key := use{image, api.NamespaceOf(j.Name)}
 				if assigned[key] || !reachable(row.Node) {
 					continue
 				}
-				if assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks; assigned[key] {
-					out.byNode[row.Node] = append(out.byNode[row.Node], api.JobImage{Image: image, Job: j.Name})
+				if assigned[key] = len(out.byNode[row.Node]) < model.MaxImageChecks; assigned[key] {
+					out.byNode[row.Node] = append(out.byNode[row.Node], model.JobImage{Image: image, Job: j.Name})
 				}
 			}
 		}
@@ -215,9 +216,9 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 	return out
 }
 
-func (c imageChecks) addUnpinned(node string, use api.JobImage) {
+func (c imageChecks) addUnpinned(node string, use model.JobImage) {
 	list := c.unpinned[node]
-	if !strings.Contains(use.Image, "@") && len(list) < api.MaxImageChecks && !slices.Contains(list, use) {
+	if !strings.Contains(use.Image, "@") && len(list) < model.MaxImageChecks && !slices.Contains(list, use) {
 		c.unpinned[node] = append(list, use)
 	}
 }

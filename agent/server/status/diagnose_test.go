@@ -14,16 +14,17 @@ import (
 
 	"cube/agent/server/doctor"
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // factsNode is a node that only answers Facts. Requests to it pass through the real client and handler.
 type factsNode struct {
 	rpc.Worker
-	answer func(context.Context) (*api.MachineFacts, error)
+	answer func(context.Context) (*model.MachineFacts, error)
 }
 
-func (n factsNode) Facts(ctx context.Context, _ *api.FactsRequest) (*api.MachineFacts, error) {
+func (n factsNode) Facts(ctx context.Context, _ *model.FactsRequest) (*model.MachineFacts, error) {
 	return n.answer(ctx)
 }
 
@@ -44,7 +45,7 @@ func TestAskThousandsOfNodes(t *testing.T) {
 			var asked, active atomic.Int32
 			start := time.Now()
 			askNodes(t.Context(), nodes, imageChecks{}, func(string) rpc.Worker {
-				return factsNode{answer: func(ctx context.Context) (*api.MachineFacts, error) {
+				return factsNode{answer: func(ctx context.Context) (*model.MachineFacts, error) {
 					if active.Add(1) > maxConcurrentFacts {
 						t.Error("too many concurrent requests")
 					}
@@ -54,7 +55,7 @@ func TestAskThousandsOfNodes(t *testing.T) {
 						return nil, ctx.Err()
 					}
 					time.Sleep(time.Second)
-					return &api.MachineFacts{}, nil
+					return &model.MachineFacts{}, nil
 				}}
 			})
 			got := c
@@ -77,27 +78,27 @@ func TestAskThousandsOfNodes(t *testing.T) {
 }
 
 func TestAttackOversizedFacts(t *testing.T) {
-	ask := func(f *api.MachineFacts, err error) (m doctor.Machine, size int) {
+	ask := func(f *model.MachineFacts, err error) (m doctor.Machine, size int) {
 		nodes := []doctor.Machine{{ID: "n"}}
-		askNodes(t.Context(), nodes, imageChecks{byNode: map[string][]api.JobImage{"n": {{Image: "mine", Job: "web"}}}},
+		askNodes(t.Context(), nodes, imageChecks{byNode: map[string][]model.JobImage{"n": {{Image: "mine", Job: "web"}}}},
 			func(string) rpc.Worker {
-				answer := func(context.Context) (*api.MachineFacts, error) { return f, err }
+				answer := func(context.Context) (*model.MachineFacts, error) { return f, err }
 				return rpc.NewWorker(factsNode{answer: answer})
 			})
 		kept, _ := json.Marshal(nodes[0])
 		return nodes[0], len(kept)
 	}
 	long := strings.Repeat("x", 10_000)
-	m, size := ask(&api.MachineFacts{
-		HostFacts: api.HostFacts{WriteError: long, Disks: make([]api.DiskFacts, 200)}, Unreachable: []string{"s1"},
-		Engine: &api.EngineFacts{PullFailures: []api.PullFailure{{JobImage: api.JobImage{Image: "theirs", Job: "db"}},
-			{JobImage: api.JobImage{Image: "mine", Job: "web"}, Error: long}}},
+	m, size := ask(&model.MachineFacts{
+		HostFacts: model.HostFacts{WriteError: long, Disks: make([]model.DiskFacts, 200)}, Unreachable: []string{"s1"},
+		Engine: &model.EngineFacts{PullFailures: []model.PullFailure{{JobImage: model.JobImage{Image: "theirs", Job: "db"}},
+			{JobImage: model.JobImage{Image: "mine", Job: "web"}, Error: long}}},
 	}, nil)
 	if f := m.Facts; f == nil || size > 5000 || f.Unreachable != nil || len(f.Engine.PullFailures) != 1 ||
 		f.Engine.PullFailures[0].Image != "mine" {
 		t.Errorf("kept %d bytes: %.500s", size, fmt.Sprintf("%+v", m))
 	}
-	huge := &api.MachineFacts{HostFacts: api.HostFacts{BootID: strings.Repeat(long, 10)}}
+	huge := &model.MachineFacts{HostFacts: model.HostFacts{BootID: strings.Repeat(long, 10)}}
 	for _, err := range []error{nil, api.Errorf(api.CodeInternal, "%s", long)} {
 		if m, size := ask(huge, err); m.Facts != nil || m.Error == "" || size > 1000 {
 			t.Errorf("kept %d bytes, with the error %.500q", size, m.Error)

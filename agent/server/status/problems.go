@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/whatif"
 )
@@ -138,7 +139,7 @@ func filterNodeLoss(p *api.Permissions, shared *api.NodeLossCheck) *api.NodeLoss
 	check.Critical = slices.Clone(check.Critical)
 	for i := range check.Critical {
 		if loss := &check.Critical[i]; !p.Sees(loss.Instance) {
-			loss.Instance = api.HiddenName
+			loss.Instance = model.HiddenName
 			loss.Lacks = api.Filter{}
 		}
 	}

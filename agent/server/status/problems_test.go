@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/jobs"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/whatif"
 )
@@ -58,7 +59,7 @@ func (h *healthyState) report(job string, health api.HealthStatus) {
 	var update fsm.UpdateStatuses
 	for row := range h.Snapshot().JobRows(job) {
 		update.Reports = append(update.Reports, fsm.NodeReport{Node: row.Node,
-			Statuses: []api.AllocationStatus{{ID: row.ID, Seq: h.seq, Phase: api.PhaseRunning, Health: health}}})
+			Statuses: []model.AllocationStatus{{ID: row.ID, Seq: h.seq, Phase: api.PhaseRunning, Health: health}}})
 	}
 	h.do(&update)
 }

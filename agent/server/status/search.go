@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // minSearchPrefix is the shortest ID prefix to search for. Shorter prefixes match too many IDs to be useful.
@@ -57,7 +58,7 @@ func searchNodes(s *fsm.Snapshot, text string) []api.SearchResult {
 
 func searchInstances(p *api.Permissions, s *fsm.Snapshot, text string) []api.SearchResult {
 	best := bestMatches{text: text}
-	add := func(row api.AllocationRow, name string) {
+	add := func(row model.AllocationRow, name string) {
 		best.add(api.SearchResult{Kind: api.SearchInstance, Name: name, ID: s.Text().Format(row.ID), Job: row.Job,
 			Status: row.Phase.String()})
 	}

@@ -10,21 +10,21 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // ServerFacts implements rpc.Peer.
-func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error) {
+func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineFacts, error) {
 	// I/O on a stalled disk can't be canceled, so use a goroutine that can be abandoned.
-	collected := make(chan *api.MachineFacts, 1)
+	collected := make(chan *model.MachineFacts, 1)
 	go func() {
-		facts := &api.MachineFacts{Settings: s.sharedSettings()}
+		facts := &model.MachineFacts{Settings: s.sharedSettings()}
 		if measure := s.cfg.MeasureHost; measure != nil {
-			facts.HostFacts = measure(ctx, api.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev})
+			facts.HostFacts = measure(ctx, model.HostQuery{DataDir: s.cfg.DataDir, Sync: !s.cfg.Dev})
 		}
 		collected <- facts
 	}()
-	var facts *api.MachineFacts
+	var facts *model.MachineFacts
 	select {
 	case facts = <-collected:
 	case <-ctx.Done():

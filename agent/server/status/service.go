@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Reporter is a subsystem that has a part in the cluster's status.
@@ -34,7 +35,7 @@ type Configured interface {
 type Config struct {
 	Reporters      []Reporter
 	Configured     []Configured
-	MeasureHost    func(context.Context, api.HostQuery) api.HostFacts // optional
+	MeasureHost    func(context.Context, model.HostQuery) model.HostFacts // optional
 	DataDir        string
 	RaftMultiplier int
 	Dev            bool

@@ -10,6 +10,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // The state stores reasons as codes. The views in this file return copies for API responses, with the codes
@@ -21,7 +22,7 @@ func Allocation(s *fsm.Snapshot, id api.ID) (*api.Allocation, bool) {
 	if ok {
 		message, stop := s.AllocationReasons(id)
 		a.Part = partOf(message)
-		a.ListensElsewhere = api.ListensElsewhere(message)
+		a.ListensElsewhere = model.ListensElsewhere(message)
 		a.Message, a.DesiredReason = wording.Reason(message), wording.Reason(stop)
 	}
 	return a, ok
@@ -34,7 +35,7 @@ func partOf(r api.Reason) string {
 }
 
 // Allocations converts allocation rows to their API representation, preserving the order.
-func Allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*api.Allocation {
+func Allocations(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow]) []*api.Allocation {
 	out := []*api.Allocation{}
 	for row := range rows {
 		if a, ok := Allocation(snapshot, row.ID); ok {
@@ -46,8 +47,8 @@ func Allocations(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow]) []*ap
 
 // AllocationPage is like allocations, but returns only the rows that q selects. Without a limit, it fails if there are
 // more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would assume that it is complete.
-func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q api.Query) ([]*api.Allocation, error) {
-	var page []api.AllocationRow
+func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow], q api.Query) ([]*api.Allocation, error) {
+	var page []model.AllocationRow
 	for row := range rows {
 		switch {
 		case q.Offset > 0:
@@ -67,7 +68,7 @@ func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[api.AllocationRow], q 
 // AllocationsOfJob returns a job's allocations, sorted by task and instance number, with the current allocation of each
 // slot first.
 func AllocationsOfJob(snapshot *fsm.Snapshot, job string) []*api.Allocation {
-	rows := slices.SortedFunc(snapshot.JobAllRows(job), func(a, b api.AllocationRow) int {
+	rows := slices.SortedFunc(snapshot.JobAllRows(job), func(a, b model.AllocationRow) int {
 		if c := strings.Compare(a.Task, b.Task); c != 0 {
 			return c
 		}
@@ -98,7 +99,7 @@ func FindAllocation(p *api.Permissions, snapshot *fsm.Snapshot, id string) (api.
 }
 
 // TaskOf returns the allocation's task, or nil if the job version has been deleted.
-func TaskOf(s *fsm.Snapshot, row *api.AllocationRow) *api.Task {
+func TaskOf(s *fsm.Snapshot, row *model.AllocationRow) *api.Task {
 	if job := s.JobVersion(row.Job, row.Version); job != nil {
 		return job.Task(row.Task)
 	}

@@ -5,17 +5,18 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Nodes are shared by all namespaces. The functions in this file remove the jobs, instances and volumes of other
 // namespaces from responses about nodes. Totals, such as a node's reserved memory, are not filtered.
 
 // VisibleRows leaves out the allocations that the caller may not see.
-func VisibleRows(p *api.Permissions, rows iter.Seq[api.AllocationRow]) iter.Seq[api.AllocationRow] {
+func VisibleRows(p *api.Permissions, rows iter.Seq[model.AllocationRow]) iter.Seq[model.AllocationRow] {
 	if p.SeesAll() {
 		return rows
 	}
-	return func(yield func(api.AllocationRow) bool) {
+	return func(yield func(model.AllocationRow) bool) {
 		for row := range rows {
 			if p.Sees(row.Job) && !yield(row) {
 				return
@@ -35,7 +36,7 @@ func FilterNamespaces(p *api.Permissions, list api.NamespaceList) api.NamespaceL
 	list = slices.Clone(list)
 	for i, namespace := range list {
 		if namespace != "*" && !p.Allows(api.CapRead, namespace) {
-			list[i] = api.HiddenName
+			list[i] = model.HiddenName
 		}
 	}
 	return slices.Compact(list)

@@ -8,18 +8,19 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/model"
 )
 
 // findMissed returns the value of api.VolumeBackup.Missed for the next backup. ask is rpc.Worker.ImageData.
 func (r *run) findMissed(ctx context.Context, from *source,
-	ask func(context.Context, []api.ID) ([]api.ImageData, error)) (string, error) {
+	ask func(context.Context, []api.ID) ([]model.ImageData, error)) (string, error) {
 	own := where(r.backups, repository{r.store, r.status.Repository}.holds)
 	switch {
 	case from.dump(): // The program itself reads its data, wherever that is.
 		return "", nil
 	case from.row.ID == 0 && len(own) > 0: // Stopping the program has not moved its data into the volume.
 		return own[0].Missed, nil
-	case from.row.ImageVolumes == api.ImageVolumesNone:
+	case from.row.ImageVolumes == model.ImageVolumesNone:
 		return "", nil
 	}
 	written, err := ask(ctx, []api.ID{from.row.ID})
@@ -31,7 +32,7 @@ func (r *run) findMissed(ctx context.Context, from *source,
 
 // missedPath returns a VOLUME of the task's image whose data a backup of the volume lacks, or "". A sidecar's files
 // don't count, nor do those in the usual places for logs and temporary files.
-func missedPath(t *api.Task, volume string, written []api.ImageData) string {
+func missedPath(t *api.Task, volume string, written []model.ImageData) string {
 	for _, d := range written {
 		name := d.Path
 		for _, r := range t.Volumes {
@@ -40,7 +41,7 @@ func missedPath(t *api.Task, volume string, written []api.ImageData) string {
 			}
 		}
 		if d.Part == "" && !slices.ContainsFunc(strings.Split(name, "/"), isScratch) {
-			return brief.Text(api.SanitizeText(d.Path), 100)
+			return brief.Text(model.SanitizeText(d.Path), 100)
 		}
 	}
 	return ""

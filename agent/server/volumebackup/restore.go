@@ -16,6 +16,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
@@ -279,7 +280,7 @@ func loaderFor(command []string) string {
 }
 
 // SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
-func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error {
+func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error {
 	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
 		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
 			Snapshot: m.ID, Size: m.Size, Root: m.Root}

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // source is a volume that a task wants to have backed up.
@@ -16,12 +17,12 @@ type source struct {
 	task   *api.Task
 	slot   uint32
 	policy api.VolumeBackupPolicy
-	node   string            // ID; also set for a shared volume
-	row    api.AllocationRow // the slot's running instance; zero if it has none
-	host   bool              // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
-	active bool              // the job may still change the data
-	lent   bool              // the job has stopped, but another one may change the data; implies active
-	missed string            // see api.VolumeBackup.Missed; set when a backup starts
+	node   string              // ID; also set for a shared volume
+	row    model.AllocationRow // the slot's running instance; zero if it has none
+	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
+	active bool                // the job may still change the data
+	lent   bool                // the job has stopped, but another one may change the data; implies active
+	missed string              // see api.VolumeBackup.Missed; set when a backup starts
 }
 
 func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
@@ -168,7 +169,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
 
 // mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
 // stranger's.
-func mounts(s *fsm.Snapshot, row api.AllocationRow, volume string) bool {
+func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
 	j := s.JobVersion(row.Job, row.Version)
 	return j != nil && j.Task(row.Task) != nil &&
 		slices.ContainsFunc(j.Task(row.Task).Volumes, func(r api.VolumeRequest) bool { return r.Source == volume })

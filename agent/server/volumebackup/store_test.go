@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/backup"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 )
@@ -244,10 +245,10 @@ func TestOnlyUnscheduledBackupsAreLimited(t *testing.T) {
 
 func TestMissedPath(t *testing.T) {
 	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "data", Destination: "/var/log/app/"}}}
-	for d, want := range map[api.ImageData]bool{
+	for d, want := range map[model.ImageData]bool{
 		{Path: "/var/log/app/data"}: true, {Path: "/var/lib/mysql"}: true, {Path: "/var/log/app/tmp"}: false,
 		{Path: "/tmp"}: false, {Path: "/var/cache/nginx"}: false, {Path: "/data", Part: "proxy"}: false,
 	} {
-		equal(t, d.Path, missedPath(task, "data", []api.ImageData{d}) != "", want)
+		equal(t, d.Path, missedPath(task, "data", []model.ImageData{d}) != "", want)
 	}
 }

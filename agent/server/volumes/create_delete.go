@@ -10,6 +10,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -28,7 +29,7 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	if err != nil {
 		return nil, err
 	}
-	done, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeMake, Name: o.Name, Access: o.Access, By: w.Who,
+	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, Access: o.Access, By: w.Who,
 		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
 	if err != nil {
 		return nil, withNode(n, err)
@@ -75,19 +76,19 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
 	if err := permit(); err != nil {
 		return nil, err
 	}
-	change := api.VolumeChange{Step: api.VolumeWithdraw, Name: v.Name, NoUndo: noUndo}
+	change := model.VolumeChange{Step: model.VolumeWithdraw, Name: v.Name, NoUndo: noUndo}
 	if _, err := worker.Volume(ctx, change); err != nil {
 		return nil, withNode(n, err)
 	}
 	if err := c.awaitUnused(ctx, n, v.Name); err != nil {
-		change.Step = api.VolumeOffer
+		change.Step = model.VolumeOffer
 		if _, again := worker.Volume(context.WithoutCancel(ctx), change); again != nil {
 			return nil, api.Errorf(api.CodeOf(err), "%w. The volume will be available again in 30 seconds (%w)", err,
 				again)
 		}
 		return nil, err
 	}
-	change.Step = api.VolumeRemove
+	change.Step = model.VolumeRemove
 	done, err := worker.Volume(ctx, change)
 	if err != nil {
 		return nil, withNode(n, err)
@@ -302,7 +303,7 @@ func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
 	}
 	worker, err := c.worker(v.NodeID)
 	if err == nil {
-		_, err = worker.Volume(ctx, api.VolumeChange{Step: api.VolumeRenew, Name: v.Name, Copy: v.ID})
+		_, err = worker.Volume(ctx, model.VolumeChange{Step: model.VolumeRenew, Name: v.Name, Copy: v.ID})
 	}
 	return err
 }

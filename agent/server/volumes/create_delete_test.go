@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/scheduler"
 )
@@ -22,9 +23,9 @@ type volumeRig struct {
 	*testing.T
 	m      *fsm.Machine
 	index  uint64
-	silent bool                     // nodes do not register their changes
-	before func(c api.VolumeChange) // called before a node makes a change
-	steps  []string                 // what nodes were asked to do
+	silent bool                       // nodes do not register their changes
+	before func(c model.VolumeChange) // called before a node makes a change
+	steps  []string                   // what nodes were asked to do
 }
 
 type volumeNode struct {
@@ -33,7 +34,7 @@ type volumeNode struct {
 	id string
 }
 
-func (n volumeNode) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
+func (n volumeNode) Volume(_ context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
 	n.w.steps = append(n.w.steps, string(c.Step))
 	if n.w.before != nil {
 		n.w.before(c)
@@ -41,14 +42,14 @@ func (n volumeNode) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDo
 	row := *n.w.m.Snapshot().Node(n.id)
 	v := api.NodeVolume{Name: c.Name, Path: "/made/" + c.Name, Made: &api.VolumeOrigin{By: c.By}}
 	row.Volumes = slices.DeleteFunc(slices.Clone(row.Volumes), func(o api.NodeVolume) bool { return o.Name == c.Name })
-	if c.Step == api.VolumeMake || c.Step == api.VolumeOffer {
+	if c.Step == model.VolumeMake || c.Step == model.VolumeOffer {
 		row.Volumes = append(row.Volumes, v)
 	}
-	if !n.w.silent && c.Step != api.VolumeRemove {
+	if !n.w.silent && c.Step != model.VolumeRemove {
 		slices.SortFunc(row.Volumes, func(a, b api.NodeVolume) int { return strings.Compare(a.Name, b.Name) })
 		n.w.do(&fsm.RegisterNode{Node: &row})
 	}
-	return &api.VolumeDone{Volume: v, Kept: c.Step == api.VolumeMake}, nil
+	return &model.VolumeDone{Volume: v, Kept: c.Step == model.VolumeMake}, nil
 }
 
 func (w *volumeRig) do(body fsm.Body) {
@@ -182,7 +183,7 @@ func TestVolumes(t *testing.T) {
 	w.schedule()
 	for r := range w.m.Snapshot().NodeRows("n1", 0) {
 		w.do(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1",
-			Statuses: []api.AllocationStatus{{ID: r.ID, Seq: 1, Phase: api.PhaseComplete}}}}})
+			Statuses: []model.AllocationStatus{{ID: r.ID, Seq: 1, Phase: api.PhaseComplete}}}}})
 	}
 	w.steps = nil
 	if v, err := w.remove("data", "", true); err != nil || v.Kept || w.text("data") != "" {
@@ -200,8 +201,8 @@ func TestInstancePlacedDuringVolumeDelete(t *testing.T) {
 	if _, err := w.create("n1", "data"); err != nil {
 		t.Fatal(err)
 	}
-	w.before = func(c api.VolumeChange) {
-		if c.Step == api.VolumeWithdraw {
+	w.before = func(c model.VolumeChange) {
+		if c.Step == model.VolumeWithdraw {
 			w.run("db", "data")
 		}
 	}

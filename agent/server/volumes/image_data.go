@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/whatif"
 )
@@ -24,8 +25,8 @@ const imageDataTimeout = 10 * time.Second
 
 // discardedData is data in an image's VOLUME that a change would lose. Its Path is empty if the node didn't answer.
 type discardedData struct {
-	api.ImageData
-	row api.AllocationRow
+	model.ImageData
+	row model.AllocationRow
 }
 
 // KeptByRestart returns the tasks that need api.Renewal.KeepData. It leaves out a task if an instance with data can't
@@ -36,10 +37,10 @@ func (s *Service) KeptByRestart(ctx context.Context, name string, r api.RestartR
 	if j == nil || c.Covers(&api.Loss{Name: name}) {
 		return nil
 	}
-	rows := slices.DeleteFunc(slices.Collect(snapshot.JobRows(name)), func(row api.AllocationRow) bool {
+	rows := slices.DeleteFunc(slices.Collect(snapshot.JobRows(name)), func(row model.AllocationRow) bool {
 		selected := j.Task(row.Task) != nil && (r.Task == "" || r.Task == row.Task) &&
 			(len(r.Instances) == 0 || slices.Contains(r.Instances, int(row.Slot)))
-		return !selected || row.ImageVolumes == api.ImageVolumesNone || !row.Wanted() && !row.LeftImageData()
+		return !selected || row.ImageVolumes == model.ImageVolumesNone || !row.Wanted() && !row.LeftImageData()
 	})
 	lost := map[string]bool{} // by task
 	for _, d := range s.askForImageData(ctx, snapshot, rows) {
@@ -50,7 +51,7 @@ func (s *Service) KeptByRestart(ctx context.Context, name string, r api.RestartR
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(lost)), func(task string) bool { return lost[task] })
 }
 
-func taskForecast(f *api.Forecast, row *api.AllocationRow) *api.TaskForecast {
+func taskForecast(f *api.Forecast, row *model.AllocationRow) *api.TaskForecast {
 	for _, j := range f.Jobs {
 		for i := range j.Tasks {
 			if j.Name == row.Job && j.Tasks[i].Task == row.Task {
@@ -63,7 +64,7 @@ func taskForecast(f *api.Forecast, row *api.AllocationRow) *api.TaskForecast {
 
 // confirmImageData returns a loss for each path at which the guard's suspicion holds, ordered by allocation.
 func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, r *fsm.Refusal) (lost []api.Loss) {
-	var rows []api.AllocationRow
+	var rows []model.AllocationRow
 	var jobs []*api.Job
 	suspected := map[api.ID]api.Loss{}
 	for _, l := range r.Losses {
@@ -83,7 +84,7 @@ func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, 
 	for _, d := range s.askForImageData(ctx, snapshot, rows) {
 		row := d.row
 		j, n, volume := r.Updates[row.ID], snapshot.Node(row.Node), [4]string{row.Node, row.Job, row.Task, d.Path}
-		if j == nil || taken[volume] || !j.Task(row.Task).TakesOver(d.ImageData, j.Type, n) ||
+		if j == nil || taken[volume] || !model.TakesOver(j.Task(row.Task), d.ImageData, j.Type, n) ||
 			leaves(taskForecast(forecast(), &row), n) || boundElsewhere(snapshot, j, &row) {
 			l := suspected[row.ID]
 			l.Path, l.Part = d.Path, d.Part
@@ -95,13 +96,13 @@ func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, 
 }
 
 // staysInPlace reports whether the next version of a job keeps an instance's container.
-func staysInPlace(snapshot *fsm.Snapshot, next *api.Job, row *api.AllocationRow) bool {
+func staysInPlace(snapshot *fsm.Snapshot, next *api.Job, row *model.AllocationRow) bool {
 	running, t := view.TaskOf(snapshot, row), next.Task(row.Task)
 	return running != nil && api.SameInstance(running, t) && scheduler.Allows(next, t)(snapshot.Node(row.Node))
 }
 
 // boundElsewhere reports whether an instance's replacement has to wait for a volume on another node.
-func boundElsewhere(snapshot *fsm.Snapshot, next *api.Job, row *api.AllocationRow) bool {
+func boundElsewhere(snapshot *fsm.Snapshot, next *api.Job, row *model.AllocationRow) bool {
 	for _, volume := range next.BoundVolumes(next.Task(row.Task)) {
 		for b := range snapshot.VolumeBindings(next.VolumeOwner(), volume) {
 			if b.Slot == row.Slot && b.NodeID != row.Node && !b.Shared {
@@ -120,7 +121,7 @@ func leaves(t *api.TaskForecast, n *api.Node) bool {
 
 // askForImageData asks the nodes about the given allocations. The result is ordered by allocation.
 func (s *Service) askForImageData(ctx context.Context, snapshot *fsm.Snapshot,
-	rows []api.AllocationRow) (all []discardedData) {
+	rows []model.AllocationRow) (all []discardedData) {
 	byNode := map[string][]api.ID{}
 	for i := range rows {
 		byNode[rows[i].Node] = append(byNode[rows[i].Node], rows[i].ID)
@@ -151,15 +152,15 @@ func (s *Service) askForImageData(ctx context.Context, snapshot *fsm.Snapshot,
 
 // imageDataOn asks one node about its allocations. If it doesn't answer, the result has no paths.
 func (s *Service) imageDataOn(ctx context.Context, snapshot *fsm.Snapshot, node string,
-	ids []api.ID) (reported []api.ImageData) {
+	ids []api.ID) (reported []model.ImageData) {
 	if w, err := s.dispatcher.WorkerOf(node); err == nil {
 		if found, err := w.ImageData(ctx, ids); err == nil {
-			return slices.DeleteFunc(found, func(d api.ImageData) bool { return !slices.Contains(ids, d.Allocation) })
+			return slices.DeleteFunc(found, func(d model.ImageData) bool { return !slices.Contains(ids, d.Allocation) })
 		}
 	}
 	for _, id := range ids {
-		if row, _ := snapshot.Row(id); row.ImageVolumes != api.ImageVolumesNone {
-			reported = append(reported, api.ImageData{Allocation: id})
+		if row, _ := snapshot.Row(id); row.ImageVolumes != model.ImageVolumesNone {
+			reported = append(reported, model.ImageData{Allocation: id})
 		}
 	}
 	return reported

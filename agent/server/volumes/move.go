@@ -13,6 +13,7 @@ import (
 	"cube/api/reason"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // MoveVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
@@ -51,7 +52,7 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if _, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeAccept, Name: name}); err != nil {
+	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeAccept, Name: name}); err != nil {
 		return nil, withNode(to, err)
 	}
 	if _, err := s.replica.Apply(move, replica.UserOrigin(w)); err != nil {

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -85,7 +86,7 @@ func (v *moveLoop) step(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove)
 	case m.Stage == api.MoveSwitched:
 		return v.retire(ctx, s, m)
 	case m.Stage == api.MoveReverting:
-		return v.cleanUp(ctx, m, s.Node(m.To), changeFor(m, api.VolumeDiscard), api.MoveFailed)
+		return v.cleanUp(ctx, m, s.Node(m.To), changeFor(m, model.VolumeDiscard), api.MoveFailed)
 	case lost != "":
 		v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveReverting, Failure: lost})
 		return nil
@@ -134,8 +135,8 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 	return ""
 }
 
-func changeFor(m *api.VolumeMove, step api.VolumeStep) api.VolumeChange {
-	c := api.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
+func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
+	c := model.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
 		Namespaces: m.Volume.Namespaces, Replaces: m.Replaces, NoUndo: m.Backup != nil && m.Backup.NoUndo}
 	c.Contents = m.Volume.VolumeContents
 	if len(m.Replaces) > 0 {
@@ -147,21 +148,21 @@ func changeFor(m *api.VolumeMove, step api.VolumeStep) api.VolumeChange {
 	return c
 }
 
-func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*api.VolumeDone, error) {
+func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*model.VolumeDone, error) {
 	to, err := v.Worker(m.To)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
-	done, err := to.Volume(ctx, changeFor(m, api.VolumeProgress))
+	done, err := to.Volume(ctx, changeFor(m, model.VolumeProgress))
 	if err != nil || m.Backup == nil || m.Backup.Source != api.FromVolume {
 		return done, err
 	}
 	if done.Volume.ID != m.Backup.ID {
 		return nil, api.Errorf(api.CodeConflict, "node %s no longer has copy %.8s", m.ToName, m.Backup.ID)
 	}
-	return &api.VolumeDone{Volume: done.Volume, Received: true}, nil
+	return &model.VolumeDone{Volume: done.Volume, Received: true}, nil
 }
 
 // watch records the move's progress until stop is called. Its context ends if the move is canceled or a node is lost.
@@ -193,12 +194,12 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 		return err
 	}
 	if m.Backup != nil && m.Backup.Source == api.FromTrash {
-		order := rpc.RestoreOrder{Change: changeFor(m, api.VolumeMake), Replace: m.Backup.Replace, Trashed: m.Backup.ID,
+		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Replace: m.Backup.Replace, Trashed: m.Backup.ID,
 			Size: m.Volume.Size}
 		return to.RestoreVolume(ctx, order, http.NotFoundHandler())
 	}
 	if m.Backup != nil {
-		return v.Backups.SendBackup(ctx, m, to, changeFor(m, api.VolumeMake))
+		return v.Backups.SendBackup(ctx, m, to, changeFor(m, model.VolumeMake))
 	}
 	from, err := v.Worker(m.From)
 	if err != nil {
@@ -209,17 +210,17 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 		return err
 	}
 	defer data.Close()
-	return to.ReceiveVolume(ctx, changeFor(m, api.VolumeMake), data)
+	return to.ReceiveVolume(ctx, changeFor(m, model.VolumeMake), data)
 }
 
 // retire deletes the original of a moved volume, once the copy has recorded that it continues the data.
 func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
-	to, c := s.Node(m.To), changeFor(m, api.VolumeRetire)
+	to, c := s.Node(m.To), changeFor(m, model.VolumeRetire)
 	if to != nil && to.Status != api.NodeDown && to.Volume(c.Name) != nil {
 		// Otherwise, the original goes to the trash, because it may be all that is left.
 		c.NoUndo = slices.Contains(to.Volume(c.Name).Replaces, c.Copy)
 		if !c.NoUndo {
-			done, err := v.change(ctx, m.To, changeFor(m, api.VolumeContinue))
+			done, err := v.change(ctx, m.To, changeFor(m, model.VolumeContinue))
 			if err != nil {
 				return err
 			}
@@ -229,7 +230,7 @@ func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMov
 	return v.cleanUp(ctx, m, s.Node(m.From), c, api.MoveComplete)
 }
 
-func (v *moveLoop) change(ctx context.Context, node string, c api.VolumeChange) (*api.VolumeDone, error) {
+func (v *moveLoop) change(ctx context.Context, node string, c model.VolumeChange) (*model.VolumeDone, error) {
 	worker, err := v.Worker(node)
 	if err != nil {
 		return nil, err
@@ -239,7 +240,7 @@ func (v *moveLoop) change(ctx context.Context, node string, c api.VolumeChange) 
 
 // cleanUp deletes the unused copy of the data from n and finishes the move. If n is down, its copy stays locked until
 // the node reconnects or is removed.
-func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, c api.VolumeChange,
+func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, c model.VolumeChange,
 	end api.VolumeMoveStage) error {
 	if n != nil {
 		if n.Status == api.NodeDown {
@@ -286,7 +287,7 @@ func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.Volu
 // until it reconnects or is removed.
 func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
 	if to := s.Node(m.To); to != nil {
-		done, err := v.change(ctx, m.To, changeFor(m, api.VolumeInstall))
+		done, err := v.change(ctx, m.To, changeFor(m, model.VolumeInstall))
 		if err != nil {
 			return err
 		}
@@ -297,7 +298,7 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 	if from := s.Node(m.From); from != nil && m.From != m.To && !m.Backup.Off && from.Status == api.NodeReady {
 		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
 			// If the old data can't go to the trash, it stays as a replaced copy.
-			if done, err := v.change(ctx, m.From, changeFor(m, api.VolumeRetire)); err == nil && !done.Kept {
+			if done, err := v.change(ctx, m.From, changeFor(m, model.VolumeRetire)); err == nil && !done.Kept {
 				return nil // Wait for the node to register the change.
 			}
 		}
@@ -306,7 +307,7 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 	return nil
 }
 
-func listsTrashed(n *api.Node, done *api.VolumeDone) bool {
+func listsTrashed(n *api.Node, done *model.VolumeDone) bool {
 	return done.Trashed == nil ||
 		slices.ContainsFunc(n.Trash, func(t api.TrashedCopy) bool { return t.ID == done.Trashed.ID })
 }

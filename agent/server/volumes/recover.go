@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
+	"cube/internal/lib/model"
 )
 
 // spareCopy is data that no instance uses: a copy in a node's trash, or a node's volume.
@@ -227,7 +228,7 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 	if _, err := s.replica.Apply(permit, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	if _, err := worker.Volume(ctx, api.VolumeChange{Step: api.VolumeErase, Name: name, Copy: spare.id}); err != nil {
+	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeErase, Name: name, Copy: spare.id}); err != nil {
 		s.audit.RecordFailure(ctx, w.Audit, err)
 		return nil, withNode(n, err)
 	}

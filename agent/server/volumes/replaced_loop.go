@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -44,7 +45,7 @@ func (l *replacedLoop) tell(ctx context.Context, n *api.Node, v *api.NodeVolume)
 	defer cancel()
 	worker, err := l.Worker(n.ID)
 	if err == nil {
-		_, err = worker.Volume(ctx, api.VolumeChange{Step: api.VolumeMarkReplaced, Name: v.Name, Copy: v.ID})
+		_, err = worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMarkReplaced, Name: v.Name, Copy: v.ID})
 	}
 	if err != nil {
 		l.Logger.Debug("failed to mark a volume as replaced, will retry", "volume", v.Name, "error", err)

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -37,7 +38,7 @@ type BackupSender interface {
 	// CheckBackup reads the whole backup.
 	CheckBackup(ctx context.Context, m *api.VolumeMove) error
 	// SendBackup makes one attempt to copy the backup to a node. Errors with CodeConflict are final.
-	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c api.VolumeChange) error
+	SendBackup(ctx context.Context, m *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error
 }
 
 // Lead carries out the moves of volumes, and marks the copies that they leave behind.

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // withClusterImages loads any missing images from the cluster's image store into Docker. It returns a copy of c that
@@ -85,5 +86,5 @@ func (d *Driver) checkNotClusterImage(ctx context.Context, name string) error {
 }
 
 func imageFailed(err error) error {
-	return &driver.StartError{Failure: api.FailureImage, Permanent: true, Err: err}
+	return &driver.StartError{Failure: model.FailureImage, Permanent: true, Err: err}
 }

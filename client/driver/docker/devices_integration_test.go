@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
+	"cube/internal/lib/model"
 )
 
 // TestDevicePassthrough checks that a program can only open the device if it is assigned to the instance. It
@@ -100,7 +101,7 @@ func TestMissingDevices(t *testing.T) {
 		cfg.Devices = []driver.Device{c.device}
 		_, _, err := s.Start(s.ctx, cfg, nil)
 		var failed *driver.StartError
-		if !errors.As(err, &failed) || failed.Failure != api.FailureStart || !failed.Permanent ||
+		if !errors.As(err, &failed) || failed.Failure != model.FailureStart || !failed.Permanent ||
 			!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v, want one line containing %q", name, err, c.says)
 		}

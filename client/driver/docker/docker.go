@@ -23,6 +23,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/model"
 )
 
 // Name is the name of this driver in task files.
@@ -51,7 +52,7 @@ type Config struct {
 type Driver struct {
 	owner   driver.Owner
 	agent   string
-	text    api.IDText
+	text    model.IDText
 	engine  engine
 	archive *transcript.Archive
 	log     hclog.Logger
@@ -101,7 +102,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		log = hclog.NewNullLogger()
 	}
 	return &Driver{
-		owner: c.Owner, agent: c.Agent, text: api.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		owner: c.Owner, agent: c.Agent, text: model.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},

@@ -13,13 +13,14 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 var _ driver.EngineInspector = (*Driver)(nil)
 
 // EngineFacts implements driver.EngineInspector.
 func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
-	images []api.JobImage) (*api.EngineFacts, error) {
+	images []model.JobImage) (*model.EngineFacts, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
@@ -27,7 +28,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	if err != nil {
 		return nil, fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
 	}
-	facts := &api.EngineFacts{DefaultLogDriver: info.LoggingDriver, RuncVersion: d.runcVersion(ctx)}
+	facts := &model.EngineFacts{DefaultLogDriver: info.LoggingDriver, RuncVersion: d.runcVersion(ctx)}
 	// Other engines, such as Podman, have much lower version numbers and don't fill in these fields like Docker does.
 	if versions.GreaterThanOrEqualTo(info.ServerVersion, "19") {
 		facts.StopsContainers = !info.LiveRestoreEnabled
@@ -37,7 +38,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	if strings.HasPrefix(d.engine.DaemonHost(), "unix://") {
 		facts.Dir = info.DockerRootDir
 	}
-	failures := make([]api.PullFailure, len(images))
+	failures := make([]model.PullFailure, len(images))
 	moved := make([]bool, len(images))
 	var all sync.WaitGroup
 	for i, use := range images {
@@ -46,7 +47,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 		all.Go(func() {
 			if err := d.checkPullable(ctx, use.Image, logIn); err != nil {
 				var failed *driver.StartError
-				failures[i] = api.PullFailure{JobImage: use, Error: brief.Text(err.Error(), maxPullError),
+				failures[i] = model.PullFailure{JobImage: use, Error: brief.Text(err.Error(), maxPullError),
 					Permanent: errors.As(err, &failed) && failed.Permanent}
 			}
 		})
@@ -57,7 +58,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 			facts.MovedTags = append(facts.MovedTags, use)
 		}
 	}
-	facts.PullFailures = slices.DeleteFunc(failures, func(f api.PullFailure) bool { return f.Error == "" })
+	facts.PullFailures = slices.DeleteFunc(failures, func(f model.PullFailure) bool { return f.Error == "" })
 	return facts, nil
 }
 

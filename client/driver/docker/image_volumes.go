@@ -19,6 +19,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // An image volume is a Docker volume for a VOLUME of an image that nothing else is mounted on. It is named after the
@@ -121,16 +122,16 @@ func (d *Driver) RemoveImageVolumes(ctx context.Context, allocations []api.ID) e
 }
 
 // ImageData implements driver.ImageVolumes.
-func (d *Driver) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
+func (d *Driver) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
 	all, err := d.imageVolumes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var asked []api.ImageData
+	var asked []model.ImageData
 	var volumes []*volume.Volume
 	for _, id := range allocations {
 		for _, v := range all[id] {
-			asked = append(asked, api.ImageData{Allocation: id, Part: v.Labels[labelPart], Path: v.Labels[labelPath]})
+			asked = append(asked, model.ImageData{Allocation: id, Part: v.Labels[labelPart], Path: v.Labels[labelPath]})
 			volumes = append(volumes, v)
 		}
 	}
@@ -148,7 +149,7 @@ func (d *Driver) ImageData(ctx context.Context, allocations []api.ID) ([]api.Ima
 	if err := group.Wait(); err != nil {
 		d.log.Warn("failed to read an image volume; assuming that it holds data", "error", err)
 	}
-	return slices.DeleteFunc(asked, func(d api.ImageData) bool { return d.Allocation == 0 }), nil
+	return slices.DeleteFunc(asked, func(d model.ImageData) bool { return d.Allocation == 0 }), nil
 }
 
 // fileVersion is what a write changes about a file.

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // startError classifies a failed container start based on Docker's error message.
@@ -17,11 +18,11 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 	text, network := d.errorText(err), isNetworkError(err)
 	if network && (hasText(err, "address already in use") || hasText(err, "port is already allocated")) {
 		port := takenPort(c, text)
-		return &driver.StartError{Failure: api.FailurePortTaken, Port: port,
+		return &driver.StartError{Failure: model.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
 	}
 	if network && hasText(err, "iptables failed") && hasText(err, "No chain/target/match") {
-		return &driver.StartError{Failure: api.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
+		return &driver.StartError{Failure: model.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
 	}
 	if problem := deviceError(c, text); problem != "" {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
@@ -45,7 +46,7 @@ func isNetworkError(err error) bool {
 }
 
 func startFailed(permanent bool, err error) startResult {
-	return startResult{err: &driver.StartError{Failure: api.FailureStart, Permanent: permanent, Err: err}}
+	return startResult{err: &driver.StartError{Failure: model.FailureStart, Permanent: permanent, Err: err}}
 }
 
 // pullError classifies a failed pull and gives it a one-line message.
@@ -68,10 +69,10 @@ func pullError(name string, err error, text string) error {
 	if missing && !denied && strings.Contains(name, "@") {
 		text = "the registry doesn't have this digest, and may have deleted it when the tag moved"
 	}
-	failed := &driver.StartError{Failure: api.FailureStart,
+	failed := &driver.StartError{Failure: model.FailureStart,
 		Err: errors.New(api.ShortImage(fmt.Sprintf("image %s %s: %s", name, what, text)))}
 	if missing || denied {
-		failed.Failure, failed.Permanent = api.FailureImage, true
+		failed.Failure, failed.Permanent = model.FailureImage, true
 	}
 	return failed
 }

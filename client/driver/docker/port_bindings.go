@@ -17,6 +17,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func portBindings(c *driver.Config) nat.PortMap {
@@ -69,7 +70,7 @@ func takenPort(c *driver.Config, text string) int {
 // newer than a restored snapshot, or belong to another cluster.
 func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error) error {
 	var conflict *driver.StartError
-	if !errors.As(err, &conflict) || conflict.Failure != api.FailurePortTaken {
+	if !errors.As(err, &conflict) || conflict.Failure != model.FailurePortTaken {
 		return err
 	}
 	running, listErr := d.engine.ContainerList(ctx,
@@ -79,7 +80,7 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 		return err
 	}
 	for _, s := range running {
-		if api.NameSeenBy(c.Job, s.Labels[labelJob]) == api.HiddenName {
+		if model.NameSeenBy(c.Job, s.Labels[labelJob]) == model.HiddenName {
 			continue
 		}
 		for _, p := range s.Ports {

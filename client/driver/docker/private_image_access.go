@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func mayLogIn(c *driver.Config, image string) bool {
@@ -51,7 +52,7 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 	switch {
 	case !hasName(slices.Concat(i.RepoTags, i.RepoDigests), name):
 		// Access is granted by image name, so an ID or alias would bypass the check.
-		return &driver.StartError{Failure: api.FailureImage, Permanent: true,
+		return &driver.StartError{Failure: model.FailureImage, Permanent: true,
 			Err: fmt.Errorf("image %s is an ID or alias: use the image's name instead", name)}
 	case mayLogIn(c, name), d.pulled.isPublic(i.ID, canonical):
 		return nil

@@ -22,9 +22,9 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
+	"cube/internal/lib/model"
 )
 
 // testRegistry is a registry with one image, shop/one:1. The image's only layer is a file of random bytes. The registry
@@ -137,7 +137,7 @@ func TestPull(t *testing.T) {
 	login(t, `{}`)
 	err := s.pullImage(s.ctx, &driver.Config{}, name, func(string) {})
 	var failed *driver.StartError
-	if !errors.As(err, &failed) || !failed.Permanent || failed.Failure != api.FailureImage ||
+	if !errors.As(err, &failed) || !failed.Permanent || failed.Failure != model.FailureImage ||
 		!strings.HasPrefix(err.Error(), "image "+name+" cannot be pulled: ") {
 		t.Errorf("without credentials the pull returns %v", err)
 	}
@@ -146,9 +146,9 @@ func TestPull(t *testing.T) {
 func TestMissingImage(t *testing.T) {
 	s, r := newHarness(t), newShelf(t)
 	for name, want := range map[string]driver.StartError{
-		r.host + "/shop/nope:1": {Failure: api.FailureImage,
+		r.host + "/shop/nope:1": {Failure: model.FailureImage,
 			Err: errors.New("image " + r.host + "/shop/nope:1 not found: manifest unknown")},
-		"UPPER:CASE:1": {Failure: api.FailureStart, Err: errors.New("failed to create container from UPPER:CASE:1: " +
+		"UPPER:CASE:1": {Failure: model.FailureStart, Err: errors.New("failed to create container from UPPER:CASE:1: " +
 			"invalid reference format: repository name must be lowercase")},
 	} {
 		c := s.config(drivertest.Program{})

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/pkg/jsonmessage"
 
-	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // login makes the driver use a Docker configuration with the given credentials.
@@ -54,22 +54,22 @@ func TestProgress(t *testing.T) {
 
 // TestPullError checks which registry responses fail a deployment immediately. All other errors are retryable.
 func TestPullError(t *testing.T) {
-	for text, want := range map[string]api.Failure{
-		"manifest for redis:99 not found: manifest unknown: manifest unknown":                 api.FailureImage,
-		"pull access denied for web, repository does not exist or may require 'docker login'": api.FailureImage,
-		`Head "https://ghcr.io/v2/a/web/manifests/1": denied`:                                 api.FailureImage,
-		"denied: requested access to the resource is denied":                                  api.FailureImage,
-		"unexpected status from HEAD request to https://r.example/v2/web: 403 Forbidden":      api.FailureImage,
-		"toomanyrequests: You have reached your unauthenticated pull rate limit":              api.FailureStart,
-		`Get "https://r.example/v2/": dial tcp: lookup r.example: no such host`:               api.FailureStart,
-		`Get "https://r.example/v2/": net/http: TLS handshake timeout`:                        api.FailureStart,
-		"received unexpected HTTP status: 502 Bad Gateway":                                    api.FailureStart,
-		`error parsing HTTP 404 response body: invalid character 'p': "404 page not found"`:   api.FailureStart,
-		"failed to register layer: open /var/lib/docker/overlay2: permission denied":          api.FailureStart,
+	for text, want := range map[string]model.Failure{
+		"manifest for redis:99 not found: manifest unknown: manifest unknown":                 model.FailureImage,
+		"pull access denied for web, repository does not exist or may require 'docker login'": model.FailureImage,
+		`Head "https://ghcr.io/v2/a/web/manifests/1": denied`:                                 model.FailureImage,
+		"denied: requested access to the resource is denied":                                  model.FailureImage,
+		"unexpected status from HEAD request to https://r.example/v2/web: 403 Forbidden":      model.FailureImage,
+		"toomanyrequests: You have reached your unauthenticated pull rate limit":              model.FailureStart,
+		`Get "https://r.example/v2/": dial tcp: lookup r.example: no such host`:               model.FailureStart,
+		`Get "https://r.example/v2/": net/http: TLS handshake timeout`:                        model.FailureStart,
+		"received unexpected HTTP status: 502 Bad Gateway":                                    model.FailureStart,
+		`error parsing HTTP 404 response body: invalid character 'p': "404 page not found"`:   model.FailureStart,
+		"failed to register layer: open /var/lib/docker/overlay2: permission denied":          model.FailureStart,
 	} {
 		var failed *driver.StartError
 		if err := pullError("web:1", errors.New(text), text); !errors.As(err, &failed) || failed.Failure != want ||
-			failed.Permanent != (want == api.FailureImage) {
+			failed.Permanent != (want == model.FailureImage) {
 			t.Errorf("%s: %+v, want failure %d", text, failed, want)
 		}
 	}

@@ -14,12 +14,13 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 var _ driver.TagResolver = (*Driver)(nil)
 
 // ResolveTag implements driver.TagResolver.
-func (d *Driver) ResolveTag(ctx context.Context, q api.TagQuery, logIn bool) (string, error) {
+func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (string, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return "", err
 	}
@@ -63,7 +64,7 @@ func (d *Driver) registryDigest(ctx context.Context, name string, logIn bool) (s
 }
 
 // ImageCopies implements driver.TagResolver.
-func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []api.ImageCopy, _ error) {
+func (d *Driver) ImageCopies(ctx context.Context, use model.JobImage) (copies []model.ImageCopy, _ error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
@@ -86,12 +87,12 @@ func (d *Driver) ImageCopies(ctx context.Context, use api.JobImage) (copies []ap
 		case err == nil:
 			content := sha256.Sum256(fmt.Append(nil, parseTime(i.Created).Unix(), i.RootFS.Layers))
 			runs := func(c container.Summary) bool { return c.ImageID == i.ID }
-			copies = append(copies, api.ImageCopy{Image: use.Image, ID: i.ID, Content: fmt.Sprintf("%x", content),
+			copies = append(copies, model.ImageCopy{Image: use.Image, ID: i.ID, Content: fmt.Sprintf("%x", content),
 				Digests: digestsOf(i, use.Image), Running: slices.ContainsFunc(running, runs)})
 		case !isNotFound(err):
 			return nil, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))
 		case name != use.Image: // The containerd image store may forget an image that lost its tag.
-			copies = append(copies, api.ImageCopy{Image: use.Image, ID: name, Content: name, Running: true})
+			copies = append(copies, model.ImageCopy{Image: use.Image, ID: name, Content: name, Running: true})
 		}
 	}
 	return copies, nil

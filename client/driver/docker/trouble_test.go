@@ -21,6 +21,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
+	"cube/internal/lib/model"
 )
 
 // fault wraps the real engine to inject faults. Each non-nil function replaces or delays the corresponding call.
@@ -291,7 +292,7 @@ func TestPortTaken(t *testing.T) {
 	c.Ports = []api.PortBinding{{Label: "free", Host: other, To: 80}, {Label: "taken", Host: port, To: 8080}}
 	_, _, err = s.Start(s.ctx, c, func(string) {})
 	var failed *driver.StartError
-	if !errors.As(err, &failed) || failed.Failure != api.FailurePortTaken || failed.Port != port {
+	if !errors.As(err, &failed) || failed.Failure != model.FailurePortTaken || failed.Port != port {
 		t.Fatalf("with port %d in use the start returns %+v", port, err)
 	}
 	t.Log(err)

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // Program describes what a test instance does. Each driver translates it into an image or a command. The zero value
@@ -157,7 +158,7 @@ type bench struct {
 	h     Harness
 	open  Open
 	owner driver.Owner
-	text  api.IDText
+	text  model.IDText
 	ids   atomic.Uint32
 	dir   string
 	ctx   context.Context
@@ -168,7 +169,7 @@ func newBench(t *testing.T, h Harness) *bench {
 	t.Cleanup(cancel)
 	// Use a unique owner for each test, since tests in different packages share the same engine.
 	owner := driver.Owner{ClusterID: "test-" + rand.Text(), NodeID: rand.Text()}
-	return &bench{T: t, h: h, open: h.Engine(t), owner: owner, text: api.NewIDText(owner.ClusterID), dir: t.TempDir(),
+	return &bench{T: t, h: h, open: h.Engine(t), owner: owner, text: model.NewIDText(owner.ClusterID), dir: t.TempDir(),
 		ctx: ctx}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 // part returns a sidecar config for the run described by c. The sidecar joins the network of the running instance
@@ -77,7 +78,7 @@ func sidecarNeedsRunningMain(b *bench) {
 	b.stop(d, main, "SIGKILL", 0)
 	_, _, err := d.Start(b.ctx, b.part(c, "proxy", main, Program{}), func(string) {})
 	var failed *driver.StartError
-	if !errors.As(err, &failed) || failed.Failure != api.FailureStart || failed.Permanent {
+	if !errors.As(err, &failed) || failed.Failure != model.FailureStart || failed.Permanent {
 		b.Errorf("starting a sidecar of a stopped instance returned %v, want a temporary StartError", err)
 	}
 	b.Logf("got error: %v", err)

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 func fingerprint(b *bench) {
@@ -103,7 +103,7 @@ func failedStart(b *bench) {
 	b.h.Break(&broken)
 	_, _, err := d.Start(b.ctx, &broken, func(string) {})
 	var failed *driver.StartError
-	if !errors.As(err, &failed) || failed.Failure != api.FailureStart {
+	if !errors.As(err, &failed) || failed.Failure != model.FailureStart {
 		b.Fatalf("Start returned %v, want a StartError with FailureStart", err)
 	}
 	b.Logf("got error: %v", err)

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -74,10 +75,10 @@ func (d *Driver) Start(
 	}
 	s, err := parse(c.Options)
 	if err != nil {
-		return none(&driver.StartError{Failure: api.FailureStart, Permanent: true, Err: err})
+		return none(&driver.StartError{Failure: model.FailureStart, Permanent: true, Err: err})
 	}
 	if d.engine.noRules.Load() {
-		return none(&driver.StartError{Failure: api.FailureEngine, Err: errors.New("no firewall rules")})
+		return none(&driver.StartError{Failure: model.FailureEngine, Err: errors.New("no firewall rules")})
 	}
 	if s.startDelay > 0 {
 		progress("waiting for " + s.startDelay.String())
@@ -112,17 +113,17 @@ func (e *Engine) start(name driver.Owner, c *driver.Config, s script) (driver.Ha
 		e.forget(i)
 	}
 	if s.startError != "" {
-		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: api.FailureStart,
+		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: model.FailureStart,
 			Err: errors.New(s.startError)}
 	}
 	for _, p := range c.Ports {
 		if e.ports[p.Host] {
-			return driver.Handle{}, time.Time{}, &driver.StartError{Failure: api.FailurePortTaken, Port: p.Host,
+			return driver.Handle{}, time.Time{}, &driver.StartError{Failure: model.FailurePortTaken, Port: p.Host,
 				Err: api.Errorf(api.CodeConflict, "port %d (%s) is in use by another program", p.Host, p.Label)}
 		}
 	}
 	if c.NetworkOf != "" && !o.isRunning(c.NetworkOf) {
-		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: api.FailureStart,
+		return driver.Handle{}, time.Time{}, &driver.StartError{Failure: model.FailureStart,
 			Err: fmt.Errorf("cannot join the network of %s: it is not running", c.NetworkOf)}
 	}
 	e.serial++

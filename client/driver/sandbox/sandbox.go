@@ -21,6 +21,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/client/driver/supervised"
+	"cube/internal/lib/model"
 )
 
 // A sandbox's run directory is also its OCI bundle, and has these entries.
@@ -173,7 +174,7 @@ func (i *isolation) Prepare(ctx context.Context, dir string, c *driver.Config, s
 	return err
 }
 
-func retryable(err error) error { return &driver.StartError{Failure: api.FailureStart, Err: err} }
+func retryable(err error) error { return &driver.StartError{Failure: model.FailureStart, Err: err} }
 
 func (i *isolation) Shutdown(ctx context.Context, dir string) bool {
 	guest, isGuest := i.program.(Guest)

@@ -19,6 +19,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/model"
 )
 
 // Name is the name of this driver in task files.
@@ -43,7 +44,7 @@ type Config struct {
 // Driver is the raw_exec driver or a sandboxed one. Create it with New.
 type Driver struct {
 	owner      driver.Owner
-	text       api.IDText
+	text       model.IDText
 	executable string
 	disabled   bool
 	archive    *transcript.Archive
@@ -78,7 +79,7 @@ func New(c Config) (*Driver, error) {
 		log = hclog.NewNullLogger()
 	}
 	return &Driver{
-		owner: c.Owner, text: api.NewIDText(c.Owner.ClusterID), executable: executable, archive: archive, log: log,
+		owner: c.Owner, text: model.NewIDText(c.Owner.ClusterID), executable: executable, archive: archive, log: log,
 		disabled: c.Disabled, isolation: c.Isolation, logSize: logFileBytes, watchers: map[*watcher]bool{},
 	}, nil
 }

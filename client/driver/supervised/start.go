@@ -14,10 +14,10 @@ import (
 	"syscall"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -212,7 +212,7 @@ func (d *Driver) endSupervisor(p *os.Process) {
 }
 
 func startError(permanent bool, err error) error {
-	return &driver.StartError{Failure: api.FailureStart, Permanent: permanent, Err: err}
+	return &driver.StartError{Failure: model.FailureStart, Permanent: permanent, Err: err}
 }
 
 // LastLine returns the last line of text that isn't blank.

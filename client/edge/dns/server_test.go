@@ -18,6 +18,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -36,14 +37,14 @@ func newServer(t *testing.T, resolvConf string) *Server {
 	c := Config{Table: table.New(false), IPv6: func() bool { return false },
 		ResolvConf: filepath.Join(t.TempDir(), "resolv.conf")}
 	check(t, os.WriteFile(c.ResolvConf, []byte(resolvConf), 0o600))
-	c.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{
+	c.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{
 		{Name: "db", Version: 1, Address: netip.MustParseAddr("198.19.0.3")},
 		{Name: "198.19.0.9", Version: 1, Missing: true},
 		{Name: "500.db.shop", Version: 1},
 		{Name: "gone", Version: 1, Missing: true},
 		{Name: "db.shop", Version: 1, Job: "shop", Task: "db", Ports: []api.ServicePort{{Label: "sql", At: 5432}},
 			Address: netip.MustParseAddr("198.19.0.2"),
-			Endpoints: []api.Endpoint{{Slot: 2}, {Slot: 1, State: api.EndpointUnhealthy}, {Slot: 0}, {Slot: 2},
+			Endpoints: []model.Endpoint{{Slot: 2}, {Slot: 1, State: model.EndpointUnhealthy}, {Slot: 0}, {Slot: 2},
 				{Slot: 500, Unnamed: true}}},
 	}})
 	return New(c)

@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -111,7 +112,7 @@ func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 }
 
 // answerSRV lists the slots that have a healthy instance.
-func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int {
+func answerSRV(service *model.Service, label, protocol string, reply *dns.Msg) int {
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
 	})
@@ -125,7 +126,7 @@ func answerSRV(service *api.Service, label, protocol string, reply *dns.Msg) int
 	}
 	var slots []uint32
 	for _, e := range service.Endpoints {
-		if e.State < api.EndpointUnhealthy && !e.Unnamed {
+		if e.State < model.EndpointUnhealthy && !e.Unnamed {
 			slots = append(slots, e.Slot)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
@@ -35,7 +36,7 @@ type Recorder struct {
 }
 
 // SetIngress selects the routes that are meant to serve, and forgets the others.
-func (r *Recorder) SetIngress(in *api.Ingress) {
+func (r *Recorder) SetIngress(in *model.Ingress) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	routes, services := map[rpc.RouteKey]*route{}, map[string]*samples{}
@@ -119,7 +120,7 @@ func (r *Recorder) failing(now time.Time) []rpc.FailingRoute {
 }
 
 // RequestSamples returns the latest requests to each of a service's recent versions. It never fails.
-func (r *Recorder) RequestSamples(_ context.Context, service string) ([]api.RequestSample, error) {
+func (r *Recorder) RequestSamples(_ context.Context, service string) ([]model.RequestSample, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s := r.samples[service]; s != nil {

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 var (
 	shop    = rpc.RouteKey{Service: "shop.shop", Pattern: "shop.test"}
-	ingress = api.Ingress{Routes: []api.IngressRoute{{Route: api.Route{Host: "shop.test"}, Service: shop.Service}}}
+	ingress = model.Ingress{Routes: []model.IngressRoute{{Route: api.Route{Host: "shop.test"}, Service: shop.Service}}}
 )
 
 type visitor struct {
@@ -79,8 +80,8 @@ func TestFailureEndsWithoutTraffic(t *testing.T) {
 		"one success": func(v *visitor) { v.gets("2", 50*time.Second, 50*time.Second) },
 		"silence":     func(v *visitor) { v.now = v.now.Add(forgetAfter) },
 		"maintenance": func(v *visitor) {
-			v.SetIngress(&api.Ingress{Routes: ingress.Routes,
-				Maintenance: []api.IngressMaintenance{{Host: "shop.test"}}})
+			v.SetIngress(&model.Ingress{Routes: ingress.Routes,
+				Maintenance: []model.IngressMaintenance{{Host: "shop.test"}}})
 			v.gets("5", time.Second, time.Minute)
 			v.SetIngress(&ingress)
 		},

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -18,7 +18,7 @@ const (
 	maxHashed = 200
 )
 
-// Fingerprint has the hashes of an api.RequestSample.
+// Fingerprint has the hashes of an model.RequestSample.
 type Fingerprint struct{ URL, Page, Visitor uint32 }
 
 // FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a.
@@ -92,10 +92,10 @@ func (s *samples) of(version uint64) *versionSamples {
 	return v
 }
 
-func (s *samples) list(now time.Time) (out []api.RequestSample) {
+func (s *samples) list(now time.Time) (out []model.RequestSample) {
 	for _, v := range s.versions {
 		for _, x := range v.ring[:min(v.added, perVersion)] {
-			out = append(out, api.RequestSample{Version: v.version, Age: now.Sub(s.start) - x.at, URL: x.URL,
+			out = append(out, model.RequestSample{Version: v.version, Age: now.Sub(s.start) - x.at, URL: x.URL,
 				Page: x.Page, Visitor: x.Visitor, Failed: x.failed})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
@@ -32,14 +33,14 @@ type Counter struct {
 }
 
 type tally struct {
-	api.Refusal // Count is what has not been taken yet
-	last, due   time.Time
+	model.Refusal // Count is what has not been taken yet
+	last, due     time.Time
 }
 
 func (t *tally) idle(now time.Time) bool { return t.Count == 0 && !now.Before(t.due) }
 
 // Add counts n attempts, unless the caller already has too many other targets.
-func (c *Counter) Add(caller api.SlotName, target api.RefusedTarget, n uint64) {
+func (c *Counter) Add(caller api.SlotName, target model.RefusedTarget, n uint64) {
 	if !target.Valid() {
 		return
 	}
@@ -56,7 +57,7 @@ func (c *Counter) Add(caller api.SlotName, target api.RefusedTarget, n uint64) {
 }
 
 // ensure finds or adds a tally. It returns nil if there is no room.
-func (c *Counter) ensure(caller api.SlotName, target api.RefusedTarget, now time.Time) *tally {
+func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now time.Time) *tally {
 	list, sameKind := c.byCaller[caller], 0
 	for _, t := range list {
 		if t.RefusedTarget == target {
@@ -72,13 +73,13 @@ func (c *Counter) ensure(caller api.SlotName, target api.RefusedTarget, now time
 	if c.byCaller == nil {
 		c.byCaller = map[api.SlotName][]*tally{}
 	}
-	t := &tally{Refusal: api.Refusal{Caller: caller, RefusedTarget: target}, due: now}
+	t := &tally{Refusal: model.Refusal{Caller: caller, RefusedTarget: target}, due: now}
 	c.byCaller[caller] = append(slices.DeleteFunc(list, func(t *tally) bool { return t.idle(now) }), t)
 	return t
 }
 
 // Await waits until refusals are due, and takes as many as fit in a report. It returns nil when ctx is done.
-func (c *Counter) Await(ctx context.Context) []api.Refusal {
+func (c *Counter) Await(ctx context.Context) []model.Refusal {
 	for ctx.Err() == nil {
 		added := c.added.Wait()
 		taken, next := c.take(time.Now())
@@ -91,7 +92,7 @@ func (c *Counter) Await(ctx context.Context) []api.Refusal {
 }
 
 // take returns refusals if any is due, and otherwise the time at which one will be.
-func (c *Counter) take(now time.Time) (taken []api.Refusal, next time.Time) {
+func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var pending []*tally

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestScanIsBoundedAndRepeatsAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c Counter
 		add := func(job string, port uint16) {
-			c.Add(api.SlotName{Job: job}, api.RefusedTarget{Kind: api.RefusedPort, Name: "db", Port: port}, 1)
+			c.Add(api.SlotName{Job: job}, model.RefusedTarget{Kind: api.RefusedPort, Name: "db", Port: port}, 1)
 		}
 		for port := range uint16(1000) {
 			add("scanner", port)

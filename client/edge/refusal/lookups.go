@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -88,7 +89,7 @@ func (l *Lookups) Failed(client netip.Addr, name string) {
 			}
 		}
 	case !strings.Contains(name, ".") && name != "localhost":
-		l.Counter.Add(caller, api.RefusedTarget{Kind: api.UnresolvedWord, Name: name}, 1)
+		l.Counter.Add(caller, model.RefusedTarget{Kind: api.UnresolvedWord, Name: name}, 1)
 	}
 }
 
@@ -104,6 +105,6 @@ func (l *Lookups) judge(q *queries, caller api.SlotName, namesOf, name string) {
 	job := "." + api.JobDomain(namesOf)
 	namespace := strings.TrimPrefix(job, "."+api.ShortName(namesOf))
 	if !paired(job, namespace) && !paired(namespace, job) && time.Since(q.overflowed) > queryMemory {
-		l.Counter.Add(caller, api.RefusedTarget{Kind: api.UnresolvedName, Name: name}, n)
+		l.Counter.Add(caller, model.RefusedTarget{Kind: api.UnresolvedName, Name: name}, n)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -24,14 +25,14 @@ func newFixture(t *testing.T) *fixture {
 	return &fixture{t: t, Proxy: New(Config{Table: table.New(true), Logger: hclog.NewNullLogger()})}
 }
 
-func (f *fixture) setEndpoints(endpoints ...api.Endpoint) {
-	f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "mqtt", Version: 1, Endpoints: endpoints,
+func (f *fixture) setEndpoints(endpoints ...model.Endpoint) {
+	f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "mqtt", Version: 1, Endpoints: endpoints,
 		Ports: []api.ServicePort{{Label: "tcp", CloseUnhealthy: f.closeUnhealthy}, {Label: "udp", UDP: true}}}}})
 }
 
-func endpoint(address string) api.Endpoint {
+func endpoint(address string) model.Endpoint {
 	a := netip.MustParseAddrPort(address)
-	return api.Endpoint{ID: api.ID(a.Port()), Address: a.Addr(), Ports: []uint16{a.Port(), a.Port()}}
+	return model.Endpoint{ID: api.ID(a.Port()), Address: a.Addr(), Ports: []uint16{a.Port(), a.Port()}}
 }
 
 func TestClientIsHeldForFiveSeconds(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/netip"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 var errNotAllowed = errors.New("the address is not allowed by the port's 'from' setting")
@@ -15,7 +15,7 @@ type portRule struct {
 	proxyProtocol bool
 }
 
-func newPortRule(spec api.IngressPort) *portRule {
+func newPortRule(spec model.IngressPort) *portRule {
 	r := &portRule{target: target{service: spec.Service, label: spec.Port, udp: spec.UDP},
 		proxyProtocol: spec.ProxyProtocol}
 	for _, text := range spec.From {

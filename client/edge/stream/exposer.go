@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // listenInterval is how often to retry a port that couldn't be opened.
@@ -33,7 +33,7 @@ func (p *Proxy) Expose(ctx context.Context, c ExposeConfig) {
 	e := &exposer{Proxy: p, ExposeConfig: c, ports: map[string]*exposedPort{}}
 	defer e.wg.Wait()
 	defer e.reconcile(nil)
-	var applied *api.Ingress
+	var applied *model.Ingress
 	var retry <-chan time.Time
 	for {
 		updated := p.config.Table.Updated()
@@ -91,7 +91,7 @@ type exposedPort struct {
 	rule   atomic.Pointer[portRule] // can change while the socket stays open
 }
 
-func (e *exposer) reconcile(wanted []api.IngressPort) (failed map[string]string) {
+func (e *exposer) reconcile(wanted []model.IngressPort) (failed map[string]string) {
 	failed = map[string]string{}
 	previous := e.ports
 	e.ports = map[string]*exposedPort{}
@@ -118,7 +118,7 @@ func (e *exposer) reconcile(wanted []api.IngressPort) (failed map[string]string)
 	return failed
 }
 
-func (e *exposer) listen(name string, spec api.IngressPort) (*exposedPort, error) {
+func (e *exposer) listen(name string, spec model.IngressPort) (*exposedPort, error) {
 	port := &exposedPort{}
 	port.rule.Store(newPortRule(spec))
 	address := net.JoinHostPort(e.Bind, strconv.Itoa(spec.Listen))

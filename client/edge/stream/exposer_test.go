@@ -11,6 +11,7 @@ import (
 	"github.com/pires/go-proxyproto"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -32,7 +33,7 @@ func TestTakenPortIsReportedAndRetried(t *testing.T) {
 	l := f.instance("127.0.0.1:1")
 	transfer(t, dial(t, "tcp", exposed), accept(t, l))
 
-	f.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{}})
+	f.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{}})
 	f.awaitSockets(0)
 }
 

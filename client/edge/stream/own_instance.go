@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 )
 
 // callerRecheck is how often a waiting connection chooses again between its caller's slot and the whole service.
@@ -43,7 +44,7 @@ func (p *Proxy) pick(ctx context.Context, service *table.Service, caller netip.A
 }
 
 // slotOf returns the name of the caller's slot if the caller is an instance of the service, and "" otherwise.
-func (p *Proxy) slotOf(caller netip.Addr, service *api.Service) string {
+func (p *Proxy) slotOf(caller netip.Addr, service *model.Service) string {
 	callers := p.callers.Load()
 	name := api.ServiceName(service.Job, service.Task)
 	if callers == nil || service.Slot != nil { // A slot's name never leads to another slot.

@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -15,10 +16,10 @@ func TestInstanceReachesItselfBeforeItIsHealthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		own, sibling := endpoint("127.0.0.1:1"), endpoint("127.0.0.1:2")
-		own.State = api.EndpointUnready
-		set := func(name string, endpoints ...api.Endpoint) {
+		own.State = model.EndpointUnready
+		set := func(name string, endpoints ...model.Endpoint) {
 			slot := map[string]*int{"0.db.shop": new(0), "1.db.shop": new(1)}[name]
-			f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Job: "shop", Task: "db",
+			f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Job: "shop", Task: "db",
 				Slot: slot, Version: 1, Endpoints: endpoints, Ports: []api.ServicePort{{Label: "sql"}}}}})
 		}
 		set("db.shop")

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/edge/refusal"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 )
 
 var (
@@ -103,7 +104,7 @@ func (p *Proxy) grant(key permitKey) (revoked context.Context, release func()) {
 
 func (p *Proxy) countRefusal(key permitKey) {
 	spec := key.service.Spec()
-	p.refusals.Add(key.caller, api.RefusedTarget{Kind: api.RefusedPort, Name: api.ServiceName(spec.Job, spec.Task),
+	p.refusals.Add(key.caller, model.RefusedTarget{Kind: api.RefusedPort, Name: api.ServiceName(spec.Job, spec.Task),
 		Port: key.at, UDP: key.udp}, 1)
 }
 

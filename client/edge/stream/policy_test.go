@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -38,8 +39,8 @@ func TestAllowIsEnforced(t *testing.T) {
 	f.SetCallers(map[netip.Addr]string{netip.MustParseAddr(web): "0.web.web",
 		netip.MustParseAddr(foreign): "0.db.db.shop.ns"})
 	allow := func(l api.AllowList) {
-		f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "db.db", Job: "db", Task: "db",
-			Version: 1, Endpoints: []api.Endpoint{endpoint(address)}, Ports: []api.ServicePort{
+		f.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "db.db", Job: "db", Task: "db",
+			Version: 1, Endpoints: []model.Endpoint{endpoint(address)}, Ports: []api.ServicePort{
 				{Label: "tcp", At: 5432, Allow: l}, {Label: "udp", At: 5432, UDP: true, Allow: l}}}}})
 		f.Enforce()
 	}

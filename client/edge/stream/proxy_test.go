@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -41,10 +42,10 @@ func (newSockets) ListenPacket(_, network, address string) (net.PacketConn, erro
 
 // start exposes the service and waits until its ports are open.
 func (f *fixture) start(e api.Expose, proxyFrom ...netip.Prefix) *fixture {
-	tcp, udp := api.IngressPort{Expose: e, Service: "mqtt"}, api.IngressPort{Expose: e, Service: "mqtt", UDP: true}
+	tcp, udp := model.IngressPort{Expose: e, Service: "mqtt"}, model.IngressPort{Expose: e, Service: "mqtt", UDP: true}
 	tcp.Listen, tcp.Port = 1883, "tcp"
 	udp.Listen, udp.Port = 1883, "udp"
-	f.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Ports: []api.IngressPort{tcp, udp}}})
+	f.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{Ports: []model.IngressPort{tcp, udp}}})
 	ctx, cancel := context.WithCancel(f.t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { f.Expose(ctx, ExposeConfig{Sockets: newSockets{}, ProxyFrom: proxyFrom}) })
@@ -67,15 +68,15 @@ func (f *fixture) awaitSockets(n int) {
 }
 
 // fallback returns an endpoint that is only chosen if the others fail.
-func fallback(address string) api.Endpoint {
+func fallback(address string) model.Endpoint {
 	e := endpoint(address)
-	e.Distance = api.OtherDatacenter
+	e.Distance = model.OtherDatacenter
 	return e
 }
 
-func unhealthy(address string) api.Endpoint {
+func unhealthy(address string) model.Endpoint {
 	e := endpoint(address)
-	e.State = api.EndpointUnhealthy
+	e.State = model.EndpointUnhealthy
 	return e
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Backend represents a single port on an instance.
@@ -21,8 +22,8 @@ type Backend struct {
 	removed   event
 
 	// The fields below are guarded by service.mu.
-	state        api.EndpointState
-	distance     api.Distance
+	state        model.EndpointState
+	distance     model.Distance
 	canary       bool
 	usable       bool      // false if the instance is unhealthy and can't be used even as a last resort
 	healthyAt    time.Time // when the slow start period began
@@ -42,7 +43,7 @@ func newEvent() event {
 	return event{ctx, cancel}
 }
 
-func (b *Backend) update(e api.Endpoint, port api.ServicePort, now time.Time) {
+func (b *Backend) update(e model.Endpoint, port api.ServicePort, now time.Time) {
 	b.setState(e.State, port, now)
 	b.distance = e.Distance
 	b.canary = e.Canary

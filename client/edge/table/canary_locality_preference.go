@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // bestRanked appends the backends with the lowest penalty to the given slice. In a large service, the scan stops as
 // soon as it has filled the slice with penalty-free backends. The scan starts at a random position to avoid favoring
 // the first backends. Distances up to reach carry no penalty.
-func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach api.Distance, now time.Time) []*Backend {
+func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach model.Distance, now time.Time) []*Backend {
 	lowest, start := 0, rand.IntN(max(1, len(all)))
 	for i := range all {
 		b := all[(start+i)%len(all)]
@@ -45,10 +45,10 @@ const (
 	penaltyUnhealthy
 )
 
-func (b *Backend) penalty(r *Request, wantCanary bool, reach api.Distance, now time.Time) (p int) {
+func (b *Backend) penalty(r *Request, wantCanary bool, reach model.Distance, now time.Time) (p int) {
 	switch {
 	case b.distance <= reach:
-	case b.distance == api.OtherDatacenter:
+	case b.distance == model.OtherDatacenter:
 		p += penaltyOtherDatacenter
 	default:
 		p += penaltyOtherNode
@@ -60,11 +60,11 @@ func (b *Backend) penalty(r *Request, wantCanary bool, reach api.Distance, now t
 		p += penaltyEjected
 	}
 	switch b.state {
-	case api.EndpointDisconnected:
+	case model.EndpointDisconnected:
 		p += penaltyDisconnected
-	case api.EndpointUnready:
+	case model.EndpointUnready:
 		p += penaltyUnready
-	case api.EndpointUnhealthy:
+	case model.EndpointUnhealthy:
 		p += penaltyUnhealthy
 	}
 	return p

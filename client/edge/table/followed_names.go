@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -27,7 +28,7 @@ var (
 	ErrOverloaded = errors.New("too many pending requests")
 )
 
-// Lookup returns the service with the given name (see api.Service.Name). If the name is new, Lookup subscribes to it
+// Lookup returns the service with the given name (see model.Service.Name). If the name is new, Lookup subscribes to it
 // and blocks until a server responds or ctx is done. Call Lookup for every request to keep the subscription alive.
 func (t *Table) Lookup(ctx context.Context, name string) (*Service, error) {
 	now := time.Now()
@@ -153,7 +154,7 @@ func (t *Table) dropUnused(now time.Time) {
 func (t *Table) drop(s *Service) {
 	name := s.Spec().Name
 	delete(t.services, name)
-	s.update(&api.Service{Name: name, Missing: true}, nil, time.Time{})
+	s.update(&model.Service{Name: name, Missing: true}, nil, time.Time{})
 }
 
 // Subscription returns the routing data to request from the servers, with sorted names. The channel is closed when

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -74,20 +75,20 @@ func (s *Service) choose(r *Request) *Backend {
 	wantCanary := r.Canary != nil && rand.Float64()*100 < *r.Canary
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	within := func(reach api.Distance) *Backend {
+	within := func(reach model.Distance) *Backend {
 		return lessBusy(bestRanked(make([]*Backend, 0, 32), s.backends[r.Port], r, wantCanary, reach, now), now)
 	}
-	reach := api.SameDatacenter
+	reach := model.SameDatacenter
 	if r.Local {
-		reach = api.SameNode
+		reach = model.SameNode
 	}
 	b := within(reach)
 	if b == nil {
 		return nil
 	}
-	for reach++; reach <= api.OtherDatacenter; reach++ {
+	for reach++; reach <= model.OtherDatacenter; reach++ {
 		load := b.active.Load()
-		if reach == api.OtherDatacenter {
+		if reach == model.OtherDatacenter {
 			load -= datacenterMargin
 		}
 		if load <= 0 {

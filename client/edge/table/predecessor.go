@@ -3,7 +3,7 @@ package table
 import (
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -21,7 +21,7 @@ func (t *Table) InUse() (names []rpc.FollowedName) {
 
 // ChangesFor takes the result of InUse from a replaced process, and returns the services that have another version in
 // this table. It keeps the table subscribed to all of them.
-func (t *Table) ChangesFor(names []rpc.FollowedName) (changed []*api.Service) {
+func (t *Table) ChangesFor(names []rpc.FollowedName) (changed []*model.Service) {
 	now := time.Now()
 	for _, n := range names {
 		if s := t.find(n.Name, now); s == nil {

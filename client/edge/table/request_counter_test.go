@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -13,7 +13,7 @@ func TestRequestsAreWeightedByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := func() *Table {
 			table := New(true)
-			table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Routes: []api.IngressRoute{{Service: "web"}}}})
+			table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{Routes: []model.IngressRoute{{Service: "web"}}}})
 			return table
 		}
 		table := start()

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
 // Service represents a service that the node subscribes to, along with the local state of its instances.
 type Service struct {
-	spec     atomic.Pointer[api.Service]
+	spec     atomic.Pointer[model.Service]
 	usedAt   atomic.Int64  // time of last use, in Unix nanoseconds
 	active   atomic.Int64  // requests and connections in flight
 	waiting  atomic.Int64  // calls to Pick that are waiting for an instance
@@ -29,16 +30,16 @@ type Service struct {
 func newService(name string, now time.Time) *Service {
 	s := &Service{answered: make(chan struct{})}
 	s.answer = sync.OnceFunc(func() { close(s.answered) })
-	s.spec.Store(&api.Service{Name: name})
+	s.spec.Store(&model.Service{Name: name})
 	s.usedAt.Store(now.UnixNano())
 	return s
 }
 
 // Spec returns the latest service definition received from the servers. Callers must not modify it.
-func (s *Service) Spec() *api.Service { return s.spec.Load() }
+func (s *Service) Spec() *model.Service { return s.spec.Load() }
 
 // update replaces the endpoints. Counters are preserved for existing backends.
-func (s *Service) update(spec *api.Service, ipOptions *IPOptions, now time.Time) {
+func (s *Service) update(spec *model.Service, ipOptions *IPOptions, now time.Time) {
 	type key struct {
 		label string
 		id    api.ID
@@ -84,7 +85,7 @@ func (s *Service) update(spec *api.Service, ipOptions *IPOptions, now time.Time)
 // addressOf returns the address to dial for an endpoint. For a node on a loopback address, it prefers the node's alias
 // if the alias exists on this machine. Connections to the loopback address go through docker-proxy, which accepts them
 // even if the container is dead. A POST would then appear to have been sent and could not be retried.
-func addressOf(e api.Endpoint) netip.Addr {
+func addressOf(e model.Endpoint) netip.Addr {
 	if e.Alias.IsValid() {
 		if c, err := net.ListenUDP("udp", &net.UDPAddr{IP: e.Alias.AsSlice()}); err == nil {
 			_ = c.Close()

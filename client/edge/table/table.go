@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
 	"cube/client/edge/outcome"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -34,13 +34,13 @@ type Table struct {
 	services     map[string]*Service
 	byAddress    map[netip.Addr]*Service // one of the services that have each address
 	routed       map[string]bool         // the services that the ingress refers to
-	ingress      *api.Ingress
+	ingress      *model.Ingress
 	certificates *rpc.CertificateSet
 }
 
 // New returns an empty table. On edge nodes, the table also subscribes to the ingress and the certificates.
 func New(edge bool) *Table {
-	return &Table{edge: edge, services: map[string]*Service{}, ingress: &api.Ingress{},
+	return &Table{edge: edge, services: map[string]*Service{}, ingress: &model.Ingress{},
 		certificates: &rpc.CertificateSet{}, byAddress: map[netip.Addr]*Service{}, limits: newLookupLimits()}
 }
 
@@ -65,7 +65,7 @@ func (t *Table) Apply(u *rpc.RoutingUpdate) {
 	t.updated.Notify()
 }
 
-func (t *Table) setIngress(ingress *api.Ingress, now time.Time) {
+func (t *Table) setIngress(ingress *model.Ingress, now time.Time) {
 	t.ingress = ingress
 	t.Outcomes.SetIngress(ingress)
 	t.routed = map[string]bool{}
@@ -96,7 +96,7 @@ func (t *Table) ensure(name string, now time.Time) *Service {
 func (t *Table) Updated() <-chan struct{} { return t.updated.Wait() }
 
 // Ingress returns the current ingress. It is never nil, and the pointer changes whenever the content does.
-func (t *Table) Ingress() *api.Ingress {
+func (t *Table) Ingress() *model.Ingress {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.ingress

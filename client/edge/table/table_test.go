@@ -12,17 +12,18 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // setWeb gives the service "web" these endpoints.
-func setWeb(t *testing.T, table *Table, endpoints ...api.Endpoint) *Service {
+func setWeb(t *testing.T, table *Table, endpoints ...model.Endpoint) *Service {
 	t.Helper()
 	for i := range endpoints {
 		endpoints[i].Address = netip.MustParseAddr("127.0.0.1")
 		endpoints[i].Ports = []uint16{uint16(endpoints[i].ID)}
 	}
-	table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{
+	table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{
 		{Name: "web", Version: 1, Ports: []api.ServicePort{{Label: "http"}}, Endpoints: endpoints}}})
 	s, err := table.Lookup(t.Context(), "web")
 	if err != nil {
@@ -52,9 +53,9 @@ func wantUsed(t *testing.T, s *Service, r Request, want ...api.ID) {
 }
 
 func TestPreferredInstances(t *testing.T) {
-	s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2, Distance: api.SameDatacenter},
-		api.Endpoint{ID: 3, Distance: api.OtherDatacenter}, api.Endpoint{ID: 4, State: api.EndpointDisconnected},
-		api.Endpoint{ID: 5, State: api.EndpointUnhealthy})
+	s := setWeb(t, New(false), model.Endpoint{ID: 1}, model.Endpoint{ID: 2, Distance: model.SameDatacenter},
+		model.Endpoint{ID: 3, Distance: model.OtherDatacenter}, model.Endpoint{ID: 4, State: model.EndpointDisconnected},
+		model.Endpoint{ID: 5, State: model.EndpointUnhealthy})
 	all := s.backends["http"]
 	wantUsed(t, s, Request{Local: true}, 1)
 	wantUsed(t, s, Request{}, 1, 2)
@@ -66,21 +67,21 @@ func TestPreferredInstances(t *testing.T) {
 }
 
 func TestUnreadyInstanceIsUsedUnlessAnotherIsHealthy(t *testing.T) {
-	table, unready := New(false), api.Endpoint{ID: 2, State: api.EndpointUnready}
+	table, unready := New(false), model.Endpoint{ID: 2, State: model.EndpointUnready}
 	wantUsed(t, setWeb(t, table, unready), Request{}, 2)
-	wantUsed(t, setWeb(t, table, api.Endpoint{ID: 1}, unready), Request{}, 1)
+	wantUsed(t, setWeb(t, table, model.Endpoint{ID: 1}, unready), Request{}, 1)
 }
 
 func TestFailOpenOnlyUsesFormerlyHealthyInstances(t *testing.T) {
 	table := New(false)
-	setWeb(t, table, api.Endpoint{ID: 1})
-	s := setWeb(t, table, api.Endpoint{ID: 1, State: api.EndpointUnhealthy},
-		api.Endpoint{ID: 2, State: api.EndpointUnhealthy})
+	setWeb(t, table, model.Endpoint{ID: 1})
+	s := setWeb(t, table, model.Endpoint{ID: 1, State: model.EndpointUnhealthy},
+		model.Endpoint{ID: 2, State: model.EndpointUnhealthy})
 	wantUsed(t, s, Request{}, 1)
 }
 
 func TestLargeServiceUsesEveryInstance(t *testing.T) {
-	endpoints := make([]api.Endpoint, 200)
+	endpoints := make([]model.Endpoint, 200)
 	for i := range endpoints {
 		endpoints[i].ID = api.ID(i + 1)
 	}
@@ -91,7 +92,7 @@ func TestLargeServiceUsesEveryInstance(t *testing.T) {
 
 func TestEjectionDoubles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2})
+		s := setWeb(t, New(false), model.Endpoint{ID: 1}, model.Endpoint{ID: 2})
 		for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
 			s.backends["http"][0].Eject()
 			s.backends["http"][0].Eject()
@@ -106,8 +107,8 @@ func TestEjectionDoubles(t *testing.T) {
 func TestSlowStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New(false)
-		setWeb(t, table, api.Endpoint{ID: 1})
-		s := setWeb(t, table, api.Endpoint{ID: 1}, api.Endpoint{ID: 2})
+		setWeb(t, table, model.Endpoint{ID: 1})
+		s := setWeb(t, table, model.Endpoint{ID: 1}, model.Endpoint{ID: 2})
 		first := shares(s, Request{})[2]
 		time.Sleep(slowStart)
 		if later := shares(s, Request{})[2]; first > 1000 || later < 4500 {
@@ -120,7 +121,7 @@ func TestPickWaitsForAnInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New(false)
 		s := setWeb(t, table)
-		time.AfterFunc(15*time.Second, func() { setWeb(t, table, api.Endpoint{ID: 1}) })
+		time.AfterFunc(15*time.Second, func() { setWeb(t, table, model.Endpoint{ID: 1}) })
 		for _, want := range []error{ErrNoInstance, nil} {
 			_, err := s.Pick(t.Context(), Request{Port: "http", Deadline: time.Now().Add(10 * time.Second)})
 			if !errors.Is(err, want) {
@@ -167,7 +168,7 @@ func TestNamespaceEvictsItsOwnNames(t *testing.T) {
 	for i := range rpc.MaxFollowedNames + 5 {
 		name := fmt.Sprint(i, ".web.web.blog.ns")
 		table.Lookup(ctx, name)
-		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1}}})
+		table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Version: 1}}})
 	}
 	if !table.Known("web") {
 		t.Error("a namespace lost its only name")
@@ -175,9 +176,9 @@ func TestNamespaceEvictsItsOwnNames(t *testing.T) {
 }
 
 func TestLoadWinsOverLocality(t *testing.T) {
-	for distance, want := range map[api.Distance]int64{api.SameDatacenter: 190, api.OtherDatacenter: 185} {
-		s := setWeb(t, New(false), api.Endpoint{ID: 1}, api.Endpoint{ID: 2, Distance: distance},
-			api.Endpoint{ID: 3, Distance: distance, State: api.EndpointDisconnected})
+	for distance, want := range map[model.Distance]int64{model.SameDatacenter: 190, model.OtherDatacenter: 185} {
+		s := setWeb(t, New(false), model.Endpoint{ID: 1}, model.Endpoint{ID: 2, Distance: distance},
+			model.Endpoint{ID: 3, Distance: distance, State: model.EndpointDisconnected})
 		for range 400 {
 			s.choose(&Request{Port: "http", Local: true})
 		}
@@ -192,7 +193,7 @@ func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
 	first, second := netip.MustParseAddr("198.19.0.1"), netip.MustParseAddr("198.19.0.2")
 	set := func(name string, address netip.Addr, want string) {
 		t.Helper()
-		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1, Address: address}}})
+		table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Version: 1, Address: address}}})
 		if got := table.Name(first); got != want {
 			t.Errorf("%s leads to %s, want %s", first, got, want)
 		}
@@ -211,7 +212,7 @@ func TestAddressOnlyLeadsToANameThatHasIt(t *testing.T) {
 func TestRarelyUsedNamesStayKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := New(false)
-		table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "db", Version: 1},
+		table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "db", Version: 1},
 			{Name: "db.web", Version: 1, Missing: true}, {Name: "typo", Version: 1, Missing: true}}})
 		for day, want := range [][]string{{"db", "db.web"}, nil} {
 			<-time.After(25 * time.Hour)

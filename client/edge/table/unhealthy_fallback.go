@@ -6,16 +6,17 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // setState records the instance's health. A previously healthy instance remains usable as a last resort, so that a
 // broken check doesn't take the service down. A port with on_unhealthy = "close" has no such fallback.
-func (b *Backend) setState(state api.EndpointState, port api.ServicePort, now time.Time) {
+func (b *Backend) setState(state model.EndpointState, port api.ServicePort, now time.Time) {
 	switch {
-	case state == api.EndpointUnhealthy:
+	case state == model.EndpointUnhealthy:
 		b.unhealthy.fire()
 		b.usable = b.usable && !port.CloseUnhealthy
-	case !b.usable || b.state == api.EndpointUnhealthy:
+	case !b.usable || b.state == model.EndpointUnhealthy:
 		b.usable = true
 		b.healthyAt = now
 		b.unhealthy = newEvent()

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 )
@@ -35,9 +36,9 @@ func TestOldEntriesFailWithoutATunnel(t *testing.T) {
 	call := func(options *table.IPOptions, id api.ID) error {
 		entries := table.New(false)
 		entries.IPOptions = options
-		entries.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "db", Version: 1,
+		entries.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "db", Version: 1,
 			Ports:     []api.ServicePort{{Label: "sql"}},
-			Endpoints: []api.Endpoint{{ID: id, Address: r.LAN, Ports: []uint16{20002}}}}}})
+			Endpoints: []model.Endpoint{{ID: id, Address: r.LAN, Ports: []uint16{20002}}}}}})
 		service, err := entries.Lookup(t.Context(), "db")
 		check(t, err)
 		backend, err := service.Pick(t.Context(), table.Request{Port: "sql"})

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -28,7 +29,7 @@ type admission struct {
 	secret string // full name
 }
 
-func newAdmission(r *api.IngressRoute) *admission {
+func newAdmission(r *model.IngressRoute) *admission {
 	a := &admission{secret: api.QualifiedName(api.NamespaceOf(r.Job), r.PasswordSecret())}
 	a.limit.subject = r.Pattern()
 	a.limit.requests, a.limit.per = r.Rate()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -91,7 +92,7 @@ func TestChallenges(t *testing.T) {
 		t.Error("the handshake succeeded without a challenge")
 	}
 	set := *e.config.Table.Certificates()
-	set.Challenges = []api.Challenge{{Host: "web.test", Token: "token", KeyAuthorization: "token.key"}}
+	set.Challenges = []model.Challenge{{Host: "web.test", Token: "token", KeyAuthorization: "token.key"}}
 	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &set})
 	equal(t, "answer", e.get("http://web.test"+challengePath+"token").body, "token.key")
 	equal(t, "other token", e.get("http://web.test"+challengePath+"x").status, 308)

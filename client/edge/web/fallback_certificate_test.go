@@ -3,7 +3,7 @@ package web
 import (
 	"testing"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -15,7 +15,7 @@ func TestProxiesConnectWithoutACertificate(t *testing.T) {
 	equal(t, "health check without a server name", e.get("https://127.0.0.1"+ReadyPath).status, 200)
 	equal(t, "request without a server name", e.get("https://127.0.0.1", "Host: web.test").body, "web")
 	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &rpc.CertificateSet{Version: 2,
-		Challenges: []api.Challenge{{Host: "web.test", Token: "token", KeyAuthorization: "token.key"}}}})
+		Challenges: []model.Challenge{{Host: "web.test", Token: "token", KeyAuthorization: "token.key"}}}})
 	equal(t, "challenge through an unlisted CDN", e.get("https://web.test"+challengePath+"token").body, "token.key")
 	equal(t, "request through an unlisted CDN", e.get("https://web.test").status, 421)
 

@@ -20,6 +20,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -80,34 +81,34 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-func to(service string, r api.Route) api.IngressRoute {
+func to(service string, r api.Route) model.IngressRoute {
 	r.Port = "http"
-	return api.IngressRoute{Route: r, Service: service}
+	return model.IngressRoute{Route: r, Service: service}
 }
 
-func (e *edge) setRoutes(routes ...api.IngressRoute) {
-	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Version: 1, Routes: routes}})
+func (e *edge) setRoutes(routes ...model.IngressRoute) {
+	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{Version: 1, Routes: routes}})
 }
 
-func (e *edge) setService(name string, endpoints ...api.Endpoint) {
-	e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: name, Version: 1,
+func (e *edge) setService(name string, endpoints ...model.Endpoint) {
+	e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: name, Version: 1,
 		Ports: []api.ServicePort{{Label: "http"}}, Endpoints: endpoints}}})
 }
 
-func endpointAt(l net.Listener) api.Endpoint {
+func endpointAt(l net.Listener) model.Endpoint {
 	addr := netip.MustParseAddrPort(l.Addr().String())
-	return api.Endpoint{ID: api.ID(addr.Port()), Address: addr.Addr(), Ports: []uint16{addr.Port()}}
+	return model.Endpoint{ID: api.ID(addr.Port()), Address: addr.Addr(), Ports: []uint16{addr.Port()}}
 }
 
 // standby returns an endpoint that is only chosen after the others have failed.
-func standby(e api.Endpoint) api.Endpoint {
-	e.Distance = api.OtherDatacenter
+func standby(e model.Endpoint) model.Endpoint {
+	e.Distance = model.OtherDatacenter
 	return e
 }
 
 // instance is a server for HTTP/1 and h2c.
 type instance struct {
-	api.Endpoint
+	model.Endpoint
 	server                   *httptest.Server
 	accepted, open, requests atomic.Int64
 }

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 var (
@@ -79,7 +79,7 @@ func edgesFor(t *testing.T, b backend) map[string]*edge {
 	admin, staff, stripped := closedRoute("web.test/admin"), closedRoute("web.test/api/staff"), openRoute("web.test/x")
 	stripped.Strip = true
 	edges := map[string]*edge{}
-	add := func(layout string, e *edge, routes ...api.IngressRoute) {
+	add := func(layout string, e *edge, routes ...model.IngressRoute) {
 		e.setRoutes(routes...)
 		e.setService("web", b.endpoint)
 		e.transport.Protocols = h2cOnly()
@@ -182,7 +182,7 @@ func (g generator) mutate(path string) string {
 
 type backend struct {
 	name, address string
-	endpoint      api.Endpoint
+	endpoint      model.Endpoint
 }
 
 func startBackends(t *testing.T) []backend {

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
-func openRoute(pattern string) api.IngressRoute { return to("web", api.NewRoute(pattern)) }
+func openRoute(pattern string) model.IngressRoute { return to("web", api.NewRoute(pattern)) }
 
 // closedRoute returns a route that refuses the tests' requests with status 403.
-func closedRoute(pattern string) api.IngressRoute {
+func closedRoute(pattern string) model.IngressRoute {
 	r := openRoute(pattern)
 	r.From = []string{"10.0.0.0/8"}
 	return r
@@ -110,9 +111,9 @@ func TestStoppedRouteStaysRestricted(t *testing.T) {
 	for _, open := range []string{"web.test", "*.test"} {
 		e := newEdge(t)
 		e.serve(says(""))
-		e.setRoutes(openRoute(open), api.IngressRoute{Stopped: true, Route: api.NewRoute("web.test/blog")},
-			api.IngressRoute{Stopped: true, Route: closedRoute("web.test/staff").Route},
-			api.IngressRoute{Stopped: true,
+		e.setRoutes(openRoute(open), model.IngressRoute{Stopped: true, Route: api.NewRoute("web.test/blog")},
+			model.IngressRoute{Stopped: true, Route: closedRoute("web.test/staff").Route},
+			model.IngressRoute{Stopped: true,
 				Route: api.Route{Host: "web.test", Path: "/admin", Password: api.SecretPlaceholder("site")}})
 		e.expectStatuses(map[int]string{200: "/ /blog", 503: "/admin /admin/x", 403: "/staff", 400: "/ADMIN //x/admin"})
 	}

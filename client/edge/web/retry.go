@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -105,7 +106,7 @@ func (x *exchange) lookup(ctx context.Context) (*table.Service, error) {
 }
 
 // attempt sends the request to one instance. On success, x.response is responsible for releasing the backend.
-func (x *exchange) attempt(out *http.Request, p *pool, service *api.Service) (res *http.Response, err error) {
+func (x *exchange) attempt(out *http.Request, p *pool, service *model.Service) (res *http.Response, err error) {
 	cancel := func() {}
 	for _, port := range service.Ports {
 		if port.CloseUnhealthy && port.Label == x.route.Port {

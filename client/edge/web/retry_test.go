@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -31,7 +32,7 @@ func TestRefusedConnectionsAreRetriedWithAnyBody(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, e *edge) {
 		alive := standby(newInstance(t, says("")).Endpoint)
 		for _, size := range []int{1, maxBufferedBody, 1 << 20} {
-			endpoints := []api.Endpoint{alive}
+			endpoints := []model.Endpoint{alive}
 			for range 4 {
 				l := listen(t)
 				l.Close()
@@ -186,8 +187,8 @@ func TestRequestFollowsARenamedTask(t *testing.T) {
 		equal(t, "status", c.reply().status, 100)
 		e.setRoutes(to(service, api.Route{Host: "web.test"}))
 		e.setService(service, endpointAt(newInstance(t, says("new")).server.Listener))
-		gone := &api.Service{Name: "old.shop", Version: 1, Missing: true}
-		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{gone}})
+		gone := &model.Service{Name: "old.shop", Version: 1, Missing: true}
+		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{gone}})
 		equal(t, service, c.send("!").reply().status, want)
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // routeIndex finds the route for a request.
 type routeIndex struct {
-	source *api.Ingress
+	source *model.Ingress
 	byHost map[string][]*route // longest path first
 
 	stopped    map[string][]*route // like byHost, for the open routes of stopped jobs
@@ -24,7 +24,7 @@ type routeIndex struct {
 type site struct{ job, host string }
 
 type route struct {
-	*api.IngressRoute
+	*model.IngressRoute
 	ui      bool // see uiRoute
 	cookies atomic.Pointer[cookieIndex]
 
@@ -48,7 +48,7 @@ func (p *Proxy) currentRoutes() *routeIndex {
 	return index
 }
 
-func newRouteIndex(ingress *api.Ingress, earlier *routeIndex) *routeIndex {
+func newRouteIndex(ingress *model.Ingress, earlier *routeIndex) *routeIndex {
 	index := &routeIndex{source: ingress, byHost: map[string][]*route{}, stopped: map[string][]*route{},
 		restricted: map[string][]*route{}, logs: map[site]*accessLog{}}
 	pages := map[site]*string{}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -79,7 +80,7 @@ func TestReadiness(t *testing.T) {
 	equal(t, "not ready", status(), 503)
 	e.SetReady(true)
 	equal(t, "ready", status(), 200)
-	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Draining: true}})
+	e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{Draining: true}})
 	equal(t, "draining", status(), 503)
 }
 
@@ -133,8 +134,8 @@ func TestStickyCookie(t *testing.T) {
 func TestAllInstancesUnhealthy(t *testing.T) {
 	e := newEdge(t)
 	once, never := e.serve(says("was healthy")), newInstance(t, says("was never healthy"))
-	once.State = api.EndpointUnhealthy
-	never.State = api.EndpointUnhealthy
+	once.State = model.EndpointUnhealthy
+	never.State = model.EndpointUnhealthy
 	e.setService("web", once.Endpoint, never.Endpoint)
 	for range 30 {
 		equal(t, "instance", e.post("!").body, "was healthy!")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -100,12 +101,12 @@ func TestLimitsUseTheRealAddress(t *testing.T) {
 
 func TestPagesComeAtOnce(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, e *edge) {
-		e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &api.Ingress{Version: 2,
-			Routes: []api.IngressRoute{{Route: api.Route{Host: "stopped.test"}, Stopped: true},
+		e.config.Table.Apply(&rpc.RoutingUpdate{Ingress: &model.Ingress{Version: 2,
+			Routes: []model.IngressRoute{{Route: api.Route{Host: "stopped.test"}, Stopped: true},
 				{Route: api.Route{Host: "zero.test"}, Service: "web", ScaledToZero: true},
 				to("web", api.Route{Host: "default.test"}), to("web", api.Route{Host: "own.test"}),
 				{Route: api.Route{Host: "own.test", Path: "/x"}, Job: "old", Stopped: true}},
-			Maintenance: []api.IngressMaintenance{{Host: "default.test"}, {Host: "own.test", Page: []byte("mine")}}}})
+			Maintenance: []model.IngressMaintenance{{Host: "default.test"}, {Host: "own.test", Page: []byte("mine")}}}})
 		began := time.Now()
 		for host, want := range map[string]string{"stopped": "<h1>Temporarily", "zero": "<h1>Temporarily",
 			"default": "<h1>Down for maintenance", "own": "mine"} {

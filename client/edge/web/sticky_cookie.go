@@ -7,12 +7,13 @@ import (
 	"net/http"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // cookieIndex maps the values of a sticky cookie to instances. The values are hashes, so they don't reveal an
 // instance's address and all edges can compute them without sharing a key.
 type cookieIndex struct {
-	source    *api.Service
+	source    *model.Service
 	name      string
 	instances map[string]api.ID
 }
@@ -27,7 +28,7 @@ func cookieValue(service string, id api.ID) string {
 func cookieName(service string) string { return "sticky_" + cookieValue(service, 0)[:8] }
 
 // stickyInstance returns the instance that the request's cookie refers to, or 0.
-func (x *exchange) stickyInstance(service *api.Service) api.ID {
+func (x *exchange) stickyInstance(service *model.Service) api.ID {
 	if !x.route.Sticky {
 		return 0
 	}

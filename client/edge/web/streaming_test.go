@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -58,14 +59,14 @@ func TestWebsocketSurvivesChanges(t *testing.T) {
 func TestCloseWhenUnhealthy(t *testing.T) {
 	e := newEdge(t)
 	i := newInstance(t, echoesUpgraded)
-	set := func(state api.EndpointState) {
+	set := func(state model.EndpointState) {
 		i.State = state
-		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*api.Service{{Name: "web", Version: 1,
-			Ports: []api.ServicePort{{Label: "http", CloseUnhealthy: true}}, Endpoints: []api.Endpoint{i.Endpoint}}}})
+		e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "web", Version: 1,
+			Ports: []api.ServicePort{{Label: "http", CloseUnhealthy: true}}, Endpoints: []model.Endpoint{i.Endpoint}}}})
 	}
-	set(api.EndpointHealthy)
+	set(model.EndpointHealthy)
 	c := e.upgrade()
-	set(api.EndpointUnhealthy)
+	set(model.EndpointUnhealthy)
 	equal(t, "closed", c.ended(), true)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/model"
 )
 
 // strictTransport is the HSTS header value, which makes browsers use HTTPS for a year. It omits includeSubDomains
@@ -14,13 +15,13 @@ const strictTransport = "max-age=31536000"
 
 // uiRoute returns the route for the web UI's host, which points to the servers instead of a service.
 func uiRoute(host string) *route {
-	return &route{ui: true, IngressRoute: &api.IngressRoute{Route: api.Route{Host: host,
+	return &route{ui: true, IngressRoute: &model.IngressRoute{Route: api.Route{Host: host,
 		Headers: map[string]string{"Strict-Transport-Security": strictTransport}}}}
 }
 
 // uiTransport holds the connections to the servers.
 type uiTransport struct {
-	source *api.UIBackend
+	source *model.UIBackend
 	*http.Transport
 }
 

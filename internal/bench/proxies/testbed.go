@@ -26,6 +26,7 @@ import (
 	"cube/api"
 	"cube/client/edge"
 	"cube/internal/bench/process"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -192,16 +193,16 @@ func (b *testbed) startEdge(ctx context.Context, keyPair []byte) error {
 
 func routingTable(keyPair []byte) *rpc.RoutingUpdate {
 	return &rpc.RoutingUpdate{
-		Services: []*api.Service{{Name: service, Version: 1, Job: "bench", Task: "web",
+		Services: []*model.Service{{Name: service, Version: 1, Job: "bench", Task: "web",
 			Address:   api.AddressAt(api.Network{}.Services(), 2),
 			Ports:     []api.ServicePort{{Label: "http", At: 80}},
-			Endpoints: []api.Endpoint{{ID: 1, Address: netip.MustParseAddr(backendIP), Ports: []uint16{httpPort}}}}},
-		Ingress: &api.Ingress{Version: 1,
+			Endpoints: []model.Endpoint{{ID: 1, Address: netip.MustParseAddr(backendIP), Ports: []uint16{httpPort}}}}},
+		Ingress: &model.Ingress{Version: 1,
 			// With TLS off, plain requests are not redirected, so one route serves both ports.
-			Routes: []api.IngressRoute{
+			Routes: []model.IngressRoute{
 				{Service: service, Route: api.Route{Host: host, Port: "http", TLS: api.RouteTLSOff}},
 			},
-			Ports: []api.IngressPort{{Service: service, Expose: api.Expose{Listen: tcpPort, Port: "http"}}}},
+			Ports: []model.IngressPort{{Service: service, Expose: api.Expose{Listen: tcpPort, Port: "http"}}}},
 		Certificates: &rpc.CertificateSet{Version: 1,
 			Certificates: []rpc.ServedCertificate{{Hosts: []string{host}, Chain: keyPair, Key: keyPair}}},
 	}

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/model"
 )
 
 // FileName is the name of the credentials file in the data directory of a server or client.
@@ -19,7 +20,7 @@ const FileName = "identity.json"
 type credentialsFile struct {
 	ID          string
 	PrivateKey  []byte
-	Credentials *api.MemberCredentials `json:",omitempty"` // nil until the agent has joined
+	Credentials *model.MemberCredentials `json:",omitempty"` // nil until the agent has joined
 }
 
 // Open loads the credentials in dir. It creates a new key if there is none, or if a client's ID has changed. id is
@@ -76,7 +77,7 @@ func parseFile(b []byte, role api.Role) (*Credentials, error) {
 	return c, c.Install(f.Credentials)
 }
 
-func (c *Credentials) save(id string, m *api.MemberCredentials) error {
+func (c *Credentials) save(id string, m *model.MemberCredentials) error {
 	if c.path == "" {
 		return nil
 	}

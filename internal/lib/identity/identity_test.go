@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 	"cube/internal/memnet"
 )
@@ -31,7 +32,7 @@ func must[T any](v T, err error) T {
 
 // roots returns successive roots of one cluster.
 func roots(n int) (all []*Root) {
-	key, trust := seal.NewKey(), api.Trust{}
+	key, trust := seal.NewKey(), model.Trust{}
 	for range n {
 		trust = must(WithNewRoot(trust, key, time.Now()))
 		all = append(all, must(OpenRoot(&trust, key)))
@@ -41,7 +42,7 @@ func roots(n int) (all []*Root) {
 
 func (r *Root) member(role api.Role) *Credentials {
 	c := must(New(role, "n1"))
-	return must(c, c.Install(&api.MemberCredentials{Chain: must(r.Issue(c.Self().Subject, c.Self().PublicKey,
+	return must(c, c.Install(&model.MemberCredentials{Chain: must(r.Issue(c.Self().Subject, c.Self().PublicKey,
 		time.Now()))}))
 }
 
@@ -101,8 +102,8 @@ func TestAttackLeakedCode(t *testing.T) {
 	code := must(NewJoinCode("pin", api.RoleClient, []byte("victim")))
 	entered := must(EnterCode(code.Text, "pin"))
 	match := func(role api.Role, key string) bool {
-		_, ok := entered.Match(&api.Applicant{PublicKey: []byte(key),
-			JoinRequest: api.JoinRequest{Role: role, Ticket: entered.mask([]byte(key), code.receipt)}})
+		_, ok := entered.Match(&model.Applicant{PublicKey: []byte(key),
+			JoinRequest: model.JoinRequest{Role: role, Ticket: entered.mask([]byte(key), code.receipt)}})
 		return ok
 	}
 	if !match(api.RoleClient, "victim") || match(api.RoleClient, "thief") || match(api.RoleServer, "victim") {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -77,7 +78,7 @@ func canonicalCode(text string) string {
 }
 
 // Match reports whether the code belongs to the given applicant and, if so, returns the receipt to send to it.
-func (e *EnteredCode) Match(a *api.Applicant) (receipt []byte, ok bool) {
+func (e *EnteredCode) Match(a *model.Applicant) (receipt []byte, ok bool) {
 	if len(a.Ticket) != sha256.Size {
 		return nil, false
 	}

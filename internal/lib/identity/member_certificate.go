@@ -41,7 +41,7 @@ type Subject struct {
 	Role    api.Role
 	ID      string
 	Name    string
-	Version uint64 // api.Trust.Version at the time of issue
+	Version uint64 // model.Trust.Version at the time of issue
 }
 
 // template returns an unsigned certificate with the SPIFFE ID spiffe://CLUSTER.cube/ROLE/ID.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 )
@@ -37,7 +38,7 @@ type Credentials struct {
 	current    atomic.Pointer[installed]
 }
 
-// installed is the parsed form of api.MemberCredentials.
+// installed is the parsed form of model.MemberCredentials.
 type installed struct {
 	self        Peer
 	certificate tls.Certificate
@@ -67,12 +68,12 @@ func selfSigned(role api.Role, id string, key *ecdsa.PrivateKey) (*Credentials, 
 		return nil, err
 	}
 	c := &Credentials{key: key}
-	return c, c.Install(&api.MemberCredentials{Chain: [][]byte{der}})
+	return c, c.Install(&model.MemberCredentials{Chain: [][]byte{der}})
 }
 
 // Install replaces the certificate and the gossip keys, which must come from a verified server. If they can't be saved,
 // Install returns ErrNotSaved but uses them anyway, so that a full disk doesn't disconnect the agent.
-func (c *Credentials) Install(m *api.MemberCredentials) error {
+func (c *Credentials) Install(m *model.MemberCredentials) error {
 	next := &installed{certificate: tls.Certificate{Certificate: m.Chain, PrivateKey: c.key}}
 	chain, err := x509.ParseCertificates(bytes.Join(m.Chain, nil))
 	if err == nil {
@@ -105,7 +106,7 @@ func (c *Credentials) Install(m *api.MemberCredentials) error {
 
 // InstallGossipKeys is like Install, but keeps the certificate.
 func (c *Credentials) InstallGossipKeys(keys [][]byte) error {
-	return c.Install(&api.MemberCredentials{Chain: c.certificate().Certificate, GossipKeys: keys})
+	return c.Install(&model.MemberCredentials{Chain: c.certificate().Certificate, GossipKeys: keys})
 }
 
 // Self returns this agent's identity as seen by its peers.

@@ -9,12 +9,12 @@ import (
 	"net"
 	"time"
 
-	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
 
 const (
-	// maxRoots limits the length of api.Trust.Chain, which is sent in every handshake. A machine that has missed more
+	// maxRoots limits the length of model.Trust.Chain, which is sent in every handshake. A machine that has missed more
 	// root CA rotations than this must be readmitted to the cluster.
 	maxRoots     = 10
 	rootKeyLabel = "root key"
@@ -28,7 +28,7 @@ type Root struct {
 }
 
 // OpenRoot decrypts the root CA in t. The error wraps seal.ErrWrongKey if t belongs to another cluster.
-func OpenRoot(t *api.Trust, clusterKey *seal.Key) (*Root, error) {
+func OpenRoot(t *model.Trust, clusterKey *seal.Key) (*Root, error) {
 	der, err := clusterKey.Open(rootKeyLabel, t.RootKey)
 	if err != nil {
 		return nil, fmt.Errorf("failed to decrypt the root key: %w", err)
@@ -45,7 +45,7 @@ func OpenRoot(t *api.Trust, clusterKey *seal.Key) (*Root, error) {
 
 // WithNewRoot returns the next version of t, with a new root CA. If t already has a root CA, the old CA signs the new
 // CA's certificate.
-func WithNewRoot(t api.Trust, clusterKey *seal.Key, now time.Time) (api.Trust, error) {
+func WithNewRoot(t model.Trust, clusterKey *seal.Key, now time.Time) (model.Trust, error) {
 	key, err := newKey()
 	if err != nil {
 		return t, err

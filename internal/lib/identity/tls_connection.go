@@ -12,7 +12,7 @@ import (
 const (
 	ProtocolClient = "cube/1"        // a client's session
 	ProtocolServer = "cube-server/1" // sessions and Raft between servers
-	ProtocolJoin   = "cube-join/1"   // a single api.JoinRequest, from a machine that may not be a member
+	ProtocolJoin   = "cube-join/1"   // a single model.JoinRequest, from a machine that may not be a member
 	ProtocolHTTP   = "http/1.1"      // the HTTP API, for users with tokens
 )
 

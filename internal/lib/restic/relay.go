@@ -15,8 +15,8 @@ import (
 	"strings"
 	"sync"
 
-	"cube/api"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -117,7 +117,7 @@ func (r *response) failure(req *http.Request) error {
 	case r.status < http.StatusBadRequest:
 		return nil
 	case !missing:
-		return errors.New(cmp.Or(api.SanitizeText(string(bytes.TrimSpace(r.text))), http.StatusText(r.status)))
+		return errors.New(cmp.Or(model.SanitizeText(string(bytes.TrimSpace(r.text))), http.StatusText(r.status)))
 	case req.Method == http.MethodGet && !strings.HasPrefix(file, "/locks/") && !strings.HasSuffix(file, "/"):
 		return fmt.Errorf("%w: %.20s is missing or too short", ErrDamaged, file[1:])
 	}

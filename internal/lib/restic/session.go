@@ -17,8 +17,8 @@ import (
 	"strings"
 	"syscall"
 
-	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -138,7 +138,7 @@ var changedPack = regexp.MustCompile(
 // explain turns a line of restic's output into an error.
 func (s *session) explain(line string) error {
 	text := strings.ReplaceAll(strings.TrimPrefix(line, "Fatal: "), s.relay.token, "***")
-	text = brief.Text(api.SanitizeText(text), maxMessage)
+	text = brief.Text(model.SanitizeText(text), maxMessage)
 	switch pack := changedPack.FindStringSubmatch(line); {
 	case showsFullDisk(line):
 		return errors.New("the disk is full: no space left on device")

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -35,7 +36,7 @@ func (w worker) AccessLog(ctx context.Context, q *AccessLogQuery) (*AccessLog, e
 	log := &AccessLog{}
 	for _, r := range sent.Requests[:min(q.Tail, api.MaxAccessLog)] {
 		if r != nil {
-			api.Sanitize(r)
+			model.Sanitize(r)
 			log.Requests = append(log.Requests, *r)
 		}
 	}

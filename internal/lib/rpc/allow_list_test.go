@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestEmptyAllowListSurvivesEveryEncoding(t *testing.T) {
 	for _, want := range []api.AllowList{nil, {}, {"a", "b:*"}} {
-		u := &RoutingUpdate{Services: []*api.Service{{Ports: []api.ServicePort{{Allow: want}}}}}
+		u := &RoutingUpdate{Services: []*model.Service{{Ports: []api.ServicePort{{Allow: want}}}}}
 		b, _ := encodeRoutingUpdate(u)
 		sent, sentErr := decodeRoutingUpdate(b)
 		b, _ = EncodeJob(&api.Job{Tasks: []*api.Task{{Ports: []api.Port{{Allow: want}}}}})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Dispatcher is the API that servers provide to nodes. The server implements it in process, and NewDispatcher
@@ -65,7 +66,7 @@ type RegistrationAnswer struct {
 	ClusterID  string
 	Epoch      uint32
 	Index      uint64
-	Directives []api.Directive // in the same order as the inventory
+	Directives []model.Directive // in the same order as the inventory
 	// Ready is false if the node must stop its leftover instances before reporting that it is ready.
 	Ready bool
 	// Resend tells a reconnecting node to resend the status of all running instances before reporting that it is
@@ -98,7 +99,7 @@ type PollAnswer struct {
 	// on are still to come.
 	Next        api.ID
 	Register    bool // the node must register before it can receive assignments
-	Assignments []api.Assignment
+	Assignments []model.Assignment
 	Specs       []JobSpec // job specs for the instances that should be running
 	StickyDisks []api.ID  // all allocations whose data the node must keep; only set along with Assignments
 	Servers     []string  // RPC addresses of the servers
@@ -130,7 +131,7 @@ type Report struct {
 	Node        string
 	Incarnation uint64
 	Ready       bool // the node has stopped all instances that it was told to stop
-	Statuses    []api.AllocationStatus
+	Statuses    []model.AllocationStatus
 	Load        *api.NodeLoad
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // BenchmarkReport encodes and decodes a report with 1,000 statuses.
@@ -12,7 +13,7 @@ func BenchmarkReport(b *testing.B) {
 	report := &Report{Node: "n1", Ready: true}
 	for i := range 1000 {
 		report.Statuses = append(report.Statuses,
-			api.AllocationStatus{ID: api.ID(i * 7), Seq: 3, Phase: api.PhaseRunning,
+			model.AllocationStatus{ID: api.ID(i * 7), Seq: 3, Phase: api.PhaseRunning,
 				StartedAt: 1_700_000_000_000 + int64(i), Message: "started"})
 	}
 	benchmarkLayout(b, len(report.Statuses), encodeReport(report), func() []byte { return encodeReport(report) },
@@ -23,7 +24,7 @@ func BenchmarkReport(b *testing.B) {
 func BenchmarkPollAnswer(b *testing.B) {
 	answer := &PollAnswer{Epoch: 1, Index: 9}
 	for i := range 1000 {
-		answer.Assignments = append(answer.Assignments, api.Assignment{ID: api.ID(i * 7), Job: fmt.Sprint("web-", i/10),
+		answer.Assignments = append(answer.Assignments, model.Assignment{ID: api.ID(i * 7), Job: fmt.Sprint("web-", i/10),
 			Version: 1, Task: "web", Slot: uint32(i % 10),
 			Ports: []api.PortBinding{{Label: "http", Host: 20000 + i, To: 80}}})
 	}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -60,16 +61,16 @@ func encodeRoutingUpdate(u *RoutingUpdate) ([]byte, error) {
 func decodeRoutingUpdate(b []byte) (*RoutingUpdate, error) {
 	r := newLayoutReader(b)
 	u := &RoutingUpdate{Epoch: r.Uvarint32(), Index: r.Uvarint()}
-	u.Services = wire.Slice[*api.Service](r.Count(14))
+	u.Services = wire.Slice[*model.Service](r.Count(14))
 	for i := range u.Services {
 		u.Services[i] = r.service()
 	}
-	u.Ingress = readOptional[api.Ingress](r)
+	u.Ingress = readOptional[model.Ingress](r)
 	u.Certificates = readOptional[CertificateSet](r)
 	return u, r.done()
 }
 
-func (w *layoutWriter) service(s *api.Service) {
+func (w *layoutWriter) service(s *model.Service) {
 	w.String(s.Name)
 	w.hash(s.Version)
 	w.Bool(s.Missing)
@@ -109,8 +110,8 @@ func (w *layoutWriter) service(s *api.Service) {
 	}
 }
 
-func (r *layoutReader) service() *api.Service {
-	s := &api.Service{Name: r.String(), Version: r.hash(), Missing: r.Bool(), Job: r.String(), Task: r.String()}
+func (r *layoutReader) service() *model.Service {
+	s := &model.Service{Name: r.String(), Version: r.hash(), Missing: r.Bool(), Job: r.String(), Task: r.String()}
 	s.Address = r.address()
 	if r.Bool() {
 		s.Slot = new(int(r.Varint()))
@@ -120,12 +121,12 @@ func (r *layoutReader) service() *api.Service {
 		s.Ports[i] = api.ServicePort{Label: r.String(), At: r.Uint16(), UDP: r.Bool(), CloseUnhealthy: r.Bool(),
 			Allow: r.allowList()}
 	}
-	s.Endpoints = wire.Slice[api.Endpoint](r.Count(8))
+	s.Endpoints = wire.Slice[model.Endpoint](r.Count(8))
 	last := api.ID(0)
 	for i := range s.Endpoints {
 		last += api.ID(r.Varint())
-		e := api.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
-			State: api.EndpointState(r.Uint8()), Distance: api.Distance(r.Uint8()), Canary: r.Bool(), Unnamed: r.Bool()}
+		e := model.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
+			State: model.EndpointState(r.Uint8()), Distance: model.Distance(r.Uint8()), Canary: r.Bool(), Unnamed: r.Bool()}
 		e.Version = r.Uvarint()
 		e.Ports = wire.Slice[uint16](r.Count(2))
 		for k := range e.Ports {

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -73,7 +74,7 @@ func decodePollAnswer(b []byte) (*PollAnswer, error) {
 
 // assignments encodes a list of assignments. The list is ordered by modification time, so adjacent IDs tend to be close
 // together. They are delta-encoded to save space.
-func (w *layoutWriter) assignments(list []api.Assignment) {
+func (w *layoutWriter) assignments(list []model.Assignment) {
 	w.Uvarint(uint64(len(list)))
 	var job, task, label, kind, node, nodeName string
 	last := api.ID(0)
@@ -118,12 +119,12 @@ func (w *layoutWriter) assignments(list []api.Assignment) {
 	}
 }
 
-func (r *layoutReader) assignments() []api.Assignment {
+func (r *layoutReader) assignments() []model.Assignment {
 	n := r.Count(14)
 	if n == 0 {
 		return nil
 	}
-	list := make([]api.Assignment, n)
+	list := make([]model.Assignment, n)
 	var job, task, label, kind, node, nodeName string
 	last := api.ID(0)
 	for i := range list {
@@ -145,7 +146,7 @@ func (r *layoutReader) assignments() []api.Assignment {
 			a.Devices[k] = api.DeviceClaim{Type: r.name(&kind), ID: r.String(), Share: int(r.Varint())}
 		}
 		if id := api.ID(r.Uvarint()); id != 0 {
-			a.Previous = api.PreviousAllocation{Allocation: id, Node: r.name(&node), NodeName: r.name(&nodeName),
+			a.Previous = model.PreviousAllocation{Allocation: id, Node: r.name(&node), NodeName: r.name(&nodeName),
 				Abandoned: r.Bool()}
 		}
 		a.HadVolumes = wire.Slice[string](r.Count(1))

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/wire"
 )
 
@@ -38,7 +39,7 @@ func (w *layoutWriter) report(p *Report) {
 
 func (r *layoutReader) report(p *Report) {
 	p.Node, p.Incarnation, p.Ready, p.Load = r.String(), r.Uvarint(), r.Bool(), r.load()
-	p.Statuses = wire.Slice[api.AllocationStatus](r.Count(14))
+	p.Statuses = wire.Slice[model.AllocationStatus](r.Count(14))
 	last, started := api.ID(0), int64(0)
 	for i := range p.Statuses {
 		s := &p.Statuses[i]
@@ -46,11 +47,11 @@ func (r *layoutReader) report(p *Report) {
 		started += r.Varint()
 		s.ID, s.StartedAt, s.Seq, s.Restarts = last, started, r.Uvarint(), r.Uvarint32()
 		s.Phase, s.Health = api.Phase(r.Uint8()), api.HealthStatus(r.Uint8())
-		s.Failure, s.ExitCode = api.Failure(r.Uint8()), int32(r.Varint())
+		s.Failure, s.ExitCode = model.Failure(r.Uint8()), int32(r.Varint())
 		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), api.Reason(r.String()), r.Varint()
 		s.ProvenVersion = r.Uvarint()
-		s.Routing = api.RoutingState(r.Uint8())
-		s.ImageVolumes = api.ImageVolumeUse(r.Uint8())
+		s.Routing = model.RoutingState(r.Uint8())
+		s.ImageVolumes = model.ImageVolumeUse(r.Uint8())
 		s.HasDisk = r.Bool()
 	}
 }

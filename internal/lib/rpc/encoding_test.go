@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // fill sets every field of v, so that the test notices fields that are missing from a layout.
@@ -29,7 +30,7 @@ func fill(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		switch v.Interface().(type) {
-		case *api.Ingress, *CertificateSet: // sent as JSON, so no field can be missing
+		case *model.Ingress, *CertificateSet: // sent as JSON, so no field can be missing
 			v.Set(reflect.New(v.Type().Elem()))
 			return
 		}
@@ -119,7 +120,7 @@ type machines struct {
 }
 
 func (m machines) Register(_ context.Context, r *Registration) (*RegistrationAnswer, error) {
-	return &RegistrationAnswer{ClusterID: "of " + r.Node.Name, Directives: []api.Directive{api.DirectiveStop},
+	return &RegistrationAnswer{ClusterID: "of " + r.Node.Name, Directives: []model.Directive{model.DirectiveStop},
 		Index: r.Index}, m.failing
 }
 func (m machines) Poll(_ context.Context, r *PollRequest) (*PollAnswer, error) {
@@ -150,8 +151,8 @@ func (m machines) Sessions(_ context.Context, r *SessionReport) (*SessionAnswer,
 func (m machines) Enroll(ctx context.Context, r *Registration) (*RegistrationAnswer, error) {
 	return m.Register(ctx, r)
 }
-func (m machines) Admit(_ context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
-	return &api.JoinAnswer{Receipt: a.Ticket}, nil
+func (m machines) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswer, error) {
+	return &model.JoinAnswer{Receipt: a.Ticket}, nil
 }
 
 func (m machines) DeliverRoutes(context.Context, *RouteReport) (*struct{}, error) {
@@ -174,8 +175,8 @@ func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer
 
 func (m machines) Clocks(context.Context, *struct{}) (*Clocks, error) { return &Clocks{}, m.failing }
 
-func (m machines) ServerFacts(context.Context, *struct{}) (*api.MachineFacts, error) {
-	return &api.MachineFacts{}, m.failing
+func (m machines) ServerFacts(context.Context, *struct{}) (*model.MachineFacts, error) {
+	return &model.MachineFacts{}, m.failing
 }
 
 // TestCalls makes each kind of call between agents.
@@ -188,14 +189,14 @@ func TestCalls(t *testing.T) {
 	d, p := NewDispatcher(asNode), NewPeer(asServer)
 	registration := &Registration{Node: &api.Node{ID: "n1", Name: "rack"}, Index: 7}
 	if a, err := d.Register(ctx, registration); err != nil || a.ClusterID != "of rack" || a.Index != 7 ||
-		a.Directives[0] != api.DirectiveStop {
+		a.Directives[0] != model.DirectiveStop {
 		t.Errorf("register: %+v, %v", a, err)
 	}
 	if a, err := d.Poll(ctx, &PollRequest{Node: "n1", Epoch: 3, Index: 4}); err != nil || a.Epoch != 3 ||
 		a.Index != 5 {
 		t.Errorf("poll: %+v, %v", a, err)
 	}
-	if a, err := d.Report(ctx, &Report{Node: "n1", Statuses: []api.AllocationStatus{{Seq: 9}}}); err != nil ||
+	if a, err := d.Report(ctx, &Report{Node: "n1", Statuses: []model.AllocationStatus{{Seq: 9}}}); err != nil ||
 		a.Index != 9 {
 		t.Errorf("report: %+v, %v", a, err)
 	}

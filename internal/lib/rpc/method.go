@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // CallFunc is the signature of an RPC between agents. It is implemented by sessions on the client side and by
@@ -51,8 +52,8 @@ func enrollMethod() method[Registration, RegistrationAnswer] {
 		"enroll", jsonCoder[Registration](), jsonCoder[RegistrationAnswer]()}
 }
 
-func admitMethod() method[api.Applicant, api.JoinAnswer] {
-	return method[api.Applicant, api.JoinAnswer]{"admit", jsonCoder[api.Applicant](), jsonCoder[api.JoinAnswer]()}
+func admitMethod() method[model.Applicant, model.JoinAnswer] {
+	return method[model.Applicant, model.JoinAnswer]{"admit", jsonCoder[model.Applicant](), jsonCoder[model.JoinAnswer]()}
 }
 
 func sessionsMethod() method[SessionReport, SessionAnswer] {

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/model"
 )
 
 // Servers don't trust nodes. The server that decodes a node's message limits and sanitizes it, before the message can
@@ -48,8 +49,8 @@ func (r *Registration) sanitize() error {
 		return api.Errorf(api.CodeTooLarge, "the node reports %d instances; the limit is %d", len(r.Inventory),
 			maxInventory)
 	}
-	r.ClusterID = brief.Text(api.SanitizeText(r.ClusterID), api.MaxNameLength)
-	r.Node.Sanitize()
+	r.ClusterID = brief.Text(model.SanitizeText(r.ClusterID), api.MaxNameLength)
+	model.SanitizeNode(r.Node)
 	encoded, err := json.Marshal(r.Node)
 	if len(encoded) > MaxNodeBytes {
 		return api.Errorf(api.CodeTooLarge,
@@ -62,7 +63,7 @@ func (r *Registration) sanitize() error {
 func (r *PollRequest) sender() string { return r.Node }
 
 func (r *PollRequest) sanitize() error {
-	r.Load.Sanitize()
+	model.SanitizeLoad(r.Load)
 	return nil
 }
 
@@ -73,7 +74,7 @@ func (r *Report) sanitize() error {
 		return api.Errorf(api.CodeTooLarge, "the report has %d statuses; the limit is %d", len(r.Statuses),
 			MaxReportStatuses)
 	}
-	r.Load.Sanitize()
+	model.SanitizeLoad(r.Load)
 	for i := range r.Statuses {
 		r.Statuses[i].Sanitize()
 	}
@@ -103,7 +104,7 @@ func nodeJSONCoder[T any]() coder[T] {
 // askNode calls a node and sanitizes its answer, of which it reads at most limit bytes.
 func askNode[Out, In any](ctx context.Context, w worker, path string, in *In, limit int64) (*Out, error) {
 	out, err := callWithLimit[In, Out](ctx, w.internalClient, path, in, limit)
-	api.Sanitize(out)
+	model.Sanitize(out)
 	return out, err
 }
 
@@ -123,7 +124,7 @@ func (t nodeErrors) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func sanitizeNodeError(sent error) *api.Error {
-	e := api.Error{Code: api.CodeUnavailable, Message: brief.Text(api.SanitizeText(sent.Error()), maxNodeError)}
+	e := api.Error{Code: api.CodeUnavailable, Message: brief.Text(model.SanitizeText(sent.Error()), maxNodeError)}
 	// With other codes, a node could sign the user out, or make a server look for another leader.
 	switch code := api.CodeOf(sent); code {
 	case api.CodeInvalid, api.CodeNotFound, api.CodeAmbiguous, api.CodeConflict, api.CodeTooLarge, api.CodeBusy,

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
+	"cube/internal/lib/model"
 )
 
 // checkUsable fails unless the value can be encoded as JSON and decoded again, and has no terminal codes.
@@ -49,7 +50,7 @@ func (d checkingDispatcher) Report(_ context.Context, r *Report) (*ReportAnswer,
 	checkUsable(d.t, r.Load)
 	for _, s := range r.Statuses {
 		text := wording.Reason(s.Message)
-		if len(s.Message) > api.MaxStatusMessage || text != api.SanitizeText(text) {
+		if len(s.Message) > model.MaxStatusMessage || text != model.SanitizeText(text) {
 			d.t.Errorf("accepted the message %q, which reads %q", s.Message, text)
 		}
 		checkUsable(d.t, api.Allocation{Health: s.Health, StartedAt: time.UnixMilli(s.StartedAt),
@@ -71,7 +72,7 @@ func (a fixedAnswer) RoundTrip(*http.Request) (*http.Response, error) {
 func FuzzNodeInput(f *testing.F) {
 	load := &api.NodeLoad{Load1: math.NaN(), Load5: math.Inf(1)}
 	f.Add(encodePollRequest(&PollRequest{Node: "n1", Load: load}))
-	f.Add(encodeReport(&Report{Node: "n1", Load: load, Statuses: []api.AllocationStatus{{Health: 9,
+	f.Add(encodeReport(&Report{Node: "n1", Load: load, Statuses: []model.AllocationStatus{{Health: 9,
 		StartedAt: 1 << 60, FinishedAt: -1 << 60, Message: reason.Args1[api.Reason]("a\x1b").New(api.Reason("b\x1f\u009b\x1e"))}}}))
 	f.Add([]byte(`{"Node":{"ID":"n1","Meta":{"\u001b":"\u009b"},"StatusAt":"2020-01-01T00:00:00+24:00"}}`))
 	f.Add([]byte(`[{"At":"0000-01-01T00:00:00+24:00","Checks":[{"Message":"\u001b"}]}]`))
@@ -86,7 +87,7 @@ func FuzzNodeInput(f *testing.F) {
 		node := NewWorker(fixedAnswer{http.StatusOK, body})
 		usage, _ := node.Usage(t.Context(), nil)
 		checkUsable(t, usage)
-		facts, _ := node.Facts(t.Context(), &api.FactsRequest{})
+		facts, _ := node.Facts(t.Context(), &model.FactsRequest{})
 		checkUsable(t, facts)
 		_, err := NewWorker(fixedAnswer{http.StatusUnauthorized, body}).Logs(t.Context(), 1, api.LogRequest{})
 		checkUsable(t, err.Error())
@@ -97,7 +98,7 @@ func FuzzNodeInput(f *testing.F) {
 }
 
 func TestOversizedReport(t *testing.T) {
-	r := Report{Statuses: make([]api.AllocationStatus, MaxReportStatuses+1)}
+	r := Report{Statuses: make([]model.AllocationStatus, MaxReportStatuses+1)}
 	if err := r.sanitize(); api.CodeOf(err) != api.CodeTooLarge {
 		t.Errorf("got %v", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Peer is the server-to-server API for everything other than Raft and forwarded user requests. Servers that are not the
@@ -25,18 +26,18 @@ type Peer interface {
 	// DeliverRoutes forwards an edge's failing routes.
 	DeliverRoutes(ctx context.Context, r *RouteReport) (*struct{}, error)
 	// ServerFacts collects the server's machine facts for StatusReader.Diagnose. Any server can handle this call.
-	ServerFacts(ctx context.Context, _ *struct{}) (*api.MachineFacts, error)
+	ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.
 	Clocks(ctx context.Context, _ *struct{}) (*Clocks, error)
 	// Admit forwards a new machine's request to join.
-	Admit(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error)
+	Admit(ctx context.Context, a *model.Applicant) (*model.JoinAnswer, error)
 }
 
 // AccessPeer contains the server-to-server RPCs for access control and auditing. CommitAudit must be sent to the
 // leader, but any server can handle the other calls.
 type AccessPeer interface {
 	// LookupUser finds an account on the server's machine by name or user ID.
-	LookupUser(ctx context.Context, name *string) (*api.LocalUser, error)
+	LookupUser(ctx context.Context, name *string) (*model.LocalUser, error)
 	// CommitAudit adds an entry to the audit log and returns the new head.
 	CommitAudit(ctx context.Context, e *api.AuditEntry) (*api.AuditHead, error)
 	// AuditLines returns the next batch of lines from the server's audit files, starting after the given Seq.
@@ -97,7 +98,7 @@ type RestartPeer interface {
 	GrantRestartLock(ctx context.Context, r *RestartLockRequest) (*api.RestartLock, error)
 	// Progress waits briefly for the server to apply the log up to the given index, then returns the last applied
 	// index. Any server can handle this call.
-	Progress(ctx context.Context, index *uint64) (*api.ServerProgress, error)
+	Progress(ctx context.Context, index *uint64) (*model.ServerProgress, error)
 }
 
 // RestartLockRequest asks the leader for the restart lock on behalf of a user.
@@ -110,7 +111,7 @@ type RestartLockRequest struct {
 
 // RPC methods for AccessPeer.
 var (
-	methodLookupUser      = newJSONMethod[string, api.LocalUser]("lookup-user")
+	methodLookupUser      = newJSONMethod[string, model.LocalUser]("lookup-user")
 	methodCommitAudit     = newJSONMethod[api.AuditEntry, api.AuditHead]("commit-audit")
 	methodAuditLines      = newJSONMethod[uint64, []string]("audit-lines")
 	methodRefusals        = newJSONMethod[api.AuditQuery, api.AuditPage]("refusals")
@@ -120,7 +121,7 @@ var (
 // RPC methods for RestartPeer.
 var (
 	methodGrantRestartLock = newJSONMethod[RestartLockRequest, api.RestartLock]("grant-restart-lock")
-	methodProgress         = newJSONMethod[uint64, api.ServerProgress]("progress")
+	methodProgress         = newJSONMethod[uint64, model.ServerProgress]("progress")
 )
 
 // Clocks holds one reading of a server's clocks.
@@ -136,9 +137,9 @@ func (p peer) Clocks(ctx context.Context, in *struct{}) (*Clocks, error) {
 	return methodClocks.call(ctx, p.call, in)
 }
 
-var methodServerFacts = newJSONMethod[struct{}, api.MachineFacts]("server-facts")
+var methodServerFacts = newJSONMethod[struct{}, model.MachineFacts]("server-facts")
 
-func (p peer) ServerFacts(ctx context.Context, in *struct{}) (*api.MachineFacts, error) {
+func (p peer) ServerFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
 	return methodServerFacts.call(ctx, p.call, in)
 }
 
@@ -146,7 +147,7 @@ func (p peer) GrantRestartLock(ctx context.Context, in *RestartLockRequest) (*ap
 	return methodGrantRestartLock.call(ctx, p.call, in)
 }
 
-func (p peer) Progress(ctx context.Context, in *uint64) (*api.ServerProgress, error) {
+func (p peer) Progress(ctx context.Context, in *uint64) (*model.ServerProgress, error) {
 	return methodProgress.call(ctx, p.call, in)
 }
 
@@ -168,11 +169,11 @@ func (p peer) Deliver(ctx context.Context, r *ReportBatch) (*ReportBatchAnswer, 
 	return deliverMethod().call(ctx, p.call, r)
 }
 
-func (p peer) Admit(ctx context.Context, a *api.Applicant) (*api.JoinAnswer, error) {
+func (p peer) Admit(ctx context.Context, a *model.Applicant) (*model.JoinAnswer, error) {
 	return admitMethod().call(ctx, p.call, a)
 }
 
-func (p peer) LookupUser(ctx context.Context, in *string) (*api.LocalUser, error) {
+func (p peer) LookupUser(ctx context.Context, in *string) (*model.LocalUser, error) {
 	return methodLookupUser.call(ctx, p.call, in)
 }
 

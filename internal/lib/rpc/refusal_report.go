@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // MaxReportRefusals is the maximum number of refusals in a RefusalReport.
@@ -14,7 +15,7 @@ const MaxReportRefusals = 128
 // RefusalReport lists what a node's instances have failed to reach since the node's previous report.
 type RefusalReport struct {
 	Node     string
-	Refusals []api.Refusal
+	Refusals []model.Refusal
 }
 
 // RefusalAnswer is the response to a RefusalReport.
@@ -29,7 +30,7 @@ func (r *RefusalReport) sanitize() error {
 		return api.Errorf(api.CodeTooLarge, "the report has %d refusals; the limit is %d", len(r.Refusals),
 			MaxReportRefusals)
 	}
-	r.Refusals = slices.DeleteFunc(r.Refusals, func(f api.Refusal) bool {
+	r.Refusals = slices.DeleteFunc(r.Refusals, func(f model.Refusal) bool {
 		return !f.Valid() || f.Count == 0 || f.Age < 0 || api.CheckQualifiedName(f.Caller.Job) != nil ||
 			api.CheckName(f.Caller.Task) != nil
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -68,12 +69,12 @@ func (p peer) DeliverRoutes(ctx context.Context, r *RouteReport) (*struct{}, err
 	return methodDeliverRoutes.call(ctx, p.call, r)
 }
 
-func (w worker) RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error) {
+func (w worker) RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error) {
 	// An array bounds the memory; see AccessLog.
-	sent, err := askNode[[MaxRequestSamples]api.RequestSample](ctx, w, pathRequestSamples, &service,
+	sent, err := askNode[[MaxRequestSamples]model.RequestSample](ctx, w, pathRequestSamples, &service,
 		MaxRequestSamples*maxSampleBytes)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(sent[:], func(s api.RequestSample) bool { return s.Version == 0 || s.Age < 0 }), nil
+	return slices.DeleteFunc(sent[:], func(s model.RequestSample) bool { return s.Version == 0 || s.Age < 0 }), nil
 }

@@ -1,6 +1,6 @@
 package rpc
 
-import "cube/api"
+import "cube/internal/lib/model"
 
 // Subscription lists the routing data that a node needs and the versions that the node already has. A version of 0
 // means that the node has no copy yet.
@@ -29,18 +29,18 @@ const MaxFollowedNames = 1000
 type RoutingUpdate struct {
 	Epoch        uint32
 	Index        uint64
-	Services     []*api.Service  `json:",omitempty"`
-	Ingress      *api.Ingress    `json:",omitempty"` // nil if unchanged
-	Certificates *CertificateSet `json:",omitempty"` // nil if unchanged
+	Services     []*model.Service `json:",omitempty"`
+	Ingress      *model.Ingress   `json:",omitempty"` // nil if unchanged
+	Certificates *CertificateSet  `json:",omitempty"` // nil if unchanged
 }
 
 // CertificateSet contains everything that an edge needs to serve HTTPS, including unencrypted private keys.
 type CertificateSet struct {
 	Version      uint64
 	Certificates []ServedCertificate `json:",omitempty"`
-	Challenges   []api.Challenge     `json:",omitempty"`
+	Challenges   []model.Challenge   `json:",omitempty"`
 	Denied       bool                `json:",omitempty"` // the node has no access to certificates; see MemberKey.Edge
-	UI           *api.UIBackend      `json:",omitempty"` // nil if Denied is set or the UI has no host name
+	UI           *model.UIBackend    `json:",omitempty"` // nil if Denied is set or the UI has no host name
 
 	// Passwords has the routes' passwords by the full name of their secret. Unreadable and empty ones are missing.
 	Passwords map[string]PasswordVerifier `json:",omitempty"`

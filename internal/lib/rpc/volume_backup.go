@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // BackupOrder asks a node to back up a volume to a repository that exists.
@@ -39,9 +40,9 @@ type VolumeRoot struct {
 
 // RestoreOrder asks a node to restore a volume's files.
 type RestoreOrder struct {
-	Change   api.VolumeChange // as for Worker.ReceiveVolume
-	Replace  bool             // the node's volume may have files
-	Trashed  string           // the ID of a copy in the node's trash, in place of the fields below
+	Change   model.VolumeChange // as for Worker.ReceiveVolume
+	Replace  bool               // the node's volume may have files
+	Trashed  string             // the ID of a copy in the node's trash, in place of the fields below
 	Password string
 	Snapshot string
 	Size     int64 // see BackupResult

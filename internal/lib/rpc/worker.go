@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Worker is the API that nodes provide to servers. Requests travel over the session that the node keeps open.
@@ -19,20 +20,20 @@ type Worker interface {
 	// Stats returns the machine's current load.
 	Stats(ctx context.Context) (*api.NodeLoad, error)
 	// Facts collects machine facts for StatusReader.Diagnose.
-	Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error)
+	Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error)
 	// Usage returns resource usage and health check status for the given allocations. Allocations that are not running
 	// or have nothing to report are omitted.
-	Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error)
+	Usage(ctx context.Context, allocations []api.ID) ([]model.AllocationUsage, error)
 	// AccessLog reads the requests that the edge process remembers.
 	AccessLog(ctx context.Context, q *AccessLogQuery) (*AccessLog, error)
 	// RequestSamples returns the latest requests that the node's edge has sent to each version of a service.
-	RequestSamples(ctx context.Context, service string) ([]api.RequestSample, error)
+	RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error)
 	// History returns the usage and traffic that the node has recorded.
 	History(ctx context.Context, q HistoryQuery) (*History, error)
 	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
-	ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error)
+	ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error)
 	// LookUpTag finds out what an image's tag stands for. It returns CodeNotSupported if the driver uses no registries.
-	LookUpTag(ctx context.Context, q api.TagQuery) (*api.TagAnswer, error)
+	LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
 	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)
@@ -42,20 +43,20 @@ type Worker interface {
 	// directory instead and returns nil. See DataMigrator.
 	EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error)
 	// Volume performs one step of creating, moving or deleting a volume.
-	Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error)
+	Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error)
 	// SendVolume streams the contents of the named volume in the format defined by package client/migrate. The volume
 	// must not be in use.
 	SendVolume(ctx context.Context, name string) (io.ReadCloser, error)
 	// ReceiveVolume creates a volume from a stream produced by SendVolume. The volume does not become visible until all
 	// its data is on disk.
-	ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error
+	ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error
 	// BackUpVolume backs up a volume. The node can use the repository, which serves restic's REST protocol at "/",
 	// until the call returns. Calls to progress don't overlap, and only have a stage and sizes.
 	BackUpVolume(ctx context.Context, o BackupOrder, repository http.Handler,
 		progress func(api.VolumeBackupProgress)) (*BackupResult, error)
 	// RestoreVolume is like ReceiveVolume, with a backup as the source. VolumeProgress and VolumeDiscard work in the
 	// same way. If the node already has the volume, even an empty or configured one, the volume keeps its identity, and
-	// the restored files wait beside its own until api.VolumeInstall. Errors with CodeConflict are final.
+	// the restored files wait beside its own until model.VolumeInstall. Errors with CodeConflict are final.
 	RestoreVolume(ctx context.Context, o RestoreOrder, repository http.Handler) error
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/model"
 )
 
 const (
@@ -43,28 +44,28 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathStats, internalHandler(func(ctx context.Context, _ *struct{}) (*api.NodeLoad, error) {
 		return worker.Stats(ctx)
 	}))
-	r.Post(pathFacts, internalHandler(func(ctx context.Context, q *api.FactsRequest) (*api.MachineFacts, error) {
+	r.Post(pathFacts, internalHandler(func(ctx context.Context, q *model.FactsRequest) (*model.MachineFacts, error) {
 		return worker.Facts(ctx, q)
 	}))
-	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.AllocationUsage, error) {
+	r.Post(pathUsage, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]model.AllocationUsage, error) {
 		measured, err := worker.Usage(ctx, *ids)
 		return &measured, err
 	}))
 	r.Post(pathAccessLog, internalHandler(func(ctx context.Context, q *AccessLogQuery) (*AccessLog, error) {
 		return worker.AccessLog(ctx, q)
 	}))
-	r.Post(pathRequestSamples, internalHandler(func(ctx context.Context, name *string) (*[]api.RequestSample, error) {
+	r.Post(pathRequestSamples, internalHandler(func(ctx context.Context, name *string) (*[]model.RequestSample, error) {
 		samples, err := worker.RequestSamples(ctx, *name)
 		return &samples, err
 	}))
 	r.Post(pathHistory, internalHandler(func(ctx context.Context, q *HistoryQuery) (*History, error) {
 		return worker.History(ctx, *q)
 	}))
-	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]api.ImageData, error) {
+	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]model.ImageData, error) {
 		found, err := worker.ImageData(ctx, *ids)
 		return &found, err
 	}))
-	r.Post(pathTag, internalHandler(func(ctx context.Context, q *api.TagQuery) (*api.TagAnswer, error) {
+	r.Post(pathTag, internalHandler(func(ctx context.Context, q *model.TagQuery) (*model.TagAnswer, error) {
 		return worker.LookUpTag(ctx, *q)
 	}))
 	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
@@ -74,7 +75,7 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathEdgeMode, internalHandler(func(ctx context.Context, mode *api.EdgeMode) (*struct{}, error) {
 		return &struct{}{}, worker.SetEdgeMode(ctx, *mode)
 	}))
-	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *api.VolumeChange) (*api.VolumeDone, error) {
+	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *model.VolumeChange) (*model.VolumeDone, error) {
 		return worker.Volume(ctx, *c)
 	}))
 	r.Get(pathLogs+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
@@ -128,8 +129,8 @@ func (w worker) Stats(ctx context.Context) (*api.NodeLoad, error) {
 	return askNode[api.NodeLoad](ctx, w, pathStats, &struct{}{}, maxInternalBody)
 }
 
-func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.AllocationUsage, error) {
-	measured, err := askNode[[]api.AllocationUsage](ctx, w, pathUsage, &allocations, maxInternalBody)
+func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]model.AllocationUsage, error) {
+	measured, err := askNode[[]model.AllocationUsage](ctx, w, pathUsage, &allocations, maxInternalBody)
 	if api.CodeOf(err) == api.CodeNotFound {
 		err = api.Errorf(api.CodeNotSupported, "the agent does not report resource usage: upgrade the agent")
 	}
@@ -139,17 +140,17 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]api.Allocati
 	return *measured, nil
 }
 
-func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]api.ImageData, error) {
-	found, err := askNode[[]api.ImageData](ctx, w, pathImageData, &allocations, maxInternalBody)
+func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
+	found, err := askNode[[]model.ImageData](ctx, w, pathImageData, &allocations, maxInternalBody)
 	if err != nil {
 		return nil, err
 	}
-	foreign := func(d api.ImageData) bool { return !slices.Contains(allocations, d.Allocation) }
+	foreign := func(d model.ImageData) bool { return !slices.Contains(allocations, d.Allocation) }
 	return slices.DeleteFunc(*found, foreign), nil
 }
 
-func (w worker) LookUpTag(ctx context.Context, q api.TagQuery) (*api.TagAnswer, error) {
-	return askNode[api.TagAnswer](ctx, w, pathTag, &q, maxFactsBody)
+func (w worker) LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error) {
+	return askNode[model.TagAnswer](ctx, w, pathTag, &q, maxFactsBody)
 }
 
 func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {
@@ -190,8 +191,8 @@ func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) 
 	return httpio.Upgraded(resp, "the node")
 }
 
-func (w worker) Volume(ctx context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
-	return askNode[api.VolumeDone](ctx, w, pathVolume, &c, maxInternalBody)
+func (w worker) Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
+	return askNode[model.VolumeDone](ctx, w, pathVolume, &c, maxInternalBody)
 }
 
 func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
@@ -204,8 +205,8 @@ const pathFacts = "/v1/worker/facts"
 // from many nodes at once.
 const maxFactsBody = 64 << 10
 
-func (w worker) Facts(ctx context.Context, r *api.FactsRequest) (*api.MachineFacts, error) {
-	return askNode[api.MachineFacts](ctx, w, pathFacts, r, maxFactsBody)
+func (w worker) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
+	return askNode[model.MachineFacts](ctx, w, pathFacts, r, maxFactsBody)
 }
 
 // pathVolumeData is a path prefix. It is followed by the volume name.
@@ -220,7 +221,7 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 	})
 	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		c := api.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
+		c := model.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
 			Request: q.Get("move"), Namespaces: q["namespace"],
 			Contents: api.VolumeContents{Filled: q.Get("filled") == "true", Drains: q.Get("drains") == "true"}}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
@@ -233,7 +234,7 @@ func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, err
 	return fetch(ctx, w.http, pathVolumeData+name, "the node", false)
 }
 
-func (w worker) ReceiveVolume(ctx context.Context, c api.VolumeChange, data io.Reader) error {
+func (w worker) ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error {
 	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces,
 		"filled": {fmt.Sprint(c.Contents.Filled)}, "drains": {fmt.Sprint(c.Contents.Drains)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 func TestWorker(t *testing.T) {
@@ -36,7 +37,7 @@ func TestWorker(t *testing.T) {
 	if want, _ := node.RequestTotals(t.Context(), []string{"web.web"}); err != nil || !cmp.Equal(totals, want) {
 		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
 	}
-	change := api.VolumeChange{Step: api.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
+	change := model.VolumeChange{Step: model.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
 		NoUndo: true}
 	done, err := w.Volume(t.Context(), change)
 	if want, _ := node.Volume(t.Context(), change); err != nil || !cmp.Equal(done, want) {
@@ -63,15 +64,15 @@ func (*node) Exec(context.Context, api.ID, api.ExecRequest) (io.ReadWriteCloser,
 type node struct{}
 
 func (*node) Ping(context.Context) error { return nil }
-func (*node) Facts(context.Context, *api.FactsRequest) (*api.MachineFacts, error) {
-	return &api.MachineFacts{}, nil
+func (*node) Facts(context.Context, *model.FactsRequest) (*model.MachineFacts, error) {
+	return &model.MachineFacts{}, nil
 }
 func (*node) Stats(context.Context) (*api.NodeLoad, error) {
 	return &api.NodeLoad{CPU: 12, Load1: 0.5}, nil
 }
-func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, err error) {
+func (*node) Usage(_ context.Context, ids []api.ID) (all []model.AllocationUsage, err error) {
 	for _, id := range ids {
-		all = append(all, api.AllocationUsage{ID: id,
+		all = append(all, model.AllocationUsage{ID: id,
 			Usage: api.Usage{CPU: int64(id) * 10, Memory: 5, At: time.Unix(3, 4000).UTC()},
 			Checks: []api.CheckStatus{{Name: "up", Type: api.CheckTCP, Every: time.Second, Health: api.HealthUnhealthy,
 				Message: "refused"}}})
@@ -80,7 +81,7 @@ func (*node) Usage(_ context.Context, ids []api.ID) (all []api.AllocationUsage, 
 }
 func (*node) SetEdgeMode(context.Context, api.EdgeMode) error { return nil }
 
-func (*node) RequestSamples(context.Context, string) ([]api.RequestSample, error) {
+func (*node) RequestSamples(context.Context, string) ([]model.RequestSample, error) {
 	return nil, nil
 }
 
@@ -92,23 +93,23 @@ func (*node) RequestTotals(_ context.Context, services []string) (map[string]Req
 	return map[string]RequestTotal{services[0]: {Counter: 1<<64 - 1, Elapsed: 2, Busy: -3}}, nil
 }
 
-func (*node) LookUpTag(context.Context, api.TagQuery) (*api.TagAnswer, error) {
+func (*node) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (*node) ImageData(context.Context, []api.ID) ([]api.ImageData, error) { return nil, nil }
+func (*node) ImageData(context.Context, []api.ID) ([]model.ImageData, error) { return nil, nil }
 
 func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (*node) ReceiveVolume(context.Context, api.VolumeChange, io.Reader) error {
+func (*node) ReceiveVolume(context.Context, model.VolumeChange, io.Reader) error {
 	return api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (*node) Volume(_ context.Context, c api.VolumeChange) (*api.VolumeDone, error) {
+func (*node) Volume(_ context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
 	made := api.VolumeOrigin{By: c.By + c.Request, At: time.Unix(3, 4000).UTC()}
-	return &api.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
+	return &model.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
 		Made: &made}, Kept: c.NoUndo}, nil
 }
 func (*node) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCloser, error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -93,12 +94,12 @@ func pair(b *testing.B, lis net.Listener, s *stub, over *sync.WaitGroup) (*Sessi
 func BenchmarkExchange(b *testing.B) {
 	for _, k := range []int{1, 20, 200} {
 		s := &stub{}
-		statuses := []api.AllocationStatus{}
+		statuses := []model.AllocationStatus{}
 		for i := range k {
 			s.poll.Assignments = append(s.poll.Assignments,
-				api.Assignment{ID: api.ID(1<<32 + i), Job: "job-0123", Version: 3, Task: "web", Slot: uint32(i),
+				model.Assignment{ID: api.ID(1<<32 + i), Job: "job-0123", Version: 3, Task: "web", Slot: uint32(i),
 					Phase: 1})
-			statuses = append(statuses, api.AllocationStatus{ID: api.ID(1<<32 + i), Seq: 2, Phase: 3,
+			statuses = append(statuses, model.AllocationStatus{ID: api.ID(1<<32 + i), Seq: 2, Phase: 3,
 				StartedAt: 1700000000000})
 		}
 		s.poll.Specs = []rpc.JobSpec{{Job: "job-0123", Version: 3, Body: make([]byte, 600)}}

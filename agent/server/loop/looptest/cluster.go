@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"
+	"cube/internal/lib/model"
 	"cube/scheduler"
 )
 
@@ -37,7 +38,7 @@ func New(t *testing.T) *Cluster {
 	c.Schedule()
 	c.Report(api.HealthHealthy)
 	d := c.Machine.Snapshot().Deployment("web")
-	move := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: api.StepSucceed, Tasks: d.Tasks}
+	move := deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: model.StepSucceed, Tasks: d.Tasks}
 	c.Apply(&fsm.AdvanceDeployments{Moves: []deployment.Step{move}})
 	c.node("n2")
 	return c
@@ -82,9 +83,9 @@ func (c *Cluster) Schedule() {
 // Report sets the health of new instances, and reports stopped instances as complete.
 func (c *Cluster) Report(health api.HealthStatus) {
 	c.Helper()
-	nodes := map[string][]api.AllocationStatus{}
+	nodes := map[string][]model.AllocationStatus{}
 	for row := range c.Machine.Snapshot().JobRows("web") {
-		st := api.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: health}
+		st := model.AllocationStatus{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhaseRunning, Health: health}
 		switch {
 		case !row.Live():
 			continue

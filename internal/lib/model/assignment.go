@@ -1,13 +1,17 @@
-package api
+package model
+
+import (
+	"cube/api"
+)
 
 // Assignment is an allocation as sent to its node.
 type Assignment struct {
-	ID      ID
+	ID      api.ID
 	Job     string
 	Version uint64
 	Task    string
 	Slot    uint32
-	Desired Desired
+	Desired api.Desired
 	// SkipShutdownDelay tells the node to ignore the task's ShutdownDelay. It applies only to DesiredStop.
 	SkipShutdownDelay bool
 	// SkipDrain tells the node not to wait for open connections. It applies only to DesiredStop.
@@ -16,10 +20,10 @@ type Assignment struct {
 	Moved bool
 	// Previous is the allocation that has the slot's sticky disk. It is zero if the slot has none yet.
 	Previous PreviousAllocation
-	Ports    []PortBinding
-	Devices  []DeviceClaim
+	Ports    []api.PortBinding
+	Devices  []api.DeviceClaim
 	Restarts uint32 // last recorded restart count; the node resumes counting from here
-	Phase    Phase
+	Phase    api.Phase
 	Seq      uint64
 	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
 	HadVolumes []string
@@ -28,7 +32,7 @@ type Assignment struct {
 
 // PreviousAllocation describes an earlier allocation in the same slot.
 type PreviousAllocation struct {
-	Allocation ID
+	Allocation api.ID
 	Node       string // node ID
 	NodeName   string
 	Abandoned  bool `json:",omitempty"` // a user has given up its data

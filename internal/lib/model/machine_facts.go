@@ -1,10 +1,11 @@
-package api
+package model
 
 import (
 	"net/netip"
 	"slices"
 	"time"
 
+	"cube/api"
 	"cube/api/brief"
 )
 
@@ -154,4 +155,13 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	for _, text := range texts {
 		*text = brief.Text(*text, maxFactText)
 	}
+}
+
+// AllocationUsage holds an allocation's check statuses and resource usage, including that of its sidecars and hooks.
+// Usage.At is zero if usage cannot be measured.
+type AllocationUsage struct {
+	ID api.ID
+	api.Usage
+	Checks []api.CheckStatus
+	Parts  []api.PartStatus // in the same order as Task.Parts
 }

@@ -1,4 +1,4 @@
-package api
+package model
 
 import (
 	"math"
@@ -7,12 +7,10 @@ import (
 	"time"
 	"unicode"
 
+	"cube/api"
 	"cube/api/brief"
 	"cube/api/reason"
 )
-
-// What a node sends may be damaged or forged. The functions in this file turn it into values that can be stored,
-// encoded and displayed. They repair instead of refusing, so that one bad value costs a node nothing else.
 
 const (
 	// maxNodeAmount is the most of any resource that a node can have. Sums over all nodes must not overflow.
@@ -46,8 +44,8 @@ func sanitizeFloat(f float64) float64 {
 	return min(max(f, 0), maxNodeAmount)
 }
 
-// Sanitize repairs a load that a node has reported. l may be nil.
-func (l *NodeLoad) Sanitize() {
+// SanitizeLoad repairs a load that a node has reported. l may be nil.
+func SanitizeLoad(l *api.NodeLoad) {
 	if l == nil {
 		return
 	}
@@ -66,12 +64,12 @@ func (s *AllocationStatus) Sanitize() {
 		MaxStatusMessage)
 }
 
-// Sanitize repairs the description that a node has sent of itself.
-func (n *Node) Sanitize() {
+// SanitizeNode repairs the description that a node has sent of itself.
+func SanitizeNode(n *api.Node) {
 	Sanitize(n)
-	n.Trash = n.Trash[:min(len(n.Trash), MaxNodeVolumes)]
+	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
 	for i, v := range n.Volumes {
-		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), MaxReplaces)]
+		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), api.MaxReplaces)]
 	}
 	limitAmounts(maxNodeAmount, &n.Resources.CPU, &n.Resources.Memory, &n.Resources.Disk)
 	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID} {
@@ -100,8 +98,8 @@ func sanitizeValue(v reflect.Value) {
 	case reflect.Struct:
 		sanitizeStruct(v)
 	case reflect.String:
-		if v.Type() == reflect.TypeFor[Reason]() {
-			v.SetString(string(reason.Sanitize(Reason(v.String()), sanitizeRune)))
+		if v.Type() == reflect.TypeFor[api.Reason]() {
+			v.SetString(string(reason.Sanitize(api.Reason(v.String()), sanitizeRune)))
 		} else {
 			v.SetString(SanitizeText(v.String()))
 		}

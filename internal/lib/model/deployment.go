@@ -1,0 +1,163 @@
+package model
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/reason"
+)
+
+// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
+// deployments from staying active forever.
+const MaxHold = 24 * time.Hour
+
+// KeptDeployments is the maximum number of deployments retained per job.
+const KeptDeployments = 10
+
+// Deployment rolls out one version of a service job. Stored deployments are immutable: to change one, store a new copy.
+type Deployment struct {
+	ID      api.ID
+	Job     string
+	Version uint64
+	Before  uint64 `json:",omitempty"` // the version being replaced; 0 if the job is new or was stopped
+	// Automatic is true if the deployment is an automatic revert. If such a deployment fails, the job is not reverted
+	// again.
+	Automatic bool `json:",omitempty"`
+	// Repair is true if the site was down when the deployment began. Failed requests then don't stop it.
+	Repair     bool `json:",omitempty"`
+	Status     api.DeploymentStatus
+	Reason     api.Reason           `json:",omitempty"` // reason for the current status
+	By         string               // user or leader loop that made the last change
+	RevertedTo uint64               `json:",omitempty"` // version that the job was reverted to after the deployment failed
+	Healthy    int                  `json:",omitempty"` // highest number of healthy instances so far
+	Tasks      []api.DeploymentTask // sorted by name
+	// Since holds the time at which the deployment was started or last resumed. Time elapsed before then doesn't count
+	// toward the deadlines.
+	Since      time.Time
+	ProgressAt time.Time // when the deployment last made progress
+	CreatedAt  time.Time // all timestamps use the leader's clock
+	ModifiedAt time.Time
+	CreateIndex,
+	ModifyIndex uint64
+}
+
+// Task returns the named task's progress, or nil if the task isn't part of the deployment.
+func (d *Deployment) Task(name string) *api.DeploymentTask {
+	for i := range d.Tasks {
+		if d.Tasks[i].Task == name {
+			return &d.Tasks[i]
+		}
+	}
+	return nil
+}
+
+// Change returns a reason that describes the deployment's latest transition, or "" if d is nil.
+func (d *Deployment) Change() api.Reason {
+	if d == nil {
+		return ""
+	}
+	change := DeploymentContinued
+	switch d.Status {
+	case api.DeploymentPaused:
+		change = DeploymentPausedNow
+	case api.DeploymentSuccessful:
+		change = DeploymentSucceeded
+	case api.DeploymentFailed, api.DeploymentReverted:
+		change = DeploymentFailedNow
+	case api.DeploymentCancelled:
+		change = DeploymentReplaced
+	}
+	return reason.Deployment.New(d.Version, string(change))
+}
+
+// OnHold reports whether the task's rollout is blocked, either because its canaries have not been promoted or because
+// the deployment is paused or has failed. It returns false if d is nil.
+func (d *Deployment) OnHold(task string) bool {
+	if d == nil {
+		return false
+	}
+	return d.Status == api.DeploymentPaused || d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted ||
+		d.Unpromoted(task)
+}
+
+// Unpromoted reports whether the task has canaries that have not been promoted.
+func (d *Deployment) Unpromoted(task string) bool {
+	if d == nil || !d.Status.Active() && d.Status != api.DeploymentFailed {
+		return false
+	}
+	t := d.Task(task)
+	return t != nil && t.Canaries > 0 && !t.Promoted
+}
+
+// View returns the representation of the deployment used by the HTTP API and the CLI. Pass wording.Reason as render.
+func (d *Deployment) View(text IDText, render func(api.Reason) string) *api.DeploymentView {
+	return &api.DeploymentView{
+		ID: text.Format(d.ID), Job: d.Job, Version: d.Version, Before: d.Before, Automatic: d.Automatic,
+		Status: d.Status, Reason: render(d.Reason),
+		By: d.By, RevertedTo: d.RevertedTo, Tasks: d.Tasks, CreatedAt: d.CreatedAt, ModifiedAt: d.ModifiedAt,
+		CreateIndex: d.CreateIndex, ModifyIndex: d.ModifyIndex,
+	}
+}
+
+// Steps the leader takes to advance an active deployment.
+const (
+	StepProgress = "progress" // record progress
+	StepExtend   = "extend"   // start the deadlines again, because a node's outage holds the deployment up
+	StepPromote  = "promote"  // promote healthy canaries, for jobs with auto_promote
+	StepRelease  = "release"  // start a task's release step
+	StepSucceed  = "succeed"
+	StepFail     = "fail"
+)
+
+// DeploymentChange describes what happened to a deployment. It is passed as an argument to reason.Deployment.
+type DeploymentChange string
+
+const (
+	DeploymentStarted   DeploymentChange = "started"
+	DeploymentContinued DeploymentChange = "continued"
+	DeploymentPromoted  DeploymentChange = "promoted"
+	DeploymentPausedNow DeploymentChange = "paused"
+	DeploymentResumed   DeploymentChange = "resumed"
+	DeploymentSucceeded DeploymentChange = "succeeded"
+	DeploymentFailedNow DeploymentChange = "failed"
+	DeploymentReplaced  DeploymentChange = "cancelled"
+)
+
+// RetriesRelease reports whether submitting next creates a new version although it has the same content as j. d is the
+// deployment of j, or nil.
+func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
+	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == api.DeploymentFailed
+}
+
+// DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The timer
+// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
+// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
+// may be nil.
+func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) time.Time {
+	if d.Timeout == 0 {
+		return time.Time{}
+	}
+	since := j.SubmittedAt
+	if j.Scaled != nil && j.Scaled.At.After(since) {
+		since = j.Scaled.At
+	}
+	if deployment != nil && deployment.Version == j.Version && deployment.Since.After(since) {
+		since = deployment.Since
+	}
+	return since.Add(d.Timeout)
+}
+
+// ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.
+type ReleaseWait struct {
+	Job, Step string
+	Failed    bool // the step has failed, or will not run
+}
+
+// Reason says what the job waits for.
+func (w ReleaseWait) Reason() api.Reason {
+	if w.Failed {
+		return reason.NotReleased.New(w.Step)
+	}
+	return reason.AwaitRelease.New(w.Step)
+}

@@ -1,0 +1,64 @@
+package model
+
+import (
+	"time"
+
+	"cube/api"
+)
+
+// RegistryTimeout is how long a node waits for the digest of a tag. A lookup takes several requests.
+const RegistryTimeout = 8 * time.Second
+
+// TagQuery asks a node what an image's tag stands for.
+type TagQuery struct {
+	JobImage
+	Driver string
+	NoHost bool // see Job.NoHostVolumes
+	// Pinned means that the tag is known to be in a registry, so that an image built on the node doesn't count.
+	Pinned bool
+	// Copies asks for TagAnswer.Copies instead of the digest.
+	Copies bool
+}
+
+// TagAnswer is the response to a TagQuery.
+type TagAnswer struct {
+	// Digest is that of the registry's index for all platforms. It is empty for an image built or loaded on the node.
+	Digest string      `json:",omitempty"`
+	Copies []ImageCopy `json:",omitempty"`
+}
+
+// ImageCopy is an image that a node has under a tag, or that it started a job's container from when it had that tag.
+type ImageCopy struct {
+	Image string // the tag, as it was asked for
+	ID    string
+	// Content is the same for all copies of one image. The ID isn't, because it depends on the engine's image store.
+	Content string
+	Digests []string `json:",omitempty"` // in the tag's repository
+	Running bool     `json:",omitempty"` // a container of the job runs it
+}
+
+// ImageCopies compares the nodes' copies of images. The zero value is empty.
+type ImageCopies struct {
+	first map[[2]string]NodeImage // by name and architecture, because copies for different ones always differ
+}
+
+// NodeImage is a copy on the node with the given name.
+type NodeImage struct {
+	Node string
+	ImageCopy
+}
+
+// Add returns an earlier copy and the new one if they have the same name but differ. Otherwise, it returns nil.
+func (all *ImageCopies) Add(n *api.Node, c ImageCopy) *[2]NodeImage {
+	if all.first == nil {
+		all.first = map[[2]string]NodeImage{}
+	}
+	architecture, _ := n.Attribute("attr.cpu.arch")
+	key := [2]string{c.Image, architecture}
+	if first, seen := all.first[key]; !seen {
+		all.first[key] = NodeImage{n.Name, c}
+	} else if first.Content != c.Content {
+		return &[2]NodeImage{first, {n.Name, c}}
+	}
+	return nil
+}

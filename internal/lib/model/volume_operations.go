@@ -1,0 +1,71 @@
+package model
+
+import (
+	"cube/api"
+)
+
+// VolumeStep is an operation that a server asks a node to perform when creating, moving or deleting a volume.
+type VolumeStep string
+
+const (
+	// VolumeMake creates the volume and makes it available to tasks.
+	VolumeMake VolumeStep = "make"
+	// VolumeWithdraw makes the volume unavailable to new tasks. It fails if an instance is using the volume. If no
+	// further step arrives within 30 seconds, the node makes the volume available again.
+	VolumeWithdraw VolumeStep = "withdraw"
+	// VolumeOffer makes a withdrawn volume available again.
+	VolumeOffer VolumeStep = "offer"
+	// VolumeRemove deletes the volume. It fails unless the volume has been withdrawn first.
+	VolumeRemove VolumeStep = "remove"
+	// VolumeAccept checks that the node can receive the volume being moved. It has no side effects.
+	VolumeAccept VolumeStep = "accept"
+	// VolumeProgress returns how much of the volume the node has received so far, or CodeConflict if the copy failed.
+	VolumeProgress VolumeStep = "progress"
+	// VolumeDiscard deletes any copy left behind by a failed move.
+	VolumeDiscard VolumeStep = "discard"
+	// VolumeRetire deletes the original volume, if it still exists, after a move to another node.
+	VolumeRetire VolumeStep = "retire"
+	// VolumeInstall replaces a volume's files with the restored ones that wait beside them, if there are any. It can't
+	// be undone, so it follows MoveSwitched. The volume must stay locked on the node until this step has succeeded.
+	VolumeInstall VolumeStep = "install"
+	// VolumeContinue records that a moved volume has taken the place of its original.
+	VolumeContinue VolumeStep = "continue"
+	// VolumeMarkReplaced sets CopyRecord.Replaced.
+	VolumeMarkReplaced VolumeStep = "mark-replaced"
+	// VolumeRenew makes an emptied or replaced volume a new one, with the files that it has.
+	VolumeRenew VolumeStep = "renew"
+	// VolumeErase deletes a copy from the trash.
+	VolumeErase VolumeStep = "erase"
+)
+
+// VolumeChange asks a node to perform a step.
+type VolumeChange struct {
+	Step    VolumeStep
+	Name    string
+	Access  string `json:",omitempty"` // access mode for the new volume
+	By      string `json:",omitempty"` // user who requested the new volume
+	Request string `json:",omitempty"` // ID of the request or move, which makes the step idempotent
+	NoUndo  bool   `json:",omitempty"` // the data that the step removes doesn't go to the trash
+	// Namespaces lists the namespaces that may use the new volume.
+	Namespaces api.NamespaceList `json:",omitempty"`
+	// Copy is the ID of the copy that the step is meant for, so that a delayed request can't hit a newer one.
+	Copy     string             `json:",omitempty"`
+	Contents api.VolumeContents `json:",omitzero"` // for the new volume
+	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
+	Replaces []string `json:",omitempty"`
+}
+
+// VolumeDone is a node's response to a VolumeChange.
+type VolumeDone struct {
+	Volume api.NodeVolume
+	// Kept normally has the same meaning as VolumeView.Kept. For VolumeDiscard and VolumeRetire, it means that the node
+	// has an unrelated volume with the same name, which was left untouched.
+	Kept bool
+	// Trashed, from VolumeRemove and VolumeInstall, is what has become of the old data, if there was any.
+	Trashed *api.TrashedCopy `json:",omitempty"`
+
+	Copied, Total int64 // in bytes; only set for VolumeProgress
+	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
+	// NeedsStop, from VolumeProgress, means that a restore can't copy its files until the volume's users have stopped.
+	NeedsStop bool
+}
