@@ -65,8 +65,11 @@ func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machi
 		return nil, err
 	}
 	for _, k := range trust.Offline {
-		switch {
-		case slices.ContainsFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID }):
+		switch i := slices.IndexFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID }); {
+		case i >= 0:
+			if servers[i].Name == k.ID { // Gossip has forgotten the server.
+				servers[i].Name = k.Name
+			}
 		case k.Role == api.RoleServer:
 			servers = append(servers, api.RaftPeer{ID: k.ID, Name: k.Name})
 		case !slices.ContainsFunc(nodes, func(n *api.NodeView) bool { return n.ID == k.ID }):

@@ -227,7 +227,9 @@ func TestEchoThroughClient(t *testing.T) {
 				api.RebalanceRequest{Budget: api.RebalanceBudget{MaxMoves: 2, Per: time.Minute, MinGain: 0.5}}, w)
 		},
 		"CancelRebalance": func(c api.Cluster) (any, error) { return c.CancelRebalance(ctx, w) },
-		"RemovePeer":      func(c api.Cluster) (any, error) { return nil, c.RemovePeer(ctx, "s1", api.ServerRemoval{}, w) },
+		"RemovePeer": func(c api.Cluster) (any, error) {
+			return nil, c.RemovePeer(ctx, "s1", api.ServerRemoval{}, w)
+		},
 	}
 	for name, call := range writes {
 		t.Run(name, func(t *testing.T) {

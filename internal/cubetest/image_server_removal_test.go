@@ -37,7 +37,8 @@ func TestServerWithLastCopyCannotLeave(t *testing.T) {
 
 		const refusal = "server s2 may have the last copy of image"
 		c.expect(leaving.API().Leave(t.Context()), refusal)
-		c.expect(staying.API().RemovePeer(t.Context(), leaving.ServerID(), api.ServerRemoval{}, api.WriteMeta{}), refusal)
+		c.expect(staying.API().RemovePeer(t.Context(), leaving.ServerID(), api.ServerRemoval{}, api.WriteMeta{}),
+			refusal)
 
 		c.expect(os.Remove(obstacle), "")
 		c.Eventually("s1 has copied the image", 5*time.Minute, func(ctx context.Context) error {

@@ -85,8 +85,11 @@ func (s *Service) authenticateServer(p identity.Peer) error {
 		return errNotMember
 	}
 	m, err := s.memberWithKey(p.Role, p.ID, p.PublicKey)
-	if err != nil || m != nil || s.replica.InConfiguration(p.ID) {
-		return err
+	if err != nil {
+		return api.Errorf(api.CodeNodeRemoved, "%w", err)
+	}
+	if m != nil || s.replica.InConfiguration(p.ID) {
+		return nil
 	}
 	if _, known := s.roster.Server(p.ID); known && !s.credentials.Joined() {
 		return nil // before this server has joined, gossip only shows servers that have the same bootstrap key

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,26 +112,40 @@ func (s *Service) stepDown() error {
 	return api.Errorf(api.CodeNotLeader, "server %s can only be removed once another server leads", s.replica.Name())
 }
 
-// WatchRemoval closes Left if this server is removed while it runs. It returns then, or when ctx is done. A server that
-// has missed its removal keeps running, and logs that the others refuse it.
+// WatchRemoval closes Left if this server is removed while it runs. It returns then, or when ctx is done. Raft doesn't
+// always deliver a removal, so a server that has lost its leader asks the others.
 func (s *Service) WatchRemoval(ctx context.Context) error {
-	wasMember := false
+	hadLeader := false // A server that is started after its removal must not exit over and over.
 	for {
-		changed := s.replica.LeaderChanged() // A removed server no longer hears from the leader.
+		changed := s.replica.LeaderChanged()
 		_, _, known := s.replica.LeaderInfo()
-		wasMember = wasMember || known
-		key := s.replica.Snapshot().MemberKey(s.replica.ID())
-		if wasMember && key != nil && (key.Leaving || key.Revoked) && !s.replica.InConfiguration(key.ID) {
-			break
+		hadLeader = hadLeader || known
+		if known || !hadLeader {
+			if !signal.Wait(ctx, changed, time.Time{}) {
+				return nil
+			}
+			continue
 		}
-		if !signal.Wait(ctx, changed, time.Time{}) {
+		// This outlasts an election, and lets the response to the removal pass through this server.
+		if !signal.Pause(ctx, leaveTimeout) {
+			return nil
+		}
+		if _, _, known = s.replica.LeaderInfo(); !known && s.revokedByPeers(ctx) {
+			s.logger.Info("this server was removed from the cluster, shutting down")
+			s.leaveOnce.Do(func() { close(s.leaving) })
 			return nil
 		}
 	}
-	if signal.Pause(ctx, leaveTimeout) { // The response to the removal may have to pass through this server.
-		s.leaveOnce.Do(func() { close(s.leaving) })
-	}
-	return nil
+}
+
+func (s *Service) revokedByPeers(ctx context.Context) bool {
+	return slices.ContainsFunc(s.replica.Servers(), func(peer raft.Server) bool {
+		if string(peer.ID) == s.replica.ID() {
+			return false
+		}
+		_, err := s.peers.Greet(ctx, string(peer.ID), string(peer.Address))
+		return api.CodeOf(err) == api.CodeNodeRemoved
+	})
 }
 
 func (s *Service) checkCanLeave() error {
