@@ -3,104 +3,12 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/internal/cubetest"
-	"cube/internal/memnet"
-)
-
-// user runs commands against a whole cluster on virtual time, and follows the advice that they print.
-type user struct {
-	*terminal
-	c *cubetest.Cluster
-}
-
-func withCluster(t *testing.T, clients int, f func(u user)) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c := cubetest.New(t, 1, clients)
-		c.Leader()
-		c.NodesReady(clients, time.Minute)
-		f(user{newTerminal(t, c.Up()), c})
-	})
-}
-
-// idles lets virtual time pass.
-func (user) idles(d time.Duration) { time.Sleep(d) }
-
-// types runs a command on a fresh screen.
-func (u user) types(wantCode int, args ...string) {
-	u.t.Helper()
-	u.fresh()
-	u.cube(wantCode, args...)
-}
-
-// runs submits a task file.
-func (u user) runs(wantCode int, source string, flags ...string) {
-	u.t.Helper()
-	path := filepath.Join(u.t.TempDir(), "job.hcl")
-	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
-		u.t.Fatal(err)
-	}
-	u.types(wantCode, append(append([]string{"run"}, flags...), path)...)
-}
-
-// follows runs the command that the screen suggests after the given words. It must succeed.
-func (u user) follows(words string) {
-	u.t.Helper()
-	screen := u.stdout.String() + u.stderr.String()
-	found := regexp.MustCompile(regexp.QuoteMeta(words) + ` '?cube ([^'\n]+)`).FindStringSubmatch(screen)
-	if found == nil {
-		u.t.Fatalf("no command after %q:\n%s", words, screen)
-	}
-	u.types(0, strings.Fields(found[1])...)
-}
-
-func (u user) neverShows(text string) {
-	u.t.Helper()
-	if strings.Contains(u.stdout.String(), text) {
-		u.t.Errorf("stdout contains %q:\n%s", text, &u.stdout)
-	}
-}
-
-// comesToShow repeats a command until it shows the text.
-func (u user) comesToShow(text string, args ...string) {
-	u.t.Helper()
-	u.c.Eventually(text, 5*time.Minute, func(context.Context) error {
-		u.fresh()
-		if u.meta.Run(args); !strings.Contains(u.stdout.String(), text) {
-			time.Sleep(time.Second)
-			return fmt.Errorf("got:\n%s%s", &u.stdout, &u.stderr)
-		}
-		return nil
-	})
-}
-
-func (u user) job(name string) *api.JobStatus {
-	u.t.Helper()
-	status, _, err := u.c.Up().Job(u.t.Context(), name, api.Query{})
-	if err != nil {
-		u.t.Fatal(err)
-	}
-	return status
-}
-
-// fakeTask returns a task block for the fake driver.
-func fakeTask(name string, lines ...string) string {
-	return fmt.Sprintf("task %q {\ndriver = \"fake\"\n%s\n}\n", name, strings.Join(lines, "\n"))
-}
-
-const (
-	batchType = `type = "batch"`
-	succeeds  = `config { run_for = "1s" }`
-	exits3    = "config {\nrun_for = \"1s\"\nexit_code = 3\n}"
-	nightly   = "periodic {\ncrons = [\"30 2 * * *\"]\nprohibit_overlap = true\n}"
 )
 
 func TestBatchJobGivesUp(t *testing.T) {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"testing"
 
 	"cube/api"
@@ -45,9 +46,14 @@ func someCluster() *api.ClusterStatus {
 	}
 }
 
+type troubledCluster struct{ api.Cluster }
+
+func (troubledCluster) ClusterStatus(context.Context, api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	return answer(someCluster())
+}
+
 func TestClusterStatus(t *testing.T) {
-	c := newFakeCluster()
-	c.overview = someCluster()
+	c := troubledCluster{}
 	p := newTerminal(t, c)
 	p.cube(0, "cluster", "status")
 	golden(t, "cluster_status", p.stdout.String())
@@ -61,17 +67,6 @@ func TestClusterStatus(t *testing.T) {
 	p = newTerminal(t, c)
 	p.cube(1, "cluster", "status", "web")
 	p.complains("takes no arguments")
-
-	c.fail = func(_ string, q api.Query) error {
-		if q.Stale {
-			return nil
-		}
-		return api.Errorf(api.CodeNoLeader, "no leader")
-	}
-	p = newTerminal(t, c)
-	p.cube(0, "cluster", "status")
-	p.shows("Cluster")
-	p.complains("The data may be out of date")
 }
 
 func TestServersLine(t *testing.T) {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 // eventTerminal returns a terminal connected to a cluster that has a few events.
-func eventTerminal(t *testing.T, c *fakeCluster) *terminal {
+func eventTerminal(t *testing.T, c *sample) *terminal {
 	p := newTerminal(t, c)
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 	p.meta.Now = func() time.Time { return now }
@@ -30,7 +31,7 @@ func eventTerminal(t *testing.T, c *fakeCluster) *terminal {
 }
 
 func TestTimeline(t *testing.T) {
-	c := newFakeCluster()
+	c := newSample()
 	p := eventTerminal(t, c)
 	p.cube(0, "task", "timeline", "web")
 	golden(t, "task_timeline", p.stdout.String())
@@ -55,57 +56,57 @@ func TestTimeline(t *testing.T) {
 	p.shows("No events")
 }
 
+// If a server fails, the command continues with another one, without gaps or duplicates.
+func TestEventsResume(t *testing.T) {
+	withSample(t, func(t *testing.T, c *sample, _ *terminal) {
+		now := eventTerminal(t, c).meta.Now
+		var requests []api.EventRequest
+		p := newTerminal(t, onEvents{c, func(_ context.Context, r api.EventRequest,
+			take func(api.EventBatch) error) error {
+			if requests = append(requests, r); r.After != nil {
+				return take(api.EventBatch{Index: 9, Events: c.events[2:]})
+			}
+			if err := take(api.EventBatch{Index: 6, Events: c.events[:2]}); err != nil {
+				return err
+			}
+			return api.Errorf(api.CodeUnavailable, "the server went away")
+		}})
+		p.meta.Now = now
+		p.cube(0, "events", "-f")
+		golden(t, "events", p.stdout.String())
+		p.complainsOnly("Connection lost, retrying: the server went away\n")
+
+		p.fresh()
+		p.cube(0, "events", "-since", "4", "-json", "-topic", "allocation,job", "-job", "web", "-node", "n1")
+		if lines := strings.Split(strings.TrimSpace(p.stdout.String()), "\n"); len(lines) != 2 ||
+			lines[1] != `{"Index":9}` || !strings.HasPrefix(lines[0], `{"Index":9,`) {
+			t.Errorf("%q", lines)
+		}
+		if d := cmp.Diff([]api.EventRequest{{Tail: 50, Follow: true}, {Tail: 50, Follow: true, After: new(uint64(6))},
+			{Topics: []api.Topic{api.TopicAllocation, api.TopicJob}, Job: "web", Node: "n1", After: new(uint64(4)),
+				Tail: 50}}, requests); d != "" {
+			t.Error(d)
+		}
+	})
+}
+
 func TestEventsCommand(t *testing.T) {
-	c := newFakeCluster()
-	p := eventTerminal(t, c)
-	p.cube(0, "events")
-	golden(t, "events", p.stdout.String())
-	if d := cmp.Diff(c.asks, any(api.EventRequest{Tail: 50})); d != "" {
-		t.Error(d)
-	}
-	p = eventTerminal(t, c)
-	p.cube(0, "events", "-since", "4", "-json", "-topic", "allocation,job", "-job", "web", "-node", "n1")
-	if lines := strings.Split(strings.TrimSpace(p.stdout.String()), "\n"); len(lines) != 3 ||
-		lines[2] != `{"Index":9}` || !strings.HasPrefix(lines[0], `{"Index":6,`) {
-		t.Errorf("%q", lines)
-	}
-	four := uint64(4)
-	if d := cmp.Diff(c.asks,
-		any(api.EventRequest{Topics: []api.Topic{api.TopicAllocation, api.TopicJob}, Job: "web", Node: "n1",
-			After: &four, Tail: 50})); d != "" {
-		t.Error(d)
-	}
-
-	p = eventTerminal(t, c)
-	p.cube(0, "events", "-since", "999")
-	p.shows("No matching events in this server's event buffer")
-	p = eventTerminal(t, c)
-	p.cube(0, "events", "-since", "999", "-json")
-	if got := p.stdout.String(); got != "" {
-		t.Errorf("%q", got)
-	}
-
-	// If a server fails, the command continues with another one, without gaps or duplicates.
-	c.streams = 1
-	p = eventTerminal(t, c)
-	p.cube(0, "events", "-f")
-	golden(t, "events", p.stdout.String())
-	if got := p.stderr.String(); got != "Connection lost, retrying: the server went away\n" {
-		t.Errorf("%q", got)
-	}
-	c.stays = true
-	p = eventTerminal(t, c)
-	time.AfterFunc(50*time.Millisecond, p.interrupt)
-	p.cube(0, "events", "-f")
-	if got := p.stderr.String(); got != "" {
-		t.Errorf("who stops reading is told %q", got)
-	}
-	for args, want := range map[string]string{
-		"-topic deploy": `invalid topic "deploy": must be job, deployment, evaluation, allocation or node`,
-		"-n -2":         "-n must be a non-negative integer", "-since x": "x", "web": "takes no arguments",
-	} {
-		p = newTerminal(t, c)
-		p.cube(1, append([]string{"events"}, strings.Fields(args)...)...)
-		p.complains(want)
-	}
+	withCluster(t, 0, func(u user) {
+		u.runs(0, fakeTask("web"), "-detach")
+		u.types(0, "events")
+		u.shows("version 1 submitted")
+		u.types(0, "events", "-topic", "allocation")
+		u.shows("No matching events in this server's event buffer")
+		u.types(0, "events", "-topic", "allocation", "-json")
+		u.neverShows("No matching")
+		u.refuses(1, map[string]string{
+			"events -topic deploy": `invalid topic "deploy": must be job, deployment, evaluation, allocation or node`,
+			"events -n -2":         "-n must be a non-negative integer",
+			"events -since x":      "x",
+			"events web":           "takes no arguments",
+		})
+		time.AfterFunc(time.Second, u.interrupt)
+		u.types(0, "events", "-f")
+		u.complainsOnly("")
+	})
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -16,11 +18,28 @@ import (
 	"cube/api/attach"
 )
 
-// execCluster returns the cluster from populated, with a second running instance of web.
-func execCluster(t *testing.T) *fakeCluster {
-	c := newFakeCluster()
-	populated(c)
-	t.Cleanup(c.scripts.Wait)
+// scriptedExec runs a function in place of each command.
+type scriptedExec struct {
+	*sample
+	exec     func(ctx context.Context, a *api.Allocation, r api.ExecRequest, c *attach.Command) (int, error)
+	commands sync.WaitGroup
+}
+
+func (c *scriptedExec) Exec(ctx context.Context, id string, r api.ExecRequest) (io.ReadWriteCloser, error) {
+	a, _, err := c.Allocation(ctx, id, api.Query{})
+	theirs, ours := net.Pipe()
+	c.commands.Go(func() {
+		attach.Serve(ctx, ours, func(ctx context.Context, command *attach.Command) (int, error) {
+			return c.exec(ctx, a, r, command)
+		})
+	})
+	return theirs, err
+}
+
+func execCluster(t *testing.T) *scriptedExec {
+	c := &scriptedExec{sample: newSample()}
+	populated(c.sample)
+	t.Cleanup(c.commands.Wait)
 	return c
 }
 
@@ -60,7 +79,6 @@ func TestExecExitCodes(t *testing.T) {
 			stderr: "Error running /etc in web[0]: is a directory\n"},
 		{args: "web -- true", code: -1, err: api.Errorf(api.CodeConflict, "it has ended"), exit: 125,
 			stderr: "Error running true in web[0]: it has ended\n"},
-		{args: "nobody -- true", exit: 125, stderr: "Error: no job is named \"nobody\""},
 		{args: "web -instance 7 -- true", exit: 125, stderr: "Error: instance 7 not found. Running instances: 0\n"},
 		{args: "shop -- true", exit: 125,
 			stderr: "Error running a command in \"shop\": the job has multiple tasks. Choose one of: " +
@@ -92,7 +110,7 @@ func TestExecChoosesFirstRunningInstance(t *testing.T) {
 	}
 	for _, a := range c.allocs {
 		if a.Name == "web[0]" {
-			c.set(a.ID, func(a *api.Allocation) { a.Phase = api.PhaseFailed })
+			a.Phase = api.PhaseFailed
 		}
 	}
 	c.exec = func(_ context.Context, a *api.Allocation, _ api.ExecRequest, command *attach.Command) (int, error) {

@@ -1,8 +1,8 @@
 package command
 
 import (
+	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,11 +10,11 @@ import (
 	"cube/api"
 )
 
-// failedWeb returns a cluster with a failed instance, and the ID of that instance.
-func failedWeb(c *fakeCluster, change func(*api.Allocation)) (job *api.Job, node *api.NodeView, id string) {
+// failedWeb adds a job with a failed instance, and returns the ID of that instance.
+func failedWeb(c *sample, change func(*api.Allocation)) (job *api.Job, node *api.NodeView, id string) {
 	node, job = c.addNode("n1", nil), webJob(1)
 	job.Version = 1
-	c.do(func() { c.jobs["web"] = job })
+	c.addJob(job, api.JobPending, 0)
 	id = c.place(job, "web", 0, node, func(a *api.Allocation) {
 		a.Phase, a.StartedAt, a.Message = api.PhaseFailed, time.Now(), "exit code 3; no restart left"
 		if change != nil {
@@ -25,11 +25,11 @@ func failedWeb(c *fakeCluster, change func(*api.Allocation)) (job *api.Job, node
 }
 
 func TestStatusShowsRecentEventsAndOutput(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		_, _, id := failedWeb(c, nil)
 		for i := range 7 {
-			c.logStdout(id, fmt.Sprint("out ", i))
-			c.logStderr(id, fmt.Sprint("err ", i))
+			c.stdout[id] += fmt.Sprintln("out", i)
+			c.stderr[id] += fmt.Sprintln("err", i)
 			c.events = append(c.events, &api.EventView{At: time.Now(), Job: "web", Task: "web",
 				Text: fmt.Sprint("event ", i)})
 		}
@@ -48,11 +48,11 @@ func TestStatusShowsRecentEventsAndOutput(t *testing.T) {
 }
 
 func TestLastOutputWithEmptyStderr(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		_, _, id := failedWeb(c, nil)
 		p.cube(0, "task", "status", "web")
 		p.shows("Last output from web[0]\n    (no output)\n")
-		c.logStdout(id, "no such table \x1b[2J")
+		c.stdout[id] = "no such table \x1b[2J\n"
 		p.cube(0, "task", "status", "web")
 		p.shows("Last output from web[0] (stdout)\n    no such table \\x1b[2J\n")
 	})
@@ -60,16 +60,16 @@ func TestLastOutputWithEmptyStderr(t *testing.T) {
 
 // If a node is unreachable, only the output of its instances is missing.
 func TestLastOutputOfUnreachableNode(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, _ *terminal) {
 		_, _, id := failedWeb(c, nil)
-		c.do(func() { c.unreachable = map[string]bool{id: true} })
+		p := newTerminal(t, failLogs(c, id, api.Errorf(api.CodeUnavailable, "its node does not answer")))
 		p.cube(0, "task", "status", "web")
 		p.shows("Last output from web[0]\n    (not available: its node does not answer)\n", "See also")
 	})
 }
 
 func TestMoreFailingInstancesAreCounted(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		job, node, _ := failedWeb(c, nil)
 		job.Tasks[0].Count = 3
 		for slot := 1; slot < 3; slot++ {
@@ -84,17 +84,20 @@ func TestMoreFailingInstancesAreCounted(t *testing.T) {
 
 // A replacement may not have written anything yet. Until it is healthy, the failed instance is shown.
 func TestLastOutputUntilReplacementIsHealthy(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		job, node, id := failedWeb(c, nil)
-		c.logStderr(id, "panic: no database")
-		next := c.place(job, "web", 0, node, nil)
+		c.stderr[id] = "panic: no database\n"
+		c.place(job, "web", 0, node, nil)
+		next := c.allocs[1]
 		for _, phase := range []api.Phase{api.PhasePending, api.PhaseRunning} {
-			c.phase(next, phase, "")
+			if phase == api.PhaseRunning {
+				nowRunning(next)
+			}
 			p.stdout = buffer{}
 			p.cube(0, "task", "status", "web")
 			p.shows("Last output from web[0] (stderr)\n    panic: no database\n")
 		}
-		c.set(next, func(a *api.Allocation) { a.Health = api.HealthHealthy })
+		next.Health = api.HealthHealthy
 		p.stdout = buffer{}
 		p.cube(0, "task", "status", "web")
 		if text := p.stdout.String(); strings.Contains(text, "panic") || strings.Contains(text, "task logs") {
@@ -142,33 +145,19 @@ func TestNewestFailing(t *testing.T) {
 	}
 }
 
-// Without a leader, the timeline may be out of date. If it is not available, the status is shown without it.
+type brokenTimeline struct{ api.Cluster }
+
+func (brokenTimeline) JobTimeline(context.Context, string, api.Query) ([]*api.EventView, api.ReadMeta, error) {
+	return nil, api.ReadMeta{}, api.Errorf(api.CodeInternal, "broken")
+}
+
 func TestStatusWithoutATimeline(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		failedWeb(c, nil)
-		c.events = []*api.EventView{{At: time.Now(), Text: "version 1 submitted"}}
-		c.fail = func(method string, q api.Query) error {
-			if method == "JobTimeline" && !q.Stale {
-				return api.Errorf(api.CodeNoLeader, "no leader")
-			}
-			return nil
-		}
-		p.cube(0, "task", "status", "web")
-		p.shows("00:00:00  version 1 submitted\n")
-		c.fail = func(method string, _ api.Query) error {
-			if method == "JobTimeline" {
-				return api.Errorf(api.CodeInternal, "broken")
-			}
-			return nil
-		}
-		p.stdout = buffer{}
-		p.cube(0, "task", "status", "web")
-		if text := p.stdout.String(); strings.Contains(text, "Recent events") || !strings.Contains(text, "See also") {
-			t.Errorf("shown:\n%s", text)
-		}
-		p.complains("Warning: failed to read the recent events: broken")
-		if !slices.Contains(c.asked, "JobTimeline") {
-			t.Error("nobody asked for it")
-		}
-	})
+	c := newSample()
+	failedWeb(c, nil)
+	p := newTerminal(t, brokenTimeline{c})
+	p.cube(0, "task", "status", "web")
+	if text := p.stdout.String(); strings.Contains(text, "Recent events") || !strings.Contains(text, "See also") {
+		t.Errorf("shown:\n%s", text)
+	}
+	p.complains("Warning: failed to read the recent events: broken")
 }

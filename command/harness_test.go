@@ -182,3 +182,32 @@ func emulate(t *testing.T, written string) []string {
 	}
 	return lines
 }
+
+// session returns a session for calling a formatting function directly.
+func (p *terminal) session() *session { return &session{Meta: p.meta, style: p.meta.styleFor(false)} }
+
+// showsOnly checks the whole standard output.
+func (p *terminal) showsOnly(want string) {
+	p.t.Helper()
+	if got := p.stdout.String(); got != want {
+		p.t.Errorf("stdout is %q, want %q", got, want)
+	}
+}
+
+// complainsOnly checks the whole standard error.
+func (p *terminal) complainsOnly(want string) {
+	p.t.Helper()
+	if got := p.stderr.String(); got != want {
+		p.t.Errorf("stderr is %q, want %q", got, want)
+	}
+}
+
+// webFile writes a minimal task file and returns its path.
+func webFile(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "web.hcl")
+	if err := os.WriteFile(path, []byte(`task "web" { image = "hello:1" }`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}

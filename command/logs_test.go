@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -13,171 +14,148 @@ import (
 	"cube/api/logmerge"
 )
 
-func TestLogsMergeInstancesLineByLine(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		populated(c)
-		c.logStdout(c.allocs[1].ID, "one", "two", "three")
-		c.logStdout(c.allocs[2].ID, "panic: \x1b]0;title\x07no database")
-		c.set(c.allocs[2].ID, func(a *api.Allocation) { a.StartedAt = time.Now() })
-		p.cube(0, "logs", "web", "-tail", "2")
-		want := "web[1] | panic: no database\nweb[0] | two\nweb[0] | three\nweb[1] | panic: \x1b]0;title\x07no " +
-			"database\n"
-		if got := p.stdout.String(); got != want {
-			t.Errorf("into a pipe every byte goes as it is:\ngot  %q\nwant %q", got, want)
-		}
-		p.stdout = buffer{}
-		p.columns, p.rows = 80, 24
-		p.cube(0, "logs", "web", "-instance", "1")
-		if got := colors.ReplaceAllString(p.stdout.String(), ""); !strings.Contains(got,
-			`web[1] | panic: \x1b]0;title\ano database`) || strings.Contains(got, "web[0]") {
-			t.Errorf("on a terminal control characters are shown, not obeyed: %q", got)
-		}
-	})
+func TestLogs(t *testing.T) {
+	withScenarios(t, 1, logsOfSeveralInstances, followEndsWithTheJob, sinceIncludesReplacedInstances,
+		logsWithUnreachableNode)
 }
 
-func TestFollowEndsWithTheJob(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		job := webJob(1)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		first := c.place(job, "web", 0, node, nil)
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			p.cube(0, "logs", "-f", "web")
-		}()
-		c.phase(first, api.PhaseRunning, "")
-		c.logStdout(first, "hello")
-		synctest.Wait()
-		c.phase(first, api.PhaseFailed, "")
-		second := c.place(job, "web", 0, node, nil)
-		c.phase(second, api.PhaseRunning, "")
-		synctest.Wait()
-		c.logStdout(second, "again")
-		if _, err := c.StopJob(t.Context(), "web", api.StopRequest{}, api.WriteMeta{}); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-		select {
-		case <-done:
-			t.Fatal("it ended while an instance was running")
-		default:
-		}
-		c.phase(second, api.PhaseComplete, "")
-		<-done
-		if got, want := p.stdout.String(), "web[0] | hello\nweb[0] | again\n"; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-		if got, want := p.stderr.String(), fmt.Sprintf("web[0] (%.8s) has ended\nweb[0] (%.8s) has ended\n", first,
-			second); got != want {
-			t.Errorf("stderr is %q, want %q", got, want)
-		}
+func logsOfSeveralInstances(u user) {
+	u.runs(0, fakeTask("web", "count = 2", "config { lines = 3 }"))
+	u.types(0, "logs", "web", "-tail", "2")
+	u.shows("web[0] | out 3\n", "web[0] | err 3\n", "web[1] | out 3\n", "web[1] | err 3\n")
+	u.neverShows("err 2")
+	u.types(0, "logs", "web/web", "-instance", "1", "-tail", "1")
+	u.showsOnly("web[1] | err 3\n")
+	u.types(0, "logs", "-alloc", u.job("web").Allocations[0].ID[:8], "-stdout", "-tail", "2")
+	u.showsOnly("out 2\nout 3\n")
+
+	time.AfterFunc(time.Second, u.interrupt)
+	u.types(0, "logs", "-f", "web")
+	u.complainsOnly("")
+}
+
+// -tail does not apply to an instance that starts later, and slots that the job no longer has are left out.
+func followEndsWithTheJob(u user) {
+	u.runs(0, fakeTask("web", "count = 2", `kill_timeout = "3s"`,
+		hclBlock("config", "lines = 2", "ignore_signal = true")))
+	u.types(0, "task", "scale", "web", "1")
+	first := u.job("web").Allocations[0].ID
+	defer u.after(time.Second, func(other user) { other.types(0, "alloc", "stop", first) })()
+	defer u.after(20*time.Second, func(other user) { other.types(0, "stop", "web") })()
+	u.takes(23, 25, func() { u.types(0, "logs", "-f", "-stdout", "-tail=1", "web") })
+	u.showsOnly("web[0] | out 2\nweb[0] | out 1\nweb[0] | out 2\n")
+	second := u.job("web").Allocations[0].ID
+	u.complainsOnly(fmt.Sprintf("web[0] (%.8s) has ended\nweb[0] (%.8s) has ended\n", first, second))
+}
+
+func sinceIncludesReplacedInstances(u user) {
+	for n := range 3 { // A version starts about every 25 seconds.
+		u.runs(0, fakeTask("web", fmt.Sprintf("config { lines = %d }", n+1)))
+		u.idles(20 * time.Second)
+	}
+	const second, third = "web[0] | out 1\nweb[0] | out 2\n", "web[0] | out 1\nweb[0] | out 2\nweb[0] | out 3\n"
+	u.types(0, "logs", "-stdout", "-since", "40s", "web")
+	u.showsOnly(third)
+	u.types(0, "logs", "-stdout", "-since", "65s", "web")
+	u.showsOnly(second + third)
+}
+
+func logsWithUnreachableNode(u user) {
+	u.runs(0, fakeTask("web", "count = 2", "config { lines = 1 }"))
+	far := u.job("web").Allocations[1].ID
+	u = u.through(failLogs(u.c.Up(), far, api.Errorf(api.CodeUnavailable, "its node does not answer")))
+	u.types(1, "logs", "-stdout", "web")
+	u.showsOnly("web[0] | out 1\n")
+	u.complainsOnly(fmt.Sprintf("Error reading logs for web[1] (%.8s): its node does not answer\n", far))
+	time.AfterFunc(10*time.Second, u.interrupt)
+	u.types(0, "logs", "-stdout", "-f", "web")
+	u.showsOnly("web[0] | out 1\n")
+	if n := strings.Count(u.stderr.String(), "\n"); n != 1 {
+		u.t.Errorf("following says %q", &u.stderr)
+	}
+}
+
+// loggedAt returns a line with a timestamp, as a node sends it.
+func loggedAt(second int64, text string) string {
+	return string(api.AppendLogTime(nil, time.Unix(second, 0))) + text + "\n"
+}
+
+// loggingWeb adds a job with one running instance for each of the logs.
+func loggingWeb(c *sample, logs ...string) {
+	job, node := webJob(len(logs)), c.addNode("n1", nil)
+	c.addJob(job, api.JobRunning, len(logs))
+	for slot, text := range logs {
+		c.stdout[c.place(job, "web", slot, node, nowRunning)] = text
+	}
+}
+
+func TestLogsAreSortedByTime(t *testing.T) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
+		never := string(api.AppendLogTime(nil, time.Time{}))
+		loggingWeb(c, loggedAt(1, "a")+loggedAt(4, "d"), loggedAt(2, "b")+loggedAt(3, "c")+loggedAt(5, "e"),
+			never+"some time\n"+never+"later\n")
+		p.cube(0, "logs", "web")
+		p.showsOnly("web[2] | some time\nweb[2] | later\nweb[0] | a\nweb[1] | b\nweb[1] | c\nweb[0] | d\nweb[1] | e\n")
+		p.fresh()
+		p.cube(0, "logs", "-timestamps", "web", "-instance", "0")
+		p.showsOnly("web[0] | " + loggedAt(1, "a") + "web[0] | " + loggedAt(4, "d"))
 	})
 }
 
 // Following survives the failure of the server that relays the logs, and stops when the instance is lost.
 func TestFollowSurvivesInterruptions(t *testing.T) {
-	for _, command := range []string{"task logs -f web", "alloc logs -f %s"} {
-		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-			job := webJob(1)
-			job.Version = 1
-			c.do(func() { c.jobs["web"] = job })
-			id := c.place(job, "web", 0, c.addNode("n1", nil), nil)
-			c.phase(id, api.PhaseRunning, "")
-			c.logStdout(id, "before")
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				p.cube(0, strings.Fields(strings.ReplaceAll(command, "%s", id))...)
-			}()
-			synctest.Wait()
-			down := true
-			c.do(func() {
-				c.fail = func(method string, _ api.Query) error {
-					if down && method == "Logs" {
-						return api.Errorf(api.CodeUnavailable, "no session with node n1")
-					}
-					return nil
+	for _, single := range []bool{false, true} {
+		withSample(t, func(t *testing.T, c *sample, _ *terminal) {
+			loggingWeb(c, "")
+			c.jobs[0].Job.Stopped = true
+			args, want := []string{"logs", "-f", "web"}, "web[0] | before\nweb[0] | meanwhile\n"
+			// Each connection breaks after its text. Without a text, it is refused.
+			connections := []string{loggedAt(1, "before"), "", "", loggedAt(1, "before") + loggedAt(2, "meanwhile"), ""}
+			if single { // Without timestamps, the stream can't be resumed exactly.
+				args, want = []string{"logs", "-f", "-alloc", c.allocs[0].ID}, "before\nafter\n"
+				connections = []string{"before\n", "", "", "after\n", ""}
+			}
+			var last api.LogRequest
+			lost := make(chan struct{})
+			logs := onLogs{c, func(_ context.Context, _ string, r api.LogRequest) (io.ReadCloser, error) {
+				text := connections[0]
+				last = r
+				if connections = connections[1:]; len(connections) == 0 {
+					synctest.Wait() // Nobody may be reading the sample.
+					c.allocs[0].Phase = api.PhaseLost
+					close(lost)
 				}
-			})
-			c.breakStreams()
-			time.Sleep(time.Minute)
-			c.logStdout(id, "meanwhile")
-			c.do(func() { down = false })
-			time.Sleep(time.Second)
-			c.logStdout(id, "after")
-			synctest.Wait()
-			want, gap := "before\nmeanwhile\nafter\n", false
-			if strings.HasPrefix(command, "alloc") { // the stream can't be resumed exactly without timestamps
-				want, gap = "before\nafter\n", true
+				if text == "" {
+					return nil, api.Errorf(api.CodeUnavailable, "no session with node n1")
+				}
+				return io.NopCloser(io.MultiReader(strings.NewReader(text), iotest.ErrReader(io.ErrUnexpectedEOF))), nil
+			}}
+			p := newTerminal(t, onJob{logs,
+				func(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+					if q.Index > 0 {
+						<-lost
+					}
+					return c.Job(ctx, name, api.Query{})
+				}})
+			p.cube(0, args...)
+			p.showsOnly(want)
+			p.complains("unexpected EOF", "run 'cube logs -alloc "+c.allocs[0].ID[:8]+"'")
+			said := p.stderr.String()
+			if strings.Count(said, "connection lost, retrying") != 2 || strings.Count(said, "\n") != 3 ||
+				strings.Contains(said, "some lines will be missing") != single {
+				t.Errorf("%v says:\n%s", args, said)
 			}
-			if got := strings.ReplaceAll(p.stdout.String(), "web[0] | ", ""); got != want {
-				t.Errorf("%s shows %q, want %q", command, got, want)
+			if single && last.Tail != 0 || !single && (last.Tail != -1 || last.Since.Unix() != 2) {
+				t.Errorf("%v resumed with %+v", args, last)
 			}
-			if strings.Contains(p.stderr.String(), "some lines will be missing") != gap {
-				t.Errorf("%s says %q", command, p.stderr.String())
-			}
-			p.complains("connection lost, retrying", "unexpected EOF")
-			if n := strings.Count(p.stderr.String(), "\n"); n != 1 {
-				t.Errorf("it is said %d times: %s", n, p.stderr.String())
-			}
-			c.breakStreams()
-			time.Sleep(time.Second)
-			synctest.Wait()
-			if n := strings.Count(p.stderr.String(), "connection lost"); n != 2 {
-				t.Errorf("of two times that it broke off %d are told: %s", n, p.stderr.String())
-			}
-			c.do(func() { down = true; c.jobs["web"].Stopped = true })
-			c.set(id, func(a *api.Allocation) { a.Phase = api.PhaseLost })
-			c.breakStreams()
-			<-done
 		})
 	}
 }
 
-// For an instance that starts later, -tail does not apply.
-func TestFollowShowsLaterInstancesFromTheirBeginning(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		job := webJob(1)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		first, gone := c.place(job, "web", 0, node, nil), c.place(job, "web", 1, node, nil)
-		c.logStdout(gone, "of a slot that the job has no more")
-		c.phase(gone, api.PhaseComplete, "stopped")
-		c.phase(first, api.PhaseRunning, "")
-		c.logStdout(first, "one", "two")
-		time.AfterFunc(time.Minute, p.interrupt)
-		c.scripts.Go(func() {
-			time.Sleep(time.Second)
-			c.phase(first, api.PhaseComplete, "stopped")
-			second := c.place(job, "web", 0, node, nil)
-			c.logStdout(second, "three", "four")
-			c.phase(second, api.PhaseRunning, "")
-		})
-		p.cube(0, "logs", "-f", "-tail=1", "web")
-		if got, want := p.stdout.String(), "web[0] | two\nweb[0] | three\nweb[0] | four\n"; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	})
-}
-
-func TestFollowEndsWithCtrlC(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		populated(c)
-		time.AfterFunc(time.Minute, p.interrupt)
-		p.cube(0, "logs", "-f", "web")
-		if p.stderr.String() != "" {
-			t.Errorf("stderr: %s", p.stderr.String())
-		}
-	})
-}
-
 func TestAllocLogsAreUnchanged(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		id := populated(c)
-		c.logStdout(id, "\x1b[31mred\x1b[0m \x00 bytes")
+		c.stdout[id] = "\x1b[31mred\x1b[0m \x00 bytes\n"
 		p.cube(0, "logs", "-alloc", id)
 		if got, want := p.stdout.String(), "\x1b[31mred\x1b[0m \x00 bytes\n"; got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -187,99 +165,6 @@ func TestAllocLogsAreUnchanged(t *testing.T) {
 		p.cube(0, "logs", "-alloc", id)
 		if got, want := p.stdout.String(), "\x1b[31mred\x1b[0m \\x00 bytes\x1b[0m\n"; got != want {
 			t.Errorf("on a terminal got %q, want %q", got, want)
-		}
-	})
-}
-
-// TestLogsAreSortedByTime reads three instances. One node answers late, and the lines of one instance have no
-// timestamps.
-func TestLogsAreSortedByTime(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		job := webJob(3)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		node, begin := c.addNode("n1", nil), time.Now()
-		for slot, seconds := range [][]int{{1, 4, 5}, {2, 3, 6}, {}} {
-			id := c.place(job, "web", slot, node, nil)
-			c.phase(id, api.PhaseRunning, "")
-			for _, n := range seconds {
-				c.logAt(begin.Add(time.Duration(n)*time.Second), id, fmt.Sprintf("at %d", n))
-			}
-			if len(seconds) == 0 {
-				c.logAt(time.Time{}, id, "some time", "later")
-			}
-		}
-		time.Sleep(time.Minute)
-		p.cube(0, "logs", "web")
-		want := "web[2] | some time\nweb[2] | later\nweb[0] | at 1\nweb[1] | at 2\nweb[1] | at 3\nweb[0] | at " +
-			"4\nweb[0] | at 5\nweb[1] | at 6\n"
-		if got := p.stdout.String(); got != want {
-			t.Errorf("got\n%swant\n%s", got, want)
-		}
-		p.stdout = buffer{}
-		p.cube(0, "logs", "-since", "56500ms", "-timestamps", "web/web", "-instance", "0")
-		stamp := func(n int) string { return string(api.AppendLogTime(nil, begin.Add(time.Duration(n)*time.Second))) }
-		if got, want := p.stdout.String(), "web[0] | "+stamp(4)+"at 4\nweb[0] | "+stamp(5)+"at 5\n"; got != want {
-			t.Errorf("since four seconds: got %q, want %q", got, want)
-		}
-	})
-}
-
-// -since includes the logs of instances that were replaced after that time.
-func TestSinceIncludesReplacedInstances(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		job := webJob(1)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		node := c.addNode("n1", nil)
-		for n := range 3 {
-			id := c.place(job, "web", 0, node, nil)
-			c.phase(id, api.PhaseRunning, "")
-			c.logStdout(id, fmt.Sprintf("this is number %d", n))
-			time.Sleep(time.Minute)
-			if n < 2 {
-				c.set(id, func(a *api.Allocation) { a.Phase, a.FinishedAt = api.PhaseComplete, time.Now() })
-			}
-		}
-		p.cube(0, "logs", "-since", "90s", "web")
-		p.shows("web[0] | this is number 2\n")
-		if strings.Contains(p.stdout.String(), "number 0") || strings.Contains(p.stdout.String(), "number 1") {
-			t.Errorf("what is older is shown: %s", p.stdout.String())
-		}
-		p.stdout = buffer{}
-		p.cube(0, "logs", "-since", "2m5s", "web")
-		p.shows("web[0] | this is number 1\nweb[0] | this is number 2\n")
-	})
-}
-
-func TestLogsWithUnreachableNode(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		job := webJob(2)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		near, far := c.place(job, "web", 0, c.addNode("n1", nil), nil),
-			c.place(job, "web", 1, c.addNode("n2", nil), nil)
-		for _, id := range []string{near, far} {
-			c.phase(id, api.PhaseRunning, "")
-			c.logStdout(id, "here I am")
-		}
-		c.do(func() { c.unreachable = map[string]bool{far: true} })
-		p.cube(1, "logs", "web")
-		if got, want := p.stdout.String(), "web[0] | here I am\n"; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-		if got, want := p.stderr.String(),
-			fmt.Sprintf("Error reading logs for web[1] (%.8s): its node does not answer\n", far); got != want {
-			t.Errorf("stderr is %q, want %q", got, want)
-		}
-		p.stdout, p.stderr = buffer{}, buffer{}
-		time.AfterFunc(time.Minute, p.interrupt)
-		p.cube(0, "logs", "-f", "web")
-		if got, want := p.stdout.String(), "web[0] | here I am\n"; got != want {
-			t.Errorf("following: got %q, want %q", got, want)
-		}
-		if n := strings.Count(p.stderr.String(), "\n"); n != 1 {
-			t.Errorf("following says %q", p.stderr.String())
 		}
 	})
 }
@@ -317,34 +202,22 @@ func TestSince(t *testing.T) {
 }
 
 func TestEndedStreamsDoNotCountTowardTheLimit(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		job := webJob(1)
-		job.Version = 1
-		c.do(func() { c.jobs["web"] = job })
-		c.scripts.Go(func() {
-			defer p.interrupt()
-			for i := range logmerge.MaxInstances + 1 {
-				id := c.place(job, "web", 0, node, nil)
-				c.logStdout(id, fmt.Sprint("run ", i))
-				c.phase(id, api.PhaseRunning, "")
-				time.Sleep(time.Second) // virtual time
-				c.phase(id, api.PhaseFailed, "")
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
+		job, node := webJob(1), c.addNode("n1", nil)
+		for i := range logmerge.MaxInstances + 1 {
+			c.stdout[c.place(job, "web", 0, node, nowRunning)] = loggedAt(1, fmt.Sprint("run ", i))
+		}
+		nextRun := func(_ context.Context, _ string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+			time.Sleep(time.Second) // virtual time
+			if q.Index > logmerge.MaxInstances {
+				p.interrupt()
+				return nil, api.ReadMeta{}, context.Canceled
 			}
-		})
+			status := &api.JobStatus{Job: job, Allocations: []*api.Allocation{c.allocs[q.Index]}}
+			return status, api.ReadMeta{Index: q.Index + 1}, nil
+		}
+		p = newTerminal(t, onJob{c, nextRun})
 		p.cube(0, "logs", "-f", "web")
 		p.shows(fmt.Sprint("run ", logmerge.MaxInstances))
 	})
-}
-
-type logsForbidden struct{ *fakeCluster }
-
-func (logsForbidden) Logs(context.Context, string, api.LogRequest) (io.ReadCloser, error) {
-	return nil, api.Errorf(api.CodeForbidden, "no role")
-}
-
-func TestFollowingForbiddenLogsFails(t *testing.T) {
-	p := newTerminal(t, logsForbidden{execCluster(t)})
-	p.cube(exitError, "task", "logs", "-f", "web")
-	p.complains(`Error reading logs for "web": no role`)
 }

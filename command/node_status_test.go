@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,12 +10,21 @@ import (
 	"cube/api"
 )
 
+// localNode stands for an agent whose own node has the given ID.
+type localNode struct {
+	api.Cluster
+	id string
+}
+
+func (c localNode) Health(context.Context) (*api.Health, error) { return &api.Health{Node: c.id}, nil }
+
 func TestNodeStatusSelf(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, _ *terminal) {
 		populated(c)
+		p := newTerminal(t, localNode{c, ""})
 		p.cube(1, "node", "status", "-self")
 		p.complains("this agent is not running in client mode")
-		c.self = c.nodes[1].ID
+		p = newTerminal(t, localNode{c, c.nodes[1].ID})
 		p.cube(0, "node", "status", "-self")
 		p.shows("Name         = n2\n")
 		p.cube(1, "node", "status", "-self", "n1")
@@ -24,18 +34,14 @@ func TestNodeStatusSelf(t *testing.T) {
 
 // A node is shown even if its usage or its events are not available.
 func TestNodeStatusWithoutUsageAndEvents(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, _ *terminal) {
 		n := c.addNode("n1", nil)
 		job := webJob(1)
-		c.do(func() { c.jobs["web"] = job })
-		c.phase(c.place(job, "web", 0, n, nil), api.PhaseRunning, "")
-		c.do(func() { c.silent = []api.SilentNode{{ID: n.ID, Name: "n1", Reason: "it is not connected"}} })
-		c.fail = func(method string, _ api.Query) error {
-			if method == "Events" {
-				return api.Errorf(api.CodeBusy, "too many readers")
-			}
-			return nil
-		}
+		c.place(job, "web", 0, n, nowRunning)
+		c.usage.Silent = []api.SilentNode{{ID: n.ID, Name: "n1", Reason: "it is not connected"}}
+		p := newTerminal(t, onEvents{c, func(context.Context, api.EventRequest, func(api.EventBatch) error) error {
+			return api.Errorf(api.CodeBusy, "too many readers")
+		}})
 		p.cube(0, "node", "status", "n1")
 		p.shows("web[0]", "n1: usage not available: it is not connected",
 			"CPU     4         0 (0%)      -                  -\n")
@@ -47,9 +53,8 @@ func TestNodeStatusWithoutUsageAndEvents(t *testing.T) {
 
 // Terminal instances are omitted, except for failed ones that were not replaced.
 func TestNodeStatusLeavesOutEndedInstances(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		n, job := c.addNode("n1", nil), webJob(5)
-		c.do(func() { c.jobs["web"] = job })
 		for slot, change := range []func(a *api.Allocation){
 			func(a *api.Allocation) { a.Phase = api.PhaseRunning },
 			func(a *api.Allocation) { a.Phase = api.PhaseFailed },

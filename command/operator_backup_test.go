@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,47 +16,59 @@ import (
 	"cube/api"
 )
 
-func TestSnapshotSaveAndRestore(t *testing.T) {
-	c := newFakeCluster()
-	c.snapshot = []byte("everything")
-	p := newTerminal(t, c)
-	file := filepath.Join(t.TempDir(), "cube.snap")
-	p.cube(0, "operator", "backup", "save", file)
-	info, err := os.Stat(file)
-	if err != nil || info.Size() != 10 || info.Mode().Perm() != 0o600 {
-		t.Fatalf("%+v, %v", info, err)
-	}
-	p.shows("(10 bytes)")
+func TestBackupSaveAndRestore(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withCluster(t, 0, func(u user) {
+		const file = "./latest"
+		u.types(0, "operator", "backup", "save", file)
+		info, err := os.Stat(file)
+		if err != nil || info.Mode().Perm() != 0o600 {
+			u.t.Fatalf("%+v, %v", info, err)
+		}
+		u.shows(fmt.Sprintf("(%d bytes)", info.Size()))
+		u.runs(0, fakeTask("web"), "-detach")
+		u.types(0, "operator", "backup", "save", "-")
+		withWeb := u.stdout.String()
 
-	p.cube(1, "operator", "backup", "restore", file)
-	p.complains("this action cannot be undone. Use -yes to confirm in non-interactive mode")
-	p.columns, p.rows = 80, 24
-	p.stdin.WriteString("n\n")
-	p.cube(1, "operator", "backup", "restore", file)
-	p.complains("cancelled, nothing was changed")
-	if c.restored != nil {
-		t.Fatal("restored although the answer was no")
-	}
-	p.stdin.WriteString("yes\n")
-	p.cube(0, "operator", "backup", "restore", file)
-	if string(c.restored) != "everything" {
-		t.Errorf("restored %q", c.restored)
-	}
-	p.cube(1, "operator", "backup", "restore", "-yes", t.TempDir())
-	p.complains("is a directory")
+		const restore = "operator backup restore "
+		u.refuses(1, map[string]string{
+			restore + file:          "this action cannot be undone. Use -yes to confirm in non-interactive mode",
+			restore + "-yes .":      "is a directory",
+			restore + "-yes latest": "For the file, use ./latest",
+
+			// Neither source stands in for the other.
+			restore + "-yes cube-20270104-130000-5e7e850c-0":      "backup block",
+			restore + "-yes cube-20270104-130000-5e7e850c-0.snap": "no such file",
+		})
+		u.columns, u.rows = 80, 24
+		u.stdin.WriteString("n\n")
+		u.types(1, "operator", "backup", "restore", file)
+		u.complains("cancelled, nothing was changed")
+		u.types(0, "status", "web")
+		u.stdin.WriteString("yes\n")
+		u.types(0, "operator", "backup", "restore", file)
+		u.refuses(1, map[string]string{"status web": "not found"})
+		u.stdin.WriteString(withWeb)
+		u.types(0, "operator", "backup", "restore", "-yes", "-")
+		u.types(0, "status", "web")
+	})
 }
 
 // otherCluster can't decrypt any snapshot.
-type otherCluster struct{ *fakeCluster }
+type otherCluster struct {
+	api.Cluster
+	restored []byte
+}
 
 const lostWithoutKey = "without its recovery key, you will lose its secrets (db)"
 
-func (c otherCluster) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
+func (c *otherCluster) RestoreSnapshot(_ context.Context, r io.Reader, o api.RestoreOptions, _ api.WriteMeta) error {
+	sent, err := io.ReadAll(r)
 	if !o.WithoutKey {
-		io.Copy(io.Discard, r)
 		return api.Errorf(api.CodeConflict, lostWithoutKey)
 	}
-	return c.fakeCluster.RestoreSnapshot(ctx, r, o, w)
+	c.restored = sent
+	return err
 }
 
 func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
@@ -76,7 +89,7 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or use -without-recovery-key", ""},
 		{"-yes -without-recovery-key", "", 0, "Restored backup", "everything"},
 	} {
-		cluster := otherCluster{newFakeCluster()}
+		cluster := &otherCluster{}
 		p := newTerminal(t, cluster)
 		p.columns, p.rows = 80, 24
 		p.meta.Stdin = iotest.OneByteReader(strings.NewReader(c.typed)) // a terminal never delivers two lines at once
@@ -88,19 +101,9 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 	}
 }
 
-func TestSnapshotToStandardOutput(t *testing.T) {
-	c := newFakeCluster()
-	c.snapshot = []byte("everything")
-	p := newTerminal(t, c)
-	p.cube(0, "operator", "backup", "save", "-")
-	if p.stdout.String() != "everything" {
-		t.Errorf("stdout: %q", p.stdout.String())
-	}
-}
-
 // The snapshot is written to a temporary file and then renamed. As root, this could replace a device such as /dev/null.
 func TestSnapshotReplacesOnlyFiles(t *testing.T) {
-	p := newTerminal(t, newFakeCluster())
+	p := newTerminal(t, brokenStream{})
 	dir := t.TempDir()
 	pipe := filepath.Join(dir, "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
@@ -118,7 +121,7 @@ func TestSnapshotReplacesOnlyFiles(t *testing.T) {
 }
 
 // brokenStream is a cluster whose snapshots end with an error.
-type brokenStream struct{ *fakeCluster }
+type brokenStream struct{ api.Cluster }
 
 func (brokenStream) SaveSnapshot(context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(io.MultiReader(bytes.NewReader(make([]byte, 100)),
@@ -126,7 +129,7 @@ func (brokenStream) SaveSnapshot(context.Context) (io.ReadCloser, error) {
 }
 
 func TestInterruptedSnapshotLeavesNoFile(t *testing.T) {
-	p := newTerminal(t, brokenStream{newFakeCluster()})
+	p := newTerminal(t, brokenStream{})
 	dir := t.TempDir()
 	p.cube(1, "operator", "backup", "save", filepath.Join(dir, "cube.snap"))
 	p.complains("the connection broke")
@@ -134,5 +137,3 @@ func TestInterruptedSnapshotLeavesNoFile(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
-
-var _ api.Cluster = brokenStream{}

@@ -19,7 +19,7 @@ func TestRealTerminal(t *testing.T) {
 	if err := pty.Setsize(tty, &pty.Winsize{Cols: 97, Rows: 30}); err != nil {
 		t.Fatal(err)
 	}
-	c := newFakeCluster()
+	c := newSample()
 	populated(c)
 	m := newMeta(tty, tty, tty)
 	m.Getenv = func(string) string { return "" }

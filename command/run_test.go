@@ -1,832 +1,429 @@
 package command
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"cube/agent/server/readiness"
 	"cube/api"
-
-	"github.com/charmbracelet/x/ansi"
+	"cube/client/driver"
 )
 
-// jobFile writes a task file in the format of the fake cluster.
-func jobFile(t *testing.T, jobs ...*api.Job) string {
+const (
+	slowStart  = `config { start_delay = "1s" }`
+	slowStop   = "kill_timeout = \"3s\"\nconfig { ignore_signal = true }"
+	crashLoop  = "config {\nrun_for = \"1s\"\nexit_code = 1\nlines = 1\n}"
+	halfANode  = `resources { memory = "4GiB" }`
+	systemType = `type = "system"`
+	noRestarts = "restart {\nattempts = 0\nmode = \"fail\"\n}"
+)
+
+// steady returns a user whose output is the same in every run, apart from IDs. Its clock starts at midnight, and it
+// doesn't see the states that only last for a moment.
+func (u user) steady() user {
+	c, begun := u.c.Up(), time.Now()
+	u = u.through(onJob{c, func(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+		if _, meta, err := c.Job(ctx, name, q); err != nil {
+			return nil, meta, err
+		}
+		time.Sleep(300 * time.Millisecond)
+		return c.Job(ctx, name, api.Query{})
+	}})
+	u.meta.Now = func() time.Time { return begun.Truncate(24 * time.Hour).Add(time.Since(begun)).UTC() }
+	return u
+}
+
+// goldenRun is like golden, but replaces the random IDs. The docs show these files, so the fake driver's
+// progress becomes that of Docker.
+func goldenRun(t *testing.T, name, text string) {
 	t.Helper()
-	b, err := json.Marshal(jobs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "web.hcl")
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func webJob(count int, checks ...api.Check) *api.Job {
-	task := api.DefaultTask("web")
-	task.Count = count
-	task.Image = "hello:1"
-	task.Checks = checks
-	return &api.Job{Name: "web", Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
-}
-
-// bubble runs a test in virtual time, starting at 2000-01-01 00:00:00 UTC.
-func bubble(t *testing.T, f func(t *testing.T, c *fakeCluster, p *terminal)) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster()
-		defer c.scripts.Wait()
-		// Virtual time advances only when all goroutines are blocked.
-		c.settle = func() { time.Sleep(time.Nanosecond) }
-		f(t, c, newTerminal(t, c))
-	})
-}
-
-// since returns the elapsed virtual time, ignoring the nanoseconds spent in settle.
-func since(begun time.Time) time.Duration { return time.Since(begun).Truncate(time.Millisecond) }
-
-// startsAll simulates a healthy cluster in which instance n starts after n+1 seconds.
-func startsAll(node *api.NodeView) func(*fakeCluster, *api.Job) {
-	return func(c *fakeCluster, job *api.Job) {
-		var ids []string
-		for n := range job.Tasks[0].Count {
-			ids = append(ids, c.place(job, job.Tasks[0].Name, n, node, nil))
+	text = regexp.MustCompile(`waiting for \d+s`).ReplaceAllString(text, "pulling hello:1: 3 of 12 MiB")
+	ids := map[string]string{}
+	golden(t, name, regexp.MustCompile(`\b[0-9a-f]{8}\b`).ReplaceAllStringFunc(text, func(id string) string {
+		if ids[id] == "" {
+			ids[id] = sampleIDs().Format(api.MakeID(0, uint32(len(ids)+1)))[:8]
 		}
-		c.evaluate(job.Name, api.EvalComplete)
-		for _, id := range ids {
-			c.phase(id, api.PhasePreparing, "pulling hello:1: 3 of 12 MiB")
-			time.Sleep(time.Second)
-			c.phase(id, api.PhaseRunning, "")
+		return ids[id]
+	}))
+}
+
+func TestRunShowsProgress(t *testing.T) {
+	withScenarios(t, 1, runWaitsForAllInstances, runRedrawsOnATerminal, runFitsTheTerminal, runDetaches,
+		runWaitsForARollingUpdate, runEndsWhenAnotherChangesTheJob, runWaitsForADeployment, runRetriesWithOneRequestID)
+}
+
+func runWaitsForAllInstances(u user) {
+	steady, web := u.steady(), fakeTask("web", "count = 2", slowStart)
+	steady.takes(6, 8, func() { steady.runs(0, web) }) // An instance is healthy 5 seconds after its start.
+	goldenRun(u.t, "run_pipe", steady.stdout.String())
+	u.takes(0, 0.1, func() { u.runs(0, web) })
+	u.shows(`No changes: job "web" is at version 1`)
+}
+
+func runRedrawsOnATerminal(u user) {
+	u = u.steady()
+	u.columns, u.rows = 60, 24
+	u.runs(0, fakeTask("app", "count = 3", slowStart))
+	u.shows("waiting for 1s") // the driver's progress
+	lines := emulate(u.t, u.stdout.String())
+	for _, l := range lines {
+		if ansi.StringWidth(l) >= u.columns && !strings.HasPrefix(l, "==>") {
+			u.t.Errorf("wider than the terminal: %q", l)
 		}
+	}
+	goldenRun(u.t, "run_terminal", strings.Join(lines, "\n")+"\n")
+}
+
+func runFitsTheTerminal(u user) {
+	u.columns, u.rows = 80, 10
+	u.runs(0, fakeTask("web", "count = 15"))
+	u.shows("15 of 15 instances done", "9 not shown")
+	if got := len(emulate(u.t, u.stdout.String())); got > 10 {
+		u.t.Errorf("%d lines on a terminal of 10", got)
 	}
 }
 
-func TestRunWaitsForAllInstances(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		begun := time.Now()
-		p.cube(0, "run", jobFile(t, webJob(2)))
-		if took := since(begun); took != 7*time.Second {
-			t.Errorf("it took %s; the last instance starts after 2 s and is healthy 5 s later", took)
+func runDetaches(u user) {
+	u.runs(0, fakeTask("api"), "-detach")
+	printed := u.stdout.String()
+	u.types(0, "task", "explain", "-eval", strings.TrimSpace(printed), "-t", "{{.ID}}")
+	u.showsOnly(printed)
+
+	time.AfterFunc(time.Second, u.interrupt)
+	u.runs(0, fakeTask("web"))
+	u.shows("Detached. To check the job, run 'cube task status web'")
+}
+
+func runWaitsForARollingUpdate(u user) {
+	u.runs(0, fakeTask("www", "count = 2"))
+	u.takes(50, 60, func() { u.runs(0, fakeTask("www", "count = 2", `config { start_delay = "20s" }`)) })
+	u.types(0, "status", "www")
+	u.shows("Version     = 2", "Running     = 2/2")
+	slot := regexp.MustCompile(`(?m)^www\[\d] +\w+ +n1 +2 +run +running .*\n \\_ www\[\d] +\w+ +n1 +1 +stop +complete`)
+	if len(slot.FindAllString(u.stdout.String(), -1)) != 2 {
+		u.t.Errorf("each instance must be followed by the one that it replaced:\n%s", &u.stdout)
+	}
+}
+
+func runEndsWhenAnotherChangesTheJob(u user) {
+	defer u.after(time.Second, func(other user) { other.runs(0, fakeTask("blog", slowStart), "-detach") })()
+	u.runs(2, fakeTask("blog"))
+	u.shows(`Job "blog" has been updated to version 2`)
+
+	defer u.after(time.Second, func(other user) { other.types(0, "stop", "api") })()
+	u.runs(2, fakeTask("api"))
+	u.shows(`Job "api" was stopped`)
+}
+
+// Deployments have their own deadlines, so the command waits for them unless -timeout is set.
+func runWaitsForADeployment(u user) {
+	slow := fakeTask("slow", hclBlock("update", `min_healthy_time = "6m"`, `healthy_deadline = "8m"`))
+	u.runs(2, slow, "-timeout=10s")
+	u.shows(`Timed out after 10s: job "slow" version 1 has 0 of 1 instances running`)
+	u.takes(349, 352, func() { u.runs(0, slow) })
+	u.shows("running: not healthy yet: must run for 6m", `Job "slow" version 1: 1 of 1 instances running`)
+}
+
+func runRetriesWithOneRequestID(u user) {
+	c, codes := u.c.Up(), []api.Code{api.CodeNotLeader, api.CodeUnknown, api.CodeUnavailable, api.CodeNoLeader}
+	var ids []string
+	u.through(onRegister{c, func(ctx context.Context, s api.Submission, w api.WriteMeta) (*api.Registered, error) {
+		if ids = append(ids, w.RequestID); len(ids) <= len(codes) {
+			return nil, api.Errorf(codes[len(ids)-1], "not now")
 		}
-		golden(t, "run_pipe", p.stdout.String())
+		return c.RegisterJobs(ctx, s, w)
+	}}).runs(0, fakeTask("web"), "-detach")
+	if len(ids[0]) < 16 || !slices.Equal(ids, slices.Repeat(ids[:1], 5)) {
+		u.t.Errorf("the attempts had the request IDs %q", ids)
+	}
+}
+
+func TestRunWithoutClients(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		u = u.steady()
+		wait := readiness.ProgressTimeout.Seconds() // A client may be on its way.
+		u.takes(wait, wait+1, func() { u.runs(2, fakeTask("web")) })
+		goldenRun(u.t, "run_no_clients", u.stdout.String())
+
+		defer u.after(time.Second, func(user) { u.c.AddLocalClient() })()
+		u.runs(0, fakeTask("api"))
+		u.shows("the cluster has no nodes", "1 of 1 instances running")
 	})
 }
 
-func TestRunRedrawsOnATerminal(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		p.columns, p.rows = 60, 24
-		c.registered = startsAll(c.addNode("n1", nil))
-		p.cube(0, "task", "run", jobFile(t, webJob(3)))
-		if !strings.Contains(p.stdout.String(), "pulling hello:1") {
-			t.Error("the progress of a pull was never shown")
-		}
-		lines := emulate(t, p.stdout.String())
-		for _, l := range lines {
-			if ansi.StringWidth(l) >= p.columns && !strings.HasPrefix(l, "==>") {
-				t.Errorf("wider than the terminal: %q", l)
-			}
-		}
-		golden(t, "run_terminal", strings.Join(lines, "\n")+"\n")
-	})
-}
-
-func TestRunFitsTheTerminal(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		p.columns, p.rows = 80, 10
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			for n := range 50 {
-				c.phase(c.place(job, "web", n, node, nil), api.PhaseRunning, "")
-			}
-			time.Sleep(time.Second)
-			c.evaluate("web", api.EvalComplete)
-		}
-		p.cube(0, "run", jobFile(t, webJob(50)))
-		p.shows("50 of 50 instances done", "44 not shown")
-		if got := len(emulate(t, p.stdout.String())); got > 10 {
-			t.Errorf("%d lines on a terminal of 10", got)
-		}
-	})
-}
-
-func TestRunWithoutClientsPrintsTheJoinCommand(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.members = []api.Member{
-			{Name: "s2", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.2:5557"},
-			{Name: "s1", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.1:5557", Leader: true},
-		}
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			c.evaluate("web", api.EvalBlocked, api.Explanation{Task: "web", Wanted: 1,
-				Note: "the cluster has no nodes"})
-		}
-		begun := time.Now()
-		p.cube(2, "run", jobFile(t, webJob(1)))
-		if took := since(begun); took != readiness.ProgressTimeout {
-			t.Errorf("it took %s; a client may be on its way", took)
-		}
-		golden(t, "run_no_clients", p.stdout.String())
-	})
-}
-
-func TestRunWaitsForNewClient(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			c.evaluate("web", api.EvalBlocked, api.Explanation{Task: "web", Wanted: 1,
-				Note: "the cluster has no nodes"})
-			time.Sleep(2 * time.Second)
-			id := c.place(job, "web", 0, c.addNode("n1", nil), nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(id, api.PhaseRunning, "")
-		}
-		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.shows("the cluster has no nodes", "1 of 1 instances running")
-	})
+func TestJoinAddressIsTheLeaders(t *testing.T) {
+	c := &sample{members: []api.Member{
+		{Name: "s2", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.2:5557"},
+		{Name: "s1", Role: api.RoleServer, Status: api.MemberAlive, GossipAddr: "10.0.0.1:5557", Leader: true},
+	}}
+	if got := newRunMonitor(newTerminal(t, c).session(), c, &runFlags{}).joinAddress(t.Context()); got != "10.0.0.1" {
+		t.Errorf("got %s", got)
+	}
 }
 
 func TestRunWithoutCapacity(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.addNode("n2", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalBlocked, api.Explanation{
-				Task: "web", Wanted: 3, Placed: 1, Nodes: 2,
-				Filters: []api.FilterCount{
-					{
-						FilterResult: api.FilterResult{
-							Filter: api.Filter{Kind: api.FilterMemory},
-							Need:   4096,
-							Least:  1024,
-							Most:   3072,
-						},
-						Nodes: 2,
-					},
-				},
-				Nearest: &api.NearestMiss{
-					Node: "n2",
-					FilterResult: api.FilterResult{
-						Filter: api.Filter{Kind: api.FilterMemory},
-						Need:   4096,
-						Least:  3072,
-						Most:   3072,
-					},
-				},
-			})
-			time.Sleep(20 * time.Second)
-			c.phase(id, api.PhaseRunning, "")
-		}
-		begun := time.Now()
-		p.cube(2, "run", jobFile(t, webJob(3)))
+	withScenarios(t, 1, func(u user) {
+		u = u.steady()
 		// web[0] starts after 20 s and is healthy 5 s later. The command gives up 5 s after that.
-		if took := since(begun); took != 30*time.Second {
-			t.Errorf("it took %s", took)
-		}
-		golden(t, "run_no_room", p.stdout.String())
+		u.takes(30, 32, func() { u.runs(2, fakeTask("web", "count = 3", halfANode, `config { start_delay = "20s" }`)) })
+		goldenRun(u.t, "run_no_room", u.stdout.String())
+
+		defer u.after(3*time.Second, func(other user) { other.types(0, "stop", "web") })()
+		u.runs(0, fakeTask("api", halfANode))
+		u.shows("not enough memory", "1 of 1 instances running")
 	})
 }
 
-func TestRunWaitsForFreedCapacity(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			c.evaluate(
-				"web",
-				api.EvalBlocked,
-				api.Explanation{
-					Task:   "web",
-					Wanted: 1,
-					Nodes:  1,
-					Filters: []api.FilterCount{
-						{FilterResult: api.FilterResult{Filter: api.Filter{Kind: api.FilterCPU}}, Nodes: 1},
-					},
-				},
-			)
-			time.Sleep(4 * time.Second)
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(id, api.PhaseRunning, "")
+func TestRunSystemJob(t *testing.T) {
+	withScenarios(t, 2, func(u user) {
+		u.runs(0, fakeTask("logger", systemType))
+		u.shows("2 of 2 instances running")
+		// The number of instances isn't known until the scheduler has run.
+		status := u.job("logger")
+		status.Evaluation.Status = api.EvalPending
+		if r := readiness.Judge(status, readiness.Facts{Now: time.Now()}); r.State != api.ReadinessWaiting {
+			u.t.Errorf("before the evaluation: %+v", r)
 		}
-		p.cube(0, "run", jobFile(t, webJob(1)))
+
+		u.runs(0, fakeTask("hog", halfANode))
+		u.runs(2, fakeTask("big", systemType, halfANode))
+		u.shows("1 of 2 instances are running", "1 of 2 instances not placed: not enough memory on 1 of 2 nodes")
+
+		u.runs(2, fakeTask("picky", systemType, hclBlock("constraint", `attribute = "meta.x"`, `operator = "is_set"`)))
+		u.shows("is not running on any node", "constraint meta.x is_set")
 	})
 }
 
-// setHealth sets the health of a running instance.
-func (c *fakeCluster) setHealth(id string, health api.HealthStatus, message string) {
-	c.set(id, func(a *api.Allocation) { a.Health, a.Message = health, message })
+func TestRunWatchesHealth(t *testing.T) {
+	withScenarios(t, 1, runWaitsForHealth, runWaitsForRestart, runGivesUpOnUnhealthyInstance,
+		runGivesUpOnProgramThatListensElsewhere)
 }
 
-// If a task has checks, they decide when an instance is healthy.
-func TestRunWaitsForHealth(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			one, two := c.place(job, "web", 0, node, nil), c.place(job, "web", 1, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(one, api.PhaseRunning, "")
-			c.phase(two, api.PhaseRunning, "")
-			time.Sleep(time.Second)
-			c.setHealth(one, api.HealthUnknown, "check up: connection refused")
-			time.Sleep(4 * time.Second)
-			c.setHealth(two, api.HealthHealthy, "")
-			time.Sleep(5 * time.Second)
-			c.setHealth(one, api.HealthHealthy, "")
+func upCheck(lines ...string) string {
+	return hclBlock(`check "up"`,
+		append(lines, `type = "exec"`, `command = ["echo"]`, `interval = "2s"`, `timeout = "1s"`)...)
+}
+
+// failChecks makes the checks of the matching instances time out, and lets all others pass.
+func (u user) failChecks(match func(driver.Key) bool) {
+	u.c.Clients[0].Engine.Hang(func(op string, key driver.Key) <-chan struct{} {
+		if op == "exec" && match(key) {
+			return make(chan struct{})
 		}
-		begun := time.Now()
-		p.cube(0, "run", jobFile(t, webJob(2, api.DefaultCheck("up"))))
-		if took := since(begun); took != 10*time.Second {
-			t.Errorf("it took %s; the last instance is healthy after 10 s", took)
-		}
-		golden(t, "run_health", p.stdout.String())
+		return nil
 	})
 }
 
-// An unhealthy instance that is not restarted ends the wait at its healthy_deadline.
-func TestRunGivesUpOnUnhealthyInstance(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(id, api.PhaseRunning, "")
-			c.logStdout(id, "the database does not answer")
-			time.Sleep(40 * time.Second)
-			c.setHealth(id, api.HealthUnhealthy, "check up: 503 Service Unavailable")
-		}
-		begun := time.Now()
-		job := webJob(1, api.DefaultCheck("up"))
-		job.Tasks[0].Update.HealthyDeadline = 2 * time.Minute
-		p.cube(2, "run", jobFile(t, job))
-		if took := since(begun); took != 2*time.Minute {
-			t.Errorf("it took %s", took)
-		}
-		golden(t, "run_unhealthy", p.stdout.String())
-	})
+func runWaitsForHealth(u user) {
+	up := time.Now().Add(10 * time.Second)
+	u.failChecks(func(driver.Key) bool { return time.Now().Before(up) })
+	u.takes(10, 20, func() { u.runs(0, fakeTask("web", "count = 2", upCheck())) })
+	u.shows("running: not healthy yet\n", "running: not healthy yet: check up: ", "on n1: running\n",
+		`Job "web" version 1: 2 of 2 instances healthy`)
 }
 
 // An unhealthy instance that will be restarted gets another chance.
-func TestRunWaitsForRestart(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(id, api.PhaseRunning, "")
-			time.Sleep(10 * time.Second)
-			c.setHealth(id, api.HealthUnhealthy, "check up: EOF")
-			time.Sleep(30 * time.Second)
-			c.set(id, func(a *api.Allocation) {
-				a.Phase = api.PhasePending
-				a.Health = api.HealthUnknown
-				a.Restarts = 1
-			})
-			time.Sleep(time.Second)
-			c.phase(id, api.PhaseRunning, "")
-			time.Sleep(6 * time.Second)
-			c.setHealth(id, api.HealthHealthy, "")
-		}
-		check := api.DefaultCheck("up")
-		check.RestartAfter = 5
-		p.cube(0, "run", jobFile(t, webJob(1, check)))
-		p.shows("1 of 1 instances healthy", "unhealthy: check up: EOF")
-	})
+func runWaitsForRestart(u user) {
+	u.failChecks(func(k driver.Key) bool { return k.Restarts == 0 })
+	u.runs(0, fakeTask("web", upCheck("restart_after = 10")))
+	u.shows("1 of 1 instances healthy", "unhealthy: check up: ")
 }
 
-func TestRunWaitsForMinHealthyTime(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(id, api.PhaseRunning, "")
-			time.Sleep(30 * time.Second)
-			c.setHealth(id, api.HealthHealthy, "")
-		}
-		job := webJob(1)
-		job.Tasks[0].Update.MinHealthyTime = 30 * time.Second
-		begun := time.Now()
-		p.cube(0, "run", jobFile(t, job))
-		if took := since(begun); took != 30*time.Second {
-			t.Errorf("it took %s", took)
-		}
-		p.shows("running: not healthy yet: must run for 30s", "1 of 1 instances running")
-	})
-}
+func runGivesUpOnUnhealthyInstance(u user) {
+	u.failChecks(anyInstance)
+	web := fakeTask("web", upCheck(), `config { lines = 1 }`, `update { healthy_deadline = "2m" }`)
+	u.takes(120, 126, func() { u.runs(2, web) })
+	u.shows("web[0] may still be starting: it has ",
+		"left to become healthy (healthy_deadline). Press Ctrl-C to detach",
+		"running: unhealthy: check up: ", "Last output from web[0]\n    out 1\n")
 
-func TestRunMissingImage(t *testing.T) {
-	for _, slowly := range []bool{false, true} {
-		t.Run(fmt.Sprintf("slowly=%v", slowly), func(t *testing.T) {
-			bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-				node := c.addNode("n1", nil)
-				c.registered = func(c *fakeCluster, job *api.Job) {
-					id := c.place(job, "web", 0, node, nil)
-					c.evaluate("web", api.EvalComplete)
-					for try := 1; try <= 4; try++ {
-						c.phase(id, api.PhasePreparing, "pulling hello:1")
-						c.set(id, func(a *api.Allocation) {
-							a.Phase = api.PhasePending
-							a.Restarts = try
-							a.Message = "start failed: no such image: hello:1"
-						})
-						if slowly {
-							return // the client knows that an early retry would fail
-						}
-						time.Sleep(time.Second << (try - 1))
-					}
-				}
-				begun := time.Now()
-				p.cube(2, "run", jobFile(t, webJob(1)))
-				if took := since(begun); took > 15*time.Second {
-					t.Errorf("it took %s to say that an image does not exist", took)
-				}
-				p.shows("web[0]: start failed: no such image: hello:1", "was submitted, but 0 of")
-			})
-		})
+	// Without a deployment, the deadline holds too.
+	status := u.job("web")
+	status.Deployment = nil
+	r := readiness.Judge(status, readiness.Facts{Now: time.Now().Add(readiness.ProgressTimeout)})
+	if r.State != api.ReadinessFailed || !strings.Contains(r.Summary, "but 0 of 1 instances are healthy") {
+		u.t.Errorf("without a deployment: %+v", r)
 	}
 }
 
-// crashes makes an instance exit repeatedly, with the restart delays of a real client.
-func (c *fakeCluster) crashes(id string, after time.Duration, tries int) {
-	for try := 1; try <= tries; try++ {
-		c.phase(id, api.PhaseRunning, "")
-		c.logStdout(id, fmt.Sprintf("panic: no \x1b[2Jdatabase, try %d", try))
-		time.Sleep(after)
-		delay := time.Second << (try - 1)
-		c.set(id, func(a *api.Allocation) {
-			a.Phase, a.Restarts, a.Message = api.PhasePending, try,
-				fmt.Sprintf("exited with code 1; restart %d in %s", try, delay)
-		})
-		time.Sleep(delay)
+// There is no point in waiting for healthy_deadline if the program is up and listens on another port.
+func runGivesUpOnProgramThatListensElsewhere(u user) {
+	const message = "check up: listens on 127.0.0.1:3000, but the port block says 8080"
+	u.failChecks(anyInstance)
+	u = u.through(editJobs(u.c.Up(), func(s *api.JobStatus) { // The fake driver has no sockets.
+		for _, a := range s.Allocations {
+			a.ListensElsewhere, a.Message = true, message
+		}
+		s.Readiness = readiness.Judge(s, readiness.Facts{Now: time.Now()})
+	}))
+	wait := readiness.ElsewhereTimeout.Seconds()
+	u.takes(wait, wait+readiness.ProgressTimeout.Seconds(), func() { u.runs(2, fakeTask("web", upCheck())) })
+	u.shows(message)
+}
+
+func TestRunReportsFailures(t *testing.T) {
+	withScenarios(t, 1, runMissingImage, runCrashLoop, runWaitsForDependency, runFailedUpdate)
+}
+
+func runMissingImage(u user) {
+	for name, delay := range map[string]string{"quick": `"1s"`, "slow": `"1m"`} {
+		source := fakeTask(name, `config { start_error = "no such image" }`, hclBlock("restart", "delay = "+delay))
+		u.takes(0, 15, func() { u.runs(2, source) })
+		u.shows(name+"[0]: start failed: no such image", "was submitted, but 0 of")
 	}
 }
 
 // A crash loop is reported within seconds, not minutes.
-func TestRunCrashLoop(t *testing.T) {
-	for _, kind := range []api.JobType{api.JobService, api.JobBatch} {
-		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-			node := c.addNode("n1", nil)
-			c.registered = func(c *fakeCluster, job *api.Job) {
-				c.crashes(c.place(job, "web", 0, node, nil), time.Second, 6)
-			}
-			job := webJob(1)
-			job.Type = kind
-			begun := time.Now()
-			p.cube(2, "run", jobFile(t, job))
-			// The instance crashed five times, with pauses of 1, 2, 4 and 8 seconds.
-			if took := since(begun); took != 20*time.Second {
-				t.Errorf("it took %s", took)
-			}
-			if kind == api.JobService {
-				golden(t, "run_crash_loop", p.stdout.String())
-			}
-		})
+func runCrashLoop(u user) {
+	for _, kind := range []string{"service", "batch"} {
+		u := u.through(onLogs{u.c.Up(), func(context.Context, string, api.LogRequest) (io.ReadCloser, error) {
+			return io.NopCloser(strings.NewReader("panic: no \x1b[2Jdatabase\n")), nil
+		}})
+		source := fakeTask(kind, `type = "`+kind+`"`, crashLoop, hclBlock("restart", "attempts = 9", `delay = "1s"`))
+		u.takes(15, 26, func() { u.runs(2, source) }) // five crashes, with pauses of about 1, 2, 4 and 8 seconds
+		u.shows("on n1: running (restart 4)\n", "on n1: restarting (restart 5): ", "was submitted, but 0 of 1",
+			"    "+kind+"[0]: exit code 1", "Cube will keep trying to start the missing instances",
+			"Last output from "+kind+"[0]\n    panic: no \\x1b[2Jdatabase\n")
 	}
 }
 
 // A task that keeps crashing until its dependency is up is not reported as a crash loop.
-func TestRunWaitsForDependency(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			c.crashes(id, time.Second, readiness.MaxCrashes-1)
-			c.phase(id, api.PhaseRunning, "")
+func runWaitsForDependency(u user) {
+	defer u.after(0, func(user) {
+		for range 20 {
+			u.idles(time.Second)
+			u.crash(func(k driver.Key) bool { return k.Restarts < readiness.MaxCrashes-1 })
 		}
-		p.cube(0, "run", jobFile(t, webJob(1)))
-	})
+	})()
+	u.runs(0, fakeTask("web"))
+	u.shows("running (restart 4)")
 }
 
-// If the first instance of an update fails, the others keep running. Messages from the older version are not reported.
-func TestRunFailedUpdate(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = startsAll(node)
-		p.cube(0, "run", jobFile(t, webJob(3)))
-		old := []string{c.allocs[0].ID, c.allocs[1].ID}
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			c.phase(old[0], api.PhaseComplete, "stopped")
-			c.phase(old[1], api.PhaseComplete, "stopped by the other")
-			c.crashes(c.place(job, "web", 0, node, nil), time.Second, 6)
-		}
-		p.stdout = buffer{}
-		job := webJob(3)
-		job.Tasks[0].Image = "hello:2"
-		failed, stable := *job, webJob(3)
-		stable.Stable = true
-		c.history = []*api.Revision{{Job: &failed}, {Job: stable}}
-		p.cube(2, "run", "-timeout=1m", jobFile(t, job))
-		p.shows("web[0]: exited with code 1", "Still running an older version: 1 instance",
-			"    To roll back: cube task revert web\n")
-		if strings.Contains(p.stdout.String(), "stopped") {
-			t.Errorf("what has ended is no reason:\n%s", p.stdout.String())
-		}
-	})
-}
-
-// Deployments have their own deadlines, so the command waits for them unless -timeout is set.
-func TestRunWaitsForADeployment(t *testing.T) {
-	for _, c := range []struct {
-		flags []string
-		code  int
-		want  string
-	}{
-		{nil, 0, `Job "web" version 1: 1 of 1 instances running`},
-		{[]string{"-timeout=5m"}, 2, `Timed out after 5m: job "web" version 1 has 1 of 1 instances running`},
-	} {
-		bubble(t, func(t *testing.T, cluster *fakeCluster, p *terminal) {
-			node := cluster.addNode("n1", nil)
-			cluster.registered = func(cluster *fakeCluster, job *api.Job) {
-				d := &api.DeploymentView{ID: "d1", Job: "web", Version: job.Version, Status: api.DeploymentRunning}
-				cluster.do(func() { cluster.deployments = []*api.DeploymentView{d} })
-				cluster.phase(cluster.place(job, "web", 0, node, nil), api.PhaseRunning, "")
-				time.AfterFunc(8*time.Minute, func() {
-					cluster.do(func() {
-						ended := *d
-						ended.Status = api.DeploymentSuccessful
-						cluster.deployments = []*api.DeploymentView{&ended}
-					})
-				})
-			}
-			p.cube(c.code, append(append([]string{"run"}, c.flags...), jobFile(t, webJob(1)))...)
-			p.shows(c.want)
-			time.Sleep(10 * time.Minute) // let the deployment end
-		})
+// If the first instance of an update fails, the others keep running. Messages from the older version are no reasons.
+func runFailedUpdate(u user) {
+	update := hclBlock("update", "auto_revert = false", `order = "stop-first"`)
+	u.runs(0, fakeTask("web", "count = 2", update))
+	u.runs(2, fakeTask("web", "count = 2", update, crashLoop), "-timeout=1m")
+	u.shows("]: exit code 1", "Still running an older version: 1 instance", "    To roll back: cube task revert web\n")
+	if text := u.stdout.String(); strings.Contains(text[strings.LastIndex(text, "==>"):], "stopped") {
+		u.t.Errorf("what has ended is no reason:\n%s", text)
 	}
 }
 
-func TestStopStoppedJob(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		job := webJob(1)
-		job.Stopped = true
-		c.do(func() { c.jobs["web"] = job })
-		p.cube(0, "task", "stop", "web")
-		got := p.stdout.String()
-		if !strings.HasSuffix(got, "Job \"web\" is stopped\n") || strings.Count(got, "\n") != 1 {
-			t.Errorf("got %q, want one line without an evaluation", got)
-		}
-	})
+func TestRunBatchJob(t *testing.T) {
+	withScenarios(t, 1, runOutlastsTheDefaultTimeout, runNewVersionOfBatchJob, runWaitsForOneReschedule)
+}
+
+func runOutlastsTheDefaultTimeout(u user) {
+	source := hclBlock(`job "report"`, batchType, fakeTask("a", succeeds), fakeTask("b", `config { run_for = "6m" }`))
+	u.takes(360, 362, func() { u.runs(0, source) })
+	u.shows("is complete")
+}
+
+// Instances that completed under version 1 of a batch job don't count toward version 2.
+func runNewVersionOfBatchJob(u user) {
+	source := ""
+	for _, seconds := range []float64{2, 3, 4} {
+		source = fakeTask("sum", batchType, fmt.Sprintf(`config { run_for = "%vs" }`, seconds))
+		u.takes(seconds, seconds+1, func() { u.runs(0, source) })
+	}
+	u.runs(0, source)
+	u.shows(`No changes: job "sum"`, `Job "sum" version 3 is complete`)
+}
+
+func runWaitsForOneReschedule(u user) {
+	twice := hclBlock("reschedule", "attempts = 2", `delay = "40s"`)
+	defer u.after(time.Second, func(user) { u.crash(anyInstance) })()
+	u.takes(41, 45, func() { u.runs(0, fakeTask("lucky", batchType, noRestarts, twice, `config { run_for = "2s" }`)) })
+	u.shows("; rescheduling at ", " UTC (attempt 1 of 2)")
+	u.takes(41, 50, func() { u.runs(2, fakeTask("unlucky", batchType, noRestarts, twice, exits3)) })
+	u.shows("exit code 3", " UTC (attempt 1 of 2)")
+}
+
+func TestStop(t *testing.T) {
+	withScenarios(t, 1, stopWaitsForAllInstances, stopPurgesOnlyWhatHasStopped, stopOneInstance)
+}
+
+func stopWaitsForAllInstances(u user) {
+	u.runs(0, fakeTask("web", "count = 2", slowStop))
+	u = u.steady()
+	u.takes(3, 4, func() { u.types(0, "stop", "web") })
+	goldenRun(u.t, "stop_pipe", u.stdout.String())
+	u.types(0, "task", "stop", "web")
+	if got := u.stdout.String(); !strings.HasSuffix(got, "Job \"web\" is stopped\n") || strings.Count(got, "\n") != 1 {
+		u.t.Errorf("got %q, want one line without an evaluation", got)
+	}
+}
+
+func stopPurgesOnlyWhatHasStopped(u user) {
+	u.runs(0, fakeTask("web", slowStop))
+	u.types(1, "stop", "web", "-purge", "-detach")
+	u.types(2, "stop", "web", "-purge", "-timeout=1s")
+	u.shows(`Timed out after 1s: job "web" has not stopped yet`, "web[0] on n1 is ")
+	u.types(0, "stop", "web", "-purge")
+	u.shows(`Job "web" has stopped`, `Job "web" has been purged`)
+	u.refuses(1, map[string]string{"status web": "not found"})
+}
+
+func stopOneInstance(u user) {
+	u.runs(0, fakeTask("web", "count = 2", slowStop))
+	u.takes(3, 10, func() { u.types(0, "alloc", "stop", u.job("web").Allocations[1].ID[:7]) })
+	u.shows("Instance web[1] has stopped")
 }
 
 func TestInvalidTimeout(t *testing.T) {
 	for _, timeout := range []string{"0s", "-1s", "soon"} {
-		p := newTerminal(t, newFakeCluster())
+		p := newTerminal(t, nil)
 		p.cube(1, "run", "-timeout="+timeout, "web.hcl")
 		p.complains("for flag -timeout: must be a duration such as 90s or 10m")
 	}
 }
 
-func TestRunBatchJob(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			a, b := c.place(job, "web", 0, node, nil), c.place(job, "web", 1, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			c.phase(a, api.PhaseComplete, "")
-			time.Sleep(time.Second)
-			c.phase(b, api.PhaseRunning, "")
-			time.Sleep(time.Hour)
-			c.phase(b, api.PhaseComplete, "")
-		}
-		job := webJob(2)
-		job.Type = api.JobBatch
-		begun := time.Now()
-		p.cube(0, "run", jobFile(t, job))
-		if took := since(begun); took != time.Hour+time.Second {
-			t.Errorf("it took %s; the last instance starts after 1 s and completes an hour later", took)
-		}
-		p.shows("complete")
-	})
-}
-
-// Instances that completed under version 1 of a batch job don't count toward version 2.
-func TestRunNewVersionOfBatchJob(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			time.Sleep(time.Duration(job.Version) * time.Second)
-			id := c.place(job, "web", 0, node, nil)
-			c.evaluate("web", api.EvalComplete)
-			time.Sleep(time.Second)
-			c.phase(id, api.PhaseComplete, "")
-		}
-		file := ""
-		for version := range 3 {
-			job := webJob(1)
-			job.Type, job.Tasks[0].Image = api.JobBatch, fmt.Sprint("hello:", version)
-			file = jobFile(t, job)
-			begun := time.Now()
-			p.cube(0, "run", file)
-			if took, want := since(begun), time.Duration(version+2)*time.Second; took != want {
-				t.Errorf("version %d took %s, want %s", version+1, took, want)
-			}
-		}
-		p.cube(0, "run", file)
-		p.shows(`No changes: job "web"`, `Job "web" version 3 is complete`)
-	})
-}
-
-func TestRunUnchangedJob(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		file := jobFile(t, webJob(1))
-		p.cube(0, "run", file)
-		begun := time.Now()
-		p.cube(0, "run", file)
-		if took := since(begun); took > 0 {
-			t.Errorf("it took %s", took)
-		}
-		p.shows(`No changes: job "web" is at version 1`)
-	})
-}
-
-func TestRunWaitsForARollingUpdate(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		c.registered = startsAll(node)
-		p.cube(0, "run", jobFile(t, webJob(2)))
-		old := []string{c.allocs[0].ID, c.allocs[1].ID}
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			for slot, id := range old {
-				c.evaluate("web", api.EvalBlocked) // as the scheduler does during a rolling update
-				c.set(id, func(a *api.Allocation) { a.Desired = api.DesiredStop })
-				time.Sleep(20 * time.Second)
-				c.phase(id, api.PhaseComplete, "stopped")
-				next := c.place(job, "web", slot, node, func(a *api.Allocation) { a.Replaces = id })
-				time.Sleep(20 * time.Second)
-				c.phase(next, api.PhaseRunning, "")
-			}
-			c.evaluate("web", api.EvalComplete)
-		}
-		job := webJob(2)
-		job.Tasks[0].Image = "hello:2"
-		begun := time.Now()
-		p.cube(0, "run", jobFile(t, job))
-		if took := since(begun); took != 85*time.Second {
-			t.Errorf("it took %s", took)
-		}
-		p.cube(0, "status", "web")
-		golden(t, "status_after_update", p.stdout.String()[strings.Index(p.stdout.String(), "Name "):])
-	})
-}
-
-func TestCtrlCDetaches(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		time.AfterFunc(10*time.Second, p.interrupt)
-		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.shows("Detached. To check the job, run 'cube task status web'")
-	})
-}
-
-func TestRunDetachedPrintsTheEvaluationAndNothingElse(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		p.cube(0, "run", jobFile(t, webJob(1)), "-detach")
-		if got, want := p.stdout.String(), c.text.Format(c.evals[0].ID)+"\n"; got != want {
-			t.Errorf("stdout is %q, want %q", got, want)
-		}
-	})
-}
-
-func TestWritesAreRetriedWithOneRequestID(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		answers := []error{
-			api.Errorf(api.CodeNotLeader, "not the leader"), api.Errorf(api.CodeUnknown, "leadership was lost"),
-			api.Errorf(api.CodeUnavailable, "connection refused"), api.Errorf(api.CodeNoLeader, "no leader"), nil,
-		}
-		tries := 0
-		c.fail = func(method string, _ api.Query) error {
-			if method != "RegisterJobs" {
-				return nil
-			}
-			tries++
-			return answers[tries-1]
-		}
-		p.cube(0, "run", "-detach", jobFile(t, webJob(1)))
-		if tries != 5 || len(c.requests) != 1 {
-			t.Errorf("%d tries under %d request IDs", tries, len(c.requests))
-		}
-		for id, w := range c.requests {
-			if len(id) < 16 {
-				t.Errorf("request %+v", w)
-			}
-		}
-	})
-}
-
-func TestWriteTimesOut(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.fail = func(string, api.Query) error { return api.Errorf(api.CodeNoLeader, "no leader was elected") }
-		begun := time.Now()
-		p.cube(1, "run", jobFile(t, webJob(1)))
-		if took := since(begun); took < writeTimeout || took > 2*writeTimeout {
-			t.Errorf("it took %s", took)
-		}
-		p.complains("no leader was elected", "cube server members")
-	})
-}
-
-func TestServerDownIsReportedAtOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.fail = func(string, api.Query) error { return api.Errorf(api.CodeUnavailable, "no Cube agent answers") }
-		begun := time.Now()
-		p.cube(1, "run", jobFile(t, webJob(1)))
-		if since(begun) > 0 {
-			t.Error("it waited")
-		}
-		p.complains("Error running ", ": no Cube agent answers\n")
-	})
-}
-
-func TestRunSurvivesElection(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		begun := time.Now()
-		c.fail = func(method string, _ api.Query) error {
-			if since := time.Since(begun); method == "Job" && since > time.Second && since < 4*time.Second {
-				return api.Errorf(api.CodeNoLeader, "no leader")
-			}
-			return nil
-		}
-		c.registered = func(c *fakeCluster, job *api.Job) {
-			id := c.place(job, "web", 0, node, nil)
-			time.Sleep(2 * time.Second)
-			c.phase(id, api.PhasePreparing, "")
-			time.Sleep(8 * time.Second)
-			c.phase(id, api.PhaseRunning, "")
-		}
-		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.shows("Servers unreachable, retrying: no leader", "Reconnected to the servers")
-	})
-}
-
-func TestRunEndsWhenTheJobIsChangedByAnother(t *testing.T) {
-	for name, change := range map[string]func(*api.Job){
-		"Job \"web\" has been updated to version 2": func(j *api.Job) { j.Version = 2 },
-		"Job \"web\" was stopped":                   func(j *api.Job) { j.Stopped = true },
-	} {
-		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-			c.registered = func(c *fakeCluster, job *api.Job) {
-				time.Sleep(time.Second)
-				c.do(func() {
-					next := *c.jobs["web"]
-					change(&next)
-					c.jobs["web"] = &next
-				})
-			}
-			p.cube(2, "run", jobFile(t, webJob(1)))
-			p.shows(name)
-		})
-	}
-}
-
-func TestStopWaitsForAllInstances(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		p.cube(0, "run", jobFile(t, webJob(2)))
-		p.stdout = buffer{}
-		for i, a := range c.allocs {
-			c.scripts.Go(func() {
-				time.Sleep(time.Duration(i+1) * time.Second)
-				c.phase(a.ID, api.PhaseComplete, "stopped")
-			})
-		}
-		begun := time.Now()
-		p.cube(0, "stop", "web")
-		if took := since(begun); took != 2*time.Second {
-			t.Errorf("it took %s", took)
-		}
-		golden(t, "stop_pipe", p.stdout.String())
-	})
-}
-
-func TestStopPurges(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.cube(2, "stop", "web", "-purge", "-timeout=1s")
-		c.scripts.Go(func() {
-			time.Sleep(time.Second)
-			c.phase(c.allocs[0].ID, api.PhaseComplete, "stopped")
-		})
-		if c.jobs["web"] == nil {
-			t.Error("a job that has not stopped is purged")
-		}
-		p.cube(0, "stop", "web", "-purge")
-		p.shows(`Job "web" has stopped`, `Job "web" has been purged`)
-		if c.jobs["web"] != nil {
-			t.Error("the job is still there")
-		}
-		p.cube(1, "stop", "web", "-purge", "-detach")
-	})
-}
-
-func TestStopTimesOut(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		p.cube(0, "run", jobFile(t, webJob(1)))
-		p.cube(2, "stop", "web", "-timeout=30s")
-		p.shows(`Timed out after 30s: job "web" has not stopped yet`, "web[0] on n1 is running")
-	})
-}
-
-func TestAllocStopWaitsForThatInstanceOnly(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.registered = startsAll(c.addNode("n1", nil))
-		p.cube(0, "run", jobFile(t, webJob(2)))
-		id := c.allocs[1].ID
-		c.scripts.Go(func() {
-			time.Sleep(3 * time.Second)
-			c.phase(id, api.PhaseComplete, "stopped")
-		})
-		p.cube(0, "alloc", "stop", id[:6])
-		p.shows("Instance web[1] has stopped")
-	})
-}
-
 func TestRunSendsSourceAndVariables(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		dir := t.TempDir()
-		first, second := filepath.Join(dir, "a.hcl"), filepath.Join(dir, "b.hcl")
-		for path, text := range map[string]string{first: "one = \"file\"\ntwo = 2\n", second: "two = 3\n"} {
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+	var submitted api.Submission
+	p := newTerminal(t, onRegister{nil,
+		func(_ context.Context, s api.Submission, _ api.WriteMeta) (*api.Registered, error) {
+			submitted = s
+			return nil, api.Errorf(api.CodeInvalid, "the file has no tasks")
+		}})
+	dir := t.TempDir()
+	first, second := filepath.Join(dir, "a.hcl"), filepath.Join(dir, "b.hcl")
+	for path, text := range map[string]string{first: "one = \"file\"\ntwo = 2\n", second: "two = 3\n"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		source := "variable \"one\" {}\nvariable \"two\" {}\nvariable \"three\" {}\nvariable \"four\" {}\n"
-		p.stdin.WriteString(source)
-		p.env["CUBE_VAR_one"] = "env"
-		p.env["CUBE_VAR_three"] = "env"
-		p.env["CUBE_VAR_four"] = ""
-		p.env["CUBE_VAR_others"] = "env"
-		// The fake cluster only accepts JSON.
-		p.cube(1, "run", "-", "-var-file", first, "-var-file", second, "-var", "one=flag=1")
-		if got, want := fmt.Sprint(c.submitted.Variables), "map[four: one:flag=1 three:env two:3]"; got != want {
-			t.Errorf("variables %s, want %s", got, want)
-		}
-		if c.submitted.Source != source || c.submitted.FileName != "<stdin>" {
-			t.Errorf("submitted %+v", c.submitted)
-		}
-	})
+	}
+	source := "variable \"one\" {}\nvariable \"two\" {}\nvariable \"three\" {}\nvariable \"four\" {}\n"
+	p.stdin.WriteString(source)
+	p.env["CUBE_VAR_one"] = "env"
+	p.env["CUBE_VAR_three"] = "env"
+	p.env["CUBE_VAR_four"] = ""
+	p.env["CUBE_VAR_others"] = "env"
+	p.cube(1, "run", "-", "-var-file", first, "-var-file", second, "-var", "one=flag=1")
+	if got, want := fmt.Sprint(submitted.Variables), "map[four: one:flag=1 three:env two:3]"; got != want {
+		t.Errorf("variables %s, want %s", got, want)
+	}
+	if submitted.Source != source || submitted.FileName != "<stdin>" {
+		t.Errorf("submitted %+v", submitted)
+	}
 }
 
 // Parser errors have several lines. They are printed unchanged, except for control characters.
 func TestRunInvalidFile(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		c.fail = func(string, api.Query) error {
-			return api.Errorf(api.CodeInvalid,
-				"web.hcl:3:5: unknown key \"imgae\"; did you mean \"image\"?\n\n  3 |     imgae = \"\x1b[2J\"\n")
-		}
-		p.cube(1, "run", jobFile(t, webJob(1)))
-		p.complains("web.hcl:3:5: unknown key \"imgae\"; did you mean \"image\"?\n\n  3 |     imgae = \"\\x1b[2J\"\n")
-	})
-}
-
-// The command waits for a failed instance to be rescheduled, but only once.
-func TestRunWaitsForReschedule(t *testing.T) {
-	for _, ends := range []bool{true, false} {
-		bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-			n1, n2 := c.addNode("n1", nil), c.addNode("n2", nil)
-			const message = "exit code 3; no restart left of 1 within 10m"
-			retry := func(attempt int, in time.Duration) api.Explanation {
-				return api.Explanation{Task: "web", Wanted: 1, Nodes: 2,
-					Retry: &api.Retry{Instance: "web[0]", At: time.Now().Add(in), Attempt: attempt, Attempts: 2}}
-			}
-			c.registered = func(c *fakeCluster, job *api.Job) {
-				first := c.place(job, "web", 0, n1, nil)
-				c.evaluate("web", api.EvalComplete)
-				c.phase(first, api.PhaseRunning, "")
-				time.Sleep(time.Second)
-				c.evaluate("web", api.EvalWaiting, retry(1, 40*time.Second))
-				c.phase(first, api.PhaseFailed, message)
-				time.Sleep(40 * time.Second)
-				second := c.place(job, "web", 0, n2, nil)
-				c.evaluate("web", api.EvalComplete)
-				c.phase(second, api.PhaseRunning, "")
-				time.Sleep(time.Second)
-				if ends {
-					c.phase(second, api.PhaseComplete, "")
-					return
-				}
-				c.evaluate("web", api.EvalWaiting, retry(2, 80*time.Second))
-				c.phase(second, api.PhaseFailed, message)
-			}
-			job := webJob(1)
-			job.Type = api.JobBatch
-			begun, want, within := time.Now(), 2, 50*time.Second
-			if ends {
-				want, within = 0, 43*time.Second
-			}
-			p.cube(want, "run", jobFile(t, job))
-			if took := since(begun); took < 41*time.Second || took > within {
-				t.Errorf("it took %s", took)
-			}
-			p.shows(message + "; rescheduling at 00:00:41 UTC (attempt 1 of 2)")
-		})
-	}
+	const problem = "web.hcl:3:5: unknown key \"imgae\"; did you mean \"image\"?\n\n  3 |     imgae = "
+	p := newTerminal(t, onRegister{nil, func(context.Context, api.Submission, api.WriteMeta) (*api.Registered, error) {
+		return nil, api.Errorf(api.CodeInvalid, problem+"\"\x1b[2J\"\n")
+	}})
+	p.cube(1, "run", webFile(t))
+	p.complains(problem + "\"\\x1b[2J\"\n")
 }

@@ -46,7 +46,7 @@ func TestSecretSetInput(t *testing.T) {
 }
 
 func TestAdviceOnFailingSecret(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		m := newRunMonitor(&session{Meta: p.meta}, c, &runFlags{secret: "shop:db"})
 		m.add(api.RegisteredJob{Name: "web", Version: 2}, false)
 		a := &api.Allocation{Task: "web", JobVersion: 2}
@@ -66,7 +66,7 @@ func TestAdviceOnFailingSecret(t *testing.T) {
 }
 
 func TestOtherRestartsAreNotBlamedOnSecret(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		m := newRunMonitor(&session{Meta: p.meta}, c, &runFlags{secret: "db"})
 		m.add(api.RegisteredJob{Name: "web", Version: 2}, false)
 		job := webJob(1)

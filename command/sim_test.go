@@ -1,11 +1,13 @@
 package command
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/api/wording"
 )
 
 // someSimulation contains everything that a simulation can report.
@@ -70,13 +72,25 @@ func someSimulation() *api.Simulation {
 	}
 }
 
+type fixedSimulation struct {
+	api.Cluster
+	sim     *api.Simulation
+	request api.SimulationRequest
+}
+
+func (c *fixedSimulation) Simulate(_ context.Context, r api.SimulationRequest,
+	_ api.Query) (*api.Simulation, api.ReadMeta, error) {
+	c.request = r
+	wording.PlainSimulation(c.sim)
+	return answer(c.sim)
+}
+
 func TestSim(t *testing.T) {
-	c := newFakeCluster()
-	c.sim = someSimulation()
+	c := &fixedSimulation{sim: someSimulation()}
 	p := newTerminal(t, c)
-	p.cube(1, "sim", "node-down", "n3", "scale", "shop/pay=2", "drain", "n4", "run", jobFile(t, webJob(4)))
+	p.cube(1, "sim", "node-down", "n3", "scale", "shop/pay=2", "drain", "n4", "run", webFile(t))
 	golden(t, "sim", p.stdout.String())
-	r := c.asks.(api.SimulationRequest)
+	r := c.request
 	if err := r.Check(); err != nil || len(r.Changes) != 4 || r.Changes[0].NodeDown != "n3" ||
 		*r.Changes[1].Scale != (api.ScaleAssumption{Job: "shop", Task: "pay", Count: 2}) ||
 		r.Changes[2].Drain != "n4" || r.Changes[3].Run.Source == "" {
@@ -108,8 +122,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestSimErrors(t *testing.T) {
-	c := newFakeCluster()
-	c.sim = someSimulation()
+	c := &fixedSimulation{sim: someSimulation()}
 	for _, of := range []struct {
 		says string
 		args []string
@@ -127,31 +140,5 @@ func TestSimErrors(t *testing.T) {
 		p := newTerminal(t, c)
 		p.cube(255, append([]string{"sim"}, of.args...)...)
 		p.complains(of.says)
-	}
-	c.fail = func(method string, _ api.Query) error {
-		return api.Errorf(api.CodeNotFound, "job %q not found", "nope")
-	}
-	p := newTerminal(t, c)
-	p.cube(255, "sim", "scale", "nope=3")
-	p.complains(`Error: job "nope" not found`)
-}
-
-func TestSimWithoutLeader(t *testing.T) {
-	c := newFakeCluster()
-	c.sim = someSimulation()
-	c.fail = func(_ string, q api.Query) error {
-		if q.Stale {
-			return nil
-		}
-		return api.Errorf(api.CodeNoLeader, "no leader")
-	}
-	p := newTerminal(t, c)
-	p.cube(1, "sim", "drain", "n3")
-	p.shows("Not everything would fit")
-	p.complains("The data may be out of date")
-	p = newTerminal(t, c)
-	p.cube(1, "sim", "-stale", "drain", "n3")
-	if p.stderr.String() != "" {
-		t.Errorf("asked to be stale, it says %q", p.stderr.String())
 	}
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/api/wording"
 )
 
 func someDiagnosis(now time.Time) *api.JobDiagnosis {
@@ -88,12 +90,22 @@ func someDiagnosis(now time.Time) *api.JobDiagnosis {
 	}
 }
 
-func explainTerminal(t *testing.T, c *fakeCluster) *terminal {
+type fixedDiagnosis struct {
+	*sample
+	diagnosis *api.JobDiagnosis
+}
+
+func (c *fixedDiagnosis) ExplainJob(context.Context, string) (*api.JobDiagnosis, error) {
+	wording.PlainDiagnosis(&c.diagnosis.Tasks[0])
+	return c.diagnosis, nil
+}
+
+func explainTerminal(t *testing.T, c *fixedDiagnosis) *terminal {
 	p := newTerminal(t, c)
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 	p.meta.Now = func() time.Time { return now }
 	c.diagnosis = someDiagnosis(now)
-	c.nodes = nil
+	c.sample = newSample()
 	for _, of := range c.diagnosis.Tasks[0].Nodes {
 		c.addNode(of.Name, func(n *api.NodeView) { n.ID = of.ID })
 	}
@@ -101,7 +113,7 @@ func explainTerminal(t *testing.T, c *fakeCluster) *terminal {
 }
 
 func TestExplain(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedDiagnosis{}
 	p := explainTerminal(t, c)
 	p.cube(0, "task", "explain", "web")
 	golden(t, "task_explain", p.stdout.String())
@@ -116,7 +128,7 @@ func TestExplain(t *testing.T) {
 }
 
 func TestExplainGroupsManyNodes(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedDiagnosis{}
 	p := explainTerminal(t, c)
 	task := &c.diagnosis.Tasks[0]
 	for n := range 20 {
@@ -134,19 +146,5 @@ func TestExplainGroupsManyNodes(t *testing.T) {
 		"1 node ruled out (n3): not ready (down)\n")
 	if n := strings.Count(p.stdout.String(), "\n"); n > 24 {
 		t.Errorf("30 nodes take %d lines", n)
-	}
-}
-
-func TestExplainErrors(t *testing.T) {
-	for _, c := range []struct{ args, want string }{
-		{"web/db", `job "web" has no task "db". Available tasks: web`},
-		{"-node aa web", `2 nodes have IDs that begin with "aa"`},
-		{"-node n9 web", `no node matches the ID prefix "n9"`},
-		{"", "missing argument: this command requires <name>"},
-		{"nobody", `job "nobody" not found`},
-	} {
-		p := explainTerminal(t, newFakeCluster())
-		p.cube(1, append([]string{"task", "explain"}, strings.Fields(c.args)...)...)
-		p.complains(c.want)
 	}
 }

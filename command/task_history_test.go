@@ -1,18 +1,27 @@
 package command
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"cube/api"
 )
 
+type fixedHistory struct {
+	api.Cluster
+	history []*api.Revision
+}
+
+func (c *fixedHistory) JobHistory(context.Context, string, api.Query) ([]*api.Revision, api.ReadMeta, error) {
+	return answer(c.history)
+}
+
 // historyTerminal returns a terminal connected to a cluster that has a job with three versions.
-func historyTerminal(t *testing.T, c *fakeCluster) *terminal {
+func historyTerminal(t *testing.T, c *fixedHistory) *terminal {
 	p := newTerminal(t, c)
 	now := time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 	p.meta.Now = func() time.Time { return now }
@@ -36,7 +45,7 @@ func historyTerminal(t *testing.T, c *fakeCluster) *terminal {
 }
 
 func TestHistory(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedHistory{}
 	p := historyTerminal(t, c)
 	p.cube(0, "task", "history", "web")
 	golden(t, "task_history", p.stdout.String())
@@ -60,7 +69,7 @@ func TestHistory(t *testing.T) {
 }
 
 func TestHistoryOfRestarts(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedHistory{}
 	p := historyTerminal(t, c)
 	again := *c.history[0].Job
 	again.Version = 4
@@ -75,85 +84,53 @@ func TestHistoryOfRestarts(t *testing.T) {
 	p.shows(`"hello:1" => "hello:2"`) // version 3 was restarted
 }
 
-func TestTag(t *testing.T) {
-	c := newFakeCluster()
-	p := newTerminal(t, c)
-	p.cube(0, "task", "tag", "web", "current", "stable")
-	p.shows("Tagged job \"web\" version 3 as stable\n")
-	if d := cmp.Diff(c.asks, any(api.TagRequest{Version: "current", Tag: "stable"})); d != "" {
-		t.Error(d)
-	}
-	p = newTerminal(t, c)
-	p.cube(0, "task", "tag", "-delete", "web", "stable")
-	p.shows("Removed tag stable")
-	if d := cmp.Diff(c.asks, any(api.TagRequest{Tag: "stable", Remove: true})); d != "" {
-		t.Error(d)
-	}
-	for args, want := range map[string]string{"web": "this command requires <name> <version> <tag>",
-		"web stable": "<name> <version> <tag>", "-delete web 3 stable": "usage: cube task tag -delete <name> <tag>"} {
-		c.asks = nil
-		p = newTerminal(t, c)
-		p.cube(1, append([]string{"task", "tag"}, strings.Fields(args)...)...)
-		p.complains(want)
-		if c.asks != nil {
-			t.Errorf("%s: the cluster was asked", args)
-		}
-	}
+func TestVersions(t *testing.T) {
+	withScenarios(t, 1, tagVersions, revertWithCheckIndex, scaleAndRestart)
 }
 
-func TestRevertAndScale(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		node := c.addNode("n1", nil)
-		job := webJob(2)
-		job.Version = 4
-		c.do(func() { c.jobs["web"] = job })
-		for slot := range 2 {
-			c.phase(c.place(job, "web", slot, node, nil), api.PhaseRunning, "")
-		}
-		p.cube(0, "task", "revert", "-check-index", "7", "web", "previous")
-		p.shows(`Submitted job "web" version 4`)
-		seven := uint64(7)
-		if d := cmp.Diff(c.asks, any(api.RevertRequest{To: "previous", CheckIndex: &seven})); d != "" {
-			t.Error(d)
-		}
-		p.cube(0, "task", "revert", "web")
-		if d := cmp.Diff(c.asks, any(api.RevertRequest{})); d != "" {
-			t.Error(d)
-		}
-		p.cube(0, "task", "scale", "web/web", "2")
-		if d := cmp.Diff(c.asks, any(api.ScaleRequest{Task: "web", Count: 2})); d != "" {
-			t.Error(d)
-		}
-		p.cube(0, "task", "scale", "-detach", "web", "0")
-		p.cube(0, "task", "restart", "-instance", "2", "-instance", "0", "web/web")
-		if d := cmp.Diff(c.asks, any(api.RestartRequest{Task: "web", Instances: []int{2, 0}})); d != "" {
-			t.Error(d)
-		}
-		p = newTerminal(t, c)
-		p.cube(0, "task", "restart", "-json", "web")
-		var answer api.Registered
-		if err := json.Unmarshal([]byte(p.stdout.String()), &answer); err != nil || answer.Jobs[0].Version != 4 {
-			t.Errorf("-json: %v in %s", err, p.stdout.String())
-		}
+func tagVersions(u user) {
+	u.runs(0, fakeTask("blog"))
+	u.types(0, "task", "tag", "blog", "current", "good")
+	u.shows("Tagged job \"blog\" version 1 as good\n")
+	u.refuses(1, map[string]string{
+		"task tag blog":                "this command requires <name> <version> <tag>",
+		"task tag blog good":           "<name> <version> <tag>",
+		"task tag -delete blog 1 good": "usage: cube task tag -delete <name> <tag>",
 	})
+	u.types(0, "task", "history", "-version", "good", "blog")
+	u.types(0, "task", "tag", "-delete", "blog", "good")
+	u.shows("Removed tag good")
+	u.types(1, "task", "history", "-version", "good", "blog")
 }
 
-func TestRevertAndScaleErrors(t *testing.T) {
-	for args, want := range map[string]string{
-		"scale web many": `count must be between 0 and 100000, got "many"`, "scale web -- -1": "count must be between",
-		"scale web -1": "count must be between", "scale web 100001": "count must be between",
-		"scale web": "this command requires <name> <count>", "scale nobody 3": `Error: job "nobody" not found`,
-		"restart nobody": `Error: job "nobody" not found`, "restart -instance x web": "must be between 0 and 99999",
-		"restart -instance -1 web":    "must be between 0 and 99999",
-		"revert":                      "this command requires <name> [version]",
-		"revert nobody 3":             `Error: job "nobody" not found`,
-		"revert -check-index x web 3": "must be a non-negative integer",
-	} {
-		p := newTerminal(t, newFakeCluster())
-		p.cube(1, append([]string{"task"}, strings.Fields(args)...)...)
-		p.complains(want)
-		if n := strings.Count(p.stderr.String(), "\n"); n > 2 || p.stdout.String() != "" {
-			t.Errorf("%s: %q, %q", args, p.stdout.String(), p.stderr.String())
-		}
+func revertWithCheckIndex(u user) {
+	index := func() string { return fmt.Sprint(u.job("web").Job.ModifyIndex) }
+	u.runs(0, fakeTask("web"))
+	outdated := index()
+	u.runs(0, fakeTask("web", slowStart), "-check-index", index())
+	u.runs(1, fakeTask("web"), "-check-index", outdated)
+	u.runs(1, fakeTask("web"), "-check-index", "web")
+	u.complains("must be a non-negative integer")
+	u.types(1, "task", "revert", "-check-index", outdated, "web", "previous")
+	u.types(1, "task", "revert", "web", "9")
+	u.types(0, "task", "revert", "-check-index", index(), "web", "previous")
+	u.shows(`Submitted job "web" version 3`)
+	u.runs(0, fakeTask("web", crashLoop), "-detach")
+	u.types(0, "task", "revert", "web")
+	u.shows(`Submitted job "web" version 5`)
+}
+
+func scaleAndRestart(u user) {
+	u.runs(0, hclBlock(`job "shop"`, fakeTask("cart"), fakeTask("pay")))
+	u.types(0, "task", "scale", "shop/pay", "3")
+	u.types(0, "task", "restart", "-instance", "2", "-instance", "0", "shop/pay")
+	u.types(0, "status", "shop", "-t", "{{range .Allocations}}{{if .Replaces}}{{.Name}} {{end}}{{end}}")
+	u.showsOnly("shop/pay[0] shop/pay[2] \n")
+	u.types(0, "task", "scale", "-detach", "shop/cart", "0")
+	u.types(0, "task", "restart", "-json", "shop")
+	var r api.Registered
+	err := json.Unmarshal([]byte(u.stdout.String()), &r)
+	if err != nil || r.Jobs[0].Version != u.job("shop").Job.Version {
+		u.t.Errorf("-json: %v in %s", err, &u.stdout)
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestInspect(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedHistory{}
 	p := historyTerminal(t, c)
 	const file = "task \"web\" {\r\n\timage = var.image\r\n}"
 	c.history[0].Job.Source = &api.Source{HCL: file, Variables: map[string]string{"motto": "be kind"}}

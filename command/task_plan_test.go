@@ -1,11 +1,13 @@
 package command
 
 import (
+	"context"
 	"strings"
 	"testing"
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/api/wording"
 )
 
 // someForecast contains everything that a plan can report.
@@ -79,11 +81,24 @@ func someForecast() *api.Forecast {
 	}}
 }
 
+type fixedForecast struct {
+	api.Cluster
+	forecast  *api.Forecast
+	err       error
+	submitted api.Submission
+}
+
+func (c *fixedForecast) PlanJobs(_ context.Context, s api.Submission) (*api.Forecast, error) {
+	c.submitted = s
+	wording.PlainForecast(c.forecast)
+	return c.forecast, c.err
+}
+
 func TestPlan(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedForecast{}
 	c.forecast = someForecast()
 	p := newTerminal(t, c)
-	p.cube(1, "task", "plan", "-var", "x=1", jobFile(t, webJob(4)))
+	p.cube(1, "task", "plan", "-var", "x=1", webFile(t))
 	text := p.stdout.String()
 	file := text[strings.LastIndex(text, " ")+1:]
 	golden(t, "task_plan", strings.Replace(text, file, "web.hcl\n", 1))
@@ -96,7 +111,7 @@ func TestPlan(t *testing.T) {
 
 	p = newTerminal(t, c)
 	p.columns, p.rows = 100, 24
-	p.cube(1, "task", "plan", jobFile(t, webJob(4)))
+	p.cube(1, "task", "plan", webFile(t))
 	p.shows(green+"+"+reset, red+"-"+reset, yellow+"~"+reset)
 }
 
@@ -111,36 +126,24 @@ func TestPlanRepeatsItsVariables(t *testing.T) {
 }
 
 func TestPlanExitCode(t *testing.T) {
-	c := newFakeCluster()
+	c := &fixedForecast{}
 	c.forecast = &api.Forecast{Jobs: []api.JobForecast{{Name: "web", Version: 3, ModifyIndex: 8,
 		Diff: &api.Diff{Kind: api.DiffNone}}}}
 	p := newTerminal(t, c)
-	p.cube(0, "task", "plan", jobFile(t, webJob(1)))
+	p.cube(0, "task", "plan", webFile(t))
 	if want := "= job \"web\": no changes to version 3\n"; p.stdout.String() != want {
 		t.Errorf("%q, want %q", p.stdout.String(), want)
 	}
 	p = newTerminal(t, c)
-	p.cube(0, "task", "plan", "-json", jobFile(t, webJob(1)))
+	p.cube(0, "task", "plan", "-json", webFile(t))
 	p.shows(`"CheckIndex": 0`)
 
-	c.fail = func(method string, _ api.Query) error { return api.Errorf(api.CodeInvalid, "web.hcl:1:1: no") }
+	c.err = api.Errorf(api.CodeInvalid, "web.hcl:1:1: no")
 	p = newTerminal(t, c)
-	p.cube(255, "task", "plan", jobFile(t, webJob(1)))
+	p.cube(255, "task", "plan", webFile(t))
 	p.complains("Error planning", "web.hcl:1:1: no")
 	for _, args := range [][]string{{}, {"a", "b"}, {"-nope", "x"}, {"/does/not/exist"}, {"-json", "-t", "x", "y"}} {
 		p = newTerminal(t, c)
 		p.cube(255, append([]string{"task", "plan"}, args...)...)
 	}
-}
-
-func TestRunCheckIndex(t *testing.T) {
-	c := newFakeCluster()
-	p := newTerminal(t, c)
-	p.cube(0, "run", "-detach", "-check-index", "42", jobFile(t, webJob(1)))
-	if c.submitted.CheckIndex == nil || *c.submitted.CheckIndex != 42 {
-		t.Errorf("submitted %+v", c.submitted)
-	}
-	p = newTerminal(t, c)
-	p.cube(1, "run", "-check-index", "web", jobFile(t, webJob(1)))
-	p.complains("must be a non-negative integer")
 }

@@ -36,12 +36,14 @@ func TestAttackExecOutput(t *testing.T) {
 }
 
 func TestAttackLogOutput(t *testing.T) {
-	c := execCluster(t)
-	for _, a := range c.allocs {
-		c.output[a.ID] = &fakeOutput{lines: []fakeLine{{text: hostileOutput}}, ended: true}
-	}
+	c := newSample()
+	loggingWeb(c, loggedAt(1, hostileOutput))
 	for _, args := range [][]string{{"task", "logs", "web"}, {"logs", "-alloc", c.allocs[0].ID}} {
 		p := newTerminal(t, c)
+		p.cube(0, args...)
+		p.shows(hostileOutput) // pipes get the exact bytes
+
+		p.fresh()
 		p.columns, p.rows = 80, 24
 		p.cube(0, args...)
 		p.shows(escapedOutput)

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"context"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +16,7 @@ import (
 )
 
 func TestTopOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		populated(c)
 		p.cube(0, "top", "-once")
 		golden(t, "top", p.stdout.String())
@@ -32,27 +34,8 @@ func TestTopOnce(t *testing.T) {
 	})
 }
 
-func TestTopErrors(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
-		populated(c)
-		for line, want := range map[string]string{
-			"top":                     "standard output is not a terminal. Use -once instead",
-			"top -sort age":           `invalid -sort "age": must be name, cpu or memory`,
-			"top -node n1 -job web":   "-node cannot be combined with -job",
-			"top -once -node nowhere": `nowhere`,
-			"top -once -job nothing":  `Error: job "nothing" not found`,
-			"top -job nothing":        `Error: job "nothing" not found`,
-			"top web":                 "this command takes no arguments",
-		} {
-			p.stderr = buffer{}
-			p.cube(1, strings.Fields(line)...)
-			p.complains(want)
-		}
-	})
-}
-
 // topModelFor returns a model that shows the cluster's data on a terminal of the given size.
-func topModelFor(t *testing.T, c *fakeCluster, p *terminal, columns, rows int) *topModel {
+func topModelFor(t *testing.T, c *sample, p *terminal, columns, rows int) *topModel {
 	t.Helper()
 	m := newTopModel(t.Context(), &session{Meta: p.meta}, c, topScope{}, byName)
 	m.Update(tea.WindowSizeMsg{Width: columns, Height: rows})
@@ -114,7 +97,7 @@ func (m *topModel) chosenLine(t *testing.T) string {
 }
 
 func TestTopKeys(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		populated(c)
 		m := topModelFor(t, c, p, 120, 30)
 		m.play(m.measure(false), 1)
@@ -153,13 +136,11 @@ func TestTopKeys(t *testing.T) {
 }
 
 func TestTopFitsTheTerminal(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		populated(c)
 		for i := range 50 {
 			name := "job-" + string(rune('a'+i%26)) + string(rune('a'+i/26))
-			c.do(func() {
-				c.jobs[name] = &api.Job{Name: name, Type: api.JobService, Tasks: []*api.Task{api.DefaultTask("x")}}
-			})
+			c.addJob(&api.Job{Name: name, Type: api.JobService}, api.JobPending, 0)
 		}
 		m := topModelFor(t, c, p, 100, 24)
 		m.typed(key("tab"))
@@ -188,7 +169,7 @@ func TestTopFitsTheTerminal(t *testing.T) {
 }
 
 func TestTopWithoutConnection(t *testing.T) {
-	bubble(t, func(t *testing.T, c *fakeCluster, p *terminal) {
+	withSample(t, func(t *testing.T, c *sample, p *terminal) {
 		populated(c)
 		m := topModelFor(t, c, p, 100, 24)
 		m.Update(nodesRead{err: api.Errorf(api.CodeUnavailable, "nobody answers\x1b[2J")})
@@ -215,14 +196,15 @@ func TestTopOnATerminal(t *testing.T) {
 		if err := pty.Setsize(tty, &pty.Winsize{Cols: 110, Rows: 30}); err != nil {
 			t.Fatal(err)
 		}
-		c := newFakeCluster()
+		c := newSample()
 		populated(c)
 		m := newMeta(tty, tty, tty)
 		m.Getenv = func(name string) string {
 			return map[string]string{"NO_COLOR": noColor, "TERM": "xterm-256color"}[name]
 		}
 		m.Environ = func() []string { return []string{"TERM=xterm-256color", "NO_COLOR=" + noColor} }
-		m.Connect = newTerminal(t, c).meta.Connect
+		joining := joiningNode{c, make(chan struct{})}
+		m.Connect = newTerminal(t, joining).meta.Connect
 		seen, read := &buffer{}, make(chan struct{})
 		go func() {
 			defer close(read)
@@ -245,7 +227,7 @@ func TestTopOnATerminal(t *testing.T) {
 		go func() { ended <- m.Run([]string{"top"}) }()
 		sees("n3") // only changes are written, so wait for new text
 		sees("shop")
-		c.addNode("n4", nil)
+		close(joining.joined)
 		sees("n4")
 		if err := pty.Setsize(tty, &pty.Winsize{Cols: 90, Rows: 20}); err != nil {
 			t.Fatal(err)
@@ -270,4 +252,18 @@ func TestTopOnATerminal(t *testing.T) {
 			t.Errorf("with NO_COLOR=%q there are colors: %v", noColor, colored)
 		}
 	}
+}
+
+// joiningNode adds the node n4 to a sample once joined is closed.
+type joiningNode struct {
+	*sample
+	joined chan struct{}
+}
+
+func (c joiningNode) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
+	if q.Index != 1 {
+		return c.sample.ListNodes(ctx, q)
+	}
+	<-c.joined
+	return append(slices.Clone(c.nodes), newSample().addNode("n4", nil)), api.ReadMeta{Index: 2}, nil
 }

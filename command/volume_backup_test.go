@@ -13,7 +13,9 @@ import (
 	"cube/internal/lib/seal"
 )
 
-func (c *fakeCluster) ReadVolumeBackup(context.Context, string, api.VolumeBackupSelector,
+type truncatedBackup struct{ fixedVolumes }
+
+func (truncatedBackup) ReadVolumeBackup(context.Context, string, api.VolumeBackupSelector,
 	string) (io.ReadCloser, error) {
 	return io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))), nil
 }
@@ -23,20 +25,19 @@ func TestVolumeBackupCommands(t *testing.T) {
 	if err := os.WriteFile(file, []byte(key.RecoveryKey()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	bubble(t, func(t *testing.T, _ *fakeCluster, p *terminal) {
-		p.cube(0, "volume", "backup", "password", "-recovery-key", file,
-			"s3:https://s3.test/b/volumes/"+key.VolumeBackupFolder()+"/restic/default/db/1/")
-		p.shows("export RESTIC_PASSWORD=" + key.VolumeBackupPassword("default/db/1"))
-		for want, args := range map[string][]string{
-			"another cluster":      {"backup", "password", "-recovery-key", file, "/volumes/0/restic/default/db/1"},
-			"is not a repository":  {"backup", "password", "-recovery-key", file, "db"},
-			"output is incomplete": {"backup", "get", "db", "latest"},
-		} {
-			p.fresh()
-			p.cube(1, append([]string{"volume"}, args...)...)
-			if !strings.Contains(p.stderr.String(), want) {
-				t.Errorf("%v: %s\nwant %q", args, p.stderr.String(), want)
-			}
+	p := newTerminal(t, truncatedBackup{})
+	p.cube(0, "volume", "backup", "password", "-recovery-key", file,
+		"s3:https://s3.test/b/volumes/"+key.VolumeBackupFolder()+"/restic/default/db/1/")
+	p.shows("export RESTIC_PASSWORD=" + key.VolumeBackupPassword("default/db/1"))
+	for want, args := range map[string][]string{
+		"another cluster":      {"backup", "password", "-recovery-key", file, "/volumes/0/restic/default/db/1"},
+		"is not a repository":  {"backup", "password", "-recovery-key", file, "db"},
+		"output is incomplete": {"backup", "get", "db", "latest"},
+	} {
+		p.fresh()
+		p.cube(1, append([]string{"volume"}, args...)...)
+		if !strings.Contains(p.stderr.String(), want) {
+			t.Errorf("%v: %s\nwant %q", args, p.stderr.String(), want)
 		}
-	})
+	}
 }
