@@ -135,10 +135,11 @@ func TestNodeFailsWithItsServer(t *testing.T) {
 				n := c.FakeNode(1)
 				n.Connect(lost)
 				n.Register(leader)
-				time.Sleep(time.Minute)
 				if test.sameAgent {
 					lost.Config.Membership.Update(func(m *api.Member) { m.NodeID = n.Row.ID })
-				} else {
+				}
+				time.Sleep(time.Minute)
+				if !test.sameAgent {
 					n.Gossip(api.MemberFailed)
 				}
 				start := time.Now()
