@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/seal"
 	"cube/internal/memnet"
+	"cube/internal/waittest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -154,12 +155,5 @@ func (a *agent) status(id string) api.MemberStatus {
 // await polls f in virtual time and returns how long it took.
 func await(t *testing.T, timeout time.Duration, what string, f func() bool) time.Duration {
 	t.Helper()
-	begin := time.Now()
-	for !f() {
-		if time.Since(begin) > timeout {
-			t.Fatalf("timed out after %s (seed %d): %s", timeout, seed, what)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	return time.Since(begin)
+	return waittest.Until(t, fmt.Sprintf("%s (seed %d)", what, seed), timeout, f)
 }

@@ -31,6 +31,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // namesMachine is the test's network namespace, with a container on the first bridge.
@@ -56,7 +57,7 @@ func (m *namesMachine) addBridge(index int) {
 		ip link set veth%[1]d master cube%[1]d
 		ip address add %[2]s.1/22 dev cube%[1]d`, index, subnet)
 	// The kernel activates a bridge in the background, and drops datagrams that wait too long for that.
-	netnstest.Eventually(t, "the container reaches the host", func() error {
+	waittest.Eventually(t, "the container reaches the host", netnstest.Patience, func() error {
 		if _, err := m.dial(m.container, "tcp", subnet+".1", "1"); !errors.Is(err, syscall.ECONNREFUSED) {
 			return fmt.Errorf("got %v, want a refusal", err)
 		}
@@ -292,17 +293,17 @@ func TestNamesRecoverForClientsThatKeepTheirSocket(t *testing.T) {
 		_, err := c.ask(resolver, "db", mdns.TypeA, time.Second)
 		return errors.Join(err, c.receive(flow, "db", time.Second))
 	}
-	netnstest.Eventually(t, "the sockets work", work)
+	waittest.Eventually(t, "the sockets work", netnstest.Patience, work)
 
 	c.stop()
 	c.start()
-	netnstest.Eventually(t, "they reach the new ports", work)
+	waittest.Eventually(t, "they reach the new ports", netnstest.Patience, work)
 
 	netnstest.Sh(t, "ip route delete local 198.18.0.1 dev lo; ip route flush 198.19.0.0/16")
 	var firewall nftables.Conn
 	firewall.FlushRuleset()
 	c.check(firewall.Flush())
-	netnstest.Eventually(t, "the rules and routes are back", work)
+	waittest.Eventually(t, "the rules and routes are back", netnstest.Patience, work)
 }
 
 func TestNamesFromOneUDPSocketAreToldApart(t *testing.T) {
@@ -366,7 +367,7 @@ func TestNamesGetIPv6AddressesWhenContainersDo(t *testing.T) {
 	c.check(c.container.Do(exec.Command("sh", "-ec",
 		"ip address add fd63:7562:6500::c612:2/118 dev eth0 nodad; "+
 			"ip route add default via fd63:7562:6500::c612:1").Run))
-	netnstest.Eventually(t, "there is an AAAA record", func() error {
+	waittest.Eventually(t, "there is an AAAA record", netnstest.Patience, func() error {
 		_, err := netip.ParseAddr(c.lookup("udp", "db", mdns.TypeAAAA))
 		return err
 	})

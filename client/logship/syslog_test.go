@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // rsyslogConfig writes each message's parsed fields to a file.
@@ -58,7 +60,7 @@ func (s *rsyslog) start() {
 	if err := s.cmd.Start(); err != nil {
 		s.t.Fatalf("%v: run .ci/install", err)
 	}
-	eventually(s.t, func() error {
+	waittest.Eventually(s.t, "the receiver is ready", time.Minute, func() error {
 		conn, err := net.Dial("tcp", s.address)
 		if err == nil {
 			conn.Close()
@@ -74,25 +76,12 @@ func (s *rsyslog) stop() {
 
 func (s *rsyslog) want(want string) {
 	s.t.Helper()
-	eventually(s.t, func() error {
+	waittest.Eventually(s.t, "the lines arrive", time.Minute, func() error {
 		if got, _ := os.ReadFile(filepath.Join(s.dir, "messages")); string(got) != want {
 			return fmt.Errorf("rsyslog wrote %d bytes, want %d:\n%.900s\nwant:\n%.900s", len(got), len(want), got, want)
 		}
 		return nil
 	})
-}
-
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		<-tick.C
-	}
 }
 
 const (
@@ -139,7 +128,7 @@ func TestSyslogOverTLS(t *testing.T) {
 	}
 	// On a busy machine, the server can take longer than syslogRefusalWait to reject a client.
 	stranger, _ := selfSigned(t)
-	eventually(t, func() error {
+	waittest.Eventually(t, "a stranger is refused", time.Minute, func() error {
 		if connect(t, to, stranger, roots).send(t.Context(), sampleLines()) == nil {
 			return fmt.Errorf("sending succeeded with a client certificate that %s rejects", to)
 		}

@@ -24,6 +24,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -93,7 +94,7 @@ func (n *node) describe() *api.Node {
 
 func (n *node) repair() {
 	n.t.Helper()
-	netnstest.Eventually(n.t, "the tunnel is repaired", func() error { return n.machine.Do(n.reconcile) })
+	waittest.Eventually(n.t, "the tunnel is repaired", netnstest.Patience, func() error { return n.machine.Do(n.reconcile) })
 }
 
 // formCluster makes the nodes each other's only peers.
@@ -207,7 +208,7 @@ func TestConnectionSurvives(t *testing.T) {
 		netnstest.Sh(t, "pid=%d; %s", a.pid(), fault)
 		start := time.Now()
 		a.restartAgent() // without servers
-		netnstest.Eventually(t, "the repaired side has spoken first", func() error {
+		waittest.Eventually(t, "the repaired side has spoken first", netnstest.Patience, func() error {
 			a.repair()
 			if received, _ := a.received(); received[private(2)] == 0 {
 				return errors.New("no handshake")
@@ -234,7 +235,7 @@ func TestRemovedPeerIsSilent(t *testing.T) {
 		t.Fatalf("got %v", silent)
 	}
 	formCluster(b, c)
-	netnstest.Eventually(t, "the node reports the peer", func() error {
+	waittest.Eventually(t, "the node reports the peer", netnstest.Patience, func() error {
 		poke(private(1), private(2))
 		if a.check(); !slices.Equal(a.describe().SilentPeers(), peers[:1]) {
 			return fmt.Errorf("got %v", a.describe().Attributes)
@@ -265,7 +266,7 @@ func TestAgentsShareAMachine(t *testing.T) {
 	}
 
 	os.RemoveAll(second.cfg.Dir)
-	netnstest.Eventually(t, "the process has noticed that its directory is gone", func() error {
+	waittest.Eventually(t, "the process has noticed that its directory is gone", netnstest.Patience, func() error {
 		if l, _ := slot(1).link(); second.pid() != 0 || l.index != 0 && !l.kernel {
 			return errors.New("still there")
 		}

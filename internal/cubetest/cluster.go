@@ -22,6 +22,7 @@ import (
 	"cube/client/driver/fake"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
+	"cube/internal/waittest"
 )
 
 // Cluster is an in-process test cluster. Server addresses start at 10.0.0.1 and client addresses at 10.0.1.1. Its
@@ -382,25 +383,14 @@ func (c *Cluster) NodesReady(want int, within time.Duration) {
 	})
 }
 
-// Eventually calls the check function until it succeeds, then returns the elapsed virtual time. The result is accurate
-// to 20 ms or half a percent, whichever is more.
+// Eventually is waittest.Eventually for checks that send requests. Each attempt gets ten seconds.
 func (c *Cluster) Eventually(what string, within time.Duration, check func(context.Context) error) time.Duration {
 	c.t.Helper()
-	start := time.Now()
-	for {
+	return waittest.Eventually(c.t, what, within, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		err := check(ctx)
-		cancel()
-		took := time.Since(start)
-		if err == nil {
-			return took
-		}
-		if took > within {
-			c.t.Fatalf("timed out after %s: %s: %v", within, what, err)
-		}
-		// Each check costs real time, so long waits poll less often.
-		time.Sleep(max(20*time.Millisecond, min(took/200, within-took)))
-	}
+		defer cancel()
+		return check(ctx)
+	})
 }
 
 // log captures an agent's output.

@@ -21,6 +21,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // These are the columns and the rows of the table in private-network.md.
@@ -62,7 +63,7 @@ func TestWhoReachesWhat(t *testing.T) {
 	t.Parallel()
 	m := newAccessMatrix(t)
 	m.holds("at first")
-	m.comesToSay(30*time.Second, metadataIP, "task", "status", "other:exec-n2")
+	m.comesToSay(generous, metadataIP, "task", "status", "other:exec-n2")
 	m.downloadsHaveTheTasksRights()
 
 	for _, node := range m.clients {
@@ -86,7 +87,7 @@ func TestWhoReachesWhat(t *testing.T) {
 		node.exe = upgraded
 		node.start(t)
 	}
-	m.comesToSay(30*time.Second, "no longer enabled", "node", "status", "n1")
+	m.comesToSay(generous, "no longer enabled", "node", "status", "n1")
 	m.holds("after an update")
 
 	m.clients[0].end(t, syscall.SIGTERM)
@@ -295,7 +296,7 @@ func (m *accessMatrix) staysClosed(when string) {
 func (m *accessMatrix) holds(when string) {
 	m.t.Helper()
 	m.staysClosed(when)
-	m.eventually("the allowed calls work "+when, 20*time.Second, func() error { return m.try(true) })
+	waittest.Eventually(m.t, "the allowed calls work "+when, generous, func() error { return m.try(true) })
 	m.staysClosed(when)
 }
 
@@ -321,7 +322,7 @@ func (m *accessMatrix) downloadsHaveTheTasksRights() {
 		}
 	}
 	for name, text := range want {
-		m.comesToSay(30*time.Second, text, "task", "status", "other:"+name)
+		m.comesToSay(generous, text, "task", "status", "other:"+name)
 		m.does("stop", "-detach", "other:"+name)
 	}
 }

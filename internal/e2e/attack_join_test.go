@@ -22,6 +22,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
+	"cube/internal/waittest"
 )
 
 func joinerFor(c *identity.Credentials) *join.Joiner {
@@ -205,7 +206,7 @@ func (c tokenCluster) joinFlood(t *testing.T) {
 	if err != nil || names["flood"] > kept || names["honest"] != 1 {
 		t.Errorf("these machines are waiting: %v, %v", names, err)
 	}
-	c.eventually("the server has kept less than 1 MB", time.Second, func() error {
+	waittest.Eventually(c.t, "the server has kept less than 1 MB", 10*time.Second, func() error {
 		if grown := c.liveHeap(t) - before; grown > 1<<20 {
 			return fmt.Errorf("its heap has grown by %d bytes", grown)
 		}

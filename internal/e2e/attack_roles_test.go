@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // TestAttackBeyondRole has a developer use a token to try to exceed their role, and then tampers with the audit log.
@@ -65,7 +66,7 @@ func TestAttackBeyondRole(t *testing.T) {
 	if err := logs.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f.eventually("logs arrive", time.Minute, func() error {
+	waittest.Eventually(f.t, "logs arrive", generous, func() error {
 		if !strings.Contains(output.String(), "listening") {
 			return fmt.Errorf("got %q", output)
 		}
@@ -88,7 +89,7 @@ func TestAttackBeyondRole(t *testing.T) {
 	}
 	server.end(t, syscall.SIGKILL)
 	server.start(t)
-	f.comesToSay(time.Minute, "n1: intact", "audit", "verify")
+	f.comesToSay(generous, "n1: intact", "audit", "verify")
 
 	path := filepath.Join(server.dir, "server", "audit", "audit-000000000001.jsonl")
 	text, err := os.ReadFile(path)

@@ -19,6 +19,7 @@ import (
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/session"
+	"cube/internal/waittest"
 )
 
 // firstTestUID and the following IDs are not expected to belong to an account.
@@ -96,7 +97,7 @@ func (a account) startServer(name string) {
 		cmd.Process.Signal(os.Interrupt)
 		cmd.Wait()
 	})
-	(&fleet{t: a.t}).eventually(name+" is up", time.Minute, func() error {
+	waittest.Eventually(a.t, name+" is up", generous, func() error {
 		return a.try(0, "@"+name, "access", "whoami")
 	})
 }
@@ -197,7 +198,7 @@ func TestAttackAPIFromContainer(t *testing.T) {
 	p.start(t)
 	defer p.end(t, syscall.SIGINT)
 	address := gateway + ":15130"
-	(&fleet{t: t}).eventually("the host can use its own address", time.Minute, func() error {
+	waittest.Eventually(t, "the host can use its own address", generous, func() error {
 		if code, out := run(t, address, "token", "list"); code != 0 {
 			return errors.New(out)
 		}

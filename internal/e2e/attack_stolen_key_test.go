@@ -27,6 +27,7 @@ import (
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/session"
+	"cube/internal/waittest"
 )
 
 // stealKey returns a copy of an agent's credentials.
@@ -264,11 +265,11 @@ func (c tokenCluster) expiredAndRemoved(t *testing.T) {
 	certify(t, stolen, state.Trust(), clusterKey, time.Now().Add(-2*identity.Lifetime))
 	c.refused(t, api.CodeUnauthenticated, "machine.connect", "no valid certificate", connect)
 	wantCode(t, "renewing an expired certificate", renew(), "")
-	c.comesToSay(10*time.Second, "late=168h", "audit", "-action", "machine.renew")
+	c.comesToSay(100*time.Second, "late=168h", "audit", "-action", "machine.renew")
 
 	open := openSession(t, stolen)
 	c.does("node", "remove", "-force", "n2")
-	measured(t, "time until the session was closed", c.eventually("the session is closed", time.Second, func() error {
+	measured(t, "time until the session was closed", waittest.Eventually(c.t, "the session is closed", 10*time.Second, func() error {
 		if open.Err() == nil {
 			return errors.New("it is still open")
 		}
@@ -306,7 +307,7 @@ func (c tokenCluster) raftFromOutside(t *testing.T) {
 
 	// As a control, the same message works with the key of a real peer.
 	claim(stealKey(t, c.servers[0], api.RoleServer))
-	c.eventually("the term has changed", 10*time.Second, func() error {
+	waittest.Eventually(c.t, "the term has changed", 100*time.Second, func() error {
 		if now := term(); !strings.HasPrefix(now, "cube_raft_term 100") {
 			return errors.New(now)
 		}

@@ -26,6 +26,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/identity"
+	"cube/internal/waittest"
 )
 
 // overTCP sends a raw request, with TLS unless config is nil, and returns the status and body.
@@ -127,7 +128,7 @@ func (c tokenCluster) requests(t *testing.T) {
 	if got := overTCP(t, tokenServer+":5555", old, get("/v1/health")); got != "no response" {
 		t.Errorf("TLS 1.2: %s", got)
 	}
-	c.comesToSay(2*time.Minute, "invalid token", "audit", "-json")
+	c.comesToSay(generous, "invalid token", "audit", "-json")
 }
 
 // impostors checks that a program on the agent's port gets neither credentials nor requests.
@@ -196,7 +197,7 @@ func (c tokenCluster) streams(t *testing.T) {
 				t.Errorf("%s did not fail after the revocation: %v\n%s", args, err, &problem)
 			}
 		})
-		c.eventually(args+" is streaming", patience, func() error {
+		waittest.Eventually(c.t, args+" is streaming", generous, func() error {
 			if out.String() == "" {
 				return errors.New(problem.String())
 			}
@@ -280,5 +281,5 @@ func (c tokenCluster) nodeCertificate(t *testing.T) {
 			t.Errorf("%s on a node's session: %v", path, err)
 		}
 	}
-	c.comesToSay(2*time.Minute, "client/"+stolen.Self().ID, "audit", "-json")
+	c.comesToSay(generous, "client/"+stolen.Self().ID, "audit", "-json")
 }

@@ -71,7 +71,7 @@ func TestScaleOnRealUsage(t *testing.T) {
 	}
 	f.comesToSay(10*time.Minute, "scaled api from 1 to 2", "task", "timeline", "shop")
 	f.comesToSay(10*time.Minute, "scaled cache from 1 to 2", "task", "timeline", "shop")
-	f.agree("shop", 4, time.Minute)
+	f.agree("shop", 4, generous)
 }
 
 func keepOneRequestInFlight(ctx context.Context, t *testing.T, url, host string) {

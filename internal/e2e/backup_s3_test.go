@@ -14,6 +14,7 @@ import (
 
 	"cube/agent/server/backup/s3test"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // TestRestoreLatestBackupFromS3 destroys the only server and restores the cluster on an empty one, which has nothing
@@ -38,13 +39,13 @@ server {
 	f := &fleet{t: t, servers: []*process{server}}
 	server.start(t)
 	t.Cleanup(f.close)
-	f.comesToSay(time.Minute, "every 1h to "+to+", last verified", "cluster", "status")
+	f.comesToSay(generous, "every 1h to "+to+", last verified", "cluster", "status")
 	f.join("n1", "127.0.188.2")
 	f.learnID()
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(strings.Replace(survivorTask, "18101", "18188", 1),
 		helloimage.Tag)))
 	f.setSecret(0, "db", "hunter2")
-	before := f.agree("web", 1, time.Minute)
+	before := f.agree("web", 1, generous)
 	key := write(t, "key", f.does("operator", "recovery-key"))
 
 	store.UseSecret(t, "wrong")
@@ -57,7 +58,7 @@ server {
 		`cube_backup_verified_timestamp_seconds{to="`+to+`"} 1.`)
 
 	server.reinstall(t)
-	f.comesToSay(time.Minute, "last verified", "cluster", "status")
+	f.comesToSay(generous, "last verified", "cluster", "status")
 	f.does("operator", "backup", "now") // With keep = 1, this deletes the new cluster's first backup.
 	f.says(0, "this 0\nother 1\n", "operator", "backup", "list", "-t",
 		`{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
@@ -92,12 +93,12 @@ server {
 	}
 	f.says(0, "Restored backup "+name, restore...)
 
-	f.eventually("the node is back", 30*time.Second, func() error { return f.nodesReady(1) })
-	if after := f.agree("web", 1, time.Minute); !slices.Equal(before, after) {
+	waittest.Eventually(f.t, "the node is back", generous, func() error { return f.nodesReady(1) })
+	if after := f.agree("web", 1, generous); !slices.Equal(before, after) {
 		t.Errorf("the containers changed from %v to %v", before, after)
 	}
 	f.says(0, "hunter2", "secret", "get", "db")
-	f.comesToSay(10*time.Second, name, "audit", "-json")
+	f.comesToSay(100*time.Second, name, "audit", "-json")
 	if log := server.log.String(); strings.Contains(log, s3test.Secret) {
 		t.Errorf("the log contains the store's secret key:\n%s", log)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // TestRestoreSingleMachine rebuilds a cluster whose only machine was both server and client. The new machine's client
@@ -21,22 +22,22 @@ func TestRestoreSingleMachine(t *testing.T) {
 		fmt.Sprintf("server {\nbackup { to = %q }\n}", t.TempDir())))
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(strings.Replace(survivorTask, "18101", "18189", 1),
 		helloimage.Tag)))
-	container := f.agree("web", 1, time.Minute)[0]
+	container := f.agree("web", 1, generous)[0]
 	key := write(t, "key", f.does("operator", "recovery-key"))
 	f.does("operator", "backup", "now")
 
 	f.servers[0].reinstall(t)
 	docker(t, "rm", "-f", container.ID)
-	f.eventually("the new node is ready", time.Minute, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the new node is ready", generous, func() error { return f.nodesReady(1) })
 	f.says(0, "Restored backup", "operator", "backup", "restore", "-yes", "-recovery-key", key, "latest")
 	f.agentLogs(f.servers[0], "joining the restored cluster")
-	f.eventually("the job runs on the new node", 5*time.Minute, func() error {
+	waittest.Eventually(f.t, "the job runs on the new node", 5*time.Minute, func() error {
 		if running := f.running(); len(running) != 1 {
 			return fmt.Errorf("running containers: %v", running)
 		}
 		return nil
 	})
-	f.agree("web", 1, time.Minute)
+	f.agree("web", 1, generous)
 	if out := f.does("node", "status"); strings.Contains(out, "Refused") {
 		t.Errorf("the client is still listed as refused:\n%s", out)
 	}

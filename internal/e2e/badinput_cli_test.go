@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+
+	"cube/internal/waittest"
 )
 
 // badFile is an invalid task file and the expected error.
@@ -228,7 +230,7 @@ func (v *victim) pipes(t *testing.T) {
 	}
 	// The command only opens the pipe once it is ready to be interrupted. After that, a non-blocking open succeeds.
 	var hold *os.File
-	v.eventually("the command has opened the pipe", patience, func() (err error) {
+	waittest.Eventually(v.t, "the command has opened the pipe", generous, func() (err error) {
 		hold, err = os.OpenFile(pipe, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 		return err
 	})

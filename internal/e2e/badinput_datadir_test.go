@@ -22,6 +22,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/identity"
+	"cube/internal/waittest"
 )
 
 // TestBadDataDirectories starts agents with data directories that are damaged, or belong to another agent or a newer
@@ -110,7 +111,7 @@ func TestBadDataDirectories(t *testing.T) {
 		f := &fleet{t: t, servers: []*process{p}}
 		p.start(t)
 		t.Cleanup(f.close)
-		f.eventually("the node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+		waittest.Eventually(f.t, "the node is ready", generous, func() error { return f.nodesReady(1) })
 		if !strings.Contains(p.log.String(), "renamed to state.db.damaged") {
 			t.Errorf("log does not explain the failure:\n%s", p.log)
 		}
@@ -125,7 +126,7 @@ func usedDirectory(t *testing.T) string {
 	f := &fleet{t: t, servers: []*process{p}}
 	p.start(t)
 	t.Cleanup(f.close)
-	f.eventually("a node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "a node is ready", generous, func() error { return f.nodesReady(1) })
 	p.end(t, syscall.SIGTERM)
 	return p.dir
 }
@@ -135,7 +136,7 @@ func (p *process) restart(t *testing.T, f *fleet, ready int) {
 	t.Helper()
 	said := len(p.log.String())
 	p.start(t)
-	f.eventually(p.name+" is connected", 20*time.Second, func() error {
+	waittest.Eventually(f.t, p.name+" is connected", generous, func() error {
 		if now := p.log.String()[said:]; !strings.Contains(now, "connected: ") {
 			return fmt.Errorf("its log:\n%s", now)
 		}
@@ -257,7 +258,7 @@ func TestJoinToNothing(t *testing.T) {
 			f := &fleet{t: t, servers: []*process{p}}
 			p.start(t)
 			t.Cleanup(f.close)
-			f.eventually("the log says that it cannot connect", 5*time.Second, func() error {
+			waittest.Eventually(f.t, "the log says that it cannot connect", 50*time.Second, func() error {
 				for _, want := range []string{"cannot reach 127.0.9.99:5557: connection refused, retrying",
 					"cannot reach nowhere.invalid: ",
 					`cannot reach 127.0.9.99:70000: invalid port "70000", retrying`} {
@@ -301,7 +302,7 @@ func TestCopiedClient(t *testing.T) {
 		second.cmd.Process.Kill()
 		<-second.done
 	})
-	v.eventually("the second agent is rejected", 10*time.Second, func() error {
+	waittest.Eventually(v.t, "the second agent is rejected", 100*time.Second, func() error {
 		for _, want := range []string{"is already connected from " + v.client.bind, "-new-identity"} {
 			if !strings.Contains(second.log.String(), want) {
 				return fmt.Errorf("no %q in its log:\n%s", want, second.log)
@@ -316,5 +317,5 @@ func TestCopiedClient(t *testing.T) {
 	second.end(t, syscall.SIGTERM)
 	second.args = append(second.args, "-new-identity")
 	second.start(t)
-	v.eventually("with -new-identity it becomes a third node", 20*time.Second, func() error { return v.nodesReady(3) })
+	waittest.Eventually(v.t, "with -new-identity it becomes a third node", generous, func() error { return v.nodesReady(3) })
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // on returns a constraint that pins a task to the given node.
@@ -43,7 +44,7 @@ func (v *victim) tasks(t *testing.T) {
 				}
 				// The status doesn't show the error while another attempt is under way.
 				f := &fleet{t: t, servers: []*process{v.client}}
-				f.comesToSay(patience, c.want, "task", "status", c.name)
+				f.comesToSay(generous, c.want, "task", "status", c.name)
 				if s := cli(t, nil, at, "task", "stop", c.name); s.code != 0 {
 					t.Errorf("task stop exited with %d:\n%s%s", s.code, s.out, s.err)
 				}
@@ -75,7 +76,7 @@ func TestFullDisk(t *testing.T) {
 			t.Logf("end of its log:\n%s", tail(full.log.String(), 40))
 		}
 	})
-	v.eventually("three nodes are ready", 20*time.Second, func() error { return v.nodesReady(3) })
+	waittest.Eventually(v.t, "three nodes are ready", generous, func() error { return v.nodesReady(3) })
 	fill := filepath.Join(disk, "fill")
 	exhaust(t, fill)
 
@@ -83,15 +84,15 @@ func TestFullDisk(t *testing.T) {
 		fmt.Sprintf("task \"web\" {\n  image = %q\n  resources {\n    memory = 16\n  }\n  %s}\n",
 			helloimage.Tag, on("full")))
 	v.does("task", "run", file)
-	before := v.agree("web", 1, 10*time.Second)
+	before := v.agree("web", 1, 100*time.Second)
 	raw := func(name string) string {
 		return write(t, name+".hcl",
 			fmt.Sprintf("task %q {\n  driver  = \"raw_exec\"\n  command = \"/bin/sleep\"\n  args    = [\"1000\"]\n  "+
 				"%s}\n", name, on("full")))
 	}
 	v.says(2, "no space left on device", "task", "run", raw("sleep"))
-	v.comesToSay(patience, "no space left on device", "task", "status", "sleep")
-	v.comesToSay(patience, "no space left on device", "node", "status", "full")
+	v.comesToSay(generous, "no space left on device", "task", "status", "sleep")
+	v.comesToSay(generous, "no space left on device", "node", "status", "full")
 
 	if n := strings.Count(full.log.String(), "failed to save client state"); n != 1 {
 		t.Errorf("failure to save state was logged %d times:\n%s", n, tail(full.log.String(), 20))
@@ -99,7 +100,7 @@ func TestFullDisk(t *testing.T) {
 
 	full.end(t, syscall.SIGKILL)
 	full.restart(t, v.fleet, 3)
-	v.agree("web", 1, 10*time.Second)
+	v.agree("web", 1, 100*time.Second)
 	v.unchanged("after the agent was killed on a full disk", before)
 
 	if err := os.Remove(fill); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/waittest"
 )
 
 // patience is how long a command or request may take before it is considered hung. Even on a busy machine, they
@@ -62,7 +63,7 @@ func newVictim(t *testing.T) *victim {
 	v.server.start(t)
 	v.client.start(t)
 	t.Cleanup(v.close)
-	v.eventually("two nodes are ready", 20*time.Second, func() error { return v.nodesReady(2) })
+	waittest.Eventually(v.t, "two nodes are ready", generous, func() error { return v.nodesReady(2) })
 	v.learnID()
 	v.jobs = v.registered(t)
 	return v

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const canaryTask = `
@@ -45,7 +46,7 @@ func TestDeploymentCommands(t *testing.T) {
 	f.deployed(1, api.DeploymentSuccessful)
 
 	submit(`"-lines", "1"`, 1, "100ms")
-	f.eventually("a canary is waiting to be promoted", 15*time.Second, func() error {
+	waittest.Eventually(f.t, "a canary is waiting to be promoted", 150*time.Second, func() error {
 		d, _, err := f.up().Deployment(t.Context(), "web", api.Query{})
 		if err != nil || d.Version != 2 || !strings.Contains(d.Reason, "waiting for promotion") ||
 			d.Tasks[0].Placed != 1 {
@@ -66,5 +67,5 @@ func TestDeploymentCommands(t *testing.T) {
 	f.does("deployment", "fail", "web")
 	f.deployed(5, api.DeploymentSuccessful)
 	f.says(0, "rolled back to version 3 because version 4 failed", "task", "history", "web")
-	f.agree("web", 2, 15*time.Second)
+	f.agree("web", 2, 150*time.Second)
 }

@@ -17,6 +17,7 @@ import (
 	"cube/api"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/identity"
+	"cube/internal/waittest"
 )
 
 const spreadTask = `
@@ -43,7 +44,7 @@ func TestMachineFailure(t *testing.T) {
 	f := newFleet(t)
 	file := write(t, "web.hcl", fmt.Sprintf(spreadTask, helloimage.Tag))
 	f.does("task", "run", file)
-	cs := f.agree("web", 6, 10*time.Second)
+	cs := f.agree("web", 6, 100*time.Second)
 	if nodes := nodesOf(cs); len(nodes) < 2 {
 		t.Errorf("all six instances run on %v, despite the spread", nodes)
 	}
@@ -56,7 +57,7 @@ func TestMachineFailure(t *testing.T) {
 	f.serverIsEmptied()
 
 	f.does("task", "stop", "web")
-	f.eventually("all containers have been removed", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "all containers have been removed", generous, func() error {
 		if left := f.containers(); len(left) > 0 {
 			return fmt.Errorf("%v", left)
 		}
@@ -92,7 +93,7 @@ func (f *fleet) leaderDies(cs []container) {
 		f.t.Fatal(err)
 	}
 	leader.end(f.t, syscall.SIGKILL)
-	f.eventually("a write is accepted after kill -9 of the leader", 3*time.Second, func() error {
+	waittest.Eventually(f.t, "a write is accepted after kill -9 of the leader", 30*time.Second, func() error {
 		ctx, cancel := context.WithTimeout(f.t.Context(), 3*time.Second)
 		defer cancel()
 		_, err := f.up().SetNodeEligibility(ctx, nodes[0].ID, api.EligibilityRequest{Eligible: true}, api.WriteMeta{})
@@ -100,7 +101,7 @@ func (f *fleet) leaderDies(cs []container) {
 	})
 	f.unchanged("after the leader was killed", cs)
 	leader.start(f.t)
-	f.eventually("the killed server is a voter again", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "the killed server is a voter again", generous, f.voters)
 }
 
 // clientRestarts kills and restarts a client. Its containers must keep running.
@@ -109,8 +110,8 @@ func (f *fleet) clientRestarts(cs []container) {
 	c := f.clients[0]
 	c.end(f.t, syscall.SIGKILL)
 	c.start(f.t)
-	f.eventually("the restarted client is ready", 15*time.Second, func() error { return f.nodesReady(3) })
-	f.agree("web", 6, 10*time.Second)
+	waittest.Eventually(f.t, "the restarted client is ready", 150*time.Second, func() error { return f.nodesReady(3) })
+	f.agree("web", 6, 100*time.Second)
 	f.unchanged("after the client was restarted", cs)
 }
 
@@ -131,13 +132,13 @@ func (f *fleet) clientDiesForGood() {
 	if lost == 0 {
 		f.t.Fatalf("nothing was running on node %s", c.name)
 	}
-	cs := f.agree("web", 6, 15*time.Second)
+	cs := f.agree("web", 6, 150*time.Second)
 	if slices.Contains(nodesOf(cs), id) {
 		f.t.Errorf("instances are still running on node %s", c.name)
 	}
 	c.start(f.t)
-	f.eventually("the killed client is ready again", 20*time.Second, func() error { return f.nodesReady(3) })
-	back := f.agree("web", 6, 10*time.Second)
+	waittest.Eventually(f.t, "the killed client is ready again", generous, func() error { return f.nodesReady(3) })
+	back := f.agree("web", 6, 100*time.Second)
 	if !slices.Equal(cs, back) {
 		f.t.Errorf("containers changed when the client came back\nbefore %v\nafter  %v", cs, back)
 	}
@@ -158,11 +159,11 @@ func (f *fleet) serversAreAway() {
 		s.start(f.t)
 	}
 	f.leader()
-	f.eventually("all nodes are ready again", 30*time.Second, func() error { return f.nodesReady(3) })
+	waittest.Eventually(f.t, "all nodes are ready again", generous, func() error { return f.nodesReady(3) })
 	f.unchanged("after the servers came back", before)
 	file := write(f.t, "web.hcl", strings.Replace(fmt.Sprintf(spreadTask, helloimage.Tag), "count = 6", "count = 7", 1))
 	f.does("task", "run", file)
-	after := f.agree("web", 7, 10*time.Second)
+	after := f.agree("web", 7, 100*time.Second)
 	for _, c := range before {
 		if !slices.Contains(after, c) {
 			f.t.Errorf("scaling up replaced %v", c)
@@ -179,7 +180,7 @@ func (f *fleet) serverIsWiped() {
 		f.t.Fatal(err)
 	}
 	s.start(f.t)
-	f.eventually("the server is a voter again", 60*time.Second, f.voters)
+	waittest.Eventually(f.t, "the server is a voter again", generous, f.voters)
 }
 
 // serverIsEmptied truncates the raft.db of a follower. The server must not start, because it may have voted before.
@@ -208,7 +209,7 @@ func (f *fleet) serverIsEmptied() {
 		f.t.Fatal(err)
 	}
 	s.start(f.t)
-	f.eventually("it is a voter again after raft.db was restored", 30*time.Second, f.voters)
+	waittest.Eventually(f.t, "it is a voter again after raft.db was restored", generous, f.voters)
 }
 
 // follower returns a server that is not the leader.

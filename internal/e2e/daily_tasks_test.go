@@ -10,7 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 // dailyUser types commands on a machine whose agent was started without -edge.
@@ -73,7 +74,7 @@ func TestUninstallProtectsQuorum(t *testing.T) {
 	second.start(t)
 	says := func(args, want string) { // Elections can take long on a busy machine.
 		t.Helper()
-		(&fleet{t: t}).eventually("cube "+args, time.Minute, func() error {
+		waittest.Eventually(t, "cube "+args, generous, func() error {
 			if got := first.cube(args); !strings.Contains(got, want) {
 				return fmt.Errorf("got %q, want %q", got, want)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const dependentTask = `
@@ -54,7 +55,7 @@ func TestDependsOn(t *testing.T) {
 	f := newAlone(t, "127.0.9.41")
 	file := write(t, "web.hcl", fmt.Sprintf(dependentTask, helloimage.Tag))
 	f.does("task", "run", "-detach", file)
-	f.eventually("db has been placed", 10*time.Second, func() error { return f.placed("web", 1) })
+	waittest.Eventually(f.t, "db has been placed", 100*time.Second, func() error { return f.placed("web", 1) })
 	f.health("web/db[0]", api.HealthUnhealthy, 0)
 	f.says(0, "waiting for db to be healthy (0 of 1)", "task", "status", "web")
 	if n := len(f.running()); n != 1 {
@@ -65,7 +66,7 @@ func TestDependsOn(t *testing.T) {
 		t.Errorf("front should count as waiting, or task run would give up on it: %+v, %v", status, err)
 	}
 	f.tell(f.instance("web/db[0]"), 200)
-	f.eventually("front is running", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "front is running", 100*time.Second, func() error {
 		if len(f.running()) != 3 {
 			return errors.New("not yet")
 		}

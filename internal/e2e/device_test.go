@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // TestDevices configures a device file twice, and a GPU that Docker cannot provide. Instances must get their devices in
@@ -72,7 +73,7 @@ func TestDevices(t *testing.T) {
 		}
 	}
 	f.does("task", "run", "-detach", opens("third", 1, "0.25"))
-	f.eventually("the third task cannot be placed", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the third task cannot be placed", 100*time.Second, func() error {
 		if code, out := f.cube("task", "status", "third"); code != 0 || !strings.Contains(out, "file") ||
 			!strings.Contains(out, "not placed") {
 			return fmt.Errorf("exit code %d:\n%s", code, out)
@@ -80,19 +81,19 @@ func TestDevices(t *testing.T) {
 		return nil
 	})
 	f.does("task", "stop", "half")
-	f.eventually("the third task runs on the free device", 10*time.Second, func() error { return f.placed("third", 1) })
+	waittest.Eventually(f.t, "the third task runs on the free device", 100*time.Second, func() error { return f.placed("third", 1) })
 
 	// Docker does not have this GPU here, and says so in a single line.
 	gpu := write(t, "gpu.hcl",
 		"task \"gpu\" {\n  image = \"cube/hello:1\"\n  resources {\n    device \"gpu\" {}\n  }\n}\n")
 	f.does("task", "run", "-detach", gpu)
-	f.comesToSay(20*time.Second, "GPU-00000000-0000-0000-0000-000000000000: ", "task", "status", "gpu")
+	f.comesToSay(generous, "GPU-00000000-0000-0000-0000-000000000000: ", "task", "status", "gpu")
 }
 
 // held waits until the given share of each device of the only node is in use, in thousandths.
 func (f *fleet) held(want ...int) {
 	f.t.Helper()
-	f.eventually("devices in use", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "devices in use", 100*time.Second, func() error {
 		nodes, _, err := f.up().ListNodes(f.t.Context(), api.Query{})
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const keptTask = `
@@ -86,7 +87,7 @@ func TestDisconnect(t *testing.T) {
 	f := apart(t, "127.0.9.170", "127.0.9.171", "127.0.9.172")
 	file := write(t, "web.hcl", fmt.Sprintf(keptTask, helloimage.Tag))
 	f.does("task", "run", file)
-	before := f.agree("web", 1, 10*time.Second)[0]
+	before := f.agree("web", 1, 100*time.Second)[0]
 	original := f.of("web")[0]
 	holder := f.clients[slices.IndexFunc(f.clients, func(p *process) bool { return p.name == original.NodeName })]
 	if err := holder.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -98,14 +99,14 @@ func TestDisconnect(t *testing.T) {
 			_ = holder.cmd.Process.Signal(syscall.SIGCONT)
 		}
 	})
-	f.eventually("a replacement is running", 40*time.Second, func() error {
+	waittest.Eventually(f.t, "a replacement is running", generous, func() error {
 		if live := f.of("web"); len(live) != 2 || live[0].Disconnected == nil || live[0].Phase != api.PhaseRunning ||
 			live[1].Health != api.HealthHealthy || live[1].Replaces != original.ID {
 			return fmt.Errorf("%s: %d instances", names(live), len(live))
 		}
 		return nil
 	})
-	f.agree("web", 2, 10*time.Second)
+	f.agree("web", 2, 100*time.Second)
 	said := fmt.Sprintf("web[0] on %s disconnected since ", holder.name)
 	for _, args := range [][]string{{"task", "status", "web"}, {"task", "explain", "web"},
 		{"task", "timeline", "web"}} {
@@ -120,11 +121,11 @@ func TestDisconnect(t *testing.T) {
 		t.Fatal(err)
 	}
 	stopped = false
-	after := f.agree("web", 1, 30*time.Second)[0]
+	after := f.agree("web", 1, generous)[0]
 	if after.ID != before.ID || after.StartedAt != before.StartedAt {
 		t.Errorf("the container changed from %+v to %+v", before, after)
 	}
-	f.eventually("only the original is left", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "only the original is left", 100*time.Second, func() error {
 		if live := f.of("web"); len(live) != 1 || live[0].ID != original.ID || live[0].Disconnected != nil {
 			return fmt.Errorf("%s", names(live))
 		}
@@ -141,14 +142,14 @@ func (f *fleet) cutOff(t *testing.T, other container) {
 	f.does("task", "run", write(t, "one.hcl", fmt.Sprintf(fencedTask, helloimage.Tag)))
 	first := f.of("one")[0]
 	f.servers[0].end(t, syscall.SIGKILL)
-	f.eventually("only the other instance is running", 30*time.Second, func() error {
+	waittest.Eventually(f.t, "only the other instance is running", generous, func() error {
 		if left := f.running(); len(left) != 1 || left[0].ID != other.ID {
 			return fmt.Errorf("containers: %+v", left)
 		}
 		return nil
 	})
 	f.servers[0].start(t)
-	f.eventually("a replacement is running", 40*time.Second, func() error {
+	waittest.Eventually(f.t, "a replacement is running", generous, func() error {
 		a, _, err := f.api(0).Allocation(t.Context(), first.ID, api.Query{})
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // resize is a parameterized job that prints its payload and metadata.
@@ -98,14 +99,14 @@ func TestDispatch(t *testing.T) {
 	first := again("resize-")
 	f.servers[0].end(t, syscall.SIGKILL)
 	f.servers[0].start(t)
-	f.eventually("the server is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the server is ready", generous, func() error { return f.nodesReady(1) })
 	if second := again("was already started with this ID"); !strings.Contains(second, first) {
 		t.Errorf("the first request started %s, the second %s", first, second)
 	}
 	f.says(1, `id "photo-17" was already used for a different request`, "task", "dispatch", "-id", "photo-17",
 		"-payload",
 		photo, "-meta", "size=1", "resize")
-	f.eventually("both are complete", 15*time.Second, func() error {
+	waittest.Eventually(f.t, "both are complete", 150*time.Second, func() error {
 		_, out := f.cube("task", "status", "resize")
 		if !strings.Contains(out, "Runs: 2 complete") {
 			return fmt.Errorf("status:\n%s", out)
@@ -156,7 +157,7 @@ task "backup" {
 	f.says(1, name+" is still running and prohibit_overlap is set", "task", "dispatch", "backup")
 	f.says(1, `job "backup" is periodic and does not accept a payload or meta`, "task", "dispatch", "-meta", "a=b",
 		"backup")
-	f.eventually("the job is complete", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "the job is complete", generous, func() error {
 		status, _, err := f.up().Job(t.Context(), "backup", api.Query{})
 		if err == nil && (status.Launches.Counts[api.JobComplete] != 1 || status.Summary.Status != api.JobWaiting) {
 			text, _ := json.Marshal(status.Launches)

@@ -5,9 +5,9 @@ package e2e
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // TestDockerRuntimes uses runc under other names, because gVisor doesn't run on every test machine.
@@ -23,7 +23,7 @@ func TestDockerRuntimes(t *testing.T) {
 		args: []string{"-server", "-client", "-config", config}}}
 	t.Cleanup(s.logFailure)
 	s.servers[0].start(t)
-	s.eventually("the node is ready", 30*time.Second, func() error { return s.nodesReady(1) })
+	waittest.Eventually(s.t, "the node is ready", generous, func() error { return s.nodesReady(1) })
 	file := func(runtime string) string {
 		return write(t, "task.hcl", fmt.Sprintf(`task %q {
   image = %q
@@ -34,7 +34,7 @@ func TestDockerRuntimes(t *testing.T) {
 	}
 	for runtime, advice := range map[string]string{"third": "docker_runtimes", "absent": "daemon.json"} {
 		s.does("run", "-detach", file(runtime))
-		s.comesToSay(20*time.Second, advice, "task", "explain", runtime)
+		s.comesToSay(generous, advice, "task", "explain", runtime)
 	}
 	s.does("run", file("second"))
 	if got := host.sh(t, "docker inspect -f {{.HostConfig.Runtime}} $(docker ps -q)"); got != "second" {

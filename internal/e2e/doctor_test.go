@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // findings runs the doctor and returns the exit code, and a line for each subject of each finding.
@@ -53,7 +54,7 @@ func TestDoctor(t *testing.T) {
 		args: []string{"-client", "-join", "127.0.226.1"}}
 	f.clients = append(f.clients, n2)
 	n2.start(t)
-	f.eventually("n2 is ready", 20*time.Second, func() error { return f.nodesReady(2) })
+	waittest.Eventually(f.t, "n2 is ready", generous, func() error { return f.nodesReady(2) })
 
 	faults := []string{
 		"error disk n2: 0 MiB of 32 MiB free on " + disk,
@@ -88,7 +89,7 @@ func TestDoctor(t *testing.T) {
 		t.Fatal(err)
 	}
 	faults = append(faults, "warning voters", "warning backup", "error data-dir n2: "+disk)
-	f.eventually("the doctor finds all faults", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the doctor finds all faults", 100*time.Second, func() error {
 		code, lines := f.findings()
 		for _, fault := range faults {
 			if code != 2 || !has(lines, fault) {

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const halfRolledTask = `
@@ -49,13 +50,13 @@ func TestDrainAfterFailedDeployment(t *testing.T) {
 		return write(t, "web.hcl", fmt.Sprintf(halfRolledTask, helloimage.Tag, args))
 	}
 	f.does("task", "run", file(""))
-	f.agree("web", 3, 10*time.Second)
+	f.agree("web", 3, 100*time.Second)
 	f.says(2, "", "task", "run", file(`"-exit-after", "0s", "-exit-code", "4"`))
 	f.deployed(2, api.DeploymentFailed)
 
 	f.join("n2", "127.0.9.15")
 	f.does("node", "drain", "-detach", "-deadline", "10m", "n1")
-	f.eventually("the drain is complete", time.Minute, func() error {
+	waittest.Eventually(f.t, "the drain is complete", generous, func() error {
 		s, _, err := f.up().NodeDrain(t.Context(), "n1", api.Query{})
 		if err != nil {
 			return err
@@ -67,7 +68,7 @@ func TestDrainAfterFailedDeployment(t *testing.T) {
 		}
 		return nil
 	})
-	for _, c := range f.agree("web", 3, 10*time.Second) {
+	for _, c := range f.agree("web", 3, 100*time.Second) {
 		if c.Node != f.nodeID("n2") {
 			t.Errorf("%s runs on %s", c.Alloc, c.Node)
 		}

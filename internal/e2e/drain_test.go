@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const drainedTask = `
@@ -58,7 +59,7 @@ func TestDrain(t *testing.T) {
 	f := newAlone(t, "127.0.9.12")
 	file := write(t, "shop.hcl", "job \"web\" {\n"+fmt.Sprintf(drainedTask, helloimage.Tag, helloimage.Tag)+"}\n")
 	f.does("task", "run", file)
-	before := f.agree("web", 5, 10*time.Second)
+	before := f.agree("web", 5, 100*time.Second)
 	f.join("n2", "127.0.9.13")
 
 	for line, want := range map[string]string{
@@ -78,7 +79,7 @@ func TestDrain(t *testing.T) {
 
 	f.says(0, "draining", "node", "drain", "-detach", "-deadline", "1h", "-message", "kernel update", "n1")
 	stuck := false
-	f.eventually("four instances have moved", 9*time.Second, func() error {
+	waittest.Eventually(f.t, "four instances have moved", 90*time.Second, func() error {
 		allocs, _, err := f.up().JobAllocations(t.Context(), "web", api.Query{})
 		if err != nil {
 			return err
@@ -118,7 +119,7 @@ func TestDrain(t *testing.T) {
 	}
 	f.says(0, "cannot leave draining node", "task", "explain", "web/pinned")
 	f.does("node", "drain", "-detach", "-deadline", "1s", "-message", "kernel update", "n1")
-	f.eventually("the drain is complete", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "the drain is complete", generous, func() error {
 		n, _, err := f.up().Node(t.Context(), "n1", api.Query{})
 		if err != nil || n.Drain == nil || n.Drain.Stage != api.DrainComplete {
 			return fmt.Errorf("%+v, %v", n, err)
@@ -142,5 +143,5 @@ func TestDrain(t *testing.T) {
 	}
 	f.says(1, "node n1 has already been drained", "node", "drain", "-cancel", "n1")
 	f.says(0, "", "node", "eligibility", "-enable", "n1")
-	f.agree("web", 5, 10*time.Second)
+	f.agree("web", 5, 100*time.Second)
 }

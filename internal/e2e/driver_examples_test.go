@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // driverExamples runs the examples for exec, java and qemu on a node without Docker.
@@ -40,7 +42,7 @@ func TestDriverExamples(t *testing.T) {
 
 	const processes = "pgrep -x 'java|server|qemu-system-x86'"
 	var before string
-	e.eventually("the old versions have stopped", time.Minute, func() error {
+	waittest.Eventually(e.t, "the old versions have stopped", generous, func() error {
 		if before = node.host.sh(t, processes); len(strings.Fields(before)) != len(jobs) {
 			return errors.New(before)
 		}
@@ -49,7 +51,7 @@ func TestDriverExamples(t *testing.T) {
 	e.shell("cp cube cube.new && echo new >>cube.new && mv cube.new cube")
 	node.end(t, syscall.SIGTERM)
 	node.start(t)
-	e.eventually("the node is ready", 30*time.Second, func() error { return e.nodesReady(1) })
+	waittest.Eventually(e.t, "the node is ready", generous, func() error { return e.nodesReady(1) })
 	e.serve("one")
 	e.checkGuestNetwork()
 	if after := node.host.sh(t, processes); after != before {
@@ -61,7 +63,7 @@ func TestDriverExamples(t *testing.T) {
 	for _, job := range jobs {
 		e.does("task", "stop", job)
 	}
-	e.comesToSay(30*time.Second, "The guest has shut down cleanly", "task", "logs", "-since", stopped, "vm")
+	e.comesToSay(generous, "The guest has shut down cleanly", "task", "logs", "-since", stopped, "vm")
 }
 
 func newDriverExamples(t *testing.T) *driverExamples {
@@ -76,7 +78,7 @@ func newDriverExamples(t *testing.T) *driverExamples {
 		log: &lockedBuffer{}, args: []string{"-server", "-client", "-edge", "-config", config}}}
 	t.Cleanup(e.logFailure)
 	e.servers[0].start(t)
-	e.eventually("the node is ready", 30*time.Second, func() error { return e.nodesReady(1) })
+	waittest.Eventually(e.t, "the node is ready", generous, func() error { return e.nodesReady(1) })
 	return e
 }
 
@@ -107,7 +109,7 @@ func (e *driverExamples) together(commands ...[]string) {
 func (e *driverExamples) serve(version string) {
 	e.t.Helper()
 	for job, want := range map[string]string{"vm": version, "api": version + " with 192 MiB", "server": ""} {
-		e.eventually(job+" serves version "+version, time.Minute, func() error {
+		waittest.Eventually(e.t, job+" serves version "+version, generous, func() error {
 			got, err := e.router.try("curl -fsS -m 10 --connect-to ::10.77.0.1:80 http://%s.localhost", job)
 			if err == nil && !strings.Contains(got, want) {
 				return fmt.Errorf("got %q, want %q", got, want)
@@ -115,7 +117,7 @@ func (e *driverExamples) serve(version string) {
 			return err
 		})
 	}
-	e.comesToSay(30*time.Second, version, "task", "exec", "server", "--", "tail", "-c3", "/artifacts/server")
+	e.comesToSay(generous, version, "task", "exec", "server", "--", "tail", "-c3", "/artifacts/server")
 }
 
 // checkGuestNetwork boots a guest that calls another task by its name, and then tries the node's loopback, to which
@@ -139,7 +141,7 @@ func (e *driverExamples) checkGuestNetwork() {
   }
 }`)
 	e.does("run", "-detach", e.dir+"/probe.hcl")
-	e.comesToSay(time.Minute, "The probe is done", "task", "logs", "probe")
+	e.comesToSay(generous, "The probe is done", "task", "logs", "probe")
 	e.says(0, "The loopback is closed", "task", "logs", "probe")
 	e.does("task", "stop", "probe")
 }

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // TestSimulation simulates the loss of a node, kills the node, and compares the results.
@@ -69,7 +69,7 @@ func TestSimulation(t *testing.T) {
 			c.end(t, syscall.SIGKILL)
 		}
 	}
-	f.eventually("the instances are where the simulation placed them", 30*time.Second, func() error {
+	waittest.Eventually(f.t, "the instances are where the simulation placed them", generous, func() error {
 		if got := f.places("web"); !maps.Equal(got, want) {
 			return fmt.Errorf("instances: %v, want %v", got, want)
 		}
@@ -96,7 +96,7 @@ func TestClusterStatus(t *testing.T) {
 	status := func(holds func(*api.ClusterStatus) bool) string {
 		t.Helper()
 		var text string
-		f.eventually("the expected cluster status", 20*time.Second, func() error {
+		waittest.Eventually(f.t, "the expected cluster status", generous, func() error {
 			s, _, err := f.up().ClusterStatus(t.Context(), api.Query{})
 			if err != nil || !holds(s) {
 				return fmt.Errorf("%+v, %v", s, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/google/nftables"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // routedHello is served at http://web.localhost, and at web:8080 inside the cluster.
@@ -46,7 +47,7 @@ func (m *machine) importHello(t *testing.T) {
 // awaitText waits until the result of get contains want.
 func awaitText(t *testing.T, what, want string, get func() string) time.Duration {
 	t.Helper()
-	return (&fleet{t: t}).eventually(fmt.Sprintf("%s has %q", what, want), 15*time.Second, func() error {
+	return waittest.Eventually(t, fmt.Sprintf("%s has %q", what, want), 150*time.Second, func() error {
 		if got := get(); !strings.Contains(got, want) {
 			return fmt.Errorf("got:\n%s", tail(got, 40))
 		}

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/signal"
+	"cube/internal/waittest"
 )
 
 const examplesDir = "../../website/examples/"
@@ -142,7 +143,7 @@ func (c *trio) drain(etcd, redis *example) {
 	node := c.of(redis.job)[0].NodeName
 	failures := c.whileWriting(redis, func() {
 		c.does("node", "drain", "-detach", node)
-		c.eventually("the member has moved", time.Minute, func() error {
+		waittest.Eventually(c.t, "the member has moved", generous, func() error {
 			if now := c.of(redis.job); len(now) != 3 || len(placedOn(now, node)) > 0 {
 				return errors.New(names(now))
 			}
@@ -152,7 +153,7 @@ func (c *trio) drain(etcd, redis *example) {
 	c.t.Log("writes that failed during the move:", failures)
 	c.verify(redis)
 	c.cube("node", "drain", "-force", node)
-	c.eventually("etcd has two members left", time.Minute, func() error {
+	waittest.Eventually(c.t, "etcd has two members left", generous, func() error {
 		if now := c.of(etcd.job); len(now) != 2 {
 			return errors.New(names(now))
 		}
@@ -197,7 +198,7 @@ func (c *trio) crash(e *example) {
 	for _, a := range before {
 		c.hostOf(a).sh(c.t, "docker kill $(docker ps -qf label=cube.alloc=%s)", a.ID)
 	}
-	c.eventually("all instances have restarted", time.Minute, func() error {
+	waittest.Eventually(c.t, "all instances have restarted", generous, func() error {
 		for _, a := range before {
 			now, _, err := c.up().Allocation(c.t.Context(), a.ID, api.Query{})
 			if err != nil || now.Restarts <= a.Restarts {
@@ -211,12 +212,12 @@ func (c *trio) crash(e *example) {
 // verify waits until the example takes a write, returns all records and is reported as healthy.
 func (c *trio) verify(e *example) {
 	c.t.Helper()
-	c.eventually("a write succeeds", time.Minute, func() error { return c.store(e) })
-	c.eventually(fmt.Sprint("all ", len(e.stored), " records are there"), time.Minute, func() error {
+	waittest.Eventually(c.t, "a write succeeds", generous, func() error { return c.store(e) })
+	waittest.Eventually(c.t, fmt.Sprint("all ", len(e.stored), " records are there"), generous, func() error {
 		out, err := c.script(e, e.read)
 		return errors.Join(err, missingRecords(e, out))
 	})
-	c.eventually("all instances are healthy", time.Minute, func() error {
+	waittest.Eventually(c.t, "all instances are healthy", generous, func() error {
 		for _, a := range c.of(e.job) {
 			if a.Health != api.HealthHealthy {
 				return fmt.Errorf("%s is %s", a.Name, a.Health)
@@ -244,7 +245,7 @@ func (c *trio) checkShop(e *example) {
 	}
 	c.does("task", "run", "-var", "postgres_image=cube/postgres:1", examplesDir+"django/dump.hcl")
 	c.does("task", "dispatch", "shop-dump")
-	c.eventually("the dump has all orders", time.Minute, func() error {
+	waittest.Eventually(c.t, "the dump has all orders", generous, func() error {
 		var found string
 		for _, p := range c.servers {
 			dumps, _ := filepath.Glob(p.dir + "/client/volumes/*dumps*/*.dump") // the pattern is valid
@@ -332,7 +333,7 @@ func (c *trio) boot() {
 		awaitText(c.t, "Docker's log", "API listen on", p.host.startDocker(c.t).String)
 		p.start(c.t)
 	}
-	c.eventually("all nodes are ready", 30*time.Second, func() error { return c.nodesReady(3) })
+	waittest.Eventually(c.t, "all nodes are ready", generous, func() error { return c.nodesReady(3) })
 }
 
 func (c *trio) cutPower() {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+
+	"cube/internal/waittest"
 )
 
 // TestExec runs commands in instances of both drivers, with and without a terminal, and through different agents.
@@ -143,7 +145,7 @@ func TestExecClientKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd.Wait() // it was killed
-	f.eventually("the command has ended", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the command has ended", 100*time.Second, func() error {
 		if n := inside(mark); n != 0 {
 			return fmt.Errorf("%d processes are still running it", n)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const execCheckedTask = `
@@ -47,21 +48,21 @@ func TestExecChecks(t *testing.T) {
 	}
 	run(`"-exit-after", "0s"`, 0)
 	f.health("web[0]", api.HealthHealthy, 0)
-	before := f.agree("web", 1, 10*time.Second)
+	before := f.agree("web", 1, 100*time.Second)
 
 	run(`"-open", "/var/lib/ready"`, 0)
 	f.health("web[0]", api.HealthUnhealthy, 0)
 	// On a busy machine, the check may time out first.
-	f.comesToSay(patience, "check up: exit code 1: hello: open /var/lib/ready: no such file or directory",
+	f.comesToSay(generous, "check up: exit code 1: hello: open /var/lib/ready: no such file or directory",
 		"task", "status", "web")
 	run(`"-exit-after", "0s"`, 0)
 	f.health("web[0]", api.HealthHealthy, 0)
-	if now := f.agree("web", 1, 10*time.Second); shared(before, now) != 1 {
+	if now := f.agree("web", 1, 100*time.Second); shared(before, now) != 1 {
 		t.Errorf("checks changed the container from %v to %v", before, now)
 	}
 
 	run(`"-lines", "1"`, 3)
-	f.eventually("the instance with the hanging check is restarted", 30*time.Second, func() error {
+	waittest.Eventually(f.t, "the instance with the hanging check is restarted", generous, func() error {
 		if a := f.instance("web[0]"); a.Restarts == 0 {
 			return fmt.Errorf("%v and %v: %s", a.Phase, a.Health, a.Message)
 		}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 const imageWithUsers = `
@@ -60,7 +59,7 @@ func TestFileOwners(t *testing.T) {
 	f.setSecret(0, "key", "first")
 	f.does("task", "run", write(t, "db.hcl", taskWithKeys))
 	root := "/proc/" + strings.TrimSpace(docker(t, "inspect", "-f", "{{.State.Pid}}",
-		f.agree("db", 1, time.Minute)[0].ID)) + "/root"
+		f.agree("db", 1, generous)[0].ID)) + "/root"
 	check := func(file, want string) {
 		t.Helper()
 		var s syscall.Stat_t
@@ -83,6 +82,6 @@ func TestFileOwners(t *testing.T) {
 	}
 
 	f.does("task", "run", "-detach", write(t, "db.hcl", strings.Replace(taskWithKeys, "other:", "nobody:", 1)))
-	f.comesToSay(time.Minute, `cannot set the owner of /data/keys/cookie: the image has no user "nobody"`,
+	f.comesToSay(generous, `cannot set the owner of /data/keys/cookie: the image has no user "nobody"`,
 		"task", "status", "db")
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // smallDisk mounts a disk of the given size and unmounts it after the test.
@@ -52,7 +53,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	}
 	t.Cleanup(f.close)
 	full := f.leader()
-	f.eventually("there are three voters", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "there are three voters", generous, f.voters)
 	f.servers = append(slices.DeleteFunc(slices.Clone(f.servers), func(s *process) bool { return s == full }), full)
 
 	acknowledged := 0
@@ -72,7 +73,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	}
 	fill := filepath.Join(disks[full.name], "fill")
 	exhaust(t, fill)
-	f.eventually("another leader accepts writes", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "another leader accepts writes", generous, func() error {
 		if err := put(4000); err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}
-	f.eventually("it has caught up", 60*time.Second, func() error { return has(2) })
+	waittest.Eventually(f.t, "it has caught up", generous, func() error { return has(2) })
 	if !strings.Contains(full.log.String(), "disk space is available again") {
 		t.Error("recovery from the full disk was not logged")
 	}
@@ -129,7 +130,7 @@ func TestLeaderDiskFull(t *testing.T) {
 	case <-time.After(3 * time.Second):
 	}
 	for i := range f.servers {
-		f.eventually(f.servers[i].name+" has all acknowledged jobs", 30*time.Second, func() error { return has(i) })
+		waittest.Eventually(f.t, f.servers[i].name+" has all acknowledged jobs", generous, func() error { return has(i) })
 	}
 }
 
@@ -148,7 +149,7 @@ func TestAttackAuditDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.start(t)
-	f.comesToSay(time.Minute, "No secrets", "secret", "list")
+	f.comesToSay(generous, "No secrets", "secret", "list")
 	f.setSecret(0, "db", "hunter2")
 	f.does("run", "-timeout=2m", taskFile(t, "web", "cube/hello:1"))
 
@@ -163,7 +164,7 @@ func TestAttackAuditDiskFull(t *testing.T) {
 		return body.Close()
 	}
 	// The file's last block has room for a few more entries.
-	f.eventually("reading a secret is refused", time.Minute, func() error {
+	waittest.Eventually(f.t, "reading a secret is refused", generous, func() error {
 		if err := download("/v1/secrets/db/value"); !strings.Contains(fmt.Sprint(err), refusal) {
 			return fmt.Errorf("got %v", err)
 		}
@@ -176,12 +177,12 @@ func TestAttackAuditDiskFull(t *testing.T) {
 		}
 	}
 	f.does("task", "scale", "-detach", "web", "2")
-	f.agree("web", 2, 2*time.Minute)
+	f.agree("web", 2, generous)
 
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}
-	f.comesToSay(time.Minute, "hunter2", "secret", "get", "db")
+	f.comesToSay(generous, "hunter2", "secret", "get", "db")
 	f.says(0, "job.scale", "audit")
 	f.does("audit", "verify")
 }

@@ -21,6 +21,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/waittest"
 )
 
 // process is an agent.
@@ -112,7 +113,7 @@ func newAlone(t *testing.T, bind string, more ...string) *fleet {
 	f := &fleet{t: t, servers: []*process{agent}}
 	agent.start(t)
 	t.Cleanup(f.close)
-	f.eventually("the node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the node is ready", generous, func() error { return f.nodesReady(1) })
 	f.learnID()
 	return f
 }
@@ -141,7 +142,7 @@ func newFleet(t *testing.T) *fleet {
 		p.start(t)
 	}
 	t.Cleanup(f.close)
-	f.eventually("three nodes are ready", 30*time.Second, func() error { return f.nodesReady(3) })
+	waittest.Eventually(f.t, "three nodes are ready", generous, func() error { return f.nodesReady(3) })
 	f.learnID()
 	return f
 }
@@ -159,14 +160,14 @@ func (f *fleet) join(name, bind string, more ...string) *process {
 			nodes++
 		}
 	}
-	f.eventually(name+" is ready", 20*time.Second, func() error { return f.nodesReady(nodes) })
+	waittest.Eventually(f.t, name+" is ready", generous, func() error { return f.nodesReady(nodes) })
 	return p
 }
 
 // learnID asks for the cluster ID, which is in the labels of the containers.
 func (f *fleet) learnID() {
 	f.t.Helper()
-	f.eventually("the server knows the cluster ID", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the server knows the cluster ID", 100*time.Second, func() error {
 		h, err := f.api(0).Health(f.t.Context())
 		if err != nil || h.Cluster == "" { // a follower may lag behind
 			return fmt.Errorf("health: %+v, %v", h, err)
@@ -237,7 +238,7 @@ func (f *fleet) up() *rest.Client {
 func (f *fleet) leader() *process {
 	f.t.Helper()
 	var found *process
-	f.eventually("there is a leader", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "there is a leader", 100*time.Second, func() error {
 		l, err := f.up().Leader(f.t.Context())
 		if err != nil {
 			return err
@@ -332,7 +333,7 @@ func (f *fleet) does(args ...string) string {
 // comesToSay repeats a command until it succeeds and its output contains want.
 func (f *fleet) comesToSay(within time.Duration, want string, args ...string) {
 	f.t.Helper()
-	f.eventually(fmt.Sprintf("%s says %q", strings.Join(args, " "), want), within, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("%s says %q", strings.Join(args, " "), want), within, func() error {
 		_, err := f.said(0, want, args...)
 		return err
 	})
@@ -381,7 +382,7 @@ func (f *fleet) running() []container {
 func (f *fleet) agree(job string, want int, within time.Duration) []container {
 	f.t.Helper()
 	var cs []container
-	f.eventually(fmt.Sprintf("docker and the servers agree on %d instances of %s", want, job), within, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("docker and the servers agree on %d instances of %s", want, job), within, func() error {
 		allocs, _, err := f.up().JobAllocations(f.t.Context(), job, api.Query{})
 		if err != nil {
 			return err
@@ -407,30 +408,8 @@ func (f *fleet) agree(job string, want int, within time.Duration) []container {
 	return cs
 }
 
-// eventually repeats check until it returns nil. Polling is necessary because not every process or container change
-// produces an event.
-//
-// The within argument is the time allowed on an idle machine. It is multiplied by ten to allow for a busy one, but is
-// never extended past three minutes. Exact time limits belong in internal/cubetest, where time is virtual.
-func (f *fleet) eventually(what string, within time.Duration, check func() error) time.Duration {
-	f.t.Helper()
-	within = max(within, min(10*within, 3*time.Minute))
-	start := time.Now()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := check()
-		took := time.Since(start)
-		if err == nil {
-			f.t.Logf("%s after %s", what, took.Round(10*time.Millisecond))
-			return took
-		}
-		if took > within {
-			f.t.Fatalf("timed out after %s: %s: %v", within, what, err)
-		}
-		<-tick.C
-	}
-}
+// generous is how long a test waits for something that takes seconds on an idle machine.
+const generous = 3 * time.Minute
 
 func docker(t *testing.T, args ...string) string {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const checkedTask = `
@@ -52,7 +53,7 @@ func TestHealth(t *testing.T) {
 	}
 
 	f.says(0, "3 of 3 instances healthy", "task", "run", file("", ""))
-	before := f.agree("web", 3, 10*time.Second)
+	before := f.agree("web", 3, 100*time.Second)
 
 	// An unhealthy instance is reported, but not restarted.
 	f.tell(f.instance("web[1]"), 503)
@@ -70,12 +71,12 @@ func TestHealth(t *testing.T) {
 
 	// Changing checks does not restart anything. With restart_after, only the unhealthy instance is restarted.
 	f.does("task", "run", file("", "restart_after = 4"))
-	if now := f.agree("web", 3, 10*time.Second); !slices.Equal(now, before) {
+	if now := f.agree("web", 3, 100*time.Second); !slices.Equal(now, before) {
 		t.Errorf("changing checks changed the containers from %v to %v", before, now)
 	}
 	f.tell(f.instance("web[0]"), 503)
 	f.health("web[0]", api.HealthHealthy, 1)
-	if now := f.agree("web", 3, 10*time.Second); shared(before, now) != 2 {
+	if now := f.agree("web", 3, 100*time.Second); shared(before, now) != 2 {
 		t.Errorf("want only one container restarted; containers changed from %v to %v", before, now)
 	}
 
@@ -155,7 +156,7 @@ func (f *fleet) tell(a *api.Allocation, status int) {
 // health waits until an instance has the given health and number of restarts.
 func (f *fleet) health(name string, want api.HealthStatus, restarts int) {
 	f.t.Helper()
-	f.eventually(fmt.Sprintf("%s is %s after %d restarts", name, want, restarts), 30*time.Second, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("%s is %s after %d restarts", name, want, restarts), generous, func() error {
 		a := f.newest(name)
 		if a == nil {
 			return errors.New("not placed yet")

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/fstest"
-	"time"
 
 	"cube/internal/hello/helloimage"
 )
@@ -57,9 +56,9 @@ job "web" {
     kill_signal = "SIGINT"
   }
 }`, image)))
-	f.agree("web", 2, time.Minute)
+	f.agree("web", 2, generous)
 	f.servers[0].end(t, syscall.SIGTERM)
 	f.servers[0].restart(t, f, 1)
 	f.does("task", "stop", "-detach", "web")
-	f.agree("web", 0, time.Minute)
+	f.agree("web", 0, generous)
 }

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/miekg/dns"
 
@@ -50,14 +49,14 @@ func TestDNSChallenge(t *testing.T) {
 	records("_acme-challenge.shop.test", 1) // somebody else's, which must stay
 
 	run("default", "apex", "shop.test")
-	f.comesToSay(20*time.Second, "answered NOTAUTH. Check the key", "route", "shop.test")
+	f.comesToSay(generous, "answered NOTAUTH. Check the key", "route", "shop.test")
 	if err := os.WriteFile(credentials, []byte(key), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	f.does("certificate", "renew", "shop.test")
 	run("default", "wildcard", "*.shop.test")
 	run("team", "web", "*.other.test")
-	f.comesToSay(20*time.Second, "namespace team may not use the DNS provider", "route", "-namespace", "team")
+	f.comesToSay(generous, "namespace team may not use the DNS provider", "route", "-namespace", "team")
 	records("_acme-challenge.shop.test", 3)
 	f.until("the leader keeps asking the secondary", func() bool { return secondary.queries.Load() >= 8 })
 	if strings.Contains(f.ca.received.String(), "/chalZ/") {

@@ -22,6 +22,7 @@ import (
 	"cube/internal/lib/identity"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
+	"cube/internal/waittest"
 )
 
 // saveSnapshot returns the path of a new snapshot. Nothing else, such as its key, may be stored beside it.
@@ -155,7 +156,7 @@ func (f *httpsFleet) savedTable(node *process, want []rpc.ServedCertificate) (ta
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.eventually(node.name+" has saved its table", 10*time.Second, func() error {
+	waittest.Eventually(f.t, node.name+" has saved its table", 100*time.Second, func() error {
 		sealed, readErr := os.ReadFile(edgeFile(node, "table"))
 		plain, err := key.Open("edge routing table", sealed)
 		table = string(plain)

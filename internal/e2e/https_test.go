@@ -23,6 +23,7 @@ import (
 	"cube/agent/server/certificates/certtest"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
+	"cube/internal/waittest"
 )
 
 const httpsEdge1, httpsEdge2 = "127.0.176.4", "127.0.176.5"
@@ -69,7 +70,7 @@ func newHTTPSFleet(t *testing.T, ca *pebble, zone *pebbleZone) *httpsFleet {
 		}
 	})
 	f.learnID()
-	f.eventually("all servers vote", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "all servers vote", generous, f.voters)
 	edge := write(t, "edge.hcl", fmt.Sprintf("edge {\nhttp_port = %d\nhttps_port = %d\n}\n", pebbleHTTPPort,
 		pebbleTLSPort))
 	flags := append([]string{"-client", "-join", f.servers[0].bind, "-config", edge}, f.debug...)
@@ -80,7 +81,7 @@ func newHTTPSFleet(t *testing.T, ca *pebble, zone *pebbleZone) *httpsFleet {
 	t.Setenv("CUBE_INVITE", f.reusable)
 	f.elsewhere("n2", httpsEdge2, flags...)
 	t.Setenv("CUBE_INVITE", "")
-	f.eventually("both nodes are ready", 20*time.Second, func() error { return f.nodesReady(2) })
+	waittest.Eventually(f.t, "both nodes are ready", generous, func() error { return f.nodesReady(2) })
 	return f
 }
 
@@ -126,7 +127,7 @@ func (f *httpsFleet) handshake(edge, host string) (string, error) {
 // served waits until both edges serve the same valid certificate. Its serial number must differ from the given one.
 func (f *httpsFleet) served(host, not string) (serial string) {
 	f.t.Helper()
-	f.eventually("both edges serve "+host, 20*time.Second, func() error {
+	waittest.Eventually(f.t, "both edges serve "+host, generous, func() error {
 		one, err1 := f.handshake(httpsEdge1, host)
 		two, err2 := f.handshake(httpsEdge2, host)
 		if serial = one; one != two || one == not {
@@ -139,7 +140,7 @@ func (f *httpsFleet) served(host, not string) (serial string) {
 
 func (f *httpsFleet) notServed(edge, host string) {
 	f.t.Helper()
-	f.eventually(edge+" has no certificate for "+host, 10*time.Second, func() error {
+	waittest.Eventually(f.t, edge+" has no certificate for "+host, 100*time.Second, func() error {
 		if _, err := f.handshake(edge, host); err == nil || !strings.Contains(err.Error(), "remote error") {
 			return fmt.Errorf("got %v, want a TLS alert", err)
 		}
@@ -175,20 +176,15 @@ func (f *httpsFleet) showsValidity(host, remaining string) {
 
 func (f *httpsFleet) until(what string, ok func() bool) {
 	f.t.Helper()
-	f.eventually(what, 20*time.Second, func() error {
-		if !ok() {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	waittest.Until(f.t, what, generous, ok)
 }
 
 func (f *httpsFleet) firstCertificateAndPermission() {
 	f.route("web.test", "", httpsEdge1)
-	f.comesToSay(20*time.Second, "https://web.test:18443", "route", "web.test")
+	f.comesToSay(generous, "https://web.test:18443", "route", "web.test")
 	f.until("n1 has the certificate", func() bool { _, err := f.handshake(httpsEdge1, "web.test"); return err == nil })
 	const advice = "cube node edge -allow n2"
-	f.comesToSay(10*time.Second, advice, "route")
+	f.comesToSay(100*time.Second, advice, "route")
 	f.until("n2 logs what to do", func() bool { return strings.Contains(f.clients[1].log.String(), advice) })
 	f.notServed(httpsEdge2, "web.test")
 	f.does("node", "edge", "-allow", "n2")
@@ -238,8 +234,8 @@ func (f *httpsFleet) indirectHosts() {
 		f.served(host, "")
 		f.wantOrders(host, orders)
 	}
-	f.comesToSay(10*time.Second, "points to "+stranger, "route")
-	f.comesToSay(10*time.Second, "has no DNS record", "route", "missing.test")
+	f.comesToSay(100*time.Second, "points to "+stranger, "route")
+	f.comesToSay(100*time.Second, "has no DNS record", "route", "missing.test")
 	f.showsValidity("web.test", `\d+m\S*`)
 	f.wantOrders("elsewhere.test", 0)
 	f.wantOrders("missing.test", 0)
@@ -280,7 +276,7 @@ func (f *httpsFleet) renewalsAndOutage() {
 		panic(http.ErrAbortHandler)
 	})
 	f.until("several attempts have failed", func() bool { return dropped.Load() >= 12 })
-	f.comesToSay(10*time.Second, "the certificate authority is unavailable", "route", "web.test")
+	f.comesToSay(100*time.Second, "the certificate authority is unavailable", "route", "web.test")
 	serial = f.served("web.test", "")
 	f.ca.renewNow.Store(false)
 	f.ca.fault.Store(nil)
@@ -304,7 +300,7 @@ func (f *httpsFleet) leaderDiesDuringOrders() {
 	})
 	limitedUntil := time.Now().Add(20 * time.Second)
 	f.route("limited.test", "", httpsEdge1)
-	f.comesToSay(10*time.Second, "too many certificates", "route", "limited.test")
+	f.comesToSay(100*time.Second, "too many certificates", "route", "limited.test")
 	f.does("certificate", "renew", "limited.test") // must not override the limit
 
 	var finalizing atomic.Bool
@@ -330,7 +326,7 @@ func (f *httpsFleet) leaderDiesDuringOrders() {
 		f.t.Errorf("the order came %s before the end of Retry-After", early)
 	}
 	f.served("limited.test", "")
-	f.eventually("all servers vote", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "all servers vote", generous, f.voters)
 }
 
 func (f *httpsFleet) customCertificateAndRestore() {
@@ -381,15 +377,15 @@ func (f *httpsFleet) restoreOnNewServers() {
 		s.end(f.t, syscall.SIGKILL)
 	}
 	f.startServers("new")
-	f.eventually("the new servers vote", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "the new servers vote", generous, f.voters)
 	f.says(1, "its secrets (db) and its custom certificates (mine)",
 		"operator", "backup", "restore", "-yes", snapshot)
 	f.does("operator", "backup", "restore", "-yes", "-recovery-key", key, snapshot)
-	f.eventually("the old nodes are back", time.Minute, func() error { return f.nodesReady(2) })
+	waittest.Eventually(f.t, "the old nodes are back", generous, func() error { return f.nodesReady(2) })
 
 	// A new instance and an edge that has dropped its certificates can only get their secrets from the new servers.
 	f.does("task", "scale", "app", "2")
-	f.comesToSay(20*time.Second, password, slices.Insert(execHello("app", "-print=/secrets/db"), 2, "-instance=1")...)
+	f.comesToSay(generous, password, slices.Insert(execHello("app", "-print=/secrets/db"), 2, "-instance=1")...)
 	f.does("node", "edge", "-deny", "n2")
 	f.notServed(httpsEdge2, "web.test")
 	f.does("node", "edge", "-allow", "n2")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/internal/lib/ociarchive/archivetest"
+	"cube/internal/waittest"
 )
 
 // TestImageGCOnAFullDisk runs two jobs on an engine whose disk is 90% full. Cube has loaded one of the images, and a
@@ -49,7 +50,7 @@ func TestImageGCOnAFullDisk(t *testing.T) {
 
 	cube("task", "stop", "-purge", "manual")
 	cube("task", "stop", "-purge", "pushed")
-	(&fleet{t: t}).eventually("only Cube's image is removed", interval*3/4, func() error {
+	waittest.Eventually(t, "only Cube's image is removed", interval*3/4, func() error {
 		if got := images(); got != "manual" {
 			return fmt.Errorf("the engine has %q", got)
 		}

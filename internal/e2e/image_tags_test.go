@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // tagSite is a site in which every node has Debian's docker-registry on its loopback address. All serve one directory.
@@ -87,7 +89,7 @@ func (s *tagSite) publish(name, code string, lines ...string) (image string) {
 // runs waits until the engines run exactly the given code for a task, and returns the containers' IDs.
 func (s *tagSite) runs(task string, want ...string) (ids string) {
 	s.t.Helper()
-	s.eventually(fmt.Sprint(task, " runs ", want), time.Minute, func() error {
+	waittest.Eventually(s.t, fmt.Sprint(task, " runs ", want), generous, func() error {
 		var got []string
 		ids = ""
 		for _, n := range s.clients {
@@ -221,8 +223,8 @@ func (s *tagSite) registryDown() {
 		s.says(0, "local:1 is not from a registry", "run", taskFile(s.t, "local", "local:1", everywhere))
 		s.runs("local", "n1", "n2")
 		s.finds("image-copies local:1")
-		s.comesToSay(patience, "Instances run different code", "task", "status", "local")
-		s.comesToSay(patience, "Image local:1 is ", "status")
+		s.comesToSay(generous, "Instances run different code", "task", "status", "local")
+		s.comesToSay(generous, "Image local:1 is ", "status")
 	})
 	s.does("task", "stop", "down")
 	s.does("task", "stop", "local")
@@ -273,7 +275,7 @@ func (s *tagSite) deletedDigest() {
 		image, tagRegistry)
 	s.onlyOn(1, func() {
 		s.does("task", "scale", "-detach", "deleted", "2")
-		s.comesToSay(time.Minute, "the registry doesn't have this digest", "task", "timeline", "deleted")
+		s.comesToSay(generous, "the registry doesn't have this digest", "task", "timeline", "deleted")
 	})
 	s.does("task", "stop", "deleted")
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 const imageWithVolume = `
@@ -71,7 +72,7 @@ func TestImageVolume(t *testing.T) {
 	put(dir+"/seed/defaults", "from the image")
 	docker(t, "build", "-t", "with-volume:1", dir)
 	file := func(more string) string { return write(t, "blog.hcl", fmt.Sprintf(taskWithImageVolume, more)) }
-	current := func() string { return f.agree("blog", 1, time.Minute)[0].ID }
+	current := func() string { return f.agree("blog", 1, generous)[0].ID }
 	root := func() string {
 		return "/proc/" + strings.TrimSpace(docker(t, "inspect", "-f", "{{.State.Pid}}", current())) + "/root"
 	}
@@ -93,7 +94,7 @@ func TestImageVolume(t *testing.T) {
 
 	put(root()+"/uploads/photo", "a cat")
 	docker(t, "kill", current())
-	f.comesToSay(time.Minute, "restarted", "task", "timeline", "blog")
+	f.comesToSay(generous, "restarted", "task", "timeline", "blog")
 	check("/uploads/photo", "a cat")
 	f.does("task", "restart", "blog")
 	check("/uploads/photo", "a cat")
@@ -115,10 +116,10 @@ func TestImageVolume(t *testing.T) {
 	f.does("task", "stop", "blog")
 	f.does("volume", "create", "static")
 	f.does("task", "run", write(t, "site.hcl", readerBeforeWriter))
-	for _, c := range f.agree("site", 2, time.Minute) {
+	for _, c := range f.agree("site", 2, generous) {
 		docker(t, "cp", c.ID+":/data/defaults", dir)
 	}
-	f.eventually("no temporary containers", time.Minute, func() error { // A periodic check may be using one.
+	waittest.Eventually(f.t, "no temporary containers", generous, func() error { // A periodic check may be using one.
 		if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
 			return fmt.Errorf("left behind:\n%s", all)
 		}

@@ -10,7 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 func TestImageGC(t *testing.T) {
@@ -29,7 +30,7 @@ func TestImageGC(t *testing.T) {
 			text += fmt.Sprintf("prestart \"p%d\" {\nimage = %q\n%s}\n", i, image, rest)
 		}
 		f.does("task", "run", write(t, "job.hcl", text+"constraint {\nattribute = \"node.name\"\nvalue = \"n2\"\n}\n}"))
-		f.comesToSay(2*time.Minute, "complete", "task", "status", "-t", "{{.Summary.Status}}", job)
+		f.comesToSay(generous, "complete", "task", "status", "-t", "{{.Summary.Status}}", job)
 	}
 	// An image that was pulled by its digest has no tag, so the test names each after the first tag of its push.
 	pushed := map[string]string{}
@@ -40,7 +41,7 @@ func TestImageGC(t *testing.T) {
 	}
 	wantImages := func(want string) {
 		t.Helper()
-		f.eventually("the images are "+want, 2*time.Minute, func() error {
+		waittest.Eventually(f.t, "the images are "+want, generous, func() error {
 			var names []string
 			for digest, name := range pushed {
 				if exec.Command("docker", "image", "inspect", r.repository+"@"+digest).Run() == nil {
@@ -104,7 +105,7 @@ func TestMissingImageOfPart(t *testing.T) {
 				config { force_pull = true }
 			}
 		}`, job, c.kind, c.image)))
-		f.comesToSay(time.Minute, "pull its image", "task", "timeline", job)
+		f.comesToSay(generous, "pull its image", "task", "timeline", job)
 		f.says(0, c.kind+" extra: ", "task", "timeline", job)
 	}
 }

@@ -5,7 +5,6 @@ package e2e
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestRunsInJobList checks that finished runs do not fill the job list, and that they are purged with their parent.
@@ -26,7 +25,7 @@ func TestRunsInJobList(t *testing.T) {
 	for range 3 {
 		f.does("task", "dispatch", "tick")
 	}
-	f.comesToSay(time.Minute, "2 earlier runs not shown", "status")
+	f.comesToSay(generous, "2 earlier runs not shown", "status")
 	if out := f.does("status", "-all"); strings.Count(out, "tick") != 4 {
 		t.Errorf("status -all does not list the job and its three runs:\n%s", out)
 	}

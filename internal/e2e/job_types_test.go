@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const everywhere = `
@@ -46,20 +47,20 @@ func TestOnEveryNode(t *testing.T) {
 	eligible(false)
 	f.says(0, "2 of 2 instances running", "task", "run",
 		write(t, "logs.hcl", fmt.Sprintf(everywhere, "logs", "system", "")))
-	before := f.agree("logs", 2, 10*time.Second)
+	before := f.agree("logs", 2, 100*time.Second)
 	eligible(true)
-	if now := f.agree("logs", 3, 10*time.Second); shared(before, now) != 2 || len(nodesOf(now)) != 3 {
+	if now := f.agree("logs", 3, 100*time.Second); shared(before, now) != 2 || len(nodesOf(now)) != 3 {
 		t.Errorf("want a third instance; containers changed from %v to %v", before, now)
 	}
 
 	// An ineligible node keeps its instances, but they are not updated.
 	eligible(false)
-	before = f.agree("logs", 3, 10*time.Second)
+	before = f.agree("logs", 3, 100*time.Second)
 	f.says(1, "agent: 1 unchanged, 2 replaced", "task", "plan",
 		write(t, "logs.hcl", fmt.Sprintf(everywhere, "logs", "system", `"-lines", "2"`)))
 	f.says(0, "2 of 2 instances running", "task", "run",
 		write(t, "logs.hcl", fmt.Sprintf(everywhere, "logs", "system", `"-lines", "2"`)))
-	if now := f.agree("logs", 3, 10*time.Second); shared(before, now) != 1 {
+	if now := f.agree("logs", 3, 100*time.Second); shared(before, now) != 1 {
 		t.Errorf("want two instances replaced; containers changed from %v to %v", before, now)
 	}
 	out := f.says(0, "Nodes for agent (runs on 3 nodes)", "task", "explain", "logs")
@@ -73,7 +74,7 @@ func TestOnEveryNode(t *testing.T) {
 	f.says(0, "complete", "task", "run",
 		write(t, "sweep.hcl", fmt.Sprintf(everywhere, "sweep", "sysbatch", `"-exit-after", "100ms"`)))
 	eligible(true)
-	f.eventually("the job has run on each node", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the job has run on each node", 100*time.Second, func() error {
 		allocs, _, err := f.up().JobAllocations(t.Context(), "sweep", api.Query{})
 		var nodes []string
 		for _, a := range allocs {
@@ -162,7 +163,7 @@ task "backup" {
 	f.says(0, `-07-01 02:30 CEST`, "task", "run", nightly("30 2 1 7 *"))
 	f.servers[0].end(t, syscall.SIGKILL)
 	f.servers[0].start(t)
-	f.eventually("the job is waiting for its next launch", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "the job is waiting for its next launch", generous, func() error {
 		status, _, err := f.up().Job(t.Context(), "backup", api.Query{})
 		if err == nil &&
 			(status.Summary.Status != api.JobWaiting || len(status.Launches.Next) != 3 || status.Job.Version != 2) {

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
 	"cube/internal/lib/session"
+	"cube/internal/waittest"
 )
 
 // elsewhere starts an agent that can't see the sockets of other agents, as if it ran on another machine.
@@ -55,7 +55,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	f := newAlone(t, "127.0.150.1")
 	ready := func(want int) {
 		t.Helper()
-		f.eventually("the nodes are ready", 2*time.Minute, func() error { return f.nodesReady(want) })
+		waittest.Eventually(f.t, "the nodes are ready", generous, func() error { return f.nodesReady(want) })
 	}
 	n2 := f.elsewhere("n2", "127.0.150.2", "-client", "-join", "127.0.150.1")
 	code := f.codeOf(n2)
@@ -94,7 +94,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 	code = f.codeOf(f.elsewhere("s2", "127.0.150.5", "-server", "-join", "127.0.150.1"))
 	f.says(1, "cube server accept "+code, "node", "accept", code)
 	f.says(0, "Accepted server s2", "server", "accept", code)
-	f.comesToSay(2*time.Minute, "127.0.150.5:5556", "operator", "raft", "list-peers")
+	f.comesToSay(generous, "127.0.150.5:5556", "operator", "raft", "list-peers")
 }
 
 // TestAttackServerPort connects to port 5556 without being a member.
@@ -146,7 +146,7 @@ func TestAttackServerPort(t *testing.T) {
 	if _, cached := resuming.ClientSessionCache.Get(identity.ServerName); cached {
 		t.Error("the server issued a session ticket")
 	}
-	f.comesToSay(time.Minute, "TLS handshake failed", "audit", "-json")
-	f.comesToSay(time.Minute, "no valid certificate", "audit", "-json")
+	f.comesToSay(generous, "TLS handshake failed", "audit", "-json")
+	f.comesToSay(generous, "no valid certificate", "audit", "-json")
 	f.says(0, "1 server, 1 client", "operator", "trust", "status")
 }

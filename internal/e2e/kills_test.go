@@ -5,7 +5,6 @@ package e2e
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 const stubbornTask = `
@@ -30,7 +29,7 @@ func TestKillsAreReported(t *testing.T) {
 		t.Fatalf("the process exited with code %d, want 137:\n%.200s", code, out)
 	}
 	const oom = "web[0]: one of its processes ran out of memory (limit 32 MiB)"
-	f.comesToSay(time.Minute, oom, "task", "timeline", "web")
+	f.comesToSay(generous, oom, "task", "timeline", "web")
 	f.says(0, oom, "task", "status", "web")
 
 	f.does("task", "stop", "web")

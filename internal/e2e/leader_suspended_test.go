@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // TestLeaderSuspended suspends the leader, simulating heavy swapping or a paused VM. The others must elect a new leader
@@ -27,7 +28,7 @@ func TestLeaderSuspended(t *testing.T) {
 			"resources {\n    cpu = 0.02\n    memory = 16\n  }\n}\n", name, count, helloimage.Tag))
 	}
 	f.does("task", "run", job("web", 4))
-	before := f.agree("web", 4, 10*time.Second)
+	before := f.agree("web", 4, 100*time.Second)
 
 	still := f.leader()
 	// Ask the suspended server last.
@@ -51,12 +52,12 @@ func TestLeaderSuspended(t *testing.T) {
 		}
 		return err
 	}
-	f.eventually("another server accepts a write", 5*time.Second, put)
+	waittest.Eventually(f.t, "another server accepts a write", 50*time.Second, put)
 	timeout = patience // from now on, no write is forwarded to the suspended server
 	if leader := f.leader(); leader == still {
 		t.Error("the suspended server is still the leader")
 	}
-	f.eventually("all nodes are connected to running servers", 20*time.Second,
+	waittest.Eventually(f.t, "all nodes are connected to running servers", generous,
 		func() error { return f.nodesReady(3) })
 	for range 2 * len(nodes) {
 		if err := put(); err != nil {
@@ -76,12 +77,12 @@ func TestLeaderSuspended(t *testing.T) {
 		asked <- fmt.Sprintf("%d\n%s", code, out)
 	}()
 	f.does("task", "run", "-detach", job("web", 6))
-	f.agreeOn(map[string]int{"web": 6}, 10*time.Second)
+	f.agreeOn(map[string]int{"web": 6}, 100*time.Second)
 
 	if err := still.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	f.eventually("it is a follower and a voter", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "it is a follower and a voter", generous, func() error {
 		leader, err := f.api(len(f.servers) - 1).Leader(t.Context())
 		if err != nil || leader.Name == still.name {
 			return fmt.Errorf("it considers %+v the leader, %v", leader, err)
@@ -96,12 +97,12 @@ func TestLeaderSuspended(t *testing.T) {
 	case <-time.After(2 * patience):
 		t.Fatal("the request to the suspended server got no response")
 	}
-	f.agreeOn(map[string]int{"web": 6, "late": 1}, 10*time.Second)
+	f.agreeOn(map[string]int{"web": 6, "late": 1}, 100*time.Second)
 	after := f.running()
 	if shared(before, after) != len(before) {
 		t.Errorf("the instances changed from %v to %v", before, after)
 	}
-	f.eventually("it has caught up", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "it has caught up", 100*time.Second, func() error {
 		own := f.api(len(f.servers) - 1)
 		all, _, err := own.ListNodes(t.Context(), api.Query{Stale: true})
 		if err != nil {
@@ -125,7 +126,7 @@ func TestLeaderSuspended(t *testing.T) {
 // agreeOn waits until exactly the given numbers of instances are running, according to both the servers and Docker.
 func (f *fleet) agreeOn(want map[string]int, within time.Duration) {
 	f.t.Helper()
-	f.eventually(fmt.Sprintf("docker and the servers agree on %v", want), within, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("docker and the servers agree on %v", want), within, func() error {
 		var known, seen []string
 		for job, count := range want {
 			allocs, _, err := f.up().JobAllocations(f.t.Context(), job, api.Query{})

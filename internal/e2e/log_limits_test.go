@@ -47,7 +47,7 @@ func TestLogLimits(t *testing.T) {
 				if err := os.WriteFile(pipe, []byte(text), 0); err != nil {
 					t.Fatal(err)
 				}
-				f.comesToSay(2*time.Minute, "complete", "task", "status", "-t", "{{.Summary.Status}}", job)
+				f.comesToSay(generous, "complete", "task", "status", "-t", "{{.Summary.Status}}", job)
 			})
 		}
 

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // lokiEndpoint accepts requests for Loki's push API that have the right token.
@@ -118,7 +119,7 @@ func TestLogShipping(t *testing.T) {
 			args  = ["-listen", "none", "-lines", "1"]
 		}
 	}`, container, pipe, helloimage.Tag)
-	f.eventually("the doctor reports the wrong token", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the doctor reports the wrong token", 100*time.Second, func() error {
 		if _, out := f.cube("operator", "doctor", "-ignore", "image"); !strings.Contains(out, "401 Unauthorized") {
 			return fmt.Errorf("got:\n%s", out)
 		}
@@ -127,12 +128,12 @@ func TestLogShipping(t *testing.T) {
 	put(credentials, "Authorization: Bearer right")
 	want := map[string][]string{"web//stdout": {"out 1", "out 2"}, "web//stderr": {"err 1", "err 2"},
 		"web/migrate/stdout": {"out 1"}, "web/proxy/stderr": {"err 1"}}
-	f.eventually("the first lines arrive", 10*time.Second, func() error { return loki.has(want) })
+	waittest.Eventually(f.t, "the first lines arrive", 100*time.Second, func() error { return loki.has(want) })
 
 	f.servers[0].end(t, syscall.SIGKILL)
 	put(pipe, "while the agent was down\n")
 	f.servers[0].start(t)
-	f.eventually("the node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the node is ready", generous, func() error { return f.nodesReady(1) })
 	want["web//stdout"] = append(want["web//stdout"], "while the agent was down")
 
 	// These jobs exit at once, and print more than the node keeps of a removed instance. The last line has no newline.
@@ -151,7 +152,7 @@ func TestLogShipping(t *testing.T) {
 		}`, job, program, dir)
 		want[job+"//stdout"] = report
 	}
-	f.eventually("all lines arrive in order", 15*time.Second, func() error { return loki.has(want) })
+	waittest.Eventually(f.t, "all lines arrive in order", 150*time.Second, func() error { return loki.has(want) })
 	if _, out := f.cube("operator", "doctor", "-ignore", "image"); strings.Contains(out, "shipped") {
 		t.Errorf("the doctor reports a problem with log shipping:\n%s", out)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const printingTask = `
@@ -62,7 +63,7 @@ func TestLogs(t *testing.T) {
 	agent := f.servers[0]
 	agent.end(t, 9)
 	agent.start(t)
-	f.eventually("the node is ready again", 20*time.Second, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the node is ready again", generous, func() error { return f.nodesReady(1) })
 	f.does("alloc", "stop", f.instance("web[2]").ID)
 	want["web[2]"] = slices.Concat(each, []string{"exiting: terminated"}, each)
 	follower.shows("the lines after the restart of the agent", want)
@@ -194,7 +195,7 @@ func (f *fleet) follow(args ...string) *watcher {
 // shows waits until the output contains exactly the given lines of each instance.
 func (w *watcher) shows(what string, want map[string][]string) {
 	w.t.Helper()
-	w.eventually("the follower shows "+what, 20*time.Second, func() error {
+	waittest.Eventually(w.t, "the follower shows "+what, generous, func() error {
 		got := map[string][]string{}
 		for line := range strings.Lines(w.out.String()) {
 			name, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " | ")

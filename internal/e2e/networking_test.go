@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 const shopCompose = `
@@ -33,7 +34,7 @@ func TestTasksReachEachOther(t *testing.T) {
 	run(t, "", "task", "convert", "-o", file, write(t, "compose.yml", shopCompose))
 	check := func(f *fleet) {
 		f.does("task", "run", "-detach", file)
-		f.comesToSay(2*time.Minute, "shop/db[0]", "task", "logs", "shop/web")
+		f.comesToSay(generous, "shop/db[0]", "task", "logs", "shop/web")
 	}
 	t.Run("dev", func(t *testing.T) {
 		t.Setenv("TMPDIR", t.TempDir())
@@ -58,9 +59,9 @@ func TestRouteShowsThatAnExposedPortIsTaken(t *testing.T) {
 		expose "8125" {}
 		update { min_healthy_time = "1ms" }
 	}`))
-	s.comesToSay(2*time.Minute, "node n1 can't open the port: address already in use", "route")
+	s.comesToSay(generous, "node n1 can't open the port: address already in use", "route")
 	other.Close()
-	s.eventually("the port is open", 30*time.Second, func() error {
+	waittest.Eventually(s.t, "the port is open", generous, func() error {
 		if out := s.does("route"); strings.Contains(out, "can't open") {
 			return fmt.Errorf("got %s", out)
 		}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 func taskFile(t *testing.T, job, image string, lines ...string) string {
@@ -28,8 +27,8 @@ func TestAttackHostVolumes(t *testing.T) {
 		config += fmt.Sprintf("volume %q {\npath = %q\nnamespaces = [\"ops\"]\n}\n", name, path)
 	}
 	f.join("n2", "127.0.140.2", "-config", write(t, "client.hcl", "client {\n"+config+"}\n"))
-	f.comesToSay(time.Minute, "volume sockets: /run/cube would expose Cube's own files", "node", "status", "n2")
-	f.comesToSay(time.Minute, f.servers[0].dir+" would expose Cube's own files", "node", "status", "n2")
+	f.comesToSay(generous, "volume sockets: /run/cube would expose Cube's own files", "node", "status", "n2")
+	f.comesToSay(generous, f.servers[0].dir+" would expose Cube's own files", "node", "status", "n2")
 
 	var mounts []string
 	for _, name := range []string{"dev", "engine", "lib", "root", "sys"} {
@@ -94,7 +93,7 @@ func TestAttackPrivateImages(t *testing.T) {
 		"blog:variable": {listed.repository + ":${node.name}", "namespace blog may not use image"},
 	} {
 		f.does("run", "-detach", taskFile(t, job, c.image))
-		f.comesToSay(time.Minute, c.want, "status", "-json", job)
+		f.comesToSay(generous, c.want, "status", "-json", job)
 	}
 	if all := f.containers(); len(all) != 3 {
 		t.Errorf("got containers %+v, want only the three that are allowed", all)

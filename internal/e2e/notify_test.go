@@ -10,9 +10,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const notifiedTask = `
@@ -57,7 +57,7 @@ server {
 }`, write(t, "url", receiver.URL+"/hunter2\n"))))
 	receives := func(pattern string) {
 		t.Helper()
-		f.eventually(pattern, time.Minute, func() error {
+		waittest.Eventually(f.t, pattern, generous, func() error {
 			if !regexp.MustCompile(pattern).MatchString(requests.String()) {
 				return fmt.Errorf("got:\n%s", requests)
 			}
@@ -65,7 +65,7 @@ server {
 		})
 	}
 
-	f.comesToSay(time.Minute, `Webhook "forgotten" is failing`, "cluster", "status")
+	f.comesToSay(generous, `Webhook "forgotten" is failing`, "cluster", "status")
 	f.says(0, `Sent a test message to "ops"`, "operator", "notify", "test", "ops")
 	f.says(1, "/no/such/file: no such file", "operator", "notify", "test")
 	f.says(1, `notify block "opps" not found`, "operator", "notify", "test", "opps")

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/creack/pty"
+
+	"cube/internal/waittest"
 )
 
 // TestReleaseAndFreshContainer runs a release step and 'cube task exec -fresh' in real containers.
@@ -77,7 +79,7 @@ func TestReleaseAndFreshContainer(t *testing.T) {
 	}
 	cmd.Process.Kill()
 	cmd.Wait()
-	f.eventually("nothing is left", time.Minute, func() error {
+	waittest.Eventually(f.t, "nothing is left", generous, func() error {
 		if _, jobs := f.cube("task", "status", "-all"); len(f.containers()) > 0 || strings.Contains(jobs, "-exec-") {
 			return fmt.Errorf("%d containers, jobs:\n%s", len(f.containers()), jobs)
 		}

@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // runPinned runs the job web with a static port on the given node, and returns the name of its container.
 func (f *fleet) runPinned(node string) string {
 	f.t.Helper()
 	f.does("task", "run", pinnedPortTask(f.t, "web", node))
-	id := f.agree("web", 1, 2*time.Minute)[0].ID
+	id := f.agree("web", 1, generous)[0].ID
 	return strings.Trim(docker(f.t, "inspect", "-f", "{{.Name}}", id), "/\n")
 }
 
@@ -50,7 +51,7 @@ func TestOrphanedContainers(t *testing.T) {
 	}
 
 	docker(t, "rm", "-f", orphan)
-	f.eventually("the warning is gone and both jobs run", 3*time.Minute, func() error {
+	waittest.Eventually(f.t, "the warning is gone and both jobs run", generous, func() error {
 		if out := f.does("node", "status"); strings.Contains(out, "docker rm") || len(f.running()) != 2 {
 			return errors.New(out)
 		}
@@ -70,12 +71,12 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 	agent, snapshot := f.servers[0], filepath.Join(t.TempDir(), "snapshot")
 	f.does("operator", "backup", "save", snapshot)
 	agent.reinstall(t)
-	f.eventually("the new node is ready", time.Minute, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the new node is ready", generous, func() error { return f.nodesReady(1) })
 	f.learnID()
 	replaced.id = f.id
 	orphan := f.runPinned(agent.name)
 	f.does("operator", "backup", "restore", "-yes", "-without-recovery-key", snapshot)
-	f.comesToSay(time.Minute, "Refused 1 client", "node", "status")
+	f.comesToSay(generous, "Refused 1 client", "node", "status")
 
 	agent.end(t, syscall.SIGTERM)
 	if err := os.Remove(filepath.Join(agent.dir, "client", "state.db")); err != nil {
@@ -96,8 +97,8 @@ func TestPortHolderAfterRestore(t *testing.T) {
 	f.does("operator", "backup", "save", snapshot)
 	holder := f.runPinned(node)
 	f.does("operator", "backup", "restore", "-yes", snapshot)
-	f.comesToSay(time.Minute, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
-	f.comesToSay(time.Minute, "1 of 1 instances healthy", "task", "status", "other")
+	f.comesToSay(generous, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
+	f.comesToSay(generous, "1 of 1 instances healthy", "task", "status", "other")
 	if running := docker(t, "ps", "--format={{.Names}}"); strings.Contains(running, holder) {
 		t.Errorf("%s is still running:\n%s", holder, running)
 	}

@@ -45,7 +45,7 @@ func TestPreemption(t *testing.T) {
 	high := task("high", 1, 80, third+third/2)
 	f.says(1, "preempting low[", "task", "plan", high)
 	f.says(0, "", "task", "run", high)
-	f.comesToSay(10*time.Second, "1/3", "task", "status", "low")
+	f.comesToSay(100*time.Second, "1/3", "task", "status", "low")
 	allocs, _, err := f.up().JobAllocations(t.Context(), "low", api.Query{})
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 const (
@@ -145,7 +146,7 @@ func knock(from network, address string, timeout time.Duration) error {
 
 func (r *rented) reaches(from network, address string) {
 	r.t.Helper()
-	r.eventually(address+" answers", 10*time.Second, func() error { return knock(from, address, 3*time.Second) })
+	waittest.Eventually(r.t, address+" answers", 100*time.Second, func() error { return knock(from, address, 3*time.Second) })
 }
 
 // refusal returns an error unless a connection fails without a timeout.
@@ -176,7 +177,7 @@ func (r *rented) portScan(t *testing.T) {
   port "http" { at = 80 }
   update { min_healthy_time = "200ms" }
 }`, helloBinary)))
-	r.responds(http.StatusOK, 5*time.Second, r.calling(r.app, "raw"))
+	r.responds(http.StatusOK, 50*time.Second, r.calling(r.app, "raw"))
 	// The machine's own programs stay reachable, even among the ports that Cube assigns.
 	r.clients[2].host.daemon(t, helloBinary, "-listen", ":31999")
 	r.reaches(r.router.network, publicNet+"3:31999")
@@ -292,7 +293,7 @@ func (r *rented) otherNamespace(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		r.comesToSay(15*time.Second, strconv.Quote(spy.Job), "task", "status", spy.Job)
+		r.comesToSay(150*time.Second, strconv.Quote(spy.Job), "task", "status", spy.Job)
 	}
 }
 
@@ -308,7 +309,7 @@ func (r *rented) changeAllow(t *testing.T) {
 		t.Error(err)
 	}
 	r.reaches(r.processOf(r.db).network(), r.dbAddress+":7")
-	r.comesToSay(15*time.Second, `"app"`, "status")
+	r.comesToSay(150*time.Second, `"app"`, "status")
 
 	now := r.deploy(database(`allow = ["app"]`))[0]
 	r.reaches(app, r.dbAddress+":7")
@@ -334,7 +335,7 @@ func (r *rented) sideDoors(t *testing.T) {
 	if err := r.sideDoorsAreShut(); err != nil {
 		t.Error(err)
 	}
-	r.comesToSay(15*time.Second, "metadata = true", "task", "status", "neighbor")
+	r.comesToSay(150*time.Second, "metadata = true", "task", "status", "neighbor")
 }
 
 func (r *rented) firewallFlush(t *testing.T) {
@@ -342,7 +343,7 @@ func (r *rented) firewallFlush(t *testing.T) {
 		node.host.sh(t, "nft list tables | grep 'cube-[0-9.]*$' | sed 's/^/delete /' | nft -f -")
 	}
 	r.reaches(r.processOf(r.app).network(), r.dbAddress+":7")
-	r.eventually("the rules are back", 5*time.Second, func() error {
+	waittest.Eventually(r.t, "the rules are back", 50*time.Second, func() error {
 		if knock(r.router.network, fmt.Sprint(publicNet, "1:", r.of("raw")[0].Ports[0].Host), dropWait) == nil {
 			return errors.New("the port of the raw_exec task is public")
 		}
@@ -371,7 +372,7 @@ func (r *rented) upgradeAndOutage(t *testing.T) {
 		old := r.edgeOn(p).pid
 		p.exe = upgraded
 		p.start(t)
-		r.eventually("the edge process is replaced", 10*time.Second, func() error {
+		waittest.Eventually(r.t, "the edge process is replaced", 100*time.Second, func() error {
 			if r.edgeOn(p).pid == old {
 				return errors.New("it is still " + old)
 			}
@@ -396,7 +397,7 @@ func (r *rented) blockedTunnel(t *testing.T) {
 	r.eavesdrop(func(secret string) {
 		io.WriteString(r.callDB("udp"), secret)
 		io.WriteString(r.callDB("tcp"), secret)
-		r.eventually("the doctor names the nodes and the port", 20*time.Second, func() error {
+		waittest.Eventually(r.t, "the doctor names the nodes and the port", generous, func() error {
 			_, out := r.cube("operator", "doctor")
 			for line := range strings.Lines(out) {
 				if strings.Contains(line, "n2") && strings.Contains(line, "n3") && strings.Contains(line, tunnelPort) {
@@ -416,7 +417,7 @@ func (r *rented) removedNode(t *testing.T) {
 	stolen.end(t, syscall.SIGKILL)
 	r.reaches(stolen.host.network, hostPortOf(r.db))
 	r.does("node", "remove", "-force", r.nodeID(stolen.name))
-	r.eventually("the machine is cut off", 5*time.Second, func() error {
+	waittest.Eventually(r.t, "the machine is cut off", 50*time.Second, func() error {
 		if knock(stolen.host.network, hostPortOf(r.db), dropWait) == nil {
 			return errors.New("it still reaches the database")
 		}

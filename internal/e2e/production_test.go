@@ -11,11 +11,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"cube/agent/server/backup/s3test"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/httpio"
+	"cube/internal/waittest"
 )
 
 // withoutSystemd stands in for the commands that need systemd or a package mirror. The tests of internal/release
@@ -76,7 +76,7 @@ func TestProductionPath(t *testing.T) {
 		}
 	}
 	for _, name := range names[:3] {
-		(&fleet{t: t}).eventually(name+" serves the site", time.Minute, func() error {
+		waittest.Eventually(t, name+" serves the site", generous, func() error {
 			_, err := router.try("curl -fsS -m 10 -H Host:shop.example.com %s", machines[name].host.ip)
 			return err
 		})

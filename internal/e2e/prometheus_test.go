@@ -19,6 +19,7 @@ import (
 	"cube/agent/server/certificates/certtest"
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 	"cube/website"
 )
 
@@ -103,7 +104,7 @@ func TestPrometheus(t *testing.T) {
 	f := &fleet{t: t, servers: []*process{server}}
 	server.start(t)
 	t.Cleanup(f.close)
-	f.comesToSay(time.Minute, "last verified", "cluster", "status")
+	f.comesToSay(generous, "last verified", "cluster", "status")
 	f.join("n1", monitoredClient)
 	f.learnID()
 	if _, err := f.up().SetCertificate(t.Context(), "shop", certtest.SelfSigned(t, 90*24*time.Hour, "shop.test"),
@@ -131,7 +132,7 @@ func TestPrometheus(t *testing.T) {
 	for _, name := range metricNames(website.AlertRules() + website.Dashboard()) {
 		f.prometheusFinds(name)
 	}
-	f.eventually("all rules have been evaluated", 5*time.Second, func() error {
+	waittest.Eventually(f.t, "all rules have been evaluated", 50*time.Second, func() error {
 		var loaded struct {
 			Groups []struct {
 				Rules []struct{ Name, Health, LastError string }
@@ -218,7 +219,7 @@ func askPrometheus(path string, data any) error {
 // prometheusFinds waits until a query returns at least one series.
 func (f *fleet) prometheusFinds(query string) {
 	f.t.Helper()
-	f.eventually("Prometheus finds "+query, 15*time.Second, func() error {
+	waittest.Eventually(f.t, "Prometheus finds "+query, 150*time.Second, func() error {
 		var data struct{ Result []json.RawMessage }
 		if err := askPrometheus("query?query="+url.QueryEscape(query), &data); err != nil || len(data.Result) == 0 {
 			return fmt.Errorf("no result (%v)", err)

@@ -51,7 +51,7 @@ func TestRebalance(t *testing.T) {
 		t.Errorf("the plan does not show its effect:\n%s", out)
 	}
 	f.underRequests(func() { f.says(0, "2 of 2 instances moved", "rebalance") })
-	f.agree("web", 4, 10*time.Second)
+	f.agree("web", 4, 100*time.Second)
 	f.says(0, "Nothing to move", "rebalance", "-plan")
 	if out := f.says(0, "", "rebalance", "-status"); strings.Count(out, " done ") != 2 {
 		t.Errorf("rebalance -status does not show two completed moves:\n%s", out)

@@ -11,7 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 // pgbench adds each amount to an account, a teller, a branch and the history, in one transaction.
@@ -38,7 +39,7 @@ func TestRecoveryDrill(t *testing.T) {
 	agent.start(t)
 	s := &site{fleet: &fleet{t: t, servers: []*process{agent}}}
 	t.Cleanup(s.logFailure)
-	s.eventually("the node is ready", time.Minute, func() error { return s.nodesReady(1) })
+	waittest.Eventually(s.t, "the node is ready", generous, func() error { return s.nodesReady(1) })
 	d.deployShop(old)
 	d.router.sh(t, "%s/orders -d name=teapot", strings.Replace(shopCurl, "10.77.0.1", old.host.ip, 1))
 	const inDatabase = "cube task exec shop/db -- "
@@ -51,13 +52,13 @@ func TestRecoveryDrill(t *testing.T) {
 	}
 	old.must(inDatabase + "pgbench -U postgres -iq -s 2 shop")
 	old.host.daemon(t, binary, strings.Fields(inDatabase + "pgbench -U postgres -n -R 200 -T 900 shop")[1:]...)
-	s.eventually("the load has begun", time.Minute, func() error { return balanced(old) })
+	waittest.Eventually(s.t, "the load has begun", generous, func() error { return balanced(old) })
 	old.follow(before)
 
 	old.host.halt()
 	fresh := d.rent("new", 1)
 	fresh.follow(after)
-	s.eventually("the order is back", 2*time.Minute, func() error {
+	waittest.Eventually(s.t, "the order is back", generous, func() error {
 		if out, err := d.router.try("%s/orders", shopCurl); out != "teapot" {
 			return fmt.Errorf("%q, %v\n%s", out, err, fresh.run("cube task status shop"))
 		}

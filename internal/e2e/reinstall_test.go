@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const survivorTask = `
@@ -43,7 +44,7 @@ func (p *process) reinstall(t *testing.T) {
 // agentLogs waits until the log of an agent contains want.
 func (f *fleet) agentLogs(p *process, want string) {
 	f.t.Helper()
-	f.eventually(fmt.Sprintf("%s logs %q", p.name, want), 2*time.Minute, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("%s logs %q", p.name, want), generous, func() error {
 		if !strings.Contains(p.log.String(), want) {
 			return fmt.Errorf("its log ends with:\n%s", tail(p.log.String(), 5))
 		}
@@ -75,7 +76,7 @@ func TestReinstalledNode(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(n2.dir, "client", "volumes", "data", "rows"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.comesToSay(time.Minute, "false", "volume", "status", "-t", "{{range .}}{{.Empty}}{{end}}", "data")
+	f.comesToSay(generous, "false", "volume", "status", "-t", "{{range .}}{{.Empty}}{{end}}", "data")
 	f.says(1, "-accept-loss data", "node", "remove", "-force", "n2")
 	f.says(1, "no node matches", "node", "remove", old)
 }
@@ -96,7 +97,7 @@ func TestReinstalledServer(t *testing.T) {
 	client.start(t)
 	t.Cleanup(old.close)
 	t.Cleanup(f.close)
-	f.eventually("the node is ready", time.Minute, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "the node is ready", generous, func() error { return f.nodesReady(1) })
 	f.learnID()
 	old.id = f.id
 	task := write(t, "web.hcl", fmt.Sprintf(survivorTask, helloimage.Tag))
@@ -105,7 +106,7 @@ func TestReinstalledServer(t *testing.T) {
 
 	server.reinstall(t)
 	const refused = "Refused 1 client from another cluster:\n    n1 ("
-	f.comesToSay(time.Minute, refused, "node", "status")
+	f.comesToSay(generous, refused, "node", "status")
 	f.learnID()
 	f.says(0, refused, "cluster", "status")
 	f.says(2, refused, "task", "run", task)
@@ -118,7 +119,7 @@ func TestReinstalledServer(t *testing.T) {
 	client.end(t, syscall.SIGTERM)
 	client.args = append(client.args, "-new-identity")
 	client.start(t)
-	f.agree("web", 1, 2*time.Minute)
+	f.agree("web", 1, generous)
 	if left := old.containers(); len(left) != 0 {
 		t.Errorf("containers of the old cluster are left: %v", left)
 	}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // TestReload changes the configuration of a running server and of a running client.
@@ -21,7 +21,6 @@ func TestReload(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	const wait = time.Minute
 	config := write(t, "agent.hcl", "client { raw_exec = true }\n")
 	edit := func(path, text string) {
 		t.Helper()
@@ -33,7 +32,7 @@ func TestReload(t *testing.T) {
 	server := f.servers[0]
 	logs := func(p *process, want string) {
 		t.Helper()
-		f.eventually(p.name+" logs "+want, wait, func() error {
+		waittest.Eventually(f.t, p.name+" logs "+want, generous, func() error {
 			if log := p.log.String(); !strings.Contains(log, want) {
 				return fmt.Errorf("the log ends with:\n%s", tail(log, 10))
 			}
@@ -78,7 +77,7 @@ client {
 	edit(config, valid)
 	f.says(0, "log_level: reloaded\nserver.backup: reloaded\nclient.meta: reloaded\nclient.reserved: reloaded\n"+
 		"client.device: reloaded\nclient.volume: reloaded\n", "agent", "reload")
-	f.comesToSay(wait, "", "task", "run", picky) // succeeds once the instance is running
+	f.comesToSay(generous, "", "task", "run", picky) // succeeds once the instance is running
 	if n := onlyNode(f); memory() != before-100 || len(n.Devices) != 1 || n.Volume("data") == nil {
 		t.Errorf("the node had %d MiB, and is now %+v", before, n)
 	}
@@ -109,13 +108,13 @@ client {
 	logs(server, "debug: needs a restart")
 	f.says(0, "SIGHUP", "audit", "-action", "agent.reload")
 	f.says(2, "debug: needs a restart", "agent", "reload")
-	f.eventually("the volume is gone", wait, func() error {
+	waittest.Eventually(f.t, "the volume is gone", generous, func() error {
 		if n := onlyNode(f); len(n.Volumes) > 0 || memory() != before {
 			return fmt.Errorf("the node is %+v", n)
 		}
 		return nil
 	})
-	f.eventually("the backup block is gone", wait, func() error {
+	waittest.Eventually(f.t, "the backup block is gone", generous, func() error {
 		_, err := f.said(1, "has no backup block", "operator", "backup", "list")
 		return err
 	})
@@ -126,10 +125,10 @@ client {
 		args: []string{"-join", server.bind, "-config", clientConfig}}
 	client.start(t)
 	f.clients = append(f.clients, client)
-	f.eventually("both nodes are ready", wait, func() error { return f.nodesReady(2) })
+	waittest.Eventually(f.t, "both nodes are ready", generous, func() error { return f.nodesReady(2) })
 	edit(clientConfig, `client { meta = { rack = "r9" } }`)
 	f.says(0, "client.meta: reloaded", "agent", "reload", "-pid", fmt.Sprint(client.cmd.Process.Pid))
-	f.comesToSay(wait, "r9", "node", "status", "n2", "-json")
+	f.comesToSay(generous, "r9", "node", "status", "n2", "-json")
 	f.says(1, "is not a running agent", "agent", "reload", "-pid", fmt.Sprint(os.Getpid()))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const crashingTask = `
@@ -53,28 +54,27 @@ func TestReschedule(t *testing.T) {
 	f.join("n2", "127.0.9.23")
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(crashingTask, helloimage.Tag)))
 
-	const soon = 20 * time.Second
-	f.comesToSay(soon, "web[0]: exit code 3; restart limit reached (1 in 10m)", "task", "status", "web")
+	f.comesToSay(generous, "web[0]: exit code 3; restart limit reached (1 in 10m)", "task", "status", "web")
 	first := f.instance("web[0]")
-	f.comesToSay(soon, "web: 1 of 1 instance not placed: web[0] failed: rescheduling in ", "task", "status", "web")
-	f.comesToSay(soon, "(attempt 1 of 2)", "task", "explain", "web")
-	f.eventually("the instance runs on the other node", soon, func() error {
+	f.comesToSay(generous, "web: 1 of 1 instance not placed: web[0] failed: rescheduling in ", "task", "status", "web")
+	f.comesToSay(generous, "(attempt 1 of 2)", "task", "explain", "web")
+	waittest.Eventually(f.t, "the instance runs on the other node", generous, func() error {
 		if now := f.instance("web[0]"); now.ID == first.ID || now.NodeID == first.NodeID || now.Replaces != first.ID {
 			return fmt.Errorf("%s on %s replaces %q", now.ID, now.NodeName, now.Replaces)
 		}
 		return nil
 	})
-	f.comesToSay(soon, "web[0] failed and will not be rescheduled: restart limit and reschedule limit reached",
+	f.comesToSay(generous, "web[0] failed and will not be rescheduled: restart limit and reschedule limit reached",
 		"task", "status", "web")
 	if allocs, _, err := f.up().JobAllocations(t.Context(), "web", api.Query{}); err != nil || len(allocs) != 3 {
 		t.Errorf("%d instances were placed (%v), want 3", len(allocs), err)
 	}
 
-	docker(t, "kill", "--signal", "USR1", f.agree("hog", 1, 10*time.Second)[0].ID)
-	f.comesToSay(soon, "hog[0]: out of memory (limit 16 MiB); restart 1 in 20s", "task", "status", "hog")
+	docker(t, "kill", "--signal", "USR1", f.agree("hog", 1, 100*time.Second)[0].ID)
+	f.comesToSay(generous, "hog[0]: out of memory (limit 16 MiB); restart 1 in 20s", "task", "status", "hog")
 	allocs, _, err := f.up().JobAllocations(t.Context(), "hog", api.Query{})
 	if err != nil || len(allocs) != 1 {
 		t.Fatalf("%d instances of hog (%v)", len(allocs), err)
 	}
-	f.comesToSay(soon, "exit code 137 (SIGKILL), out of memory", "alloc", "status", allocs[0].ID)
+	f.comesToSay(generous, "exit code 137 (SIGKILL), out of memory", "alloc", "status", allocs[0].ID)
 }

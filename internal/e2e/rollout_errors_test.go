@@ -60,7 +60,7 @@ func TestRolloutsUnderErrors(t *testing.T) {
 			"http://"+p.host.ip+"/orders/[1-1000000]")
 	}
 	deploy(0.5, 2, "the new version of shop failed")
-	c.comesToSay(time.Minute, "deployment of version 3 succeeded", "task", "timeline", "shop")
+	c.comesToSay(generous, "deployment of version 3 succeeded", "task", "timeline", "shop")
 	t.Log(c.does("task", "timeline", "shop"))
 	for range 20 {
 		deploy(0.02, 0, "3 of 3")

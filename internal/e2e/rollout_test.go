@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
+	"cube/internal/waittest"
 )
 
 const rolledTask = `
@@ -63,7 +64,7 @@ func TestRollingUpdate(t *testing.T) {
 		f.says(0, "6 of 6 instances healthy", "task", "run", file(helloimage.Tag, `"-lines", "1"`))
 		f.deployed(2, api.DeploymentSuccessful)
 	})
-	before := f.agree("web", 6, 20*time.Second)
+	before := f.agree("web", 6, generous)
 
 	if code, out := f.cube("task", "run", file("cube/none:1", "")); code != 2 ||
 		!strings.Contains(out, "version 2") && !strings.Contains(out, "version 3") {
@@ -71,7 +72,7 @@ func TestRollingUpdate(t *testing.T) {
 	}
 	f.deployed(4, api.DeploymentSuccessful)
 	f.says(0, "rolled back to version 2 because version 3 failed", "task", "history", "web")
-	if now := f.agree("web", 6, 20*time.Second); shared(before, now) != 6 {
+	if now := f.agree("web", 6, generous); shared(before, now) != 6 {
 		t.Errorf("a missing image changed the containers from %v to %v", before, now)
 	}
 	f.says(0, "reverted", "deployment", "list", "web")
@@ -80,7 +81,7 @@ func TestRollingUpdate(t *testing.T) {
 // deployed waits until the deployment of a version has the given status.
 func (f *fleet) deployed(version uint64, want api.DeploymentStatus) {
 	f.t.Helper()
-	f.eventually(fmt.Sprintf("the deployment of version %d is %s", version, want), 60*time.Second, func() error {
+	waittest.Eventually(f.t, fmt.Sprintf("the deployment of version %d is %s", version, want), generous, func() error {
 		d, _, err := f.up().Deployment(f.t.Context(), "web", api.Query{})
 		if err != nil || d.Version != version || d.Status != want {
 			return fmt.Errorf("deployment: %+v, %v", d, err)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 func TestRoutingOfLongConnections(t *testing.T) {
@@ -117,7 +118,7 @@ func (r *routing) streamDuringDrain(t *testing.T) {
 
 	r.does("node", "drain", "-detach", old.NodeName)
 	r.awaitInstance(old, "told to stop", func(now *api.Allocation) bool { return now.Desired == api.DesiredStop })
-	r.eventually("new streams go to the new instance", 2*time.Second, func() error {
+	waittest.Eventually(r.t, "new streams go to the new instance", 20*time.Second, func() error {
 		for range 20 {
 			input, response := open()
 			finish(input, response)
@@ -128,7 +129,7 @@ func (r *routing) streamDuringDrain(t *testing.T) {
 		return nil
 	})
 	talk(4 * time.Second) // longer than the instance would run without connections
-	r.comesToSay(2*time.Second, "1 connection", "service", w.name)
+	r.comesToSay(20*time.Second, "1 connection", "service", w.name)
 	finish(input, response)
 	r.awaitInstance(old, "stopped", func(now *api.Allocation) bool { return now.Phase.Terminal() })
 }

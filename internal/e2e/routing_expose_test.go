@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/pires/go-proxyproto"
+
+	"cube/internal/waittest"
 )
 
 const exposedEcho = `
@@ -75,7 +77,7 @@ func TestRoutingOfExposedPorts(t *testing.T) {
 func (r *routing) awaitEcho(flow net.Conn) {
 	r.t.Helper()
 	want := time.Now().String()
-	r.eventually(fmt.Sprint("UDP to ", flow.RemoteAddr(), " works"), 2*time.Second, func() error {
+	waittest.Eventually(r.t, fmt.Sprint("UDP to ", flow.RemoteAddr(), " works"), 20*time.Second, func() error {
 		flow.SetDeadline(time.Now().Add(time.Second))
 		io.WriteString(flow, want) // Read reports the failure
 		buffer := make([]byte, 100)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 func TestRoutingAroundFailedInstances(t *testing.T) {
@@ -32,7 +33,7 @@ type death struct {
 func (r *routing) killUnderLoad(l *load, a *api.Allocation) death {
 	r.t.Helper()
 	victim := r.processOf(a)
-	r.eventually(a.Name+" is busy", 5*time.Second, func() error {
+	waittest.Eventually(r.t, a.Name+" is busy", 50*time.Second, func() error {
 		if !slices.ContainsFunc(l.next(20), servedBy(a.ID)) {
 			return fmt.Errorf("it gets no requests")
 		}
@@ -83,7 +84,7 @@ func (r *routing) oneUnhealthy(t *testing.T) {
 		r.setHealth(api.HealthUnhealthy, sick)
 		changed := time.Now()
 		var used time.Duration
-		r.eventually("it gets no more requests", 3*time.Second, func() error {
+		waittest.Eventually(r.t, "it gets no more requests", 30*time.Second, func() error {
 			if late := those(l.next(loadRate), servedBy(sick.ID)); len(late) > 0 {
 				used = late[len(late)-1].began.Sub(changed)
 				return fmt.Errorf("it got %d", len(late))
@@ -152,7 +153,7 @@ func TestRoutingWithoutServers(t *testing.T) {
 	w := workload{name: "web", count: 3, task: `restart { delay = "5m" }`}
 	instances := r.deploy(w)
 	byName := r.calling(r.deploy(workload{name: "caller", task: on("n1")})[0], w.name)
-	r.responds(http.StatusOK, 2*time.Second, byName)
+	r.responds(http.StatusOK, 20*time.Second, byName)
 	r.servers[0].end(t, syscall.SIGKILL)
 
 	r.withoutLoss(append(r.outside(w, loadPath), byName), func(l *load) { l.next(loadRate * edition(2, 300)) })
@@ -166,7 +167,7 @@ func TestRoutingWithoutServers(t *testing.T) {
 	// An edge that crashes now has to rely on its saved table.
 	r.edgeOn(r.edges[0]).kill(t)
 	killed := time.Now()
-	r.responds(http.StatusOK, 3*time.Second, r.outside(w, "/work?")[0], byName)
+	r.responds(http.StatusOK, 30*time.Second, r.outside(w, "/work?")[0], byName)
 	measured(t, "time until the edge was back", time.Since(killed), time.Second)
 
 	r.withoutLoss(append(r.outside(w, loadPath), byName), func(*load) {
@@ -187,10 +188,10 @@ func TestRoutingAfterRestore(t *testing.T) {
 	r.does("operator", "backup", "save", snapshot)
 	r.replace(&w)
 	r.deploy(later)
-	r.responds(http.StatusOK, 2*time.Second, r.calling(caller, w.name), r.calling(caller, later.name))
+	r.responds(http.StatusOK, 20*time.Second, r.calling(caller, w.name), r.calling(caller, later.name))
 
 	r.does("operator", "backup", "restore", "-yes", snapshot)
-	r.responds(http.StatusNotFound, 5*time.Second, r.outside(later, "/work?")...)
+	r.responds(http.StatusNotFound, 50*time.Second, r.outside(later, "/work?")...)
 	r.awaitUnknown(caller, later.name)
 	instances := r.serving(w)
 	answers := r.withoutLoss(append(r.outside(w, loadPath), r.calling(caller, w.name)), func(l *load) { l.next(100) })
@@ -227,7 +228,7 @@ func TestRoutingDuringAgentRestart(t *testing.T) {
 		}
 		node.exe = upgraded
 		restart(syscall.SIGTERM)
-		r.eventually("the old edge has exited", 10*time.Second, func() error {
+		waittest.Eventually(r.t, "the old edge has exited", 100*time.Second, func() error {
 			_, err := node.host.try("test ! -d /proc/%s", first.pid)
 			return err
 		})

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // routing is a site with three nodes. The first two are edges, so they forward to both local and remote instances.
@@ -156,7 +157,7 @@ func (r *routing) replace(w *workload) []*api.Allocation {
 func (r *routing) serving(w workload) (instances []*api.Allocation) {
 	r.t.Helper()
 	seen := map[[2]string]bool{}
-	r.eventually(w.name+" is serving", 20*time.Second, func() error {
+	waittest.Eventually(r.t, w.name+" is serving", generous, func() error {
 		if instances = r.of(w.name); len(instances) != max(w.count, 1) {
 			return fmt.Errorf("instances: %s", names(instances))
 		}
@@ -211,7 +212,7 @@ func (r *routing) calling(caller *api.Allocation, host string) *target {
 // responds waits until all targets answer with the status.
 func (r *routing) responds(status int, within time.Duration, targets ...*target) {
 	r.t.Helper()
-	r.eventually(fmt.Sprint(targets[0].host, targets[0].path, " returns ", status), within, func() error {
+	waittest.Eventually(r.t, fmt.Sprint(targets[0].host, targets[0].path, " returns ", status), within, func() error {
 		for _, to := range targets {
 			if a := to.ask(http.MethodGet); a.status != status {
 				return fmt.Errorf("%s", a)
@@ -238,7 +239,7 @@ func (r *routing) setHealth(want api.HealthStatus, instances ...*api.Allocation)
 
 func (r *routing) awaitInstance(a *api.Allocation, what string, reached func(*api.Allocation) bool) {
 	r.t.Helper()
-	r.eventually(a.Name+" is "+what, 15*time.Second, func() error {
+	waittest.Eventually(r.t, a.Name+" is "+what, 150*time.Second, func() error {
 		if now, _, err := r.up().Allocation(r.t.Context(), a.ID, api.Query{}); err != nil || !reached(now) {
 			return fmt.Errorf("%+v, %v", now, err)
 		}

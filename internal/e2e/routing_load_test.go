@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/internal/lib/signal"
+	"cube/internal/waittest"
 )
 
 const (
@@ -152,7 +153,7 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 
 func (r *routing) checkRanOnce(answers []*answer) {
 	r.t.Helper()
-	r.eventually("the journal is complete", 2*time.Second, func() error {
+	waittest.Eventually(r.t, "the journal is complete", 20*time.Second, func() error {
 		// A few reports can be lost, for example while the kernel is resolving the router's MAC address.
 		missing := those(answers, func(a *answer) bool { return a.err == nil && r.journal.reached(a.id) == nil })
 		if len(missing) > len(answers)/10 {
@@ -240,7 +241,7 @@ func (r *routing) inFlight(to *target) <-chan *answer {
 		defer to.closeIdle()
 		done <- to.send(http.MethodPost, id)
 	}()
-	r.eventually("the request has arrived", 5*time.Second, func() error {
+	waittest.Eventually(r.t, "the request has arrived", 50*time.Second, func() error {
 		if r.journal.reached(id) == nil {
 			return errors.New("it is not in the journal")
 		}

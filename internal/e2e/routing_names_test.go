@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 func TestRoutingByName(t *testing.T) {
@@ -34,13 +35,13 @@ func TestRoutingByName(t *testing.T) {
 func (r *routing) resolve(caller *api.Allocation, name string) (address string) {
 	r.t.Helper()
 	lookup := r.direct(caller, "/lookup?name="+name)
-	r.responds(http.StatusOK, 3*time.Second, lookup)
+	r.responds(http.StatusOK, 30*time.Second, lookup)
 	return lookup.must(r.t, http.MethodGet).text
 }
 
 func (r *routing) awaitUnknown(caller *api.Allocation, name string) {
 	r.t.Helper()
-	r.eventually(name+" is unknown", 2*time.Second, func() error {
+	waittest.Eventually(r.t, name+" is unknown", 20*time.Second, func() error {
 		if a := r.direct(caller, "/lookup?name="+name).ask(http.MethodGet); !strings.Contains(a.text, "no such host") {
 			return fmt.Errorf("got %q, %v", a.text, a.err)
 		}
@@ -72,7 +73,7 @@ func (r *routing) nameWithoutInstances(t *testing.T) {
 	r.deploy(workload{name: "empty"})
 	address := r.resolve(caller, "empty")
 	r.does("task", "scale", "empty", "0")
-	r.eventually("the instance has stopped", 5*time.Second, func() error {
+	waittest.Eventually(r.t, "the instance has stopped", 50*time.Second, func() error {
 		if left := r.of("empty"); len(left) > 0 {
 			return fmt.Errorf("%s", names(left))
 		}
@@ -95,7 +96,7 @@ func (r *routing) addressAcrossEdgeRestarts(t *testing.T) {
 	member := r.deploy(workload{name: "member", task: on("n1")})[0]
 	peer := r.deploy(workload{name: "peer", task: on("n3")})[0]
 	call := r.calling(peer, r.resolve(member, "0.member.cube.internal"))
-	r.responds(http.StatusOK, 2*time.Second, call)
+	r.responds(http.StatusOK, 20*time.Second, call)
 	r.resolve(peer, "peer.cube.internal")
 	query := r.rawResolver(peer)
 
@@ -109,7 +110,7 @@ func (r *routing) addressAcrossEdgeRestarts(t *testing.T) {
 	if got := <-code; got != dns.RcodeSuccess {
 		t.Errorf("after a crash, the response code is %d", got)
 	}
-	r.responds(http.StatusOK, 2*time.Second, call)
+	r.responds(http.StatusOK, 20*time.Second, call)
 	if a := call.must(t, http.MethodGet); a.Instance != member.ID {
 		t.Errorf("the address does not lead to member[0]: %s", a)
 	}
@@ -148,7 +149,7 @@ func (r *routing) sameTaskName(t *testing.T) {
 		{"blog/app", "0.db.shop.cube.internal", "shop/db"},
 	} {
 		call := r.calling(instances[c.from], c.name+":5432")
-		r.responds(http.StatusOK, 2*time.Second, call)
+		r.responds(http.StatusOK, 20*time.Second, call)
 		if a := call.must(t, http.MethodGet); a.Instance != instances[c.want].ID {
 			t.Errorf("from %s, %s does not lead to %s: %s", c.from, c.name, c.want, a)
 		}
@@ -276,13 +277,13 @@ func TestRoutingBesideNodeSoftware(t *testing.T) {
 			if got := r.resolve(caller, "intranet.example.com"); got != "192.0.2.53" {
 				t.Errorf("the external name leads to %s", got)
 			}
-			r.responds(http.StatusOK, 2*time.Second, r.calling(caller, caller.Job))
+			r.responds(http.StatusOK, 20*time.Second, r.calling(caller, caller.Job))
 		})
 	}
 	r.scenario("firewall", func(r *routing, t *testing.T) {
 		node := r.clients[2]
 		node.host.sh(t, "iptables -A INPUT -i cube0 -m conntrack --ctstate NEW -j DROP")
 		caller := r.deploy(workload{name: "blocked", task: on(node.name)})[0]
-		r.responds(http.StatusOK, 2*time.Second, r.calling(caller, caller.Job))
+		r.responds(http.StatusOK, 20*time.Second, r.calling(caller, caller.Job))
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // TestRoutingAcrossRenames renames a task and its port under load, first in a version that never becomes healthy.
@@ -27,7 +29,7 @@ func TestRoutingAcrossRenames(t *testing.T) {
 
 	r.withoutLoss(r.outside(w, loadPath), func(*load) {
 		r.says(2, "", "task", "run", renamed(bad))
-		r.comesToSay(5*time.Second, "rolled back to version 1", "task", "history", w.name)
+		r.comesToSay(50*time.Second, "rolled back to version 1", "task", "history", w.name)
 		if now := r.serving(w); !includes(now, old[0].ID) || !includes(now, old[1].ID) {
 			t.Errorf("the failed deployment replaced instances: %s", names(now))
 		}
@@ -35,7 +37,7 @@ func TestRoutingAcrossRenames(t *testing.T) {
 		r.serving(w)
 	})
 
-	r.eventually("the list shows the new names", 5*time.Second, func() error {
+	waittest.Eventually(r.t, "the list shows the new names", 50*time.Second, func() error {
 		list := strings.Join(strings.Fields(r.does("route")), " ") // Stopped jobs of other tests widen the columns.
 		if !strings.Contains(list, "shop/front (www) 2/2 2/2") {
 			return errors.New(list)

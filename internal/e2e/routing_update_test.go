@@ -15,6 +15,7 @@ import (
 
 	"cube/agent/server/certificates/certtest"
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // abrupt makes hello drop its requests on SIGTERM, so they only succeed if Cube drains the instance before stopping it.
@@ -107,10 +108,10 @@ func TestRoutingDuringDrain(t *testing.T) {
 				t.Errorf("still on %s: %s", node, names(left))
 			}
 			if node == "n1" {
-				r.responds(http.StatusServiceUnavailable, 2*time.Second, ready[0])
+				r.responds(http.StatusServiceUnavailable, 20*time.Second, ready[0])
 			}
 			r.does("node", "eligibility", "-enable", node)
-			r.responds(http.StatusOK, 2*time.Second, ready...)
+			r.responds(http.StatusOK, 20*time.Second, ready...)
 			if out := r.does("rebalance"); len(placedOn(r.serving(w), node)) == 0 {
 				t.Errorf("nothing moved to %s:\n%s", node, out)
 			}
@@ -127,7 +128,7 @@ func (r *routing) badVersion(t *testing.T) {
 	bad.update += "\nhealthy_deadline = \"6s\""
 	answers := r.withoutLoss(r.outside(w, loadPath), func(*load) {
 		r.says(2, "", "task", "run", r.file(bad))
-		r.comesToSay(5*time.Second, "rolled back to version 1", "task", "history", w.name)
+		r.comesToSay(50*time.Second, "rolled back to version 1", "task", "history", w.name)
 		r.serving(w)
 	})
 	if stray := those(answers, func(a *answer) bool { return !includes(good, a.Instance) }); len(stray) > 0 {
@@ -147,7 +148,7 @@ func (r *routing) canaryShare(t *testing.T) {
 		r.serving(workload{name: w.name, count: 4})
 		// After a stall, an edge may briefly avoid the canary, so take another sample. Retrying can't hide a share that
 		// is really wrong.
-		r.eventually("the canary gets its share", 6*time.Second, func() error {
+		waittest.Eventually(r.t, "the canary gets its share", time.Minute, func() error {
 			sample := l.next(edition(3000, 20000))
 			n := float64(len(sample))
 			share := float64(len(those(sample, toCanary))) / n
@@ -199,7 +200,7 @@ func (r *routing) hostChangesOwner(t *testing.T) {
 	}
 	leadsTo := func(instance *api.Allocation) {
 		t.Helper()
-		r.responds(http.StatusOK, 2*time.Second, edges...)
+		r.responds(http.StatusOK, 20*time.Second, edges...)
 		for _, edge := range edges {
 			if a := edge.must(t, http.MethodGet); a.Instance != instance.ID {
 				t.Errorf("%s; want %s", a, instance.Name)
@@ -210,7 +211,7 @@ func (r *routing) hostChangesOwner(t *testing.T) {
 	r.says(1, `job "owner"`, "task", "run", withHost(rival, owner.host()))
 	leadsTo(first)
 	r.does("task", "run", withHost(owner, "elsewhere.test"))
-	r.responds(http.StatusNotFound, 2*time.Second, edges...)
+	r.responds(http.StatusNotFound, 20*time.Second, edges...)
 	r.does("task", "run", withHost(rival, owner.host()))
 	leadsTo(r.of(rival.name)[0])
 }

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api/rest"
+	"cube/internal/waittest"
 )
 
 // reveals reports whether data contains the value or its unsalted hash, in plaintext, hex or base64.
@@ -128,7 +129,7 @@ func capture(t *testing.T, address string) *lockedBuffer {
 func (f *fleet) captured(packets *lockedBuffer, address string) (all string) {
 	f.t.Helper()
 	last := rand.Text()
-	f.eventually("a packet in clear is captured", patience, func() error {
+	waittest.Eventually(f.t, "a packet in clear is captured", generous, func() error {
 		if conn, err := net.Dial("udp", address+":9"); err == nil {
 			conn.Write([]byte(last))
 			conn.Close()

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // setSecret runs 'cube secret set' with the value on standard input and checks the exit code.
@@ -108,7 +108,6 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	const patience = 2 * time.Minute
 	traffic := capture(t, "127.0.145.1")
 	f := &fleet{t: t}
 	dir := t.TempDir()
@@ -122,7 +121,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 		}
 		p.start(t)
 		f.servers = append(f.servers, p)
-		f.comesToSay(patience, p.name, "operator", "raft", "list-peers")
+		f.comesToSay(generous, p.name, "operator", "raft", "list-peers")
 	}
 	f.learnID()
 	node := f.join("n1", "127.0.145.3", "-log-level=trace", "-config",
@@ -149,7 +148,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	f.says(1, "no such file", execHello("web", "-print=/secrets/side")...)
 	f.says(0, planted["side"], slices.Insert(execHello("web", "-print=/secrets/side"), 2, "-part=side")...)
 	f.says(1, "read-only file system", slices.Insert(execHello("web", "-open=/secrets/side"), 2, "-part=side")...)
-	f.comesToSay(patience, "seen by a hook", "task", "logs", "-part=before", "web")
+	f.comesToSay(generous, "seen by a hook", "task", "logs", "-part=before", "web")
 	onHost := []string{"task", "exec", "host", "--", "/bin/sh", "-c", "echo $A$B; cat $CUBE_SECRETS_DIR/live"}
 	f.says(0, planted["env"]+planted["token"]+"\n"+planted["live"], onHost...)
 	f.says(0, planted["unused"], "secret", "get", "unused")
@@ -165,11 +164,11 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 
 	// A new value reaches the running programs.
 	before := f.running()
-	f.comesToSay(patience, "ready", "task", "logs", "host")
-	f.comesToSay(patience, "", execHello("web", "-check", "-listen=:8080")...)
+	f.comesToSay(generous, "ready", "task", "logs", "host")
+	f.comesToSay(generous, "", execHello("web", "-check", "-listen=:8080")...)
 	places["command output"] += f.setSecret(0, "live", planted["rotated"]+`"`)
-	f.comesToSay(patience, "ignoring SIGTERM", "task", "logs", "web")
-	f.comesToSay(patience, "reloaded", "task", "logs", "host")
+	f.comesToSay(generous, "ignoring SIGTERM", "task", "logs", "web")
+	f.comesToSay(generous, "reloaded", "task", "logs", "host")
 	f.says(0, fmt.Sprintf(`["%s\"","%s","n1"]`, planted["rotated"], planted["token"]),
 		execHello("web", "-print=/etc/app/app.json")...)
 	f.says(0, planted["rotated"], execHello("web", "-print=/secrets/live")...)
@@ -199,9 +198,9 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	f.says(1, "in use by host, web", "secret", "delete", "live")
 	f.does("task", "stop", "host")
 	f.does("task", "stop", "web")
-	f.comesToSay(patience, "seen by a hook", "task", "logs", "-part=after", "web")
-	f.comesToSay(patience, "Deleted", "secret", "delete", "live")
-	f.eventually("the files are removed", patience, func() error {
+	f.comesToSay(generous, "seen by a hook", "task", "logs", "-part=after", "web")
+	f.comesToSay(generous, "Deleted", "secret", "delete", "live")
+	waittest.Eventually(f.t, "the files are removed", generous, func() error {
 		if len(memoryDirs(node)) > 0 {
 			return fs.ErrExist
 		}
@@ -236,7 +235,6 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	const patience = 2 * time.Minute
 	server := &process{name: "s1", bind: "127.0.146.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
 		args: []string{"-server"}}
 	f := &fleet{t: t, servers: []*process{server}}
@@ -244,7 +242,7 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	image := imageWithLink(t, "secrets", onHost)
 	server.start(t)
 	t.Cleanup(f.close)
-	f.comesToSay(patience, "No secrets", "secret", "list")
+	f.comesToSay(generous, "No secrets", "secret", "list")
 	f.learnID()
 	node := f.join("n1", "127.0.146.2")
 	t.Cleanup(func() { clearMemory(node) })
@@ -270,17 +268,17 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	f.says(1, "run 'cube secret set shop:port'", "task", "run", file)
 	f.setSecret(0, "port", "8081")
 	f.does("task", "run", "-timeout=2m", file)
-	f.comesToSay(patience, "successful", "deployment", "status", "web")
-	before := f.agree("shop:web", 2, patience)
+	f.comesToSay(generous, "successful", "deployment", "status", "web")
+	before := f.agree("shop:web", 2, generous)
 	if left, err := os.ReadDir(onHost); err != nil || len(left) > 0 {
 		t.Errorf("the link in the image was followed on the host: %v, %v", left, err)
 	}
 
 	t.Log(f.setSecret(2, "port", "not a port"))
-	f.comesToSay(patience, "web (uses version 1)", "secret", "list")
-	f.comesToSay(patience, "successful", "deployment", "status", "web")
+	f.comesToSay(generous, "web (uses version 1)", "secret", "list")
+	f.comesToSay(generous, "successful", "deployment", "status", "web")
 	f.says(0, `using an earlier value of secret "shop:port"`, "task", "run", "-timeout=2m", file)
-	after := f.agree("shop:web", 2, patience)
+	after := f.agree("shop:web", 2, generous)
 	if !slices.Contains(after, before[0]) && !slices.Contains(after, before[1]) {
 		t.Errorf("the bad value took down both instances: %v, %v", before, after)
 	}
@@ -290,7 +288,7 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	docker(t, "kill", after[0].ID, after[1].ID)
 	clearMemory(node)
 	node.start(t)
-	f.eventually("the node says what it is waiting for", patience, func() error {
+	waittest.Eventually(f.t, "the node says what it is waiting for", generous, func() error {
 		if !strings.Contains(node.log.String(), "waiting for a server to provide secrets") {
 			return errors.New("not in the log")
 		}
@@ -301,7 +299,7 @@ func TestAttackRotationToBadSecret(t *testing.T) {
 	}
 	server.start(t)
 	for _, instance := range []string{"-instance=0", "-instance=1"} {
-		f.comesToSay(patience, "8081", slices.Insert(execHello("web", "-print=/secrets/port"), 2, instance)...)
+		f.comesToSay(generous, "8081", slices.Insert(execHello("web", "-print=/secrets/port"), 2, instance)...)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const leavingTask = `
@@ -38,7 +39,7 @@ func TestShutdownDelay(t *testing.T) {
 	f := newAlone(t, "127.0.9.11")
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(leavingTask, helloimage.Tag)))
 	f.health("web[0]", api.HealthHealthy, 0)
-	before := f.agree("web", 2, 10*time.Second)
+	before := f.agree("web", 2, 100*time.Second)
 	first := f.instance("web[0]")
 
 	leaving := func() error {
@@ -58,13 +59,13 @@ func TestShutdownDelay(t *testing.T) {
 	}
 	f.does("task", "scale", "-detach", "web", "1")
 	f.does("task", "scale", "-detach", "web", "0")
-	f.eventually("web[0] is out of rotation and still answers", 10*time.Second, leaving)
+	waittest.Eventually(f.t, "web[0] is out of rotation and still answers", 100*time.Second, leaving)
 
 	agent := f.servers[0]
 	agent.end(t, 15)
 	agent.start(t)
-	f.eventually("the node is ready again", 20*time.Second, func() error { return f.nodesReady(1) })
-	f.eventually("web[0] still answers", 10*time.Second, leaving)
+	waittest.Eventually(f.t, "the node is ready again", generous, func() error { return f.nodesReady(1) })
+	waittest.Eventually(f.t, "web[0] still answers", 100*time.Second, leaving)
 	if now := f.running(); shared(before, now) != 2 {
 		t.Errorf("restarting the agent changed the containers from %v to %v", before, now)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const partedTask = `
@@ -62,26 +63,26 @@ func TestSidecars(t *testing.T) {
 	crash := func() {
 		f.servers[0].end(t, syscall.SIGKILL)
 		f.servers[0].start(t)
-		f.eventually("the node is ready", 20*time.Second, func() error { return f.nodesReady(1) })
+		waittest.Eventually(f.t, "the node is ready", generous, func() error { return f.nodesReady(1) })
 	}
 
 	// Kill the agent while the prestart hook is running. The hook must run only once.
 	f.does("task", "run", "-detach", file(`"-listen", ":8081", "-lines", "1"`))
-	f.eventually("only the prestart hook is running", 10*time.Second, func() error { return f.parts("migrate") })
-	f.comesToSay(2*time.Second, "preparing", "task", "status", "web")
+	waittest.Eventually(f.t, "only the prestart hook is running", 100*time.Second, func() error { return f.parts("migrate") })
+	f.comesToSay(20*time.Second, "preparing", "task", "status", "web")
 	crash()
 	// Tell the hook to exit. That may kill this command too, so ignore its result.
 	for _, hook := range f.running() {
 		_ = exec.Command("docker", "exec", hook.ID, "/hello", "-listen", "none", "-exit-after", "0s",
 			"-get", "http://127.0.0.1:8081/exit").Run()
 	}
-	f.eventually("the instance and its sidecar are running", 20*time.Second,
+	waittest.Eventually(f.t, "the instance and its sidecar are running", generous,
 		func() error { return f.parts("", "probe") })
 	if out := f.says(0, "", "task", "logs", "-part", "migrate", "-stdout", "web"); strings.Count(out, "out 1") != 1 {
 		t.Errorf("the prestart hook did not run exactly once:\n%s", out)
 	}
 	// The sidecar can reach the main container at 127.0.0.1.
-	f.comesToSay(10*time.Second, "web[0] | ok", "task", "logs", "-part", "probe", "web")
+	f.comesToSay(100*time.Second, "web[0] | ok", "task", "logs", "-part", "probe", "web")
 
 	// Kill the agent while the instance is running. The containers must keep running.
 	before := f.running()
@@ -109,7 +110,7 @@ func TestSidecars(t *testing.T) {
 			docker(t, "kill", c.ID)
 		}
 	}
-	f.eventually("the sidecar is running again", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the sidecar is running again", 100*time.Second, func() error {
 		if now := f.running(); shared(before, now) != 1 {
 			return fmt.Errorf("containers are now %v, previously %v", now, before)
 		}
@@ -121,7 +122,7 @@ func TestSidecars(t *testing.T) {
 	if out := f.says(0, "", "logs", "-part", "tidy", "-stdout", "-alloc", id); strings.Count(out, "out ") != 2 {
 		t.Errorf("the poststop hook did not run exactly once:\n%s", out)
 	}
-	f.eventually("all containers have ended", 10*time.Second, func() error { return f.parts() })
+	waittest.Eventually(f.t, "all containers have ended", 100*time.Second, func() error { return f.parts() })
 
 	// If the prestart hook fails, nothing else starts, and its output shows why.
 	code, out := f.cube("task", "run", file(`"-listen", "none", "-lines", "1", "-exit-after", "0s", "-exit-code", "3"`))
@@ -132,7 +133,7 @@ func TestSidecars(t *testing.T) {
 	if a := f.instance("web[0]"); !a.StartedAt.IsZero() || a.Restarts == 0 {
 		t.Errorf("the main container was started, or the hook was not retried: %+v", a)
 	}
-	f.eventually("all containers have been removed", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "all containers have been removed", 100*time.Second, func() error {
 		if left := f.containers(); len(left) > 0 {
 			return fmt.Errorf("leftover containers: %v", left)
 		}

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 // site is a cluster of separate machines: the server s1 at 10.77.0.100, and the nodes n1, n2, ... at 10.77.0.1, .2, ...
@@ -40,7 +41,7 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 	t.Cleanup(s.logFailure)
 	s.learnID()
 	for i, node := range s.clients {
-		s.eventually("Docker is running on "+node.name, 20*time.Second, func() error {
+		waittest.Eventually(s.t, "Docker is running on "+node.name, generous, func() error {
 			if log := engineLogs[i].String(); !strings.Contains(log, "API listen on") {
 				return fmt.Errorf("its log ends with:\n%s", tail(log, 10))
 			}
@@ -58,7 +59,7 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 
 func (s *site) awaitNodes() {
 	s.t.Helper()
-	s.eventually("all nodes are ready", 20*time.Second, func() error { return s.nodesReady(len(s.clients)) })
+	waittest.Eventually(s.t, "all nodes are ready", generous, func() error { return s.nodesReady(len(s.clients)) })
 }
 
 func (s *site) logFailure() {

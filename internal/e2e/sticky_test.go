@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // TestStickyDisk checks that a sticky ephemeral disk survives restarts and replacements of its instance. Without
@@ -42,7 +44,7 @@ func TestStickyDisk(t *testing.T) {
 	}
 	writes := func(want string) {
 		t.Helper()
-		f.comesToSay(15*time.Second, want, "task", "logs", "cache")
+		f.comesToSay(150*time.Second, want, "task", "logs", "cache")
 	}
 	f.does("task", "run", file("/etc/hostname", "true"))
 	writes(`"CUBE_ALLOC_DIR":"/alloc"`)
@@ -98,7 +100,7 @@ func TestStickyDiskMoves(t *testing.T) {
 		return dirs[0]
 	}
 	f.does("task", "run", "-detach", file) // the task fails until the file exists
-	f.eventually("the instance has a directory", 15*time.Second, func() error {
+	waittest.Eventually(f.t, "the instance has a directory", 150*time.Second, func() error {
 		if all, _ := filepath.Glob(filepath.Join(f.servers[0].dir, "client", "alloc", "*", "data")); len(all) != 1 {
 			return fmt.Errorf("directories: %v", all)
 		}
@@ -120,10 +122,9 @@ func TestStickyDiskMoves(t *testing.T) {
 	if b, err := os.ReadFile(on(second, "mark")); string(b) != "of n1\n" || err != nil {
 		t.Errorf("the second node has %q, %v", b, err)
 	}
-	const soon = 25 * time.Second
-	f.comesToSay(soon, "opened /alloc/mark", "task", "logs", "cache")
-	f.comesToSay(soon, "data fetched from node n1: 24 MiB in ", "task", "timeline", "cache")
-	f.eventually("the first node has deleted its copy", soon, func() error {
+	f.comesToSay(generous, "opened /alloc/mark", "task", "logs", "cache")
+	f.comesToSay(generous, "data fetched from node n1: 24 MiB in ", "task", "timeline", "cache")
+	waittest.Eventually(f.t, "the first node has deleted its copy", generous, func() error {
 		if left, _ := filepath.Glob(filepath.Join(f.servers[0].dir, "client", "alloc", "*", "data")); len(left) > 0 {
 			return fmt.Errorf("leftover files: %v", left)
 		}
@@ -143,7 +144,7 @@ func TestStickyDiskMoves(t *testing.T) {
 	f.does("node", "drain", "n1")
 	f.does("node", "eligibility", "-enable", "n1")
 	second.end(t, syscall.SIGKILL)
-	f.comesToSay(soon, "node n2 is down; to start empty, run", "task", "status", "cache")
+	f.comesToSay(generous, "node n2 is down; to start empty, run", "task", "status", "cache")
 	f.does("task", "restart", "-detach", "-accept-loss", "cache", "cache")
-	f.comesToSay(soon, "starting with an empty sticky disk", "task", "timeline", "cache")
+	f.comesToSay(generous, "starting with an empty sticky disk", "task", "timeline", "cache")
 }

@@ -88,7 +88,7 @@ func TestAgentsAreReadyWithoutACluster(t *testing.T) {
 	f.servers = append(f.servers, s2)
 	fromServer.await("STATUS=Running as")
 	fromNode.await("STATUS=Connected to a server")
-	f.comesToSay(time.Minute, "only two servers", "server", "restart-lock", "-wait", "0")
+	f.comesToSay(generous, "only two servers", "server", "restart-lock", "-wait", "0")
 	mayRestart(s2, 1, "server a1 holds the restart lock")
 	f.says(0, "a1", "audit", "-action", "server.restart-lock")
 

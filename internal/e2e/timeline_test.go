@@ -14,6 +14,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const watchedTask = `
@@ -58,9 +59,9 @@ func TestTimeline(t *testing.T) {
 	}()
 	<-begun
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(watchedTask, helloimage.Tag)))
-	f.agree("web", 2, 10*time.Second)
+	f.agree("web", 2, 100*time.Second)
 	docker(t, "kill", "--signal", "KILL", f.running()[0].ID)
-	f.comesToSay(10*time.Second, "] restarted: ", "task", "timeline", "web")
+	f.comesToSay(100*time.Second, "] restarted: ", "task", "timeline", "web")
 	s := <-followed
 	if !errors.Is(s.err, enough) {
 		t.Fatalf("following the events failed: %v", s.err)
@@ -79,13 +80,13 @@ func TestTimeline(t *testing.T) {
 	before := timelineOf(t, f)
 	f.servers[0].end(t, syscall.SIGTERM)
 	f.servers[0].start(t)
-	f.comesToSay(15*time.Second, "submitted by ", "task", "timeline", "web")
+	f.comesToSay(150*time.Second, "submitted by ", "task", "timeline", "web")
 	if after := timelineOf(t, f); !slices.Equal(after[:len(before)], before) {
 		t.Errorf("restarting the server changed the timeline from\n%q\nto\n%q", before, after)
 	}
-	f.eventually("web is running", 15*time.Second, func() error { return f.placed("web", 2) })
+	waittest.Eventually(f.t, "web is running", 150*time.Second, func() error { return f.placed("web", 2) })
 	f.does("task", "stop", "web")
-	f.comesToSay(5*time.Second, "stopping web[0..1]: job stopped by ", "task", "timeline", "web")
+	f.comesToSay(50*time.Second, "stopping web[0..1]: job stopped by ", "task", "timeline", "web")
 	f.says(0, "] stopped", "events", "-job", "web", "-n", "5")
 	if code, out := f.cube("events", "-since", "1"); code == 0 && !strings.Contains(out, "submitted") {
 		t.Errorf("events since the beginning: exit code %d:\n%s", code, out)

@@ -15,13 +15,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coder/websocket"
 
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const uiHost, uiServer, uiEdge, uiPhone = "cube.corp.test", "127.0.184.1", "127.0.184.2", "127.0.184.77"
@@ -106,7 +106,7 @@ func (f uiHostFleet) expect(want, method, url, body string, headers ...string) s
 
 func (f uiHostFleet) comesToAnswer(want, method, url string) {
 	f.t.Helper()
-	f.eventually(url+" answers "+want, 20*time.Second, func() error {
+	waittest.Eventually(f.t, url+" answers "+want, generous, func() error {
 		if got := f.request(method, url, ""); !regexp.MustCompile(want).MatchString(got) {
 			return errors.New(got)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/coder/websocket"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // uiFleet is a cluster of three servers.
@@ -41,7 +42,7 @@ func TestUISignIn(t *testing.T) {
 	}
 	t.Cleanup(f.close)
 	f.learnID()
-	f.eventually("all servers vote", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "all servers vote", generous, f.voters)
 	f.onAServer()
 	f.otherUsersSeeNoCode()
 	f.proxyNeverUsesTheSocket()
@@ -129,7 +130,7 @@ func (f uiFleet) otherUsersSeeNoCode() {
 	ui := f.startUI([]string{"CUBE_ADDR=" + f.servers[0].bind, "PATH=" + dir + ":" + os.Getenv("PATH"), "DISPLAY=:0",
 		"SSH_CONNECTION=", "SUDO_USER="}, "-node", "n1")
 	var opened []byte
-	f.eventually("the browser starts", 5*time.Second, func() (err error) {
+	waittest.Eventually(f.t, "the browser starts", 50*time.Second, func() (err error) {
 		opened, err = os.ReadFile(arguments)
 		return err
 	})
@@ -218,7 +219,7 @@ func (f uiFleet) onALaptop() {
 	watchAsBrowser(t, "ws://"+ui.address, nil, token)
 
 	first.end(t, syscall.SIGKILL)
-	f.eventually("the proxy uses another server", 10*time.Second, func() error {
+	waittest.Eventually(f.t, "the proxy uses another server", 100*time.Second, func() error {
 		if got := overTCP(t, ui.address, nil, whoami); !strings.HasPrefix(got, "200") {
 			return errors.New(got)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"cube/internal/hello/helloimage"
 )
@@ -75,7 +74,7 @@ func TestFailedUpdateKeepsOldInstance(t *testing.T) {
 	const crash = `"-exit-after", "0s", "-exit-code", "3"`
 	logs := f.does("task", "logs", "web")
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(crashingUpdate, helloimage.Tag, crash)))
-	f.comesToSay(time.Minute, "restarted", "task", "timeline", "web")
+	f.comesToSay(generous, "restarted", "task", "timeline", "web")
 	f.does("deployment", "fail", "web")
 	f.says(0, "update-failed", "task", "status")
 	for line := range strings.Lines(logs) {
@@ -96,9 +95,9 @@ func TestRecoverFromFailedUpdate(t *testing.T) {
 	id := strings.Fields(f.does("task", "status", "-t", first, "web"))[0]
 	for i, repair := range [][]string{{"task", "revert", "web"}, {"task", "run", good}} {
 		f.does("task", "run", "-detach", bad)
-		f.comesToSay(time.Minute, fmt.Sprintf("version %d", 2*i+2), "task", "status", "-t", first, "web")
+		f.comesToSay(generous, fmt.Sprintf("version %d", 2*i+2), "task", "status", "-t", first, "web")
 		f.does("deployment", "fail", "web")
-		f.comesToSay(time.Minute, id, "task", "status", "-t", first, "web")
+		f.comesToSay(generous, id, "task", "status", "-t", first, "web")
 		f.does(repair...)
 		f.does("task", "run", good)
 		f.says(0, fmt.Sprintf("%s version %d replaced by []", id, 2*i+3), "task", "status", "-t", first, "web")

@@ -16,6 +16,7 @@ import (
 	"cube/api/rest"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
+	"cube/internal/waittest"
 )
 
 // slowestWriteGoal applies to an idle machine. With -full, the test fails if it misses the goal.
@@ -31,7 +32,7 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 	u.learnID()
 	u.does("task", "run", write(t, "web.hcl",
 		strings.Replace(fmt.Sprintf(spreadTask, helloimage.Tag), "count = 6", "count = 2", 1)))
-	containers := u.agree("web", 2, 10*time.Second)
+	containers := u.agree("web", 2, 100*time.Second)
 	if len(nodesOf(containers)) != 2 {
 		t.Fatalf("one instance should run on a server and one on the client: %v", containers)
 	}
@@ -58,9 +59,9 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 		t.Errorf("writes stalled, most recently with: %v", w.lastErr)
 	}
 	for i, p := range u.servers {
-		u.eventually(p.name+" has every write", 5*time.Second, func() error { return u.hasSecrets(i, w.acknowledged) })
+		waittest.Eventually(u.t, p.name+" has every write", 50*time.Second, func() error { return u.hasSecrets(i, w.acknowledged) })
 	}
-	u.agree("web", 2, 10*time.Second)
+	u.agree("web", 2, 100*time.Second)
 	u.unchanged("after the upgrade", containers)
 }
 

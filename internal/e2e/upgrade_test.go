@@ -12,10 +12,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/waittest"
 )
 
 // buildWith builds Cube with changes to package fsm. edits maps regular expressions to their replacements.
@@ -128,7 +128,7 @@ func (u *upgrade) replicates(n int, suffix string) {
 	u.t.Helper()
 	u.writes++
 	reason := fmt.Sprint("write ", u.writes)
-	u.eventually(fmt.Sprintf("%d servers have %q", n, reason+suffix), 2*time.Minute, func() error {
+	waittest.Eventually(u.t, fmt.Sprintf("%d servers have %q", n, reason+suffix), generous, func() error {
 		for _, r := range []api.EligibilityRequest{{Eligible: true}, {Reason: reason}} {
 			if _, err := u.api(0).SetNodeEligibility(u.t.Context(), "s1", r, api.WriteMeta{}); err != nil {
 				return err
@@ -137,7 +137,7 @@ func (u *upgrade) replicates(n int, suffix string) {
 		return u.hasReason(0, api.Query{}, reason+suffix)
 	})
 	for i := range n {
-		u.eventually(u.servers[i].name+" has applied it", 2*time.Minute, func() error {
+		waittest.Eventually(u.t, u.servers[i].name+" has applied it", generous, func() error {
 			return u.hasReason(i, api.Query{Stale: true}, reason+suffix)
 		})
 	}
@@ -146,7 +146,7 @@ func (u *upgrade) replicates(n int, suffix string) {
 // awaitNodes waits until n nodes are ready. It first undoes the write of replicates, which leaves s1 ineligible.
 func (u *upgrade) awaitNodes(n int) {
 	u.t.Helper()
-	u.eventually(fmt.Sprint(n, " nodes are ready"), 20*time.Second, func() error {
+	waittest.Eventually(u.t, fmt.Sprint(n, " nodes are ready"), generous, func() error {
 		eligible := api.EligibilityRequest{Eligible: true}
 		if _, err := u.api(0).SetNodeEligibility(u.t.Context(), "s1", eligible, api.WriteMeta{}); err != nil {
 			return err
@@ -187,7 +187,7 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.restart(s3, changedInPlace)
 	u.agentLogs(s3, "Run the same build of Cube on both")
 	u.replicates(2, "")
-	u.comesToSay(time.Minute, "s3 is incompatible", "server", "members")
+	u.comesToSay(generous, "s3 is incompatible", "server", "members")
 	if health, err := u.api(2).Health(t.Context()); err == nil {
 		t.Errorf("the refused server follows a leader: %+v", health)
 	}
@@ -204,8 +204,8 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	s3.start(t)
 	u.replicates(3, "")
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
-	u.comesToSay(time.Minute, "", "operator", "backup", "save", snapshot)
-	u.comesToSay(time.Minute, "", "operator", "backup", "restore", "-yes", snapshot)
+	u.comesToSay(generous, "", "operator", "backup", "save", snapshot)
+	u.comesToSay(generous, "", "operator", "backup", "restore", "-yes", snapshot)
 	u.replicates(3, "")
 
 	t.Log("Until the last server is upgraded, the others can go back")
@@ -221,8 +221,8 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	t.Log("An old server cannot join until it is upgraded")
 	// A restore discards the log, so the server would receive the state as a snapshot.
 	newSnapshot := filepath.Join(t.TempDir(), "new-snapshot")
-	u.comesToSay(time.Minute, "", "operator", "backup", "save", newSnapshot)
-	u.comesToSay(time.Minute, "", "operator", "backup", "restore", "-yes", newSnapshot)
+	u.comesToSay(generous, "", "operator", "backup", "save", newSnapshot)
+	u.comesToSay(generous, "", "operator", "backup", "restore", "-yes", newSnapshot)
 	late.start(t)
 	u.servers = append(u.servers, late)
 	u.agentLogs(late, fmt.Sprintf("must agree on FSM version %d", fsm.LatestVersion+1))

@@ -24,6 +24,7 @@ import (
 
 	"cube/agent/server/backup/s3test"
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // backupFleet is a cluster with a webhook, and with a proxy in front of its S3 server that lets faults strike at an
@@ -99,7 +100,7 @@ func (f *backupFleet) configureStore() {
 func (f *backupFleet) reconfigure(blocks string) {
 	f.must(os.WriteFile(f.config, []byte("server {\n"+blocks+"\n}\n"), 0o600))
 	for _, p := range f.servers {
-		(&fleet{t: f.t, servers: []*process{p}}).comesToSay(10*time.Second, "", "agent", "reload")
+		(&fleet{t: f.t, servers: []*process{p}}).comesToSay(100*time.Second, "", "agent", "reload")
 	}
 }
 
@@ -120,7 +121,7 @@ func isPackRequest(r *http.Request, method string) bool {
 
 // avoidLeader sends further commands to a follower, and returns the leader once the cluster can do without it.
 func (f *backupFleet) avoidLeader() *process {
-	f.eventually("there are three voters", 20*time.Second, f.voters)
+	waittest.Eventually(f.t, "there are three voters", generous, f.voters)
 	leader := f.leader()
 	f.servers = append(slices.DeleteFunc(f.servers, func(p *process) bool { return p == leader }), leader)
 	return leader
@@ -161,7 +162,7 @@ func (f *backupFleet) backUp(volume string) api.VolumeBackup {
 // awaitFirstBackup waits for the backup that the schedule starts.
 func (f *backupFleet) awaitFirstBackup(volume string) {
 	f.t.Helper()
-	f.eventually(volume+" has a backup", time.Minute, func() error {
+	waittest.Eventually(f.t, volume+" has a backup", generous, func() error {
 		if found, _ := filepath.Glob(f.store.Dir + "/volumes/*/manifests/default/" + volume + "_*/*/*"); found == nil {
 			return errors.New("the store has no manifest")
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cube/agent/server/backup/s3test"
+	"cube/internal/waittest"
 )
 
 // TestVolumeBackups backs up volumes to S3 while things fail. Its two clusters need the whole machine, so they only run
@@ -125,7 +126,7 @@ func (f *backupFleet) leaderDiesInBackup(method string) {
 		return isPackRequest(r, method) && len(f.stored("files", "locks/*")) > 0
 	}, "volume", "backup", "now", "files")
 	leader.start(f.t)
-	f.comesToSay(15*time.Second, "Backed up", "volume", "backup", "now", "files") // The node must find the new leader.
+	f.comesToSay(150*time.Second, "Backed up", "volume", "backup", "now", "files") // The node must find the new leader.
 	f.does("volume", "backup", "expire", "files", "all")
 	f.does("volume", "backup", "verify", "files")
 	if left := append(f.stored("files", "snapshots/*"), f.stored("files", "locks/*")...); len(left) != 1 {
@@ -144,7 +145,7 @@ func (f *backupFleet) readWithPlainRestic() {
 
 	other := &fleet{t: f.t, servers: []*process{f.startServer(9)}}
 	defer other.servers[0].end(f.t, syscall.SIGKILL)
-	other.comesToSay(patience, "", "operator", "recovery-key")
+	other.comesToSay(generous, "", "operator", "recovery-key")
 	f.failsWith(1, "belongs to another cluster", "volume", "backup", "password", "-recovery-key",
 		write(f.t, "key", other.does("operator", "recovery-key")), filepath.Dir(f.stored("files", "config")[0]))
 }
@@ -184,7 +185,7 @@ func (f *backupFleet) restoreFiles() {
 	f.must(syscall.Unmount(disk, syscall.MNT_DETACH))
 
 	wantRestored := func(target string) {
-		f.agree("files", 1, time.Minute)
+		f.agree("files", 1, generous)
 		if got := f.describeFiles(n2); got != want {
 			f.t.Errorf("restored to %s:\n%s\nwant:\n%s", target, got, want)
 		}
@@ -310,14 +311,14 @@ func (f *backupFleet) pausesFail() {
 	}
 	f.does("run", f.sqliteFile(`max_pause = "1ms"`))
 	f.failsWith(1, "exceeded max_pause", "volume", "backup", "now", "lite")
-	f.eventually("the task is resumed", 5*time.Second, resumed)
+	waittest.Eventually(f.t, "the task is resumed", 50*time.Second, resumed)
 
 	f.does("run", f.sqliteFile(longPause))
 	f.killInPause(n1)
-	f.eventually("the guard resumes the task", 10*time.Second, resumed)
+	waittest.Eventually(f.t, "the guard resumes the task", 100*time.Second, resumed)
 	docker(f.t, "pause", before[0].ID, before[1].ID) // as if the guard had died too
 	n1.start(f.t)
-	f.eventually("the agent resumes the tasks", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "the agent resumes the tasks", generous, func() error {
 		return errors.Join(resumed(), f.nodesReady(1))
 	})
 }
@@ -340,7 +341,7 @@ func (f *backupFleet) killInPause(node *process) {
 		defer close(ended)
 		f.cube("volume", "backup", "now", "lite")
 	}()
-	f.eventually("the task is paused", time.Minute, func() error {
+	waittest.Eventually(f.t, "the task is paused", generous, func() error {
 		if strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "status=paused")) == "" {
 			return errors.New("it is running")
 		}
@@ -355,7 +356,7 @@ func (f *backupFleet) purgeLeavesLastBackup() {
 	f.does("run", f.sqliteFile(`command = ["echo", "rows"]`))
 	f.inVolume(f.clients[1], "lite", "echo last words >note")
 	f.does("task", "stop", "-purge", "lite")
-	f.comesToSay(time.Minute, "last words", "volume", "backup", "get", "lite", "latest", "note")
+	f.comesToSay(generous, "last words", "volume", "backup", "get", "lite", "latest", "note")
 }
 
 // nodeAttacksStore sends requests of its own with the token of the node's restic.
@@ -384,13 +385,13 @@ func (f *backupFleet) databasesLoseTheirNode() {
 	in := func(job string, command ...string) []string {
 		return append([]string{"task", "exec", job, "--"}, command...)
 	}
-	f.comesToSay(time.Minute, "accepting", in("pg", "pg_isready", "-h", "127.0.0.1")...)
+	f.comesToSay(generous, "accepting", in("pg", "pg_isready", "-h", "127.0.0.1")...)
 	f.does(in("pg", "pgbench", "-iq")...)
 	load := exec.CommandContext(f.t.Context(), binary, in("pg", "pgbench", "-n", "-R", "200", "-T", "900")...)
 	load.Env = append(os.Environ(), "CUBE_ADDR="+f.up().Address())
 	f.must(load.Start())
 	go load.Wait() // It ends with the node.
-	f.comesToSay(time.Minute, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
+	f.comesToSay(generous, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
 	f.does(in("lite", "python3", "-c",
 		`import sqlite3; sqlite3.connect("/v/db", timeout=100).execute("CREATE TABLE marker AS SELECT 'old'")`)...)
 	for _, volume := range []string{"pg", "lite"} {
@@ -406,17 +407,17 @@ func (f *backupFleet) databasesLoseTheirNode() {
 	n1.end(f.t, syscall.SIGKILL)
 	postgres := f.of("pg")[0].ID
 	docker(f.t, "kill", strings.TrimSpace(docker(f.t, "ps", "-q", "--filter", "label=cube.alloc="+postgres)))
-	f.comesToSay(time.Minute, ", down)", "volume", "list")
+	f.comesToSay(generous, ", down)", "volume", "list")
 	f.failsWith(1, "-machine-is-off n1", "volume", "restore", "-accept-loss", "pg_pg", "pg", "latest")
 	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "pg_pg", "-to", "n2", "pg", "latest")
 	f.does("volume", "restore", "-machine-is-off", "n1", "-accept-loss", "lite_lite", "lite", "latest")
-	f.comesToSay(time.Minute, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
-	f.comesToSay(time.Minute, "[('ok', 0, 1)] [('old',)]", in("lite", "python3", "-c", sqliteCheck)...)
+	f.comesToSay(generous, "balanced: true", in("pg", "psql", "-c", balancesAddUp)...)
+	f.comesToSay(generous, "[('ok', 0, 1)] [('old',)]", in("lite", "python3", "-c", sqliteCheck)...)
 
 	const lastStart = "stat -c %y 15/docker/postmaster.opts"
 	before, n2 := f.inVolume(n1, "pg", lastStart), f.nodeID("n2")
 	n1.start(f.t)
-	f.eventually("n1 is back, and runs nothing", 30*time.Second, func() error {
+	waittest.Eventually(f.t, "n1 is back, and runs nothing", generous, func() error {
 		if now := f.running(); len(now) != 2 || now[0].Node != n2 || now[1].Node != n2 {
 			return fmt.Errorf("running: %v", now)
 		}

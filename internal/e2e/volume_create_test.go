@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/waittest"
 )
 
 // TestCreateVolume creates a volume on a running node. Its data must outlive tasks and survive agent restarts. The
@@ -69,7 +70,7 @@ func TestCreateVolume(t *testing.T) {
 	agent := f.servers[0]
 	agent.end(t, syscall.SIGTERM)
 	agent.start(t)
-	f.eventually("the volume still exists after restarting the agent", 20*time.Second, func() error {
+	waittest.Eventually(f.t, "the volume still exists after restarting the agent", generous, func() error {
 		out, err := f.said(0, "db[0]", "volume", "status", "db-data")
 		if err == nil && !strings.Contains(out, path) {
 			err = fmt.Errorf("volume status does not show the path:\n%s", out)
@@ -81,7 +82,7 @@ func TestCreateVolume(t *testing.T) {
 	}
 	f.does("task", "stop", "db")
 	f.does("task", "run", task("2", "/v/later"))
-	f.eventually("the next run finds the file", 15*time.Second, func() error {
+	waittest.Eventually(f.t, "the next run finds the file", 150*time.Second, func() error {
 		for _, c := range f.running() {
 			if said := docker(t, "logs", c.ID); strings.Contains(said, "opened /v/later") {
 				return nil

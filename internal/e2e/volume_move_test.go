@@ -9,7 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"cube/internal/waittest"
 )
 
 // TestVolumeMove drains the node of a database while another node has an empty volume with the same name. The database
@@ -18,7 +19,6 @@ func TestVolumeMove(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	const patience = 3 * time.Minute
 	f := newAlone(t, "127.0.111.1")
 	rows := func(p *process) string { return filepath.Join(p.dir, "client", "volumes", "dbdata", "rows") }
 	fill := func(p *process) {
@@ -28,7 +28,7 @@ func TestVolumeMove(t *testing.T) {
 	}
 	runsOn := func(node string) {
 		t.Helper()
-		f.eventually("db[0] finds its file on "+node, patience, func() error {
+		waittest.Eventually(f.t, "db[0] finds its file on "+node, generous, func() error {
 			out, err := f.said(0, node+" running", "volume", "list", "-t",
 				"{{range $v := .}}{{range .Claims}}{{$v.NodeName}} {{.Phase}};{{end}}{{end}}")
 			if err != nil || strings.Count(out, ";") != 1 {
@@ -71,10 +71,10 @@ func TestVolumeMove(t *testing.T) {
 		t.Errorf("the simulation does not say how to move the volume:\n%s", out)
 	}
 	f.does("node", "drain", "-detach", "n1")
-	f.comesToSay(patience, advice, "task", "explain", "db")
-	f.comesToSay(patience, advice, "node", "status", "n1")
+	f.comesToSay(generous, advice, "task", "explain", "db")
+	f.comesToSay(generous, advice, "node", "status", "n1")
 	f.does("node", "drain", "-deadline", "1s", "n1")
-	f.comesToSay(patience, "1 of 1 instance not placed", "task", "status", "db")
+	f.comesToSay(generous, "1 of 1 instance not placed", "task", "status", "db")
 
 	fill(n2)
 	f.says(1, "already contains other data", "volume", "move", "-to", "n2", "dbdata")
@@ -91,7 +91,7 @@ func TestVolumeMove(t *testing.T) {
 	if got, err := os.ReadFile(rows(n2)); string(got) != "precious" {
 		t.Errorf("the moved file contains %q, %v", got, err)
 	}
-	f.comesToSay(patience, "(empty)", "volume", "create", "-node", "n1", "dbdata")
+	f.comesToSay(generous, "(empty)", "volume", "create", "-node", "n1", "dbdata")
 
 	// According to the snapshot, the instance runs on n1.
 	f.does("operator", "backup", "restore", "-yes", backup)
@@ -99,17 +99,17 @@ func TestVolumeMove(t *testing.T) {
 
 	f.says(1, "stop the job first", "volume", "release", "dbdata")
 	n2.end(t, syscall.SIGKILL)
-	f.comesToSay(patience, "cube volume release -node n2 dbdata", "task", "status", "db")
+	f.comesToSay(generous, "cube volume release -node n2 dbdata", "task", "status", "db")
 	f.says(0, ", down)", "volume", "list")
 	f.says(0, "on node n1", "volume", "create", "other") // n1 is the only node that is up
 	f.says(1, "would start without its data", "volume", "release", "dbdata")
 	fill(n1)
-	f.comesToSay(patience, "n1 false", "volume", "status", "-t", "{{range .}}{{.NodeName}} {{.Empty}};{{end}}",
+	f.comesToSay(generous, "n1 false", "volume", "status", "-t", "{{range .}}{{.NodeName}} {{.Empty}};{{end}}",
 		"dbdata")
-	f.comesToSay(patience, "cube volume recover dbdata", "task", "status", "db")
+	f.comesToSay(generous, "cube volume recover dbdata", "task", "status", "db")
 	n2.dir = filepath.Join(t.TempDir(), "reinstalled")
 	n2.start(t)
-	f.comesToSay(patience, "is on the old n2 (", "task", "status", "db")
+	f.comesToSay(generous, "is on the old n2 (", "task", "status", "db")
 	f.says(0, "on the old n2 (", "task", "explain", "db")
 	f.does("volume", "recover", "-accept-loss", "dbdata", "dbdata") // The new n2 shows that the old one has stopped.
 	runsOn("n1")

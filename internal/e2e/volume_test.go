@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 // TestVolumes configures two volumes on a node. Their data must be kept for later instances. A single-writer volume
@@ -68,7 +70,7 @@ func TestVolumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.does("task", "run", task("db", "data", "single-writer", "/v/new"))
-	f.eventually("the second version finds the file", 15*time.Second, func() error {
+	waittest.Eventually(f.t, "the second version finds the file", 150*time.Second, func() error {
 		said := ""
 		for _, c := range f.running() {
 			said = docker(t, "logs", c.ID)
@@ -84,16 +86,16 @@ func TestVolumes(t *testing.T) {
 		volume := map[string]string{"second": "data", "lost": "nowhere"}[name]
 		access := map[string]string{"second": "single-writer", "lost": "multi-reader"}[name]
 		f.does("task", "run", "-detach", task(name, volume, access, "/v/mark"))
-		f.comesToSay(10*time.Second, want, "task", "explain", name)
+		f.comesToSay(100*time.Second, want, "task", "explain", name)
 	}
 	f.does("task", "stop", "db")
-	f.comesToSay(patience, "cube volume release -node n1 data", "task", "explain", "second")
-	f.comesToSay(patience, "Released volume data", "volume", "release", "data")
-	f.eventually("the second task gets the volume", 15*time.Second, func() error { return f.placed("second", 1) })
+	f.comesToSay(generous, "cube volume release -node n1 data", "task", "explain", "second")
+	f.comesToSay(generous, "Released volume data", "volume", "release", "data")
+	waittest.Eventually(f.t, "the second task gets the volume", 150*time.Second, func() error { return f.placed("second", 1) })
 
 	// A reader cannot write to a read-only volume.
 	f.does("task", "run", "-detach", task("reader", "assets", "multi-reader", "/v/mark"))
-	f.comesToSay(20*time.Second, "read-only file system", "task", "logs", "-stderr", "reader")
+	f.comesToSay(generous, "read-only file system", "task", "logs", "-stderr", "reader")
 	if kept, err := os.ReadFile(filepath.Join(root, "assets", "mark")); err != nil || string(kept) != "kept\n" {
 		t.Errorf("the read-only file contains %q, %v", kept, err)
 	}

@@ -52,18 +52,6 @@ func Sh(t *testing.T, format string, args ...any) string {
 	return string(out)
 }
 
-// Eventually waits until check succeeds. Use it for changes that trigger no kernel notification.
-func Eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(Patience)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waiting until %s: %v", what, err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
 // Peer is another network namespace, such as a container's. A nil Peer represents the test's own namespace.
 type Peer struct{ namespace *os.File }
 

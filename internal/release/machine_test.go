@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/waittest"
 )
 
 const (
@@ -92,7 +94,7 @@ func (m *machine) run(script string) string {
 // await repeats a script until it succeeds and prints a match for pattern. It returns the pattern's last group.
 func (m *machine) await(script, pattern string) (found string) {
 	m.t.Helper()
-	eventually(m.t, func() error {
+	waittest.Eventually(m.t, "the command succeeds", patience, func() error {
 		out, err := m.try(script)
 		match := regexp.MustCompile(pattern).FindStringSubmatch(out)
 		if err != nil || match == nil {
@@ -134,19 +136,6 @@ func expect(t *testing.T, text, pattern string) string {
 		t.Fatalf("no match for %q in:\n%s", pattern, text)
 	}
 	return match[len(match)-1]
-}
-
-func eventually(t *testing.T, attempt func() error) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(500 * time.Millisecond)
-	defer tick.Stop()
-	for err := attempt(); err != nil; err = attempt() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		<-tick.C
-	}
 }
 
 // guide holds the shell blocks of install.md, so that the tests run exactly what readers do.

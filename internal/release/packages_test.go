@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 // rpm refuses to downgrade, so upgrading through these versions also checks their order.
@@ -95,7 +96,7 @@ func (s suite) lifecycle(t *testing.T, install, remove string) {
 		  route "web.localhost" {}
 		}
 		EOF`)
-	eventually(t, m.fetchRoute)
+	waittest.Eventually(t, "the route answers", patience, m.fetchRoute)
 	const edgePID = "cat /var/lib/cube/client/edge/pid"
 	task, edge := m.run("pidof hello"), m.run(edgePID)
 	stillServes := func() {
@@ -279,7 +280,7 @@ func (s suite) image(t *testing.T) {
 	start := func() {
 		_, err := sh(s.withFiles(t, oldest, "image="))
 		check(t, err)
-		eventually(t, func() error {
+		waittest.Eventually(t, "the server leads", patience, func() error {
 			if out, err := sh(s.block(t, "docker exec")); err != nil || !strings.Contains(out, " true ") {
 				return fmt.Errorf("the server is not the leader: %s %v", out, err)
 			}

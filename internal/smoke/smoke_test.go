@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/waittest"
 )
 
 const patience = 2 * time.Minute
@@ -56,7 +57,7 @@ func TestFourCommands(t *testing.T) {
 	})
 	s.await(`1 of 1 instances? running`, "task", "run", "web.hcl")
 	address := s.await(regexp.QuoteMeta(network)+`2:\d+`, "task", "status", "web")
-	s.eventually(func() error { return saysHello(address) })
+	waittest.Eventually(s.t, "the task answers", patience, func() error { return saysHello(address) })
 	s.await(`n1 .* ready `, "node", "status")
 }
 
@@ -134,7 +135,7 @@ func (s *shell) cube(args ...string) (string, error) {
 // await repeats a command until it succeeds and prints a match of the pattern, and returns the match.
 func (s *shell) await(pattern string, args ...string) (match string) {
 	s.t.Helper()
-	s.eventually(func() error {
+	waittest.Eventually(s.t, "the output matches", patience, func() error {
 		out, err := s.cube(args...)
 		if match = regexp.MustCompile(pattern).FindString(out); err != nil || match == "" {
 			return fmt.Errorf("cube %s: %v, want %q in:\n%s", strings.Join(args, " "), err, pattern, out)
@@ -142,14 +143,4 @@ func (s *shell) await(pattern string, args ...string) (match string) {
 		return nil
 	})
 	return match
-}
-
-func (s *shell) eventually(check func() error) {
-	s.t.Helper()
-	deadline, tick := time.Now().Add(patience), time.Tick(100*time.Millisecond)
-	for err := check(); err != nil; err = check() {
-		if (<-tick).After(deadline) {
-			s.t.Fatal(err)
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // upstream starts a name server that resolves every name to its own address. It has 100 records for big.example.
@@ -34,7 +35,7 @@ func upstream(t *testing.T, ip string) (stop func()) {
 // await retries failed queries, as resolvers do, because a query can exceed queryTimeout on a stalled machine.
 func await(t *testing.T, name, want string) {
 	t.Helper()
-	netnstest.Eventually(t, name+" gives "+want, func() error {
+	waittest.Eventually(t, name+" gives "+want, netnstest.Patience, func() error {
 		if got := describe(query(t, "udp", name, dns.TypeA)); got != want {
 			return fmt.Errorf("got %s", got)
 		}
@@ -54,7 +55,7 @@ func TestForwarding(t *testing.T) {
 	for i := range 5000 {
 		await(t, fmt.Sprint(i, ".example."), "NOERROR 127.0.0.53")
 	}
-	netnstest.Eventually(t, "a large answer is truncated over UDP and complete over TCP", func() error {
+	waittest.Eventually(t, "a large answer is truncated over UDP and complete over TCP", netnstest.Patience, func() error {
 		udp, tcp := query(t, "udp", "big.example.", dns.TypeA), query(t, "tcp", "big.example.", dns.TypeA)
 		if !udp.Truncated || len(tcp.Answer) != 100 {
 			return fmt.Errorf("got %s\nand %s", udp, tcp)

@@ -15,6 +15,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // toDatabase leads all traffic to port 5432 of the service db.
@@ -81,7 +82,7 @@ func TestAllowIsEnforced(t *testing.T) {
 	allow(api.AllowList{"shop:*"})
 	expectReset(t, fromWeb)
 	expectReset(t, toWeb)
-	netnstest.Eventually(t, "the UDP flow ends", func() error {
+	waittest.Eventually(t, "the UDP flow ends", netnstest.Patience, func() error {
 		if open := netnstest.Sh(t, "ss -Hun dport = :20000"); open != "" {
 			return errors.New(open)
 		}

@@ -18,6 +18,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // exposed is where the tests' proxy listens, for both TCP and UDP.
@@ -59,7 +60,7 @@ func (f *fixture) start(e api.Expose, proxyFrom ...netip.Prefix) *fixture {
 }
 
 func (f *fixture) awaitSockets(n int) {
-	netnstest.Eventually(f.t, fmt.Sprint(n, " sockets listen"), func() error {
+	waittest.Eventually(f.t, fmt.Sprint(n, " sockets listen"), netnstest.Patience, func() error {
 		if got := netnstest.Sh(f.t, "ss -Hltun sport = :1883 | wc -l"); got != fmt.Sprintln(n) {
 			return errors.New(got)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // echoUDP starts an instance that returns each datagram with a prefix.
@@ -81,7 +82,7 @@ func TestUDPFlowStaysWithItsInstanceUntilThatFails(t *testing.T) {
 	}
 	movesTo := func(want string) {
 		t.Helper()
-		netnstest.Eventually(t, "the flow leads to "+want, func() error {
+		waittest.Eventually(t, "the flow leads to "+want, netnstest.Patience, func() error {
 			client.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 			client.Write(nil)
 			got := make([]byte, 1)

@@ -18,6 +18,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 // node is a machine with two containers, a program, and one peer on each other kind of interface. All ports that the
@@ -73,7 +74,7 @@ func newNode(t *testing.T, address string, r Redirect) *node {
 			}))
 		}
 	}
-	netnstest.Eventually(t, "the bridge is active", func() error { return dial(n.web, "198.18.0.3:80", time.Second) })
+	waittest.Eventually(t, "the bridge is active", netnstest.Patience, func() error { return dial(n.web, "198.18.0.3:80", time.Second) })
 	check(t, n.block.AddRoutes())
 	check(t, n.block.FilterBridge())
 	check(t, n.block.Install(r, nil))
@@ -260,7 +261,7 @@ func TestContainersCannotSendFromPortsOfTheMachine(t *testing.T) {
 	}
 	for port, kept := range map[int]bool{3478: true, 5558: false} {
 		from := n.listenUDP(n.web, port)
-		netnstest.Eventually(t, "only a reserved port is replaced", func() error {
+		waittest.Eventually(t, "only a reserved port is replaced", netnstest.Patience, func() error {
 			source := n.send(from, peer, "10.0.0.2:5558", time.Second)
 			if source.Addr().String() != "10.0.0.1" || (int(source.Port()) == port) != kept {
 				return fmt.Errorf("a packet from port %d arrived from %s", port, source)

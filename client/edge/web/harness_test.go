@@ -269,15 +269,3 @@ func equal[T comparable](t *testing.T, what string, got, want T) {
 		t.Errorf("%s: got %.200s, want %.200s", what, fmt.Sprint(got), fmt.Sprint(want))
 	}
 }
-
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	timeout := time.After(patience)
-	for tick := time.Tick(2 * time.Millisecond); !condition(); {
-		select {
-		case <-tick:
-		case <-timeout:
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}

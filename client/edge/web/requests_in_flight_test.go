@@ -4,12 +4,14 @@ import (
 	"io"
 	"net/http"
 	"testing"
+
+	"cube/internal/waittest"
 )
 
 // waitForInFlight waits until the average number of requests in flight to the service "web" is exactly n.
 func (e *edge) waitForInFlight(what string, n float64) {
 	e.t.Helper()
-	eventually(e.t, what, func() bool {
+	waittest.Until(e.t, what, patience, func() bool {
 		before := e.config.Table.RequestTotals([]string{"web"})["web"]
 		average, ok := e.config.Table.RequestTotals([]string{"web"})["web"].AverageSince(before)
 		return ok && average == n
@@ -42,7 +44,7 @@ func TestOpenWebSocketDoesNotCount(t *testing.T) {
 	e.waitForInFlight("the open socket doesn't count", 0)
 	equal(t, "requests", i.requests.Load(), 1)
 	c.Close()
-	eventually(t, "the socket is closed", func() bool {
+	waittest.Until(t, "the socket is closed", patience, func() bool {
 		total, _ := e.clients.count()
 		return total == 0
 	})

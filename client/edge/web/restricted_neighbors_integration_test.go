@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"cube/internal/lib/model"
+	"cube/internal/waittest"
 )
 
 var (
@@ -231,7 +232,7 @@ func startBackend(t *testing.T, command string, variables ...string) backend {
 		cmd.Process.Signal(syscall.SIGTERM)
 		cmd.Wait()
 	})
-	eventually(t, args[0]+" listens", func() bool {
+	waittest.Until(t, args[0]+" listens", patience, func() bool {
 		conn, err := net.Dial("tcp", address.String())
 		return err == nil && conn.Close() == nil
 	})

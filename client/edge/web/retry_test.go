@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/waittest"
 )
 
 // eachProtocol runs a test against instances that speak HTTP/1.1, and again with h2c.
@@ -102,7 +103,7 @@ func TestKilledInstanceExceedsTheRetryBudget(t *testing.T) {
 		for range 200 {
 			replies = append(replies, background(func() reply { return e.get("http://web.test") }))
 		}
-		eventually(t, "all requests are in flight", func() bool { return doomed.requests.Load() >= 200 })
+		waittest.Until(t, "all requests are in flight", patience, func() bool { return doomed.requests.Load() >= 200 })
 		e.setService("web", doomed.Endpoint, newInstance(t, says("survivor")).Endpoint)
 		doomed.kill()
 		for _, r := range replies {
@@ -121,7 +122,7 @@ func TestConnectionsAreReusedBriefly(t *testing.T) {
 		if n := i.accepted.Load(); n > 25 {
 			t.Errorf("100 requests used %d connections", n)
 		}
-		eventually(t, "idle connections are closed", func() bool { return i.open.Load() == 0 })
+		waittest.Until(t, "idle connections are closed", patience, func() bool { return i.open.Load() == 0 })
 	})
 }
 
@@ -148,14 +149,14 @@ func TestRemovedInstanceFinishesItsRequests(t *testing.T) {
 			says("old")(w, r)
 		})
 		slow := background(func() reply { return e.post("!") })
-		eventually(t, "the request arrives", func() bool { return old.requests.Load() == 1 })
+		waittest.Until(t, "the request arrives", patience, func() bool { return old.requests.Load() == 1 })
 		equal(t, "before", e.get("http://web.test").body, "old")
 		e.serve(says("new"))
 		equal(t, "after", e.get("http://web.test").body, "new")
-		eventually(t, "only the busy connection is left", func() bool { return old.open.Load() == 1 })
+		waittest.Until(t, "only the busy connection is left", patience, func() bool { return old.open.Load() == 1 })
 		close(proceed)
 		equal(t, "in flight", (<-slow).body, "old!")
-		eventually(t, "no connection is left", func() bool { return old.open.Load() == 0 })
+		waittest.Until(t, "no connection is left", patience, func() bool { return old.open.Load() == 0 })
 	})
 }
 

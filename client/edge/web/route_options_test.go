@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/waittest"
 )
 
 func (e *edge) getRaw(path string) reply {
@@ -79,7 +80,7 @@ func TestPassword(t *testing.T) {
 	equal(t, "right", r.status, 200)
 	equal(t, "at the instance", r.Get("Got-Authorization"), "")
 	equal(t, "for a CDN", r.Get("Cache-Control"), "private")
-	eventually(t, "guesses wait", func() bool { return try("wrong").status == 429 && try("right").status == 429 })
+	waittest.Until(t, "guesses wait", patience, func() bool { return try("wrong").status == 429 && try("right").status == 429 })
 }
 
 func TestLimitsUseTheRealAddress(t *testing.T) {
@@ -141,7 +142,7 @@ func TestSignedInConnectionStaysWithItsVisitor(t *testing.T) {
 		equal(t, "another visitor", e.getRaw("/").body, "<nil>")
 		ada.Close()
 		e.closePools()
-		eventually(t, "the connection is closed", func() bool { return i.open.Load() == 0 })
+		waittest.Until(t, "the connection is closed", patience, func() bool { return i.open.Load() == 0 })
 	}
 }
 
@@ -157,7 +158,7 @@ func TestHTTPSInstance(t *testing.T) {
 	for _, host := range []string{"a.test", "b.test", "a.test"} {
 		equal(t, "server name", e.get("http://"+host).body, host)
 	}
-	eventually(t, "a connection is reused", func() bool {
+	waittest.Until(t, "a connection is reused", patience, func() bool {
 		first := e.post("!").Get("Peer")
 		return first != "" && first == e.post("!").Get("Peer")
 	})
@@ -192,7 +193,7 @@ func TestCompression(t *testing.T) {
 	for media, accept := range map[string]string{"image/png": "gzip", "text/css": "gzip;q=0", "text/html": "br"} {
 		equal(t, media, e.get("http://web.test/"+media, "Accept-Encoding: "+accept).body, "first\n"+text)
 	}
-	eventually(t, "the compressor is released", func() bool { return e.compressing.Total() == 0 })
+	waittest.Until(t, "the compressor is released", patience, func() bool { return e.compressing.Total() == 0 })
 }
 
 func TestAccessLog(t *testing.T) {
@@ -204,7 +205,7 @@ func TestAccessLog(t *testing.T) {
 		e.get("http://web.test/a?token=1", "X-Forwarded-For: 192.0.2.1")
 	}
 	q := &rpc.AccessLogQuery{Host: "web.test", Tail: 2 * api.MaxAccessLog}
-	eventually(t, "both are logged", func() bool { return len(e.AccessLog(q)) == 2 })
+	waittest.Until(t, "both are logged", patience, func() bool { return len(e.AccessLog(q)) == 2 })
 	r := e.AccessLog(q)[0]
 	equal(t, "entry", fmt.Sprintln(r.Client, r.Path, r.Status, r.Bytes), "192.0.2.1 /a 200 5\n")
 	q.After = r.Time

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/http2"
+
+	"cube/internal/waittest"
 )
 
 func TestHandOverFailsNoRequest(t *testing.T) {
@@ -34,7 +36,7 @@ func TestHandOverFailsNoRequest(t *testing.T) {
 		check(t, err)
 		file.Close()
 		i.requests.Store(0)
-		eventually(t, "requests flow", func() bool { return i.requests.Load() > 100 })
+		waittest.Until(t, "requests flow", patience, func() bool { return i.requests.Load() > 100 })
 		next := newEdgeOn(t, shared, listen(t), func(p *Proxy) { p.config.Table = first.config.Table })
 		check(t, current.Shutdown(t.Context()))
 		current = next

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/waittest"
 )
 
 func echoesUpgraded(w http.ResponseWriter, _ *http.Request) {
@@ -50,7 +51,7 @@ func TestWebsocketSurvivesChanges(t *testing.T) {
 	}
 	socket.Close()
 	e.transport.CloseIdleConnections()
-	eventually(t, "the connection is forgotten", func() bool {
+	waittest.Until(t, "the connection is forgotten", patience, func() bool {
 		total, _ := e.clients.count()
 		return total == 0
 	})
@@ -86,7 +87,7 @@ func TestServerSentEvents(t *testing.T) {
 		line, _ := bufio.NewReader(res.Body).ReadString('\n')
 		equal(t, "event", line, "data: 1\n")
 		c.Close()
-		eventually(t, "the instance sees the client leave", func() bool { return i.open.Load() == 0 })
+		waittest.Until(t, "the instance sees the client leave", patience, func() bool { return i.open.Load() == 0 })
 	})
 }
 
@@ -125,7 +126,7 @@ func TestUploadEndsEarly(t *testing.T) {
 
 		i := e.serve(hangs)
 		c = e.dial().send(upload)
-		eventually(t, "the upload arrives", func() bool { return i.requests.Load() == 1 })
+		waittest.Until(t, "the upload arrives", patience, func() bool { return i.requests.Load() == 1 })
 		i.kill()
 		equal(t, "instance killed", c.reply().status, 502)
 	})
