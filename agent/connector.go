@@ -96,8 +96,7 @@ func (c *Connector) verifyServer(p identity.Peer) error {
 			"the server belongs to cluster %s, but this client belongs to cluster %s. If -join is correct, %s",
 			p.Cluster, own, dispatcher.HowToJoin)
 	}
-	return api.Errorf(api.CodeUnauthenticated, "the server has an unknown root certificate. If the cluster was "+
-		"restored without its recovery key, this client must be accepted again")
+	return api.Errorf(api.CodeUnauthenticated, "the server has an unknown root certificate. If the cluster was restored without its recovery key, this client must be accepted again")
 }
 
 func (c *Connector) receiveCredentials(_ context.Context, method string, body []byte) ([]byte, error) {

@@ -91,8 +91,7 @@ func listen(n config.Network, host string, port int, allowFallback bool) (l net.
 	}
 	if !allowFallback {
 		return nil, false,
-			fmt.Errorf("port %d on %s is in use, possibly by another agent. "+
-				"Stop that agent, or choose another address with -bind", port, host)
+			fmt.Errorf("port %d on %s is in use, possibly by another agent. Stop that agent, or choose another address with -bind", port, host)
 	}
 	l, err = n.Listen(net.JoinHostPort(host, "0"))
 	if err != nil {

@@ -23,6 +23,5 @@ func Recover(dataDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("Server %s is now the only voter. Start it first. "+
-		"On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
+	return fmt.Sprintf("Server %s is now the only voter. Start it first. On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
 }

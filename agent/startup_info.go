@@ -53,13 +53,11 @@ func (a *Agent) Notes() []string {
 	switch {
 	case a.server == nil || a.cfg.Dev:
 	case a.bootstrapKey != nil && a.cfg.Server.BootstrapKeyFile == "" && !loopback:
-		notes = append(notes, "To form a cluster across machines, pass the same -bootstrap-key file to all servers. "+
-			"Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
+		notes = append(notes, "To form a cluster across machines, pass the same -bootstrap-key file to all servers. Alternatively, start one server without -bootstrap-expect and -join, and let the others join it")
 	case loopback:
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
 	case len(a.cfg.Join) == 0:
-		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on that machine: "+
-			"cube agent -client -join "+a.cfg.Advertise)
+		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on that machine: cube agent -client -join "+a.cfg.Advertise)
 	}
 	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
 		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)

@@ -78,8 +78,7 @@ func FindInstallation(ctx context.Context, dataDir string) (*Installation, error
 		i.NodeID = cmp.Or(i.NodeID, strings.TrimSpace(string(id)))
 	}
 	if i.Client = i.NodeID != ""; !i.Server && !i.Client {
-		return nil, fmt.Errorf("found no agent in %s. If it runs as root, use sudo. If it has another directory, set "+
-			"-data-dir", i.DataDir)
+		return nil, fmt.Errorf("found no agent in %s. If it runs as root, use sudo. If it has another directory, set -data-dir", i.DataDir)
 	}
 	i.ServerPID = lockHolder(i.path("server", "lock"))
 	i.ClientPID = lockHolder(i.path("client", "lock"))

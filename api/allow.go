@@ -69,8 +69,7 @@ func (l AllowList) validate() error {
 	}
 	for _, entry := range l {
 		if !validAllowEntry(entry) {
-			return errorAt("allow", `invalid entry %.80q in allow: use "job", "job/task", "namespace:job", `+
-				`"namespace:*" or "*"`, entry)
+			return errorAt("allow", `invalid entry %.80q in allow: use "job", "job/task", "namespace:job", "namespace:*" or "*"`, entry)
 		}
 	}
 	return nil

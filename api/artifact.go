@@ -100,8 +100,7 @@ func (t *Task) validateArtifacts() error {
 
 func (t *Task) checkArtifactsMount() error {
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
-		return errorAt("", "with the %s driver, only the agent's user can read artifacts: remove user, or use the "+
-			"exec driver", t.Driver)
+		return errorAt("", "with the %s driver, only the agent's user can read artifacts: remove user, or use the exec driver", t.Driver)
 	}
 	var mounts []string
 	for _, v := range t.Volumes {
@@ -129,8 +128,7 @@ func (t *Task) checkArtifactsMount() error {
 func (a Artifact) Check() error {
 	switch {
 	case !isAccount(a.Name) || a.Name[0] == '.':
-		return errorAt("", `the name must be a file name such as "app.jar", with at most 64 letters, digits, dots, `+
-			"hyphens and underscores")
+		return errorAt("", `the name must be a file name such as "app.jar", with at most 64 letters, digits, dots, hyphens and underscores`)
 	case a.Source == "":
 		return errorAt("source", `source is required: use a path such as "./app.jar", or a URL`)
 	case len(a.Source) > maxArtifactSource || !printable(a.Source):
@@ -152,8 +150,7 @@ func (a Artifact) checkURL() error {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
 		return errorAt("source", "source must be a local path, or a valid http:// or https:// URL")
 	case u.User != nil:
-		return errorAt("source", "source must not contain a login, which every reader of the job would see: "+
-			"download the file, and use its local path")
+		return errorAt("source", "source must not contain a login, which every reader of the job would see: download the file, and use its local path")
 	case a.SHA256 == "":
 		return errorAt("source", "a URL requires sha256: get it with 'curl -fsSL URL | sha256sum'")
 	case CheckDigest("sha256:"+a.SHA256) != nil:

@@ -68,8 +68,7 @@ type BackupTarget struct {
 // this cluster.
 func (l *BackupList) Latest() (Backup, error) {
 	if len(l.Errors) > 0 {
-		return Backup{}, Errorf(CodeUnavailable, "failed to find the latest backup: %s: %s. Fix the error, or specify "+
-			"a backup from 'cube operator backup list'", l.Errors[0].To, l.Errors[0].Message)
+		return Backup{}, Errorf(CodeUnavailable, "failed to find the latest backup: %s: %s. Fix the error, or specify a backup from 'cube operator backup list'", l.Errors[0].To, l.Errors[0].Message)
 	}
 	hadJobs := map[string]bool{}
 	for _, b := range l.Backups {

@@ -144,8 +144,7 @@ func (c *Check) validateType() error {
 	case !slices.Contains(CheckTypes(), c.Type):
 		return notOneOf("type", string(c.Type), typeNames())
 	case c.RoutingOnly && c.RestartAfter > 0:
-		return errorAt("restart_after", "restart_after is not allowed with routing_only, which may fail on a healthy "+
-			"instance: use a second check")
+		return errorAt("restart_after", "restart_after is not allowed with routing_only, which may fail on a healthy instance: use a second check")
 	case c.Type == CheckExec && len(c.Command) == 0:
 		return errorAt("command", "command is required for exec checks, for example [\"pg_isready\"]")
 	}

@@ -58,8 +58,7 @@ func (t *Task) validateEphemeralDisk() error {
 	switch d.Move {
 	case "", DiskMoveMust, DiskMoveNever:
 	case "try":
-		return in("ephemeral_disk", errorAt("move", `move = "try" is not supported, because it loses data by chance: `+
-			`remove it to wait for the data, or use "never" to start empty on another node`))
+		return in("ephemeral_disk", errorAt("move", `move = "try" is not supported, because it loses data by chance: remove it to wait for the data, or use "never" to start empty on another node`))
 	default:
 		return in("ephemeral_disk", notOneOf("move", d.Move, DiskMoveMust, DiskMoveNever))
 	}
@@ -68,8 +67,7 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	if t.MovesData() && t.Migrate.Order == OrderStartFirst {
 		return in("migrate",
-			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data cannot be "+
-				"moved while an instance is running: use %q, or move = %q in ephemeral_disk",
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, because its data cannot be moved while an instance is running: use %q, or move = %q in ephemeral_disk",
 				OrderStartFirst, OrderStopFirst, DiskMoveNever))
 	}
 	if d.Sticky && t.Update.Canary > 0 {
@@ -79,8 +77,7 @@ func (t *Task) validateEphemeralDisk() error {
 	}
 	if d.Sticky && t.Update.Order == OrderStartFirst {
 		return in("update",
-			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, "+
-				"which only one instance can use at a time: use %q", OrderStartFirst, OrderStopFirst))
+			errorAt("order", "order = %q is not allowed with a sticky ephemeral_disk, which only one instance can use at a time: use %q", OrderStartFirst, OrderStopFirst))
 	}
 	return nil
 }

@@ -200,8 +200,7 @@ func (p *Permissions) MayGrant(g Grant) error {
 	}
 	for _, own := range p.Grants {
 		if own.Allows(CapAccess, AllNamespaces) && !own.Expires.IsZero() && !g.Expired(own.Expires) {
-			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: "+
-				"use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
+			return Errorf(CodeForbidden, "%s is an administrator until %s and cannot grant a role beyond that time: use a shorter -for", p.Who, own.Expires.Format(time.RFC3339))
 		}
 	}
 	return nil

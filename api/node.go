@@ -320,8 +320,7 @@ func CheckAttribute(name string) error {
 	case root == "node" && slices.Contains([]string{"id", "name", "datacenter", "address"}, key):
 		return nil
 	case root == "device":
-		return fmt.Errorf("%.80q is a device attribute, "+
-			"which belongs in resources { device \"type\" { constraint { ... } } }", name)
+		return fmt.Errorf("%.80q is a device attribute, which belongs in resources { device \"type\" { constraint { ... } } }", name)
 	case root == "node":
 		return fmt.Errorf("unknown attribute %.80q: must be one of node.id, node.name, node.datacenter, node.address",
 			name)

@@ -203,21 +203,18 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	hasDriver := func(n *Node) bool { _, ok := n.Drivers[t.Driver]; return ok }
 	if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsDriver(namespace, t.Driver) }) {
-		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's "+
-			"configuration", namespace, t.Driver, driverSetting(t.Driver))
+		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's configuration", namespace, t.Driver, driverSetting(t.Driver))
 	}
 	for _, v := range t.Volumes {
 		// Any node can create the job's own volume, whatever another node has under that name.
 		if !v.Creates() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
 			func(n *Node) bool { return n.Volume(v.Source).Namespaces.Allows(namespace) }) {
-			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the "+
-				"node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
+			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
 		}
 	}
 	checkImage := func(image string) error {
 		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHostVolumes, image) }) {
-			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a "+
-				"node's configuration", namespace, image)
+			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a node's configuration", namespace, image)
 		}
 		return nil
 	}

@@ -152,8 +152,7 @@ func (j *Job) validateParameterized() error {
 			switch {
 			case err != nil:
 			case !isEnvSuffix(key):
-				err = errorAt(name, "%s: invalid key %.80q: use letters, digits and _, "+
-					"because the key becomes part of a variable name such as CUBE_META_size", name, key)
+				err = errorAt(name, "%s: invalid key %.80q: use letters, digits and _, because the key becomes part of a variable name such as CUBE_META_size", name, key)
 			case seen[key]:
 				err = errorAt(name, "%s: %.80q is listed twice", name, key)
 			}
@@ -199,8 +198,7 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 		return errorAt("file", "file must be a file name without a directory, got %.80q", file)
 	}
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
-		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, "+
-			"because that user cannot read the agent's directory", t.Driver)
+		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, because that user cannot read the agent's directory", t.Driver)
 	}
 	for i := range t.Volumes {
 		if v := &t.Volumes[i]; v.Destination == PayloadDirectory {

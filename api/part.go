@@ -195,8 +195,7 @@ func (p *TaskPart) validate(t *Task) error {
 	case p.Config["runtime"] != nil:
 		return in("config", errorAt("runtime", "runtime must be set in the task's config, which also covers hooks"))
 	case p.Kind == KindSidecar && RuntimeOf(t.Config) != "":
-		return errorAt("", "a task with a runtime cannot have sidecars, because gVisor and Kata don't share a "+
-			"container's network: use a separate task")
+		return errorAt("", "a task with a runtime cannot have sidecars, because gVisor and Kata don't share a container's network: use a separate task")
 	case p.Kind == KindSidecar && p.Timeout != 0:
 		return errorAt("timeout", "timeout is not allowed in a sidecar, which runs as long as the main container")
 	case p.Kind != KindSidecar && p.Timeout != 0 && (p.Timeout < time.Second || p.Timeout > maxTimeout):

@@ -157,7 +157,6 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 			return nil
 		}
 	}
-	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with "+
-		"'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
+	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with 'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
 		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
 }

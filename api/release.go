@@ -94,8 +94,7 @@ func (t *Task) validateRelease(kind JobType) error {
 		case t.Volumes[i].Reads():
 			return errorAt("volumes", "volumes: volume %q is read-only", name)
 		case t.Volumes[i].Access == AccessSingleWriter && t.Count > 1:
-			return errorAt("volumes", "volumes: each instance has its own volume %q, but the step only runs once: "+
-				"use a prestart hook", name)
+			return errorAt("volumes", "volumes: each instance has its own volume %q, but the step only runs once: use a prestart hook", name)
 		}
 	}
 	c := t.releaseTask()

@@ -101,12 +101,10 @@ func (r *Route) admitsMoreThan(o *Route) bool {
 
 func (r *Route) validateAccess() error {
 	if requests, _ := r.Rate(); r.RateLimit != "" && requests == 0 {
-		return errorAt("rate_limit", `invalid rate_limit %.40q: use requests per second, minute or hour, such as `+
-			`"20/s", "600/m" or "1000/h"`, r.RateLimit)
+		return errorAt("rate_limit", `invalid rate_limit %.40q: use requests per second, minute or hour, such as "20/s", "600/m" or "1000/h"`, r.RateLimit)
 	}
 	if r.Password != "" && CheckSecretReference(r.PasswordSecret()) != nil {
-		return errorAt("password", `password must be a secret: write password = secret("site-password"), and run `+
-			`'cube secret set site-password'`)
+		return errorAt("password", `password must be a secret: write password = secret("site-password"), and run 'cube secret set site-password'`)
 	}
 	return checkNetworks(r.From)
 }

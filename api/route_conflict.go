@@ -47,8 +47,7 @@ func (p Port) Claim(job, task string) RouteClaim {
 
 // ConflictWithStatic returns the error for exposing a port that another namespace has as a static port.
 func (c RouteClaim) ConflictWithStatic(held RouteClaim) *RouteError {
-	err := c.Errorf("port %s is a static port of job %q, which would get its traffic: stop that job, or choose "+
-		"another port", c.Name, held.Job)
+	err := c.Errorf("port %s is a static port of job %q, which would get its traffic: stop that job, or choose another port", c.Name, held.Job)
 	err.Owner = held.Job
 	return err
 }

@@ -104,8 +104,7 @@ func (t *Task) validateGuest() error {
 	}
 	for _, v := range t.Volumes {
 		if !keepsDisk(v) {
-			return errorAt(`volume "`+v.Name+`"`, "a guest can't see volumes, so nothing would be stored here. To "+
-				"keep its disk in one, set config { volume = %q }", v.Name)
+			return errorAt(`volume "`+v.Name+`"`, "a guest can't see volumes, so nothing would be stored here. To keep its disk in one, set config { volume = %q }", v.Name)
 		}
 	}
 	for _, c := range t.Checks {

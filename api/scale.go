@@ -132,8 +132,7 @@ func (t *Task) CheckCount(count int, now time.Time) error {
 	if limits.Cron != "" {
 		allowed += " at this time"
 	}
-	return Errorf(CodeConflict, "task %q is autoscaled, so its count must be %s, got %d. Change the scale block in "+
-		"the task file instead", t.Name, allowed, count)
+	return Errorf(CodeConflict, "task %q is autoscaled, so its count must be %s, got %d. Change the scale block in the task file instead", t.Name, allowed, count)
 }
 
 // canonical returns a canonicalized copy of the policy.
@@ -158,8 +157,7 @@ func (t *Task) validateScale(kind JobType) error {
 		return in("scale", err)
 	}
 	if t.Scale.Requests > 0 && !slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Redirect == "" }) {
-		return in("scale", errorAt("requests", "scaling on requests requires a route, because requests are counted "+
-			"by the edge nodes. Add a route block, or scale on cpu or memory"))
+		return in("scale", errorAt("requests", "scaling on requests requires a route, because requests are counted by the edge nodes. Add a route block, or scale on cpu or memory"))
 	}
 	if lowest, highest := t.Scale.Bounds(); t.Count < lowest || t.Count > highest {
 		return errorAt("count", "count must be between the scale block's min (%d) and max (%d), got %d", lowest,

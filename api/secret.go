@@ -84,8 +84,7 @@ func checkBareSecretName(name string) error {
 	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	if name == "" || len(name) > MaxNameLength || !strings.Contains(alphanumeric, name[:1]) ||
 		strings.Trim(name, alphanumeric+"-_.") != "" {
-		return fmt.Errorf("invalid secret name %.80q: use up to %d letters, digits, hyphens, underscores and dots, "+
-			"starting with a letter or digit", name, MaxNameLength)
+		return fmt.Errorf("invalid secret name %.80q: use up to %d letters, digits, hyphens, underscores and dots, starting with a letter or digit", name, MaxNameLength)
 	}
 	return nil
 }

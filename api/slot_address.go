@@ -31,8 +31,7 @@ func (j *Job) addressObstacle(t *Task) string {
 	case len(t.Ports) == 0:
 		return `requires a port, but the task defines none: add port "name" { to = 8080 }`
 	case j.Type.EveryNode():
-		return "is not available in a " + string(j.Type) + " job, which has no fixed number of instances: " +
-			"use a job with a count"
+		return "is not available in a " + string(j.Type) + " job, which has no fixed number of instances: use a job with a count"
 	}
 	return ""
 }

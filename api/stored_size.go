@@ -71,8 +71,7 @@ func (j *Job) SpecSize() int64 {
 
 func (j *Job) validateSize() error {
 	if size := j.SpecSize(); size > MaxJobBytes {
-		return errorAt("", "the job's settings take %s, but the limit is %s. Move large values into the image or a "+
-			"volume, or split the job", FormatBytes(size), FormatBytes(MaxJobBytes))
+		return errorAt("", "the job's settings take %s, but the limit is %s. Move large values into the image or a volume, or split the job", FormatBytes(size), FormatBytes(MaxJobBytes))
 	}
 	return nil
 }

@@ -120,8 +120,7 @@ type Tokens interface {
 // AuthenticationRequired returns the generic error for missing or invalid credentials. The error doesn't reveal why
 // authentication failed.
 func AuthenticationRequired() error {
-	return Errorf(CodeUnauthenticated, "the credentials are missing, invalid or expired: "+
-		"ask an administrator to run 'cube access invite' or 'cube token create'")
+	return Errorf(CodeUnauthenticated, "the credentials are missing, invalid or expired: ask an administrator to run 'cube access invite' or 'cube token create'")
 }
 
 // Token lifetimes.

@@ -71,8 +71,7 @@ func CheckDeviceAttribute(name string) error {
 	case !ok && !strings.Contains(name, "."):
 		return fmt.Errorf("unknown attribute %.80q; did you mean device.%.80s?", name, name)
 	case !ok:
-		return fmt.Errorf("%.80q is not a device attribute: use device.model or device.KEY. Node constraints "+
-			"belong in the task", name)
+		return fmt.Errorf("%.80q is not a device attribute: use device.model or device.KEY. Node constraints belong in the task", name)
 	}
 	return nil
 }

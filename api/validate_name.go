@@ -65,8 +65,7 @@ func CheckAgentName(name string) error {
 		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("._-", c)
 	}
 	if len(name) > maxBytes || strings.HasPrefix(name, "-") || strings.ContainsFunc(name, unsafe) {
-		return Errorf(CodeInvalid, "invalid name %.160q: use at most %d bytes of letters, digits, dots, underscores "+
-			"and hyphens, and don't start with a hyphen", name, maxBytes)
+		return Errorf(CodeInvalid, "invalid name %.160q: use at most %d bytes of letters, digits, dots, underscores and hyphens, and don't start with a hyphen", name, maxBytes)
 	}
 	return nil
 }

@@ -25,8 +25,7 @@ func (t *Task) validatePlacement() error {
 		}
 		if o := slices.IndexFunc(t.Constraints[:i], c.Excludes); o >= 0 {
 			return in(fmt.Sprintf("constraint %d", i+1),
-				errorAt("value", "conflicting constraints: %s cannot be both %.80q and %.80q. To "+
-					"allow multiple values, use the regexp operator",
+				errorAt("value", "conflicting constraints: %s cannot be both %.80q and %.80q. To allow multiple values, use the regexp operator",
 					c.Attribute, c.Value, t.Constraints[o].Value))
 		}
 	}

@@ -66,13 +66,11 @@ func (t *Task) validateVolumes() error {
 		}
 		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
 			return in("update",
-				errorAt("order", "order = %q is not allowed with the single-writer volume %q, "+
-					"because both instances would write to it: use %q, or access = %q",
+				errorAt("order", "order = %q is not allowed with the single-writer volume %q, because both instances would write to it: use %q, or access = %q",
 					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
 		}
 		if t.Update.Canary > 0 && v.Access == AccessSingleWriter {
-			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, "+
-				"because the canary and the old instance would both write to it", v.Name))
+			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, because the canary and the old instance would both write to it", v.Name))
 		}
 		for _, o := range t.Volumes[:i] {
 			switch {

@@ -96,8 +96,7 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 	case r.Borrowed:
 		return errorAt("", "volume %s belongs to another job: move the backup block to that job", r.Source)
 	case kind.EveryNode():
-		return errorAt("", "backup is not allowed in a %s job, whose data can't be restored to another node: "+
-			"use a service", kind)
+		return errorAt("", "backup is not allowed in a %s job, whose data can't be restored to another node: use a service", kind)
 	case kind.Completes() && len(r.Backup.Command) > 0:
 		return errorAt("command", "command needs a running instance, but a %s job ends: remove it to back up the files",
 			kind)

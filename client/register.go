@@ -117,8 +117,7 @@ func (s *session) sendRegistration(
 		return nil, api.Errorf(api.CodeUnavailable, "server %s does not belong to a cluster yet", s.addr)
 	case cluster.Cluster != "" && resp.ClusterID != cluster.Cluster:
 		return nil, api.Errorf(api.CodeConflict,
-			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: "+
-				"check the -join address, or start the client once with -new-identity", s.addr, resp.ClusterID,
+			"server %s belongs to cluster %s, but this node's data directory belongs to cluster %s: check the -join address, or start the client once with -new-identity", s.addr, resp.ClusterID,
 			cluster.Cluster)
 	case len(resp.Directives) != len(items):
 		return nil, api.Errorf(api.CodeInternal, "server %s returned results for %d of %d instances", s.addr,

@@ -59,7 +59,6 @@ func printEarlierTokens(s *session, f format, t *api.IssuedToken) {
 		fmt.Fprintln(s.Stderr, revokedText(f, old)+", which this invitation replaces")
 	}
 	for _, old := range t.Existing {
-		fmt.Fprintf(s.Stderr, "Note: %s already has %s token %s, which now has the same roles. "+
-			"To revoke it: cube token revoke %[3]s\n", printable(t.Name), old.Kind, f.id(old.ID))
+		fmt.Fprintf(s.Stderr, "Note: %s already has %s token %s, which now has the same roles. To revoke it: cube token revoke %[3]s\n", printable(t.Name), old.Kind, f.id(old.ID))
 	}
 }

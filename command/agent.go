@@ -155,8 +155,7 @@ func (s *session) checkAgentConfig(cfg config.Config) error {
 func stopMessage(cfg config.Config) string {
 	switch {
 	case cfg.Dev:
-		return "Stopping all instances, then the agent. " +
-			"To stop the agent immediately and leave the instances running, press Ctrl-C again"
+		return "Stopping all instances, then the agent. To stop the agent immediately and leave the instances running, press Ctrl-C again"
 	case cfg.Client.Enabled:
 		return "Stopping the agent. Instances keep running"
 	}

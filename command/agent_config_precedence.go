@@ -59,8 +59,7 @@ func (f *agentFlags) invitation(getenv func(string) string) (*identity.Invitatio
 	}
 	invitation, err := identity.ParseInvitation(text)
 	if invitation.Reusable && f.invite != "" {
-		return nil, errors.New("a reusable invitation cannot be passed on the command line, where other users " +
-			"can see it. Use CUBE_INVITE or -invite-file instead")
+		return nil, errors.New("a reusable invitation cannot be passed on the command line, where other users can see it. Use CUBE_INVITE or -invite-file instead")
 	}
 	return &invitation, err
 }

@@ -55,8 +55,7 @@ func buildSecrets(ctx context.Context, s *session, files *projectFiles, j *api.J
 	}
 	help.Env = append(help.Env, "DOCKER_BUILDKIT=1")
 	if out, _ := help.Output(); !bytes.Contains(out, []byte("--secret")) {
-		return nil, nil, errors.New("build secrets and ssh need BuildKit, which this docker command lacks: install " +
-			"the package docker-buildx or docker-buildx-plugin")
+		return nil, nil, errors.New("build secrets and ssh need BuildKit, which this docker command lacks: install the package docker-buildx or docker-buildx-plugin")
 	}
 	return options, env, nil
 }

@@ -11,13 +11,11 @@ import (
 // declareConsent declares the flags with which a user answers the guard. Every write of the command carries them.
 func (c *command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 	if c.mayLoseData {
-		f.Func("accept-loss", "`Name` of a volume or job whose data this command may hide, split or discard. "+
-			"Without it, Cube refuses such a change and says what would be lost. Can be repeated.",
+		f.Func("accept-loss", "`Name` of a volume or job whose data this command may hide, split or discard. Without it, Cube refuses such a change and says what would be lost. Can be repeated.",
 			appendNames(&consent.Loss))
 	}
 	if c.replacesCopy {
-		f.Func("machine-is-off", "State that the machine of this `node` is switched off, so that nothing writes to "+
-			"the volume there. Needed if Cube can't reach the node. Can be repeated.", appendNames(&consent.Off))
+		f.Func("machine-is-off", "State that the machine of this `node` is switched off, so that nothing writes to the volume there. Needed if Cube can't reach the node. Can be repeated.", appendNames(&consent.Off))
 	}
 }
 

@@ -12,21 +12,13 @@ import (
 func newDeploymentChanges(m *Meta) []*command {
 	return []*command{
 		newDeploymentChange(m, api.DeploymentPause, "Pause a deployment",
-			"Pauses a deployment until you run 'cube deployment resume'. Updates in progress are allowed to finish. "+
-				"If an instance of the old version is lost, its replacement also runs the old version. A deployment "+
-				"fails if it stays paused for 24 hours."),
+			"Pauses a deployment until you run 'cube deployment resume'. Updates in progress are allowed to finish. If an instance of the old version is lost, its replacement also runs the old version. A deployment fails if it stays paused for 24 hours."),
 		newDeploymentChange(m, api.DeploymentResume, "Resume a deployment",
-			"Resumes a paused deployment, or retries a failed one if its version is still the current version. "+
-				"Its deadlines are reset."),
+			"Resumes a paused deployment, or retries a failed one if its version is still the current version. Its deadlines are reset."),
 		newDeploymentChange(m, api.DeploymentPromote, "Promote the canaries of a deployment",
-			"Promotes the canaries of a deployment: "+
-				"they replace the old instances, and the remaining instances are updated. "+
-				"All canaries must be healthy."),
+			"Promotes the canaries of a deployment: they replace the old instances, and the remaining instances are updated. All canaries must be healthy."),
 		newDeploymentChange(m, api.DeploymentFail, "Mark a deployment as failed",
-			"Stops a deployment and marks it as failed. "+
-				"With auto_revert, the job reverts to its last stable version. "+
-				"Otherwise, new instances that are running alongside the old ones are stopped, "+
-				"and all others keep running."),
+			"Stops a deployment and marks it as failed. With auto_revert, the job reverts to its last stable version. Otherwise, new instances that are running alongside the old ones are stopped, and all others keep running."),
 	}
 }
 

@@ -75,8 +75,7 @@ func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Bu
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
 	for _, name := range d.admitted(slices.DeleteFunc(secretFiles(j), func(p string) bool { return !isFile(p) })...) {
-		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not "+
-			"secret. Add it to %s", name, d.path)))
+		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not secret. Add it to %s", name, d.path)))
 	}
 }
 
@@ -122,8 +121,7 @@ func (d dockerignore) missingLines(ctx context.Context, s *session, paths []stri
 		paths = append(paths, filepath.Join(d.context, ".git"))
 	}
 	if regexp.MustCompile(`(?im)^(COPY|ADD)\b.*[ /]\.env `).MatchString(text) {
-		fmt.Fprintf(s.Stderr, "Warning: remove the line that copies .env from %s. The task gets the values as "+
-			"environment variables\n", printable(d.dockerfile))
+		fmt.Fprintf(s.Stderr, "Warning: remove the line that copies .env from %s. The task gets the values as environment variables\n", printable(d.dockerfile))
 	}
 	return append(lines, d.admitted(paths...)...)
 }

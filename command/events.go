@@ -32,8 +32,7 @@ func (o *eventFlags) declare(f *flag.FlagSet) {
 		"Show events after this `index`, as reported by -json. Fails if any of those events are no longer available.")
 	f.IntVar(&o.last, "n", 50, "Number of past `events` to show, or -1 for all.")
 	f.BoolVar(&o.json, "json", false,
-		"Print one JSON object per line. "+
-			"A line containing only an index indicates that all events up to that index have been sent.")
+		"Print one JSON object per line. A line containing only an index indicates that all events up to that index have been sent.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show exact times, indexes and evaluation IDs.")
 }
 

@@ -89,8 +89,7 @@ func (i *indexFlag) Set(s string) error {
 
 func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 	f.Var(i, "check-index",
-		"Make the change only if the job's modify index still has this `value`. "+
-			"'cube task plan' and 'cube task history' show the index. 0 means that the job must not exist yet.")
+		"Make the change only if the job's modify index still has this `value`. 'cube task plan' and 'cube task history' show the index. 0 means that the job must not exist yet.")
 }
 
 // timeoutFlag is the value of the -timeout flag.

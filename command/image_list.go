@@ -51,7 +51,6 @@ func printImages(s *session, f format, all []*api.ImageView) {
 	}
 	s.printTable(f, t)
 	if slices.ContainsFunc(all, func(i *api.ImageView) bool { return i.Incomplete }) {
-		s.print("\nSome images are missing layers on this server. If no other server has those layers, " +
-			"push the images again\n")
+		s.print("\nSome images are missing layers on this server. If no other server has those layers, push the images again\n")
 	}
 }

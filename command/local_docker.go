@@ -17,8 +17,7 @@ import (
 func dockerCommand(ctx context.Context, s *session, args ...string) (*exec.Cmd, error) {
 	cmd := exec.CommandContext(ctx, "docker", args...)
 	if cmd.Err != nil {
-		return nil, errors.New("the docker command is not installed. Install Docker, or create an image archive " +
-			"with another tool and run 'cube image push -'")
+		return nil, errors.New("the docker command is not installed. Install Docker, or create an image archive with another tool and run 'cube image push -'")
 	}
 	cmd.Env = s.Environ()
 	return cmd, nil

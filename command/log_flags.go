@@ -27,9 +27,7 @@ func (o *logFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.tail, "tail", 100,
 		"Number of `lines` to show from the end of the logs, or -1 for all. With -since, the default is all.")
 	f.StringVar(&o.since, "since", "",
-		"Show logs since this `time`: "+
-			"a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. "+
-			"Timestamps are based on each node's clock.")
+		"Show logs since this `time`: a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. Timestamps are based on each node's clock.")
 	f.StringVar(&o.part, "part", "",
 		"Show logs from the sidecar or hook with this `name` instead of the main container.")
 	f.BoolVar(&o.timestamps, "timestamps", false, "Show timestamps.")

@@ -52,8 +52,7 @@ func (s *session) login(ctx context.Context, args []string) error {
 	}
 	token, err := write(ctx, s, client.Login)
 	if api.CodeOf(err) == api.CodeUnauthenticated {
-		return errors.New("the invitation is invalid, expired or already used: " +
-			"ask an administrator to run 'cube access invite'")
+		return errors.New("the invitation is invalid, expired or already used: ask an administrator to run 'cube access invite'")
 	}
 	if err != nil {
 		return err
@@ -98,7 +97,6 @@ func (s *session) warnIfOverridden(ctx context.Context, login savedLogin) {
 		}
 	}
 	if chooseLogin(ctx, []savedLogin{login}, s.Getenv("CUBE_ADDR")) == nil {
-		fmt.Fprintf(s.Stderr, "Warning: commands are sent to the local agent. To use this login, "+
-			"set CUBE_ADDR=%s\n", login.Address)
+		fmt.Fprintf(s.Stderr, "Warning: commands are sent to the local agent. To use this login, set CUBE_ADDR=%s\n", login.Address)
 	}
 }

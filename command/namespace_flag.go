@@ -12,8 +12,7 @@ import (
 func (c *command) usesNamespace() bool { return c.namespaced || c.jobArg || c.secretArg }
 
 func (g *generalFlags) declareNamespace(f *flag.FlagSet) {
-	f.Func("namespace", "`Namespace` for names without a prefix. Also limits lists to this namespace. "+
-		"Default: the "+namespaceVariable+" environment variable.", func(value string) error {
+	f.Func("namespace", "`Namespace` for names without a prefix. Also limits lists to this namespace. Default: the "+namespaceVariable+" environment variable.", func(value string) error {
 		if value == "" { // An unset shell variable must not silently select another namespace.
 			return errors.New("the namespace must not be empty")
 		}

@@ -55,8 +55,7 @@ func newAccept(m *Meta, role api.Role, synopsis, description string) *command {
 			func(s *session, _ format, m *api.WaitingMachine) {
 				fmt.Fprintf(s.Stdout, "Accepted %s %s (%s)\n", m.Role, printable(m.Name), m.Address)
 				if m.Edge {
-					fmt.Fprintf(s.Stdout, "This node is an edge, so it receives the private keys for HTTPS. "+
-						"To undo that: cube node edge -deny %.8s\n", m.ID)
+					fmt.Fprintf(s.Stdout, "This node is an edge, so it receives the private keys for HTTPS. To undo that: cube node edge -deny %.8s\n", m.ID)
 				}
 			}),
 	}

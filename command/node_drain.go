@@ -156,8 +156,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				fmt.Sprintf("Detached. To check drain progress, run 'cube node status %s'. "+
-					"To cancel it, run 'cube node drain -cancel %s'", printable(node.Name), printable(node.Name)))
+				fmt.Sprintf("Detached. To check drain progress, run 'cube node status %s'. To cancel it, run 'cube node drain -cancel %s'", printable(node.Name), printable(node.Name)))
 			return nil
 		case err != nil && !api.IsTransient(err):
 			return failed(err, "reading drain status for node %q", node.Name)

@@ -61,11 +61,9 @@ $ cube node edge -off n2`,
 				case allow:
 					result = "now receives the private keys for HTTPS"
 				default:
-					result = fmt.Sprintf("is now an edge, on ports %d (HTTP) and %d (HTTPS). Point your DNS records "+
-						"to it. To see the URLs, run 'cube route'", node.Edge.HTTPPort, node.Edge.HTTPSPort)
+					result = fmt.Sprintf("is now an edge, on ports %d (HTTP) and %d (HTTPS). Point your DNS records to it. To see the URLs, run 'cube route'", node.Edge.HTTPPort, node.Edge.HTTPSPort)
 					if bind := node.Attributes["edge.bind"]; bind != "" {
-						result += "\nIt only listens on " + printable(bind) + ". To listen on all addresses, add " +
-							`edge { bind = "0.0.0.0" } to its configuration, and restart its agent`
+						result += "\nIt only listens on " + printable(bind) + `. To listen on all addresses, add edge { bind = "0.0.0.0" } to its configuration, and restart its agent`
 					}
 				}
 				fmt.Fprintf(s.Stdout, "Node %s %s\n", printable(node.Name), result)

@@ -112,7 +112,6 @@ func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Clu
 func printRemovedMachine(s *session, _ format, m machine) {
 	s.print(printable("Removed "+m.describe()) + "\n")
 	if m.Server != nil {
-		s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run " +
-			"'cube operator trust rotate' and change your secrets.\n")
+		s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.\n")
 	}
 }

@@ -105,8 +105,7 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		}
 		switch {
 		case n.Status == api.NodeDown && named[n.Name] > 1:
-			notes = append(notes, printable(name+": another node has the same name. To remove this node, run "+
-				"'cube node remove "+f.id(n.ID)+"'"))
+			notes = append(notes, printable(name+": another node has the same name. To remove this node, run 'cube node remove "+f.id(n.ID)+"'"))
 		case n.Drain != nil:
 			notes = append(notes, printable(name+": "+drainText(n.Drain, f.now)))
 		case n.Ineligible && n.EligibilityBy+n.EligibilityReason != "":

@@ -32,8 +32,7 @@ func remoteBrowserHint(address, uiURL string) string {
 			" on your computer and enter the code that follows '#code=' in the link"
 	}
 	forward := strings.TrimPrefix(address, "127.0.0.1:") + ":" + address
-	return "No browser available. On your computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open " +
-		"the link. If the link has expired, get a new code with 'cube ui -code'"
+	return "No browser available. On your computer, run 'ssh -N -L " + forward + " THIS-MACHINE' and open the link. If the link has expired, get a new code with 'cube ui -code'"
 }
 
 // openBrowser opens a link that contains a secret. On Linux and macOS, any user can read a process's arguments, so the

@@ -42,8 +42,7 @@ $ cube operator backup restore cube.snap`,
 				return r.confirmAndRestore(s, backupFile(ctx, s, cluster, name))
 			}
 			if info, err := os.Stat(name); err == nil && !info.IsDir() {
-				return fmt.Errorf("%s could be a stored backup or the file with that name. "+
-					"For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
+				return fmt.Errorf("%s could be a stored backup or the file with that name. For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
 			}
 			if name == "latest" {
 				if name, err = findLatestBackup(ctx, s, cluster); err != nil {

@@ -37,8 +37,7 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 				return failed(err, "saving backup to %q", args[0])
 			}
 			fmt.Fprintf(s.Stdout, "Saved backup to %s (%d bytes)\n", printable(args[0]), n)
-			s.print("To restore it on new servers, you need the key from 'cube operator recovery-key'. " +
-				"Store the key separately.\n")
+			s.print("To restore it on new servers, you need the key from 'cube operator recovery-key'. Store the key separately.\n")
 			return nil
 		},
 	}

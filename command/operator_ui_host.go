@@ -49,8 +49,7 @@ $ cube operator ui-host -remove`,
 			case remove:
 				s.print("Edge nodes no longer serve the web UI\n")
 			default:
-				fmt.Fprintf(s.Stdout, "Edge nodes will serve the web UI at %[1]s. To check the certificate, "+
-					"run 'cube route %[1]s'\n", printable(set.Host))
+				fmt.Fprintf(s.Stdout, "Edge nodes will serve the web UI at %[1]s. To check the certificate, run 'cube route %[1]s'\n", printable(set.Host))
 			}
 			return nil
 		},

@@ -26,11 +26,9 @@ func (o *rebalanceFlags) declare(f *flag.FlagSet) {
 	f.IntVar(&o.budget.MaxMoves, "max-moves", defaults.MaxMoves,
 		"Maximum `number` of concurrent moves. If -per is set, this is the maximum number of moves per interval.")
 	f.DurationVar(&o.budget.Per, "per", defaults.Per,
-		"Start at most -max-moves moves per `duration`, such as 10m. By default, a move starts as soon as another "+
-			"finishes.")
+		"Start at most -max-moves moves per `duration`, such as 10m. By default, a move starts as soon as another finishes.")
 	f.Float64Var(&o.budget.MinGain, "min-gain", defaults.MinGain,
-		"Only move an instance if its placement score improves by at least this many `points`. One point equals a "+
-			"score of 0.01.")
+		"Only move an instance if its placement score improves by at least this many `points`. One point equals a score of 0.01.")
 	o.isSet = func(name string) (yes bool) {
 		f.Visit(func(g *flag.Flag) { yes = yes || g.Name == name })
 		return yes

@@ -20,8 +20,7 @@ func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *r
 	}
 	s.print(printable(rebalanceText(status, s.Now())) + "\n")
 	if end := status.QuietUntil; !end.IsZero() {
-		s.print(fmt.Sprintf("Automatic rebalancing is paused for quiet hours, which end in %s. To rebalance now, run "+
-			"'cube rebalance'\n", duration(end.Sub(s.Now()))))
+		s.print(fmt.Sprintf("Automatic rebalancing is paused for quiet hours, which end in %s. To rebalance now, run 'cube rebalance'\n", duration(end.Sub(s.Now()))))
 	}
 	if len(status.Moves) == 0 {
 		return nil
@@ -62,8 +61,7 @@ func followRebalance(ctx context.Context, s *session, cluster api.Cluster, start
 		case ctx.Err() != nil:
 			m.screen.finish()
 			m.screen.log(true,
-				"Detached. To check rebalance progress, run 'cube rebalance -status'. "+
-					"To cancel it, run 'cube rebalance -cancel'")
+				"Detached. To check rebalance progress, run 'cube rebalance -status'. To cancel it, run 'cube rebalance -cancel'")
 			return nil
 		case err != nil && !api.IsTransient(err):
 			return failed(err, "reading rebalance status")

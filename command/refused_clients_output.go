@@ -41,8 +41,6 @@ func refusedText(f format, refused []api.RefusedClient) string {
 		fmt.Fprintf(&b, "    %s (from %s, cluster %s)\n", printable(cmp.Or(c.Name, f.id(c.NodeID))), c.Address,
 			printable(f.id(c.ClusterID)))
 	}
-	b.WriteString("To replace this cluster with a backup of the other one, run " +
-		"'cube operator backup restore -recovery-key FILE BACKUP'.\nTo move a client to this cluster instead, " +
-		"restart it once with -new-identity. This stops its instances and keeps its volumes.\n")
+	b.WriteString("To replace this cluster with a backup of the other one, run 'cube operator backup restore -recovery-key FILE BACKUP'.\nTo move a client to this cluster instead, restart it once with -new-identity. This stops its instances and keeps its volumes.\n")
 	return b.String()
 }

@@ -65,8 +65,7 @@ func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
 		fmt.Fprintf(s.Stdout, "Restored backup %s\n", printable(from.name))
 	}
 	if err == nil && withoutKey {
-		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of "+
-			"'cube operator recovery-key'.")
+		fmt.Fprintln(s.Stdout, "To restore future backups, you need this cluster's key. Save the output of 'cube operator recovery-key'.")
 	}
 	return err
 }

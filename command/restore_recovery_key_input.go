@@ -9,8 +9,7 @@ import (
 func (r *restoreFlags) readKey(s *session) (err error) {
 	text := s.Getenv("CUBE_RECOVERY_KEY")
 	if _, err := seal.ParseRecoveryKey(r.keyFile); err == nil {
-		return errors.New("the recovery key cannot be passed on the command line, where other users can see it. " +
-			"Put the key in a file or in CUBE_RECOVERY_KEY")
+		return errors.New("the recovery key cannot be passed on the command line, where other users can see it. Put the key in a file or in CUBE_RECOVERY_KEY")
 	}
 	if r.keyFile != "" {
 		if text, err = readKeyFile(r.keyFile); err != nil {

@@ -95,8 +95,7 @@ func usesSecret(job *api.Job, task, secret string) bool {
 func (m *runMonitor) noteSlowStart(c *runCondition) {
 	if r := c.current(); r.SlowInstance != "" && !m.notedSlowStart && !m.advised {
 		m.notedSlowStart = true
-		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy "+
-			"(healthy_deadline). Press Ctrl-C to detach", printable(r.SlowInstance), duration(r.SlowTimeLeft)))
+		m.screen.log(false, fmt.Sprintf("%s may still be starting: it has %s left to become healthy (healthy_deadline). Press Ctrl-C to detach", printable(r.SlowInstance), duration(r.SlowTimeLeft)))
 	}
 }
 

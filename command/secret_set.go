@@ -34,8 +34,7 @@ $ cube secret set shop:tls.key < tls.key`,
 		flags: o.declareRotation,
 		run: func(ctx context.Context, s *session, args []string) error {
 			if len(args) > 1 || strings.Contains(args[0], "=") {
-				return errors.New("the value cannot be passed on the command line, where other users can see it. " +
-					"Run 'cube secret set <name>' and enter the value, or pass it on standard input")
+				return errors.New("the value cannot be passed on the command line, where other users can see it. Run 'cube secret set <name>' and enter the value, or pass it on standard input")
 			}
 			name, err := api.CheckSecretName(args[0])
 			if err != nil {
@@ -92,8 +91,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action, name str
 	s.print(printable(text) + "\n")
 	s.printWarnings(c.Warnings)
 	for _, job := range c.Skipped {
-		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. "+
-			"Resubmit the job with 'cube task run', or resume or revert the job and set the secret again\n", job)
+		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. Resubmit the job with 'cube task run', or resume or revert the job and set the secret again\n", job)
 	}
 	if o.detach || len(jobs) == 0 {
 		return nil

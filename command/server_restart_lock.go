@@ -90,8 +90,7 @@ func tryRestartLock(ctx context.Context, agent *rest.Client) (lock *api.RestartL
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, api.Errorf(api.CodeUnavailable, "the agent did not respond within %s", restartLockRequestTimeout)
 	case role == api.RoleServer && api.CodeOf(err) == api.CodeNotFound:
-		return nil, api.Errorf(api.CodeNotSupported, "the running server is too old to support the restart lock. "+
-			"Restart the servers one at a time, and check 'cube cluster status' after each restart")
+		return nil, api.Errorf(api.CodeNotSupported, "the running server is too old to support the restart lock. Restart the servers one at a time, and check 'cube cluster status' after each restart")
 	}
 	return lock, err
 }
@@ -105,8 +104,7 @@ func describeRestartLock(lock *api.RestartLock) string {
 	case lock.Expires.IsZero():
 		return fmt.Sprintf("Server %s can restart now: it has no other servers to wait for", name)
 	case lock.PausesWrites:
-		return fmt.Sprintf("Server %s can restart now. The cluster has only two servers, so it won't accept changes "+
-			"until %[1]s has restarted", name)
+		return fmt.Sprintf("Server %s can restart now. The cluster has only two servers, so it won't accept changes until %[1]s has restarted", name)
 	}
 	return fmt.Sprintf("Server %s can restart now. The other servers will wait for it", name)
 }

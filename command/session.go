@@ -28,8 +28,7 @@ type generalFlags struct {
 func (g *generalFlags) declare(f *flag.FlagSet, offline bool) {
 	if !offline {
 		f.StringVar(&g.address, "address", "",
-			"`Address` of the agent: http://host:port, host:port or unix:///path. "+
-				"Default: the CUBE_ADDR environment variable, your latest login, or http://127.0.0.1:5555.")
+			"`Address` of the agent: http://host:port, host:port or unix:///path. Default: the CUBE_ADDR environment variable, your latest login, or http://127.0.0.1:5555.")
 	}
 	f.BoolVar(&g.noColor, "no-color", false,
 		"Disable colored output. You can also set the NO_COLOR environment variable.")

@@ -95,8 +95,7 @@ func readPayload(stdin io.Reader, path string) ([]byte, error) {
 	}
 	if len(b) > api.MaxPayload {
 		return nil,
-			failed(errors.New("the payload is too large: the limit is 16 KiB. "+
-				"Store it where the task can download it, and pass its URL instead"), "reading %q", path)
+			failed(errors.New("the payload is too large: the limit is 16 KiB. Store it where the task can download it, and pass its URL instead"), "reading %q", path)
 	}
 	return b, nil
 }

@@ -100,8 +100,7 @@ func (s *session) explainConsole(console, parent *api.Job) {
 		if parent.Type.EveryNode() { // Such a job can't be scaled.
 			stop = "stop " + s.hintName(parent.Name)
 		}
-		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or "+
-			"first run 'cube task %s'\n", volumes, instance, printable(stop))
+		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or first run 'cube task %s'\n", volumes, instance, printable(stop))
 	}
 }
 

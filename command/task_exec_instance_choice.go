@@ -46,8 +46,7 @@ func (s *session) instanceFor(ctx context.Context, cluster api.Cluster, name str
 	})
 	if instance < 0 {
 		if len(running) == 0 {
-			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run "+
-				"'cube task status %s'%s", s.hintName(name), hint)
+			return nil, api.Errorf(api.CodeConflict, "no instances are running. To see why, run 'cube task status %s'%s", s.hintName(name), hint)
 		}
 		if n := len(running); n > 1 {
 			fmt.Fprintf(s.Stderr, "Using %s on %s (%d instances are running)\n", printable(running[0].Name),

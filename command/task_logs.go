@@ -33,8 +33,7 @@ $ cube task logs -alloc 3afe8858`,
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
 			f.BoolVar(&release, "release", false, "Show the latest run of the release step.")
-			f.StringVar(&allocation, "alloc", "", "Instead of a job, show the instance with this `ID` or ID prefix, "+
-				"even if it has been replaced. Its lines have no prefix.")
+			f.StringVar(&allocation, "alloc", "", "Instead of a job, show the instance with this `ID` or ID prefix, even if it has been replaced. Its lines have no prefix.")
 			instance = -1
 			f.Var((*slotFlag)(&instance), "instance", "Show only the instance with this `number`.")
 		},

@@ -54,8 +54,7 @@ some instances did not stop in time.`,
 			name, task := splitName(args[0])
 			if task != "" && task != api.ShortName(name) {
 				return failed(api.Errorf(api.CodeInvalid,
-					"cannot stop a single task. Stop the whole job with 'cube task stop %s', or remove the task from "+
-						"the task file and resubmit the file", s.hintName(name)), "stopping %q", args[0])
+					"cannot stop a single task. Stop the whole job with 'cube task stop %s', or remove the task from the task file and resubmit the file", s.hintName(name)), "stopping %q", args[0])
 			}
 			cluster, err := s.cluster()
 			if err != nil {

@@ -46,8 +46,7 @@ prints the jobs in the file with defaults filled in.`,
 			for i, j := range file.Jobs {
 				for _, f := range j.Source.EnvFiles {
 					if f.Missing && !f.Optional {
-						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current "+
-							"values, run 'cube task plan'", f.Path), "validating %q", input.path)
+						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current values, run 'cube task plan'", f.Path), "validating %q", input.path)
 					}
 				}
 				shown[i] = j.Redacted()

@@ -51,8 +51,7 @@ $ cube token create prometheus -role viewer -for 365d > prometheus.token`,
 const roleChoices = "viewer, ci, developer, operator or admin"
 
 func declareTokenFlags(f *flag.FlagSet, r *api.TokenRequest, defaultLifetime string) {
-	f.StringVar((*string)(&r.Role), "role", "", "`Role` to grant: viewer (read status and logs), ci (deploy), "+
-		"developer (both, plus exec and setting secrets), operator (also manage nodes) or admin (everything).")
+	f.StringVar((*string)(&r.Role), "role", "", "`Role` to grant: viewer (read status and logs), ci (deploy), developer (both, plus exec and setting secrets), operator (also manage nodes) or admin (everything).")
 	declareGrantNamespace(f, &r.Namespace, roleNamespaceUsage)
 	f.Var((*lifetimeFlag)(&r.For), "for", "Expire after this `duration`. Default: "+defaultLifetime+".")
 }

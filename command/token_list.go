@@ -15,11 +15,10 @@ func newTokenList(m *Meta) *command {
 	var read readFlags
 	return &command{
 		meta: m, name: "token list",
-		synopsis: "List tokens, logins and unused invitations",
-		description: "Lists all active tokens, logins, browser sessions and invitations. " +
-			"The token values can't be shown.",
-		example: "$ cube token list",
-		flags:   read.declare,
+		synopsis:    "List tokens, logins and unused invitations",
+		description: "Lists all active tokens, logins, browser sessions and invitations. The token values can't be shown.",
+		example:     "$ cube token list",
+		flags:       read.declare,
 		run: readAndShow(&read, "listing tokens",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]api.Token, error) {
 				return query(ctx, s, &read, c.ListTokens)

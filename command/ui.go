@@ -55,8 +55,7 @@ func (o *uiOptions) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.print, "print", false, "Print the link, but don't open a browser.")
 	f.BoolVar(&o.code, "code", false, "Print a one-time code for the sign-in page instead of a link.")
 	f.IntVar(&o.port, "port", 0, "Keep running and serve the UI on this loopback `port`, even when run on a server.")
-	f.Var((*lifetimeFlag)(&o.request.For), "for", "Keep the link or code valid for this `duration`, "+
-		"up to 10m. Default: 1m.")
+	f.Var((*lifetimeFlag)(&o.request.For), "for", "Keep the link or code valid for this `duration`, up to 10m. Default: 1m.")
 }
 
 // page validates the options and returns the path to open.

@@ -55,8 +55,7 @@ func (m *monitor) reportEarlierRuns(ctx context.Context, status *api.JobStatus) 
 			m.screen.log(true, fmt.Sprintf("Stopping run %q: it is failing, and it uses an older version", run.Name))
 			stopped = append(stopped, run.Name)
 		case job.Periodic.ProhibitOverlap && run.CreateIndex < job.ModifyIndex && !run.Stopped && !run.Finished():
-			m.screen.log(true, fmt.Sprintf("Run %q still uses an older version, and no run starts until it ends. "+
-				"If it is stuck, run 'cube task stop %s'", run.Name, m.hintName(run.Name)))
+			m.screen.log(true, fmt.Sprintf("Run %q still uses an older version, and no run starts until it ends. If it is stuck, run 'cube task stop %s'", run.Name, m.hintName(run.Name)))
 		}
 	}
 	return m.awaitRuns(ctx, stopped)

@@ -267,8 +267,7 @@ func (d *backupDownload) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	d.size += int64(n)
 	if err != nil && err != io.EOF {
-		return n, fmt.Errorf("the output is incomplete: it was cut off after %s (%w). Try again, or check the backup "+
-			"with 'cube volume backup verify %s'", wording.Size(d.size), err, d.volume)
+		return n, fmt.Errorf("the output is incomplete: it was cut off after %s (%w). Try again, or check the backup with 'cube volume backup verify %s'", wording.Size(d.size), err, d.volume)
 	}
 	if now := d.s.Now(); now.Sub(d.printed) >= backupProgressEvery {
 		d.printed = now

@@ -100,8 +100,7 @@ func derivePassword(s *session, flags *restoreFlags, location string) ([]api.Vol
 	parts := form.FindStringSubmatch(filepath.ToSlash(location))
 	switch {
 	case parts == nil:
-		return nil, fmt.Errorf("%s is not a repository: specify a path that ends in "+
-			"volumes/%s/restic/NAMESPACE/VOLUME/GENERATION", location, key.VolumeBackupFolder())
+		return nil, fmt.Errorf("%s is not a repository: specify a path that ends in volumes/%s/restic/NAMESPACE/VOLUME/GENERATION", location, key.VolumeBackupFolder())
 	case parts[1] != key.VolumeBackupFolder():
 		return nil, fmt.Errorf("the recovery key belongs to another cluster, whose backups are in volumes/%s",
 			key.VolumeBackupFolder())

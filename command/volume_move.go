@@ -174,12 +174,10 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 	case move.Failure != "":
 		log(true, "Failed to move volume %s: %s. The data is still on %s", name, move.Failure, move.FromName)
 		if n, _, err := cluster.Node(ctx, move.From, api.Query{}); err == nil && n.Ineligible {
-			log(false, "Instances that use the volume remain stopped until you retry the move or "+
-				"make %s eligible", move.FromName)
+			log(false, "Instances that use the volume remain stopped until you retry the move or make %s eligible", move.FromName)
 		}
 	default:
-		log(true, "Moved volume %s to %s (%s). Instances that write to the volume will now start "+
-			"on that node", name, move.ToName,
+		log(true, "Moved volume %s to %s (%s). Instances that write to the volume will now start on that node", name, move.ToName,
 			wording.Size(move.Total))
 		if move.Volume.Made == nil {
 			log(false, "The old files are still in %s on %s. Remove the volume from that node's configuration",

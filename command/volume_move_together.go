@@ -37,8 +37,7 @@ func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names 
 		stays := !slices.Contains(names, v.Name) && !v.Shared && v.Move == nil
 		for _, c := range v.Claims {
 			if stays && moving[c.Allocation] && c.Access != api.AccessMultiReader {
-				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run "+
-					"'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,
+				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run 'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,
 					strings.Join(names, " "), v.Name)
 			}
 		}

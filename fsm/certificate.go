@@ -319,8 +319,7 @@ func (t *tables) CheckRoomForCustom(c *CustomCertificate) error {
 		}
 	}
 	if total > maxCustomBytes || own > maxNamespaceCustomBytes {
-		return api.Errorf(api.CodeConflict, "custom certificates are limited to %d MiB per namespace and %d MiB in "+
-			"total. Delete unused certificates first", maxNamespaceCustomBytes>>20, maxCustomBytes>>20)
+		return api.Errorf(api.CodeConflict, "custom certificates are limited to %d MiB per namespace and %d MiB in total. Delete unused certificates first", maxNamespaceCustomBytes>>20, maxCustomBytes>>20)
 	}
 	return nil
 }
@@ -338,8 +337,7 @@ func (s *Snapshot) CheckRoomForAutomatic(namespace string) error {
 		}
 	}
 	if total >= maxAutomaticBytes || own >= maxNamespaceAutomaticBytes {
-		return api.Errorf(api.CodeConflict, "automatic certificates are limited to %d MiB per namespace and %d MiB "+
-			"in total. Use a wildcard certificate", maxNamespaceAutomaticBytes>>20, maxAutomaticBytes>>20)
+		return api.Errorf(api.CodeConflict, "automatic certificates are limited to %d MiB per namespace and %d MiB in total. Use a wildcard certificate", maxNamespaceAutomaticBytes>>20, maxAutomaticBytes>>20)
 	}
 	return nil
 }

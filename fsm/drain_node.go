@@ -62,8 +62,7 @@ func (s *state) beginDrain(row nodeRow, r *api.DrainRequest, by string) (*api.No
 	}
 	n, now := row.node, s.time()
 	if n.Status == api.NodeDown {
-		return nil, api.Errorf(api.CodeConflict, "node %s is down and has no instances to drain. "+
-			"To keep the node ineligible when it comes back, run 'cube node eligibility -disable %s'", n.Name, n.Name)
+		return nil, api.Errorf(api.CodeConflict, "node %s is down and has no instances to drain. To keep the node ineligible when it comes back, run 'cube node eligibility -disable %s'", n.Name, n.Name)
 	}
 	d := &api.Drain{Stage: api.DrainMoving, By: by, Message: r.Message, StartedAt: now,
 		IgnoreSystem: r.IgnoreSystem || r.Reboot, Reboot: r.Reboot}

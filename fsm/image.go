@@ -191,8 +191,7 @@ func (b *DeleteImage) apply(s *state, _ string) Result {
 	}
 	if users := s.ImageUsers()[KeyOf(image)]; len(users) > 0 {
 		return refused(s.index, api.Errorf(api.CodeConflict,
-			"the image is in use by version %d of job %q. Purge the job, or wait until that version is no longer "+
-				"in its history",
+			"the image is in use by version %d of job %q. Purge the job, or wait until that version is no longer in its history",
 			users[0].Version, users[0].Name))
 	}
 	s.dropImage(image)

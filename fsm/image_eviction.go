@@ -76,7 +76,6 @@ func (t *tables) checkRunnable(v *api.Job) error {
 	if !t.LacksImage(v) {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "version %d of job %q can't run again, because its image or artifact was "+
-		"removed to make room. Deploy its code again, or choose a version from 'cube task history %[2]s'",
+	return api.Errorf(api.CodeConflict, "version %d of job %q can't run again, because its image or artifact was removed to make room. Deploy its code again, or choose a version from 'cube task history %[2]s'",
 		v.Version, v.Name)
 }

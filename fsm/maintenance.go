@@ -69,8 +69,7 @@ func (t *tables) checkPageSize(changed *job) error {
 		return true
 	})
 	if total > maxPageBytes || own > maxNamespacePageBytes {
-		return api.Errorf(api.CodeTooLarge, "maintenance pages are limited to %d MiB per namespace and %d MiB in "+
-			"total. Use a smaller page, or the default one", maxNamespacePageBytes>>20, maxPageBytes>>20)
+		return api.Errorf(api.CodeTooLarge, "maintenance pages are limited to %d MiB per namespace and %d MiB in total. Use a smaller page, or the default one", maxNamespacePageBytes>>20, maxPageBytes>>20)
 	}
 	return nil
 }

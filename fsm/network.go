@@ -20,13 +20,11 @@ func (b *SetNetwork) apply(s *state, _ string) Result {
 		return s.done()
 	}
 	if n := s.nodeThatNeedsTunnel(); n != nil && network.NoTunnel {
-		return refused(s.index, api.Errorf(api.CodeConflict, "node %s has the public address %s, so other nodes can "+
-			"only reach its instances through the tunnel. First set its -bind to a private address", n.Name, n.Address))
+		return refused(s.index, api.Errorf(api.CodeConflict, "node %s has the public address %s, so other nodes can only reach its instances through the tunnel. First set its -bind to a private address", n.Name, n.Address))
 	}
 	for row := range s.nodes.rows.Scan {
 		if row.live > 0 {
-			return refused(s.index, api.Errorf(api.CodeConflict, "node %s has instances, which would lose their "+
-				"addresses. Stop all jobs, change the setting, and run them again", row.node.Name))
+			return refused(s.index, api.Errorf(api.CodeConflict, "node %s has instances, which would lose their addresses. Stop all jobs, change the setting, and run them again", row.node.Name))
 		}
 		if own, _ := netip.ParseAddr(row.node.Address); network.Prefix().Contains(own) {
 			return refused(s.index, api.Errorf(api.CodeConflict,
@@ -121,8 +119,7 @@ func (t *tables) hasNodeAt(private netip.Addr) bool {
 // send packets in a circle if the peer's endpoint was inside the tunnel.
 func (t *tables) checkTunnel(n *api.Node) error {
 	if own, _ := netip.ParseAddr(n.Address); t.network.Nodes().Contains(own.Unmap()) {
-		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to "+
-			"another address, or change the range with 'cube operator network set'", own)
+		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to another address, or change the range with 'cube operator network set'", own)
 	}
 	key := n.Tunnel.PublicKey
 	if row, known := t.nodes.get(n.ID); key == "" || known && row.node.Tunnel.PublicKey == key {

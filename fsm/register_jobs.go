@@ -179,8 +179,7 @@ func (s *state) checkType(j *api.Job) error {
 			old.Parent)
 	case old.Launches() != j.Launches():
 		return api.Errorf(api.CodeConflict,
-			"job %.80q cannot be converted to or from a periodic or parameterized job. Stop and purge it first, or "+
-				"choose another name", j.Name)
+			"job %.80q cannot be converted to or from a periodic or parameterized job. Stop and purge it first, or choose another name", j.Name)
 	case old.Type.EveryNode() != j.Type.EveryNode():
 		return api.Errorf(api.CodeConflict,
 			"job %.80q is a %s job and cannot become a %s job. Stop and purge it first, or choose another name", j.Name,

@@ -100,8 +100,7 @@ func (j *job) launchedVersion() *api.Job {
 
 func errHeld(j *api.Job) error {
 	h := j.Holds[0]
-	return api.Errorf(api.CodeConflict, "job %.80q cannot start until the release step of %s has succeeded. "+
-		"See 'cube task status %s'", j.Name, h.Step(j.Name), h.StepJob)
+	return api.Errorf(api.CodeConflict, "job %.80q cannot start until the release step of %s has succeeded. See 'cube task status %s'", j.Name, h.Step(j.Name), h.StepJob)
 }
 
 func (s *state) continueAfterRelease(row *job) {

@@ -48,14 +48,11 @@ func (t *tables) checkUnneeded(n nodeRow) error {
 		j := t.jobs.get(t.names[a.job])
 		switch {
 		case a.live() && n.node.Status != api.NodeDown:
-			return api.Errorf(api.CodeConflict, "%s is still running on node %s. Drain the node first, or use -force "+
-				"to remove the node immediately", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
+			return api.Errorf(api.CodeConflict, "%s is still running on node %s. Drain the node first, or use -force to remove the node immediately", api.InstanceName(j.name, t.names[a.task], a.slot), n.node.Name)
 		case a.live():
-			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure "+
-				"that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+			return api.Errorf(api.CodeConflict, "%s may still be running on the disconnected node. If you are sure that the machine is off, use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		case !j.current().Stopped && t.latestFailure(j, &a):
-			return api.Errorf(api.CodeConflict, "%s failed on this node and would be restarted on another node. "+
-				"Stop the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
+			return api.Errorf(api.CodeConflict, "%s failed on this node and would be restarted on another node. Stop the job first, or use -force", api.InstanceName(j.name, t.names[a.task], a.slot))
 		}
 	}
 	return nil

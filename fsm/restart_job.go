@@ -45,8 +45,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	if completed && (len(slots) > 0 || b.Task != "" && len(old.Tasks) > 1) {
-		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. "+
-			"Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
+		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
 	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {
 		return refused(s.index, err)
@@ -69,12 +68,10 @@ func checkRestartAfter(d *model.Deployment) error {
 	case d == nil:
 	case d.Status.Active():
 		return api.Errorf(api.CodeConflict,
-			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the "+
-				"deployment to finish, or mark it as failed", d.Version, d.Job)
+			"version %d of job %.80q is being deployed, so its instances are already being replaced. Wait for the deployment to finish, or mark it as failed", d.Version, d.Job)
 	case d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors):
 		return api.Errorf(api.CodeConflict,
-			"version %d of job %.80q failed too many requests, and a restart would roll it out. Go back with "+
-				"'cube task revert %[2]s', or try it again with 'cube deployment resume %[2]s'", d.Version, d.Job)
+			"version %d of job %.80q failed too many requests, and a restart would roll it out. Go back with 'cube task revert %[2]s', or try it again with 'cube deployment resume %[2]s'", d.Version, d.Job)
 	}
 	return nil
 }
@@ -84,8 +81,7 @@ func checkRestartAfter(d *model.Deployment) error {
 func (s *state) checkRestartSelection(row *job, task string, slots []int) (completed bool, err error) {
 	v := &row.versions[0]
 	if len(v.job.Unreleased) > 0 {
-		return false, api.Errorf(api.CodeConflict, "the release step of job %.80q has not succeeded, so version %d "+
-			"cannot start. Run the task file again, or run 'cube task revert %[1]s' first", row.name, v.job.Version)
+		return false, api.Errorf(api.CodeConflict, "the release step of job %.80q has not succeeded, so version %d cannot start. Run the task file again, or run 'cube task revert %[1]s' first", row.name, v.job.Version)
 	}
 	if v.job.Held() {
 		return false, errHeld(v.job)

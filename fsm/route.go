@@ -211,8 +211,7 @@ func (t *tables) checkRouteSize(jobs []*api.Job) error {
 	})
 	for _, j := range grown {
 		if total > maxRouteBytes || byNamespace[api.NamespaceOf(j.Name)] > maxNamespaceRouteBytes {
-			return j.RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB per namespace, %d MiB in "+
-				"total). Remove unused routes or long headers", maxNamespaceRouteBytes>>20, maxRouteBytes>>20)
+			return j.RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB per namespace, %d MiB in total). Remove unused routes or long headers", maxNamespaceRouteBytes>>20, maxRouteBytes>>20)
 		}
 	}
 	return nil

@@ -98,8 +98,7 @@ func (t *tables) checkStoredWithin(namespace string, n, limit int64) error {
 	if n <= 0 || used+n <= limit {
 		return nil
 	}
-	return api.Errorf(api.CodeTooLarge, "namespace %[1]s stores %[2]s of %[3]s on the servers, and needs %[4]s more. "+
-		"Purge old jobs, delete unused secrets, or raise the limit with 'cube namespace set %[1]s -stored'",
+	return api.Errorf(api.CodeTooLarge, "namespace %[1]s stores %[2]s of %[3]s on the servers, and needs %[4]s more. Purge old jobs, delete unused secrets, or raise the limit with 'cube namespace set %[1]s -stored'",
 		namespace, api.FormatBytes(used), api.FormatBytes(t.storedLimit(namespace)), api.FormatBytes(n))
 }
 

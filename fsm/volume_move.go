@@ -214,12 +214,10 @@ func (t *tables) checkMove(c *MoveVolume) error {
 			return volumeMoving(n.node, c.Volume)
 		case n.node.Status == api.NodeDown && id == c.From:
 			data := t.VolumeData(id, c.Volume)
-			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the node is "+
-				"permanently lost, run '%s'", n.node.Name,
+			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the node is permanently lost, run '%s'", n.node.Name,
 				cmp.Or(data.RestoreCommand(), "cube volume release -node "+n.node.Name+" "+c.Volume))
 		case n.node.EngineDown() && id == c.From:
-			return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy, so an instance may still write to the "+
-				"volume. Repair it first: see 'cube node status %[1]s'", n.node.Name)
+			return api.Errorf(api.CodeConflict, "node %[1]s is unhealthy, so an instance may still write to the volume. Repair it first: see 'cube node status %[1]s'", n.node.Name)
 		case n.node.Status != api.NodeReady:
 			return api.Errorf(api.CodeConflict, "node %s is %s", n.node.Name, n.node.Status)
 		}
@@ -236,8 +234,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	case c.From == c.To:
 		return api.Errorf(api.CodeConflict, "volume %s is already on node %s", c.Volume, to.node.Name)
 	case v.Emptied || slices.Contains(from.node.ReplacedVolumes, c.Volume):
-		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume "+
-			"status %[1]s'", c.Volume, from.node.Name)
+		return api.Errorf(api.CodeConflict, "volume %[1]s on node %[2]s was emptied or replaced. See 'cube volume status %[1]s'", c.Volume, from.node.Name)
 	case v.System:
 		return api.Errorf(api.CodeConflict, "volume %s is a system path and cannot be moved", c.Volume)
 	case other != nil && other.Namespaces.String() != v.Namespaces.String():
@@ -250,8 +247,7 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 		return api.Errorf(api.CodeConflict,
 			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
 	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
-		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other "+
-			"instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
 	}
 	return nil
 }

@@ -76,15 +76,13 @@ func (t *tables) checkOverwrite(c *RestoreVolume, to *api.Node) error {
 	name := c.Volume.Name
 	switch v := to.Volume(name); {
 	case c.From != c.To && !t.volumes.unbound(c.To, name):
-		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other "+
-			"instances. See 'cube volume status %[2]s'", to.Name, name)
+		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.Name, name)
 	case v == nil:
 	case !v.Namespaces.Allows(api.NamespaceOf(c.Backup.Job)):
 		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace", to.Name,
 			name)
 	case v.Shared || v.System || v.ReadOnly:
-		return api.Errorf(api.CodeConflict, "volume %s on node %s is shared, read-only or a system path: fetch its "+
-			"files with 'cube volume backup get'", name, to.Name)
+		return api.Errorf(api.CodeConflict, "volume %s on node %s is shared, read-only or a system path: fetch its files with 'cube volume backup get'", name, to.Name)
 	}
 	return nil
 }

@@ -172,8 +172,7 @@ func (e *expression) resolve(t *hclsyntax.ScopeTraversalExpr) {
 	}
 	if runtime && e.opaque > 0 {
 		e.addf(t.SrcRange,
-			"%s.%s contains a variable that is only known when an instance starts, "+
-				"so it cannot be compared or transformed", root, name)
+			"%s.%s contains a variable that is only known when an instance starts, so it cannot be compared or transformed", root, name)
 	}
 	e.runtime = e.runtime || runtime
 	if e.refs[root] == nil {
@@ -234,8 +233,7 @@ func (p *parser) evaluate(x hclsyntax.Expression, opts evalOptions) (v cty.Value
 func (p *parser) finalize(x hclsyntax.Expression, v cty.Value, opts evalOptions) (cty.Value, bool) {
 	if text, lost := lostDigits(v); lost {
 		p.addf(x.Range(),
-			"the number %s would lose digits when converted to a string; put it in quotes, or declare its variable "+
-				"with type = string", text)
+			"the number %s would lose digits when converted to a string; put it in quotes, or declare its variable with type = string", text)
 		return v, false
 	}
 	if opts&wantString != 0 {

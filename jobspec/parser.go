@@ -133,8 +133,7 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	}
 	if kept*len(jobs) > maxStoredSource {
 		p.addf(hcl.Range{Start: hcl.InitialPos},
-			"the file is too large for %d jobs, because each job stores a full copy; split it into "+
-				"smaller files", len(jobs))
+			"the file is too large for %d jobs, because each job stores a full copy; split it into smaller files", len(jobs))
 	}
 	p.checkTotalSize(jobs)
 	for _, j := range jobs {
@@ -151,7 +150,6 @@ func (p *parser) checkTotalSize(jobs []*api.Job) {
 		size += j.SpecSize() + api.StoredSize(p.envFiles[j])
 	}
 	if size > maxFileJobBytes {
-		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file's jobs take %s, but the limit is %s; split it into "+
-			"smaller files", api.FormatBytes(size), api.FormatBytes(maxFileJobBytes))
+		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file's jobs take %s, but the limit is %s; split it into smaller files", api.FormatBytes(size), api.FormatBytes(maxFileJobBytes))
 	}
 }

@@ -43,8 +43,7 @@ func (e *expression) deferRuntimeName(part hclsyntax.Expression) hclsyntax.Expre
 func (e *expression) checkRuntimeAllowed(x hclsyntax.Expression, opts evalOptions) bool {
 	if e.runtime && opts&runtimeNames == 0 {
 		e.addf(x.Range(),
-			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, "+
-				"env, config and templates")
+			"runtime variables such as ${node.name} are only allowed in image, command, args, user, work_dir, env, config and templates")
 	}
 	return !e.failed
 }

@@ -42,11 +42,9 @@ func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptio
 func (p *parser) checkDefaultAllowed(v *variable, name string, at hcl.Range) bool {
 	switch {
 	case v.sensitive && v.envFile != "":
-		p.addf(at, "default is not allowed, because a variable with env_file is sensitive: "+
-			"add sensitive = false if the value is no secret")
+		p.addf(at, "default is not allowed, because a variable with env_file is sensitive: add sensitive = false if the value is no secret")
 	case v.sensitive:
-		p.addf(at, "default is not allowed in a sensitive variable, because the file is stored with the job: "+
-			"set the value with CUBE_VAR_%s", name)
+		p.addf(at, "default is not allowed in a sensitive variable, because the file is stored with the job: set the value with CUBE_VAR_%s", name)
 	}
 	return !v.sensitive
 }

@@ -128,8 +128,7 @@ func (p *parser) setVariables() {
 		case !v.missing:
 			v.missing = true
 			p.addf(v.rng,
-				"variable %q has no value; "+
-					"set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the environment", name, name, name)
+				"variable %q has no value; set it with -var %s=..., in a -var-file, or with CUBE_VAR_%s in the environment", name, name, name)
 		}
 		if v.sensitive && !v.missing {
 			v.value = markSensitive(v.value)

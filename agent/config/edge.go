@@ -37,8 +37,7 @@ func (f *edgeFile) apply(agent *Config) error {
 			network, err = address.Prefix(address.BitLen())
 		}
 		if err != nil {
-			return fmt.Errorf("edge.trusted_proxies must contain IP addresses or networks such as 10.0.0.0/8, "+
-				"got %.80q", text)
+			return fmt.Errorf("edge.trusted_proxies must contain IP addresses or networks such as 10.0.0.0/8, got %.80q", text)
 		}
 		c.TrustedProxies = append(c.TrustedProxies, network.Masked())
 	}

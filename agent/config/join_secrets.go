@@ -34,8 +34,7 @@ func LoadBootstrapKey(path string) (_ *seal.Key, err error) {
 		return nil, fmt.Errorf("bootstrap key: %w", err)
 	}
 	if text = bytes.TrimSpace(text); len(text) < minBootstrapKey {
-		return nil, fmt.Errorf("the bootstrap key in %s must have at least %d random characters. To create one, run "+
-			"'openssl rand -hex 32'", path, minBootstrapKey)
+		return nil, fmt.Errorf("the bootstrap key in %s must have at least %d random characters. To create one, run 'openssl rand -hex 32'", path, minBootstrapKey)
 	}
 	sum := sha256.Sum256(text)
 	return seal.ParseKey(sum[:])

@@ -32,8 +32,7 @@ func (f *serverFile) applyNotify(c *notify.Config) error {
 	}
 	for _, block := range f.Notify {
 		if api.CheckName(block.Name) != nil { // Omit the name from the error in case it is the URL.
-			return errors.New(`server.notify: the name must consist of lowercase letters, digits and hyphens, ` +
-				`such as "ops"`)
+			return errors.New(`server.notify: the name must consist of lowercase letters, digits and hyphens, such as "ops"`)
 		}
 		w, err := block.webhook()
 		if err != nil {
@@ -51,8 +50,7 @@ func (f *notifyFile) webhook() (w notify.Webhook, err error) {
 	w = notify.Webhook{Name: f.Name, URLFile: f.URLFile, CAFile: f.CAFile}
 	switch {
 	case f.URL != nil:
-		return w, errors.New("url is not supported, because a webhook's URL is a secret: save the URL in a file that " +
-			"only the agent can read, and set url_file")
+		return w, errors.New("url is not supported, because a webhook's URL is a secret: save the URL in a file that only the agent can read, and set url_file")
 	case f.URLFile == "" || strings.Contains(f.URLFile, "://"):
 		return w, errors.New("url_file must be the path of a file that contains the webhook's URL")
 	case len(f.On) == 0:

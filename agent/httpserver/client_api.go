@@ -106,8 +106,7 @@ func (c *clientAPI) withWaiting(ctx context.Context, err error) error {
 	if more := len(waiting) - maxNamedWaiting; more > 0 {
 		waiting = append(waiting[:maxNamedWaiting], fmt.Sprintf("and %d more in the agent's log", more))
 	}
-	return api.Errorf(api.CodeUnavailable, "this client has not reached a server since it started. Check that one is "+
-		"running and that -join points to it. Waiting for a server: %s", strings.Join(waiting, ", "))
+	return api.Errorf(api.CodeUnavailable, "this client has not reached a server since it started. Check that one is running and that -join points to it. Waiting for a server: %s", strings.Join(waiting, ", "))
 }
 
 // tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil
@@ -126,8 +125,7 @@ func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 // waitForServer returns the address of the client's server. It waits long enough for the client to fail over.
 func (c *clientAPI) waitForServer(ctx context.Context) (addr string, err error) {
 	if c.upstream.Unaccepted() {
-		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: "+
-			"on a server, run 'cube node accept' with the code from the agent's output")
+		return "", api.Errorf(api.CodeUnavailable, "this client is waiting to be accepted: on a server, run 'cube node accept' with the code from the agent's output")
 	}
 	if signal.Retry(ctx, replica.LeaderWait, c.upstream.Changed, func() (connected, attempted bool) {
 		addr, connected = c.upstream.Current()

@@ -84,8 +84,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case unreachable != nil:
 		httpio.WriteError(w, api.Errorf(api.CodeUnavailable, "this server cannot reach the leader: %w", unreachable))
 	default:
-		httpio.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. "+
-			"Check the servers with 'cube server members', then try again"))
+		httpio.WriteError(w, api.Errorf(api.CodeNoLeader, "the cluster has no leader: nothing was changed. Check the servers with 'cube server members', then try again"))
 	}
 }
 

@@ -84,6 +84,5 @@ func (j *Joiner) newCode(ctx context.Context, servers []string) error {
 }
 
 func intercepted(symptom string) error {
-	return api.Errorf(api.CodeForbidden, "%s. Someone may be intercepting the connection: check the -join address "+
-		"and your network", symptom)
+	return api.Errorf(api.CodeForbidden, "%s. Someone may be intercepting the connection: check the -join address and your network", symptom)
 }

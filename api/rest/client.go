@@ -202,12 +202,10 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 				"cannot connect to a Cube agent at %s. Is it running? To use another server, set CUBE_ADDR", c.address)
 		}
 		if c.dialer.host != "" && !local.IsLocal(ctx, c.dialer.host) {
-			return api.Errorf(api.CodeUnavailable, "cannot connect to a Cube agent at %s. To use a cluster on "+
-				"another machine, %s", c.address, howToLogIn)
+			return api.Errorf(api.CodeUnavailable, "cannot connect to a Cube agent at %s. To use a cluster on another machine, %s", c.address, howToLogIn)
 		}
 		return api.Errorf(api.CodeUnavailable,
-			"cannot connect to a Cube agent at %s. Is it running? If it uses a different address, set CUBE_ADDR. "+
-				"To try out Cube, run 'cube agent -dev'",
+			"cannot connect to a Cube agent at %s. Is it running? If it uses a different address, set CUBE_ADDR. To try out Cube, run 'cube agent -dev'",
 			c.address)
 	case errors.Is(err, syscall.EACCES):
 		return api.Errorf(api.CodeUnavailable, "permission denied on %s", c.address)

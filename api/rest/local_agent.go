@@ -104,8 +104,7 @@ func (c *Client) LocalRole(ctx context.Context) (api.Role, error) {
 func (c *Client) connectToAgent(ctx context.Context) (net.Conn, error) {
 	conn, err := c.dialer.dialAgent(ctx)
 	if errors.Is(err, local.ErrNoSocket) {
-		return nil, api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent uses a "+
-			"different HTTP address, set -address or CUBE_ADDR", c.address)
+		return nil, api.Errorf(api.CodeNotFound, "no agent is running at %s on this machine. If the agent uses a different HTTP address, set -address or CUBE_ADDR", c.address)
 	}
 	if err != nil {
 		return nil, c.connectionError(ctx, err)

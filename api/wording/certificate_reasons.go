@@ -26,14 +26,10 @@ var certificateTexts = map[reason.Kind]string{
 	reason.HostNotCovered:      "certificate {1} does not cover {2}, only {3}",
 	reason.SecretsUnusable:     "cannot update the certificate from its secrets: {1}",
 
-	reason.HostElsewhere: "the host points to {1}, but no edge node of this cluster responds there. " +
-		"Check the DNS record, the firewall, and any CDN or load balancer",
-	reason.HostAnswers: "the host points to {1}, which answers a test request with status {2}. If that is your " +
-		"CDN or load balancer, let it pass /.well-known/acme-challenge/ to the edge. If not, correct the DNS record",
-	reason.ProxyRejectsEdge: "the CDN at {1} rejects the edge's temporary certificate. Turn off strict TLS " +
-		"there until the certificate is issued, or add your DNS provider: see 'cube certificate -h'",
-	reason.DNSNotAllowed: "namespace {1} may not use the DNS provider for this host. An admin can allow the " +
-		"host with 'cube namespace set {1} -hosts'",
+	reason.HostElsewhere:    "the host points to {1}, but no edge node of this cluster responds there. Check the DNS record, the firewall, and any CDN or load balancer",
+	reason.HostAnswers:      "the host points to {1}, which answers a test request with status {2}. If that is your CDN or load balancer, let it pass /.well-known/acme-challenge/ to the edge. If not, correct the DNS record",
+	reason.ProxyRejectsEdge: "the CDN at {1} rejects the edge's temporary certificate. Turn off strict TLS there until the certificate is issued, or add your DNS provider: see 'cube certificate -h'",
+	reason.DNSNotAllowed:    "namespace {1} may not use the DNS provider for this host. An admin can allow the host with 'cube namespace set {1} -hosts'",
 	reason.DNSUpdateFailed:  "cannot create the DNS record {1}: {2}",
 	reason.DNSNotPropagated: "waiting for the DNS record {1} to appear on the name server {2}",
 }

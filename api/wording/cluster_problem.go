@@ -71,8 +71,7 @@ func UnconfirmedProblem(job string, instances int) *api.Problem {
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
 		Reason: "An instance can't move: " + stuck.Waits + ".",
-		Hint: fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run "+
-			"'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
+		Hint:   fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
 }
 
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
@@ -80,8 +79,7 @@ func StoredDataProblem(n *api.Namespace) api.Problem {
 	limit := n.Quota.StoredLimit(n.Name)
 	p := api.Problem{Kind: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Stored data is near its limit",
-		Reason: fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, "+
-			"periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
+		Reason:  fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
 		Hint: fmt.Sprintf("Purge old jobs, delete unused secrets, or run 'cube namespace set %s -stored %dMiB'.",
 			n.Name, 2*(n.StoredBytes>>20+1))}
 	if n.StoredBytes >= limit {
@@ -102,8 +100,7 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		p := api.Problem{Kind: api.ProblemServer, Name: s.Name, Severity: api.SeverityWarning,
 			Summary: "Server is unhealthy",
 			Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
-			Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run "+
-				"'cube node remove %s'.", s.Name)}
+			Hint:    fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.", s.Name)}
 		if s.Voter && c.Spare == 0 {
 			p.Reason += " If another server fails, the cluster will stop accepting changes."
 		}
@@ -132,8 +129,7 @@ func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
 	if at := slices.IndexFunc(edges, func(e api.EdgeView) bool { return e.Status == api.EdgeDraining }); at >= 0 {
 		p.Severity = api.SeverityError
 		p.Summary = "No edge node is ready"
-		p.Reason = "Traffic for job " + job + " depends on " + edges[at].Name + ", which is draining. It answers " +
-			"until it shuts down, but load balancers no longer use it."
+		p.Reason = "Traffic for job " + job + " depends on " + edges[at].Name + ", which is draining. It answers until it shuts down, but load balancers no longer use it."
 	} else if len(edges) > 0 {
 		p.Severity = api.SeverityError
 		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down or disconnected."
@@ -167,6 +163,5 @@ func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 		Summary: "The image store refuses uploads",
 		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +
 			", so it can't be deployed.",
-		Hint: "Look for unused images with 'cube image list', or give the servers more space (image_store_size). " +
-			"Then upload it again."}
+		Hint: "Look for unused images with 'cube image list', or give the servers more space (image_store_size). Then upload it again."}
 }

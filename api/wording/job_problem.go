@@ -144,8 +144,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		}
 		if _, digest := api.SplitPin(t.Image); digest != "" {
 			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
-				"If the registry has deleted this image, run the task file with -pull. If it is private, the node "+
-					"needs credentials for the registry.")
+				"If the registry has deleted this image, run the task file with -pull. If it is private, the node needs credentials for the registry.")
 		}
 		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
@@ -205,8 +204,7 @@ func checkHint(f *FailingInstances) string {
 	if model.ListensElsewhere(f.Status.Message) {
 		return "Make the program listen on 0.0.0.0, and on the port that its port block names."
 	}
-	return "Make sure that the check uses the right port and path. To see the program's output, run " +
-		"'cube task logs " + f.Row.Job + "'."
+	return "Make sure that the check uses the right port and path. To see the program's output, run 'cube task logs " + f.Row.Job + "'."
 }
 
 // DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.
@@ -217,8 +215,7 @@ func DeploymentProblem(d *model.Deployment) api.Problem {
 	case api.DeploymentFailed:
 		retry := "To try again, run " + command("resume") + "."
 		if reason.Has(d.Reason, reason.MoreErrors) {
-			retry = "Run 'cube task logs " + d.Job + "' to find the cause. " +
-				"If the errors are expected, set ignore_errors = true in the update block."
+			retry = "Run 'cube task logs " + d.Job + "' to find the cause. If the errors are expected, set ignore_errors = true in the update block."
 		}
 		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
 			retry)

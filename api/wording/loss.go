@@ -20,33 +20,24 @@ func Loss(l *api.Loss) string {
 	}
 	switch l.Kind {
 	case api.LossUnmounted:
-		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep a volume block with "+
-			"source = %q", d.Job, volume, api.PlainVolumeName(d.Volume))
+		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep a volume block with source = %q", d.Job, volume, api.PlainVolumeName(d.Volume))
 	case api.LossRemounted:
-		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the "+
-			"program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
+		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
 	case api.LossRetyped:
-		return fmt.Sprintf("job %q would no longer see its data in %s, because jobs that run on every node have "+
-			"volumes of their own. To keep using it, keep the job's type", d.Job, volume)
+		return fmt.Sprintf("job %q would no longer see its data in %s, because jobs that run on every node have volumes of their own. To keep using it, keep the job's type", d.Job, volume)
 	case api.LossScaledDown:
-		return fmt.Sprintf("no instance would serve the data that %s has in %s. If the other instances have the same "+
-			"data, set replicated = true in the volume block", d.Instance, volume)
+		return fmt.Sprintf("no instance would serve the data that %s has in %s. If the other instances have the same data, set replicated = true in the volume block", d.Instance, volume)
 	case api.LossSplit:
-		return fmt.Sprintf("each instance of job %q would get its own volume %s, so what one writes is missing from "+
-			"the others. Keep a database at one instance, or set replicated = true in the volume block if it copies "+
-			`its data between them. For files such as uploads, but never for a database, set access = "multi-writer"`,
+		return fmt.Sprintf(`each instance of job %q would get its own volume %s, so what one writes is missing from the others. Keep a database at one instance, or set replicated = true in the volume block if it copies its data between them. For files such as uploads, but never for a database, set access = "multi-writer"`,
 			d.Job, d.Volume)
 	case api.LossScattered:
 		if !api.HasOwnerInName(d.Volume) {
-			return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have "+
-				"their own volume %s. If that is one network file system, set shared = true in their configuration",
+			return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. If that is one network file system, set shared = true in their configuration",
 				d.Job, d.Volume)
 		}
-		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own "+
-			"volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
+		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
 	case api.LossWriters:
-		return fmt.Sprintf("with job %q, several instances would write to the files in shared volume %s, which "+
-			`corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
+		return fmt.Sprintf(`with job %q, several instances would write to the files in shared volume %s, which corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
 			d.Job, d.Volume)
 	case api.LossBackups:
 		return "the backups of " + volume + " would end. To keep them, run a task file that has its backup block"
@@ -59,19 +50,14 @@ func Loss(l *api.Loss) string {
 	case api.LossNodeRemoved:
 		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
 	case api.LossStickyDisk:
-		return fmt.Sprintf("job %q would lose the data that %s has in its sticky disk on %s. That data needs the same "+
-			"job, task name, instance number and destination, and sticky = true", d.Job, d.Instance, d.NodeName)
+		return fmt.Sprintf("job %q would lose the data that %s has in its sticky disk on %s. That data needs the same job, task name, instance number and destination, and sticky = true", d.Job, d.Instance, d.NodeName)
 	case api.LossStickyMoved:
-		return fmt.Sprintf("%s would lose its data, because the restored state doesn't know that its sticky disk is "+
-			"on %s. To keep the data, restore a newer backup", d.Instance, d.NodeName)
+		return fmt.Sprintf("%s would lose its data, because the restored state doesn't know that its sticky disk is on %s. To keep the data, restore a newer backup", d.Instance, d.NodeName)
 	case api.LossStickyNode:
-		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, "+
-			"drain the node while it is up and the job is running", d.Instance, d.NodeName)
+		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
-		return fmt.Sprintf("%s has data, and uses %s as a password or key. A database keeps its password in "+
-			"its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL "+
-			"with ALTER USER", d.Instance, source)
+		return fmt.Sprintf("%s has data, and uses %s as a password or key. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}
@@ -92,23 +78,18 @@ func SecretUnderData(job, task, secret string) api.Problem {
 
 func secondWriter(l *api.Loss) string {
 	if l.Guessed {
-		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there "+
-			"after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,
+		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,
 			l.Data.Volume)
 	}
-	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. "+
-		"Make sure that the machine is switched off", l.Data.NodeName, l.Data.Volume)
+	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. Make sure that the machine is switched off", l.Data.NodeName, l.Data.Volume)
 }
 
 // MachineAlive is the message of an api.LossSecondWriter that no statement can settle.
 func MachineAlive(d *api.VolumeData, n *api.Node, sign string) string {
 	if n.Restored {
-		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be "+
-			"writing to volume %s. If these servers replace the old ones, reconnect the machine or switch it off. If "+
-			"they are only a rehearsal, run 'cube node remove -force %[1]s' on them", d.NodeName, sign, d.Volume)
+		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be writing to volume %s. If these servers replace the old ones, reconnect the machine or switch it off. If they are only a rehearsal, run 'cube node remove -force %[1]s' on them", d.NodeName, sign, d.Volume)
 	}
-	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent "+
-		"and its network, or switch the machine off", d.NodeName, sign, d.Volume)
+	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent and its network, or switch the machine off", d.NodeName, sign, d.Volume)
 }
 
 func undo(l *api.Loss) string {

@@ -29,8 +29,7 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 		out = append(out, "driver "+name+": "+d.Reason)
 	}
 	if n.AgentName != "" {
-		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use "+
-			"'cube node rename' if you made this change", n.AgentName, n.Name))
+		out = append(out, fmt.Sprintf("its agent uses the name %s. Restart the agent with -name %s, or use 'cube node rename' if you made this change", n.AgentName, n.Name))
 	}
 	for _, name := range []string{"client.trouble", "container.trouble", "edge.trouble", "names.trouble",
 		"driver.docker.trouble"} {

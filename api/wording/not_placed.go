@@ -122,8 +122,7 @@ func filterCount(e *api.Explanation, i int) string {
 	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts)
 }
 
-const cannotEnforceAllow = `can't enforce a port's "allow" (it needs root, a local Docker that runs as root, ` +
-	`nftables and br_netfilter)`
+const cannotEnforceAllow = `can't enforce a port's "allow" (it needs root, a local Docker that runs as root, nftables and br_netfilter)`
 
 func nodesOutOf(n, total int) string {
 	switch {

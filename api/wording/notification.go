@@ -24,8 +24,7 @@ func Notification(n *model.Notification, name func(id string) string) string {
 	}
 	if v := n.Volume; v != nil {
 		if !v.Copy.Replaced && !v.Copy.Emptied {
-			return fmt.Sprintf("Volume %s on %s became empty while its program was running. Cube assumes that the "+
-				"program did that, and won't say so again. If it didn't, see 'cube volume status %[1]s'.",
+			return fmt.Sprintf("Volume %s on %s became empty while its program was running. Cube assumes that the program did that, and won't say so again. If it didn't, see 'cube volume status %[1]s'.",
 				v.Data.Volume, v.Data.NodeName)
 		}
 		p := EmptiedProblem(&v.Data)
@@ -81,14 +80,12 @@ func NotifyLimitReached(n *model.Notification, limit int, until time.Time) strin
 	if n.Event.Namespaced() {
 		source += " in namespace " + n.Namespace()
 	}
-	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour for %s. The rest will be summarized "+
-		"at %s.", limit, source, until.UTC().Format("15:04 MST"))
+	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour for %s. The rest will be summarized at %s.", limit, source, until.UTC().Format("15:04 MST"))
 }
 
 // NotifyRejected returns the text that replaces a message that a webhook has rejected.
 func NotifyRejected(event string) string {
-	return "Cube discarded a message (" + event + ") because this webhook rejected it. For the current state, run " +
-		"'cube cluster status'."
+	return "Cube discarded a message (" + event + ") because this webhook rejected it. For the current state, run 'cube cluster status'."
 }
 
 // NotifySummary describes the events that were not delivered to a webhook because they exceeded its rate limit or were
@@ -118,6 +115,5 @@ func NotifyTest(webhook, server string) string {
 func WebhookProblem(server, webhook, failure string) api.Problem {
 	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
 		Summary: fmt.Sprintf("Webhook %q is failing", webhook), Reason: "The latest attempt failed: " + failure + ".",
-		Hint: "Check the webhook and the server's notify block. To try again right away, run " +
-			"'cube operator notify test " + webhook + "'."}
+		Hint: "Check the webhook and the server's notify block. To try again right away, run 'cube operator notify test " + webhook + "'."}
 }

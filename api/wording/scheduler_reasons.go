@@ -44,40 +44,28 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeRecreated: "volume {1} was recreated with different data",
 	reason.VolumeOfOther:   "volume {1} holds another instance's data",
 	reason.CreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
-	reason.Bound: "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from " +
-		"{3} -to <node> {2}'",
-	reason.BoundToLost: "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently " +
-		"lost, run 'cube volume release -node {3} {2}'",
-	reason.BoundToCopy: "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no " +
-		"instance uses. To start with that, run 'cube volume recover {2} {5}'",
-	reason.SeveralCopies: "volume {1} has several copies with data, and Cube doesn't guess. Delete those that " +
-		"you don't want: see 'cube volume status {1}'",
-	reason.ReleasedData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
-		"-to <node> {1}'. To start without it, delete the volume",
-	reason.ReleasedLost: "volume {1} has data on {2}, which is down. If that data is permanently lost, restore " +
-		"a backup. To start without it, run 'cube node remove {3}'",
-	reason.MayStillWrite: "an instance on {2} may still write to volume {1}",
-	reason.AwaitsWriter: "{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume " +
-		`release -node {4} {2}'. If two writers do no harm, set access = "multi-writer"`,
+	reason.Bound:           "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from {3} -to <node> {2}'",
+	reason.BoundToLost:     "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, run 'cube volume release -node {3} {2}'",
+	reason.BoundToCopy:     "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no instance uses. To start with that, run 'cube volume recover {2} {5}'",
+	reason.SeveralCopies:   "volume {1} has several copies with data, and Cube doesn't guess. Delete those that you don't want: see 'cube volume status {1}'",
+	reason.ReleasedData:    "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} -to <node> {1}'. To start without it, delete the volume",
+	reason.ReleasedLost:    "volume {1} has data on {2}, which is down. If that data is permanently lost, restore a backup. To start without it, run 'cube node remove {3}'",
+	reason.MayStillWrite:   "an instance on {2} may still write to volume {1}",
+	reason.AwaitsWriter:    `{1} must be the only writer of volume {2}. Once {3} is switched off, run 'cube volume release -node {4} {2}'. If two writers do no harm, set access = "multi-writer"`,
 	reason.BoundMoving:     "{1} will start once volume {2} has been moved",
 	reason.VolumeMovesTo:   "volume {1} is moving to {2}",
 	reason.VolumeCancelled: "cancelled by {1}",
 	reason.VolumeRestored:  "a snapshot was restored",
 	reason.VolumeNodeLost:  "node {1} is down",
 
-	reason.VolumeEmpty: "volume {1} is empty, but the one on {2} has data",
-	reason.VolumeOfJob: "volume {1} is bound to job {2}",
-	reason.UnboundData: "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} " +
-		"-to <node> {1}'. To start without it, add a constraint that excludes {2}",
-	reason.StoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node " +
-		"{2} {1}'. To start without it, create a volume with another name and use that",
-	reason.VolumePerInstance: "each instance needs its own volume {1}, and a node holds only one. Add nodes or " +
-		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
-	reason.TooFewVolumes: "each instance needs its own node with volume {1}. Add the volume to more nodes, or " +
-		`lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
-	reason.VolumeOnOldNode: "the data for volume {1} is on the old {2} ({3}, {4})",
-	reason.BoundToOldNode: "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the " +
-		"data is permanently lost, run 'cube volume release -node {4} {2}'",
+	reason.VolumeEmpty:       "volume {1} is empty, but the one on {2} has data",
+	reason.VolumeOfJob:       "volume {1} is bound to job {2}",
+	reason.UnboundData:       "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} -to <node> {1}'. To start without it, add a constraint that excludes {2}",
+	reason.StoppedJobData:    "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node {2} {1}'. To start without it, create a volume with another name and use that",
+	reason.VolumePerInstance: `each instance needs its own volume {1}, and a node holds only one. Add nodes or lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
+	reason.TooFewVolumes:     `each instance needs its own node with volume {1}. Add the volume to more nodes, or lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
+	reason.VolumeOnOldNode:   "the data for volume {1} is on the old {2} ({3}, {4})",
+	reason.BoundToOldNode:    "{1} is waiting for its data, which is in volume {2} on the old {3} ({4}, {5}). If the data is permanently lost, run 'cube volume release -node {4} {2}'",
 
 	reason.NoDevices:    "none",
 	reason.WholeDevices: "{1}",
@@ -102,8 +90,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.RescheduleLimit: "restart limit and reschedule limit reached",
 	reason.Preempted:       "preempted by job {1} (priority {2}, this job has {3})",
 	reason.NoRoomForNew:    "{1} keeps running: its replacement would not fit",
-	reason.NoRoomForBoth: "the old and new instances must fit at the same time: add a node, or remove {1} " +
-		"from the update block",
+	reason.NoRoomForBoth:   "the old and new instances must fit at the same time: add a node, or remove {1} from the update block",
 
 	reason.OrderJobType:     "{1} jobs never run an old and a new instance side by side",
 	reason.OrderSet:         "the {1} block sets order to stop-first",

@@ -88,8 +88,7 @@ func boundToBackup(a arguments) string {
 		return fill(text, a) + "save its dump with 'cube volume backup get " + d.Arguments() + " latest', run " +
 			release + " and load the dump"
 	}
-	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, " +
-		"run " + release
+	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, run " + release
 }
 
 // EmptiedProblem describes a volume that has api.CopyRecord.Emptied.
@@ -109,8 +108,7 @@ func EmptiedProblem(d *api.VolumeData) api.Problem {
 func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 	p := api.Problem{Kind: api.ProblemVolume, Name: v.Name, Severity: api.SeverityWarning,
 		Summary: "A second copy needs a decision",
-		Reason: fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no "+
-			"backup and no other copy.", node, v.Name)}
+		Reason:  fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no backup and no other copy.", node, v.Name)}
 	if !v.LastWrite.IsZero() {
 		p.Reason += " It was last written at " + moment(v.LastWrite) + "."
 	}
@@ -118,8 +116,7 @@ func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
 	if v.Made == nil {
 		giveUp = "release"
 	}
-	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'. To give it up, run "+
-		"'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)
+	p.Hint = fmt.Sprintf("Its files are in %s. To switch to it, run 'cube volume recover %s %.8s'. To give it up, run 'cube volume %s -node %s %[2]s'.", v.Path, v.Name, v.ID, giveUp, node)
 	if v.Empty {
 		p.Reason = fmt.Sprintf("Node %s has an empty copy of volume %s that no instance uses.", node, v.Name)
 		p.Hint = fmt.Sprintf("To give it up, run 'cube volume %s -node %s %s'.", giveUp, node, v.Name)
@@ -176,6 +173,5 @@ func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
 		Summary: "A drain has stopped " + b.Instance(),
 		Reason:  fmt.Sprintf("Its data is in volume %s on %s, so it can't run on another node.", b.Volume, n.Name),
-		Hint: fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run "+
-			"'cube volume move -from %[2]s -to <node> %s'.", undo, n.Name, b.Volume)}
+		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undo, n.Name, b.Volume)}
 }

@@ -50,8 +50,7 @@ func (s *Set) removeInstancesOf(ctx context.Context, d driver.Driver, old state.
 	}
 	log := s.cfg.Log.With("driver", d.Name(), "cluster", old.ClusterID, "node", old.NodeID)
 	if old.Copied {
-		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied "+
-			"or moved. If no other agent manages them, remove them manually", "instances", len(found))
+		log.Warn("not stopping instances started under the previous node ID, because the data directory was copied or moved. If no other agent manages them, remove them manually", "instances", len(found))
 		return nil
 	}
 	for _, in := range found {

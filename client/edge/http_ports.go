@@ -50,8 +50,7 @@ func (s *Supervisor) choosePorts(running socketFiles) (err error) {
 func (s *Supervisor) choosePort(scheme string, configured, standard int, running socketFiles) (int, error) {
 	if configured != 0 {
 		if err := s.openPort(scheme, configured, running); err != nil {
-			return 0, fmt.Errorf("edge.%s_port: port %d %s. Choose another port, or remove the setting to use a "+
-				"free one", scheme, configured, portProblem(err))
+			return 0, fmt.Errorf("edge.%s_port: port %d %s. Choose another port, or remove the setting to use a free one", scheme, configured, portProblem(err))
 		}
 		return configured, nil
 	}

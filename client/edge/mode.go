@@ -48,8 +48,7 @@ func (s *Supervisor) SetMode(ctx context.Context, mode api.EdgeMode) (err error)
 	case s.configured.Enabled == (mode != api.EdgeModeOff):
 		return nil
 	default:
-		return api.Errorf(api.CodeConflict, "the agent was started with -edge=%t or an edge block, which takes "+
-			"precedence. Change that, and restart the agent", s.configured.Enabled)
+		return api.Errorf(api.CodeConflict, "the agent was started with -edge=%t or an edge block, which takes precedence. Change that, and restart the agent", s.configured.Enabled)
 	}
 	if err := s.switchMode(mode); err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)

@@ -61,8 +61,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
 	}
 	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
-		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and "+
-			"the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
+		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
 	}
 	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
 	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
@@ -71,8 +70,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		}
 	}
 	if s.table.network().lacksForwarding() {
-		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. "+
-			"Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
+		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
 	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))

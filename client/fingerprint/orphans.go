@@ -73,7 +73,6 @@ func describeOrphans(all []driver.Orphan) string {
 	case len(all) > len(names):
 		which = fmt.Sprintf("the first %d", len(names))
 	}
-	return fmt.Sprintf("Cube no longer manages %s (%s) started before this node's data directory was reset. "+
-		"To remove %s, run this on the node: docker rm -f %s",
+	return fmt.Sprintf("Cube no longer manages %s (%s) started before this node's data directory was reset. To remove %s, run this on the node: docker rm -f %s",
 		what, strings.Join(slices.Compact(jobs), ", "), which, strings.Join(names, " "))
 }

@@ -59,8 +59,7 @@ func NewTarget(to, credentialsFile string, roots *x509.CertPool) (*Target, error
 	case "syslog+tls", "syslog+tcp":
 		t.newReceiver, err = syslogTarget(u, credentialsFile, tlsConfig)
 	default:
-		err = fmt.Errorf(`the "to" address must start with loki+https://, loki+http://, otlp+https://, otlp+http://, `+
-			"syslog+tls:// or syslog+tcp://, got %.40q", u.Scheme+"://")
+		err = fmt.Errorf(`the "to" address must start with loki+https://, loki+http://, otlp+https://, otlp+http://, syslog+tls:// or syslog+tcp://, got %.40q`, u.Scheme+"://")
 	}
 	if err != nil {
 		return nil, err

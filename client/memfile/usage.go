@@ -77,8 +77,7 @@ func (d *Dir) checkRoom(n int64) error {
 	free, err := d.store.free(d.path)
 	// Only a part of the free space is on offer, because Docker and systemd fail without room in /run.
 	if err == nil && !share.Hard(own+free/4)(own, own, n) {
-		return fmt.Errorf("namespace %s has used up its share of the node's space for templates and secret files "+
-			"(%s in use, %s free)", d.owner.Namespace, api.FormatBytes(own), api.FormatBytes(free))
+		return fmt.Errorf("namespace %s has used up its share of the node's space for templates and secret files (%s in use, %s free)", d.owner.Namespace, api.FormatBytes(own), api.FormatBytes(free))
 	}
 	return err
 }

@@ -174,8 +174,7 @@ func (m *Manager) runPause(ctx, running context.Context, p *volumePause,
 		defer dismiss()
 	}
 	limit := time.AfterFunc(p.Limit, func() {
-		p.abort(fmt.Errorf("the pause exceeded max_pause (%s), so the task was resumed: "+
-			"raise max_pause, or back up a dump with command", p.Limit))
+		p.abort(fmt.Errorf("the pause exceeded max_pause (%s), so the task was resumed: raise max_pause, or back up a dump with command", p.Limit))
 	})
 	if len(p.Instances) == 0 {
 		limit.Stop()

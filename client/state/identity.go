@@ -52,8 +52,7 @@ func resolveNodeID(dir *Dir, fromFile, fromState string) (string, error) {
 	case fromFile == "":
 		return fromState, dir.setNodeID(fromState)
 	case fromState != "" && fromState != fromFile:
-		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. "+
-			"Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
+		return "", api.Errorf(api.CodeConflict, "state.db in %s belongs to node %s, but node-id contains %s. Restore the correct file, or start with -new-identity", dir.path, fromState, fromFile)
 	}
 	return fromFile, nil
 }

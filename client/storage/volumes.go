@@ -111,8 +111,7 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 			if j.Type.EveryNode() {
 				advice = "run 'cube volume create"
 			}
-			return fmt.Errorf("volume %s has disappeared from the node. If its data is permanently lost, "+
-				"%s -node %s %s'", v.Source, advice, n.Name, api.QualifiedName(j.Namespace(), v.Source))
+			return fmt.Errorf("volume %s has disappeared from the node. If its data is permanently lost, %s -node %s %s'", v.Source, advice, n.Name, api.QualifiedName(j.Namespace(), v.Source))
 		}
 	}
 	return nil

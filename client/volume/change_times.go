@@ -88,8 +88,7 @@ func touchChanged(ctx context.Context, dir string, from, to time.Time) error {
 func checkUnchanged(ctx context.Context, dir string, since time.Time) error {
 	return dirtree.Walk(ctx, dir, func(_ int, name string, stat *unix.Stat_t) error {
 		if changed := time.Unix(stat.Ctim.Unix()); changed.After(since) && !changed.After(time.Now()) {
-			return fmt.Errorf("%.200q changed while the task was paused: stop the other program that writes to the "+
-				"volume, or set command or pause = false", name)
+			return fmt.Errorf("%.200q changed while the task was paused: stop the other program that writes to the volume, or set command or pause = false", name)
 		}
 		return nil
 	})

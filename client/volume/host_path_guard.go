@@ -122,8 +122,7 @@ func (g *Guard) checkParents(h *host, path string, steps []lookup) error {
 			continue // Tasks either can't write to this volume, or are trusted with the whole host.
 		}
 		if slices.ContainsFunc(steps, func(l lookup) bool { return within(l.dir, writable) }) {
-			return fmt.Errorf("%s is inside volume %s, where tasks could replace it with a symlink: "+
-				"use another path, or set read_only on volume %[2]s", path, outer.Name)
+			return fmt.Errorf("%s is inside volume %s, where tasks could replace it with a symlink: use another path, or set read_only on volume %[2]s", path, outer.Name)
 		}
 	}
 	return nil
@@ -140,11 +139,9 @@ func (g *Guard) checkHistory(path string, steps []lookup) error {
 			switch {
 			case !within(l.dir, outer.Path):
 			case outer.Mounted:
-				return fmt.Errorf("%s is inside %s, where a running instance could replace it with a symlink: "+
-					"stop the tasks that write to volume %s", path, outer.Path, outer.Volume)
+				return fmt.Errorf("%s is inside %s, where a running instance could replace it with a symlink: stop the tasks that write to volume %s", path, outer.Path, outer.Volume)
 			case l.symlink:
-				return fmt.Errorf("%s follows a symlink that a task may have created in volume %s (%s): "+
-					"use a path without symlinks", path, outer.Volume, outer.Path)
+				return fmt.Errorf("%s follows a symlink that a task may have created in volume %s (%s): use a path without symlinks", path, outer.Volume, outer.Path)
 			}
 		}
 	}

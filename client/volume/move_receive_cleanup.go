@@ -42,8 +42,7 @@ func (s *Store) accept(name string) error {
 	}
 	switch files, err := os.ReadDir(s.path(name)); {
 	case len(files) > 0:
-		return api.Errorf(api.CodeConflict, "volume %[1]s already contains other data there: choose another node, or "+
-			"see 'cube volume status %[1]s'", name)
+		return api.Errorf(api.CodeConflict, "volume %[1]s already contains other data there: choose another node, or see 'cube volume status %[1]s'", name)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return api.Errorf(api.CodeConflict, "failed to read volume %s: %w", name, err)
 	}

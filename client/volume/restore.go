@@ -200,8 +200,7 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 		if !slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
 			return v.Name == name && !v.System && !v.ReadOnly && !v.Shared
 		}) {
-			return fmt.Errorf("volume %s in the node's configuration is read-only, shared or unavailable: "+
-				"restore to another node", name)
+			return fmt.Errorf("volume %s in the node's configuration is read-only, shared or unavailable: restore to another node", name)
 		}
 	}
 	err := cmp.Or(s.finishReplacement(name), s.checkMounted(name, dir), checkNoMountsIn(dir), checkMovable(dir))

@@ -169,8 +169,7 @@ func (s *spool) checkSpace(more int64) error {
 		return fmt.Errorf("failed to read the free space in %s: %w", dir, err)
 	}
 	if block := int64(fs.Bsize); int64(fs.Bavail)*block-more < int64(fs.Blocks)*block/10 {
-		return fmt.Errorf("the latest changes need at least %s in %s, which would leave less than 10%% of the disk "+
-			"free: free up space, or back up a dump with command", api.FormatBytes(s.onDisk+more), dir)
+		return fmt.Errorf("the latest changes need at least %s in %s, which would leave less than 10%% of the disk free: free up space, or back up a dump with command", api.FormatBytes(s.onDisk+more), dir)
 	}
 	return nil
 }

@@ -309,8 +309,7 @@ func (s *Store) checkShare(c model.VolumeChange) error {
 	if replaces || singleTeam || share.Hard(api.MaxNodeVolumes)(int64(own), int64(len(s.made)+len(s.static)), 1) {
 		return nil
 	}
-	return api.Errorf(api.CodeInvalid, "the namespace has %d volumes on this node, and the rest are kept for other "+
-		"namespaces: delete a volume, or use another node", own)
+	return api.Errorf(api.CodeInvalid, "the namespace has %d volumes on this node, and the rest are kept for other namespaces: delete a volume, or use another node", own)
 }
 
 // remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.

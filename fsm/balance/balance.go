@@ -37,8 +37,7 @@ type Request struct {
 func Begin(last *model.Rebalance, o *Request, by string, now time.Time) (*model.Rebalance, error) {
 	if last.Active() {
 		return nil, api.Errorf(api.CodeConflict,
-			"a rebalance is already in progress. Run 'cube rebalance -status' to view it or 'cube rebalance -cancel' "+
-				"to cancel it")
+			"a rebalance is already in progress. Run 'cube rebalance -status' to view it or 'cube rebalance -cancel' to cancel it")
 	}
 	if err := o.Budget.Check(); err != nil {
 		return nil, err

@@ -30,14 +30,12 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
 		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
 			return d, api.Errorf(api.CodeConflict,
-				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run "+
-					"'cube task stop %[2]s'", parent.Name, other[0])
+				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run 'cube task stop %[2]s'", parent.Name, other[0])
 		}
 	}
 	if len(t.unfinished(parent.Name, api.MaxUnfinished, jobs)) == api.MaxUnfinished {
 		return d, api.Errorf(api.CodeConflict,
-			"cannot dispatch job %.80q: the limit of %d unfinished runs has been reached. Stop a run or wait for "+
-				"one to finish",
+			"cannot dispatch job %.80q: the limit of %d unfinished runs has been reached. Stop a run or wait for one to finish",
 			parent.Name, api.MaxUnfinished)
 	}
 	name := parent.Name + "-" + newDigits()

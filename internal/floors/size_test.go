@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"go/ast"
 	"go/token"
-	"slices"
+	"math"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -83,8 +84,9 @@ func decisions(f *ast.FuncDecl) (n int) {
 
 const maxColumns = 120
 
-// TestColumns finds lines that are too long to read at a glance. A tab counts as 4 columns. Raw strings that span
-// several lines are exempt, because their text may need a fixed form.
+// TestColumns finds lines that are too long to read at a glance. A tab counts as 4 columns. A message doesn't count, so
+// that it can stay in one piece. Raw strings that span several lines are exempt, because their text may need a fixed
+// form.
 func TestColumns(t *testing.T) {
 	for _, s := range tree(t) {
 		for _, n := range wideLines(s) {
@@ -95,23 +97,40 @@ func TestColumns(t *testing.T) {
 
 // wideLines returns the numbers of the lines that are too long.
 func wideLines(s source) (wide []int) {
-	n := 0
-	for line := range strings.Lines(s.text) {
-		n++
-		line = strings.TrimSuffix(line, "\n")
-		if len(line) > maxColumns/4 && utf8.RuneCountInString(line)+3*strings.Count(line, "\t") > maxColumns {
-			wide = append(wide, n)
+	exempt := map[int]int{} // columns, by line
+	for node := range ast.Preorder(s.file) {
+		text, ok := node.(*ast.BasicLit)
+		if !ok {
+			continue
+		}
+		first, last := s.line(text), s.fset.Position(text.End()).Line
+		for n := first; first < last && n <= last; n++ {
+			exempt[n] = math.MaxInt
+		}
+		if isMessage(text.Value) {
+			exempt[first] = max(exempt[first], utf8.RuneCountInString(text.Value))
 		}
 	}
-	if wide == nil {
-		return nil
-	}
-	ast.Inspect(s.file, func(node ast.Node) bool {
-		if text, ok := node.(*ast.BasicLit); ok && text.Kind == token.STRING {
-			first, last := s.line(text), s.fset.Position(text.End()).Line
-			wide = slices.DeleteFunc(wide, func(n int) bool { return first < last && first <= n && n <= last })
+	for i, line := range strings.Split(s.text, "\n") {
+		if utf8.RuneCountInString(line)+3*strings.Count(line, "\t")-exempt[i+1] > maxColumns {
+			wide = append(wide, i+1)
 		}
-		return true
-	})
+	}
 	return wide
+}
+
+// isMessage reports whether a string literal has at least four words.
+func isMessage(literal string) bool { return strings.Count(literal, " ") >= 3 }
+
+// TestMessagesAreWhole finds text that continues on the next line, where a search for it fails.
+func TestMessagesAreWhole(t *testing.T) {
+	split := regexp.MustCompile(`\S ["\x60] ?\+\n\s*["\x60]`)
+	for _, s := range tree(t) {
+		if s.test {
+			continue
+		}
+		for _, at := range split.FindAllStringIndex(s.text, -1) {
+			t.Errorf("%s:%d: keep this text on one line, however long", s.path, 1+strings.Count(s.text[:at[0]], "\n"))
+		}
+	}
 }

@@ -17,8 +17,7 @@ func currentCommit(ctx context.Context) (hash string, date time.Time, err error)
 		return "", date, err
 	}
 	if changes != "" {
-		return "", date, errors.New("there are uncommitted changes, but a release is built from a commit. " +
-			"Commit or stash them first")
+		return "", date, errors.New("there are uncommitted changes, but a release is built from a commit. Commit or stash them first")
 	}
 	head, err := execute(ctx, "", nil, "git", "log", "-1", "--no-show-signature", "--format=%H %ct")
 	if err != nil {

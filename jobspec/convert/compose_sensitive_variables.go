@@ -56,8 +56,7 @@ func (c *compose) declare() map[string]string {
 func (c *compose) declareFromDotEnv(b *node, v *composeVariable, value string) {
 	hasPassword := regexp.MustCompile(`://[^/@]*:[^/@]+@`).MatchString(value)
 	if v.public && value != "" && (secretName(v.name) || hasPassword) {
-		c.annotate(b, v.line, b.what, "the value in .env is not used, because it looks like a secret, "+
-			"and Cube can only keep it secret in env",
+		c.annotate(b, v.line, b.what, "the value in .env is not used, because it looks like a secret, and Cube can only keep it secret in env",
 			"only use it in env, where 'sh -c' can read it, or set it with -var to store it unencrypted")
 		return
 	}
@@ -68,8 +67,7 @@ func (c *compose) declareFromDotEnv(b *node, v *composeVariable, value string) {
 	}
 	unencrypted := b.attr("sensitive", "false", v.line)
 	if v.inEnv || v.inCommand && !v.number {
-		c.annotate(unencrypted, v.line, b.what, "the value in .env is used outside env, so it is stored "+
-			"unencrypted", "if it is a secret, only use it in env")
+		c.annotate(unencrypted, v.line, b.what, "the value in .env is used outside env, so it is stored unencrypted", "if it is a secret, only use it in env")
 	}
 }
 

@@ -143,8 +143,7 @@ func (c *compose) expression(ref shell.Part, line int, secret bool, depth int) s
 		return empty + ` ? "" : ` + word()
 	case "":
 		if d, _ := v.defaultValue(); d != "" && !set {
-			c.warn(line, "${"+ref.Name+"}", "if the variable is not set, Compose uses an empty value here, but Cube "+
-				"uses the default from line "+strconv.Itoa(v.defaultLine), "")
+			c.warn(line, "${"+ref.Name+"}", "if the variable is not set, Compose uses an empty value here, but Cube uses the default from line "+strconv.Itoa(v.defaultLine), "")
 		}
 	}
 	return name

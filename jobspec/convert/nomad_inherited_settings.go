@@ -30,9 +30,8 @@ func (in *inherited) override(n *node) {
 // delay keeps it constant.
 func policies() map[string]string {
 	return map[string]string{
-		"restart": "attempts interval delay delay=max_delay mode -render_templates",
-		"update": "max_parallel min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert " +
-			"-stagger",
+		"restart":    "attempts interval delay delay=max_delay mode -render_templates",
+		"update":     "max_parallel min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert -stagger",
 		"reschedule": "unlimited attempts interval delay delay_function max_delay",
 		"migrate":    "max_parallel min_healthy_time healthy_deadline -health_check",
 		"disconnect": "lost_after stop_on_client_after -replace -reconcile",

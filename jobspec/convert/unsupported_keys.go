@@ -11,8 +11,7 @@ func unsupported() map[string]string {
 		{"security_opt", "containers run with no-new-privileges and the default seccomp profile"},
 		{"cgroup cgroup_parent ipc ipc_mode mac_address network_mode pid pid_mode userns_mode uts uts_mode",
 			"Cube containers do not share namespaces"},
-		{"blkio_config cpu_rt_period cpu_rt_runtime dns dns_opt dns_search dns_servers " +
-			"oom_kill_disable oom_score_adj storage_opt",
+		{"blkio_config cpu_rt_period cpu_rt_runtime dns dns_opt dns_search dns_servers oom_kill_disable oom_score_adj storage_opt",
 			"Cube uses Docker's default; change it in the image or on the host"},
 		{"pids_limit", "containers are limited to 4,096 processes"},
 		{"cpu_count cpu_percent cpu_period cpu_quota cpu_shares", "use cpus"},

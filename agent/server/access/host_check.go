@@ -100,8 +100,7 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 			case c.volumesOf(namespace)[v.Source].host:
 				return c.refusal(j.Name, "the host volume "+v.Source)
 			default:
-				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for "+
-					"namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
+				return api.Errorf(api.CodeForbidden, "job %[1]q uses volume %[2]s, which was not created for namespace %[3]s. Run 'cube volume create -namespace %[3]s %[2]s' first",
 					j.Name, v.Source, namespace)
 			}
 		}

@@ -78,8 +78,7 @@ func (s *Service) RecordAccess(ctx context.Context, e api.AuditEntry) error {
 	case err := <-recorded:
 		return err
 	case <-ctx.Done():
-		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s did not record it in "+
-			"time: check that the cluster has a leader and that the servers' disks are responding", s.replica.Name())
+		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s did not record it in time: check that the cluster has a leader and that the servers' disks are responding", s.replica.Name())
 	}
 }
 
@@ -94,8 +93,7 @@ func (s *Service) recordAccess(ctx context.Context, e api.AuditEntry) error {
 		_, err = s.AwaitFiles(ctx, head.Seq)
 	}
 	if err != nil {
-		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s cannot write its audit "+
-			"log: %w", s.replica.Name(), err)
+		return api.Errorf(api.CodeUnavailable, "this request must be audited, but server %s cannot write its audit log: %w", s.replica.Name(), err)
 	}
 	return nil
 }

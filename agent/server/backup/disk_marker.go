@@ -59,8 +59,7 @@ func (m *diskMarker) check(root *os.Root) error {
 	case err != nil && !missing:
 		return fmt.Errorf("cannot read %s: %w", markerName, withoutPath(err))
 	case missing && len(seen) > 0, position >= 0 && position < len(seen)-1:
-		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run "+
-			"'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
+		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run 'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
 	case missing:
 		return m.checkMounted(root.Name())
 	case len(id) == 0, position >= 0:

@@ -91,8 +91,7 @@ func (s *Service) FindLayer(ctx context.Context, l images.Layer, save func(io.Re
 		return notFound
 	default:
 		s.logger.Debug("failed to read an image layer from the backups", "error", err)
-		return api.Errorf(api.CodeUnavailable, "no server has layer %s, and the backups can't be read: fix their "+
-			"store, or push the image again", api.ShortDigest(l.Digest))
+		return api.Errorf(api.CodeUnavailable, "no server has layer %s, and the backups can't be read: fix their store, or push the image again", api.ShortDigest(l.Digest))
 	}
 }
 

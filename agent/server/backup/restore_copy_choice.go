@@ -40,8 +40,7 @@ func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key)
 	if len(failures) == 0 {
 		return nil, nil, notFound
 	}
-	return nil, nil, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run "+
-		"'cube operator backup list'", strings.Join(failures, "; "))
+	return nil, nil, api.Errorf(api.CodeInvalid, "%s. Nothing was changed. To find another backup, run 'cube operator backup list'", strings.Join(failures, "; "))
 }
 
 func fetchFrom(ctx context.Context, store Store, name string) (manifest, []byte, error) {

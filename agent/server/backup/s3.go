@@ -63,8 +63,7 @@ func NewS3(c S3Config) (Store, error) {
 	}
 	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
 	if slices.ContainsFunc(parts, func(p string) bool { return p == "" || p == "." || p == ".." }) {
-		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as ` +
-			"s3://s3.eu-west-1.amazonaws.com/acme/cube")
+		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as s3://s3.eu-west-1.amazonaws.com/acme/cube`)
 	}
 	if err := s3utils.CheckValidBucketName(parts[0]); err != nil {
 		return nil, fmt.Errorf(`"to" has an invalid bucket: %s`, strings.ToLower(err.Error()))

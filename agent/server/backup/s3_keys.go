@@ -75,8 +75,7 @@ func newKeyFinder(file string) *keyFinder {
 
 // find returns the keys. Its errors contain no secrets. They never wrap fs.ErrNotExist, which means a missing backup.
 func (f *keyFinder) find(ctx context.Context) (keys, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, keysTimeout, fmt.Errorf("timed out after %s while getting the keys: "+
-		"check credentials_file, the AWS profile or the machine's role", keysTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, keysTimeout, fmt.Errorf("timed out after %s while getting the keys: check credentials_file, the AWS profile or the machine's role", keysTimeout))
 	defer cancel()
 	// Neither reading a file nor a profile's credential_process can be canceled.
 	return interruptible(ctx, f.busy, func() (keys, error) {

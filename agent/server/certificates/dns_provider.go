@@ -67,8 +67,7 @@ func (p *DNSProvider) open() (*dnsClient, error) {
 	if p.Name == "rfc2136" {
 		updater, ok := newDNSUpdater(p.Server, text)
 		if !ok {
-			return nil, fmt.Errorf("credentials_file: %s must contain the output of tsig-keygen, or "+
-				"hmac-sha256:NAME:SECRET", p.CredentialsFile)
+			return nil, fmt.Errorf("credentials_file: %s must contain the output of tsig-keygen, or hmac-sha256:NAME:SECRET", p.CredentialsFile)
 		}
 		return &dnsClient{updater, time.Second, 2 * time.Second}, nil
 	}

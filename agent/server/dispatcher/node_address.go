@@ -34,8 +34,7 @@ func checkAddress(snapshot *fsm.Snapshot, servers []string, moved *movedNodes, n
 		return nil
 	}
 	refuse := func(why string) error {
-		return api.Errorf(api.CodeInvalid, "this node cannot advertise the address %.60q: %s. "+
-			"Set -advertise to an address at which other machines reach this one", n.Address, why)
+		return api.Errorf(api.CodeInvalid, "this node cannot advertise the address %.60q: %s. Set -advertise to an address at which other machines reach this one", n.Address, why)
 	}
 	ip := net.ParseIP(n.Address)
 	address, _ := netip.AddrFromSlice(ip)

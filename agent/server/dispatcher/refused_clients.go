@@ -23,8 +23,7 @@ const (
 	maxRefusedWarnings = 10 // per refusedRetention
 
 	// HowToJoin tells the operator what to do about a client that belongs to another cluster.
-	HowToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its " +
-		"old instances"
+	HowToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its old instances"
 )
 
 // refusedClients tracks clients that were rejected because they belong to another cluster. This happens after all

@@ -50,8 +50,7 @@ func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.Registr
 	}
 	snapshot := s.replica.Snapshot()
 	if r.ClusterID != "" && r.ClusterID != snapshot.ClusterID() {
-		return nil, api.Errorf(api.CodeConflict, "node %s belongs to cluster %s, but this is cluster %s. "+
-			"Join the other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID,
+		return nil, api.Errorf(api.CodeConflict, "node %s belongs to cluster %s, but this is cluster %s. Join the other cluster, or start the client with -new-identity", r.Node.ID, r.ClusterID,
 			snapshot.ClusterID())
 	}
 	if r.Epoch == snapshot.Epoch() {
@@ -226,8 +225,7 @@ func (s *Service) checkIdentity(ctx context.Context, l *replica.Leadership, know
 		return nil
 	}
 	return api.Errorf(api.CodeConflict,
-		"node %s is already connected from %s. "+
-			"If its data directory was copied, start one of the two agents with -new-identity", known.ID, known.Address)
+		"node %s is already connected from %s. If its data directory was copied, start one of the two agents with -new-identity", known.ID, known.Address)
 }
 
 // AwaitSessions waits until all servers have reported their sessions to this leader, or until the timeout expires.

@@ -34,8 +34,7 @@ func checkDockerVersion(f *Facts, found *findings) {
 func checkRuncVersion(f *Facts, found *findings) {
 	old := warning("runc has known container escapes",
 		"A hostile image or task may be able to take over the node (CVE-2025-31133).",
-		"Install runc 1.2.8, 1.3.3 or later. If your distribution has patched its version, skip this check with "+
-			"'-ignore runc-version'.")
+		"Install runc 1.2.8, 1.3.3 or later. If your distribution has patched its version, skip this check with '-ignore runc-version'.")
 	vulnerable := func(version string) bool {
 		var minor, patch int
 		_, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch)
@@ -67,8 +66,7 @@ func checkLiveRestore(f *Facts, found *findings) {
 func checkLogDriver(f *Facts, found *findings) {
 	bypassed := warning("Instance logs bypass Docker's log driver",
 		"Cube always uses the json-file driver, so instance logs don't reach your log service.",
-		"Add a logs block to the client configuration. If a log collector already reads Docker's files, skip this "+
-			"check with '-ignore log-driver'.")
+		"Add a logs block to the client configuration. If a log collector already reads Docker's files, skip this check with '-ignore log-driver'.")
 	local := []string{"", "json-file", "local", "journald", "k8s-file", "none"}
 	for _, m := range f.engines() {
 		if driver := m.Facts.Engine.DefaultLogDriver; !slices.Contains(local, driver) && m.Facts.LogShipping == nil {
@@ -80,8 +78,7 @@ func checkLogDriver(f *Facts, found *findings) {
 func checkStorageDriver(f *Facts, found *findings) {
 	unsuitable := warning("Docker's storage driver is not suitable for production",
 		"vfs copies the whole image for each container. Docker no longer supports aufs, devicemapper or overlay.",
-		`Drain the node, set "storage-driver": "overlay2" in /etc/docker/daemon.json, and run `+
-			"'systemctl restart docker'. Existing images and containers are not carried over.")
+		`Drain the node, set "storage-driver": "overlay2" in /etc/docker/daemon.json, and run 'systemctl restart docker'. Existing images and containers are not carried over.`)
 	unsuitableDrivers := []string{"vfs", "aufs", "devicemapper", "overlay"}
 	for _, m := range f.engines() {
 		if driver := dockerAttribute(m, "storage"); slices.Contains(unsuitableDrivers, driver) {
@@ -93,8 +90,7 @@ func checkStorageDriver(f *Facts, found *findings) {
 func checkCgroups(f *Facts, found *findings) {
 	const reason = "A single instance can exhaust the machine's resources and starve other instances."
 	containers := warning("Docker can't enforce resource limits", reason,
-		"Add cgroup_enable=memory to the kernel command line and reboot. For rootless Docker, set Delegate=cpu "+
-			"memory pids with 'systemctl edit user@.service'.")
+		"Add cgroup_enable=memory to the kernel command line and reboot. For rootless Docker, set Delegate=cpu memory pids with 'systemctl edit user@.service'.")
 	programs := warning("raw_exec can't enforce resource limits", reason,
 		"Run the agent as root, with /sys/fs/cgroup mounted read-write.")
 	for _, m := range responding(f.Nodes) {

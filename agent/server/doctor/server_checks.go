@@ -28,8 +28,7 @@ func checkVoters(f *Facts, found *findings) {
 
 func checkSharedMachine(f *Facts, found *findings) {
 	shared := warning("Servers share a machine", "If that machine fails, the cluster loses its quorum.",
-		"Add a server on another machine with 'cube server invite', then remove one of the listed servers with "+
-			"'cube node remove -only server NAME'.")
+		"Add a server on another machine with 'cube server invite', then remove one of the listed servers with 'cube node remove -only server NAME'.")
 	voters := slices.DeleteFunc(responding(f.Servers), func(s *Machine) bool { return !s.Server.Voter })
 	count := map[string]int{}
 	for _, s := range voters {
@@ -71,8 +70,7 @@ func checkReplication(f *Facts, found *findings) {
 func checkServerSettings(f *Facts, found *findings) {
 	different := warning("Servers have different settings",
 		"The leader's settings apply, so the cluster will behave differently after the next election.",
-		"Use the same settings on all servers, and run 'cube agent reload' on each. If a setting needs a restart, "+
-			"restart the servers one at a time with 'systemctl restart cube'.")
+		"Use the same settings on all servers, and run 'cube agent reload' on each. If a setting needs a restart, restart the servers one at a time with 'systemctl restart cube'.")
 	self := f.self()
 	if self == nil {
 		return

@@ -28,8 +28,7 @@ func checkTokens(f *Facts, found *findings) {
 			}
 		}
 		expiring := warning("Token expires soon", "CI jobs and other services that use the token will be rejected.",
-			fmt.Sprintf("Create a replacement with 'cube token create NEW-NAME -role %s'. After switching to it, run "+
-				"'cube token revoke %s'.", role, t.Name))
+			fmt.Sprintf("Create a replacement with 'cube token create NEW-NAME -role %s'. After switching to it, run 'cube token revoke %s'.", role, t.Name))
 		found.add(expiring.urgentIf(left < 2*day), t.Name, "expires %s", t.Expires.UTC().Format("2006-01-02 15:04 MST"))
 	}
 }

@@ -46,8 +46,7 @@ func checkEncryption(f *Facts, found *findings) {
 			found.add(warning(summary, reason, "Stop all jobs, and run 'cube operator network set -tunnel on'."),
 				m.Name, "the tunnel is off, but %s is a public address", address)
 		case !n.Network.NoTunnel && n.Tunnel == api.NodeTunnel{} && wording.Tunnel(n) != "":
-			found.add(warning(summary, reason, "Run the agent and Docker as root. If your network is already private, "+
-				"run 'cube operator network set -tunnel off'."), m.Name, "tunnel: %s", wording.Tunnel(n))
+			found.add(warning(summary, reason, "Run the agent and Docker as root. If your network is already private, run 'cube operator network set -tunnel off'."), m.Name, "tunnel: %s", wording.Tunnel(n))
 		}
 	}
 }

@@ -42,11 +42,9 @@ func (p pinner) artifactDigest(job, task string, a *api.Artifact) string {
 func (p pinner) checkArtifact(namespace string, a *api.Artifact) error {
 	switch image := p.snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: a.Digest}); {
 	case a.Digest == "" && p.purpose != ForSimulate:
-		return fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it, or use a URL "+
-			"with sha256", a.Source)
+		return fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it, or use a URL with sha256", a.Source)
 	case image == nil && p.purpose == ForSubmit:
-		return fmt.Errorf("%.80q has not been uploaded to namespace %s: run 'cube task run' on the computer that "+
-			"has it", a.Source, namespace)
+		return fmt.Errorf("%.80q has not been uploaded to namespace %s: run 'cube task run' on the computer that has it", a.Source, namespace)
 	case image != nil && image.Architecture != api.ArtifactArchitecture:
 		return fmt.Errorf("image %s is not an artifact", api.ShortDigest(a.Digest))
 	}

@@ -69,8 +69,7 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 		case ref.Digest == "" && p.purpose == ForSimulate:
 			return "", nil
 		case ref.Digest == "":
-			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run' with this file "+
-				"on a machine that has the source code", t.Name)
+			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run' with this file on a machine that has the source code", t.Name)
 		case p.purpose != ForSubmit && architecture != "":
 			*field.Image = ref.String()
 			return architecture, ref.Check()
@@ -78,8 +77,7 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 	}
 	image := p.snapshot.ResolveImage(j.Namespace(), ref)
 	if image == nil {
-		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check "+
-			"'cube image list'", ref, j.Namespace())
+		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check 'cube image list'", ref, j.Namespace())
 	}
 	ref.Digest = image.Digest()
 	*field.Image = ref.String()
@@ -113,8 +111,7 @@ func (p pinner) requireArchitecture(t *api.Task, architecture string) error {
 		}
 	}
 	if other != "" && other != architecture {
-		return fmt.Errorf(`the image is for %.20s, but no node has that architecture: use build { platform = `+
-			`"linux/%s" } or 'docker build --platform linux/%[2]s'`, architecture, other)
+		return fmt.Errorf(`the image is for %.20s, but no node has that architecture: use build { platform = "linux/%s" } or 'docker build --platform linux/%[2]s'`, architecture, other)
 	}
 	c := api.Constraint{Attribute: architectureAttribute, Operator: api.OpEqual, Value: architecture}
 	if !slices.Contains(t.Constraints, c) {

@@ -199,11 +199,9 @@ func (s *Service) CheckImagesWithout(ctx context.Context, id raft.ServerID) erro
 			case err != nil && ctx.Err() == nil && !s.aliveInGossip(id):
 				return nil
 			case err != nil:
-				return api.Errorf(api.CodeConflict, "cannot check whether server %s has the last copy of an image "+
-					"(%v): try again", s.replica.ServerName(string(id)), err)
+				return api.Errorf(api.CodeConflict, "cannot check whether server %s has the last copy of an image (%v): try again", s.replica.ServerName(string(id)), err)
 			case has:
-				return api.Errorf(api.CodeConflict, "server %s may have the last copy of image %s in namespace %s. "+
-					"Try again when 'cube image list' no longer shows it as incomplete, or delete the image",
+				return api.Errorf(api.CodeConflict, "server %s may have the last copy of image %s in namespace %s. Try again when 'cube image list' no longer shows it as incomplete, or delete the image",
 					s.replica.ServerName(string(id)), api.ShortDigest(image.Digest()), image.Namespace)
 			}
 		}

@@ -62,8 +62,7 @@ func (s *Store) checkShare(namespace string, needed int64) error {
 	if err != nil || needed == 0 || share.Hard(capacity).UnlessSingleTeam(namespace)(own, s.used, needed) {
 		return err
 	}
-	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, "+
-		"which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
+	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
 }
 
 // FitsAfter reports whether the push could be copied from another server after the eviction.

@@ -26,8 +26,7 @@ func (s *Service) keepEnvValues(j *api.Job) error {
 		case at < 0:
 			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{
 				Path: []string{fmt.Sprintf("task %q", f.Task), "env_file"},
-				Err: fmt.Errorf("cannot read %.200q, and the job has no values from it yet: create the file, or use "+
-					"'cube task run' once on the computer that has it", f.Path)})
+				Err:  fmt.Errorf("cannot read %.200q, and the job has no values from it yet: create the file, or use 'cube task run' once on the computer that has it", f.Path)})
 		case len(known[at].Keys) == 0:
 			continue
 		case opened[f.Task] == nil:

@@ -28,11 +28,9 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 	m, confirm := s.waiting.Get(l).find(code, time.Now())
 	switch {
 	case m == nil:
-		return nil, api.Errorf(api.CodeNotFound, "no pending machine matches this code. Use the latest code shown by "+
-			"the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
+		return nil, api.Errorf(api.CodeNotFound, "no pending machine matches this code. Use the latest code shown by the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
 	case m.Role != role && m.Role == api.RoleServer:
-		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. "+
-			"To allow that, run 'cube server accept %s'", m.Name, m.Address, r.Code)
+		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a server, which can read all secrets. To allow that, run 'cube server accept %s'", m.Name, m.Address, r.Code)
 	case m.Role != role:
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
 			m.Name, m.Address, r.Code)

@@ -50,8 +50,7 @@ func revokedError(role api.Role) error {
 		return api.Errorf(api.CodeForbidden,
 			"this server was removed from the cluster. To rejoin, delete only DATA-DIR/server and start it with -join")
 	}
-	return api.Errorf(api.CodeForbidden, "this node was removed from the cluster. To rejoin, restart it once with "+
-		"-new-identity")
+	return api.Errorf(api.CodeForbidden, "this node was removed from the cluster. To rejoin, restart it once with -new-identity")
 }
 
 func (s *Service) authenticateClient(ctx context.Context, p identity.Peer) error {

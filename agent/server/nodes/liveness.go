@@ -73,8 +73,7 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	holding := !l.massFailure.until.IsZero()
 	if until := l.massFailure.check(now, up, overdue, soon); !until.IsZero() {
 		if !holding {
-			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet because the "+
-				"servers may be at fault",
+			l.Logger.Error("more than half of the nodes are disconnected: not marking them as down yet because the servers may be at fault",
 				"nodes", up, "disconnected", soon, "until", until.Format(time.RFC3339))
 		}
 		wake.At = api.Earliest(wake.At, until)

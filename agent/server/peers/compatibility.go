@@ -20,8 +20,7 @@ const maxIncompatible = 100
 func (s *Service) CheckCompatible(id, name, versions string, fsmVersion uint16) (err error) {
 	fsmVersion = max(fsmVersion, s.RequiredFSMVersion())
 	if !fsm.Compatible(versions, fsmVersion) {
-		err = api.Errorf(api.CodeIncompatible, "servers %s and %s must agree on FSM version %d, but %[1]s "+
-			"supports %[4]s and %[2]s supports %[5]s. Run the same build of Cube on both", cmp.Or(name, id),
+		err = api.Errorf(api.CodeIncompatible, "servers %s and %s must agree on FSM version %d, but %[1]s supports %[4]s and %[2]s supports %[5]s. Run the same build of Cube on both", cmp.Or(name, id),
 			s.replica.Name(),
 			fsmVersion, cmp.Or(versions, "unknown versions"), fsm.StateVersions())
 	}

@@ -93,8 +93,7 @@ func (s *store) verifyOwner(id string, m *marker) error {
 	switch {
 	case len(owner) > 0 && string(owner) != id:
 		return api.Errorf(api.CodeConflict,
-			"Raft log %s belongs to server %s, but this is server %s: restore the correct file, or delete %s and "+
-				"rejoin the cluster",
+			"Raft log %s belongs to server %s, but this is server %s: restore the correct file, or delete %s and rejoin the cluster",
 			path, owner, id, s.dir)
 	case m == nil && s.hadState:
 		return api.Errorf(api.CodeConflict,

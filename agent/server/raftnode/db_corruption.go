@@ -111,8 +111,7 @@ func guardFaults() (restore func()) {
 
 func dataLossError(path, what, dir string) error {
 	return api.Errorf(api.CodeConflict,
-		"%s has lost data: %s. This server cannot safely vote. Restore %s from a backup, or delete that directory "+
-			"and start with -join",
+		"%s has lost data: %s. This server cannot safely vote. Restore %s from a backup, or delete that directory and start with -join",
 		path, what, dir)
 }
 

@@ -64,8 +64,7 @@ func (d *diskSpace) recordWrite(err error) {
 	switch {
 	case isFull(err) && !d.wasFull.Swap(true):
 		d.logger.Error(
-			"the disk is full: this server cannot store log entries or become leader until space is freed. "+
-				"No committed data has been lost", "error", err)
+			"the disk is full: this server cannot store log entries or become leader until space is freed. No committed data has been lost", "error", err)
 	case err == nil:
 		d.full() // Recheck the free space so that a message is logged if the disk is no longer full.
 	}

@@ -55,8 +55,7 @@ func (a *adapter) Apply(l *raft.Log) any {
 			return result
 		}
 		a.fatalErr = api.Errorf(api.CodeIncompatible,
-			"cannot apply Raft log entry %d: %w. Run the version of Cube that wrote the entry, or delete the "+
-				"entire data directory and rejoin the cluster",
+			"cannot apply Raft log entry %d: %w. Run the version of Cube that wrote the entry, or delete the entire data directory and rejoin the cluster",
 			l.Index, err)
 		a.fail(a.fatalErr)
 	}

@@ -80,8 +80,7 @@ func (r *Replica) WatchLeader(ctx context.Context) error {
 		r.leader.set(string(id), string(addr))
 		if id == "" && r.removed() {
 			r.logger.Error(
-				"this server was removed from the cluster and should be stopped. To rejoin, delete only " +
-					"DATA-DIR/server and start it with -join")
+				"this server was removed from the cluster and should be stopped. To rejoin, delete only DATA-DIR/server and start it with -join")
 		}
 		select {
 		case <-seen:

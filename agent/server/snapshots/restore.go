@@ -210,8 +210,7 @@ func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
 	if _, err := keyring.OpenKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
 		return nil
 	}
-	return api.Errorf(api.CodeInvalid, "the backup has an invalid signature and may have been tampered with: "+
-		"check who can write to the store, and choose another backup")
+	return api.Errorf(api.CodeInvalid, "the backup has an invalid signature and may have been tampered with: check who can write to the store, and choose another backup")
 }
 
 // checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already

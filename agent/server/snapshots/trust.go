@@ -37,8 +37,7 @@ func (s *Service) trustAfterRestore(saved *fsm.Snapshot, o api.RestoreOptions) (
 			return nil, nil, err
 		}
 	case !o.WithoutKey:
-		return nil, nil, api.Errorf(api.CodeConflict, "the snapshot was encrypted by a different cluster. "+
-			"Without that cluster's recovery key, %s", lostWithoutKey(saved))
+		return nil, nil, api.Errorf(api.CodeConflict, "the snapshot was encrypted by a different cluster. Without that cluster's recovery key, %s", lostWithoutKey(saved))
 	}
 	next.Trust.Version = max(current.Trust.Version, saved.TrustState().Trust.Version) + lostTrustVersions
 	// Use the current time so that the version increases even if other servers have restored the same snapshot before.

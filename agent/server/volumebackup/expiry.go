@@ -42,8 +42,7 @@ func (r *run) checkLimit(from *source) error {
 	if len(protected) < maxUnscheduled || !r.unscheduled(from.policy) {
 		return nil
 	}
-	return failure("the volume has %d unscheduled backups that have not expired: wait for the schedule, or ask an "+
-		"administrator to run 'cube volume backup expire'", len(protected))
+	return failure("the volume has %d unscheduled backups that have not expired: wait for the schedule, or ask an administrator to run 'cube volume backup expire'", len(protected))
 }
 
 // ExpireVolumeBackups implements api.VolumeBackups.
@@ -67,8 +66,7 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 	}
 	own := where(f.backups, (*manifest).own)
 	if len(own) == 0 {
-		return nil, api.Errorf(api.CodeConflict, "backup %.8s was made by other servers, which may still be running: "+
-			"if they are gone, delete %s in %s", f.backups[0].ID, f.backups[0].repository.folder(), f.backups[0].To)
+		return nil, api.Errorf(api.CodeConflict, "backup %.8s was made by other servers, which may still be running: if they are gone, delete %s in %s", f.backups[0].ID, f.backups[0].repository.folder(), f.backups[0].To)
 	}
 	w = auditlog.About(w, own[0].fullName(), fields)
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {

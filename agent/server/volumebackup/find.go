@@ -146,8 +146,7 @@ func (f found) selected(id string) ([]*manifest, error) {
 	switch {
 	case len(f.backups) == 0:
 		return nil, cmp.Or[error](f.storeError(), api.Errorf(api.CodeNotFound,
-			"no backups of volume %.80q found: see 'cube volume backup list'. "+
-				"On new servers, first restore the cluster with its recovery key", f.name))
+			"no backups of volume %.80q found: see 'cube volume backup list'. On new servers, first restore the cluster with its recovery key", f.name))
 	case len(backups) == 0:
 		return nil, cmp.Or[error](f.storeError(), api.Errorf(api.CodeNotFound,
 			"volume %[1]s has no backup %.80[2]q: see 'cube volume backup list %[1]s'", f.name, id))
@@ -176,13 +175,11 @@ func (f found) selected(id string) ([]*manifest, error) {
 func (f found) latest(backups []*manifest) ([]*manifest, error) {
 	past := where(backups, func(m *manifest) bool { return !m.Foreign })
 	if len(past) == 0 {
-		return nil, api.Errorf(api.CodeAmbiguous, "only another cluster has backups of volume %s, so give an ID "+
-			"instead of latest, such as %s", f.name, backups[0])
+		return nil, api.Errorf(api.CodeAmbiguous, "only another cluster has backups of volume %s, so give an ID instead of latest, such as %s", f.name, backups[0])
 	}
 	for _, m := range backups[:slices.Index(backups, past[0])] {
 		if m.mayContinue(past[0]) {
-			return nil, api.Errorf(api.CodeAmbiguous, "another cluster has a newer backup of volume %s, so give an ID "+
-				"instead of latest: %s is from this cluster's past, and %s from the other", f.name, past[0], m)
+			return nil, api.Errorf(api.CodeAmbiguous, "another cluster has a newer backup of volume %s, so give an ID instead of latest: %s is from this cluster's past, and %s from the other", f.name, past[0], m)
 		}
 	}
 	if i := slices.IndexFunc(past, func(m *manifest) bool { return !m.AfterStop && !m.Earlier }); i >= 0 {
@@ -227,8 +224,7 @@ func (f found) checkLatest(backups []*manifest) error {
 		return nil
 	}
 	if i := slices.IndexFunc(backups, func(m *manifest) bool { return m.Earlier }); i >= 0 {
-		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: "+
-			"%s has the earlier data, and %s has the new data", f.name, backups[i], newest)
+		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: %s has the earlier data, and %s has the new data", f.name, backups[i], newest)
 	}
 	return nil
 }

@@ -52,6 +52,5 @@ func isScratch(directory string) bool {
 }
 
 func errMissed(m *manifest) error {
-	return failure("the backup misses what %s writes to %s, a VOLUME of its image: add a volume block with "+
-		"destination = %[2]q, and back that up too", m.Instance, m.Missed)
+	return failure("the backup misses what %s writes to %s, a VOLUME of its image: add a volume block with destination = %[2]q, and back that up too", m.Instance, m.Missed)
 }

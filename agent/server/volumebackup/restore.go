@@ -99,8 +99,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 	if v := n.Volume(m.Volume); v == nil || v.Empty || row.Lineage != m.Lineage || row.Restore != m.Restore {
 		return nil
 	}
-	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an "+
-		"ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
+	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
 }
 
 func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
@@ -120,8 +119,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
 		return nil, dumpAdvice(state, m, home, homeWorks)
 	case m.Source.Shared || home.Shared:
-		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the "+
-			"output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
+		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
 	}
 	to, err := s.destination(state, r.To, home.NodeID)
 	if err != nil {
@@ -219,16 +217,12 @@ func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWo
 		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
 		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
 	case !homeWorks:
-		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait "+
-			"until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
+		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
 	default:
-		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' "+
-			"and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
+		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
 			home.NodeName, m.fullName())
 	}
-	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, "+
-		"run: cube volume backup get %[3]s %.8[1]s > dump && "+
-		"cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
+	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
 		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)
 }
 

@@ -128,8 +128,7 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 }
 
 func (s *Service) noStore() error {
-	return api.Errorf(api.CodeInvalid, "server %s has no store for backups: add a backup block to the server block of "+
-		"its configuration, and run 'cube agent reload'", s.replica.Name())
+	return api.Errorf(api.CodeInvalid, "server %s has no store for backups: add a backup block to the server block of its configuration, and run 'cube agent reload'", s.replica.Name())
 }
 
 // inPool runs work once the holder has a place in the pool.

@@ -212,8 +212,7 @@ func (v *source) check(s *fsm.Snapshot) error {
 	case v.dump() && v.row.ID == 0:
 		return failure("%s is not running, so it cannot run the backup command", v.instance())
 	case v.NodeID == "" && !v.dump() && !v.policy.NoPause && v.writtenElsewhere(s):
-		return failure("the writers of a shared volume cannot be paused on several nodes: set a command or " +
-			"pause = false")
+		return failure("the writers of a shared volume cannot be paused on several nodes: set a command or pause = false")
 	}
 	return nil
 }

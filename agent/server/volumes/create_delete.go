@@ -253,8 +253,7 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 	permitted := replica.UserOrigin(api.WriteMeta{Who: w.Who, Consent: api.Consent{Loss: []string{name}}})
 	release := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name, Deleted: true}
 	if _, err := s.replica.Apply(release, permitted); err != nil {
-		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). "+
-			"Run 'cube volume release -node %s %s'", err, v.NodeName, name)
+		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). Run 'cube volume release -node %s %s'", err, v.NodeName, name)
 	}
 	return deleted, nil
 }
@@ -277,8 +276,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
 	case len(found) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to "+
-			"select a node. See 'cube volume status %[1]s'", name, len(found))
+		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to select a node. See 'cube volume status %[1]s'", name, len(found))
 	}
 	if err := authorizeVolume(p, api.CapRun, found[0]); err != nil {
 		return nil, err

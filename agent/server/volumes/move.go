@@ -95,8 +95,7 @@ func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, f
 		return found[0].NodeID, nil
 	case len(found) > 1:
 		return "", api.Errorf(api.CodeAmbiguous,
-			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume "+
-				"status %[2]s'",
+			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume status %[2]s'",
 			len(found), name)
 	case to.Volume(name) != nil && view.SeesVolume(p, to.Volume(name)):
 		return to.ID, nil // let CheckMove report the error

@@ -80,8 +80,7 @@ func CheckNotAdopted(state *fsm.Snapshot, j *api.Job) error {
 			})
 			own := func(b api.VolumeBinding) bool { return b.Job == j.VolumeOwner() }
 			if len(owners) > 0 && !slices.ContainsFunc(owners, own) {
-				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose "+
-					"another source. To take it back, stop that job and run 'cube volume release -node %s %s'",
+				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose another source. To take it back, stop that job and run 'cube volume release -node %s %s'",
 					j.Name, r.Source, owners[0].Job, owners[0].NodeName, api.QualifiedName(j.Namespace(), r.Source))
 			}
 		}
@@ -100,8 +99,7 @@ func checkSingleWriters(j *api.Job) error {
 			}
 			if o := first[r.Source]; o != "" && o != t.Name &&
 				slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
-				return api.Errorf(api.CodeInvalid, "job %q: tasks %s and %s both write to volume %s. Give each its "+
-					`own source, or set access = "multi-writer" in both to share it`,
+				return api.Errorf(api.CodeInvalid, `job %q: tasks %s and %s both write to volume %s. Give each its own source, or set access = "multi-writer" in both to share it`,
 					j.Name, o, t.Name, api.PlainVolumeName(r.Source))
 			}
 			first[r.Source] = t.Name
@@ -182,9 +180,7 @@ func (v namer) checkOneCandidate(source string, released []string) error {
 	if all = slices.Compact(all); len(all) == 1 {
 		return v.checkLeftData(source)
 	}
-	return api.Errorf(api.CodeConflict, "job %q: several unused volumes have data under the name %s: %s. To take over "+
-		"one that is released, give its full name, as in source = %q. To start empty, run 'cube volume create -node "+
-		"<node> %s'", v.job.Name, source, brief.List(all, 5), slices.Max(released),
+	return api.Errorf(api.CodeConflict, "job %q: several unused volumes have data under the name %s: %s. To take over one that is released, give its full name, as in source = %q. To start empty, run 'cube volume create -node <node> %s'", v.job.Name, source, brief.List(all, 5), slices.Max(released),
 		api.QualifiedName(v.job.Namespace(), v.job.OwnVolume(source)))
 }
 
@@ -219,8 +215,7 @@ func (v namer) nameShared(source string) (string, error) {
 		theirs := writers(j, name)
 		if len(mine) > 0 && len(theirs) > 0 && !j.Stopped &&
 			slices.Contains(append(theirs, mine...), api.AccessSingleWriter) {
-			return "", api.Errorf(api.CodeConflict, "job %q: job %q writes to volume %s. To share it, set "+
-				`read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
+			return "", api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
 		}
 	}
 	return name, nil
@@ -329,8 +324,7 @@ func (v namer) checkLeftData(source string) error {
 	if slices.ContainsFunc(left, func(o api.VolumeBinding) bool { return o.Volume != b.Volume }) {
 		adopt += ". Other jobs also left data under that name: see 'cube volume list'"
 	}
-	return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. "+
-		"To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
+	return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
 		v.job.Name, adopt, node, api.QualifiedName(namespace, v.job.OwnVolume(source)))
 }
 

@@ -71,13 +71,11 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 	}
 	switch len(found) {
 	case 0:
-		return spareCopy{}, api.Errorf(api.CodeNotFound, "volume %.80q has no unused or deleted copy%.80s: see 'cube "+
-			"volume list'", name, strings.TrimRight(" "+prefix, " "))
+		return spareCopy{}, api.Errorf(api.CodeNotFound, "volume %.80q has no unused or deleted copy%.80s: see 'cube volume list'", name, strings.TrimRight(" "+prefix, " "))
 	case 1:
 		return found[0], nil
 	}
-	return spareCopy{}, api.Errorf(api.CodeAmbiguous, "volume %[1]s has several unused or deleted copies: choose from "+
-		"%[2]s. See 'cube volume status %[1]s'", name, brief.List(choices, 5))
+	return spareCopy{}, api.Errorf(api.CodeAmbiguous, "volume %[1]s has several unused or deleted copies: choose from %[2]s. See 'cube volume status %[1]s'", name, brief.List(choices, 5))
 }
 
 // placeFor returns the volume whose place the copy would take, or nil if no instance has one.
@@ -101,13 +99,11 @@ func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance st
 	case len(lost) == 1:
 		return lost[0], nil
 	case len(bound) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "%d instances have a volume %s: select one, for example with "+
-			"-instance %q", len(bound), c.in.Name, bound[0].Bindings[0].Instance())
+		return nil, api.Errorf(api.CodeAmbiguous, "%d instances have a volume %s: select one, for example with -instance %q", len(bound), c.in.Name, bound[0].Bindings[0].Instance())
 	case instance != "":
 		return nil, api.Errorf(api.CodeNotFound, "instance %.80q has no volume %s", instance, c.in.Name)
 	case c.trashed == nil && !c.in.Replaced:
-		return nil, api.Errorf(api.CodeConflict, "copy %.8s is already free for the next job that asks for volume %s. "+
-			"If there are other copies, delete those", c.id, c.in.Name)
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is already free for the next job that asks for volume %s. If there are other copies, delete those", c.id, c.in.Name)
 	}
 	return nil, nil
 }
@@ -148,8 +144,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 		return view.FilterMove(p, m), nil
 	}
 	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
-		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node "+
-			"status %[2]s'", spare.id, spare.in.NodeName)
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node status %[2]s'", spare.id, spare.in.NodeName)
 	}
 	c := s.planRecovery(snapshot, spare, from)
 	c.Backup.Replace, c.Backup.NoUndo = w.Consent.CoversVolume(name), r.NoUndo

@@ -157,8 +157,7 @@ func (d *Driver) isolationProblem() string {
 	if d.names.bridge.Load() == nil || err == nil {
 		return ""
 	}
-	return "containers on this node can reach each other directly. To prevent that, run this on the node: " +
-		"modprobe br_netfilter"
+	return "containers on this node can reach each other directly. To prevent that, run this on the node: modprobe br_netfilter"
 }
 
 // wasPruned reports whether the network has disappeared since joinBridge returned e.

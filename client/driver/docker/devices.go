@@ -80,8 +80,7 @@ func deviceError(c *driver.Config, text string) string {
 	toolkit := strings.Index(text, "nvidia-container-")
 	switch {
 	case len(ids) > 0 && strings.Contains(text, "could not select device driver"):
-		return fmt.Sprintf("Docker cannot use %s: the nvidia runtime is missing. Install the NVIDIA Container "+
-			"Toolkit (nvidia-ctk runtime configure --runtime=docker) and restart Docker", strings.Join(ids, ", "))
+		return fmt.Sprintf("Docker cannot use %s: the nvidia runtime is missing. Install the NVIDIA Container Toolkit (nvidia-ctk runtime configure --runtime=docker) and restart Docker", strings.Join(ids, ", "))
 	case len(ids) > 0 && toolkit >= 0:
 		return fmt.Sprintf("the NVIDIA Container Toolkit cannot add %s to the container: %s", strings.Join(ids, ", "),
 			text[toolkit:])

@@ -78,8 +78,7 @@ var _ engine = (*client.Client)(nil)
 func dial() (engine, error) {
 	e, err := client.NewClientWithOpts(client.FromEnv, client.WithAPIVersionNegotiation())
 	if err != nil {
-		return nil, fmt.Errorf("invalid Docker settings in the environment (DOCKER_HOST, DOCKER_CERT_PATH, "+
-			"DOCKER_TLS_VERIFY): %w", err)
+		return nil, fmt.Errorf("invalid Docker settings in the environment (DOCKER_HOST, DOCKER_CERT_PATH, DOCKER_TLS_VERIFY): %w", err)
 	}
 	return e, nil
 }

@@ -80,8 +80,7 @@ func (f *firewallCheck) run(ctx context.Context) error {
 	}
 	problem := ""
 	if !f.passed {
-		problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: "+
-			"iptables -I INPUT -i %[1]s -d %[2]s -j ACCEPT", bridge.Name, bridge.Gateway())
+		problem = fmt.Sprintf("a firewall blocks traffic from %s to %s. To allow it, run this on the node: iptables -I INPUT -i %[1]s -d %[2]s -j ACCEPT", bridge.Name, bridge.Gateway())
 	}
 	d.names.server.SetNamesProblem(problem)
 	return nil

@@ -11,8 +11,7 @@ import (
 	"github.com/google/nftables"
 )
 
-const rulesLostText = "Docker's firewall rules are gone, so containers can't reach other machines. " +
-	"Restart Docker on the node: systemctl restart docker"
+const rulesLostText = "Docker's firewall rules are gone, so containers can't reach other machines. Restart Docker on the node: systemctl restart docker"
 
 // firewallRules notices when a firewall reload deletes Docker's rules. Only Docker can put them back.
 //

@@ -93,8 +93,7 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	case ctx.Err() != nil:
 		return fmt.Errorf("failed to pull %s: %w", name, ctx.Err())
 	case errors.Is(context.Cause(stream), errStalled):
-		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; "+
-			"check that the registry %s is reachable from this node", api.ShortImage(name), d.pull,
+		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; check that the registry %s is reachable from this node", api.ShortImage(name), d.pull,
 			reference.Domain(named))).err
 	}
 	return withLoginHint(c, name, pullError(name, err, d.errorText(err)))

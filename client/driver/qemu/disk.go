@@ -70,8 +70,7 @@ func checkVolume(v driver.Volume, name string) error {
 	}
 	others, err := fs.Glob(os.DirFS(v.Path), "disk-*.qcow2")
 	if len(others) > 0 {
-		return fmt.Errorf("volume %q has a disk that was made from another artifact: go back to that artifact, "+
-			"use a new volume, or keep the disk by renaming %.40q to %q", v.Name, others[0], name)
+		return fmt.Errorf("volume %q has a disk that was made from another artifact: go back to that artifact, use a new volume, or keep the disk by renaming %.40q to %q", v.Name, others[0], name)
 	}
 	return err
 }

@@ -152,8 +152,7 @@ func (r *registry) reserve(network api.Network) (*Block, error) {
 		}
 	}
 	if chosen == nil {
-		return nil, fmt.Errorf("range %s has no room for another client on this machine. Run 'cube uninstall' "+
-			"with the -data-dir of one that you no longer need (see %s)", network.Prefix(), r.dir.Name())
+		return nil, fmt.Errorf("range %s has no room for another client on this machine. Run 'cube uninstall' with the -data-dir of one that you no longer need (see %s)", network.Prefix(), r.dir.Name())
 	}
 	// The memo is only a preference, so a full disk must not keep containers from starting.
 	if err := atomicfile.Write(memo, []byte(chosen.first.String())); err != nil && !errors.Is(err, unix.ENOSPC) {

@@ -67,8 +67,7 @@ func (x *exchange) respondMaintenance() {
 // respondAmbiguous gives a reason, because the path may be harmless, and the app's log has no trace of the request.
 func (x *exchange) respondAmbiguous() {
 	const status, title = http.StatusBadRequest, "Ambiguous path"
-	const text = "Servers could read this path in different ways, so the proxy did not forward it. " +
-		"Look for repeated slashes, dots, or characters that are encoded twice."
+	const text = "Servers could read this path in different ways, so the proxy did not forward it. Look for repeated slashes, dots, or characters that are encoded twice."
 	if x.fromBrowser() {
 		x.respondWith(status, mediaHTML, fmt.Sprintf(pageFormat, title, text, status))
 		return

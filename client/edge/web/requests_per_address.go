@@ -20,8 +20,7 @@ func (x *exchange) forwardWithinLimit() {
 	if !x.origin.trusted {
 		defer x.proxy.inFlight.add(x.origin.peer, -1)
 		if int64(x.proxy.inFlight.add(x.origin.peer, 1)) > x.proxy.clients.perClient.Load() {
-			x.proxy.log.log(hclog.Warn, "too many requests from one address; if it is a load balancer, add it to "+
-				"trusted_proxies", "client", x.origin.peer)
+			x.proxy.log.log(hclog.Warn, "too many requests from one address; if it is a load balancer, add it to trusted_proxies", "client", x.origin.peer)
 			x.respond(http.StatusTooManyRequests)
 			return
 		}

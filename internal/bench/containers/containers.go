@@ -45,11 +45,9 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	}
 	r := result.New("containers")
 	r.Set("instances", cfg.Instances)
-	r.Note("Three machines share this host. All run instances, and the first is also the only server. " +
-		"The third loses power")
+	r.Note("Three machines share this host. All run instances, and the first is also the only server. The third loses power")
 	r.Note("An instance counts when its process runs. Plain Docker's time includes one docker command for each")
-	r.Note("PSS is the sum over all machines, without Docker and the instances. They share one copy of the " +
-		"binary. Cube's helpers include the init process that it adds to each container")
+	r.Note("PSS is the sum over all machines, without Docker and the instances. They share one copy of the binary. Cube's helpers include the init process that it adds to each container")
 	systems := []system{docker(), cube(program)}
 	if out, err := exec.CommandContext(ctx, "nomad", "version").Output(); err != nil {
 		r.Note("Nomad was not measured: %v", err)

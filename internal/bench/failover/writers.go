@@ -238,7 +238,6 @@ func (o *writer) requestID(number int) string { return fmt.Sprintf("%s/%d", o.jo
 // submission returns the job spec for the given sequence number. The job can never be placed, so writes are the only
 // load on the servers.
 func (o *writer) submission(number int) api.Submission {
-	source := fmt.Sprintf("job %q {\n  meta = { write = \"%d\" }\n  task \"idle\" {\n    driver = \"fake\"\n    "+
-		"image  = \"none\"\n  }\n}\n", o.job, number)
+	source := fmt.Sprintf("job %q {\n  meta = { write = \"%d\" }\n  task \"idle\" {\n    driver = \"fake\"\n    image  = \"none\"\n  }\n}\n", o.job, number)
 	return api.Submission{Source: source, FileName: "failover.hcl"}
 }

@@ -172,8 +172,7 @@ func raiseFileLimit(need int, get func(int, *syscall.Rlimit) error, set func(int
 	}
 	raised := syscall.Rlimit{Cur: uint64(need), Max: max(limit.Max, uint64(need))}
 	if err := set(syscall.RLIMIT_NOFILE, &raised); err != nil {
-		return fmt.Errorf("the nodes need %d open files, but the limit is %d. "+
-			"Raise it (ulimit -n %d) or use fewer -nodes: %w", need, limit.Max, need, err)
+		return fmt.Errorf("the nodes need %d open files, but the limit is %d. Raise it (ulimit -n %d) or use fewer -nodes: %w", need, limit.Max, need, err)
 	}
 	return nil
 }

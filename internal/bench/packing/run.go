@@ -39,8 +39,7 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	f.StringVar(&o.tasks, "tasks", "", "name of the task list, if the directory has several")
 	f.StringVar(&o.json, "json", "", "also write the result to this file")
 	f.StringVar(&o.vary, "vary", "",
-		"trace variants to apply: gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in percent), gpunodes or shuffled, "+
-			"separated by commas")
+		"trace variants to apply: gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in percent), gpunodes or shuffled, separated by commas")
 	f.StringVar(&o.parts, "parts", strings.Join([]string{withoutDepartures, withDepartures, compaction}, ","),
 		"comma-separated list of parts to run")
 	f.StringVar(&o.algorithms, "algorithms", "",
@@ -122,8 +121,7 @@ func (r *report) describe() {
 	r.result.Set("replays", r.config.replays)
 	r.result.Set("seeds", r.seeds)
 	fmt.Fprintf(r.out, "packing on %s\n", r.result.Machine)
-	fmt.Fprintf(r.out, "%d nodes. %d tasks that need %.1f %% of the CPU, %.1f %% of the memory and %.1f %% of the "+
-		"%d GPUs\n",
+	fmt.Fprintf(r.out, "%d nodes. %d tasks that need %.1f %% of the CPU, %.1f %% of the memory and %.1f %% of the %d GPUs\n",
 		len(r.trace.Machines), len(r.trace.Tasks), percent(requested.CPU, c.total.CPU),
 		percent(requested.Memory, c.total.Memory),
 		percent(requested.GPU, c.total.GPU), c.total.GPU/wholeGPU)
@@ -135,8 +133,7 @@ func percent(of, all int64) float64 { return 100 * ratio(of, all) }
 func (r *report) replays(ctx context.Context, name string, order func(seed uint64) []arrival) error {
 	heading := "\nwithout departures, until the tasks have requested %.0f %% of the GPUs\n"
 	if name == withDepartures {
-		heading = "\nwith departures, so that without refusals the tasks would use %.0f %% of the GPUs; capacity is " +
-			"the average over the second half\n"
+		heading = "\nwith departures, so that without refusals the tasks would use %.0f %% of the GPUs; capacity is the average over the second half\n"
 	}
 	fmt.Fprintf(r.out, heading, 100*pressure)
 	fmt.Fprintf(r.out, "%-12s %21s   %21s\n", "", "% placed of requested", "% of capacity")
@@ -211,8 +208,7 @@ func (r *report) row(part, name string, o *outcome) {
 // compaction finds the number of nodes each algorithm needs to place all tasks.
 func (r *report) compaction(ctx context.Context) error {
 	limit := maxCopies * len(r.trace.Machines)
-	fmt.Fprintf(r.out, "\ncompaction: the fewest nodes that hold all tasks, over %d random node orders (the trace "+
-		"has %d nodes; larger clusters repeat them)\n",
+	fmt.Fprintf(r.out, "\ncompaction: the fewest nodes that hold all tasks, over %d random node orders (the trace has %d nodes; larger clusters repeat them)\n",
 		r.seeds, len(r.trace.Machines))
 	var sums []int
 	for seed := range uint64(r.seeds) {

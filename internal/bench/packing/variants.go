@@ -43,8 +43,7 @@ func Vary(t *Trace, names string, seed uint64) (*Trace, error) {
 		case "shuffled":
 			shuffle(n.Tasks, r)
 		default:
-			return nil, fmt.Errorf("unknown variant %q: must be gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in "+
-				"percent), gpunodes or shuffled", name)
+			return nil, fmt.Errorf("unknown variant %q: must be gpushareN, multigpuN, gpuspecN, cpuN, nodesN (N in percent), gpunodes or shuffled", name)
 		}
 		if err := n.finish(); err != nil {
 			return nil, err

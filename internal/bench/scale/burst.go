@@ -174,7 +174,6 @@ func later(a, b time.Time) time.Time {
 
 // addSimulationNotes adds the caveats that apply to every scenario with simulated nodes.
 func addSimulationNotes(r *result.Result) {
-	r.Note("Simulated nodes are complete clients with their own sessions, many in one process. They have no gossip, " +
-		"state file or containers, and they share decoded jobs")
+	r.Note("Simulated nodes are complete clients with their own sessions, many in one process. They have no gossip, state file or containers, and they share decoded jobs")
 	r.Note("Job timings are measured by polling the job list at most once every %s", load.PollInterval)
 }

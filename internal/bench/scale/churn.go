@@ -47,8 +47,7 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 	jobs, stopped, interval := c.ring(cfg.Classes)
 	moving := (len(jobs) - stopped) * c.Count
 	if stopped == 0 || moving > c.Instances {
-		return nil, fmt.Errorf("%d instances/s in jobs of %d with a lifetime of %s need %d instances at a time, but "+
-			"there are %d: choose a higher rate, smaller jobs or a shorter lifetime",
+		return nil, fmt.Errorf("%d instances/s in jobs of %d with a lifetime of %s need %d instances at a time, but there are %d: choose a higher rate, smaller jobs or a shorter lifetime",
 			c.Rate, c.Count, c.Lifetime, moving, c.Instances)
 	}
 	total := c.Instances
@@ -82,11 +81,9 @@ func (c Churn) Run(ctx context.Context, cfg Config) (_ *result.Result, err error
 		r.Set(name, v)
 	}
 	addSimulationNotes(r)
-	r.Note("The load is a ring of %d jobs with %d instances each. Every %s, one job is stopped, and one that was "+
-		"stopped %s earlier is submitted again. The other %d instances keep running", len(jobs), c.Count,
+	r.Note("The load is a ring of %d jobs with %d instances each. Every %s, one job is stopped, and one that was stopped %s earlier is submitted again. The other %d instances keep running", len(jobs), c.Count,
 		interval, stoppedFor, c.Instances)
-	r.Note("Latency is measured from a job's scheduled submission until a blocking query to a follower shows all its " +
-		"instances as running. Refused submissions have none, and a stop is never due before its job runs")
+	r.Note("Latency is measured from a job's scheduled submission until a blocking query to a follower shows all its instances as running. Refused submissions have none, and a stop is never due before its job runs")
 	samples, outcome, err := s.runChurn(ctx, r, churn, c.Duration)
 	if err != nil {
 		return nil, err

@@ -89,8 +89,7 @@ func (f Followers) report(r *result.Result, stats fleet.FollowStats, due []load.
 	r.Set("follow", f.Names)
 	r.Set("follow-churning", f.Churning)
 	r.Set("edges", f.Edges)
-	r.Note("The time for a change to reach a follower includes the commit. It starts when a node reports an instance " +
-		"as healthy, or when a job is due to be stopped")
+	r.Note("The time for a change to reach a follower includes the commit. It starts when a node reports an instance as healthy, or when a job is due to be stopped")
 	stops := map[string][]int64{}
 	for _, stop := range due {
 		stops[stop.Job.Service()] = append(stops[stop.Job.Service()], stop.Due.UnixNano())

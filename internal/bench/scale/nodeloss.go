@@ -20,8 +20,7 @@ type NodeLoss struct {
 // Run kills one fleet process and measures how quickly its instances are replaced.
 func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	if l.Lost <= 0 || l.Lost*2 > cfg.Nodes {
-		return nil, fmt.Errorf("cannot lose %d of %d nodes: if more than half of the nodes fail at the same time, the "+
-			"servers wait before they replace instances", l.Lost, cfg.Nodes)
+		return nil, fmt.Errorf("cannot lose %d of %d nodes: if more than half of the nodes fail at the same time, the servers wait before they replace instances", l.Lost, cfg.Nodes)
 	}
 	s, err := l.start(ctx, cfg, cfg.Nodes-l.Lost, l.Lost)
 	if err != nil {
@@ -32,8 +31,7 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	l.recordParameters(r, cfg)
 	r.Set("lost", l.Lost)
 	addSimulationNotes(r)
-	r.Note("Without gossip, servers only notice that a session has ended. A node is declared down when " +
-		"disconnect_after (30 s) has passed since then")
+	r.Note("Without gossip, servers only notice that a session has ended. A node is declared down when disconnect_after (30 s) has passed since then")
 	victims := s.fleets[1]
 	st, err := victims.Stats()
 	if err != nil {

@@ -57,8 +57,7 @@ func (b Restart) Run(ctx context.Context, cfg Config) (_ *result.Result, err err
 		r.Set(name, v)
 	}
 	addSimulationNotes(r)
-	r.Note("Times are measured from process start, %s after the follower was killed. All other agents kept "+
-		"running", downtime)
+	r.Note("Times are measured from process start, %s after the follower was killed. All other agents kept running", downtime)
 	if err := b.phase(ctx, s, server, r, "before compaction"); err != nil {
 		return nil, err
 	}

@@ -108,8 +108,7 @@ func Run(ctx context.Context, cfg Config) (_ *result.Result, err error) {
 	r.AtMost("server memory per open query", per(open.RSS), "kB", 30)
 	r.Add("server memory per query, peak", per(after.PeakRSS), "kB")
 	r.Add("server connections", float64(open.OpenFDs-before.OpenFDs), "")
-	r.Note("Latency includes the write itself. Both ends of all %d "+
-		"connections run on the same machine.", cfg.Queries)
+	r.Note("Latency includes the write itself. Both ends of all %d connections run on the same machine.", cfg.Queries)
 	return r, nil
 }
 

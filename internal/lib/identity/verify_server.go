@@ -59,8 +59,7 @@ func (p Peer) VerifyServer(pin string, now time.Time) error {
 	}
 	if now.After(p.Expires) {
 		// Without the time of day, retries fail with the same text and are logged once.
-		return fmt.Errorf("this machine's clock is probably ahead: it says %s, and the server's certificate expired "+
-			"at %s. Set this clock, or the server's if this one is right",
+		return fmt.Errorf("this machine's clock is probably ahead: it says %s, and the server's certificate expired at %s. Set this clock, or the server's if this one is right",
 			now.UTC().Format(time.DateOnly), p.Expires.UTC().Format(time.RFC3339))
 	}
 	return nil
