@@ -110,7 +110,8 @@ func TestFailedCheckReachesRestartLimit(t *testing.T) {
 			t.Errorf("while it is killed: %+v", w.s.status(id))
 		}
 		w.after(5 * time.Second)
-		if st := w.wantPhase(id, 1, api.PhaseFailed); st.Failure != model.FailureCheck || st.Health != api.HealthUnknown {
+		if st := w.wantPhase(id, 1, api.PhaseFailed); st.Failure != model.FailureCheck ||
+			st.Health != api.HealthUnknown {
 			t.Errorf("%+v", st)
 		}
 		w.wantCount(0)

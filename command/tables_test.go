@@ -171,7 +171,8 @@ func TestAllocationAndEvaluations(t *testing.T) {
 		p.cube(0, "alloc", "status", id[:5])
 		golden(t, "alloc_status_one", p.stdout.String())
 		p.stdout = buffer{}
-		older, newer := model.EvaluationView(c.evals[0], sampleIDs(), wording.Reason), model.EvaluationView(c.evals[1], sampleIDs(), wording.Reason)
+		older, newer := model.EvaluationView(c.evals[0], sampleIDs(), wording.Reason),
+			model.EvaluationView(c.evals[1], sampleIDs(), wording.Reason)
 		printEvaluation(p.session(), format{now: time.Now()}, newer)
 		golden(t, "eval_status_one", p.stdout.String())
 		p.fresh()

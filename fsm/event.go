@@ -35,7 +35,8 @@ func (s *state) eventOf(t model.EventType, a *allocation, detail api.Reason) mod
 // emitPlaced emits a placement event. It must be called right after state.place, because it assumes that the allocation
 // has the latest ID.
 func (s *state) emitPlaced(j *job, e *api.Evaluation, p *model.Placement) {
-	event := model.Event{Type: model.EventPlaced, Job: j.name, Task: p.Task, Slot: p.Slot, Version: p.Version, Node: p.Node,
+	event := model.Event{Type: model.EventPlaced, Job: j.name, Task: p.Task, Slot: p.Slot, Version: p.Version,
+		Node:       p.Node,
 		Allocation: api.MakeID(s.epoch, s.counter)}
 	if e != nil {
 		event.Evaluation, event.Cause, event.By, event.Detail = e.ID, e.Cause, e.By, s.causeDetail(e)
@@ -173,7 +174,8 @@ func endReason(a *allocation, message api.Reason) api.Reason {
 
 // emitEvaluated emits an event when an evaluation is closed or fails to place some instances.
 func (s *state) emitEvaluated(old, e *api.Evaluation) {
-	event := model.Event{Type: model.EventUnplaced, Job: e.Job, Version: e.JobVersion, Evaluation: e.ID, Detail: e.Message}
+	event := model.Event{Type: model.EventUnplaced, Job: e.Job, Version: e.JobVersion, Evaluation: e.ID,
+		Detail: e.Message}
 	switch {
 	case e.Status == api.EvalFailed:
 		s.emit(event)

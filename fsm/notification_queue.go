@@ -188,7 +188,10 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 // evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
 // more namespace. As long as there are routine events or restarts, only those are considered.
 func (q *notificationQueue) evict() {
-	expendable := func(n *model.Notification) bool { return n.Event.Routine() || n.Event == api.NotifyInstanceRestarted }
+	expendable := func(n *model.Notification) bool {
+		return n.Event.Routine() ||
+			n.Event == api.NotifyInstanceRestarted
+	}
 	if !slices.ContainsFunc(q.Pending, expendable) {
 		expendable = func(*model.Notification) bool { return true }
 	}

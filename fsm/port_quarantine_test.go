@@ -18,7 +18,10 @@ func TestPortInUseIsQuarantined(t *testing.T) {
 	id := c.live("web")[0]
 	equal(t, "held", c.m.Snapshot().PortHeld(1, 8080), true)
 	equal(t, "held elsewhere", c.m.Snapshot().PortHeld(0, 8080), false)
-	c.report(id, api.PhaseFailed, func(st *model.AllocationStatus) { st.Failure, st.Port = model.FailurePortTaken, 8080 })
+	c.report(id, api.PhaseFailed, func(st *model.AllocationStatus) {
+		st.Failure, st.Port = model.FailurePortTaken,
+			8080
+	})
 	s := c.m.Snapshot()
 	equal(t, "held", s.PortHeld(1, 8080), false)
 	equal(t, "quarantine", s.Quarantine(1, 8080), minQuarantine)

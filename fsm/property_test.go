@@ -160,7 +160,8 @@ func (h *history) step() {
 		if d := h.deployment(); d != nil {
 			h.apply(&AdvanceDeployments{Moves: []deployment.Step{{ID: d.ID, Seen: d.ModifyIndex, Reason: "so",
 				Tasks: d.Tasks, Healthy: h.n(3, "healthy"),
-				To: pick(h, []string{model.StepProgress, model.StepPromote, model.StepSucceed, model.StepSucceed, model.StepFail},
+				To: pick(h, []string{model.StepProgress, model.StepPromote, model.StepSucceed, model.StepSucceed,
+					model.StepFail},
 					"move")}}})
 		}
 	case 0, 1:

@@ -14,7 +14,8 @@ import (
 func (c *cluster) moves(to string, ids ...api.ID) (out []model.Move) {
 	for _, id := range ids {
 		row, _ := c.m.Snapshot().Row(id)
-		out = append(out, model.Move{Allocation: id, Job: row.Job, Task: row.Task, Slot: row.Slot, From: row.Node, To: to,
+		out = append(out, model.Move{Allocation: id, Job: row.Job, Task: row.Task, Slot: row.Slot, From: row.Node,
+			To:   to,
 			Gain: 10})
 	}
 	return out

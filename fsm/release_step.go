@@ -13,7 +13,8 @@ import (
 // step must not start now. A job never has two release steps that could be running, whatever the leader proposes.
 func (s *state) startRelease(d *model.Deployment, task string) bool {
 	parent := s.currentJob(d.Job)
-	busy := slices.ContainsFunc(s.OneOffs(d.Job), func(r model.OneOffRun) bool { return r.Active && !r.Job.IsConsole() })
+	busy := slices.ContainsFunc(s.OneOffs(d.Job),
+		func(r model.OneOffRun) bool { return r.Active && !r.Job.IsConsole() })
 	if busy || d.Status != api.DeploymentRunning || !parent.AwaitsRelease(task) || d.Task(task) == nil {
 		return false
 	}

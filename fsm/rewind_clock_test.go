@@ -45,7 +45,8 @@ var keptTimes = []string{
 	"model.Notification.At", "model.Event.At", "model.TimelineEntry.Since",
 	// These are only corrected in a job's current version and its latest deployment.
 	"api.Job.SubmittedAt", "api.Launched.Time", "api.Scaling.At",
-	"model.Deployment.CreatedAt", "model.Deployment.ModifiedAt", "model.Deployment.ProgressAt", "model.Deployment.Since",
+	"model.Deployment.CreatedAt", "model.Deployment.ModifiedAt", "model.Deployment.ProgressAt",
+	"model.Deployment.Since",
 	// Backups identify their cluster by these.
 	"fsm.tables.ancestry",
 	// The scheduler computes these again.

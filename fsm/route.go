@@ -110,7 +110,8 @@ func (s *Snapshot) Ingress() *model.Ingress {
 		}
 		out.Ports = append(out.Ports, row.ports...)
 		for _, m := range s.jobs.get(row.job).maintenance {
-			out.Maintenance = append(out.Maintenance, model.IngressMaintenance{Job: row.job, Host: m.Host, Page: m.Page})
+			out.Maintenance = append(out.Maintenance,
+				model.IngressMaintenance{Job: row.job, Host: m.Host, Page: m.Page})
 		}
 		return true
 	})

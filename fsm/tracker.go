@@ -27,7 +27,8 @@ func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 		return model.RescheduleHistory{}
 	}
 	row, _ := s.allocations.trackers.Get(tracker{id: id})
-	history := model.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt, EndedAt: last.modifiedAt}
+	history := model.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt,
+		EndedAt: last.modifiedAt}
 	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
 		failed := a.phase == api.PhaseFailed && !a.failure.External() && a.desired == api.DesiredRun
 		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(history.FailedNodes, node) {

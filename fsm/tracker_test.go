@@ -14,7 +14,10 @@ func retryStory(t failer) *cluster {
 	c.nodes("n1", "n2")
 	c.register(testJob("web", api.JobService, 2))
 	web := c.run("web", 2, "n1")
-	c.report(web[0], api.PhaseFailed, func(st *model.AllocationStatus) { st.Failure, st.ExitCode = model.FailureExit, 3 })
+	c.report(web[0], api.PhaseFailed, func(st *model.AllocationStatus) {
+		st.Failure, st.ExitCode = model.FailureExit,
+			3
+	})
 	wait := c.plan("web", api.EvalWaiting)
 	wait.Jobs[0].WakeAt = c.m.Snapshot().Now() + int64(30*time.Second)
 	c.ok(&CommitPlan{Plan: wait})

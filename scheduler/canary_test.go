@@ -38,7 +38,8 @@ func TestDrainWithCanaries(t *testing.T) {
 			}
 			place := func(slot, version int, node string, replaces api.ID) {
 				w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
-					Placements: []model.Placement{{Task: "web", Slot: uint32(slot), Version: uint64(version), Node: node,
+					Placements: []model.Placement{{Task: "web", Slot: uint32(slot), Version: uint64(version),
+						Node:     node,
 						Replaces: replaces, Beside: replaces != 0}}}}})
 			}
 			act := func() {

@@ -178,8 +178,9 @@ func TestDrainOfUnhealthyInstanceWithCanary(t *testing.T) {
 		version(1, "web:1")
 		place := func(slot uint32, version uint64, node string, replaces api.ID) {
 			w.Apply(&model.Plan{Jobs: []model.JobPlan{{Job: "web",
-				Placements: []model.Placement{{Task: "web", Slot: slot, Version: version, Node: node, Replaces: replaces,
-					Beside: replaces != 0}}}}})
+				Placements: []model.Placement{{Task: "web", Slot: slot, Version: version, Node: node,
+					Replaces: replaces,
+					Beside:   replaces != 0}}}}})
 		}
 		place(0, 1, "n1", 0)
 		place(1, 1, "n1", 0)

@@ -97,6 +97,7 @@ func (c *reconciler) retryWithImageData(r *request, slots []slot) {
 		}
 		s.state = slotIgnored
 		c.result.Status = api.EvalBlocked
-		c.report(reason.ImageDataWaits.New(api.InstanceName(c.job.Name, r.task.Name, s.number), c.nodeName(s.last.Node)))
+		c.report(reason.ImageDataWaits.New(api.InstanceName(c.job.Name, r.task.Name, s.number),
+			c.nodeName(s.last.Node)))
 	}
 }

@@ -66,7 +66,8 @@ func (h *handler) usageRoutes(service api.UsageReader) []Route {
 func usage(service api.UsageReader) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v := r.URL.Query()
-		q := api.UsageQuery{Jobs: v["job"], Nodes: v["node"], Allocations: v["allocation"], Stale: httpio.IsSet(v, "stale")}
+		q := api.UsageQuery{Jobs: v["job"], Nodes: v["node"], Allocations: v["allocation"],
+			Stale: httpio.IsSet(v, "stale")}
 		for i, job := range q.Jobs {
 			q.Jobs[i] = api.CanonicalName(job)
 		}

@@ -54,7 +54,8 @@ func (h *handler) jobLogs(service logmerge.Source) http.HandlerFunc {
 			if code == api.CodeInternal && r.Context().Err() != nil {
 				code = api.CodeUnavailable // the server is shutting down
 			}
-			_ = out.write(JobLogLine{Error: &api.Error{Code: code, Message: err.Error()}}) // fails if the client is gone
+			// Fails if the client is gone.
+			_ = out.write(JobLogLine{Error: &api.Error{Code: code, Message: err.Error()}})
 		}
 	}
 }

@@ -175,7 +175,8 @@ func (h *handler) readVolumeBackup(service api.VolumeBackups) http.HandlerFunc {
 		}
 		defer body.Close()
 		data := bufio.NewReader(body)
-		if _, err := data.Peek(1); err != nil && err != io.EOF { // Once the response has begun, it can't say what failed.
+		// Once the response has begun, it can't say what failed.
+		if _, err := data.Peek(1); err != nil && err != io.EOF {
 			httpio.WriteError(w, err)
 			return
 		}

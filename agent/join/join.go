@@ -100,7 +100,8 @@ func (j *Joiner) WithInvitation(ctx context.Context, servers []string, i identit
 
 // ask sends the request to each server in turn until one of them returns a definitive response. If the error is nil,
 // the response contains credentials. The error wraps ErrUnknownRoot only if that was the sole cause of failure.
-func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r model.JoinRequest) (*model.JoinAnswer, error) {
+func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r model.JoinRequest) (*model.JoinAnswer,
+	error) {
 	self := j.Credentials.Self()
 	r.Role, r.ID = self.Role, self.ID
 	r.Name = j.Name

@@ -316,7 +316,8 @@ func TestAttackOldHostVersion(t *testing.T) {
 func TestAttackHoldingAllEventStreams(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		eve, bob := w.Granted("eve", api.RoleViewer, "shop"), w.Granted("bob", api.RoleViewer, "shop")
-		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(), w.Access.Permissions(cubetest.CallerNamed("eve"))))
+		ctx, cancel := context.WithCancel(api.WithPermissions(t.Context(),
+			w.Access.Permissions(cubetest.CallerNamed("eve"))))
 		for range 100 { // more than a server admits
 			go w.Events.Events(ctx, api.EventRequest{Follow: true}, func(api.EventBatch) error { return nil })
 		}

@@ -102,7 +102,8 @@ func TestLeaderFails(t *testing.T) {
 				others = append(others, m)
 			}
 		}
-		_, err := others[0].Jobs.RegisterJobs(cubetest.AsOwner(), api.Submission{Job: cubetest.Job("x", 1)}, api.WriteMeta{})
+		_, err := others[0].Jobs.RegisterJobs(cubetest.AsOwner(), api.Submission{Job: cubetest.Job("x", 1)},
+			api.WriteMeta{})
 		cubetest.WantCode(t, err, api.CodeNotLeader)
 		_, _, err = others[0].Jobs.ListJobs(cubetest.AsOwner(), api.Query{})
 		cubetest.WantCode(t, err, api.CodeNotLeader)
@@ -248,7 +249,8 @@ func TestLeaveKeepsMajority(t *testing.T) {
 		}
 		cubetest.WantCode(t, leader.Membership.Leave(ctx), api.CodeForbidden)
 		cubetest.WantCode(t, other.Membership.Leave(ctx), api.CodeForbidden)
-		cubetest.WantCode(t, leader.Membership.RemovePeer(ctx, other.ID(), api.ServerRemoval{}, api.WriteMeta{}), api.CodeForbidden)
+		cubetest.WantCode(t, leader.Membership.RemovePeer(ctx, other.ID(), api.ServerRemoval{}, api.WriteMeta{}),
+			api.CodeForbidden)
 		if _, self, _ := leader.Replica.LeaderInfo(); !self {
 			t.Error("the leader transferred leadership although it could not leave")
 		}

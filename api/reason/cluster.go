@@ -30,14 +30,16 @@ const (
 	Untagged = Args2[uint64, string]("untagged")         // version, tag
 
 	// Autoscaler decisions and the reasons for them.
-	CountKept      = Args2[int, Reason]("count-kept")                     // count, why
-	CountChanged   = Args3[int, int, Reason]("count-changed")             // previous count, new count, why
-	Utilization    = Args4[string, int64, float64, string]("utilization") // resource, percent used, target, period (optional)
-	ScaleMin       = Args2[int, string]("scale-min")                      // minimum, cron expression (optional)
-	ScaleMax       = Args2[int, string]("scale-max")                      // maximum, cron expression (optional)
-	ScaleScheduled = Args1[string]("scale-scheduled")                     // cron expression
-	UsageMissing   = Plain("usage-missing")                               // a running instance could not be measured
-	WarmingUp      = Args1[time.Duration]("warming-up")                   // how long an instance must run to be measured
+	CountKept    = Args2[int, Reason]("count-kept")         // count, why
+	CountChanged = Args3[int, int, Reason]("count-changed") // previous count, new count, why
+	// resource, percent used, target, period (optional)
+	Utilization    = Args4[string, int64, float64, string]("utilization")
+	ScaleMin       = Args2[int, string]("scale-min")  // minimum, cron expression (optional)
+	ScaleMax       = Args2[int, string]("scale-max")  // maximum, cron expression (optional)
+	ScaleScheduled = Args1[string]("scale-scheduled") // cron expression
+	UsageMissing   = Plain("usage-missing")           // a running instance could not be measured
+	// how long an instance must run to be measured
+	WarmingUp = Args1[time.Duration]("warming-up")
 
 	// Autoscaler reasons that only apply when scaling on requests.
 	Requests        = Args3[int64, int, string]("requests") // requests in flight, target, period (optional)
@@ -94,8 +96,9 @@ const (
 	NotHealthy       = Plain("not-healthy")                      // the instance is not healthy
 
 	// Changes to a node.
-	DrainCancelled   = Plain("drain-cancelled")
-	DrainDeadline    = Plain("drain-deadline")                         // the remaining instances are stopped immediately
+	DrainCancelled = Plain("drain-cancelled")
+	// the remaining instances are stopped immediately
+	DrainDeadline    = Plain("drain-deadline")
 	VolumeAdded      = Args1[string]("volume-added")                   // volume
 	VolumeChanged    = Args1[string]("volume-changed")                 // volume
 	VolumeRemoved    = Args1[string]("volume-removed")                 // volume
@@ -110,6 +113,7 @@ const (
 	RouteFailing   = Args4[string, string, int, string]("route-failing") // route, RequestOutcome, percent, edge
 	RouteRecovered = Args1[string]("route-recovered")                    // route
 	StillFailing   = Args2[string, uint64]("still-failing")              // task, the stable version
-	MoreErrors     = Args4[string, int, int, int]("more-errors")         // task, failed, requests, the old version's percent
-	AwaitRequests  = Plain("await-requests")
+	// task, failed, requests, the old version's percent
+	MoreErrors    = Args4[string, int, int, int]("more-errors")
+	AwaitRequests = Plain("await-requests")
 )

@@ -11,13 +11,14 @@ const (
 	Driver   = Args1[string]("driver")   // a driver's explanation of how an instance ended
 
 	// How an instance exited, or why it failed to start.
-	Exit           = Args2[int, int]("exit")       // exit code, signal (0 for none)
-	OutOfMemory    = Args1[int64]("out-of-memory") // memory limit in MiB (0 if unknown)
-	ChildMemory    = Args1[int64]("child-memory")  // memory limit in MiB (a child process was killed)
-	ServiceExit    = Plain("service-exit")         // a service exited with code 0, which counts as a failure
-	Interrupted    = Plain("interrupted")          // The instance was stopped outside of Cube.
-	CauseUnseen    = Plain("cause-unseen")
-	ExitUnseen     = Plain("exit-unseen")                                // The instance exited while the agent was down.
+	Exit        = Args2[int, int]("exit")       // exit code, signal (0 for none)
+	OutOfMemory = Args1[int64]("out-of-memory") // memory limit in MiB (0 if unknown)
+	ChildMemory = Args1[int64]("child-memory")  // memory limit in MiB (a child process was killed)
+	ServiceExit = Plain("service-exit")         // a service exited with code 0, which counts as a failure
+	Interrupted = Plain("interrupted")          // The instance was stopped outside of Cube.
+	CauseUnseen = Plain("cause-unseen")
+	// The instance exited while the agent was down.
+	ExitUnseen     = Plain("exit-unseen")
 	InstanceGone   = Plain("instance-gone")                              // The instance was removed outside of Cube.
 	StartFailed    = Args1[error]("start-failed")                        // error
 	MaxRun         = Args1[time.Duration]("max-run")                     // max_run_duration
@@ -85,11 +86,13 @@ const (
 	// What happened to the previous instance's data, for jobs with a sticky disk.
 	DataFetched    = Args3[string, int64, time.Duration]("data-fetched") // node, bytes, duration
 	DataNotFetched = Args2[string, string]("data-not-fetched")           // node, error
-	LinksSkipped   = Args1[int]("links-skipped")                         // number of symbolic links that point outside the data
-	NoData         = Args1[string]("no-data")                            // the instance starts empty; args: the node that had the data
-	DataRequired   = Args3[string, string, uint32]("data-required")      // job, task, slot
-	DataFetching   = Args3[string, int64, int64]("data-fetching")        // node, bytes, percentage
-	DataWaiting    = Args2[string, error]("data-waiting")                // node, error
+	// number of symbolic links that point outside the data
+	LinksSkipped = Args1[int]("links-skipped")
+	// the instance starts empty; args: the node that had the data
+	NoData       = Args1[string]("no-data")
+	DataRequired = Args3[string, string, uint32]("data-required") // job, task, slot
+	DataFetching = Args3[string, int64, int64]("data-fetching")   // node, bytes, percentage
+	DataWaiting  = Args2[string, error]("data-waiting")           // node, error
 
 	// Reason codes that describe what a stopping instance is waiting for.
 	LeavingRotation = Plain("leaving-rotation")

@@ -34,41 +34,45 @@ const (
 	PortHolder   = Args2[string, string]("port-holder")       // container, job
 	PortEdge     = Plain("port-edge")
 
-	VolumeMissing   = Args1[string]("volume-missing")                                // volume
-	VolumeReadOnly  = Args1[string]("volume-read-only")                              // volume
-	VolumeOneWriter = Args1[string]("volume-one-writer")                             // volume
-	VolumeInUse     = Args3[string, int, int]("volume-in-use")                       // volume, writers, readers
-	VolumeHeld      = Args2[int, int]("volume-held")                                 // writers, readers
-	VolumeAccess    = Args1[string]("volume-access")                                 // requested access
-	VolumeReplaced  = Args1[string]("volume-replaced")                               // volume
-	VolumeEmptied   = Args1[string]("volume-emptied")                                // volume
-	VolumeRestoring = Args1[string]("volume-restoring")                              // volume
-	VolumeMoving    = Args1[string]("volume-moving")                                 // volume
-	VolumeElsewhere = Args2[string, string]("volume-elsewhere")                      // volume, node
-	VolumeNotShared = Args1[string]("volume-not-shared")                             // volume
-	VolumeRecreated = Args1[string]("volume-recreated")                              // volume
-	VolumeOfOther   = Args1[string]("volume-of-other")                               // volume
-	CreateVolume    = Args2[string, string]("create-volume")                         // volume (with namespace), node
-	Bound           = Args3[string, string, string]("bound")                         // instance, volumes, node
-	BoundToLost     = Args3[string, string, string]("bound-to-lost")                 // instance, volume, node
-	BoundToCopy     = Args5[string, string, string, string, string]("bound-to-copy") // instance, volume, node, other node, its copy
-	SeveralCopies   = Args1[string]("several-copies")                                // volume
-	ReleasedData    = Args2[string, string]("released-data")                         // volume, node
-	ReleasedLost    = Args3[string, string, string]("released-lost")                 // volume, node, short node ID
-	MayStillWrite   = Args2[string, string]("may-still-write")                       // volume, node
-	AwaitsWriter    = Args4[string, string, string, string]("awaits-writer")         // instance, volume, node, bound node
-	BoundMoving     = Args2[string, string]("bound-moving")                          // instance, volume
-	VolumeMovesTo   = Args2[string, string]("volume-moves-to")                       // volume, node
-	VolumeCancelled = Args1[string]("volume-cancelled")                              // user
+	VolumeMissing   = Args1[string]("volume-missing")                // volume
+	VolumeReadOnly  = Args1[string]("volume-read-only")              // volume
+	VolumeOneWriter = Args1[string]("volume-one-writer")             // volume
+	VolumeInUse     = Args3[string, int, int]("volume-in-use")       // volume, writers, readers
+	VolumeHeld      = Args2[int, int]("volume-held")                 // writers, readers
+	VolumeAccess    = Args1[string]("volume-access")                 // requested access
+	VolumeReplaced  = Args1[string]("volume-replaced")               // volume
+	VolumeEmptied   = Args1[string]("volume-emptied")                // volume
+	VolumeRestoring = Args1[string]("volume-restoring")              // volume
+	VolumeMoving    = Args1[string]("volume-moving")                 // volume
+	VolumeElsewhere = Args2[string, string]("volume-elsewhere")      // volume, node
+	VolumeNotShared = Args1[string]("volume-not-shared")             // volume
+	VolumeRecreated = Args1[string]("volume-recreated")              // volume
+	VolumeOfOther   = Args1[string]("volume-of-other")               // volume
+	CreateVolume    = Args2[string, string]("create-volume")         // volume (with namespace), node
+	Bound           = Args3[string, string, string]("bound")         // instance, volumes, node
+	BoundToLost     = Args3[string, string, string]("bound-to-lost") // instance, volume, node
+	// instance, volume, node, other node, its copy
+	BoundToCopy   = Args5[string, string, string, string, string]("bound-to-copy")
+	SeveralCopies = Args1[string]("several-copies")                // volume
+	ReleasedData  = Args2[string, string]("released-data")         // volume, node
+	ReleasedLost  = Args3[string, string, string]("released-lost") // volume, node, short node ID
+	MayStillWrite = Args2[string, string]("may-still-write")       // volume, node
+	// instance, volume, node, bound node
+	AwaitsWriter    = Args4[string, string, string, string]("awaits-writer")
+	BoundMoving     = Args2[string, string]("bound-moving")    // instance, volume
+	VolumeMovesTo   = Args2[string, string]("volume-moves-to") // volume, node
+	VolumeCancelled = Args1[string]("volume-cancelled")        // user
 	VolumeRestored  = Plain("volume-restored")
 	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
 
-	VolumeEmpty     = Args2[string, string]("volume-empty")                              // volume, node with data
-	VolumeOfJob     = Args2[string, string]("volume-of-job")                             // volume, job
-	UnboundData     = Args2[string, string]("unbound-data")                              // volume, node
-	StoppedJobData  = Args3[string, string, string]("stopped-job-data")                  // volume, node, job
-	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")        // volume, node, node ID, node status
-	BoundToOldNode  = Args5[string, string, string, string, string]("bound-to-old-node") // instance, volume, node, node ID, node status
+	VolumeEmpty    = Args2[string, string]("volume-empty")             // volume, node with data
+	VolumeOfJob    = Args2[string, string]("volume-of-job")            // volume, job
+	UnboundData    = Args2[string, string]("unbound-data")             // volume, node
+	StoppedJobData = Args3[string, string, string]("stopped-job-data") // volume, node, job
+	// volume, node, node ID, node status
+	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")
+	// instance, volume, node, node ID, node status
+	BoundToOldNode = Args5[string, string, string, string, string]("bound-to-old-node")
 	// args: instance, volume, node, the node's name or ID, VolumeData.Several, VolumeBackupStatus.Dump
 	BoundToBackup = Args6[string, string, string, string, string, string]("bound-to-backup")
 
@@ -104,7 +108,8 @@ const (
 	Replaced             = Args3[uint64, string, Reason]("replaced") // new version, user, Job.Origin
 	ReplacementHealthy   = Plain("replacement-healthy")              // The instance's replacement is healthy.
 	Overtaken            = Args1[uint64]("overtaken")                // version that superseded the replacement
-	CompletedBefore      = Plain("completed-before")                 // another instance with the same name has completed
+	// another instance with the same name has completed
+	CompletedBefore = Plain("completed-before")
 	// The node no longer matches the task's constraints or datacenters.
 	NodeUnwanted = Plain("node-unwanted")
 	MakesRoom    = Args2[string, string]("makes-room") // instance that must move first, its node
@@ -129,10 +134,11 @@ const (
 // Why instances were not placed or were placed on an unexpected node. Node-specific reasons are reported in an
 // Explanation.
 const (
-	About          = Args2[Reason, Reason]("about")           // subject (task, instance or reason), details
-	NotPlaced      = Args3[string, int, int]("not-placed")    // task, number of instances not placed, total number
-	NotPlacedOn    = Args3[string, int, int]("not-placed-on") // task, nodes without an instance, total nodes
-	NoMatchingNode = Plain("no-matching-node")                // no node meets the requirements of a system or sysbatch task
+	About       = Args2[Reason, Reason]("about")           // subject (task, instance or reason), details
+	NotPlaced   = Args3[string, int, int]("not-placed")    // task, number of instances not placed, total number
+	NotPlacedOn = Args3[string, int, int]("not-placed-on") // task, nodes without an instance, total nodes
+	// no node meets the requirements of a system or sysbatch task
+	NoMatchingNode = Plain("no-matching-node")
 	PlacedAgainOn  = Args2[string, string]("placed-again-on") // instance, node on which it failed before
 
 	// NotPlacedAgain means that an instance has failed permanently. Its arguments are the instance, the number of
@@ -160,24 +166,37 @@ const (
 
 // What a job's evaluation is waiting for.
 const (
-	Updating         = Args2[uint64, Reason]("updating")                                 // new version, what the update is waiting for
-	UpdatePaused     = Args1[uint64]("update-paused")                                    // new version
-	UpdateFailed     = Args1[uint64]("update-failed")                                    // new version
-	AwaitPromotion   = Args1[uint64]("await-promotion")                                  // new version whose canaries are healthy
-	CanariesWait     = Args1[uint64]("canaries-wait")                                    // new version (blocked by a drain)
-	Rebalancing      = Args1[Reason]("rebalancing")                                      // what the move is waiting for
-	Draining         = Args2[string, Reason]("drain-moving")                             // node, what the moving instance is waiting for
-	DrainWaits       = Args1[Reason]("drain-waits")                                      // what must happen before the next instance can move
-	DrainUpdate      = Args2[string, string]("drain-update")                             // node, instance that only an update can move
-	CannotLeave      = Args3[string, string, Reason]("cannot-leave")                     // instance, draining node, reason
-	NoOtherNode      = Plain("no-other-node")                                            // no other node can run the instance
-	NewFailed        = Plain("new-failed")                                               // the new instance failed
-	NewNotHealthy    = Args2[string, time.Duration]("new-not-healthy")                   // node (empty if removed), healthy_deadline
-	Reconnected      = Args2[string, string]("reconnected")                              // instance, node (neither instance is healthy yet)
-	KeptDisconnected = Args5[string, string, string, int, []string]("kept-disconnected") // node, disconnected at, lost at, count, sample names
-	Continued        = Plain("continued")                                                // the remaining work is deferred to the next plan
-	PlansRejected    = Args2[int, time.Duration]("plans-rejected")                       // consecutive rejections, retry delay
-	SchedulerPanic   = Args2[string, string]("scheduler-panic")                          // panic value, stack trace
+	// new version, what the update is waiting for
+	Updating     = Args2[uint64, Reason]("updating")
+	UpdatePaused = Args1[uint64]("update-paused") // new version
+	UpdateFailed = Args1[uint64]("update-failed") // new version
+	// new version whose canaries are healthy
+	AwaitPromotion = Args1[uint64]("await-promotion")
+	// new version (blocked by a drain)
+	CanariesWait = Args1[uint64]("canaries-wait")
+	Rebalancing  = Args1[Reason]("rebalancing") // what the move is waiting for
+	// node, what the moving instance is waiting for
+	Draining = Args2[string, Reason]("drain-moving")
+	// what must happen before the next instance can move
+	DrainWaits = Args1[Reason]("drain-waits")
+	// node, instance that only an update can move
+	DrainUpdate = Args2[string, string]("drain-update")
+	// instance, draining node, reason
+	CannotLeave = Args3[string, string, Reason]("cannot-leave")
+	// no other node can run the instance
+	NoOtherNode = Plain("no-other-node")
+	NewFailed   = Plain("new-failed") // the new instance failed
+	// node (empty if removed), healthy_deadline
+	NewNotHealthy = Args2[string, time.Duration]("new-not-healthy")
+	// instance, node (neither instance is healthy yet)
+	Reconnected = Args2[string, string]("reconnected")
+	// node, disconnected at, lost at, count, sample names
+	KeptDisconnected = Args5[string, string, string, int, []string]("kept-disconnected")
+	// the remaining work is deferred to the next plan
+	Continued = Plain("continued")
+	// consecutive rejections, retry delay
+	PlansRejected  = Args2[int, time.Duration]("plans-rejected")
+	SchedulerPanic = Args2[string, string]("scheduler-panic") // panic value, stack trace
 
 	// For the following codes, the instance argument may be an instance name, NewInstance or OldInstance.
 	AwaitStop      = Args1[Reason]("await-stop")           // instance
@@ -193,18 +212,21 @@ const (
 
 // Reason codes for deployment progress, promotion and failure.
 const (
-	HealthyCount    = Args2[int, int]("healthy-count")                  // number of healthy instances, total number
-	CanariesHealthy = Plain("canaries-healthy")                         // the deployment can be promoted
-	CanaryReplaced  = Plain("canary-replaced")                          // a canary was moved or lost
-	Paused          = Plain("paused")                                   // paused by a user
-	PausedTooLong   = Args1[time.Duration]("paused-too-long")           // how long it was paused
-	NotPromoted     = Args1[time.Duration]("not-promoted")              // how long it waited for promotion
-	NoProgress      = Args3[int, int, time.Duration]("no-progress")     // healthy instances, all instances, progress_deadline
+	HealthyCount    = Args2[int, int]("healthy-count")        // number of healthy instances, total number
+	CanariesHealthy = Plain("canaries-healthy")               // the deployment can be promoted
+	CanaryReplaced  = Plain("canary-replaced")                // a canary was moved or lost
+	Paused          = Plain("paused")                         // paused by a user
+	PausedTooLong   = Args1[time.Duration]("paused-too-long") // how long it was paused
+	NotPromoted     = Args1[time.Duration]("not-promoted")    // how long it waited for promotion
+	// healthy instances, all instances, progress_deadline
+	NoProgress      = Args3[int, int, time.Duration]("no-progress")
 	NotHealthyAfter = Args2[string, time.Duration]("not-healthy-after") // instance, healthy_deadline
 	InstanceFailed  = Args1[string]("instance-failed")                  // instance
 	NoArtifact      = Args1[string]("no-artifact")                      // instance
-	NoFiles         = Args1[string]("no-files")                         // instance (its image or an artifact is unavailable)
-	NoImage         = Args1[string]("no-image")                         // instance (the image is unavailable in the registry)
+	// instance (its image or an artifact is unavailable)
+	NoFiles = Args1[string]("no-files")
+	// instance (the image is unavailable in the registry)
+	NoImage = Args1[string]("no-image")
 )
 
 // Why a rebalance would or would not move an instance.

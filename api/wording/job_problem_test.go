@@ -18,8 +18,9 @@ func TestProblems(t *testing.T) {
 			Row: model.AllocationRow{Job: "web", Task: "web", Slot: 2, Failure: failure}}
 	}
 	certificate := func(notAfter time.Time) api.Problem {
-		p, _ := CertificateProblem("a.example", &api.CertificateStatus{Code: reason.HostUnknown.Code(), Message: "no DNS",
-			NotAfter: notAfter}, now)
+		p, _ := CertificateProblem("a.example",
+			&api.CertificateStatus{Code: reason.HostUnknown.Code(), Message: "no DNS",
+				NotAfter: notAfter}, now)
 		return p
 	}
 	for want, p := range map[string]api.Problem{

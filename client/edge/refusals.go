@@ -29,7 +29,8 @@ func (n *serviceNames) countKernelRefusals() {
 		n.Logger.Debug("failed to read the kernel's refusals", "error", err)
 	}
 	for _, r := range list {
-		target := model.RefusedTarget{Kind: api.RefusedAddress, Name: r.To.Addr().String(), Port: r.To.Port(), UDP: r.UDP}
+		target := model.RefusedTarget{Kind: api.RefusedAddress, Name: r.To.Addr().String(), Port: r.To.Port(),
+			UDP: r.UDP}
 		if neighbor, ok := n.Streams.Caller(r.To.Addr()); ok {
 			target.Kind = api.RefusedNeighbor
 			target.Name = api.ServiceName(neighbor.Job, neighbor.Task)

@@ -50,7 +50,8 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 		}
 		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(probeJitter(a.ID, i, spread))}
 		t.checks[i].routingOnly = p.Checks[i].RoutingOnly
-		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby || a.Status.Health != api.HealthHealthy) {
+		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby ||
+			a.Status.Health != api.HealthHealthy) {
 			t.checks[i].health = api.HealthUnknown
 		}
 	}

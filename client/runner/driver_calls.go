@@ -137,7 +137,8 @@ func (r *Loop) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 	switch do {
 	case instance.OpStart:
 		r.Send(ref, instance.Starting{})
-		r.Send(ref, instance.StartFailed{Err: &driver.StartError{Failure: model.FailureStart, Permanent: true, Err: err}})
+		r.Send(ref, instance.StartFailed{Err: &driver.StartError{Failure: model.FailureStart, Permanent: true,
+			Err: err}})
 	case instance.OpStop:
 		r.Send(ref, instance.Stopped{Err: err})
 	case instance.OpRemove:

@@ -108,7 +108,8 @@ func TestReceive(t *testing.T) {
 
 func TestRetireConfiguredVolume(t *testing.T) {
 	dir, static := t.TempDir(), []api.NodeVolume{{Name: "data", Path: t.TempDir()}}
-	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(model.VolumeChange{Step: model.VolumeRetire, Name: "data"})
+	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(model.VolumeChange{Step: model.VolumeRetire,
+		Name: "data"})
 	succeed(t, err)
 	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) > 0 || err == nil {
 		t.Errorf("the outdated data is still offered: %v, %v", found, err)

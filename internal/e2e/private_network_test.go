@@ -146,7 +146,8 @@ func knock(from network, address string, timeout time.Duration) error {
 
 func (r *rented) reaches(from network, address string) {
 	r.t.Helper()
-	waittest.Eventually(r.t, address+" answers", 100*time.Second, func() error { return knock(from, address, 3*time.Second) })
+	waittest.Eventually(r.t, address+" answers", 100*time.Second,
+		func() error { return knock(from, address, 3*time.Second) })
 }
 
 // refusal returns an error unless a connection fails without a timeout.

@@ -123,7 +123,8 @@ func (t *nomadTask) keepUDP() {
 			twin.attr("protocol", quote(api.PortUDP), port.origin)
 			t.out.children = append(t.out.children, twin)
 		case suggests(udp) || !suggests(tcp):
-			t.warn(port.origin, cmp.Or(port.what, t.path), "Nomad publishes a port for TCP and UDP, but this one is only TCP", `if the program uses UDP, add a port with protocol = "udp"`)
+			t.warn(port.origin, cmp.Or(port.what, t.path),
+				"Nomad publishes a port for TCP and UDP, but this one is only TCP", `if the program uses UDP, add a port with protocol = "udp"`)
 		}
 	}
 }

@@ -18,7 +18,8 @@ func TestDependencyTimeout(t *testing.T) {
 	job := &api.Job{Name: "shop", Type: api.JobService, Tasks: []*api.Task{db, web}, Version: 3, SubmittedAt: start}
 	d := &model.Deployment{Job: "shop", Version: 3, Status: api.DeploymentRunning, Since: start, ProgressAt: start,
 		ModifiedAt: start}
-	row := model.AllocationRow{Job: "shop", Task: "db", Version: 3, Phase: api.PhaseRunning, CreatedAt: start.UnixNano()}
+	row := model.AllocationRow{Job: "shop", Task: "db", Version: 3, Phase: api.PhaseRunning,
+		CreatedAt: start.UnixNano()}
 	judge := func(after time.Duration, rows ...model.AllocationRow) rollout.Outcome {
 		return rollout.Assess(d, job, slices.Values(rows), start.Add(after), rollout.Waits{})
 	}

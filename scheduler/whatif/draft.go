@@ -43,7 +43,8 @@ type draft struct {
 type nodePort struct{ node, port int }
 
 func newDraft(s State) *draft {
-	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]model.AllocationRow{}, ports: map[nodePort]bool{}}
+	d := &draft{State: s, jobs: map[string]*api.Job{}, rows: map[api.ID]model.AllocationRow{},
+		ports: map[nodePort]bool{}}
 	for n, held := range s.Nodes() {
 		d.nodes = append(d.nodes, n)
 		d.held = append(d.held, held)

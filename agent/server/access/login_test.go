@@ -12,7 +12,8 @@ import (
 func inviteAlice(m *cubetest.Server, role api.AccessRole) *api.IssuedToken {
 	t := m.T
 	t.Helper()
-	invitation, err := m.Access.InviteUser(cubetest.AsOwner(), api.TokenRequest{Name: "alice", Role: role}, api.WriteMeta{})
+	invitation, err := m.Access.InviteUser(cubetest.AsOwner(), api.TokenRequest{Name: "alice", Role: role},
+		api.WriteMeta{})
 	if err != nil {
 		t.Fatal(err)
 	}

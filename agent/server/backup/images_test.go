@@ -21,7 +21,8 @@ func deployImage(m *cubetest.Server, t *testing.T, name string, layers ...string
 	t.Helper()
 	image := archivetest.NewFor(t, "amd64", layers...)
 	for _, b := range image.Blobs() {
-		_, err := m.Images.UploadBlob(cubetest.AsOwner(), "default", api.BlobUpload{Blob: b}, bytes.NewReader(image.Content[b.Digest]))
+		_, err := m.Images.UploadBlob(cubetest.AsOwner(), "default", api.BlobUpload{Blob: b},
+			bytes.NewReader(image.Content[b.Digest]))
 		cubetest.WantCode(t, err, "")
 	}
 	push := api.ImagePush{Namespace: "default", Name: name, Tag: "1", ImageManifest: image.ImageManifest}

@@ -63,7 +63,8 @@ func backUp(m *cubetest.Server) api.Backup {
 // wantBackupProblem checks the cluster's backup problem. An empty severity means that there must be none.
 func wantBackupProblem(m *cubetest.Server, severity api.Severity, reason string) {
 	m.T.Helper()
-	status, _, err := m.Status.ClusterStatus(api.WithPermissions(context.Background(), &api.Permissions{Owner: true}), api.Query{})
+	status, _, err := m.Status.ClusterStatus(api.WithPermissions(context.Background(), &api.Permissions{Owner: true}),
+		api.Query{})
 	if err != nil {
 		m.T.Fatal(err)
 	}
@@ -385,7 +386,8 @@ func TestRehearsalNeverBecomesLatest(t *testing.T) {
 			t.Fatal(err)
 		}
 		restore := func(m *cubetest.Server, name string) api.Backup {
-			err := m.Backups.RestoreBackup(cubetest.AsOwner(), name, api.RestoreOptions{RecoveryKey: key.Key}, api.WriteMeta{})
+			err := m.Backups.RestoreBackup(cubetest.AsOwner(), name, api.RestoreOptions{RecoveryKey: key.Key},
+				api.WriteMeta{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -201,7 +201,8 @@ func unprovenReason(s *fsm.Snapshot, d *model.Deployment, task string, all, next
 	if stable == nil || before == nil || before.Stable {
 		return ""
 	}
-	good := slices.DeleteFunc(slices.Clone(all), func(x model.RequestSample) bool { return x.Version != stable.Version })
+	good := slices.DeleteFunc(slices.Clone(all),
+		func(x model.RequestSample) bool { return x.Version != stable.Version })
 	if !rollout.Compare(good, next).Suspect() || !stillFails(next) {
 		return ""
 	}

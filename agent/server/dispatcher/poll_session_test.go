@@ -134,7 +134,8 @@ func TestLeaderRedirectsNodes(t *testing.T) {
 		if got := here.Poll(); !got.Redirect || time.Since(start) > 20*time.Second {
 			t.Errorf("the leader answered after %s: %+v", time.Since(start), got)
 		}
-		if got := <-resp; got.Redirect || got.Avoid != leader.Config.Advertise || time.Since(start) < dispatcher.PollWait {
+		if got := <-resp; got.Redirect || got.Avoid != leader.Config.Advertise ||
+			time.Since(start) < dispatcher.PollWait {
 			t.Errorf("the follower answered after %s: %+v", time.Since(start), got)
 		}
 	})

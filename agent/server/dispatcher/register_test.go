@@ -32,7 +32,8 @@ func TestCopiedDataDirectoryIsRejected(t *testing.T) {
 		}
 		n.Register(leader)
 		for time.Sleep(time.Second); ; time.Sleep(time.Second) {
-			if _, ok := leader.Dispatcher.SessionServer(n.Row.ID); ok || leader.Dispatcher.Directory(leader.Replica.Leadership()).Sessions() > 0 {
+			if _, ok := leader.Dispatcher.SessionServer(n.Row.ID); ok ||
+				leader.Dispatcher.Directory(leader.Replica.Leadership()).Sessions() > 0 {
 				break
 			}
 		}
@@ -80,7 +81,8 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 					Phase: api.PhaseRunning}}})
 		}()
 		time.Sleep(time.Second)
-		if _, err := m.Replica.Apply(&fsm.NodesDown{Nodes: []string{n.Row.ID}, Reason: "test"}, replica.Origin{}); err != nil {
+		if _, err := m.Replica.Apply(&fsm.NodesDown{Nodes: []string{n.Row.ID}, Reason: "test"},
+			replica.Origin{}); err != nil {
 			t.Fatal(err)
 		}
 		<-done

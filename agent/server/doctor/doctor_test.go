@@ -26,7 +26,8 @@ func healthyMachine(name string) Machine {
 			Disks: []model.DiskFacts{{Mount: "/", Space: model.Utilization{Used: 40 * gib, Total: 100 * gib},
 				Inodes: model.Utilization{Used: 10, Total: 1000}}},
 			SyncTime: 2 * time.Millisecond, Files: model.Utilization{Used: 50, Total: 1 << 20},
-			Memory: model.Utilization{Used: 4 * gib, Total: 8 * gib}, Connections: model.Utilization{Used: 9, Total: 1000},
+			Memory:      model.Utilization{Used: 4 * gib, Total: 8 * gib},
+			Connections: model.Utilization{Used: 9, Total: 1000},
 			Unit: model.SystemdUnit{Name: "cube.service", KillMode: "process", Restart: "on-failure",
 				UnitFileState: "enabled"},
 		}}}
@@ -222,8 +223,10 @@ func faults() []fault {
 			c.n1.Facts.Engine.MovedTags = []model.JobImage{{Image: "db:18", Job: "shop"}}
 		}},
 		{"warning image-copies web:1", "aa on n1, but bb on n2", "'cube image push'", func(c cluster) {
-			c.n1.Facts.ImageCopies = []model.ImageCopy{{Image: "web:1", ID: "aa", Content: "a"}, {Image: "same", ID: "c"}}
-			c.n2.Facts.ImageCopies = []model.ImageCopy{{Image: "web:1", ID: "bb", Content: "b"}, {Image: "same", ID: "d"}}
+			c.n1.Facts.ImageCopies = []model.ImageCopy{{Image: "web:1", ID: "aa", Content: "a"},
+				{Image: "same", ID: "c"}}
+			c.n2.Facts.ImageCopies = []model.ImageCopy{{Image: "web:1", ID: "bb", Content: "b"},
+				{Image: "same", ID: "d"}}
 		}},
 		{"warning live-restore n2", "", `"live-restore": true`, func(c cluster) {
 			c.n2.Facts.Engine.StopsContainers = true

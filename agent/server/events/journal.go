@@ -220,7 +220,8 @@ func (j *journal) Events(ctx context.Context, r api.EventRequest, send func(api.
 
 // start returns the index after which a reader begins, and the evicted events to send first. A reader of the whole
 // cluster gets none of those, because it would take them for everything that happened at the time.
-func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*model.Event) bool) (uint64, []model.Event) {
+func (j *journal) start(p *api.Permissions, r *api.EventRequest, match func(*model.Event) bool) (uint64,
+	[]model.Event) {
 	if r.After != nil {
 		return *r.After, nil
 	}

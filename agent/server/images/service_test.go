@@ -20,7 +20,8 @@ func TestAttackImagesWithoutPermission(t *testing.T) {
 		image := archivetest.NewFor(t, "amd64", "app")
 		push := api.ImagePush{Namespace: "default", Name: "web", Tag: "1", ImageManifest: image.ImageManifest}
 		for _, b := range image.Blobs() {
-			_, err := m.Images.UploadBlob(ctx, "default", api.BlobUpload{Blob: b}, bytes.NewReader(image.Content[b.Digest]))
+			_, err := m.Images.UploadBlob(ctx, "default", api.BlobUpload{Blob: b},
+				bytes.NewReader(image.Content[b.Digest]))
 			cubetest.WantCode(t, err, "")
 		}
 		_, err := m.Images.CommitImage(ctx, push, w)
@@ -35,11 +36,13 @@ func TestAttackImagesWithoutPermission(t *testing.T) {
 		cubetest.WantCode(t, err, api.CodeForbidden)
 		_, err = m.Images.UploadBlob(eve, "default", api.BlobUpload{Blob: image.Config}, nil)
 		cubetest.WantCode(t, err, api.CodeForbidden)
-		_, err = m.Images.UploadBlob(eve, "blog", api.BlobUpload{Blob: api.Blob{Digest: "sha256:../../raft.db", Size: 1}}, nil)
+		_, err = m.Images.UploadBlob(eve, "blog",
+			api.BlobUpload{Blob: api.Blob{Digest: "sha256:../../raft.db", Size: 1}}, nil)
 		cubetest.WantCode(t, err, api.CodeInvalid)
 		_, err = m.Images.CommitImage(eve, push, w)
 		cubetest.WantCode(t, err, api.CodeForbidden)
-		cubetest.WantCode(t, m.Images.DeleteImage(eve, api.ImageRemoval{Namespace: "default", Image: "web:1"}, w), api.CodeForbidden)
+		cubetest.WantCode(t, m.Images.DeleteImage(eve, api.ImageRemoval{Namespace: "default", Image: "web:1"}, w),
+			api.CodeForbidden)
 
 		n := c.FakeNode(1)
 		n.Row.Attributes["cpu.arch"] = "amd64"

@@ -133,9 +133,11 @@ func TestCertificatesAfterRestore(t *testing.T) {
 		restore := func(o api.RestoreOptions) *cubetest.Server {
 			m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s2"))
 			first := m.Replica.Leadership()
-			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()), api.RestoreOptions{}, api.WriteMeta{})
+			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()),
+				api.RestoreOptions{}, api.WriteMeta{})
 			cubetest.WantWords(t, err, "its custom certificates (site)")
-			if err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()), o, api.WriteMeta{}); err != nil {
+			if err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(old.SaveSnapshot()), o,
+				api.WriteMeta{}); err != nil {
 				t.Fatal(err)
 			}
 			m.LeadsAfter(first)

@@ -41,7 +41,8 @@ func TestPlanExplainAndSimulate(t *testing.T) {
 			t.Errorf("planning changed the state: index %d, was %d", after.Index(), before)
 		}
 		none := f.CheckIndex
-		if _, err := m.Jobs.RegisterJobs(ctx, api.Submission{Source: secretFile, Variables: map[string]string{"key": "hush"},
+		if _, err := m.Jobs.RegisterJobs(ctx, api.Submission{Source: secretFile,
+			Variables:  map[string]string{"key": "hush"},
 			CheckIndex: &none}, api.WriteMeta{Who: "ada@host"}); err != nil {
 			t.Fatal(err)
 		}

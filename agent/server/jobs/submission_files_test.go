@@ -34,7 +34,8 @@ func TestSubmittedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := m.Jobs.RevertJob(cubetest.AsOwner(), "web", api.RevertRequest{To: "1"}, api.WriteMeta{}); err != nil {
+		if _, err := m.Jobs.RevertJob(cubetest.AsOwner(), "web", api.RevertRequest{To: "1"},
+			api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
 		j := m.Snapshot().Job("web")

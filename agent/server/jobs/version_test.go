@@ -42,7 +42,8 @@ func TestJobHistory(t *testing.T) {
 		if got, err := keyring.OpenTask(key, web, web.Tasks[0]); got.Env["KEY"] != "hush" {
 			t.Errorf("the reverted job has KEY=%q: %v", got.Env["KEY"], err)
 		}
-		if r, err := m.Jobs.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil || r.Jobs[0].Version != 3 ||
+		if r, err := m.Jobs.ScaleJob(ctx, "web", api.ScaleRequest{Count: 4}, ada); err != nil ||
+			r.Jobs[0].Version != 3 ||
 			!r.Jobs[0].Changed {
 			t.Errorf("ScaleJob returned %+v, %v", r, err)
 		}
@@ -71,7 +72,8 @@ func TestJobHistory(t *testing.T) {
 				t.Errorf("%s: got error %v", what, err)
 			}
 		}
-		cubetest.WantCode(t, second(m.Jobs.RevertJob(ctx, "web", api.RevertRequest{}, ada)), api.CodeNotFound) // none is stable
+		// None is stable.
+		cubetest.WantCode(t, second(m.Jobs.RevertJob(ctx, "web", api.RevertRequest{}, ada)), api.CodeNotFound)
 		cubetest.WantCode(t, second(m.Jobs.TagVersion(ctx, "web", api.TagRequest{Tag: "x"}, ada)), api.CodeInvalid)
 		cubetest.WantCode(t, second(m.Jobs.ScaleJob(ctx, "web", api.ScaleRequest{Count: 1, CheckIndex: &stale}, ada)),
 			api.CodeConflict)

@@ -37,7 +37,8 @@ func TestAttackInvitations(t *testing.T) {
 		leader := cubetest.LeaderOf(servers...)
 		time.Sleep(time.Second) // the followers get their certificates
 		invite := func() identity.Invitation {
-			created, err := leader.Membership.InviteMachines(cubetest.AsOwner(), api.NodeInvitationRequest{For: time.Minute},
+			created, err := leader.Membership.InviteMachines(cubetest.AsOwner(),
+				api.NodeInvitationRequest{For: time.Minute},
 				api.WriteMeta{})
 			cubetest.WantCode(t, err, "")
 			i, _ := identity.ParseInvitation(created.Invitation)
@@ -99,7 +100,8 @@ func TestAttackCodes(t *testing.T) {
 			}
 		}
 		accept := func(code string, role api.Role) error {
-			_, err := m.Membership.AcceptMachine(cubetest.AsOwner(), api.AcceptRequest{Code: code, Role: role}, api.WriteMeta{})
+			_, err := m.Membership.AcceptMachine(cubetest.AsOwner(), api.AcceptRequest{Code: code, Role: role},
+				api.WriteMeta{})
 			return err
 		}
 		ask(join.ErrWaiting)

@@ -28,7 +28,8 @@ func TestAttackCertificates(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, other := cubetest.Empty(t), cubetest.Empty(t)
 		m, foreign := cubetest.LeaderOf(c.StartServer(1, "s1")), cubetest.LeaderOf(other.StartServer(1, "s1"))
-		n1, n2, expired, revoked := c.FakeNode(1).Join(m), c.FakeNode(2).Join(m), c.FakeNode(3).Join(m), c.FakeNode(4).Join(m)
+		n1, n2, expired, revoked := c.FakeNode(1).Join(m), c.FakeNode(2).Join(m), c.FakeNode(3).Join(m),
+			c.FakeNode(4).Join(m)
 		selfSigned, _ := identity.New(api.RoleClient, n1.Self().ID)
 		k, _ := m.Keyring.Keys()
 		old, err := k.Root.Issue(expired.Self().Subject, expired.Self().PublicKey, time.Now().Add(-2*identity.Lifetime))
@@ -131,12 +132,14 @@ func TestAttackRemovedServer(t *testing.T) {
 		leader := cubetest.LeaderOf(servers...)
 		removed := cubetest.Successors(servers, leader)[0]
 		open := rest.NewTransportClient(removed.Peers.Transport(leader.ID()))
-		cubetest.WantCode(t, open.RemovePeer(cubetest.AsOwner(), removed.ID(), api.ServerRemoval{}, api.WriteMeta{}), "")
+		cubetest.WantCode(t, open.RemovePeer(cubetest.AsOwner(), removed.ID(), api.ServerRemoval{}, api.WriteMeta{}),
+			"")
 		time.Sleep(time.Second)
 		if _, _, err := open.ListJobs(cubetest.AsOwner(), api.Query{}); err == nil {
 			t.Error("a removed server can still use its session")
 		}
-		cubetest.WantCode(t, leader.SayHello(removed.Config.Credentials, session.Hello{Protocol: session.Raft}), api.CodeForbidden)
+		cubetest.WantCode(t, leader.SayHello(removed.Config.Credentials, session.Hello{Protocol: session.Raft}),
+			api.CodeForbidden)
 	})
 }
 

@@ -52,8 +52,10 @@ func TestRemovePeer(t *testing.T) {
 			}
 		}
 		other.Until("up to date", func(s *fsm.Snapshot) bool { return s.ClusterID() != "" })
-		cubetest.WantCode(t, leader.Membership.RemovePeer(cubetest.AsOwner(), "nobody", api.ServerRemoval{}, api.WriteMeta{}), api.CodeNotFound)
-		if err := leader.Membership.RemovePeer(cubetest.AsOwner(), other.ID(), api.ServerRemoval{}, api.WriteMeta{}); err != nil {
+		cubetest.WantCode(t, leader.Membership.RemovePeer(cubetest.AsOwner(), "nobody", api.ServerRemoval{},
+			api.WriteMeta{}), api.CodeNotFound)
+		if err := leader.Membership.RemovePeer(cubetest.AsOwner(), other.ID(), api.ServerRemoval{},
+			api.WriteMeta{}); err != nil {
 			t.Fatal(err)
 		}
 		for {

@@ -37,7 +37,8 @@ func TestNodeFails(t *testing.T) {
 		two.Connect(leader)
 		two.Register(leader)
 
-		for _, ok := leader.Dispatcher.SessionServer(one.Row.ID); !ok; _, ok = leader.Dispatcher.SessionServer(one.Row.ID) {
+		for _, ok := leader.Dispatcher.SessionServer(one.Row.ID); !ok; _,
+			ok = leader.Dispatcher.SessionServer(one.Row.ID) {
 			<-leader.Dispatcher.Directory(leader.Replica.Leadership()).Changed.Wait()
 		}
 		logs, err := leader.Jobs.Logs(cubetest.AsOwner(),

@@ -24,7 +24,8 @@ func TestNodeNames(t *testing.T) {
 		}
 		means := func(text string, want *cubetest.FakeNode) {
 			t.Helper()
-			if got, _, err := leader.Nodes.Node(cubetest.AsOwner(), text, api.Query{}); err != nil || got.ID != want.Row.ID {
+			if got, _, err := leader.Nodes.Node(cubetest.AsOwner(), text, api.Query{}); err != nil ||
+				got.ID != want.Row.ID {
 				t.Fatalf("%q: got %+v, %v, want node %s", text, got, err, want.Row.ID)
 			}
 		}

@@ -22,8 +22,9 @@ func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
 	moves := make([]model.Move, len(found.Moves))
 	for i := range found.Moves {
 		f := &found.Moves[i]
-		moves[i] = model.Move{Allocation: f.Row.ID, Job: f.Row.Job, Task: f.Row.Task, Slot: f.Row.Slot, From: f.Row.Node,
-			To: nodes[f.To].ID, Gain: f.Gain}
+		moves[i] = model.Move{Allocation: f.Row.ID, Job: f.Row.Job, Task: f.Row.Task, Slot: f.Row.Slot,
+			From: f.Row.Node,
+			To:   nodes[f.To].ID, Gain: f.Gain}
 	}
 	return found, moves, nodes
 }

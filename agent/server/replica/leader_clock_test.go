@@ -34,8 +34,9 @@ func TestClockAhead(t *testing.T) {
 		n.Register(m)
 		m.Register(cubetest.Job("web", 1))
 		a := n.Poll().Assignments[0]
-		taken := model.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed, Failure: model.FailurePortTaken,
-			Port: 8080}
+		taken := model.AllocationStatus{ID: a.ID, Seq: a.Seq + 1, Phase: api.PhaseFailed,
+			Failure: model.FailurePortTaken,
+			Port:    8080}
 		if _, err := m.Dispatcher.Report(context.Background(),
 			&rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation,
 				Statuses: []model.AllocationStatus{taken}}); err != nil {

@@ -51,7 +51,8 @@ func (s *splitter) fit(changes, bytes int) (begun bool) {
 }
 
 func (s *splitter) job(j *model.JobPlan) {
-	head := model.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex, Status: api.EvalPending}
+	head := model.JobPlan{Evaluation: j.Evaluation, Job: j.Job, JobModifyIndex: j.JobModifyIndex,
+		Status: api.EvalPending}
 	// Reserve space for the job's header, including its explanations. The explanations are only written to the job's
 	// last chunk, but it is simpler to account for them up front.
 	s.fit(1, headSize(j))

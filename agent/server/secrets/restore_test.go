@@ -37,7 +37,8 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 			end := len(forged) - sha256.Size
 			sum := sha256.Sum256(forged[:end])
 			copy(forged[end:], sum[:])
-			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(forged), api.RestoreOptions{}, api.WriteMeta{})
+			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(forged), api.RestoreOptions{},
+				api.WriteMeta{})
 			cubetest.WantWords(t, err, want)
 		}
 		if m.Snapshot().Epoch() != state.Epoch() {
@@ -72,7 +73,8 @@ func TestSecretsAfterRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := m.Secrets.AllocationSecrets(t.Context(), &q); err != nil || string(got.Values["db"]) != "hunter2" {
+		if got, err := m.Secrets.AllocationSecrets(t.Context(), &q); err != nil ||
+			string(got.Values["db"]) != "hunter2" {
 			t.Errorf("with the recovery key: %+v, %v", got, err)
 		}
 		if m.Register(confidentialJob("hunter4")).Jobs[0].Changed {
@@ -92,7 +94,8 @@ func TestSecretsAfterRestore(t *testing.T) {
 		}
 		wantLost := func(n int) {
 			t.Helper()
-			if status, _, err := m.Jobs.Job(cubetest.AsOwner(), "web", api.Query{}); err != nil || len(status.LostSecrets) != n {
+			if status, _, err := m.Jobs.Job(cubetest.AsOwner(), "web", api.Query{}); err != nil ||
+				len(status.LostSecrets) != n {
 				t.Errorf("want %d lost values in the job's status: %+v, %v", n, status, err)
 			}
 		}

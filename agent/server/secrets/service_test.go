@@ -154,7 +154,8 @@ func TestAttackSecretsAsDeveloper(t *testing.T) {
 		m.SetSecret("db", "x")
 		developer := api.Grant{Role: api.RoleDeveloper, Namespace: api.DefaultNamespace}
 		ctx := api.WithPermissions(t.Context(), &api.Permissions{Who: "bob", Grants: []api.Grant{developer}})
-		if list, _, err := m.Secrets.ListSecrets(ctx, api.Query{}); err != nil || len(list) != 1 || list[0].Name != "db" {
+		if list, _, err := m.Secrets.ListSecrets(ctx, api.Query{}); err != nil || len(list) != 1 ||
+			list[0].Name != "db" {
 			t.Errorf("got %v, %v, want only db", list, err)
 		}
 		m.Register(confidentialJob("x"))

@@ -67,7 +67,8 @@ func TestSnapshotSaveAndRestore(t *testing.T) {
 				return s.Job("kept") != nil && s.Job("forgotten") == nil && s.Epoch() == epoch+1
 			})
 		}
-		cubetest.LeaderOf(servers...).Register(cubetest.Job("later", 1)) // works only if the leader's loops have restarted
+		// Works only if the leader's loops have restarted.
+		cubetest.LeaderOf(servers...).Register(cubetest.Job("later", 1))
 	})
 }
 
@@ -154,7 +155,8 @@ func TestRestoreInNewCluster(t *testing.T) {
 		c.Net.Partition([]string{away.IP}) // it will come back with the old state and cluster ID
 		leader.RestoreSnapshot(saved)
 		hello := leader.Peers.Hello(away.ID())
-		cubetest.WantCode(t, away.Membership.CheckHello(session.Hello{Protocol: session.Raft, ClusterID: name, Role: api.RoleServer,
+		cubetest.WantCode(t, away.Membership.CheckHello(session.Hello{Protocol: session.Raft, ClusterID: name,
+			Role:   api.RoleServer,
 			Sender: "stranger"}), api.CodeForbidden)
 		if err := away.Membership.CheckHello(hello); hello.ClusterID != name || err != nil {
 			t.Errorf("a server rejected the leader, which now has cluster ID %s: %v", hello.ClusterID, err)

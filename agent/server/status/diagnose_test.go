@@ -80,7 +80,8 @@ func TestAskThousandsOfNodes(t *testing.T) {
 func TestAttackOversizedFacts(t *testing.T) {
 	ask := func(f *model.MachineFacts, err error) (m doctor.Machine, size int) {
 		nodes := []doctor.Machine{{ID: "n"}}
-		askNodes(t.Context(), nodes, imageChecks{byNode: map[string][]model.JobImage{"n": {{Image: "mine", Job: "web"}}}},
+		askNodes(t.Context(), nodes, imageChecks{byNode: map[string][]model.JobImage{"n": {{Image: "mine",
+			Job: "web"}}}},
 			func(string) rpc.Worker {
 				answer := func(context.Context) (*model.MachineFacts, error) { return f, err }
 				return rpc.NewWorker(factsNode{answer: answer})
@@ -91,7 +92,8 @@ func TestAttackOversizedFacts(t *testing.T) {
 	long := strings.Repeat("x", 10_000)
 	m, size := ask(&model.MachineFacts{
 		HostFacts: model.HostFacts{WriteError: long, Disks: make([]model.DiskFacts, 200)}, Unreachable: []string{"s1"},
-		Engine: &model.EngineFacts{PullFailures: []model.PullFailure{{JobImage: model.JobImage{Image: "theirs", Job: "db"}},
+		Engine: &model.EngineFacts{PullFailures: []model.PullFailure{{JobImage: model.JobImage{Image: "theirs",
+			Job: "db"}},
 			{JobImage: model.JobImage{Image: "mine", Job: "web"}, Error: long}}},
 	}, nil)
 	if f := m.Facts; f == nil || size > 5000 || f.Unreachable != nil || len(f.Engine.PullFailures) != 1 ||

@@ -47,7 +47,8 @@ func Allocations(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow]) []*
 
 // AllocationPage is like allocations, but returns only the rows that q selects. Without a limit, it fails if there are
 // more than api.MaxPageSize rows. It doesn't truncate the list, because the caller would assume that it is complete.
-func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow], q api.Query) ([]*api.Allocation, error) {
+func AllocationPage(snapshot *fsm.Snapshot, rows iter.Seq[model.AllocationRow], q api.Query) ([]*api.Allocation,
+	error) {
 	var page []model.AllocationRow
 	for row := range rows {
 		switch {

@@ -29,7 +29,8 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	if err != nil {
 		return nil, err
 	}
-	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, Access: o.Access, By: w.Who,
+	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, Access: o.Access,
+		By:      w.Who,
 		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
 	if err != nil {
 		return nil, withNode(n, err)

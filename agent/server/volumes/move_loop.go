@@ -194,8 +194,9 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 		return err
 	}
 	if m.Backup != nil && m.Backup.Source == api.FromTrash {
-		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Replace: m.Backup.Replace, Trashed: m.Backup.ID,
-			Size: m.Volume.Size}
+		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Replace: m.Backup.Replace,
+			Trashed: m.Backup.ID,
+			Size:    m.Volume.Size}
 		return to.RestoreVolume(ctx, order, http.NotFoundHandler())
 	}
 	if m.Backup != nil {

@@ -223,7 +223,8 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 	if _, err := s.replica.Apply(permit, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeErase, Name: name, Copy: spare.id}); err != nil {
+	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeErase, Name: name,
+		Copy: spare.id}); err != nil {
 		s.audit.RecordFailure(ctx, w.Audit, err)
 		return nil, withNode(n, err)
 	}

@@ -54,7 +54,8 @@ func wantUsed(t *testing.T, s *Service, r Request, want ...api.ID) {
 
 func TestPreferredInstances(t *testing.T) {
 	s := setWeb(t, New(false), model.Endpoint{ID: 1}, model.Endpoint{ID: 2, Distance: model.SameDatacenter},
-		model.Endpoint{ID: 3, Distance: model.OtherDatacenter}, model.Endpoint{ID: 4, State: model.EndpointDisconnected},
+		model.Endpoint{ID: 3, Distance: model.OtherDatacenter},
+		model.Endpoint{ID: 4, State: model.EndpointDisconnected},
 		model.Endpoint{ID: 5, State: model.EndpointUnhealthy})
 	all := s.backends["http"]
 	wantUsed(t, s, Request{Local: true}, 1)

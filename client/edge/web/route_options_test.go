@@ -80,7 +80,8 @@ func TestPassword(t *testing.T) {
 	equal(t, "right", r.status, 200)
 	equal(t, "at the instance", r.Get("Got-Authorization"), "")
 	equal(t, "for a CDN", r.Get("Cache-Control"), "private")
-	waittest.Until(t, "guesses wait", patience, func() bool { return try("wrong").status == 429 && try("right").status == 429 })
+	waittest.Until(t, "guesses wait", patience,
+		func() bool { return try("wrong").status == 429 && try("right").status == 429 })
 }
 
 func TestLimitsUseTheRealAddress(t *testing.T) {

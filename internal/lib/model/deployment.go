@@ -25,11 +25,12 @@ type Deployment struct {
 	// again.
 	Automatic bool `json:",omitempty"`
 	// Repair is true if the site was down when the deployment began. Failed requests then don't stop it.
-	Repair     bool `json:",omitempty"`
-	Status     api.DeploymentStatus
-	Reason     api.Reason           `json:",omitempty"` // reason for the current status
-	By         string               // user or leader loop that made the last change
-	RevertedTo uint64               `json:",omitempty"` // version that the job was reverted to after the deployment failed
+	Repair bool `json:",omitempty"`
+	Status api.DeploymentStatus
+	Reason api.Reason `json:",omitempty"` // reason for the current status
+	By     string     // user or leader loop that made the last change
+	// Version that the job was reverted to after the deployment failed.
+	RevertedTo uint64               `json:",omitempty"`
 	Healthy    int                  `json:",omitempty"` // highest number of healthy instances so far
 	Tasks      []api.DeploymentTask // sorted by name
 	// Since holds the time at which the deployment was started or last resumed. Time elapsed before then doesn't count
@@ -130,8 +131,8 @@ func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
 	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == api.DeploymentFailed
 }
 
-// DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The timer
-// resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
+// DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The
+// timer resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
 // longer applies once the task has started an instance, since the condition was met by then. The deployment argument
 // may be nil.
 func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) time.Time {

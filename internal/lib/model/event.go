@@ -87,10 +87,11 @@ var eventTypes = [eventTypeCount]eventType{
 	EventEligible:      {"eligible", api.TopicNode, false},
 	EventIneligible:    {"ineligible", api.TopicNode, false},
 	EventDeregistered:  {"deregistered", api.TopicNode, false},
-	EventDeployment:    {"deployment", api.TopicDeployment, true}, // A deployment started or ended, or a user changed it.
-	EventDraining:      {"draining", api.TopicNode, false},        // a drain started, changed or reached its deadline
-	EventDrained:       {"drained", api.TopicNode, false},         // the drain is complete
-	EventChanged:       {"changed", api.TopicNode, false},         // the node's properties changed without a restart
+	// A deployment started or ended, or a user changed it.
+	EventDeployment: {"deployment", api.TopicDeployment, true},
+	EventDraining:   {"draining", api.TopicNode, false}, // a drain started, changed or reached its deadline
+	EventDrained:    {"drained", api.TopicNode, false},  // the drain is complete
+	EventChanged:    {"changed", api.TopicNode, false},  // the node's properties changed without a restart
 	// Launches aren't stored in the parent's timeline. They are derived from the child jobs instead.
 	EventLaunched: {"launched", api.TopicJob, false},
 	EventSkipped:  {"skipped", api.TopicJob, false}, // a scheduled launch was skipped

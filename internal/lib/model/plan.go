@@ -83,9 +83,9 @@ type Rejection struct {
 	Reason api.Reason
 }
 
-// EvaluationUnrelatedTo reports whether the given allocation is being replaced for a reason other than the event that triggered
-// the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. In that
-// case, the allocation is replaced because it is older than the given version, not because of the event.
+// EvaluationUnrelatedTo reports whether the given allocation is being replaced for a reason other than the event that
+// triggered the evaluation. For example, an event on another node can trigger an evaluation during a rolling update. In
+// that case, the allocation is replaced because it is older than the given version, not because of the event.
 func EvaluationUnrelatedTo(e *api.Evaluation, last *AllocationRow, version uint64) bool {
 	switch e.Cause {
 	case api.CauseNodeDown, api.CauseNodeUp, api.CauseReconnect, api.CauseDrain, api.CauseRebalance:
@@ -95,7 +95,8 @@ func EvaluationUnrelatedTo(e *api.Evaluation, last *AllocationRow, version uint6
 	return false
 }
 
-// EvaluationView returns the representation of the evaluation used by the HTTP API and the CLI. Pass wording.Reason as render.
+// EvaluationView returns the representation of the evaluation used by the HTTP API and the CLI. Pass wording.Reason as
+// render.
 func EvaluationView(e *api.Evaluation, text IDText, render func(api.Reason) string) *api.EvaluationView {
 	return &api.EvaluationView{
 		ID: text.Format(

@@ -24,8 +24,8 @@ type RescheduleHistory struct {
 	FailedNodes []string
 }
 
-// NextReschedule returns the RescheduleTracker for a failed instance's replacement and the earliest time it can be placed, in
-// Unix nanoseconds. ok is false if no attempts remain.
+// NextReschedule returns the RescheduleTracker for a failed instance's replacement and the earliest time it can be
+// placed, in Unix nanoseconds. ok is false if no attempts remain.
 func NextReschedule(r api.Reschedule, p RescheduleHistory) (next RescheduleTracker, due int64, ok bool) {
 	next = p.Tracker
 	if next.Used == 0 || r.Interval > 0 && p.EndedAt-next.Since >= int64(r.Interval) {

@@ -24,9 +24,10 @@ func BenchmarkReport(b *testing.B) {
 func BenchmarkPollAnswer(b *testing.B) {
 	answer := &PollAnswer{Epoch: 1, Index: 9}
 	for i := range 1000 {
-		answer.Assignments = append(answer.Assignments, model.Assignment{ID: api.ID(i * 7), Job: fmt.Sprint("web-", i/10),
-			Version: 1, Task: "web", Slot: uint32(i % 10),
-			Ports: []api.PortBinding{{Label: "http", Host: 20000 + i, To: 80}}})
+		answer.Assignments = append(answer.Assignments,
+			model.Assignment{ID: api.ID(i * 7), Job: fmt.Sprint("web-", i/10),
+				Version: 1, Task: "web", Slot: uint32(i % 10),
+				Ports: []api.PortBinding{{Label: "http", Host: 20000 + i, To: 80}}})
 	}
 	benchmarkLayout(b, len(answer.Assignments), encodePollAnswer(answer),
 		func() []byte { return encodePollAnswer(answer) },

@@ -126,7 +126,8 @@ func (r *layoutReader) service() *model.Service {
 	for i := range s.Endpoints {
 		last += api.ID(r.Varint())
 		e := model.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
-			State: model.EndpointState(r.Uint8()), Distance: model.Distance(r.Uint8()), Canary: r.Bool(), Unnamed: r.Bool()}
+			State: model.EndpointState(r.Uint8()), Distance: model.Distance(r.Uint8()), Canary: r.Bool(),
+			Unnamed: r.Bool()}
 		e.Version = r.Uvarint()
 		e.Ports = wire.Slice[uint16](r.Count(2))
 		for k := range e.Ports {

@@ -53,7 +53,8 @@ func enrollMethod() method[Registration, RegistrationAnswer] {
 }
 
 func admitMethod() method[model.Applicant, model.JoinAnswer] {
-	return method[model.Applicant, model.JoinAnswer]{"admit", jsonCoder[model.Applicant](), jsonCoder[model.JoinAnswer]()}
+	return method[model.Applicant, model.JoinAnswer]{"admit", jsonCoder[model.Applicant](),
+		jsonCoder[model.JoinAnswer]()}
 }
 
 func sessionsMethod() method[SessionReport, SessionAnswer] {

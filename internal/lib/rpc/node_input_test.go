@@ -73,7 +73,8 @@ func FuzzNodeInput(f *testing.F) {
 	load := &api.NodeLoad{Load1: math.NaN(), Load5: math.Inf(1)}
 	f.Add(encodePollRequest(&PollRequest{Node: "n1", Load: load}))
 	f.Add(encodeReport(&Report{Node: "n1", Load: load, Statuses: []model.AllocationStatus{{Health: 9,
-		StartedAt: 1 << 60, FinishedAt: -1 << 60, Message: reason.Args1[api.Reason]("a\x1b").New(api.Reason("b\x1f\u009b\x1e"))}}}))
+		StartedAt: 1 << 60, FinishedAt: -1 << 60,
+		Message: reason.Args1[api.Reason]("a\x1b").New(api.Reason("b\x1f\u009b\x1e"))}}}))
 	f.Add([]byte(`{"Node":{"ID":"n1","Meta":{"\u001b":"\u009b"},"StatusAt":"2020-01-01T00:00:00+24:00"}}`))
 	f.Add([]byte(`[{"At":"0000-01-01T00:00:00+24:00","Checks":[{"Message":"\u001b"}]}]`))
 	f.Add([]byte(`{"Clock":"9999-12-31T23:00:00-24:00","LogShipping":{"Error":"\u001b"}}`))

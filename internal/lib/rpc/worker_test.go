@@ -37,8 +37,9 @@ func TestWorker(t *testing.T) {
 	if want, _ := node.RequestTotals(t.Context(), []string{"web.web"}); err != nil || !cmp.Equal(totals, want) {
 		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
 	}
-	change := model.VolumeChange{Step: model.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann", Request: "r",
-		NoUndo: true}
+	change := model.VolumeChange{Step: model.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann",
+		Request: "r",
+		NoUndo:  true}
 	done, err := w.Volume(t.Context(), change)
 	if want, _ := node.Volume(t.Context(), change); err != nil || !cmp.Equal(done, want) {
 		t.Errorf("volume: got %+v, %v; want %+v", done, err, want)
