@@ -457,7 +457,7 @@ func TestEachKillIsOneEvent(t *testing.T) {
 	c.report(id, api.PhaseRunning, says(oom(1)))
 	c.report(id, api.PhaseRunning, says(oom(2)))
 	c.report(id, api.PhasePending, again(1), says(exited, oom(2)))
-	c.report(id, api.PhasePending, says(reason.Killed.New(0, ""))) // only a faulty node sends this
+	c.report(id, api.PhasePending, says(reason.Plain(reason.Killed).New())) // only a faulty node sends this
 	wants(t, "events", c.eventLines(o.after(before)), `
 		web[0]: one of its processes ran out of memory (limit 64 MiB)
 		web[0]: one of its processes ran out of memory (limit 64 MiB)
