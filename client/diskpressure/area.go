@@ -35,8 +35,8 @@ func (w *Watcher) measureDisk(ctx context.Context, d Space, hasContainers bool) 
 	if !slices.ContainsFunc(areas, func(a diskArea) bool { return a.namespace != api.DefaultNamespace }) {
 		return nil
 	}
-	if hasContainers {
-		use, err := w.cfg.Drivers.DiskUser().DiskUse(ctx)
+	if engine := w.cfg.Drivers.DiskUser(); hasContainers && engine != nil {
+		use, err := engine.DiskUse(ctx)
 		if err != nil {
 			w.cfg.Log.Warn("failed to measure the containers on a disk that is almost full", "error", err)
 		}

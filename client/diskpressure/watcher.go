@@ -149,9 +149,13 @@ func (w *Watcher) Run(ctx context.Context) {
 	var engineDir string
 	var asked time.Time
 	var pressures map[uint64]*diskPressure // by device
-	for w.cfg.Drivers.DiskUser() != nil && signal.Pause(ctx, diskPoll) {
+	for signal.Pause(ctx, diskPoll) {
+		engine := w.cfg.Drivers.DiskUser()
+		if engine == nil { // The drivers may only be closed for a moment, while the node joins a cluster.
+			continue
+		}
 		if engineDir == "" && time.Since(asked) > time.Minute {
-			engineDir, _ = w.cfg.Drivers.DiskUser().DataDir(ctx) // The engine may be down, or on another machine.
+			engineDir, _ = engine.DataDir(ctx) // The engine may be down, or on another machine.
 			asked = time.Now()
 		}
 		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
