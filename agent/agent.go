@@ -101,7 +101,7 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 		}
 		return nil, err
 	}
-	a.metrics = a.newExporter()
+	a.metrics = metrics.NewExporter(a.cfg.Timings, a.server, a.client)
 	return a, nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"net"
 
 	"cube/agent/httpserver"
-	"cube/agent/metrics"
 )
 
 func (a *Agent) httpConfig() httpserver.Config {
@@ -28,17 +27,6 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 		return httpserver.RunClientOnly(ctx, a.httpConfig(), upstream{a})
 	}
 	return a.httpServer().Run(ctx)
-}
-
-// newExporter passes a missing role as a nil interface, not as a nil pointer.
-func (a *Agent) newExporter() *metrics.Exporter {
-	switch {
-	case a.server == nil:
-		return metrics.NewExporter(a.cfg.Timings, nil, a.client)
-	case a.client == nil:
-		return metrics.NewExporter(a.cfg.Timings, a.server, nil)
-	}
-	return metrics.NewExporter(a.cfg.Timings, a.server, a.client)
 }
 
 // upstream implements httpserver.Upstream.

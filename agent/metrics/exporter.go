@@ -1,30 +1,22 @@
 package metrics
 
 import (
-	"context"
 	"net/http"
 
 	"cube/agent/server"
 	"cube/client"
-	"cube/client/metering"
 )
-
-// Client provides the numbers of a node.
-type Client interface {
-	Current() (client.Conn, bool)
-	InstanceMetrics(context.Context) ([]metering.InstanceMetrics, error)
-}
 
 // Exporter answers scrapes with the series that the caller can see. It is safe for concurrent use.
 type Exporter struct {
 	timings  Timings
 	server   *server.Server
-	client   Client
+	client   *client.Client
 	requests *requestMetrics // nil without a server
 }
 
 // NewExporter returns the exporter of an agent. s or c is nil if the agent doesn't have that role.
-func NewExporter(t Timings, s *server.Server, c Client) *Exporter {
+func NewExporter(t Timings, s *server.Server, c *client.Client) *Exporter {
 	e := &Exporter{timings: t, server: s, client: c}
 	if s != nil {
 		e.requests = newRequestMetrics()
