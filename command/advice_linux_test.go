@@ -16,7 +16,7 @@ func TestBatchJobGivesUp(t *testing.T) {
 		u.runs(2, fakeTask("migrate", batchType, exits3))
 		u.shows(`Job "migrate" has failed`, "exit code 3", "To run it again: cube task restart migrate")
 		u.neverShows("Cube will keep trying")
-		time.Sleep(time.Hour)
+		u.idles(time.Hour)
 		status, tries := u.job("migrate"), 0
 		for _, a := range status.Allocations {
 			tries += a.Restarts + 1
@@ -46,7 +46,7 @@ func TestAdviceOnFailedBatchJob(t *testing.T) {
 		file := fakeTask("migrate", batchType, `config { run_for = "3s" }`)
 		u.runs(0, file, "-detach")
 		for range 60 {
-			time.Sleep(time.Second)
+			u.idles(time.Second)
 			u.crash(anyInstance)
 		}
 		u.runs(2, file)
@@ -98,7 +98,7 @@ func TestRunBreaksAfterCorrection(t *testing.T) {
 		u.types(2, "task", "dispatch", "-timeout=10s", "backup")
 		u.runs(0, fakeTask("backup", batchType, often, succeeds))
 		u.neverShows("Stopping run")
-		time.Sleep(11 * time.Minute)
+		u.idles(11 * time.Minute)
 		if counts := u.job("backup").Launches.Counts; counts[api.JobComplete] == 0 || counts[api.JobDead] != 1 {
 			u.t.Errorf("runs: %v", counts)
 		}
@@ -131,7 +131,7 @@ func TestFailedRunIsAProblemUntilALaterOneCompletes(t *testing.T) {
 		u.comesToShow("code 3", "cluster", "status")
 		u.runs(0, fakeTask("backup", batchType, nightly, succeeds))
 		u.types(0, "task", "dispatch", "backup")
-		time.Sleep(time.Minute)
+		u.idles(time.Minute)
 		u.types(0, "cluster", "status")
 		u.neverShows("code 3")
 	})
@@ -219,7 +219,7 @@ func TestAdviceOnBadSecret(t *testing.T) {
 		set(0, "first")
 		u.runs(0, "job \"shop\" {\n"+fakeTask("web", `env = { P = secret("password") }`)+fakeTask("cache")+"}")
 		u.crash(anyInstance)
-		time.Sleep(time.Minute)
+		u.idles(time.Minute)
 		set(0, "second")
 		u.neverShows("new value")
 
@@ -251,7 +251,7 @@ func TestAdviceOnDrainingDatabase(t *testing.T) {
 		u.meta.Interrupt = context.WithCancel
 		u.follows("press Ctrl-C and run:")
 		u.shows("You can reboot the machine now")
-		time.Sleep(2 * api.DefaultDrainDeadline)
+		u.idles(2 * api.DefaultDrainDeadline)
 		if now := u.c.Runs("db", 1, 0)[0]; now.ID != db.ID || u.c.Runs("web", 1, 0)[0].NodeName != "n2" {
 			u.t.Errorf("db must stay and web must move, got %+v", now)
 		}
@@ -261,13 +261,13 @@ func TestAdviceOnDrainingDatabase(t *testing.T) {
 			u.t.Fatal(err)
 		}
 		machine.Start()
-		time.Sleep(time.Minute)
+		u.idles(time.Minute)
 		u.types(0, "node", "status")
 		u.shows("drained") // restarting the agent is no reboot
 
 		machine.Crash()
 		u.crash(anyInstance)
-		time.Sleep(3 * time.Minute)
+		u.idles(3 * time.Minute)
 		machine.Return()
 		u.c.Runs("db", 1, time.Minute)
 		u.types(0, "node", "status")
@@ -296,7 +296,7 @@ func TestRebootOfTheOnlyMachine(t *testing.T) {
 		u.c.Clients[0].Crash()
 		u.crash(anyInstance)
 		u.c.Clients[0].Return()
-		time.Sleep(2 * api.DefaultDrainDeadline)
+		u.idles(2 * api.DefaultDrainDeadline)
 		u.c.Runs("web", 2, 0)
 	})
 }

@@ -36,7 +36,7 @@ func (u user) steady() user {
 		if _, meta, err := c.Job(ctx, name, q); err != nil {
 			return nil, meta, err
 		}
-		time.Sleep(300 * time.Millisecond)
+		u.idles(300 * time.Millisecond)
 		return c.Job(ctx, name, api.Query{})
 	}})
 	u.meta.Now = func() time.Time { return begun.Truncate(24 * time.Hour).Add(time.Since(begun)).UTC() }

@@ -203,6 +203,7 @@ func TestTopOnATerminal(t *testing.T) {
 			return map[string]string{"NO_COLOR": noColor, "TERM": "xterm-256color"}[name]
 		}
 		m.Environ = func() []string { return []string{"TERM=xterm-256color", "NO_COLOR=" + noColor} }
+		c.addNode("n4", nil)
 		joining := joiningNode{c, make(chan struct{})}
 		m.Connect = newTerminal(t, joining).meta.Connect
 		seen, read := &buffer{}, make(chan struct{})
@@ -254,16 +255,19 @@ func TestTopOnATerminal(t *testing.T) {
 	}
 }
 
-// joiningNode adds the node n4 to a sample once joined is closed.
+// joiningNode leaves the last node of a sample out of lists until joined is closed.
 type joiningNode struct {
 	*sample
 	joined chan struct{}
 }
 
 func (c joiningNode) ListNodes(ctx context.Context, q api.Query) ([]*api.NodeView, api.ReadMeta, error) {
-	if q.Index != 1 {
-		return c.sample.ListNodes(ctx, q)
+	switch q.Index {
+	case 0:
+		return answer(slices.Clone(c.nodes[:len(c.nodes)-1]))
+	case 1:
+		<-c.joined
+		return slices.Clone(c.nodes), api.ReadMeta{Index: 2}, nil
 	}
-	<-c.joined
-	return append(slices.Clone(c.nodes), newSample().addNode("n4", nil)), api.ReadMeta{Index: 2}, nil
+	return c.sample.ListNodes(ctx, q)
 }
