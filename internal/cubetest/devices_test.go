@@ -36,7 +36,7 @@ func TestDevices(t *testing.T) {
     device "gpu" {
       share = 0.5
       constraint {
-        attribute = "device.dataModel"
+        attribute = "device.model"
         value     = "T4"
       }
     }
