@@ -9,8 +9,11 @@ GO ?= go
 BIN := bin/cube
 LDFLAGS := -s -w
 PKGS ?= ./...
-# Many tests wait for timers or processes, so run two packages on each core.
-TEST := $(GO) test -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
+# Collecting garbage less often saves the compiler, the linker and the tests about a quarter of their time. The limit is
+# about what the largest package needs anyway.
+FAST_GO := GOGC=400 GOMEMLIMIT=1GiB $(GO)
+# Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
+TEST := $(FAST_GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
@@ -76,7 +79,7 @@ tools:
 	@.ci/guest-disk
 
 integration:
-	$(GO) test -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \
+	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \
 		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
 
 browser: build $(UI_PACKAGES)
@@ -85,18 +88,18 @@ browser: build $(UI_PACKAGES)
 .PHONY: build
 build: ## build bin/cube
 	@[ -e $(BIN) ] || echo "Building Cube. The first build takes a few minutes."
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
+	$(FAST_GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: generate
 generate: ## update the state machine's checksums and golden files, openapi.json, and the generated parts of the docs
-	$(GO) test ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
-	$(GO) test ./website -run '^TestIndex$$' -rewrite
+	$(FAST_GO) test -vet=off ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
+	$(FAST_GO) test -vet=off ./website -run '^TestIndex$$' -rewrite
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(FAST_GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
 .PHONY: release
@@ -119,7 +122,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 .PHONY: check
 check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet -tags integration,rclone,long ./...
+	$(FAST_GO) vet -tags integration,rclone,long ./...
 	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
 
 .PHONY: check-ui
