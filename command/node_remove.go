@@ -54,7 +54,7 @@ $ cube node remove -only server m3`,
 				return nil
 			})
 		},
-		run: readAndShow(&read, "removing %q", r.run, printRemovedMachine),
+		run: readAndShow(&read, "removing %q", r.run, r.print),
 	}
 }
 
@@ -109,8 +109,11 @@ func (r *machineRemoval) removeServer(ctx context.Context, s *session, c api.Clu
 	return err
 }
 
-func printRemovedMachine(s *session, _ format, m machine) {
+func (r *machineRemoval) print(s *session, _ format, m machine) {
 	s.print(printable("Removed "+m.describe()) + "\n")
+	if r.only == api.RoleServer && m.running() {
+		s.print("Its agent shuts down in a few seconds. If it also runs a client, restart it now with -client -join HOST and without -server.\n")
+	}
 	if m.Server != nil {
 		s.print("The server's disk still holds the cluster's keys. If someone else could read the disk, run 'cube operator trust rotate' and change your secrets.\n")
 	}

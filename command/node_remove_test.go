@@ -106,11 +106,30 @@ func TestRemoveMachinesWithBothRoles(t *testing.T) {
 		u.hasMachines(2, 2)
 
 		u.types(0, "node", "remove", "-yes", "-only", "server", rest[1].Name)
+		u.shows("restart it now with -client")
 		u.hasMachines(1, 2)
 		u.types(1, "node", "remove", "-yes", "-force", rest[0].Name)
 		u.complains("the only voter")
 		u.hasMachines(1, 2)
 		u.types(0, "node", "remove", "-force", "-only", "client", rest[0].Name)
 		u.hasMachines(1, 1)
+	})
+}
+
+func TestRemovingAServerGuardsItsData(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := cubetest.NewBoth(t, 3, 0)
+		c.NodesReady(3, time.Minute)
+		u := user{newTerminal(t, c.Up()), c}
+		u.types(0, "volume", "create", "-node", "b3", "data")
+		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`))
+		c.Servers[2].Crash()
+		u.idles(time.Minute)
+
+		u.types(1, "node", "remove", "-yes", "-force", "b3")
+		u.complains("-accept-loss data")
+		u.hasMachines(3, 3)
+		u.types(0, "node", "remove", "-force", "-accept-loss", "data", "-machine-is-off", "b3", "b3")
+		u.hasMachines(2, 2)
 	})
 }

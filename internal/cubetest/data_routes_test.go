@@ -21,10 +21,11 @@ func irrelevantRoutes() map[string]string {
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete
 			/certificates/{name}/renew /nodes/{id}/edge /operator/network`,
 		"it only affects the images in the store": `/images /images/uploads /images/uploads/{digest} /images/delete`,
-		"it only affects which servers vote": `/operator/raft/peers/{id}/remove /operator/leave
-			/operator/restart-lock`,
-		"it only changes a label, and data is bound to IDs": `/jobs/{name}/tag /nodes/{id}/rename`,
-		"it stops no running instance":                      `/namespaces/{name}/quota /agent/reload`,
+		"it only affects which servers vote":      `/operator/leave /operator/restart-lock`,
+		// TestRemovingAServerGuardsItsData in package command checks this.
+		"it removes a node with the same command as /nodes/{id}/remove": `/operator/raft/peers/{id}/remove`,
+		"it only changes a label, and data is bound to IDs":             `/jobs/{name}/tag /nodes/{id}/rename`,
+		"it stops no running instance":                                  `/namespaces/{name}/quota /agent/reload`,
 		"it runs the user's own program, with the mounts that the job already has": `/allocations/{id}/exec
 			/jobs/{name}/console /jobs/{name}/dispatch`,
 	}
