@@ -267,3 +267,6 @@ func (a *Allocation) AddressOf(p PortBinding) string {
 	}
 	return a.NodeAddress
 }
+
+// MaxStatusMessage is the maximum length of an instance's or a deployment's message in bytes.
+const MaxStatusMessage = 512

@@ -83,3 +83,7 @@ type Deployments interface {
 	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
 	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }
+
+// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
+// deployments from staying active forever.
+const MaxHold = 24 * time.Hour

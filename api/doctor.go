@@ -13,3 +13,6 @@ type DoctorReport struct {
 	// ImagesOmitted is the number of images that were not checked because of MaxImageChecks.
 	ImagesOmitted int `json:",omitzero"`
 }
+
+// MaxImageChecks is the maximum number of images that a node checks for one diagnosis.
+const MaxImageChecks = 32

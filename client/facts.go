@@ -17,8 +17,8 @@ const engineFactsTimeout = 5 * time.Second
 func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
 	start := time.Now()
 	silent := c.probePeers(ctx, r.Peers)
-	facts := &model.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), model.MaxImageChecks)])}
-	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), model.MaxImageChecks)])
+	facts := &model.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
+	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), api.MaxImageChecks)])
 	facts.SilentPeers = <-silent
 	facts.LogShipping = c.shipping.Facts()
 	if c.cfg.MeasureHost == nil {

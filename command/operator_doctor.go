@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/model"
 )
 
 // Exit codes of 'cube operator doctor'. As with 'cube task plan', exit code 1 reports a result, so errors use a
@@ -91,7 +90,7 @@ func printDoctorReport(s *session, f format, r *api.DoctorReport) {
 	}
 	if r.ImagesOmitted > 0 {
 		s.print(fmt.Sprintf("Skipped %s (the limit is %d per node)\n", countOf(r.ImagesOmitted, "image"),
-			model.MaxImageChecks))
+			api.MaxImageChecks))
 	}
 	result := s.style.paint(green, "no problems found")
 	if errors := countErrors(r); len(r.Findings) > 0 {

@@ -95,7 +95,7 @@ func (b *ChangeDeployment) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	d.Reason = reason.Limit(d.Reason, model.MaxStatusMessage)
+	d.Reason = reason.Limit(d.Reason, api.MaxStatusMessage)
 	s.updateDeployment(d)
 	return s.done()
 }

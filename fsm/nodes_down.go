@@ -59,7 +59,7 @@ func (s *state) markLost(j *job, old allocation, why api.Reason) {
 	lost := old
 	lost.phase = api.PhaseLost
 	text := s.messages(old.id)
-	text.message = reason.Limit(why, model.MaxStatusMessage)
+	text.message = reason.Limit(why, api.MaxStatusMessage)
 	s.setMessages(text)
 	s.emit(s.eventOf(model.EventLost, &lost, why))
 	s.change(j, old, lost)

@@ -57,7 +57,7 @@ func (s *state) stop(j *job, stop model.Stop) bool {
 		return false
 	}
 	text := s.messages(old.id)
-	text.reason = reason.Limit(stop.Reason, model.MaxStatusMessage)
+	text.reason = reason.Limit(stop.Reason, api.MaxStatusMessage)
 	s.setMessages(text)
 	a := old
 	a.desired = api.DesiredStop

@@ -64,7 +64,7 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	a.reloading = a.reloading && st.ProvenVersion != uint64(a.version)
 	text := s.messages(a.id)
 	before := text.message
-	if message := reason.Limit(st.Message, model.MaxStatusMessage); message != text.message {
+	if message := reason.Limit(st.Message, api.MaxStatusMessage); message != text.message {
 		text.message = message
 		s.setMessages(text)
 	}

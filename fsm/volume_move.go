@@ -69,7 +69,7 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	}
 	switch c.Stage {
 	case api.MoveReverting:
-		m.Failure = reason.Limit(c.Failure, model.MaxStatusMessage)
+		m.Failure = reason.Limit(c.Failure, api.MaxStatusMessage)
 	case api.MoveStopping:
 		for _, node := range []string{m.From, m.To} {
 			s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))

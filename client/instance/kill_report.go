@@ -31,7 +31,7 @@ func (k killReport) appendTo(message api.Reason) api.Reason {
 	if reason.Has(message, reason.Killed) {
 		message = reason.Without(message, reason.Killed)
 	}
-	return reason.Join(reason.Limit(message, model.MaxStatusMessage-len(report)), report)
+	return reason.Join(reason.Limit(message, api.MaxStatusMessage-len(report)), report)
 }
 
 func (a *State) recordKill(cause api.Reason, now time.Time) {

@@ -220,7 +220,7 @@ func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
 	case a.Previous.Allocation == 0:
 		a.startFailed(e.Err, p, now)
 	default:
-		const maxError = 150 // leaves room for the command in model.MaxStatusMessage
+		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureStart })
 		a.restartOrFail(p, restartRequest{reason: reason.Join(
 			reason.DataNotFetched.New(a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),

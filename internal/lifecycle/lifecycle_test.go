@@ -12,7 +12,6 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 )
 
 var (
@@ -65,7 +64,7 @@ func (w *world) converge() {
 	w.retire()
 	w.runWithoutFaults(30, time.Minute)
 	// Run until open deployments have timed out and drains have reached their deadlines.
-	w.runWithoutFaults(int(model.MaxHold/time.Hour)+1, time.Hour)
+	w.runWithoutFaults(int(api.MaxHold/time.Hour)+1, time.Hour)
 	w.runWithoutFaults(30, time.Minute)
 	w.checkNotStuck()
 	w.finish()

@@ -45,16 +45,16 @@ type Waits struct {
 // A deployment fails if an instance of the target version fails permanently, uses an image that does not exist, or
 // misses its task's healthy_deadline. That deadline is measured from when the instance was placed or the deployment was
 // resumed. A deployment also fails if no additional instance becomes healthy within progress_deadline, if a task times
-// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within model.MaxHold. It
+// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within api.MaxHold. It
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
 // running.
 //
-// The deadlines don't run while only a node's outage holds the deployment up, for at most model.MaxHold.
+// The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
 //
 // Before that, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
 	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
-	j.outage = w.Outage && now.Before(d.CreatedAt.Add(model.MaxHold))
+	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
 			extra: make([]bool, t.Count), kept: make([]bool, t.Count)}
@@ -184,7 +184,7 @@ func fetchFailure(t *api.Task) reason.Args1[string] {
 // excuses reports whether an outage of the instance's node keeps it from becoming healthy or from being replaced.
 func (j *assessment) excuses(row *model.AllocationRow) bool {
 	done := row.Version == j.d.Version && row.Live() && row.Proven()
-	return row.Failure == model.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(model.MaxHold))
+	return row.Failure == model.FailureEngine && !done && j.now.Before(j.d.CreatedAt.Add(api.MaxHold))
 }
 
 // heldUp reports whether the deployment only waits for an outage to end. Instances on working nodes keep their
@@ -194,7 +194,7 @@ func (j *assessment) heldUp(s sum) bool { return j.outage && !j.starting && !(s.
 // awaitRecovery keeps the deadlines fresh, so that the instances have most of their time when the outage ends.
 func (j *assessment) awaitRecovery(v *Outcome, progress api.Reason) {
 	v.Reason = progress
-	v.Deadline = j.d.CreatedAt.Add(model.MaxHold)
+	v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
 	for _, t := range j.job.Tasks {
 		spare := t.Update.HealthyDeadline - t.Update.MinHealthyTime
 		j.extendAt = api.Earliest(j.extendAt, j.d.Since.Add(max(spare/maxExtensions, time.Second)))
@@ -348,7 +348,7 @@ func (j *assessment) outcome() Outcome {
 	storeAt := j.d.ProgressAt.Add(s.deadline / maxProgressWrites)
 	switch {
 	case j.d.Status == api.DeploymentPaused:
-		wait(j.d.ModifiedAt.Add(model.MaxHold), reason.PausedTooLong.New(model.MaxHold),
+		wait(j.d.ModifiedAt.Add(api.MaxHold), reason.PausedTooLong.New(api.MaxHold),
 			cmp.Or(j.d.Reason, reason.Paused.New()))
 	case s.complete && !s.unpromoted:
 		v.Step, v.Reason = model.StepSucceed, progress
@@ -370,7 +370,7 @@ func (j *assessment) outcome() Outcome {
 			// deadline.
 			meanwhile = reason.Join(reason.CanaryReplaced.New(), progress)
 		}
-		wait(j.d.ProgressAt.Add(model.MaxHold), reason.NotPromoted.New(model.MaxHold),
+		wait(j.d.ProgressAt.Add(api.MaxHold), reason.NotPromoted.New(api.MaxHold),
 			meanwhile)
 	default:
 		wait(j.d.ProgressAt.Add(s.deadline), reason.NoProgress.New(s.healthy, s.desired,

@@ -105,7 +105,7 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 		}
 	case j.outage:
 		// StepExtend won't do: it would excuse a later failure of this step, which would then run twice.
-		v.Deadline = j.d.CreatedAt.Add(model.MaxHold)
+		v.Deadline = j.d.CreatedAt.Add(api.MaxHold)
 		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
 			v.Step = model.StepProgress
 		}

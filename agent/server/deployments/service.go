@@ -119,9 +119,9 @@ func (s *Service) ChangeDeployment(ctx context.Context, id string, o api.Deploym
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	if len(o.Reason) > model.MaxStatusMessage {
+	if len(o.Reason) > api.MaxStatusMessage {
 		return nil, api.Errorf(api.CodeTooLarge, "the reason must not exceed %d bytes, got %d",
-			model.MaxStatusMessage, len(o.Reason))
+			api.MaxStatusMessage, len(o.Reason))
 	}
 	d, err := findDeployment(p, s.replica.Snapshot(), id)
 	if err != nil {

@@ -202,7 +202,7 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 				if assigned[key] || !reachable(row.Node) {
 					continue
 				}
-				if assigned[key] = len(out.byNode[row.Node]) < model.MaxImageChecks; assigned[key] {
+				if assigned[key] = len(out.byNode[row.Node]) < api.MaxImageChecks; assigned[key] {
 					out.byNode[row.Node] = append(out.byNode[row.Node], model.JobImage{Image: image, Job: j.Name})
 				}
 			}
@@ -218,7 +218,7 @@ func assignImageChecks(snapshot *fsm.Snapshot, reachable func(node string) bool)
 
 func (c imageChecks) addUnpinned(node string, use model.JobImage) {
 	list := c.unpinned[node]
-	if !strings.Contains(use.Image, "@") && len(list) < model.MaxImageChecks && !slices.Contains(list, use) {
+	if !strings.Contains(use.Image, "@") && len(list) < api.MaxImageChecks && !slices.Contains(list, use) {
 		c.unpinned[node] = append(list, use)
 	}
 }

@@ -64,9 +64,6 @@ type AllocationStatus struct {
 	HasDisk       bool           `json:",omitempty"` // the allocation has taken over its slot's sticky disk
 }
 
-// MaxStatusMessage is the maximum length of AllocationStatus.Message in bytes.
-const MaxStatusMessage = 512
-
 // ProgressLess reports whether progress (r1, p1) comes before (r2, p2). Restarts are compared first, then phases. A
 // terminal phase comes after everything else.
 func ProgressLess(r1 uint32, p1 api.Phase, r2 uint32, p2 api.Phase) bool {

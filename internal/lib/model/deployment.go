@@ -8,10 +8,6 @@ import (
 	"cube/api/reason"
 )
 
-// MaxHold is how long a deployment can be paused or awaiting promotion before it fails. This keeps forgotten
-// deployments from staying active forever.
-const MaxHold = 24 * time.Hour
-
 // KeptDeployments is the maximum number of deployments retained per job.
 const KeptDeployments = 10
 

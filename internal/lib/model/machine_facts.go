@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// MaxImageChecks is the maximum number of images that a node checks per FactsRequest.
-	MaxImageChecks = 32
 	// MaxDisks is the maximum number of file systems in HostFacts.
 	MaxDisks = 16
 	// maxFactText is the maximum length of each string in MachineFacts, in bytes.
@@ -20,8 +18,8 @@ const (
 
 // FactsRequest asks a node for its MachineFacts.
 type FactsRequest struct {
-	Images   []JobImage   `json:",omitempty"` // images to look up in their registries; at most MaxImageChecks
-	Unpinned []JobImage   `json:",omitempty"` // images whose copies to report; at most MaxImageChecks
+	Images   []JobImage   `json:",omitempty"` // images to look up in their registries; at most api.MaxImageChecks
+	Unpinned []JobImage   `json:",omitempty"` // images whose copies to report; at most api.MaxImageChecks
 	Peers    []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
 }
 

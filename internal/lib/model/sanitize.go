@@ -60,8 +60,8 @@ func (s *AllocationStatus) Sanitize() {
 	s.Health = HealthOf(s.Phase, s.Health)
 	s.Routing = RoutingOf(s.Phase, s.Routing)
 	limitAmounts(maxNodeMillis, &s.StartedAt, &s.FinishedAt)
-	s.Message = reason.Limit(reason.Sanitize(reason.Limit(s.Message, MaxStatusMessage), sanitizeRune),
-		MaxStatusMessage)
+	s.Message = reason.Limit(reason.Sanitize(reason.Limit(s.Message, api.MaxStatusMessage), sanitizeRune),
+		api.MaxStatusMessage)
 }
 
 // SanitizeNode repairs the description that a node has sent of itself.

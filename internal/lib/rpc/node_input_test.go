@@ -50,7 +50,7 @@ func (d checkingDispatcher) Report(_ context.Context, r *Report) (*ReportAnswer,
 	checkUsable(d.t, r.Load)
 	for _, s := range r.Statuses {
 		text := wording.Reason(s.Message)
-		if len(s.Message) > model.MaxStatusMessage || text != model.SanitizeText(text) {
+		if len(s.Message) > api.MaxStatusMessage || text != model.SanitizeText(text) {
 			d.t.Errorf("accepted the message %q, which reads %q", s.Message, text)
 		}
 		checkUsable(d.t, api.Allocation{Health: s.Health, StartedAt: time.UnixMilli(s.StartedAt),
