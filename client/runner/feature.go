@@ -18,7 +18,8 @@ type Feature struct {
 	// Changed follows every change that is saved. It must not send events.
 	Changed func(*Loop, *instance.Allocation)
 	// Advance is called before the runner decides on an allocation's next driver call: after an event, MarkDirty or
-	// WakeAt. It may send events, but is then called again.
+	// WakeAt. Each event that it sends causes another call, so the event must end the condition for sending it. p is
+	// nil until the job has arrived.
 	Advance func(r *Loop, a *instance.Allocation, p *instance.Policy, now time.Time)
 	// CheckDue asks for a probe of Policy.Checks[check]. The check is not due again before instance.Probed.
 	CheckDue func(r *Loop, a *instance.Allocation, check int)
