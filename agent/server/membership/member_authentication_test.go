@@ -139,7 +139,7 @@ func TestAttackRemovedServer(t *testing.T) {
 			t.Error("a removed server can still use its session")
 		}
 		cubetest.WantCode(t, leader.SayHello(removed.Config.Credentials, session.Hello{Protocol: session.Raft}),
-			api.CodeForbidden)
+			api.CodeNodeRemoved)
 	})
 }
 
