@@ -54,6 +54,21 @@ func TestImports(t *testing.T) {
 	}
 }
 
+// TestClusterTestsStandApart keeps 'make test' quick. If a part of the agent had both internal tests and tests that
+// import cubetest, Go would compile everything between the two again, which takes up to a minute for each part.
+func TestClusterTestsStandApart(t *testing.T) {
+	internal := map[string]bool{}
+	for _, s := range tree(t) {
+		internal[s.pkg] = internal[s.pkg] || s.test && !strings.HasSuffix(s.file.Name.Name, "_test")
+	}
+	for _, s := range tree(t) {
+		external := strings.HasSuffix(s.file.Name.Name, "_test")
+		if external && internal[s.pkg] && slices.Contains(s.imports, "cube/internal/cubetest") {
+			t.Errorf("%s: move this file to %s/clustertest", s.path, s.pkg)
+		}
+	}
+}
+
 // TestDependencies checks that some external dependencies are only used in the package that wraps them.
 func TestDependencies(t *testing.T) {
 	for _, d := range []struct{ path, packages, reason string }{

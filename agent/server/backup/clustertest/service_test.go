@@ -1,0 +1,414 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server"
+	"cube/agent/server/backup"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/cubetest"
+	"cube/internal/memnet"
+)
+
+func directoryTarget(dir string, every time.Duration, keep int) backup.Target {
+	return backup.Target{To: dir, Store: backup.NewDirectory(dir), Every: every, Keep: keep}
+}
+
+// startWithBackups starts a new cluster with a single server and waits until it has tried to write its first backups.
+func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) *cubetest.Server {
+	m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(func(cfg *server.Config) {
+		cfg.Backups = targets
+		cfg.Logger = log
+	})))
+	time.Sleep(time.Second)
+	return m
+}
+
+func backups(m *cubetest.Server) *api.BackupList {
+	m.T.Helper()
+	list, err := m.Backups.ListBackups(cubetest.AsOwner())
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	return list
+}
+
+func backUp(m *cubetest.Server) api.Backup {
+	m.T.Helper()
+	list, err := m.Backups.BackUp(cubetest.AsOwner(), api.WriteMeta{})
+	if err != nil || len(list.Errors) > 0 {
+		m.T.Fatal(list, err)
+	}
+	return list.Backups[0]
+}
+
+// wantBackupProblem checks the cluster's backup problem. An empty severity means that there must be none.
+func wantBackupProblem(m *cubetest.Server, severity api.Severity, reason string) {
+	m.T.Helper()
+	status, _, err := m.Status.ClusterStatus(api.WithPermissions(context.Background(), &api.Permissions{Owner: true}),
+		api.Query{})
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	found := slices.DeleteFunc(status.Problems,
+		func(p api.Problem) bool { return !strings.Contains(p.Summary, "Backup") })
+	if severity == "" && len(found) == 0 {
+		return
+	}
+	if len(found) != 1 || found[0].Severity != severity || !strings.Contains(found[0].Reason, reason) {
+		m.T.Errorf("got %+v, want %q with %q", found, severity, reason)
+	}
+}
+
+type sharedLog struct {
+	sync.Mutex
+	bytes.Buffer
+}
+
+func (l *sharedLog) count(text string) int {
+	l.Lock()
+	defer l.Unlock()
+	return strings.Count(l.String(), text)
+}
+
+func TestBackupsSurviveStoreOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		steady, flaky, log := t.TempDir(), t.TempDir(), &sharedLog{}
+		m := startWithBackups(t, hclog.New(&hclog.LoggerOptions{Output: log, Mutex: log}),
+			directoryTarget(steady, time.Minute, 5), directoryTarget(flaky, time.Minute, 3))
+		m.Register(cubetest.Job("web", 0))
+		wantFiles := func(dir string, backups int) {
+			t.Helper()
+			if files, err := filepath.Glob(filepath.Join(dir, "cube-*")); err != nil || len(files) != 2*backups {
+				t.Errorf("got %v, %v, want %d backups", files, err, backups)
+			}
+		}
+		time.Sleep(20 * time.Minute)
+		wantBackupProblem(m, "", "")
+
+		if err := os.Rename(flaky, flaky+"-away"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		wantBackupProblem(m, api.SeverityWarning, "the directory does not exist")
+		time.Sleep(9 * time.Minute)
+		wantBackupProblem(m, api.SeverityError, "The last verified backup is from 2000-01-01 00:20 UTC.")
+		wantFiles(flaky+"-away", 3)
+		_, err := backups(m).Latest()
+		cubetest.WantWords(t, err, "failed to find the latest backup")
+
+		if err := os.Rename(flaky+"-away", flaky); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		wantBackupProblem(m, "", "")
+		time.Sleep(29 * time.Minute)
+		wantFiles(steady, 5)
+		wantFiles(flaky, 3)
+		// One store has all 61 backups of the hour, and the other has missed 10.
+		for text, want := range map[string]int{"backup failed": 1, "backup succeeded": 1, "verified a backup": 112} {
+			if got := log.count(text); got != want {
+				t.Errorf("%q was logged %d times, want %d", text, got, want)
+			}
+		}
+	})
+}
+
+func TestBackupScheduleSurvivesLeaderChanges(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, dir := cubetest.Empty(t), t.TempDir()
+		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
+			cfg.Backups = []backup.Target{directoryTarget(dir, 3*time.Minute, 10)}
+		}))
+		first := cubetest.LeaderOf(servers...)
+		time.Sleep(time.Minute)
+		first.Crash()
+		second := cubetest.LeaderOf(slices.DeleteFunc(servers, func(m *cubetest.Server) bool { return m == first })...)
+		for range 6 { // Restarts that are more frequent than backups must neither postpone nor add any.
+			time.Sleep(time.Minute)
+			second.RestartLeadership()
+		}
+		list := backups(second).Backups
+		if len(list) != 3 {
+			t.Fatalf("got %+v, want 3 backups", list)
+		}
+		for i, b := range list[1:] {
+			if gap := list[i].Verified.Sub(b.Verified); gap.Round(10*time.Second) != 3*time.Minute {
+				t.Errorf("%s followed %s after %s", list[i].Name, b.Name, gap)
+			}
+		}
+	})
+}
+
+// faultyStore changes the snapshots that it returns.
+type faultyStore struct {
+	backup.Store
+	fault atomic.Pointer[func([]byte) []byte]
+}
+
+func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	content, err := s.Store.Get(ctx, name, limit)
+	if fault := s.fault.Load(); err == nil && fault != nil && strings.HasSuffix(name, ".snap") {
+		content = (*fault)(content)
+	}
+	return content, err
+}
+
+func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		foreign, dir := startWithBackups(t, nil).SaveSnapshot(), t.TempDir()
+		target := directoryTarget(dir, time.Minute, 1)
+		store := &faultyStore{Store: target.Store}
+		target.Store = store
+		m := startWithBackups(t, nil, target)
+		for want, fault := range map[string]func([]byte) []byte{
+			"the file is incomplete":              func(b []byte) []byte { return b[:len(b)/2] },
+			"the file is empty":                   func([]byte) []byte { return nil },
+			"the file belongs to another cluster": func([]byte) []byte { return foreign },
+			"the file has changed":                func(b []byte) []byte { b[len(b)/2]++; return b },
+		} {
+			good, epoch := backUp(m), m.Snapshot().Epoch()
+			store.fault.Store(&fault)
+			time.Sleep(2*time.Minute + time.Second)
+			wantBackupProblem(m, api.SeverityError, want)
+			files, _ := filepath.Glob(filepath.Join(dir, "cube-*"))
+			if list := backups(m).Backups; len(files) != 2 || !reflect.DeepEqual(list, []api.Backup{good}) {
+				t.Errorf("%s: the store has %q and lists %+v, want only %+v", want, files, list, good)
+			}
+			m.As("root").Expect(400, want, "POST /v1/operator/backups/"+good.Name+"/restore", "")
+			if m.Snapshot().Epoch() != epoch {
+				t.Errorf("%s, but it was restored", want)
+			}
+			store.fault.Store(nil)
+		}
+		for _, name := range []string{"cube-20270101-000000-aaaaaaaa-0", "..%2Fraft", "latest"} {
+			m.As("root").Expect(404, "not found", "POST /v1/operator/backups/"+name+"/restore", "")
+		}
+	})
+}
+
+// hangingStore accepts no files and reports no error, like a store behind a firewall that drops large packets.
+type hangingStore struct{ backup.Store }
+
+func (hangingStore) Put(ctx context.Context, _ string, _ []byte) error {
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+func TestHangingStoreIsOverdue(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		target := directoryTarget(t.TempDir(), time.Minute, 1)
+		target.Store = hangingStore{target.Store}
+		m := startWithBackups(t, nil, target)
+		wantBackupProblem(m, "", "")
+		time.Sleep(2 * time.Minute)
+		wantBackupProblem(m, api.SeverityError, "has not finished")
+	})
+}
+
+func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		old := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
+		old.Register(cubetest.Job("web", 0))
+		last := backUp(old)
+		key, err := old.Keyring.ClusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		old.Crash()
+
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
+		time.Sleep(3 * time.Minute)
+		list := backups(m)
+		if latest, err := list.Latest(); err != nil || latest.Name != last.Name ||
+			list.Backups[0].Cluster != m.Replica.ClusterID() {
+			t.Fatalf("the latest of %+v is %+v, %v", list, latest, err)
+		}
+		m.As("root").Expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
+		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{})
+		if err != nil || m.Snapshot().Job("web") == nil {
+			t.Fatalf("the job was not restored: %v", err)
+		}
+
+		time.Sleep(3*time.Minute + time.Second)
+		list = backups(m)
+		latest, err := list.Latest()
+		if err != nil || latest.Cluster != last.Cluster || latest.Name == last.Name ||
+			!slices.ContainsFunc(list.Backups, func(b api.Backup) bool { return b.Name == last.Name }) {
+			t.Errorf("after the restore, the latest of %+v is %+v, %v", list, latest, err)
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, "*"))
+		for _, file := range files {
+			if content, _ := os.ReadFile(file); bytes.Contains(content, []byte(key.RecoveryKey())) {
+				t.Errorf("%s contains the recovery key", file)
+			}
+		}
+	})
+}
+
+// plant writes a backup like someone who has access to the store but not to the key. The manifest is a copy of a real
+// one, including the signature, with the new name and a correct checksum.
+func plant(t *testing.T, dir, original, name string, snapshot []byte) {
+	t.Helper()
+	var manifest map[string]any
+	text, err := os.ReadFile(filepath.Join(dir, original+".json"))
+	if err = errors.Join(err, json.Unmarshal(text, &manifest)); err != nil {
+		t.Fatal(err)
+	}
+	manifest["Name"], manifest["Size"] = name, len(snapshot)
+	manifest["SHA256"] = fmt.Sprintf("%x", sha256.Sum256(snapshot))
+	text, err = json.Marshal(manifest)
+	path := filepath.Join(dir, name)
+	err = errors.Join(err, os.WriteFile(path+".json", text, 0o600), os.WriteFile(path+".snap", snapshot, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestForgedBackupIsNotRestored(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir, second := t.TempDir(), t.TempDir()
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
+		b := backUp(m)
+		key, err := m.Keyring.ClusterKey()
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The forgery has the cluster's encrypted keys, another cluster ID so that its grants apply, and a new grant.
+		m.Granted("mallory", api.RoleAdmin, api.AllNamespaces)
+		forged := bytes.ReplaceAll(m.SaveSnapshot(), []byte(b.Cluster), bytes.Repeat([]byte("f"), len(b.Cluster)))
+		sum := sha256.Sum256(forged[:len(forged)-sha256.Size])
+		copy(forged[len(forged)-sha256.Size:], sum[:])
+		plant(t, dir, b.Name, b.Name, forged)
+
+		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
+		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
+		cubetest.WantWords(t, fresh.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
+		fresh.As("mallory").Expect(403, "", "GET /v1/operator/backups", "")
+
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
+		if err != nil || m.Replica.ClusterID() != b.Cluster {
+			t.Fatalf("the copy in the second store was not restored: %v", err)
+		}
+		time.Sleep(time.Second)
+		plant(t, second, b.Name, b.Name, forged)
+		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
+			cubetest.WantWords(t, m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
+		}
+
+		// Without the key, a real backup can't be checked, but it can still be restored.
+		if err := fresh.Backups.RestoreBackup(cubetest.AsOwner(), backUp(m).Name, api.RestoreOptions{WithoutKey: true},
+			api.WriteMeta{}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestPlantedBackupsAffectNeitherNamesNorRetention(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 3))
+		written := []api.Backup{backUp(m)}
+		for _, at := range []string{"20500101-000000", "20600101-000000", "99991231-235959"} {
+			series := written[0].Name[len("cube-"+at):]
+			plant(t, dir, written[0].Name, "cube-"+at+series, []byte("x"))
+		}
+		written = append(written, backUp(m), backUp(m))
+		slices.Reverse(written)
+		if list := backups(m).Backups; len(list) != 6 || !reflect.DeepEqual(list[3:], written) {
+			t.Errorf("got %+v, want the 3 planted backups and %+v", list, written)
+		}
+	})
+}
+
+func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := startWithBackups(t, nil, directoryTarget(filepath.Join(t.TempDir(), "private"), time.Hour, 1))
+		for namespace, visible := range map[string]bool{api.AllNamespaces: true, "shop": false} {
+			reader := &api.Permissions{Grants: []api.Grant{{Role: api.RoleViewer, Namespace: namespace}}}
+			status, _, err := m.Status.ClusterStatus(api.WithPermissions(t.Context(), reader), api.Query{})
+			text := fmt.Sprintf("%+v", status)
+			if err != nil || !strings.Contains(text, "The latest attempt failed") ||
+				strings.Contains(text, "private") != visible || strings.Contains(text, "not exist") != visible {
+				t.Errorf("a viewer of %q gets %s, %v", namespace, text, err)
+			}
+		}
+	})
+}
+
+func TestFollowersKnowTheirBackupDisk(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c, dir := cubetest.Empty(t), t.TempDir()
+		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
+			cfg.Backups = []backup.Target{directoryTarget(dir, time.Hour, 1)}
+		}))
+		first := cubetest.LeaderOf(servers...)
+		time.Sleep(time.Second)
+		cubetest.WantCode(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)), "")
+		first.Crash()
+		second := cubetest.LeaderOf(slices.DeleteFunc(servers, func(m *cubetest.Server) bool { return m == first })...)
+		time.Sleep(time.Minute)
+		wantBackupProblem(second, api.SeverityError, "disk is not mounted")
+	})
+}
+
+func TestRehearsalNeverBecomesLatest(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		target := directoryTarget(t.TempDir(), time.Hour, 1)
+		production := startWithBackups(t, hclog.NewNullLogger(), target)
+		if _, err := production.Replica.Apply(&fsm.RegisterJobs{Jobs: []*api.Job{idleJob()}},
+			replica.LoopOrigin("test")); err != nil {
+			t.Fatal(err)
+		}
+		want := backUp(production)
+		key, err := production.Membership.RecoveryKey(cubetest.AsOwner())
+		if err != nil {
+			t.Fatal(err)
+		}
+		restore := func(m *cubetest.Server, name string) api.Backup {
+			err := m.Backups.RestoreBackup(cubetest.AsOwner(), name, api.RestoreOptions{RecoveryKey: key.Key},
+				api.WriteMeta{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			return backUp(m)
+		}
+		test := restore(startWithBackups(t, hclog.NewNullLogger(), target), want.Name)
+		list := backups(production)
+		if got, err := list.Latest(); got.Name != want.Name || !list.Backups[0].Foreign {
+			t.Errorf("got %q, %v, want %q from %+v", got.Name, err, want.Name, list.Backups)
+		}
+		if b := restore(production, test.Name); len(b.Ancestry) > 0 {
+			t.Errorf("a restore in place has made production another cluster: %v", b.Ancestry)
+		}
+	})
+}
+
+func idleJob() *api.Job {
+	task := api.DefaultTask("web")
+	task.Image = "cube/hello:1"
+	j := &api.Job{Name: "web", Type: api.JobService, Priority: 50, Tasks: []*api.Task{task}}
+	j.Canonicalize()
+	return j
+}
