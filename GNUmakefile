@@ -8,12 +8,10 @@ export GOFLAGS += -trimpath
 GO ?= go
 BIN := bin/cube
 LDFLAGS := -s -w
-PKGS ?= ./...
-# Collecting garbage less often saves the compiler, the linker and the tests about a quarter of their time. The limit is
-# about what the largest package needs anyway.
-FAST_GO := GOGC=400 GOMEMLIMIT=1GiB $(GO)
+# The tests of the benchmark programs link and start Cube several more times, so they are part of test-all.
+PKGS ?= $$($(GO) list ./... | grep -v ^cube/internal/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
-TEST := $(FAST_GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
+TEST := $(GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
@@ -27,12 +25,13 @@ quickstart: build ## build Cube, start an agent, run an example task and stop ag
 
 .PHONY: test
 test: ## run the tests that need no privileges and no other program, or some: PKGS=./fsm
-	@trap 'echo "Left out: the tests that need root, Docker or a browser. To run them, as root: make test-all"' EXIT; \
+	@trap 'echo "Left out: the tests that need root, Docker or a browser, and those of the benchmarks. To run them, as root: make test-all"' EXIT; \
 		$(TEST) -timeout 30m $(PKGS)
 
 .PHONY: test-all
 test-all: tools test ## also test with Docker, machines in namespaces and a browser; needs root, installs packages
-	@status=0; $(MAKE) --no-print-directory integration || status=1; \
+	@status=0; $(TEST) ./internal/bench/... || status=1; \
+		$(MAKE) --no-print-directory integration || status=1; \
 		$(MAKE) --no-print-directory browser || status=1; \
 		.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"; \
 		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
@@ -88,18 +87,18 @@ browser: build $(UI_PACKAGES)
 .PHONY: build
 build: ## build bin/cube
 	@[ -e $(BIN) ] || echo "Building Cube. The first build takes a few minutes."
-	$(FAST_GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: generate
 generate: ## update the state machine's checksums and golden files, openapi.json, and the generated parts of the docs
-	$(FAST_GO) test -vet=off ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
-	$(FAST_GO) test -vet=off ./website -run '^TestIndex$$' -rewrite
+	$(GO) test -vet=off ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
+	$(GO) test -vet=off ./website -run '^TestIndex$$' -rewrite
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(FAST_GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
 .PHONY: release
@@ -122,7 +121,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 .PHONY: check
 check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(FAST_GO) vet -tags integration,rclone,long ./...
+	$(GO) vet -tags integration,rclone,long ./...
 	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
 
 .PHONY: check-ui
