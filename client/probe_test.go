@@ -269,7 +269,7 @@ func TestNewChecksRestartNothing(t *testing.T) {
 		before := w.only()
 		w.s.change(func(index uint64) {
 			next := job(nil, func(j *api.Job) { j.Version = 2 })
-			w.s.jobs[state.SpecKey{"web", 2}] = next
+			w.s.jobs[state.SpecKey{Job: "web", Version: 2}] = next
 			w.s.rows[id].Version = 2
 			w.s.rows[id].index = index
 		})

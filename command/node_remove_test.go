@@ -129,7 +129,7 @@ func TestRemovingAServerGuardsItsData(t *testing.T) {
 		u.types(1, "node", "remove", "-yes", "-force", "b3")
 		u.complains("-accept-loss data")
 		u.hasMachines(3, 3)
-		u.types(0, "node", "remove", "-force", "-accept-loss", "data", "-machine-is-off", "b3", "b3")
+		u.types(0, "node", "remove", "-force", "-accept-loss", "data", "b3")
 		u.hasMachines(2, 2)
 	})
 }

@@ -162,7 +162,8 @@ func TestAttackSharedRead(t *testing.T) {
 		done := make(chan bool)
 		for _, name := range []string{"root", "eve", "bob"} {
 			go func() {
-				_, text := cubetest.User{t, cubetest.WithCaller(cubetest.CallerNamed(name), h)}.Send(request, "")
+				_, text := cubetest.User{T: t,
+					Handler: cubetest.WithCaller(cubetest.CallerNamed(name), h)}.Send(request, "")
 				if strings.Contains(text, "hidden:") == (name == "eve") ||
 					strings.Contains(text, "shop:") == (name == "bob") {
 					t.Errorf("%s got %s", name, text)

@@ -167,7 +167,7 @@ type Event struct {
 func (e *Event) TimelineEntry() TimelineEntry {
 	m := TimelineEntry{Event: *e, Since: e.At, Count: max(1, e.Times)}
 	if e.Task != "" {
-		m.Slots = []api.Span{{e.Slot, e.Slot}}
+		m.Slots = []api.Span{{From: e.Slot, To: e.Slot}}
 	}
 	if e.Node != "" {
 		m.Nodes = []string{e.Node}

@@ -29,7 +29,7 @@ func withUploads(t *testing.T, test func(*testing.T, cubetest.Tenants)) {
 		n.Worker = uploadsWorker{}
 		n.Connect(m)
 		n.Register(m)
-		w := cubetest.Tenants{m, n}
+		w := cubetest.Tenants{Server: m, Node: n}
 		startHealthy(w, cubetest.Job("blog", 2))
 		r := &rpc.Report{Node: n.Row.ID, Incarnation: n.Row.Incarnation}
 		for row := range w.Snapshot().JobRows("blog") {

@@ -22,7 +22,7 @@ func TestNodeMapWakesOnPlacementAndRespectsNamespaces(t *testing.T) {
 		eve.Expect(404, "", "GET /v1/map?job=shop:nothing", "")
 
 		// Requests that wait at the same time for different jobs must not get the same answer.
-		root := cubetest.User{t, cubetest.WithCaller(cubetest.CallerNamed("root"),
+		root := cubetest.User{T: t, Handler: cubetest.WithCaller(cubetest.CallerNamed("root"),
 			httpapi.NewHandler(w.Server.Server, hclog.NewNullLogger()))}
 		request := fmt.Sprint("GET /v1/map?index=", w.Snapshot().Index())
 		done := make(chan bool)
