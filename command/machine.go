@@ -67,9 +67,8 @@ func listMachines(ctx context.Context, c api.Cluster, onlyServers bool) ([]machi
 	for _, k := range trust.Offline {
 		switch i := slices.IndexFunc(servers, func(p api.RaftPeer) bool { return p.ID == k.ID }); {
 		case i >= 0:
-			if servers[i].Name == k.ID { // Gossip has forgotten the server.
-				servers[i].Name = k.Name
-			}
+			// A stopped server is removed without a question, and any node can rename it in gossip.
+			servers[i].Name = k.Name
 		case k.Role == api.RoleServer:
 			servers = append(servers, api.RaftPeer{ID: k.ID, Name: k.Name})
 		case !slices.ContainsFunc(nodes, func(n *api.NodeView) bool { return n.ID == k.ID }):
@@ -99,21 +98,27 @@ func pairRoles(servers []api.RaftPeer, nodes []*api.NodeView, members []api.Memb
 	return all
 }
 
-// nodeOfServer returns nil if the server has no node, or if it is unclear which. Gossip names the node of an agent that
-// has both roles, but it forgets dead agents, and a machine can also run two agents. Then the name and the address
-// must match, and both must be up or down, because a replacement can have the same name and address.
+// nodeOfServer returns nil if the server has no node, or if it is unclear which. The node must have the server's
+// address, which no other machine can register. Gossip only chooses among those nodes, because any member can forge it.
+//
+// Gossip forgets dead agents, and a machine can also run two agents. Then the name must match, and both must be up or
+// down, because a replacement can have the same name and address.
 func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Member) *api.NodeView {
 	host, _, _ := net.SplitHostPort(server.Address) // A server that never became a peer has no address.
-	matches := func(n *api.NodeView) bool {
-		return n.Name == server.Name && (n.Address == host || n.Address == "") && n.Connected == server.Alive
-	}
-	for _, m := range members {
-		if m.Role == api.RoleServer && m.ID == server.ID && m.NodeID != "" {
-			// If only the server is dead, the node has since been restarted without it.
-			matches = func(n *api.NodeView) bool { return n.ID == m.NodeID && (server.Alive || !n.Connected) }
+	var found []*api.NodeView
+	for _, n := range nodes {
+		announces := func(m api.Member) bool {
+			return m.Role == api.RoleServer && m.ID == server.ID && m.NodeID == n.ID
+		}
+		// If only the server is dead, the node has since been restarted without it.
+		if host != "" && n.Address == host && (server.Alive || !n.Connected) &&
+			slices.ContainsFunc(members, announces) {
+			return n
+		}
+		if n.Name == server.Name && (n.Address == host || n.Address == "") && n.Connected == server.Alive {
+			found = append(found, n)
 		}
 	}
-	found := slices.DeleteFunc(slices.Clone(nodes), func(n *api.NodeView) bool { return !matches(n) })
 	if len(found) != 1 {
 		return nil
 	}

@@ -28,6 +28,8 @@ func TestChooseMachine(t *testing.T) {
 		node("e6", "s1", "10.0.0.6", true), node("e7", "a1000000", "10.0.0.7", false), node("e8", "n8", "", true),
 	}, []api.Member{
 		{ID: "a1000000aa", Role: api.RoleServer, NodeID: "e1"}, {ID: "d500", Role: api.RoleServer, NodeID: "e5"},
+		// A compromised node has forged these.
+		{ID: "b200", Role: api.RoleServer, NodeID: "e6"}, {ID: "b300", Role: api.RoleServer, NodeID: "e7"},
 	})
 	for typed, want := range map[string]string{
 		"renamed":   "e1 a1000000aa",
