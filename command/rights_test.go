@@ -24,7 +24,8 @@ func TestCommandsNeedOnlyTheirOwnRights(t *testing.T) {
 		ci.types(0, "logs", "-alloc", u.job("broken").Allocations[0].ID) // its own failure
 		ci.shows("out 1")
 
-		viewer.types(0, "task", "explain", "-eval", web.Evaluation)
+		viewer.types(0, "task", "explain", "-eval", web.Evaluation[:8])
+		viewer.shows(web.Evaluation)
 		viewer.types(0, "task", "explain", "-evals")
 		viewer.shows("web", "broken")
 		viewer.types(0, "task", "explain", "-evals", "web")

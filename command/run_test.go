@@ -200,7 +200,7 @@ func TestRunSystemJob(t *testing.T) {
 		u.shows("1 of 2 instances are running", "1 of 2 instances not placed: not enough memory on 1 of 2 nodes")
 
 		u.runs(2, fakeTask("picky", systemType, hclBlock("constraint", `attribute = "meta.x"`, `operator = "is_set"`)))
-		u.shows("is not running on any node", "constraint meta.x is_set")
+		u.shows("is not running on any node", "not meet constraint meta.x is_set")
 	})
 }
 

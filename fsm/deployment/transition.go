@@ -125,7 +125,7 @@ func promote(d *model.Deployment, f Inputs, conflict func(string, ...any) error)
 type Step struct {
 	ID      api.ID
 	Seen    uint64
-	To      string     // one of the steps in package api, such as model.StepProgress
+	To      string     // one of the steps in package model, such as model.StepProgress
 	Task    string     `json:",omitempty"` // only for model.StepRelease
 	Reason  api.Reason `json:",omitempty"`
 	Healthy int        `json:",omitempty"`

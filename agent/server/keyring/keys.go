@@ -13,7 +13,7 @@ import (
 	"cube/internal/lib/seal"
 )
 
-// Keys is the decrypted form of an model.Trust.
+// Keys is the decrypted form of a model.Trust.
 type Keys struct {
 	Trust      *model.Trust
 	clusterID  string

@@ -18,7 +18,7 @@ const (
 	maxHashed = 200
 )
 
-// Fingerprint has the hashes of an model.RequestSample.
+// Fingerprint has the hashes of a model.RequestSample.
 type Fingerprint struct{ URL, Page, Visitor uint32 }
 
 // FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a.
