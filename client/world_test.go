@@ -211,9 +211,6 @@ func readAll(t *testing.T, r io.Reader) string {
 	return string(b)
 }
 
-// at returns a time n seconds after a fixed point in time.
-func at(n int) time.Time { return time.Unix(1_700_000_000+int64(n), 0) }
-
 // webCheck is a check that is probed every ten seconds and has no start period.
 func webCheck(change ...func(*api.Check)) api.Check {
 	c := api.DefaultCheck("web")
