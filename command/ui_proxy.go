@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"cube/agent/httpapi"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
@@ -88,7 +87,7 @@ func (p *uiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *uiProxy) noteSignIn(resp *http.Response) error {
-	if !httpapi.IsSignIn(resp.Request) || resp.StatusCode != http.StatusOK {
+	if resp.Request.URL.EscapedPath() != rest.PathSignIn || resp.StatusCode != http.StatusOK {
 		return nil
 	}
 	defer resp.Body.Close()

@@ -42,9 +42,12 @@ func (c *Client) CreateCode(ctx context.Context, r api.CodeRequest, w api.WriteM
 	return post[*api.IssuedToken](ctx, c, "/v1/access/codes", r, w)
 }
 
+// PathSignIn is the path that [Client.SignIn] and the web UI post to.
+const PathSignIn = "/v1/access/sign-in"
+
 // SignIn implements api.Tokens.
 func (c *Client) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
-	return post[*api.IssuedToken](ctx, c, "/v1/access/sign-in", struct{}{}, w)
+	return post[*api.IssuedToken](ctx, c, PathSignIn, struct{}{}, w)
 }
 
 // SetUIHost implements api.Routing.
