@@ -124,5 +124,5 @@ func (c *Config) timing() raftnode.Timing {
 	if c.Dev {
 		return raftnode.DevTiming()
 	}
-	return raftnode.LANTiming(c.RaftMultiplier)
+	return raftnode.ClusterTiming(c.RaftMultiplier)
 }

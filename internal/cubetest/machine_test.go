@@ -58,11 +58,18 @@ func TestStalledLeaderIsReplaced(t *testing.T) {
 		c.NodesReady(3, time.Minute)
 		sick := c.Leader()
 		well := c.Servers[(slices.Index(c.Servers, sick)+1)%3]
+		c.Servers[slices.Index(c.Servers, well)], c.Servers[0] = c.Servers[0], well // for Up
 		sick.StallDisk()
-		if took := c.writesAt(well, 0, time.Minute); took > 10*time.Second {
+		if took := c.writesAt(well, 0, time.Minute); took > 15*time.Second {
 			t.Errorf("a write took %s", took)
 		}
-		time.Sleep(20 * time.Second)
+		time.Sleep(40 * time.Second)
+		if len(sick.ended) > 0 {
+			t.Error("a slow disk has ended the agent")
+		}
+		c.Submit(fakeTask("everywhere", `type = "system"`))
+		c.Runs("everywhere", 3, 5*time.Second)
+		time.Sleep(40 * time.Second)
 		if len(sick.ended) == 0 {
 			t.Error("the agent has not exited")
 		}

@@ -305,13 +305,12 @@ type trio struct{ *site }
 func newTrio(t *testing.T) *trio {
 	t.Helper()
 	c := &trio{&site{fleet: &fleet{t: t}, router: newRouter(t)}}
-	config := write(t, "agent.hcl", "server {\n  raft_multiplier = 5\n}\n")
 	key := write(t, "bootstrap-key", rand.Text()+rand.Text())
 	dir := t.TempDir()
 	for i := 1; i <= 3; i++ {
 		name := fmt.Sprint("n", i)
 		c.servers = append(c.servers, &process{name: name, dir: filepath.Join(dir, name), log: &lockedBuffer{},
-			args: []string{"-server", "-client", "-edge", "-config", config, "-bootstrap-expect", "3",
+			args: []string{"-server", "-client", "-edge", "-bootstrap-expect", "3",
 				"-bootstrap-key", key, "-join", "10.77.0.1", "-join", "10.77.0.2"}})
 	}
 	t.Cleanup(c.logFailure)

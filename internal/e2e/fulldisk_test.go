@@ -45,7 +45,6 @@ func TestLeaderDiskFull(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprintf("s%d", i), bind: fmt.Sprintf("127.0.10.%d", i), log: &lockedBuffer{},
 			args: []string{"-server", "-bootstrap-expect", "3", "-join", "127.0.10.1", "-join", "127.0.10.2"}}
-		p.args = append(p.args, "-config", stableLeader(t))
 		disks[p.name] = smallDisk(t, 48)
 		p.dir = filepath.Join(disks[p.name], "data")
 		f.servers = append(f.servers, p)

@@ -118,11 +118,6 @@ func newAlone(t *testing.T, bind string, more ...string) *fleet {
 	return f
 }
 
-// stableLeader returns a config file that lets the leader survive short stalls on a busy machine.
-func stableLeader(t *testing.T) string {
-	return write(t, "raft.hcl", "server {\n  raft_multiplier = 5\n}\n")
-}
-
 // newFleet starts three servers on 127.0.0.1 to .3 and three clients on .4 to .6, and waits until all nodes are ready.
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
@@ -133,7 +128,6 @@ func newFleet(t *testing.T) *fleet {
 		if i <= 3 {
 			p.name, p.args = fmt.Sprintf("s%d", i),
 				[]string{"-server", "-bootstrap-expect", "3", "-join", "127.0.0.1", "-join", "127.0.0.2"}
-			p.args = append(p.args, "-config", stableLeader(t))
 			f.servers = append(f.servers, p)
 		} else {
 			p.name, p.args = fmt.Sprintf("n%d", i-3), []string{"-client", "-join", "127.0.0.1", "-join", "127.0.0.2"}

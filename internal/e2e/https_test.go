@@ -92,7 +92,7 @@ func (f *httpsFleet) startServers(prefix string) {
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprint(prefix, i), bind: fmt.Sprint("127.0.176.", i), log: &lockedBuffer{},
 			dir: f.t.TempDir(), args: slices.Concat(f.debug, []string{"-server", "-bootstrap-expect", "3",
-				"-join", "127.0.176.1", "-join", "127.0.176.2", "-config", stableLeader(f.t), "-config", f.ca.config})}
+				"-join", "127.0.176.1", "-join", "127.0.176.2", "-config", f.ca.config})}
 		f.servers = append(f.servers, p)
 		p.start(f.t)
 	}

@@ -22,7 +22,7 @@ func TestImageGCOnAFullDisk(t *testing.T) {
 	node.sh(t, "mkdir /run/docker-data; mount -t tmpfs -o size=300m none /run/docker-data")
 	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
 	newSoloAgent(t, node, "127.0.0.1", "-config", write(t, "agent.hcl",
-		fmt.Sprintf("server {\nraft_multiplier = 5\n}\nclient {\nimage_gc { interval = %q }\n}", interval))).boot()
+		fmt.Sprintf("client {\nimage_gc { interval = %q }\n}", interval))).boot()
 	cube := func(args ...string) {
 		t.Helper()
 		if code, out := run(t, node.apiAddress(), args...); code != 0 {

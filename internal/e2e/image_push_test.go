@@ -126,7 +126,7 @@ func TestResumeImagePush(t *testing.T) {
 	layer, archive := randomImage(t, edition[int64](36<<20, 2<<30))
 	node := bootMachine(t, "vm")
 	agent := newSoloAgent(t, node, "127.0.0.1", "-config",
-		write(t, "agent.hcl", "server {\nimage_store_size = \"3GiB\"\nraft_multiplier = 5\n}")).boot()
+		write(t, "agent.hcl", "server {\nimage_store_size = \"3GiB\"\n}")).boot()
 	link := newMeteredLink(t, node.apiAddress())
 	link.cutAt.Store(layer.Size * 6 / 10)
 	code, out := pushArchive(t, link.address, archive)
@@ -213,7 +213,7 @@ func TestBadImagesAreRefused(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	f := newAlone(t, "127.0.231.1", "-config", stableLeader(t))
+	f := newAlone(t, "127.0.231.1")
 	address, store := f.up().Address(), filepath.Join(f.servers[0].dir, "server", "images")
 	image := archivetest.New(t, "the content of the layer")
 	good := image.Archive(t, "web:1")

@@ -106,7 +106,7 @@ func newRented(t *testing.T) *rented {
 			s.does("node", "accept", s.codeOf(p))
 			continue
 		}
-		p.args = []string{"-server", "-client", "-edge", "-config", stableLeader(t), "-config", write(t, "n1.hcl",
+		p.args = []string{"-server", "-client", "-edge", "-config", write(t, "n1.hcl",
 			"server {\n  node_grace = \"5m\"\n  disconnect_after = \"5m\"\n}\nclient {\n  raw_exec = true\n}\n")}
 		s.servers = []*process{p}
 		p.start(t)

@@ -115,7 +115,7 @@ func TestAttackSearchForPlantedSecrets(t *testing.T) {
 	for i := 1; i <= 2; i++ {
 		p := &process{name: fmt.Sprint("s", i), bind: fmt.Sprint("127.0.145.", i), log: &lockedBuffer{},
 			dir: filepath.Join(dir, fmt.Sprint(i)), args: []string{"-server", "-log-level=trace",
-				"-config", write(t, "server.hcl", "debug = true\nserver { raft_multiplier = 5 }\n")}}
+				"-config", write(t, "server.hcl", "debug = true\n")}}
 		if i > 1 {
 			p.args = append(p.args, "-join", "127.0.145.1")
 		}

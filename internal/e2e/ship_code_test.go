@@ -118,7 +118,7 @@ func TestShipCode(t *testing.T) {
 	assets := edition[int64](48<<20, 200<<20)
 	node := bootMachine(t, "vm")
 	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
-	config := write(t, "agent.hcl", fmt.Sprintf("server {\nimage_store_size = \"%dMiB\"\nraft_multiplier = 5\n}\n"+
+	config := write(t, "agent.hcl", fmt.Sprintf("server {\nimage_store_size = \"%dMiB\"\n}\n"+
 		"client {\nimage_gc { interval = \"1s\" }\n}", assets>>20+32))
 	agent := newSoloAgent(t, node, "127.0.0.1", "-config", config).boot()
 	link := newMeteredLink(t, node.apiAddress())

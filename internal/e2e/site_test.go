@@ -29,7 +29,7 @@ func newSite(t *testing.T, router *machine, serverFlags []string, nodeFlags ...[
 		return &process{name: name, host: host, bind: host.ip, dir: filepath.Join(dir, name), log: &lockedBuffer{},
 			args: slices.Clone(flags)}
 	}
-	server := agent("s1", 100, append([]string{"-server", "-config", stableLeader(t)}, serverFlags...))
+	server := agent("s1", 100, append([]string{"-server"}, serverFlags...))
 	s.servers = []*process{server}
 	server.start(t)
 	var engineLogs []*lockedBuffer

@@ -58,7 +58,7 @@ func TestAgentsAreReadyWithoutACluster(t *testing.T) {
 	}
 	agent := func(n int, args ...string) *process {
 		return &process{name: fmt.Sprint("a", n), bind: fmt.Sprint("127.0.104.", n), dir: t.TempDir(),
-			log: &lockedBuffer{}, args: append(args, "-server", "-join", "127.0.104.1", "-config", stableLeader(t))}
+			log: &lockedBuffer{}, args: append(args, "-server", "-join", "127.0.104.1")}
 	}
 	mayRestart := func(p *process, code int, want string) {
 		t.Helper()

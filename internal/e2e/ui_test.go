@@ -36,7 +36,7 @@ func TestUISignIn(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprint("s", i), bind: fmt.Sprint("127.0.183.", i), log: &lockedBuffer{},
 			dir: t.TempDir(), args: []string{"-server", "-bootstrap-expect", "3", "-join", "127.0.183.1",
-				"-join", "127.0.183.2", "-config", stableLeader(t)}}
+				"-join", "127.0.183.2"}}
 		f.servers = append(f.servers, p)
 		p.start(t)
 	}

@@ -60,7 +60,7 @@ func newBackupFleet(t *testing.T, servers int) *backupFleet {
 
 func (f *backupFleet) startServer(number int, flags ...string) *process {
 	p := &process{name: fmt.Sprint("s", number), bind: fmt.Sprint("127.0.0.", number), log: &lockedBuffer{},
-		dir: filepath.Join(f.t.TempDir(), "data"), args: append(flags, "-server", "-config", stableLeader(f.t))}
+		dir: filepath.Join(f.t.TempDir(), "data"), args: append(flags, "-server")}
 	p.start(f.t)
 	return p
 }

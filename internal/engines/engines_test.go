@@ -78,7 +78,7 @@ func TestEngines(t *testing.T) {
 }
 
 func (m *machine) startAgent(e engine) {
-	m.run(`printf 'server { raft_multiplier = 5 }\nclient {\nimage_gc { interval = "2s" }\n}' >/agent.hcl
+	m.run(`printf 'client {\nimage_gc { interval = "2s" }\n}' >/agent.hcl
 		cube agent -dev -config /agent.hcl >/agent.log 2>&1 &`)
 	found := m.await(`cube node status -t '{{range .}}{{index .Attributes "driver.docker.version"}} '`+
 		`'{{index .Attributes "driver.docker.storage"}}{{end}}'`, `^\d.*`)

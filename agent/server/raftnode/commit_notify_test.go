@@ -151,7 +151,7 @@ func TestFollowersLearnOfCommitsAtOnce(t *testing.T) {
 		}
 		for id, stream := range streams {
 			c := config(t.TempDir(), id)
-			c.Stream, c.Timing = stream, LANTiming(1)
+			c.Stream, c.Timing = stream, ClusterTiming(1)
 			c.Timing.Commit = time.Hour
 			n, err := Open(c)
 			if err != nil {

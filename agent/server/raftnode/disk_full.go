@@ -8,9 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-
-	"cube/api"
 )
 
 const (
@@ -88,14 +85,3 @@ func (d *diskSpace) full() bool {
 // DiskFull reports whether err means that an entry couldn't be written because the leader's disk is full. Such an entry
 // can't have reached any follower, since the leader writes entries locally before replicating them.
 func DiskFull(err error) bool { return isFull(err) }
-
-// RequestPreVote implements raft.WithPreVote. It fails if the disk is full, which keeps this server from starting an
-// election. Otherwise, the server could get stuck in a loop of winning elections and then failing to write its first
-// entry (hashicorp/raft #614).
-func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest,
-	resp *raft.RequestPreVoteResponse) error {
-	if full := t.full.Load(); full != nil && (*full)() {
-		return api.Errorf(api.CodeUnavailable, "the disk is full: this server cannot become leader")
-	}
-	return t.NetworkTransport.RequestPreVote(id, targetOf(id, target), args, resp)
-}

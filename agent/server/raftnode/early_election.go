@@ -23,6 +23,8 @@ const (
 	// maxApplyLag is the number of committed but unapplied entries above which a server is considered to be catching
 	// up.
 	maxApplyLag = 2048
+	// campaignSpacing is the time between the campaigns of two servers. It covers a vote between datacenters.
+	campaignSpacing = 200 * time.Millisecond
 )
 
 // watchLeaderExit starts an election as soon as the leader's process exits, rather than waiting for the heartbeat
@@ -58,7 +60,7 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 		return 0
 	}
 	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
-	if !signal.Pause(ctx, time.Duration(rank)*n.config.HeartbeatTimeout/2) {
+	if !signal.Pause(ctx, time.Duration(rank)*campaignSpacing) {
 		return 0
 	}
 	// Give up if another leader has been elected. An empty leader ID doesn't count: it means that an earlier candidate
@@ -69,6 +71,42 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	term = n.CurrentTerm()
 	n.startElection()
 	return term
+}
+
+// watchLeaderSilence makes Raft notice a silent leader as soon as the heartbeat timeout is over. Raft only looks at
+// random times, so it would take up to three timeouts, and up to two when all servers start. The campaign begins with a
+// pre-vote, which can't depose a leader that the others still hear.
+func (n *Node) watchLeaderSilence(ctx context.Context) error {
+	timeout := n.config.HeartbeatTimeout
+	for wait := time.Duration(0); signal.Pause(ctx, wait); {
+		if wait = timeout - time.Since(n.LastContact()); wait > 0 {
+			continue
+		}
+		wait = timeout / 5
+		_, leader := n.LeaderWithID()
+		rank := n.electionRank(leader)
+		// Even the first server waits a moment. If it was paused itself, it has yet to read the leader's heartbeats.
+		if rank < 0 || !signal.Pause(ctx, campaignSpacing/2+time.Duration(rank)*campaignSpacing) {
+			continue
+		}
+		if n.State() == raft.Follower {
+			if err := n.checkHeartbeat(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkHeartbeat makes a follower check its heartbeat timeout now. Raft does that whenever the timeout gets shorter.
+func (n *Node) checkHeartbeat() error {
+	n.reloading.Lock()
+	defer n.reloading.Unlock()
+	normal := n.ReloadableConfig()
+	longer := normal
+	longer.HeartbeatTimeout++
+	longer.ElectionTimeout++
+	return errors.Join(n.ReloadConfig(longer), n.ReloadConfig(normal))
 }
 
 // electionRank returns this server's position in the campaign order, or -1 if its disk is full. Servers that are

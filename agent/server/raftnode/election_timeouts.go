@@ -7,14 +7,13 @@ type Timing struct {
 	Heartbeat, Election, Lease, Commit time.Duration
 }
 
-// LANTiming returns timeouts for servers in a single datacenter, where failover takes about 0.9s. The lease is shorter
-// than the election timeout so that a partitioned leader steps down before a new one is elected. The multiplier (at
-// least 1) scales the timeouts for slow networks and machines. The commit timeout is only a fallback for
-// commitNotifier.
-func LANTiming(multiplier int) Timing {
-	m := time.Duration(max(1, multiplier))
-	return Timing{Heartbeat: 400 * time.Millisecond * m, Election: 400 * time.Millisecond * m,
-		Lease: 300 * time.Millisecond * m, Commit: 200 * time.Millisecond}
+// ClusterTiming returns timeouts with which a leader survives a pause of two seconds: Raft sends a heartbeat at least
+// every fifth of the timeout. They only matter if the leader is silent, because watchLeaderExit replaces a crashed one
+// at once. Reads are verified with a majority, so nothing relies on the lease. The multiplier (at least 1) scales the
+// timeouts. The commit timeout is only a fallback for commitNotifier.
+func ClusterTiming(multiplier int) Timing {
+	silence := 2500 * time.Millisecond * time.Duration(max(1, multiplier))
+	return Timing{Heartbeat: silence, Election: silence, Lease: silence, Commit: 200 * time.Millisecond}
 }
 
 // DevTiming returns timeouts for a standalone server. It elects itself immediately (see Node.campaign) and has no peers

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,8 @@ type Node struct {
 	setFailed context.CancelCauseFunc
 	logger    hclog.Logger
 	recovered atomic.Bool
+	reloading sync.Mutex // held while Raft's configuration is changed
+	stalls    stalls
 }
 
 // Open opens the data directory and starts Raft. The caller must call Run and then Close.
@@ -65,7 +68,7 @@ func Open(c Config) (*Node, error) {
 	n.HadState = n.store.hadState
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
-	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, fail: n.fail, disk: n.disk,
+	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail, disk: n.disk,
 		isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}
 	n.stable = watched
 	if n.logs, err = newLogCache(watched); err != nil {
@@ -75,6 +78,7 @@ func Open(c Config) (*Node, error) {
 	n.transport = newTransport(c.Stream, quiet(c.Logger))
 	full := n.disk.full
 	n.transport.full.Store(&full)
+	n.transport.stalls = &n.stalls
 	n.adapter.applied = n.transport.commits.applied
 	n.config = raftConfig(c, n.lead)
 	if n.Raft, err = n.start(); err != nil {
@@ -82,6 +86,7 @@ func Open(c Config) (*Node, error) {
 			n.store.close())
 	}
 	n.transport.setTerm(n.Raft.CurrentTerm)
+	n.transport.preVotes.candidate.Store(new(func() bool { return n.State() == raft.Candidate }))
 	servers := n.Servers
 	c.Stream.servers.Store(&servers)
 	n.campaign()
@@ -162,6 +167,13 @@ func (n *Node) AwaitFailure(ctx context.Context) error {
 	return context.Cause(n.failed)
 }
 
+// Stalled reports whether a write to the disk is overdue, so that this server's state can't follow the cluster's. The
+// channel is closed when that may have changed.
+func (n *Node) Stalled() (bool, <-chan struct{}) {
+	changed := n.stalls.changed.Wait()
+	return n.stalls.any(), changed
+}
+
 // Leadership returns a channel that receives true when this server gains leadership and false when it steps down.
 func (n *Node) Leadership() <-chan bool { return n.lead }
 
@@ -186,6 +198,7 @@ func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 	g.Go(func() error { return n.markerLoop(ctx) })
 	g.Go(func() error { return n.takeSnapshots(ctx, snapshot) })
 	g.Go(func() error { return n.watchLeaderExit(ctx) })
+	g.Go(func() error { return n.watchLeaderSilence(ctx) })
 	return g.Wait()
 }
 

@@ -30,7 +30,7 @@ func (s *store) recover(logger hclog.Logger) (api.RaftPeer, error) {
 	}
 	_, transport := raft.NewInmemTransport("")
 	config := func() *raft.Config {
-		return raftConfig(Config{ID: s.marker.ServerID, Timing: LANTiming(1), Logger: logger}, nil)
+		return raftConfig(Config{ID: s.marker.ServerID, Timing: ClusterTiming(1), Logger: logger}, nil)
 	}
 	discard := func(error) {} // The callback can ignore adapter errors because the calls below also return them.
 	old, err := raft.GetConfiguration(config(), newAdapter(fsm.New(), discard, nil), s.bolt, s.bolt, s.snaps, transport)
@@ -66,7 +66,7 @@ func OtherServers(dir string) (others int, member bool, err error) {
 		return 0, false, err
 	}
 	_, transport := raft.NewInmemTransport("")
-	config := raftConfig(Config{ID: s.marker.ServerID, Timing: LANTiming(1), Logger: logger}, nil)
+	config := raftConfig(Config{ID: s.marker.ServerID, Timing: ClusterTiming(1), Logger: logger}, nil)
 	latest, err := raft.GetConfiguration(config, newAdapter(fsm.New(), func(error) {}, nil), s.bolt, s.bolt, s.snaps,
 		transport)
 	for _, server := range latest.Servers {

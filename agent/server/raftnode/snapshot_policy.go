@@ -93,9 +93,7 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 		}
 		start := time.Now()
 		index := n.AppliedIndex()
-		config := n.ReloadableConfig()
-		config.TrailingLogs = history.trailing(index)
-		err := cmp.Or(n.ReloadConfig(config), n.Raft.Snapshot().Error())
+		err := cmp.Or(n.setTrailingLogs(history.trailing(index)), n.Raft.Snapshot().Error())
 		switch {
 		case err == nil:
 			history.add(index)
@@ -111,4 +109,12 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 			n.adapter.signal()
 		}
 	}
+}
+
+func (n *Node) setTrailingLogs(entries uint64) error {
+	n.reloading.Lock()
+	defer n.reloading.Unlock()
+	config := n.ReloadableConfig()
+	config.TrailingLogs = entries
+	return n.ReloadConfig(config)
 }

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ const (
 // guardedTransport extends Raft's network transport:
 //
 //   - A server with a full disk does not start elections (see diskSpace).
+//   - A leader with a stalled disk falls silent, so that another server takes over (see watchedStore).
 //   - Followers learn immediately which entries are committed (see commitNotifier).
 //   - Entries are resent as soon as a follower is back (see reconnects).
 //   - A connection belongs to a server, not to an address (see targetOf).
@@ -34,6 +36,8 @@ type guardedTransport struct {
 	// term returns the current term. It is nil until Raft has started.
 	term       atomic.Pointer[func() uint64]
 	full       atomic.Pointer[func() bool] // reports whether the disk is full; can be nil
+	stalls     *stalls                     // set before Raft starts
+	preVotes   preVotes
 	commits    commitNotifier
 	reconnects reconnects
 	closed     chan struct{}
@@ -57,6 +61,7 @@ func newTransport(stream raft.StreamLayer, logger hclog.Logger) *guardedTranspor
 		}),
 		rpcs:   make(chan raft.RPC),
 		closed: make(chan struct{}),
+		stalls: &stalls{},
 	}
 	t.commits.send = t.appendEntries
 	t.done.Go(t.forward)
@@ -86,6 +91,9 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 
 func (t *guardedTransport) appendEntries(id raft.ServerID, address raft.ServerAddress,
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.stalls.any() {
+		return errors.New("this server's disk is unresponsive")
+	}
 	return t.NetworkTransport.AppendEntries(id, targetOf(id, address), args, resp)
 }
 

@@ -2,24 +2,45 @@ package raftnode
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"cube/api"
+	"cube/internal/lib/signal"
 )
 
-// writeTimeout is the time limit for a single write to raft.db. A leader with a stalled disk keeps its leadership
-// but can't commit anything (hashicorp/raft #503, #612, #614), so the server exits when the limit is exceeded. The
-// only voter waits instead: nobody can take over, and nodes still get service names and routes from its memory.
-const writeTimeout = 5 * time.Second
+const (
+	// writeTimeout is how long a write to raft.db may take before the server stands back: it stops leading, and its
+	// nodes go to other servers. In Raft, a leader with a stalled disk would keep its leadership and commit nothing
+	// (hashicorp/raft #503, #612, #614). The only voter just waits: nobody can take over, and nodes still get service
+	// names and routes from its memory.
+	writeTimeout = 5 * time.Second
+	// fatalTimeouts is the number of such timeouts after which the disk counts as dead, and the server exits.
+	fatalTimeouts = 12
+)
 
-// watchedStore wraps raft.db with a watchdog that reports a fatal error if a write exceeds the time limit. The write
-// itself stays blocked. Write errors are also passed to diskSpace so that it can detect a full disk.
+// stalls counts the writes that are overdue.
+type stalls struct {
+	writes  atomic.Int32
+	changed signal.Broadcast
+}
+
+func (s *stalls) any() bool { return s.writes.Load() > 0 }
+
+func (s *stalls) add(n int32) {
+	s.writes.Add(n)
+	s.changed.Notify()
+}
+
+// watchedStore wraps raft.db with a watchdog for writes that exceed the time limit. The write itself stays blocked.
+// Write errors are also passed to diskSpace so that it can detect a full disk.
 type watchedStore struct {
 	*raftboltdb.BoltStore
 	limit       time.Duration
+	stalls      *stalls
 	fail        func(error)
 	disk        *diskSpace
 	isOnlyVoter func() bool // isOnlyVoter reports whether this server is the only voter.
@@ -46,31 +67,41 @@ func (w *watchedStore) watch(what string) (stop func()) {
 		defer w.beforeWrite() // once the watchdog is running
 	}
 	var mu sync.Mutex // guards the variables below
-	left, over := watchdogChecks, false
+	var checks int
+	var stalled, over bool
 	var t *time.Timer
 	mu.Lock()
 	defer mu.Unlock()
 	t = time.AfterFunc(w.limit/watchdogChecks, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		switch left--; {
+		switch checks++; {
 		case over:
-		case left > 0:
-			t.Reset(w.limit / watchdogChecks)
-		case w.isOnlyVoter():
+			return
+		case checks == watchdogChecks && w.isOnlyVoter():
 			w.disk.logger.Error("the disk is unresponsive: nothing can change until it is back", "waiting_for", what)
-		default:
-			w.fail(api.Errorf(api.CodeUnavailable,
-				"the disk is unresponsive: %s took longer than %s. Shutting down so that another server can take over",
-				what,
-				w.limit))
+			return
+		case checks == watchdogChecks:
+			w.disk.logger.Error("the disk is unresponsive: the other servers take over until it is back",
+				"waiting_for", what)
+			stalled = true
+			w.stalls.add(1)
+		case checks == watchdogChecks*fatalTimeouts:
+			w.fail(api.Errorf(api.CodeUnavailable, "the disk is unresponsive: %s took longer than %s. Shutting down",
+				what, w.limit*fatalTimeouts))
+			return
 		}
+		t.Reset(w.limit / watchdogChecks)
 	})
 	return func() {
 		mu.Lock()
 		defer mu.Unlock()
 		over = true
 		t.Stop()
+		if stalled {
+			w.disk.logger.Info("the disk responds again")
+			w.stalls.add(-1)
+		}
 	}
 }
 

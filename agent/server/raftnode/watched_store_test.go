@@ -18,16 +18,23 @@ func TestHangingWriteIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hung := make(chan error, 1)
 		w := &watchedStore{limit: writeTimeout, fail: func(err error) { hung <- err },
-			isOnlyVoter: func() bool { return false }}
+			isOnlyVoter: func() bool { return false }, stalls: &stalls{},
+			disk: newDiskSpace(t.TempDir(), hclog.NewNullLogger())}
 		stop := w.watch("a write")
 		time.Sleep(writeTimeout - time.Millisecond)
+		if w.stalls.any() {
+			t.Error("the write is overdue too early")
+		}
+		time.Sleep((fatalTimeouts - 1) * writeTimeout)
+		if !w.stalls.any() {
+			t.Error("the write is not overdue")
+		}
 		stop()
 		time.Sleep(writeTimeout)
-		if len(hung) > 0 {
+		if len(hung) > 0 || w.stalls.any() {
 			t.Error("a slow write was reported as hanging")
 		}
 		w.watch("a write")
-		time.Sleep(writeTimeout + time.Millisecond)
 		if err := <-hung; !strings.Contains(err.Error(), "unresponsive") {
 			t.Error(err)
 		}

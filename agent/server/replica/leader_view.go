@@ -77,6 +77,13 @@ func (r *Replica) WatchLeader(ctx context.Context) error {
 	defer r.node.DeregisterObserver(observer)
 	for {
 		addr, id := r.node.LeaderWithID()
+		stalled, diskChanged := r.node.Stalled()
+		if stalled { // This server can neither lead nor follow, so callers must go elsewhere.
+			addr, id = "", ""
+			if l := r.Leadership(); l != nil {
+				l.Restart() // The next one begins with a write, so it waits for the disk.
+			}
+		}
 		r.leader.set(string(id), string(addr))
 		if id == "" && r.removed() {
 			r.logger.Error(
@@ -84,6 +91,7 @@ func (r *Replica) WatchLeader(ctx context.Context) error {
 		}
 		select {
 		case <-seen:
+		case <-diskChanged:
 		case <-ctx.Done():
 			return nil
 		}

@@ -140,7 +140,6 @@ func measureBurst(ctx context.Context, cfg Config, metrics map[string]float64) e
 	b := scale.Burst{Name: "ci", Jobs: jobs, Count: count, CPU: 0.03, Memory: 100}
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
-	sc.Cluster.Extra = cluster.StableLeader // an election would add to the CPU time
 	var unit time.Duration
 	add := func() error {
 		d, err := runReference()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"cube/internal/bench/cluster"
 	"cube/internal/bench/scale"
 )
 
@@ -15,7 +14,6 @@ import (
 func checkFollowers(ctx context.Context, cfg Config, metrics map[string]float64) error {
 	sc := cfg.Scale
 	sc.Cluster, sc.Progress = cfg.Cluster, cfg.Progress
-	sc.Cluster.Extra = cluster.StableLeader
 	sc.Nodes = 600
 	// The run is too short for any job to be both stopped and resubmitted, so a stall can't reorder those requests.
 	c := scale.Churn{Steady: scale.Steady{Instances: 3500}, Rate: 500, Count: 10, Lifetime: 3 * time.Second,

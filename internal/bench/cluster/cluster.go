@@ -27,9 +27,6 @@ const (
 	pollInterval = 10 * time.Millisecond // there is no readiness notification, so we have to poll
 )
 
-// StableLeader is a value for Config.Extra that lets the leader survive short stalls on a busy machine.
-const StableLeader = "server {\n  raft_multiplier = 5\n}\n"
-
 // Config configures a cluster.
 type Config struct {
 	Servers int

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) {
 // TestKillAndRestart kills the leader of a real cluster and restarts it. Stop must leave nothing behind.
 func TestKillAndRestart(t *testing.T) {
 	ctx := t.Context()
-	c, err := Start(ctx, Config{Servers: 3, Debug: true, Extra: StableLeader})
+	c, err := Start(ctx, Config{Servers: 3, Debug: true})
 	if err != nil {
 		t.Fatal(err)
 	}

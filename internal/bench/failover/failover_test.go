@@ -8,7 +8,7 @@ import (
 
 // TestNothingIsLost kills the leader twice while jobs change. All acknowledged writes must still be there.
 func TestNothingIsLost(t *testing.T) {
-	servers := cluster.Config{Servers: 3, Extra: cluster.StableLeader}
+	servers := cluster.Config{Servers: 3}
 	r, err := Run(t.Context(), Config{Cluster: servers, Times: 2, Rate: 100, Progress: t.Logf})
 	if err != nil {
 		t.Fatal(err)

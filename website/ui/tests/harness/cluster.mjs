@@ -79,9 +79,7 @@ class Cluster {
   async addServer(expected, config = '') {
     const args = ['-server'];
     if (expected > 1) args.push('-bootstrap-expect', `${expected}`, '-join', `${this.#network}.1`);
-    // The multiplier lets a leader survive the stalls of a busy machine.
-    const server = `server {\n raft_multiplier = 5\n}\n`;
-    return this.#add(this.servers, `s${this.servers.length + 1}`, args, [server, config]);
+    return this.#add(this.servers, `s${this.servers.length + 1}`, args, [config]);
   }
 
   /** Starts a client that allows raw_exec. The optional config is the content of another configuration file. */
