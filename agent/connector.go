@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,7 +39,8 @@ type Connector struct {
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	Worker      func() http.Handler // returns the handler for requests from the server
 
-	rejectedBy chan string // receives a server's address if the client needs a new certificate; can be nil
+	servers    func() []string // returns the servers that are alive in gossip; can be nil
+	rejectedBy chan string     // receives a server's address if the client needs a new certificate; can be nil
 	serving    sync.WaitGroup
 }
 
@@ -57,10 +59,20 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 	c.serving.Go(func() {
 		// The error is ignored so that the agent keeps running. The client watches the Done channel to detect that the
 		// session has ended.
-		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials})
+		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials,
+			GiveUp: func() bool { return c.knowsBetterServer(addr) }})
 	})
 	return &clientConn{Dispatcher: rpc.NewDispatcher(s.Call), DataMigrator: rpc.NewDataMigrator(s.Transport()),
 		ImageSource: rpc.NewImageSource(s.Transport()), session: s}, nil
+}
+
+// knowsBetterServer reports whether gossip lists a server as alive, but not the one at addr.
+func (c *Connector) knowsBetterServer(addr string) bool {
+	if c.servers == nil {
+		return false
+	}
+	alive := c.servers()
+	return len(alive) > 0 && !slices.Contains(alive, addr)
 }
 
 // Wait blocks until all sessions have closed.

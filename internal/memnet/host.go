@@ -32,6 +32,7 @@ type Host struct {
 	listeners map[int]*listener
 	packets   map[int]*Transport
 	nextPort  int
+	resumes   time.Time // end of the latest stall
 }
 
 // IP returns the host's IP address.
@@ -149,6 +150,9 @@ func (h *Host) connect(to netip.AddrPort) (net.Conn, <-chan struct{}, error) {
 	}
 	s := newStream(h, &net.TCPAddr{IP: net.ParseIP(h.ip), Port: h.ephemeral()}, target, l.addr)
 	n.streams[s] = struct{}{}
+	for _, c := range s.ends {
+		c.in.hold(stalledFor(h, target) > 0)
+	}
 	l.queue <- s.ends[1] // This send cannot block, because connect is the only sender and it holds n.mu.
 	return s.ends[0], nil, nil
 }

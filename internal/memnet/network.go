@@ -105,6 +105,30 @@ func (n *Network) Cut(from, to string) {
 	n.applyFaults()
 }
 
+// Stall simulates a process that gets no CPU time for d, as its peers see it: traffic from and to the host waits, but
+// none is lost, and the host's kernel still accepts connections and acknowledges data. The host's timers keep running.
+// Stall doesn't block.
+func (n *Network) Stall(ip string, d time.Duration) {
+	h := n.Host(ip)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	h.resumes = time.Now().Add(d)
+	n.applyFaults()
+	time.AfterFunc(d, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.applyFaults()
+	})
+}
+
+// stalledFor returns how long traffic between two hosts still has to wait. The caller must hold n.mu.
+func stalledFor(a, b *Host) time.Duration {
+	if a == b {
+		return 0
+	}
+	return max(0, time.Until(a.resumes), time.Until(b.resumes))
+}
+
 // Heal removes all partitions and cuts. Crashed hosts stay down.
 func (n *Network) Heal() {
 	n.mu.Lock()
@@ -189,7 +213,7 @@ func (n *Network) applyFaults() {
 				c.gone = true // The peer lost this connection when it crashed, so it responds with a reset.
 				c.fail(errReset)
 			}
-			c.in.hold(held)
+			c.in.hold(held || stalledFor(other.host, c.host) > 0)
 		}
 		if s.ends[0].gone && s.ends[1].gone {
 			delete(n.streams, s)
@@ -231,6 +255,10 @@ func (n *Network) deliver(from *Transport, to netip.AddrPort, b []byte) {
 	defer n.mu.Unlock()
 	h := n.hosts[to.Addr().String()]
 	if h == nil || n.blocked(from.host, h) || h.down != 0 || from.host.down != 0 {
+		return
+	}
+	if wait := stalledFor(from.host, h); wait > 0 {
+		time.AfterFunc(wait, func() { n.deliver(from, to, b) })
 		return
 	}
 	if t := h.packets[int(to.Port())]; t != nil {

@@ -43,6 +43,14 @@ func (c *conn) Read(b []byte) (int, error) { return c.in.read(b) }
 
 func (c *conn) Write(b []byte) (int, error) { return c.out.write(b, c.host.net.delay()) }
 
+// Acknowledged reports whether the peer's kernel acknowledges what is sent.
+func (c *conn) Acknowledged() bool {
+	n, a, b := c.host.net, c.stream.ends[0].host, c.stream.ends[1].host
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.blocked(a, b) && !n.blocked(b, a)
+}
+
 func (c *conn) SetDeadline(t time.Time) error {
 	c.in.readDeadline.set(t, c.in)
 	c.out.writeDeadline.set(t, c.out)

@@ -36,7 +36,8 @@ func (e notSent) Unwrap() []error {
 // pool is a connection pool that holds one session per remote server.
 type pool struct {
 	dial   func(ctx context.Context, id string) (*session.Session, error)
-	ctx    context.Context // parent context for dials; canceled on close
+	failed func(id string) bool // reports whether a server that doesn't respond is no longer worth waiting for
+	ctx    context.Context      // parent context for dials; canceled on close
 	cancel context.CancelFunc
 
 	serving sync.WaitGroup // goroutines that open and serve sessions
@@ -54,8 +55,9 @@ type attempt struct {
 	err     error
 }
 
-func newPool(dial func(context.Context, string) (*session.Session, error)) *pool {
-	p := &pool{dial: dial, sessions: make(map[string]*session.Session), attempts: make(map[string]*attempt)}
+func newPool(dial func(context.Context, string) (*session.Session, error), failed func(string) bool) *pool {
+	p := &pool{dial: dial, failed: failed, sessions: make(map[string]*session.Session),
+		attempts: make(map[string]*attempt)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -101,7 +103,7 @@ func (p *pool) open(id string, a *attempt) {
 	if err == nil {
 		p.sessions[id] = s
 		// The error can be ignored because the next request will notice that the session has closed.
-		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{}) })
+		p.serving.Go(func() { _ = s.Serve(p.ctx, session.Handler{GiveUp: func() bool { return p.failed(id) }}) })
 	}
 	delete(p.attempts, id)
 	p.mu.Unlock()
@@ -126,6 +128,12 @@ func (s *Service) Peer(id string) rpc.Peer {
 		}
 		return link.Call(ctx, method, body)
 	})
+}
+
+// hasFailed reports whether gossip has lost a server.
+func (s *Service) hasFailed(id string) bool {
+	m, _ := s.roster.Server(id)
+	return m.Status != api.MemberAlive
 }
 
 // dialServer opens a session with another server.

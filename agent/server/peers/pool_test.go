@@ -21,7 +21,7 @@ func TestRequestsShareOneAttempt(t *testing.T) {
 			dials++
 			<-ctx.Done()
 			return nil, ctx.Err()
-		})
+		}, nil)
 		start := time.Now()
 		var wait sync.WaitGroup
 		ask := func(ctx context.Context, want error, after time.Duration) {

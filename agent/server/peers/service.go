@@ -39,7 +39,7 @@ type Service struct {
 func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, cfg Config,
 	logger hclog.Logger) *Service {
 	s := &Service{replica: r, roster: roster, credentials: credentials, cfg: cfg, logger: logger}
-	s.pool = newPool(s.dialServer)
+	s.pool = newPool(s.dialServer, s.hasFailed)
 	return s
 }
 

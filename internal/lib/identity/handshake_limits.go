@@ -78,6 +78,9 @@ type throttledConn struct {
 	ctx  context.Context // canceled when the handshake ends; nil until the semaphore is first acquired
 }
 
+// NetConn returns the underlying connection.
+func (c *throttledConn) NetConn() net.Conn { return c.Conn }
+
 func (c *throttledConn) throttle(ctx context.Context, cpus *handshakeQueue) error {
 	if err := cpus.acquire(ctx, c.ctx != nil); err != nil {
 		return err

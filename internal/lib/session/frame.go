@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -141,13 +142,18 @@ func (w *frameWriter) write(f []byte) error {
 	return err
 }
 
+// put writes in pieces, so that a large frame gets its time on a slow line.
 func (w *frameWriter) put(b []byte) error {
-	if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		return err
+	for piece := range slices.Chunk(b, maxPrealloc) {
+		if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+			return err
+		}
+		if _, err := w.conn.Write(piece); err != nil {
+			return err
+		}
+		w.onWrite()
 	}
-	_, err := w.conn.Write(b)
-	w.onWrite()
-	return err
+	return nil
 }
 
 func tooLarge(method string, size int) error {

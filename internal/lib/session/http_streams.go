@@ -53,7 +53,7 @@ func (t *streams) open() (*yamux.Session, error) {
 	cfg.AcceptBacklog = backlog
 	cfg.EnableKeepAlive = false // the session has its own pings
 	cfg.ConnectionWriteTimeout = writeTimeout
-	cfg.StreamOpenTimeout = 30 * time.Second  // normally takes milliseconds
+	cfg.StreamOpenTimeout = writeTimeout      // normally takes milliseconds
 	cfg.StreamCloseTimeout = 30 * time.Second // Reset streams that stay half-closed for too long.
 	cfg.LogOutput = io.Discard                // failures are reported through Session.Err
 	pipe := &muxPipe{Session: t.session, in: make(chan []byte)}

@@ -3,22 +3,28 @@ package session
 import (
 	"encoding/binary"
 	"errors"
+	"net"
 	"sync"
 	"time"
 )
 
 const (
-	// pingTimeout is how long to wait for any data after a ping before closing the session.
+	// pingTimeout is how long to wait for any data after a ping. The session then ends, unless the peer's kernel has
+	// acknowledged the ping. That shows that the machine is up, and that its agent is only slow.
 	pingTimeout = 3 * time.Second
+	// maxUnanswered is the number of pings in a row that a slow agent may leave unanswered, which takes half a minute.
+	// Counting pings leaves out the time in which this process was paused.
+	maxUnanswered = 10
+	// overdue is how long the dialing side waits for a late ping before it sends one itself.
+	overdue = time.Second
 	// minPingInterval and maxPingInterval are the bounds for Handler.PingInterval.
 	minPingInterval = time.Second
 	maxPingInterval = 15 * time.Second
 	// gracePeriod is how much longer to wait after pingTimeout expires. If this process was suspended, the peer's
 	// response may be sitting unread in the socket buffer. The extra time gives the read loop a chance to see it.
 	gracePeriod = 250 * time.Millisecond
-	// writeTimeout is the deadline for each write. It is much longer than pingTimeout, because writes can be slow even
-	// though the peer is alive.
-	writeTimeout    = 10 * time.Second
+	// writeTimeout is how long a write may make no progress. It is longer than the wait for a slow agent.
+	writeTimeout    = time.Minute
 	maxPendingPongs = 8
 )
 
@@ -30,8 +36,9 @@ type keepalive struct {
 	mu         sync.Mutex
 	isServer   bool // true on the accepting side
 	interval   time.Duration
-	waiting    bool          // true while a ping is outstanding
+	unanswered int           // number of pings since the peer was last heard
 	pingSentAt time.Duration // when the latest ping was sent
+	deadline   time.Duration // when it times out
 	inGrace    bool          // true during the grace period
 	pings      int           // number of pings sent
 }
@@ -45,36 +52,53 @@ const (
 	actionClose                        // end the session
 )
 
-// check returns the action to take now and the time of the next check.
-func (p *keepalive) check(now, lastRead, lastWrite time.Duration) (keepaliveAction, time.Duration) {
+// check returns the action to take now and the time of the next check. slow is true if the peer is worth waiting for.
+func (p *keepalive) check(now, lastRead, lastWrite time.Duration, slow bool) (keepaliveAction, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiting && lastRead >= p.pingSentAt {
-		p.waiting, p.inGrace = false, false
-	}
-	end := lastRead + p.interval + pingTimeout
-	switch {
-	case p.waiting:
-		end = p.pingSentAt + pingTimeout
-	case p.isServer:
-		due := min(lastRead, lastWrite) + p.interval
-		if now < due {
-			return actionWait, due
-		}
-		p.waiting = true
-		p.inGrace = false
-		p.pingSentAt = now
-		return actionPing, now + pingTimeout
+	p.heard(lastRead)
+	due, timeout := min(lastRead, lastWrite)+p.interval, pingTimeout
+	if !p.isServer {
+		due, timeout = lastRead+p.interval+overdue, pingTimeout-overdue
 	}
 	switch {
-	case now < end:
-		p.inGrace = false
-		return actionWait, end
+	case p.unanswered == 0 && now < due:
+		return actionWait, due
+	case p.unanswered == 0:
+		return actionPing, p.sent(now, timeout)
+	case now < p.deadline:
+		return actionWait, p.deadline
 	case !p.inGrace:
 		p.inGrace = true
 		return actionWait, now + gracePeriod
+	case slow && p.unanswered < maxUnanswered:
+		return actionPing, p.sent(now, pingTimeout)
 	}
 	return actionClose, 0
+}
+
+// heard notes the peer's latest data. The caller must hold p.mu.
+func (p *keepalive) heard(lastRead time.Duration) {
+	if lastRead >= p.pingSentAt {
+		p.unanswered = 0
+		p.inGrace = false
+	}
+}
+
+// sent notes a ping, and returns its deadline. The caller must hold p.mu.
+func (p *keepalive) sent(now, timeout time.Duration) time.Duration {
+	p.unanswered++
+	p.inGrace = false
+	p.pingSentAt = now
+	p.deadline = now + timeout
+	return p.deadline
+}
+
+// timedOut returns when the latest ping was sent, and whether it has timed out.
+func (p *keepalive) timedOut() (sentAt time.Duration, yes bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pingSentAt, p.inGrace
 }
 
 // probe records an extra ping and returns the time of the next check. It returns false if a ping is already
@@ -82,13 +106,10 @@ func (p *keepalive) check(now, lastRead, lastWrite time.Duration) (keepaliveActi
 func (p *keepalive) probe(now, lastRead time.Duration) (time.Duration, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiting && lastRead < p.pingSentAt {
+	if p.heard(lastRead); p.unanswered > 0 {
 		return 0, false
 	}
-	p.waiting = true
-	p.inGrace = false
-	p.pingSentAt = now
-	return now + pingTimeout, true
+	return p.sent(now, pingTimeout), true
 }
 
 // setInterval clamps the ping interval to the allowed range, stores it and returns it.
@@ -114,32 +135,37 @@ func (p *keepalive) ping() []byte {
 var errPingTimeout = errors.New("ping timed out")
 
 // startKeepalive starts the keepalive timer. The accepting side pings immediately to announce its ping interval.
-func (s *Session) startKeepalive(interval func() time.Duration) {
-	first := interval() // The callback may take a lock whose holder calls the session.
+func (s *Session) startKeepalive(h Handler) {
+	first := h.PingInterval() // The callback may take a lock whose holder calls the session.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reason != nil {
 		return
 	}
 	if !s.keepalive.isServer {
-		s.timer = time.AfterFunc(maxPingInterval+pingTimeout, func() { s.checkKeepalive(nil) })
+		s.timer = time.AfterFunc(minPingInterval+overdue, func() { s.checkKeepalive(h) })
 		return
 	}
-	s.timer = time.AfterFunc(s.keepalive.setInterval(first), func() { s.checkKeepalive(interval) })
+	s.timer = time.AfterFunc(s.keepalive.setInterval(first), func() { s.checkKeepalive(h) })
 	// The error can be ignored, because a failed write closes the session.
 	s.calls.Go(func() { _ = s.write(s.keepalive.ping()) })
 }
 
 // checkKeepalive runs when the timer fires.
-func (s *Session) checkKeepalive(interval func() time.Duration) {
-	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()))
+func (s *Session) checkKeepalive(h Handler) {
+	sentAt, timedOut := s.keepalive.timedOut()
+	slow := timedOut && acknowledged(s.conn, s.now()-sentAt) && (h.GiveUp == nil || !h.GiveUp())
+	action, next := s.keepalive.check(s.now(), time.Duration(s.lastRead.Load()), time.Duration(s.lastWrite.Load()),
+		slow)
 	if action == actionClose {
 		s.end(errPingTimeout)
 		return
 	}
 	s.scheduleCheck(next)
 	if action == actionPing {
-		s.keepalive.setInterval(interval())
+		if s.keepalive.isServer {
+			s.keepalive.setInterval(h.PingInterval())
+		}
 		_ = s.write(s.keepalive.ping())
 	}
 }
@@ -152,8 +178,21 @@ func (s *Session) scheduleCheck(at time.Duration) {
 	}
 }
 
-// Probe sends a ping and closes the session if there is no response within three seconds. Call it when you suspect that
-// the peer is dead. Probing on demand detects failures quickly without the need for frequent regular pings.
+// acknowledged reports whether the peer's kernel has received all that was sent, or some of it within the given time.
+func acknowledged(conn net.Conn, within time.Duration) bool {
+	switch c := conn.(type) {
+	case *net.TCPConn:
+		return tcpAcknowledged(c, within)
+	case interface{ Acknowledged() bool }: // an in-memory network
+		return c.Acknowledged()
+	case interface{ NetConn() net.Conn }:
+		return acknowledged(c.NetConn(), within)
+	}
+	return false
+}
+
+// Probe sends a ping, so that the session ends after three seconds if the peer's machine is gone. Call it when you
+// suspect that. Probing on demand detects failures quickly without the need for frequent regular pings.
 func (s *Session) Probe() {
 	if at, ok := s.keepalive.probe(s.now(), time.Duration(s.lastRead.Load())); ok && !s.ended() {
 		s.scheduleCheck(at)

@@ -2,7 +2,9 @@ package session
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,52 +18,74 @@ func (s *Session) pings() int {
 	return s.keepalive.pings
 }
 
-func TestKeepalive(t *testing.T) {
+// TestOwnPauseEndsNoSession checks that a process first reads what has arrived while it was paused.
+func TestOwnPauseEndsNoSession(t *testing.T) {
 	const s = time.Second
-	for name, c := range map[string]struct {
-		p                *keepalive
+	p := keepalive{isServer: true, interval: 5 * s}
+	for _, c := range []struct {
+		what             string
 		now, heard, sent time.Duration
-		verdict          keepaliveAction
+		action           keepaliveAction
 		next             time.Duration
 	}{
-		"the accepting side, in good time": {&keepalive{isServer: true, interval: 5 * s}, 4 * s, 2 * s, s, actionWait,
-			6 * s},
-		"nothing was heard": {&keepalive{isServer: true, interval: 5 * s}, 7 * s, 2 * s, 6 * s, actionPing,
-			10 * s},
-		"nothing was sent": {&keepalive{isServer: true, interval: 5 * s}, 7 * s, 6 * s, 2 * s, actionPing,
-			10 * s},
-		"it waits": {&keepalive{isServer: true, interval: 5 * s, waiting: true, pingSentAt: 7 * s},
-			8 * s, 6 * s, 7 * s, actionWait, 10 * s},
-		"it has waited": {&keepalive{isServer: true, interval: 5 * s, waiting: true, pingSentAt: 7 * s},
-			10 * s, 6 * s, 7 * s, actionWait, 10*s + gracePeriod},
-		"it has waited and late": {&keepalive{isServer: true, interval: 5 * s, waiting: true, inGrace: true,
-			pingSentAt: 7 * s}, 11 * s, 6 * s, 7 * s, actionClose, 0},
-		"an answer that came while it slept": {&keepalive{isServer: true, interval: 5 * s, waiting: true, inGrace: true,
-			pingSentAt: 7 * s}, 90 * s, 89 * s, 89 * s, actionWait, 94 * s},
-		"the dialling side listens": {&keepalive{interval: 5 * s}, 9 * s, 2 * s, 0, actionWait, 10 * s},
-		"the dialling side, for too long": {&keepalive{interval: 5 * s}, 10 * s, 2 * s, 9 * s, actionWait,
-			10*s + gracePeriod},
-		"the dialling side, for too long, looks": {&keepalive{interval: 5 * s, inGrace: true}, 11 * s, 2 * s, 9 * s,
-			actionClose,
-			0},
-		"the dialling side asked": {&keepalive{interval: 5 * s, waiting: true, pingSentAt: 3 * s}, 6 * s, 2 * s,
-			3 * s, actionWait, 6*s + gracePeriod},
+		{"in good time", 4 * s, 2 * s, s, actionWait, 6 * s},
+		{"nothing was sent", 7 * s, 6 * s, 2 * s, actionPing, 10 * s},
+		{"it waits", 8 * s, 6 * s, 7 * s, actionWait, 10 * s},
+		{"it wakes up late", 89 * s, 6 * s, 7 * s, actionWait, 89*s + gracePeriod},
+		{"it has read the answer", 90 * s, 89 * s, 89 * s, actionWait, 94 * s},
+		{"nothing was heard", 94 * s, 89 * s, 93 * s, actionPing, 97 * s},
+		{"it has waited", 97 * s, 89 * s, 94 * s, actionWait, 97*s + gracePeriod},
+		{"it has looked again", 98 * s, 89 * s, 94 * s, actionClose, 0},
 	} {
-		verdict, next := c.p.check(c.now, c.heard, c.sent)
-		if verdict != c.verdict || next != c.next {
-			t.Errorf("%s: %d at %s, want %d at %s", name, verdict, next, c.verdict, c.next)
+		if action, next := p.check(c.now, c.heard, c.sent, false); action != c.action || next != c.next {
+			t.Fatalf("%s: %d at %s, want %d at %s", c.what, action, next, c.action, c.next)
 		}
 	}
 }
 
 // TestProbeDuringPing checks that no second ping is sent while one is waiting for a response.
 func TestProbeDuringPing(t *testing.T) {
-	p := keepalive{isServer: true, interval: minPingInterval, waiting: true, pingSentAt: 5 * time.Second}
+	p := keepalive{isServer: true, interval: minPingInterval, unanswered: 1, pingSentAt: 5 * time.Second}
 	if _, ok := p.probe(6*time.Second, 4*time.Second); ok {
 		t.Error("sent a second ping")
 	}
 	if at, ok := p.probe(6*time.Second, 5*time.Second); !ok || at != 9*time.Second {
 		t.Errorf("%s, %t after the response", at, ok)
+	}
+}
+
+func TestSlowPeerKeepsItsSession(t *testing.T) {
+	for name, c := range map[string]struct {
+		then   func(*memnet.Network, *atomic.Bool)
+		within time.Duration
+	}{
+		"it hangs for good":     {func(*memnet.Network, *atomic.Bool) {}, 30 * time.Second},
+		"its machine dies":      {func(n *memnet.Network, _ *atomic.Bool) { n.Cut(nodeIP, serverIP) }, 4 * time.Second},
+		"there is a better one": {func(_ *memnet.Network, giveUp *atomic.Bool) { giveUp.Store(true) }, 4 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Bubble(t, func(t *testing.T) {
+				w := newWire(t)
+				var giveUp atomic.Bool
+				dialled, taken := w.calls(t, Handler{GiveUp: giveUp.Load}, Handler{})
+				for range 3 {
+					time.Sleep(5 * time.Second)
+					w.net.Stall(serverIP, 30*time.Second)
+					time.Sleep(30 * time.Second)
+				}
+				time.Sleep(5 * time.Second)
+				w.net.Stall(serverIP, time.Minute)
+				time.Sleep(10 * time.Second)
+				if err := errors.Join(dialled.Err(), taken.Err()); err != nil {
+					t.Fatal(err)
+				}
+				c.then(w.net, &giveUp)
+				time.Sleep(c.within)
+				if dialled.Err() == nil {
+					t.Error("the session is still open")
+				}
+			})
+		})
 	}
 }
 

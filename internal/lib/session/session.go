@@ -50,6 +50,9 @@ type Handler struct {
 	// PingInterval returns how long the session can be idle before the accepting side sends a ping. It is called for
 	// each ping, and the result is clamped to between 1 and 15 seconds. The default is 1 second.
 	PingInterval func() time.Duration
+	// GiveUp is called every few seconds while the peer's machine is up but its agent doesn't respond. If it returns
+	// true, the session ends. Otherwise, the agent gets half a minute.
+	GiveUp func() bool
 }
 
 func (s *Session) now() time.Duration { return time.Since(s.started) }
@@ -73,7 +76,7 @@ func (s *Session) Serve(ctx context.Context, h Handler) error {
 		h.PingInterval = func() time.Duration { return minPingInterval }
 	}
 	s.streams.serve(base, h.HTTP)
-	s.startKeepalive(h.PingInterval)
+	s.startKeepalive(h)
 	s.end(s.read(base, h))
 	cancel()
 	s.calls.Wait()
@@ -176,7 +179,7 @@ func (s *Session) Err() error {
 	case errors.Is(why, io.EOF):
 		return api.Errorf(api.CodeUnavailable, "%s closed the connection", peer)
 	case errors.Is(why, errPingTimeout):
-		return api.Errorf(api.CodeUnavailable, "no response from %s for %s", peer, pingTimeout)
+		return api.Errorf(api.CodeUnavailable, "no response from %s", peer)
 	case !errors.Is(why, net.ErrClosed):
 		return api.Errorf(api.CodeUnavailable, "the connection to %s failed: %w", peer, why)
 	}
