@@ -11,9 +11,6 @@ import (
 	"cube/internal/lib/rpc"
 )
 
-// pollTimeout must be longer than a long poll, which takes about a minute if nothing changes.
-const pollTimeout = 3 * time.Minute
-
 // poll keeps polling for new assignments until the session ends.
 func (s *session) poll(ctx context.Context) error {
 	var r retrier
@@ -38,7 +35,7 @@ func (s *session) poll(ctx context.Context) error {
 
 // pollOnce makes one request and applies the response. It reports whether the response contained any changes.
 func (s *session) pollOnce(ctx context.Context) (changed bool, err error) {
-	call, cancel := context.WithTimeout(ctx, pollTimeout)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	s.mu.Lock()
 	from, epoch, seen := s.pollIndex, s.cluster.Epoch, s.cluster.Index

@@ -49,7 +49,7 @@ func (s *session) followOnce(ctx context.Context) error {
 		signal.Wait(ctx, changed, time.Time{})
 		return nil
 	}
-	call, cancel := context.WithTimeout(ctx, pollTimeout)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)

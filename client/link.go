@@ -47,6 +47,7 @@ type link struct {
 	registered     bool      // true if the node has registered since the agent started
 	tableCurrent   bool      // true if the routing table's index is valid for the servers' current state
 	lastMove       time.Time // when the node last followed a redirect to another server
+	moves          int       // redirects that it has followed in quick succession
 	avoid          string    // see rpc.PollAnswer.Avoid
 	registeredNode *api.Node // the node as last registered
 	pendingNode    *api.Node // a changed node whose registration is queued or in flight
@@ -264,7 +265,7 @@ func (s *session) shouldRebalance(excess float64) bool {
 }
 
 // shouldLeaveLeader decides whether to follow the leader's request to switch servers. A node that ends up back on the
-// leader probably can't reach the other servers, so it switches at most once per minSession.
+// leader may be unable to reach the other servers, or they may just have been slow. It tries less and less often.
 func (s *session) shouldLeaveLeader(asked bool) bool {
 	if !asked || s.c.streaming() || s.isOnlyServer(s.addr) {
 		return false
@@ -272,9 +273,13 @@ func (s *session) shouldLeaveLeader(asked bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if !s.lastMove.IsZero() && now.Sub(s.lastMove) < minSession {
+	switch since := now.Sub(s.lastMove); {
+	case since < backoff.Delay(stableSession, minSession, s.moves):
 		return false
+	case since > 2*minSession:
+		s.moves = 0
 	}
+	s.moves++
 	s.lastMove = now
 	return true
 }

@@ -14,7 +14,7 @@ func (s *session) reportRefusals(ctx context.Context) error {
 	for {
 		pause := time.Second
 		if list, err := s.c.cfg.AwaitRefusals(ctx); err == nil && len(list) > 0 {
-			call, cancel := context.WithTimeout(ctx, pollTimeout)
+			call, cancel := context.WithTimeout(ctx, callTimeout)
 			answer, err := s.conn.ReportRefusals(call, &rpc.RefusalReport{Node: s.c.id, Refusals: list})
 			cancel()
 			if err == nil {

@@ -3,16 +3,12 @@ package client
 import (
 	"context"
 	"reflect"
-	"time"
 
 	"cube/api"
 	"cube/client/runner"
 	"cube/client/state"
 	"cube/internal/lib/rpc"
 )
-
-// registerTimeout allows time for a leader election followed by a Raft commit.
-const registerTimeout = 15 * time.Second
 
 func (s *session) registerWithRetry(ctx context.Context) error {
 	var r retrier
@@ -105,7 +101,7 @@ func (s *session) register(ctx context.Context) error {
 func (s *session) sendRegistration(
 	ctx context.Context, cluster state.Cluster, node *api.Node, items []rpc.InventoryItem,
 ) (*rpc.RegistrationAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
 	resp, err := s.conn.Register(ctx, &rpc.Registration{

@@ -10,9 +10,6 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// reportTimeout allows time for a Raft commit on a busy cluster.
-const reportTimeout = 30 * time.Second
-
 // report sends status updates as they occur. Between updates, it reports the node's load. The server sets the minimum
 // interval between reports.
 func (s *session) report(ctx context.Context) error {
@@ -52,7 +49,7 @@ func (s *session) report(ctx context.Context) error {
 
 func (s *session) reportOnce(ctx context.Context) (*rpc.ReportAnswer, error) {
 	c := s.out.Take()
-	call, cancel := context.WithTimeout(ctx, reportTimeout)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	defer s.probeIfSlow()()
 	resp, err := s.conn.Report(call, &rpc.Report{

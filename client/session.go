@@ -13,6 +13,9 @@ import (
 )
 
 const (
+	// callTimeout ends a call that a server has lost. It is longer than a long poll, which takes about a minute. Pings
+	// find a dead server much sooner, and leaving a slow one would only add to the load.
+	callTimeout = 3 * time.Minute
 	// probeAfter is how long to wait for a response before pinging the server. Most requests complete in milliseconds.
 	probeAfter = time.Second
 	// gossipDelay is how long the client waits before reacting to a gossip change, so that bursts of changes are
@@ -132,7 +135,7 @@ func (r *retrier) wait(ctx context.Context, s *session, err error) error {
 	if api.CodeOf(err) == api.CodeNoLeader {
 		s.disconnected(now)
 	}
-	if r.since.IsZero() {
+	if r.since.IsZero() || api.CodeOf(err) == api.CodeBusy { // The leader is just as busy behind another server.
 		r.since = now
 	}
 	if now.Sub(r.since) >= leaderlessTimeout {

@@ -12,9 +12,9 @@ import (
 	"cube/internal/lib/rpc"
 )
 
-// deliverTimeout is the timeout for forwarding reports to the leader. It includes the time to commit them, which can be
-// significant in a busy cluster.
-const deliverTimeout = 10 * time.Second
+// deliverTimeout limits how long a leader that answers pings may take to commit reports. It is long, because sending
+// them again would only add to the leader's work.
+const deliverTimeout = time.Minute
 
 // Report implements rpc.Dispatcher. It returns after the leader has committed the statuses. A report that contains only
 // the node's load is not forwarded, because load data reaches the leader with the periodic session reports.

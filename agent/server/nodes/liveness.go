@@ -16,6 +16,9 @@ import (
 // livenessInterval limits how often all nodes are scanned while nodes are connecting or disconnecting.
 const livenessInterval = 250 * time.Millisecond
 
+// pausedAfter is how late a pass must be to show that the leader itself was paused.
+const pausedAfter = 3 * time.Second
+
 // Liveness marks unreachable nodes as down, and engines that stay down as lost.
 type Liveness struct {
 	loop.State
@@ -29,7 +32,26 @@ type Liveness struct {
 
 // Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
 // registrations and deadlines.
-func (l *Liveness) Run(ctx context.Context) error { return loop.Run(ctx, time.Now, l.pass) }
+func (l *Liveness) Run(ctx context.Context) error {
+	return loop.Run(ctx, time.Now, awaitAfterPause(l.pass))
+}
+
+type passFunc = func(now time.Time) (loop.Wakeup, error)
+
+// awaitAfterPause delays a pass that comes late. The nodes were silent because nobody listened, so they get time to
+// reconnect. The delayed pass always runs, so that a leader that is always late still notices dead nodes.
+func awaitAfterPause(pass passFunc) passFunc {
+	var due time.Time
+	return func(now time.Time) (loop.Wakeup, error) {
+		if !due.IsZero() && now.Sub(due) > pausedAfter {
+			due = time.Time{}
+			return loop.Wakeup{At: now.Add(sessions.ServerTimeout)}, nil
+		}
+		wake, err := pass(now)
+		due = wake.At
+		return wake, err
+	}
+}
 
 func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{

@@ -1,9 +1,11 @@
 package nodes
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"cube/agent/server/loop"
 	"cube/agent/server/sessions"
 	"cube/api"
 )
@@ -47,6 +49,22 @@ func TestDeadlinesOnASilentServer(t *testing.T) {
 		if got, _, _ := g.deadline(sessions.Contact{Since: at(0)}, gossip, true); !got.Equal(at(want)) {
 			t.Errorf("%s in gossip: deadline = %s, want %vs", gossip, got.Sub(at(0)), want)
 		}
+	}
+}
+
+func TestPausedLeaderListensBeforeItJudges(t *testing.T) {
+	var judged []time.Time
+	pass := awaitAfterPause(func(now time.Time) (loop.Wakeup, error) {
+		judged = append(judged, now)
+		return loop.Wakeup{At: now.Add(10 * time.Second)}, nil
+	})
+	for _, now := range []float64{0, 11, 60, 200} {
+		if wake, err := pass(at(now)); err != nil || !wake.At.Equal(at(now+10)) {
+			t.Errorf("at %v s: got %v, %v", now, wake.At, err)
+		}
+	}
+	if want := []time.Time{at(0), at(11), at(200)}; !slices.Equal(judged, want) {
+		t.Errorf("judged at %v, want %v", judged, want)
 	}
 }
 

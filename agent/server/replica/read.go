@@ -9,7 +9,8 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// catchUpWait is how long a request waits if this server's state is older than what the node has already seen.
+// catchUpWait is how long a request waits if this server's state is older than what the node has already seen, and
+// isn't catching up.
 const catchUpWait = 5 * time.Second
 
 // Lookup describes a blocking query: what to watch and how to compute the result.
@@ -121,15 +122,20 @@ func (r *Replica) awaitChange(ctx context.Context, q api.Query, lost <-chan stru
 func (r *Replica) AwaitIndex(ctx context.Context, index uint64) error {
 	began := time.Now()
 	deadline := began.Add(catchUpWait)
+	reached := r.machine.Snapshot().Index()
 	for {
 		changed := r.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
-		if r.machine.Snapshot().Index() >= index {
+		switch applied := r.machine.Snapshot().Index(); {
+		case applied >= index:
 			return nil
-		}
-		if !time.Now().Before(deadline) {
+		case time.Now().Before(deadline):
+		case applied > reached && applied < r.node.CommitIndex():
+			// It is working off a backlog. If its nodes left, the next server would have even more to do.
+			reached = applied
+			deadline = time.Now().Add(catchUpWait)
+		default:
 			return api.Errorf(api.CodeUnavailable,
-				"this server is stale (server index %d, node index %d). Try another server",
-				r.machine.Snapshot().Index(), index)
+				"this server is stale (server index %d, node index %d). Try another server", applied, index)
 		}
 		// Look less and less often. If every entry woke every node's poll, a server that lags would never catch up.
 		pause := min(time.Since(began)/2, time.Until(deadline))

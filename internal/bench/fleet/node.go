@@ -132,7 +132,6 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},
 	}
-	takeTurns(&cfg)
 	if n.cfg.Following != nil {
 		n.followers.attach(&cfg, n.cfg.Following, i)
 	}

@@ -120,7 +120,11 @@ func (r *churnRun) stop(ctx context.Context, job int, due time.Time) error {
 		return nil
 	}
 	j := r.Jobs[job]
-	if _, err := r.Writer.StopJob(ctx, j.Name, api.StopRequest{}, api.WriteMeta{}); err != nil {
+	err := retry(ctx, func(w api.WriteMeta) error {
+		_, err := r.Writer.StopJob(ctx, j.Name, api.StopRequest{}, w)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("failed to stop %s: %w", j.Name, err)
 	}
 	if r.running[job].After(due) {
@@ -182,11 +186,16 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 
 // resubmit resubmits a stopped job and returns the time at which all of its instances were running.
 func (c Churn) resubmit(ctx context.Context, j Job) (time.Time, error) {
-	registered, err := c.Writer.RegisterJobs(ctx,
-		api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"}, api.WriteMeta{})
-	if api.CodeOf(err) == api.CodeBusy {
-		return time.Time{}, errRefused
-	}
+	var registered *api.Registered
+	inDoubt := false // an earlier attempt may have started the job
+	err := retry(ctx, func(w api.WriteMeta) (err error) {
+		registered, err = c.Writer.RegisterJobs(ctx, api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"}, w)
+		if api.CodeOf(err) == api.CodeBusy && !inDoubt {
+			return errRefused
+		}
+		inDoubt = true
+		return err
+	})
 	if err != nil {
 		return time.Time{}, fmt.Errorf("failed to register %s: %w", j.Name, err)
 	}

@@ -10,6 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"crypto/rand"
+
 	"cube/api"
 	"cube/api/rest"
 )
@@ -85,12 +87,18 @@ func Submit(ctx context.Context, to *rest.Client, jobs []Job, concurrency int, s
 // retryDelay is the delay before a failed submission is retried, for example during an election.
 const retryDelay = 100 * time.Millisecond
 
-// register submits a job, retrying on temporary errors. The job name doubles as the request ID, which makes retries
-// idempotent.
+// register submits a job, retrying on temporary errors.
 func register(ctx context.Context, to *rest.Client, j Job) error {
-	for {
-		_, err := to.RegisterJobs(ctx, api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"},
-			api.WriteMeta{RequestID: j.Name})
+	return retry(ctx, func(w api.WriteMeta) error {
+		_, err := to.RegisterJobs(ctx, api.Submission{Source: j.Source(), FileName: j.Name + ".hcl"}, w)
+		return err
+	})
+}
+
+// retry repeats a write after temporary errors, as the CLI does. Its request ID makes that safe.
+func retry(ctx context.Context, write func(api.WriteMeta) error) error {
+	for w := (api.WriteMeta{RequestID: rand.Text()}); ; {
+		err := write(w)
 		if err == nil || !isRetryable(err) {
 			return err
 		}

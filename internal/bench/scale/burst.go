@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -101,20 +100,14 @@ func (s *testbed) fill(ctx context.Context, jobs []load.Job, t *load.Tracker) er
 	})
 }
 
-// waveSize is how many instances fillUntilHealthy starts at once. All nodes share one process, which would otherwise
-// fall so far behind on a slow machine that their sessions time out.
-const waveSize = 10_000
-
-// fillUntilHealthy submits jobs in waves and waits until all instances are healthy, so that the measurement does not
-// include their startup status updates.
+// fillUntilHealthy submits jobs and waits until all instances are healthy, so that the measurement does not include
+// their startup status updates.
 func (s *testbed) fillUntilHealthy(ctx context.Context, jobs []load.Job) error {
 	if len(jobs) == 0 {
 		return nil
 	}
-	for wave := range slices.Chunk(jobs, max(1, waveSize/jobs[0].Count)) {
-		if err := s.fill(ctx, wave, load.NewTracker(wave)); err != nil {
-			return err
-		}
+	if err := s.fill(ctx, jobs, load.NewTracker(jobs)); err != nil {
+		return err
 	}
 	return s.withTimeout(ctx, func(ctx context.Context) error {
 		return load.NewTracker(jobs).AwaitHealthy(ctx, s.apiClient)

@@ -146,8 +146,18 @@ func (s *testbed) awaitOffload(ctx context.Context) error {
 	if s.c.Size() == 1 || s.cfg.Nodes < sessions.OffloadThreshold {
 		return nil
 	}
-	_, err := s.awaitSessions(ctx, s.leader)
-	return err
+	for {
+		attempt, cancel := context.WithTimeout(ctx, 10*time.Second)
+		_, err := s.awaitSessions(attempt, s.leader)
+		cancel()
+		if !errors.Is(attempt.Err(), context.DeadlineExceeded) || ctx.Err() != nil {
+			return err
+		}
+		s.cfg.Progress("waiting for the leader to pass its nodes to the followers")
+		if err := s.findLeader(ctx); err != nil { // A former leader keeps its nodes.
+			return err
+		}
+	}
 }
 
 // cancelOnFleetExit calls cancel if a fleet exits. Call the returned function to stop watching.
