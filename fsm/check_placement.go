@@ -88,6 +88,11 @@ func (s *state) checkNode(p *model.Placement, j *api.Job, task *api.Task) api.Re
 	case len(p.Ports) > 255:
 		return reason.RejectManyPorts.New()
 	}
+	return s.checkFit(n, p, j, task)
+}
+
+// checkFit returns a rejection reason if the node lacks the resources, ports, volumes or devices for the instance.
+func (s *state) checkFit(n nodeRow, p *model.Placement, j *api.Job, task *api.Task) api.Reason {
 	if free := n.node.Resources.Sub(n.held); !p.Held.Fits(free) {
 		name, wanted, seen := p.Held.Shortfall(free)
 		return reason.RejectNoRoom.New(name, wanted, seen)

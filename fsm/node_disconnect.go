@@ -100,8 +100,11 @@ func (t *tables) isDisconnected(a *allocation) bool {
 	if len(t.nodes.disconnected) == 0 || !a.live() {
 		return false
 	}
-	_, away := slices.BinarySearch(t.nodes.disconnected, a.node)
-	return away
+	if _, away := slices.BinarySearch(t.nodes.disconnected, a.node); !away {
+		return false
+	}
+	task := t.taskOf(a) // One that tolerates no disconnect has just been recovered.
+	return task == nil || task.Disconnect.Tolerated()
 }
 
 // disconnectionOf returns when an allocation's node disconnected and when the allocation will be lost. It returns nil

@@ -74,6 +74,13 @@ func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 	}
 }
 
+// holdPorts undoes freePorts.
+func (s *state) holdPorts(a allocation) {
+	for _, b := range s.ports.of(a.id) {
+		s.ports.held.Set(heldPort{node: a.node, port: b.host, owner: a.id})
+	}
+}
+
 // freePorts releases the ports held by a terminal allocation.
 func (s *state) freePorts(a allocation) {
 	for _, b := range s.ports.of(a.id) {
@@ -108,10 +115,10 @@ func (s *Snapshot) NumPortsHeld(node int) (n int) {
 func isPort(port int) bool { return port > 0 && port <= 65535 }
 
 // Ports returns the ports assigned to the given allocation, in the order the placement listed them.
-func (s *Snapshot) Ports(id api.ID) []api.PortBinding {
+func (t *tables) Ports(id api.ID) []api.PortBinding {
 	var out []api.PortBinding
-	for _, b := range s.ports.of(id) {
-		out = append(out, api.PortBinding{Label: s.names[b.label], Host: int(b.host), To: int(b.to)})
+	for _, b := range t.ports.of(id) {
+		out = append(out, api.PortBinding{Label: t.names[b.label], Host: int(b.host), To: int(b.to)})
 	}
 	return out
 }

@@ -16,6 +16,7 @@ type RegisterNode struct {
 	Ready     bool
 	SeenIndex uint64 `json:",omitempty"`
 	// Running lists the node's live instances, if this is its first registration after a restore of the cluster.
+	// Otherwise, if the node was down, it lists those whose programs run.
 	Running []api.ID `json:",omitempty"`
 }
 
@@ -109,6 +110,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
 	s.stopRevivedWriters(old, b.Running)
+	s.recoverLost(old, b.Running)
 	s.queueVolumeProblems(&node, old)
 	if engineBack {
 		s.evaluateKept(row)

@@ -115,6 +115,8 @@ func describeInstances(m *model.TimelineEntry, nodes []string, detail string) (w
 		return who + " placed" + repeats(m) + onNodes(m, nodes), causeText(m)
 	case model.EventStarted:
 		return who + " started" + repeats(m) + onNodes(m, nodes), detail
+	case model.EventRecovered:
+		return who + " recovered without a restart" + repeats(m), "the node is back"
 	case model.EventUpdated:
 		return fmt.Sprintf("%s updated to version %d without a restart%s", who, m.Version, repeats(m)), ""
 	case model.EventStopping:

@@ -75,10 +75,18 @@ func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.Registr
 	}
 	if n := snapshot.Node(r.Node.ID); n != nil {
 		resp.Ready = n.Status == api.NodeReady
-		resp.Resend = n.Disconnected()
+		resp.Resend = n.Disconnected() || lacksStatus(snapshot, r.Inventory)
 		resp.Network = n.Network
 	}
 	return resp, nil
+}
+
+// lacksStatus reports whether the state doesn't know the health of an instance that runs, as after it was lost.
+func lacksStatus(snapshot *fsm.Snapshot, inventory []rpc.InventoryItem) bool {
+	return slices.ContainsFunc(inventory, func(item rpc.InventoryItem) bool {
+		row, _ := snapshot.Row(item.ID)
+		return row.Phase == api.PhaseRunning && row.Health == api.HealthUnknown
+	})
 }
 
 // admitNode commits any changes to the node and decides which of its instances may keep running. It fails if this
@@ -111,7 +119,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		// ready.
 		c.Ready = clean && r.ClusterID != ""
 		for _, item := range r.Inventory {
-			if known.Restored && !item.Phase.Terminal() {
+			if known.Restored && !item.Phase.Terminal() ||
+				known.Status == api.NodeDown && item.Phase == api.PhaseRunning {
 				c.Running = append(c.Running, item.ID)
 			}
 		}

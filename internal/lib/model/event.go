@@ -48,6 +48,7 @@ const (
 	EventFault
 	EventRouteFailing
 	EventRouteRecovered
+	EventRecovered
 	eventTypeCount
 )
 
@@ -81,6 +82,7 @@ var eventTypes = [eventTypeCount]eventType{
 	EventKilled:        {"killed", api.TopicAllocation, true},     // see reason.Killed
 	EventFailed:        {"failed", api.TopicAllocation, true},     // failed permanently
 	EventLost:          {"lost", api.TopicAllocation, true},       // the instance's node went down
+	EventRecovered:     {"recovered", api.TopicAllocation, true},  // a lost instance turned out to be running
 	EventRegistered:    {"registered", api.TopicNode, false},
 	EventReady:         {"ready", api.TopicNode, false},
 	EventDown:          {"down", api.TopicNode, false},

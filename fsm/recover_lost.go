@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/internal/lib/model"
+)
+
+// recoverLost takes back the lost instances that a returning node still runs, unless something has taken their place.
+// Stopping them would only start them again, and a database would be down for nothing. This is the only way out of a
+// terminal phase. It is safe because a node that is down gets no assignments, so it has never heard of the loss.
+func (s *state) recoverLost(old *api.Node, running []api.ID) {
+	if old == nil || old.Status != api.NodeDown || old.Restored {
+		return
+	}
+	node := old.ID
+	for _, id := range running {
+		lost, ok := s.allocations.get(id)
+		if !ok || s.names[lost.node] != node || !s.stillAwaited(&lost) || !s.stillFits(&lost) {
+			continue
+		}
+		j := s.jobs.get(s.names[lost.job])
+		a := lost
+		a.phase = api.PhaseRunning
+		a.seq = 0 // The node reports its latest status again.
+		s.setMessages(messages{id: id})
+		s.change(j, lost, a)
+		s.addToNode(a)
+		s.holdPorts(a)
+		s.adjustDevices(a, 1)
+		s.chargeQuota(j, a.held, 1)
+		s.updateSurplus(a)
+		s.emit(s.eventOf(model.EventRecovered, &a, ""))
+		s.evaluate(j, api.CauseReconnect, node, nil)
+	}
+}
+
+// stillAwaited reports whether a lost allocation's slot is vacant, and nobody has given up on its node or its data.
+func (s *state) stillAwaited(a *allocation) bool {
+	j, task := s.jobs.get(s.names[a.job]), s.taskOf(a)
+	if a.phase != api.PhaseLost || a.desired != api.DesiredRun || task == nil || j.current().Stopped ||
+		j.current().OneOff != nil || a.slot >= j.count(a.task) || s.slotDone(j, a.task, a.slot) {
+		return false
+	}
+	if slices.ContainsFunc(s.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
+		return o.live() || o.id > a.id
+	}) {
+		return false
+	}
+	n, _ := s.nodes.get(s.names[a.node])
+	version := j.version(uint64(a.version)).job
+	if n.node.Drain != nil && n.node.Drain.Drains(version.Type) && !n.node.KeepsForReboot(version, task.Name) {
+		return false
+	}
+	return s.ownsItsData(n.node, version, task, a.slot)
+}
+
+// ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.
+func (s *state) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
+	for _, volume := range j.BoundVolumes(task) {
+		b, ok := s.volumes.of(j, task.Name, slot, volume)
+		if !ok || b.NodeID != n.ID || b.Restored && b.Shared || !b.Allows(n) || b.Lost(n) {
+			return false
+		}
+	}
+	d, ok := s.sticky.bySlot.Get(stickyDisk{Job: j.Name, Task: task.Name, Slot: slot})
+	return !ok || d.Node == n.ID && !d.Abandoned
+}
+
+// stillFits reports whether the node and the quota could take the allocation if it were new.
+func (s *state) stillFits(a *allocation) bool {
+	j := s.jobs.get(s.names[a.job])
+	n, _ := s.nodes.get(s.names[a.node])
+	p := &model.Placement{Held: a.held, Ports: s.Ports(a.id)}
+	for _, c := range s.claimsOf(a.id) {
+		p.Devices = append(p.Devices, api.DeviceClaim{Type: s.names[c.kind], ID: s.names[c.device], Share: int(c.share)})
+	}
+	return s.checkFit(n, p, j.version(uint64(a.version)).job, s.taskOf(a)) == "" && s.checkQuota(j, p) == ""
+}
