@@ -41,6 +41,7 @@ test-long: TOOLS := valgrind:valgrind gcc:gcc docker-registry:docker-registry
 test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	$(MAKE) --no-print-directory test-race PKGS='./command/... ./internal/bench/... ./internal/cubetest'
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestSlowMachines$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200

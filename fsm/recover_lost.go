@@ -74,7 +74,8 @@ func (s *state) stillFits(a *allocation) bool {
 	n, _ := s.nodes.get(s.names[a.node])
 	p := &model.Placement{Held: a.held, Ports: s.Ports(a.id)}
 	for _, c := range s.claimsOf(a.id) {
-		p.Devices = append(p.Devices, api.DeviceClaim{Type: s.names[c.kind], ID: s.names[c.device], Share: int(c.share)})
+		p.Devices = append(p.Devices, api.DeviceClaim{Type: s.names[c.kind], ID: s.names[c.device],
+			Share: int(c.share)})
 	}
 	return s.checkFit(n, p, j.version(uint64(a.version)).job, s.taskOf(a)) == "" && s.checkQuota(j, p) == ""
 }

@@ -41,7 +41,9 @@ func TestNotificationsNameTheData(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		time.Sleep(10 * time.Minute)
+		n1.Engine.Crash()
 		n1.check(os.Remove(rows))
+		n1.Engine.Recover()
 		n1.Return()
 		time.Sleep(5 * time.Minute)
 		chat.accepts("ops", time.Minute, "Node n1 is down", "Volume data_db on n1 had data and is now empty")

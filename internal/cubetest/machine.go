@@ -8,13 +8,15 @@ import (
 
 // machine holds the faults of a server's disk and clock. They outlast a restart of the agent.
 type machine struct {
-	skew    atomic.Int64
-	stalled atomic.Pointer[chan struct{}] // closed when the disk resumes; nil while it works
+	skew       atomic.Int64
+	writeDelay atomic.Int64                  // in nanoseconds
+	stalled    atomic.Pointer[chan struct{}] // closed when the disk resumes; nil while it works
 }
 
 func (m *machine) clockSkew() time.Duration { return time.Duration(m.skew.Load()) }
 
 func (m *machine) awaitDisk() {
+	time.Sleep(time.Duration(m.writeDelay.Load()))
 	if resumed := m.stalled.Load(); resumed != nil {
 		<-*resumed
 	}

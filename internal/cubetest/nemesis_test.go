@@ -37,9 +37,9 @@ const (
 )
 
 // TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls disks, kills and hangs
-// engines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a writer submits, changes and stops jobs,
-// and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost, all servers must have
-// the same state and the right time, and exactly the expected instances must be running.
+// engines, pauses and slows machines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a writer submits,
+// changes and stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost,
+// all servers must have the same state and the right time, and exactly the expected instances must be running.
 func TestNemesis(t *testing.T) {
 	first := cmp.Or(*firstSeed, 1+rand.Uint64N(1e9))
 	for seed := first; seed < first+*seeds; seed++ {
@@ -117,7 +117,9 @@ func (n *nemesis) restartable() []*Agent {
 // sicken injects or ends a fault that leaves its machine running.
 func (n *nemesis) sicken() (what string) {
 	server, node := n.Servers[n.r.IntN(len(n.Servers))], n.Clients[n.r.IntN(len(n.Clients))]
-	switch k := n.r.IntN(10); {
+	switch k := n.r.IntN(12); {
+	case k >= 10:
+		return n.slowDown(agentPause)
 	case k == 0 && n.stalled != nil:
 		n.resumeDisk()
 		return "resume the disk"
@@ -268,7 +270,9 @@ func (n *nemesis) heal() {
 	for _, a := range n.agents() {
 		if a.Engine != nil {
 			a.Engine.Recover()
+			a.Engine.Hang(nil)
 		}
+		a.machine.writeDelay.Store(0)
 		if allMoved && a.Running() && !slices.Contains(n.Servers, a) {
 			a.Crash() // It needs the new -join.
 		}

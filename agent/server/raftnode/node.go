@@ -68,7 +68,8 @@ func Open(c Config) (*Node, error) {
 	n.HadState = n.store.hadState
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
-	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail, disk: n.disk,
+	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail,
+		disk:        n.disk,
 		isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}
 	n.stable = watched
 	if n.logs, err = newLogCache(watched); err != nil {
