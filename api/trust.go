@@ -24,6 +24,22 @@ type MemberKey struct {
 	// complete, because the removal may need the server's vote.
 	Leaving bool `json:",omitempty"`
 	Revoked bool `json:",omitempty"`
+	// Admission is set if the machine was accepted by its join code. It is never sent to users.
+	Admission *Admission `json:",omitempty"`
+}
+
+// Admission records that a user has entered a machine's join code, so that any leader can prove that to the machine.
+type Admission struct {
+	Ticket  []byte // from the machine's request
+	Receipt []byte // the answer to the ticket
+	Address string // where the request came from
+}
+
+// Public returns the record without its keys and proofs.
+func (m MemberKey) Public() MemberKey {
+	m.PublicKey, m.ClusterKey = nil, nil
+	m.Admission = nil
+	return m
 }
 
 // TrustStatus describes the cluster's root CA and members. It contains no secrets.

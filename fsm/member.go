@@ -19,6 +19,12 @@ func (b *AcceptMember) apply(s *state, who string) Result {
 		if old.Revoked || old.Role != m.Role || !bytes.Equal(old.PublicKey, m.PublicKey) {
 			return refused(s.index, api.Errorf(api.CodeConflict, "ID %.8s is already in use or has been revoked. Restart a client with -new-identity. For a server, delete only DATA-DIR/server", m.ID))
 		}
+		if m.Admission != nil { // The machine has shown a new code before it learned of the first acceptance.
+			again := *old
+			again.Admission = m.Admission
+			s.trust.setMember(&again)
+			s.touch(WatchKey{Table: TableTrust})
+		}
 		return s.done()
 	}
 	var err error

@@ -12,7 +12,7 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-// eventWriteTimeout is how long to wait for a slow client to read events before disconnecting it.
+// eventWriteTimeout is how long to wait for a slow client to read one event before disconnecting it.
 const eventWriteTimeout = 30 * time.Second
 
 func (h *handler) eventRoutes(service api.Events) []Route {
@@ -39,20 +39,23 @@ func events(service api.Events) http.HandlerFunc {
 		}
 		control := http.NewResponseController(w)
 		lines := json.NewEncoder(w)
+		send := func(e *api.EventView) error {
+			// Setting the deadline can only fail in tests, where there is no real connection.
+			_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
+			return lines.Encode(rest.EventLine{EventView: e})
+		}
 		started := false
 		err = service.Events(r.Context(), req, func(b api.EventBatch) error {
 			if !started {
 				w.Header().Set("Content-Type", "application/x-ndjson")
 				started = true
 			}
-			// Setting the deadline can only fail in tests, where there is no real connection.
-			_ = control.SetWriteDeadline(time.Now().Add(eventWriteTimeout))
 			for _, e := range b.Events {
-				if err := lines.Encode(rest.EventLine{EventView: e}); err != nil {
+				if err := send(e); err != nil {
 					return err
 				}
 			}
-			if err := lines.Encode(rest.EventLine{EventView: &api.EventView{Index: b.Index}}); err != nil {
+			if err := send(&api.EventView{Index: b.Index}); err != nil {
 				return err
 			}
 			return control.Flush()

@@ -100,6 +100,7 @@ func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &backupStream{w: w, progress: make(chan api.VolumeBackupProgress, 16)}
 	last := rest.BackupUpdate{Done: true}
 	out.during(func() { last.Backups, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
+	err = orShutdown(r, err)
 	if err != nil && !out.started && len(last.Backups) == 0 {
 		httpio.WriteError(w, err)
 		return

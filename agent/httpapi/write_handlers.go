@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -25,11 +26,19 @@ func write[T any](f requestFunc[T]) http.HandlerFunc {
 		}
 		v, err := f(r.Context(), r, m)
 		if err != nil {
-			httpio.WriteError(w, err)
+			httpio.WriteError(w, orShutdown(r, err))
 			return
 		}
 		httpio.WriteJSON(w, http.StatusOK, v)
 	}
+}
+
+// orShutdown returns the error of a write, unless the server's shutdown has cut it short. The caller may then retry.
+func orShutdown(r *http.Request, err error) error {
+	if err != nil && !api.NothingWritten(err) && errors.Is(context.Cause(r.Context()), context.Canceled) {
+		return api.Errorf(api.CodeUnknown, "the server stopped before it had finished")
+	}
+	return err
 }
 
 func writeMeta(r *http.Request) (api.WriteMeta, error) {

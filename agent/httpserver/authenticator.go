@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/agent/httpapi"
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
@@ -27,7 +28,7 @@ const headerCaller = "X-Cube-Caller"
 type authenticator struct {
 	serverID string
 	self     rest.LocalAgent
-	server   leadership
+	server   replica.LeaderSource
 	tokens   tokenVerifier
 	next     http.Handler
 	failures identity.Attempts

@@ -2,12 +2,12 @@ package httpserver
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"cube/agent/httpapi"
 	"cube/agent/server/replica"
@@ -24,20 +24,14 @@ const (
 
 	// electionWait is how long a request that matches httpapi.AllowedWithoutLeader waits for a leader. After this time,
 	// the request is served locally so that users can diagnose why there is no leader.
-	electionWait = 2 * time.Second
+	electionWait = replica.ElectionTime
 )
-
-// leadership lets the forwarder find the current leader.
-type leadership interface {
-	LeaderInfo() (leader api.Leader, self, known bool)
-	LeaderChanged() <-chan struct{} // closed when the leader changes
-}
 
 // forwarder is middleware that forwards leader-only requests to the leader and passes all others to the next handler. A
 // request is retried only if the failed attempt can't have had any effect.
 type forwarder struct {
 	transport  func(serverID string) http.RoundTripper
-	leadership leadership
+	leadership replica.LeaderSource
 	local      func(*http.Request) bool
 	next       http.Handler
 }
@@ -73,7 +67,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case self:
 			done = f.serve(w, r, body)
 		case known:
-			done, unreachable = f.forward(w, r, f.transport(leader.ID), hops+1, body)
+			done, unreachable = f.forward(w, r, leader.ID, hops+1, body)
 		}
 		return done, known
 	})
@@ -128,16 +122,25 @@ func (d *notLeaderFilter) Write(b []byte) (int, error) {
 // Unwrap lets http.ResponseController access the connection.
 func (d *notLeaderFilter) Unwrap() http.ResponseWriter { return d.ResponseWriter }
 
-// forward sends the request through rt and copies the response to w. If the request failed and can be retried, it
+// forward sends the request to the leader and copies the response to w. If the request failed and can be retried, it
 // returns false and does not write to w. err is set if the other server could not be reached.
-func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.RoundTripper, hops int,
+func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, leaderID string, hops int,
 	body *replayBody) (done bool, err error) {
 	sent := &senderBody{ReadCloser: body.reader()}
 	out := outgoingRequest(r, sent)
 	out.ContentLength = body.length
 	out.Header.Set(headerHops, strconv.Itoa(hops))
 	setCallerHeader(out)
-	resp, err := rt.RoundTrip(out)
+	ctx, cancel := context.WithCancelCause(r.Context())
+	defer cancel(nil)
+	// A former leader still relays logs and commands, so upgrades and responses that have begun stay with it.
+	stop := func() {}
+	if _, upgrade := httpio.WantsUpgrade(r); !upgrade {
+		stop = replica.CancelWhenReplaced(f.leadership, leaderID, replica.AnswerGrace,
+			func() { cancel(replica.Replaced()) })
+	}
+	resp, err := f.transport(leaderID).RoundTrip(out.WithContext(ctx))
+	stop()
 	if err != nil {
 		if readErr := sent.readErr.Load(); readErr != nil {
 			httpio.WriteError(w, bodyError(*readErr))
@@ -148,7 +151,7 @@ func (f *forwarder) forward(w http.ResponseWriter, r *http.Request, rt http.Roun
 			return false, err
 		}
 		httpio.WriteError(w, api.Errorf(api.CodeUnknown,
-			"the connection to the leader was lost: the request may or may not have been applied (%w)", err))
+			"the connection to the leader was lost: the request may or may not have been applied (%v)", err))
 		return true, nil
 	}
 	defer resp.Body.Close()

@@ -20,7 +20,7 @@ import (
 	"cube/internal/lib/httpio"
 )
 
-// servers is a fake implementation of leadership. Tests can change the leader and set each server's request handler.
+// servers is a fake replica.LeaderSource. Tests can change the leader and set each server's request handler.
 type servers struct {
 	mu       sync.Mutex
 	leader   string // "" for none, "self" for this one

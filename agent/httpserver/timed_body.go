@@ -4,44 +4,28 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 )
 
+// A caller must send bodyChunk bytes of a request's body within bodyTimeout, so a trickle can't hold a transfer slot.
 const (
-	// bodyTimeout is the timeout for reading a request body; for uploads, it resets after each read.
+	bodyChunk   = 32 << 10
 	bodyTimeout = 60 * time.Second
-	// chunkTimeout is the timeout for uploading an image chunk. Each upload occupies one of the server's few transfer
-	// slots. A full chunk needs about 230 kbit/s to arrive in time.
-	chunkTimeout = 5 * time.Minute
 )
 
-// timedBody wraps a request body. It fails if a read takes longer than bodyTimeout, or if the overall deadline passes.
+// timedBody is a request body that fails once it arrives too slowly. Only a handler that reads it extends the deadline,
+// so a caller without credentials gets bodyTimeout in all. Package stall doesn't serve here, because a context can't
+// interrupt the read.
 type timedBody struct {
 	io.ReadCloser
-	control *http.ResponseController
-	end     time.Time // the deadline for the whole body; zero if there is none
-	perRead bool      // each read extends the deadline
+	control  *http.ResponseController
+	received int // bytes since the deadline was set
 }
 
 func newTimedBody(w http.ResponseWriter, r *http.Request) io.ReadCloser {
-	b := &timedBody{ReadCloser: r.Body, control: http.NewResponseController(w), perRead: r.Method == http.MethodPut}
-	switch {
-	case !b.perRead:
-		b.end = time.Now().Add(bodyTimeout)
-	case strings.HasPrefix(r.URL.Path, "/v1/images/"):
-		b.end = time.Now().Add(chunkTimeout)
-	}
-	b.setDeadline(b.nextDeadline())
+	b := &timedBody{ReadCloser: r.Body, control: http.NewResponseController(w)}
+	b.setDeadline(time.Now().Add(bodyTimeout))
 	return b
-}
-
-func (b *timedBody) nextDeadline() time.Time {
-	next := time.Now().Add(bodyTimeout)
-	if !b.end.IsZero() && b.end.Before(next) {
-		return b.end
-	}
-	return next
 }
 
 // setDeadline sets the read deadline. The error is ignored because the call only fails when there is no underlying
@@ -49,10 +33,12 @@ func (b *timedBody) nextDeadline() time.Time {
 func (b *timedBody) setDeadline(t time.Time) { _ = b.control.SetReadDeadline(t) }
 
 func (b *timedBody) Read(p []byte) (int, error) {
-	if b.perRead {
-		b.setDeadline(b.nextDeadline())
+	if b.received >= bodyChunk {
+		b.received = 0
+		b.setDeadline(time.Now().Add(bodyTimeout))
 	}
 	n, err := b.ReadCloser.Read(p)
+	b.received += n
 	if errors.Is(err, io.EOF) {
 		// Clear the deadline so that it can't abort the request while a long response is being written.
 		b.setDeadline(time.Time{})

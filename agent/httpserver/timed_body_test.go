@@ -14,11 +14,8 @@ import (
 
 func TestAttackTrickledRequestBody(t *testing.T) {
 	const size, pause = 20, 29 * time.Second
-	for request, want := range map[string]time.Duration{
-		"POST /v1/images":                 bodyTimeout,
-		"PUT /v1/images/uploads/sha256:0": chunkTimeout,
-		"PUT /v1/operator/snapshot":       size * pause,
-	} {
+	const request = "PUT /v1/images/uploads/sha256:0"
+	for step, want := range map[int]time.Duration{1: bodyTimeout, bodyChunk: size * pause} {
 		synctest.Test(t, func(t *testing.T) {
 			client, conn := net.Pipe()
 			defer client.Close()
@@ -26,10 +23,11 @@ func TestAttackTrickledRequestBody(t *testing.T) {
 			defer sender.Wait()
 			defer conn.Close()
 			sender.Go(func() {
-				_, err := fmt.Fprintf(client, "%s HTTP/1.1\r\nHost: cube\r\nContent-Length: %d\r\n\r\n", request, size)
+				_, err := fmt.Fprintf(client, "%s HTTP/1.1\r\nHost: cube\r\nContent-Length: %d\r\n\r\n", request,
+					size*step)
 				for n := 0; n < size && err == nil; n++ {
 					time.Sleep(pause)
-					_, err = io.WriteString(client, "x")
+					_, err = client.Write(make([]byte, step))
 				}
 			})
 			r, err := http.ReadRequest(bufio.NewReader(conn))
@@ -39,7 +37,7 @@ func TestAttackTrickledRequestBody(t *testing.T) {
 			began := time.Now()
 			_, err = io.ReadAll(newTimedBody(deadlineWriter{Conn: conn}, r))
 			if got := time.Since(began); got != want || (err == nil) != (want == size*pause) {
-				t.Errorf("%s: ended after %s with error %v, want %s", request, got, err, want)
+				t.Errorf("%d bytes at a time: ended after %s with error %v, want %s", step, got, err, want)
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/share"
@@ -25,9 +26,9 @@ const (
 	// blockFor is the maximum wait time for a blocking query. The limit is needed because some responses can change
 	// without the index advancing.
 	blockFor = 10 * time.Second
-	// electionWait is how long to wait for a new leader before falling back to stale reads. Most elections are faster,
-	// and shouldn't cause a warning in the UI.
-	electionWait = time.Second
+	// electionWait is how long to wait for a new leader before falling back to stale reads. An election
+	// shouldn't cause a warning in the UI.
+	electionWait = replica.ElectionTime
 )
 
 // feed reruns a single query and caches the latest result.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/coder/websocket"
@@ -12,13 +13,14 @@ import (
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/stall"
 )
 
 const (
 	maxSubscriptions  = 16
 	maxRequestSize    = 16 << 10 // enough for /v1/usage with a screenful of instance IDs
 	heartbeatInterval = 5 * time.Second
-	writeTimeout      = 30 * time.Second // A client that doesn't accept a message for this long is disconnected.
+	writeTimeout      = 30 * time.Second // A client that doesn't accept any data for this long is disconnected.
 )
 
 // SubscriptionRequest is a message from the client. It starts or replaces a subscription, or cancels it if Path is
@@ -163,23 +165,33 @@ func (s *socket) send(ctx context.Context, m SubscriptionMessage) {
 	}
 }
 
+// frameSize is how many bytes a client must accept within writeTimeout.
+const frameSize = 32 << 10
+
 func (s *socket) write(m SubscriptionMessage) error {
 	encoded, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	ctx, cancel := stall.WithTimeout(context.Background(), writeTimeout, context.DeadlineExceeded)
 	defer cancel()
-	if m.gzipped == nil {
-		return s.conn.Write(ctx, websocket.MessageText, encoded)
+	kind := websocket.MessageText
+	if m.gzipped != nil {
+		kind = websocket.MessageBinary
+		encoded = append(encoded, '\n')
+	} else if len(encoded) <= frameSize {
+		return s.conn.Write(ctx, kind, encoded)
 	}
-	w, err := s.conn.Writer(ctx, websocket.MessageBinary)
+	w, err := s.conn.Writer(ctx, kind)
 	if err != nil {
 		return err
 	}
-	for _, part := range [][]byte{append(encoded, '\n'), m.gzipped} {
-		if _, err := w.Write(part); err != nil {
-			return err
+	for _, part := range [][]byte{encoded, m.gzipped} {
+		for frame := range slices.Chunk(part, frameSize) {
+			if _, err := w.Write(frame); err != nil {
+				return err
+			}
+			stall.Progress(ctx)
 		}
 	}
 	return w.Close()

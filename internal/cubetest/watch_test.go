@@ -12,6 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"cube/agent/server/replica"
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
@@ -72,7 +73,7 @@ func TestWatchWithoutLeader(t *testing.T) {
 		for _, a := range others {
 			a.Crash()
 		}
-		tab.shows(1, "stale=true", 2500*time.Millisecond)
+		tab.shows(1, "stale=true", replica.LeaderWait+time.Second)
 		tab.shows(1, "first", 0)
 		c.openTab(survivor, token, "/v1/jobs/first").shows(1, "stale=true", 500*time.Millisecond)
 		time.Sleep(time.Minute)

@@ -92,7 +92,10 @@ func (s *Service) catchUpWithLeader(ctx context.Context) bool {
 		if self || !known {
 			return self, self
 		}
-		health, err := rest.NewTransportClient(s.peers.Transport(leader.ID)).Health(ctx)
+		call, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer replica.CancelWhenReplaced(s.replica, leader.ID, 0, cancel)()
+		health, err := rest.NewTransportClient(s.peers.Transport(leader.ID)).Health(call)
 		if err != nil {
 			return false, true
 		}

@@ -136,8 +136,7 @@ func sponsoredBy(snapshot *fsm.Snapshot, now time.Time, subjects []string) (out 
 		if !among(m.Sponsor) || m.Revoked {
 			continue
 		}
-		machine := *m
-		machine.PublicKey, machine.ClusterKey = nil, nil
+		machine := m.Public()
 		if n := snapshot.Node(m.ID); n != nil {
 			machine.Name = n.Name // It may have been renamed.
 		}

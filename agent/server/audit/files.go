@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cube/agent/server/auditlog"
-	"cube/agent/server/peers"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/signal"
@@ -106,7 +105,7 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 		if string(peer.ID) == s.replica.ID() || oldest.Start() <= after {
 			continue
 		}
-		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		call, cancel := context.WithTimeout(ctx, auditFetchPatience) // A dead server's session ends sooner.
 		lines, err := s.peers.Peer(string(peer.ID)).AuditLines(call, &after)
 		cancel()
 		allAnswered = allAnswered && err == nil

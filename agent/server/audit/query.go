@@ -12,9 +12,10 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/peers"
 	"cube/api"
+	"cube/internal/lib/stall"
 )
 
-// auditVerifyTimeout is long enough to read and hash a million entries on a slow machine.
+// auditVerifyTimeout is how long a server may take for one file of its log.
 const auditVerifyTimeout = time.Minute
 
 // AuditEntries implements api.AuditLog. It merges this server's copy of the log with the denied requests of all
@@ -86,8 +87,6 @@ func (s *Service) VerifyAudit(ctx context.Context) (*api.AuditVerification, erro
 	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, auditVerifyTimeout)
-	defer cancel()
 	head := s.replica.Snapshot().AuditTail().Head
 	copies := askAllServers(s, func(name string, p peer) api.AuditCopy {
 		c, err := p.VerifyAuditCopy(ctx, &head)
@@ -104,6 +103,24 @@ func (s *Service) VerifyAudit(ctx context.Context) (*api.AuditVerification, erro
 // VerifyAuditCopy implements rpc.AccessPeer. The head comes from the leader, so tampering is detected even if an
 // attacker rewrites both this server's state and its files.
 func (s *Service) VerifyAuditCopy(ctx context.Context, head *api.AuditHead) (*api.AuditCopy, error) {
+	ctx, cancel := stall.WithTimeout(ctx, auditVerifyTimeout, errors.New("reading the log has stalled: check the disk"))
+	defer cancel()
+	var result *api.AuditCopy
+	done := make(chan error, 1)
+	go func() { // This is abandoned if the disk hangs.
+		var err error
+		result, err = s.verifyFiles(ctx, head)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+func (s *Service) verifyFiles(ctx context.Context, head *api.AuditHead) (*api.AuditCopy, error) {
 	tail, err := s.AwaitFiles(ctx, head.Seq)
 	if err != nil {
 		return nil, err

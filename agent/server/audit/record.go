@@ -31,7 +31,7 @@ func (s *Service) RecordFailure(ctx context.Context, e *api.AuditEntry, err erro
 	}
 	failure := *e
 	failure.Error = api.CodeOf(err)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.CallTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), replica.LeaderWait)
 	defer cancel()
 	if err := s.RecordChange(ctx, &failure); err != nil {
 		s.logger.Warn("failed to record a request failure in the audit log", "action", e.Action, "error", err)
@@ -43,7 +43,9 @@ func (s *Service) commitAuditOnLeader(ctx context.Context, e *api.AuditEntry) (*
 	return replica.CallLeader(ctx, s.replica,
 		func(err error) bool { return replica.NotWritten(err) || replica.LostLeadership(err) },
 		func() (*api.AuditHead, error) { return s.CommitAudit(ctx, e) },
-		func(leader string) (*api.AuditHead, error) { return s.peers.Peer(leader).CommitAudit(ctx, e) })
+		func(ctx context.Context, leader string) (*api.AuditHead, error) {
+			return s.peers.Peer(leader).CommitAudit(ctx, e)
+		})
 }
 
 // CommitAudit implements rpc.AccessPeer.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
+	"cube/internal/lib/stall"
 )
 
 // Damage describes the first entry at which the files differ from the chain.
@@ -41,6 +42,7 @@ func (l Layout) Verify(ctx context.Context, last uint64, trusted map[uint64]stri
 		if err != nil {
 			return err
 		}
+		stall.Progress(ctx)
 		end := min(newest(), file+l.PerFile-1)
 		for _, line := range lines {
 			if previous.Seq >= end {

@@ -120,7 +120,7 @@ func (l *Loop) attempt(ctx context.Context, why reason) (*api.Backup, error) {
 
 // backUp stores the state before the layers, so that no layer can delay it or make it fail.
 func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
-	limited, cancel := withTimeout(ctx, transferTimeout) // Layers have a timeout for each part.
+	limited, cancel := untilStalled(ctx, transferTimeout) // Layers have a timeout for each part.
 	defer cancel()
 	store := l.target.Store
 	existing, err := listEntries(limited, store)

@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/stall"
 )
 
 const (
@@ -129,6 +130,7 @@ func (d *directory) Files(ctx context.Context, folder string) ([]File, error) {
 			case time.Since(info.ModTime()) > abandonedAfter:
 				_ = root.Remove(name) // The disk may be read-only.
 			}
+			stall.Progress(ctx)
 			return context.Cause(ctx)
 		})
 		return files, err
@@ -144,7 +146,7 @@ func (d *directory) Put(ctx context.Context, name string, content []byte) error 
 }
 
 func (d *directory) PutFrom(ctx context.Context, name string, content io.Reader) error {
-	return d.change(ctx, func(root *os.Root) error { return atomicfile.CopyIn(root, name, content) })
+	return d.change(ctx, func(root *os.Root) error { return atomicfile.CopyIn(root, name, stall.Reader(ctx, content)) })
 }
 
 func (d *directory) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
@@ -154,7 +156,7 @@ func (d *directory) Get(ctx context.Context, name string, limit int64) ([]byte, 
 			return nil, err
 		}
 		defer f.Close()
-		return readAtMost(f, limit)
+		return readAtMost(stall.Reader(ctx, f), limit)
 	})
 }
 
@@ -181,7 +183,7 @@ func (d *directory) Open(ctx context.Context, name string, offset, length int64)
 	if err != nil {
 		return nil, 0, err
 	}
-	return r, r.size, nil
+	return stall.ReadCloser(ctx, r), r.size, nil
 }
 
 // fileReader reads a part of a file, but stops waiting for the disk when ctx is done.

@@ -128,7 +128,7 @@ func (s *Service) MarkDisks(ctx context.Context) error {
 		for _, t := range s.Targets() {
 			// A call that is still running either marks the disk too, or is blocked like this one would be.
 			if d, ok := t.Store.(*directory); ok && len(d.busy) == 0 {
-				limited, cancel := withTimeout(ctx, listTimeout)
+				limited, cancel := untilStalled(ctx, listTimeout)
 				_ = d.change(limited, func(*os.Root) error { return nil }) // The next backup reports the error.
 				cancel()
 			}

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 
+	"cube/agent/server/replica"
 	"cube/agent/server/snapshots"
 	"cube/api"
 	"cube/internal/lib/seal"
@@ -43,7 +45,7 @@ func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList,
 		all.Go(func() { written[i], errs[i] = loop.BackUp(ctx) })
 	}
 	all.Wait()
-	if set.ctx.Err() != nil {
+	if set.ctx.Err() != nil || slices.ContainsFunc(errs, replica.LostLeadership) {
 		return nil, api.Errorf(api.CodeUnknown, "the leader or its configuration changed during the backup: try again")
 	}
 	s.audit.RecordFailure(ctx, w.Audit, cmp.Or(errs...))
@@ -64,6 +66,10 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if _, err := s.leaderBackups(); err != nil {
 		return err
 	}
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return err
+	}
 	own, err := s.keyring.ClusterKey()
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return err
@@ -72,17 +78,16 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
 		keys = append(keys, key)
 	}
-	snapshot, key, err := Fetch(ctx, *s.targets.Load(), name, keys)
-	if err != nil {
-		return err
-	}
+	download, cancel := l.Bind(ctx) // Nothing has changed yet, so the next leader can take the request.
+	defer cancel()
+	snapshot, key, err := Fetch(download, *s.targets.Load(), name, keys)
 	// The layers come first, so that the restored jobs can start right away.
 	var missing error
-	if key != nil {
-		missing = s.restoreLayers(ctx, snapshot, key)
+	if err == nil && key != nil {
+		missing = s.restoreLayers(download, snapshot, key)
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
+	if err = cmp.Or(context.Cause(download), err); err != nil {
+		return err
 	}
 	from := snapshots.Origin{Backup: name, Unsigned: key == nil}
 	if err := s.snapshots.Restore(ctx, from, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {

@@ -12,22 +12,23 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/stall"
 )
 
+// The timeouts only count time without progress, which the stores report.
 const (
 	listTimeout = time.Minute // Listing is interactive, so keep this short.
-	// transferTimeout is the timeout for writing or downloading a backup. It allows the largest supported state to be
-	// written and read at 1 MB per second.
+	// transferTimeout is long, because a disk shows no progress while it syncs a large file.
 	transferTimeout = 15 * time.Minute
 	parallelReads   = 8
 )
 
-func withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, d, fmt.Errorf("timed out after %s", brief.Duration(d)))
+func untilStalled(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return stall.WithTimeout(ctx, d, fmt.Errorf("timed out after %s without progress", brief.Duration(d)))
 }
 
 func listEntries(ctx context.Context, store Store) ([]entry, error) {
-	ctx, cancel := withTimeout(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	files, err := store.List(ctx)
 	return parseFileList(files), err
@@ -53,7 +54,7 @@ func List(ctx context.Context, targets []Target) *api.BackupList {
 }
 
 func readManifests(ctx context.Context, store Store) (found []api.Backup, failed []error) {
-	ctx, cancel := withTimeout(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	entries, err := listEntries(ctx, store)
 	if err != nil {

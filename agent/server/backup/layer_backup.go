@@ -118,7 +118,7 @@ func deleteUnusedLayers(ctx context.Context, folder layerFolder, cluster string,
 }
 
 func unusedLayerFiles(ctx context.Context, folder layerFolder, cluster string, latest []string) ([]string, error) {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	// List the layers first. A manifest is written before its layers, so another writer's layers never look unused.
 	files, err := folder.list(ctx)

@@ -60,7 +60,7 @@ func (f layerFolder) parts(l images.Layer) (files []File) {
 func partLabel(part File) string { return "backup layer " + part.Name }
 
 func (f layerFolder) list(ctx context.Context) ([]File, error) {
-	ctx, cancel := withTimeout(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	return f.store.Files(ctx, f.name)
 }
@@ -87,13 +87,13 @@ func (f layerFolder) write(ctx context.Context, l images.Layer, content io.Reade
 }
 
 func (f layerFolder) writePart(ctx context.Context, part File, plain []byte) error {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	return f.store.Put(ctx, part.Name, f.key.Seal(partLabel(part), plain))
 }
 
 func (f layerFolder) readPart(ctx context.Context, part File) ([]byte, error) {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	content, size, err := f.store.Open(ctx, part.Name, 0, 0)
 	if err != nil {

@@ -122,7 +122,7 @@ func (h *Handler) IncomingIndexes(ctx context.Context) iter.Seq2[[]byte, error] 
 // Accept adds the indexes of a client with AppendOnly access to the repository, and then one of its snapshots. The
 // client must have ended, and the caller must have verified the indexes.
 func (h *Handler) Accept(ctx context.Context, snapshot string) error {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	var files []repositoryFile
 	for _, id := range h.Stored("index") {
@@ -169,7 +169,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	ctx, cancel := withTimeout(r.Context(), transferTimeout)
+	ctx, cancel := untilStalled(r.Context(), transferTimeout)
 	defer cancel()
 	err := h.serve(ctx, w, r)
 	switch refused, isRefusal := errors.AsType[refusal](err); {
@@ -318,7 +318,7 @@ func (h *Handler) read(ctx context.Context, w http.ResponseWriter, f repositoryF
 	}
 	from := &download{content: content}
 	_, _ = io.CopyN(w, from, length) // The client notices a short response.
-	if !errors.Is(ctx.Err(), context.Canceled) {
+	if !errors.Is(context.Cause(ctx), context.Canceled) {
 		h.recordRead(from.err)
 	}
 	return nil

@@ -44,7 +44,7 @@ func Fetch(ctx context.Context, targets []Target, name string, keys []*seal.Key)
 }
 
 func fetchFrom(ctx context.Context, store Store, name string) (manifest, []byte, error) {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	m, err := readManifest(ctx, store, name)
 	if err != nil {

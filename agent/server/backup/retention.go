@@ -23,7 +23,7 @@ func expired(before []entry, s series, keep int) (files []string) {
 }
 
 func deleteFiles(ctx context.Context, store Store, files []string) error {
-	ctx, cancel := withTimeout(ctx, transferTimeout)
+	ctx, cancel := untilStalled(ctx, transferTimeout)
 	defer cancel()
 	for _, file := range files {
 		if err := store.Delete(ctx, file); err != nil {

@@ -20,6 +20,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"cube/internal/lib/stall"
 )
 
 const (
@@ -235,7 +237,8 @@ func (s *s3) do(ctx context.Context, transport http.RoundTripper, operation func
 		return err
 	}
 	client, err := minio.NewCore(s.host, &minio.Options{Creds: credentials.NewStaticV4(k.id, k.secret, k.token),
-		Secure: true, Transport: transport, Region: s.Region, BucketLookup: s.lookup, MaxRetries: maxAttempts})
+		Secure: true, Transport: progressTransport{transport}, Region: s.Region, BucketLookup: s.lookup,
+		MaxRetries: maxAttempts})
 	if err != nil {
 		return fmt.Errorf(`"to" has an invalid host: %w`, err)
 	}
@@ -249,6 +252,18 @@ func (s *s3) do(ctx context.Context, transport http.RoundTripper, operation func
 	default:
 		return explainS3Error(err, k, s.Region)
 	}
+}
+
+// progressTransport reports successful responses and their content as progress.
+type progressTransport struct{ next http.RoundTripper }
+
+func (t progressTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil && resp.StatusCode < http.StatusMultipleChoices {
+		stall.Progress(r.Context())
+		resp.Body = stall.ReadCloser(r.Context(), resp.Body)
+	}
+	return resp, err
 }
 
 // limitedTransport limits the size of responses. minio-go would read them to the end.

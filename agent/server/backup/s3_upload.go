@@ -16,6 +16,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sys/unix"
+
+	"cube/internal/lib/stall"
 )
 
 // diskReserve is the free space in bytes that temporary files leave for the Raft log, which shares their disk.
@@ -35,7 +37,7 @@ func (s *s3) PutFrom(ctx context.Context, name string, content io.Reader) error 
 	if err := os.Remove(f.Name()); err != nil {
 		return tempFileError(err)
 	}
-	size, err := io.Copy(tempFileWriter{f}, content)
+	size, err := io.Copy(tempFileWriter{f}, stall.Reader(ctx, content))
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func (t uploadTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil && r.Body != http.NoBody {
 		r.Body.Close()
 		r = r.Clone(r.Context())
-		r.Body = io.NopCloser(t.open())
+		r.Body = io.NopCloser(stall.Reader(r.Context(), t.open()))
 	}
 	return t.next.RoundTrip(r)
 }

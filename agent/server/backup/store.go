@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"cube/internal/lib/stall"
 )
 
 // Target is a backup block from the server's configuration.
@@ -47,6 +49,7 @@ func (t Target) s3Config() S3Config {
 // Store is a tree of files. A name is a relative path with slashes that satisfies fs.ValidPath, and folders are created
 // as needed. The methods are safe for concurrent use and return promptly when ctx is done. An error only wraps
 // fs.ErrNotExist if the store works and lacks the file: a missing bucket or disk never looks like an empty store.
+// The methods report their progress to package stall.
 type Store interface {
 	// List returns the names of the top-level files that start with filePrefix, in any order.
 	List(ctx context.Context) ([]string, error)
@@ -139,6 +142,7 @@ func interruptible[T any](ctx context.Context, busy chan struct{}, call func() (
 	}()
 	select {
 	case err := <-done:
+		stall.Progress(ctx)
 		return result, err
 	case <-ctx.Done():
 		return none, context.Cause(ctx)

@@ -31,7 +31,9 @@ func (s *Service) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 	}
 	resp, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
 		func() (*rpc.RegistrationAnswer, error) { return s.Enroll(ctx, r) },
-		func(leader string) (*rpc.RegistrationAnswer, error) { return s.peers.Peer(leader).Enroll(ctx, r) })
+		func(ctx context.Context, leader string) (*rpc.RegistrationAnswer, error) {
+			return s.peers.Peer(leader).Enroll(ctx, r)
+		})
 	if err == nil {
 		resp.Redirect = s.shouldRedirectNodes()
 		resp.Avoid = s.serverToAvoid()

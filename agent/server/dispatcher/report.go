@@ -3,7 +3,6 @@ package dispatcher
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"cube/agent/server/replica"
@@ -32,7 +31,7 @@ func (s *Service) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer,
 	}
 	outcome, err := replica.CallLeader(ctx, s.replica, canRetryReport,
 		func() (rpc.ReportOutcome, error) { return s.deliverOne(ctx, r) },
-		func(string) (rpc.ReportOutcome, error) {
+		func(ctx context.Context, _ string) (rpc.ReportOutcome, error) {
 			forwarded := *r
 			forwarded.Load = nil
 			return s.forwarder.submit(ctx, &forwarded)
@@ -69,10 +68,8 @@ func (s *Service) forwardBatch(ctx context.Context, reports []*rpc.Report) ([]rp
 		return nil, replica.NotLeader()
 	}
 	call, cancel := context.WithTimeout(ctx, deliverTimeout)
-	var watching sync.WaitGroup
-	defer watching.Wait()
 	defer cancel()
-	watching.Go(func() { s.cancelWhenReplaced(call, leader.ID, cancel) })
+	defer replica.CancelWhenReplaced(s.replica, leader.ID, 0, cancel)()
 	batch := &rpc.ReportBatch{Reports: make([]rpc.Report, len(reports))}
 	for i, r := range reports {
 		batch.Reports[i] = *r
@@ -89,23 +86,6 @@ func (s *Service) forwardBatch(ctx context.Context, reports []*rpc.Report) ([]rp
 			len(reports))
 	}
 	return resp.Answers, nil
-}
-
-// cancelWhenReplaced cancels an RPC as soon as a different leader is elected. If the old leader is partitioned, the
-// call would otherwise hang until it times out.
-func (s *Service) cancelWhenReplaced(ctx context.Context, leaderID string, cancel func()) {
-	for {
-		changed := s.replica.LeaderChanged()
-		if leader, _, known := s.replica.LeaderInfo(); known && leader.ID != leaderID {
-			cancel()
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
 }
 
 // Deliver implements rpc.Peer.

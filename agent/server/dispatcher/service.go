@@ -35,6 +35,7 @@ type Service struct {
 	writes     writeBudgets
 	tunnels    peerFeed
 
+	expected  replica.LeaderLocal[expectedNodes]
 	moved     replica.LeaderLocal[*movedNodes]
 	directory replica.LeaderLocal[*sessions.Directory]
 	reports   replica.LeaderLocal[*batcher[[]fsm.NodeReport, commitResult]]
@@ -53,6 +54,7 @@ func New(r *replica.Replica, peers *peers.Service, registry *sessions.Registry, 
 // Lead tracks the sessions of all servers, and commits the nodes' reports.
 func (s *Service) Lead(l *replica.Leadership) {
 	s.directory.Set(l, sessions.NewDirectory(s.replica.ID(), time.Now()))
+	s.expected.Set(l, newExpectedNodes(s.replica.Snapshot()))
 	s.moved.Set(l, new(movedNodes))
 	reports := newCommitter()
 	reports.isUrgent = func(list []fsm.NodeReport) bool {

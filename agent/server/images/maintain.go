@@ -92,7 +92,9 @@ func (s *Service) sweepBlobs(ctx context.Context) error {
 	return s.blobs.Sweep(func() (imagestore.Roots, error) {
 		index, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
 			func() (uint64, error) { return s.LeaderIndex(ctx) },
-			func(leader string) (uint64, error) { return s.imagePeer(raft.ServerID(leader)).LeaderIndex(ctx) })
+			func(ctx context.Context, leader string) (uint64, error) {
+				return s.imagePeer(raft.ServerID(leader)).LeaderIndex(ctx)
+			})
 		if err == nil {
 			err = s.replica.AwaitIndex(ctx, index)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/share"
+	"cube/internal/lib/stall"
 )
 
 const (
@@ -41,28 +42,22 @@ func (t *Transfers) Begin(ctx context.Context, holder string) (end func(), err e
 // EndOnStall returns a wrapper around stream. When the wrapper is closed, or if no read completes for a minute, it
 // closes the underlying stream and calls end.
 func EndOnStall(stream io.ReadCloser, end func()) io.ReadCloser {
-	w := &watchedStream{stream: stream, end: sync.OnceFunc(func() {
+	ctx, cancel := stall.WithTimeout(context.Background(), stallTimeout, context.DeadlineExceeded)
+	w := watchedStream{stall.Reader(ctx, stream), sync.OnceFunc(func() {
+		cancel()
 		stream.Close()
 		end()
 	})}
-	w.stalled = time.AfterFunc(stallTimeout, w.end)
+	context.AfterFunc(ctx, w.end)
 	return w
 }
 
 type watchedStream struct {
-	stream  io.Reader
-	stalled *time.Timer
-	end     func()
+	io.Reader
+	end func()
 }
 
-func (w *watchedStream) Read(p []byte) (int, error) {
-	n, err := w.stream.Read(p)
-	w.stalled.Reset(stallTimeout)
-	return n, err
-}
-
-func (w *watchedStream) Close() error {
-	w.stalled.Stop()
+func (w watchedStream) Close() error {
 	w.end()
 	return nil
 }

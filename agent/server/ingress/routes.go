@@ -16,6 +16,7 @@ import (
 
 // ListRoutes implements api.Routing.
 func (s *Service) ListRoutes(ctx context.Context, q api.Query) ([]*api.RouteView, api.ReadMeta, error) {
+	s.dispatcher.AwaitNodes(ctx, func(n *api.Node) bool { return n.Edge != nil && !q.Stale })
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.RouteView]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableRoutes}, fsm.WatchKey{Table: fsm.TableAllocations},
 			fsm.WatchKey{Table: fsm.TableNodes}, fsm.WatchKey{Table: fsm.TableCertificates},

@@ -11,6 +11,8 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
+	"cube/internal/lib/signal"
 )
 
 // AcceptMachine implements api.Admissions.
@@ -25,8 +27,10 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 	if err != nil {
 		return nil, err
 	}
-	m, confirm := s.waiting.Get(l).find(code, time.Now())
+	m, receipt, err := s.machineWithCode(ctx, l, code)
 	switch {
+	case err != nil:
+		return nil, err
 	case m == nil:
 		return nil, api.Errorf(api.CodeNotFound, "no pending machine matches this code. Use the latest code shown by the machine's agent. If the code is correct, the machine is connected to another cluster or an impostor")
 	case m.Role != role && m.Role == api.RoleServer:
@@ -35,12 +39,44 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 		return nil, api.Errorf(api.CodeConflict, "%s (%s) wants to join as a client: run 'cube node accept %s'",
 			m.Name, m.Address, r.Code)
 	}
-	if err := s.acceptMember(m.Applicant, "", api.GrantorFrom(ctx), m.Edge, replica.WithoutRequestID(w)); err != nil {
+	c := fsm.AcceptMember{Grantor: api.GrantorFrom(ctx)}
+	c.Member.Admission = &api.Admission{Ticket: m.Ticket, Receipt: receipt, Address: m.Address}
+	if err := s.acceptMember(m.Applicant, m.Edge, c, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
-	confirm()
+	s.waiting.Get(l).remove(m.Applicant)
 	view := m.view()
 	return &view, nil
+}
+
+// machineWithCode returns the machine that a code belongs to and its receipt, or nil. The machine may be a member
+// already, if the previous leader has accepted it and failed before it could say so.
+func (s *Service) machineWithCode(ctx context.Context, l *replica.Leadership,
+	code *identity.EnteredCode) (_ *waitingMachine, receipt []byte, _ error) {
+	for m := range s.replica.Snapshot().MemberKeys() {
+		if m.Admission == nil || m.Revoked {
+			continue
+		}
+		a := &model.Applicant{PublicKey: m.PublicKey, Address: m.Admission.Address, JoinRequest: model.JoinRequest{
+			ID: m.ID, Role: m.Role, Name: m.Name, Ticket: m.Admission.Ticket, Edge: m.Edge}}
+		if receipt, ok := code.Match(a); ok {
+			return &waitingMachine{Applicant: a, since: m.AcceptedAt}, receipt, nil
+		}
+	}
+	ctx, cancel := l.Bind(ctx)
+	defer cancel()
+	waiting := s.waiting.Get(l)
+	complete := waiting.since.Add(relistWait)
+	for {
+		added := waiting.added.Wait()
+		m, receipt := waiting.find(code, time.Now())
+		if m != nil || s.replica.OtherVoters() == 0 || !time.Now().Before(complete) {
+			return m, receipt, nil
+		}
+		if !signal.Wait(ctx, added, complete) {
+			return nil, nil, context.Cause(ctx)
+		}
+	}
 }
 
 // authorizeAdmission checks that the caller may add a machine. Only administrators can add servers, because a server

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"io"
@@ -77,9 +78,12 @@ func (s *Service) join(ctx context.Context, a *model.Applicant) (*model.JoinAnsw
 	default:
 		return nil, api.Errorf(api.CodeBusy, "too many machines are joining at once")
 	}
-	return replica.CallLeader(ctx, s.replica, replica.NotWritten,
+	return replica.CallLeader(ctx, s.replica,
+		func(err error) bool { return replica.NotWritten(err) || replica.LostLeadership(err) }, // Admit is idempotent.
 		func() (*model.JoinAnswer, error) { return s.Admit(ctx, a) },
-		func(leader string) (*model.JoinAnswer, error) { return s.peers.Peer(leader).Admit(ctx, a) })
+		func(ctx context.Context, leader string) (*model.JoinAnswer, error) {
+			return s.peers.Peer(leader).Admit(ctx, a)
+		})
 }
 
 func (s *Service) checkApplicant(a *model.Applicant) error {
@@ -105,13 +109,14 @@ func (s *Service) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswe
 	var receipt []byte
 	switch {
 	case a.Sponsor != "":
-		err = s.acceptMember(a, "", "", true, replica.Origin{Who: "server/" + a.Sponsor})
+		err = s.acceptMember(a, true, fsm.AcceptMember{}, replica.Origin{Who: "server/" + a.Sponsor})
 	case a.Invitation != "":
 		err = s.acceptInvited(a)
 	case a.Ticket != nil:
-		if receipt, err = s.waiting.Get(l).add(a, time.Now()); err == nil && receipt == nil {
-			return &model.JoinAnswer{}, nil
+		if receipt = s.receiptFor(a); receipt == nil {
+			return &model.JoinAnswer{}, s.waiting.Get(l).add(a, time.Now())
 		}
+		s.waiting.Get(l).remove(a) // An earlier request may have overlapped with the acceptance.
 	}
 	if err != nil {
 		return nil, err
@@ -124,6 +129,15 @@ func (s *Service) Admit(_ context.Context, a *model.Applicant) (*model.JoinAnswe
 	return answer, nil
 }
 
+// receiptFor returns nil unless a user has entered the code that the machine shows now.
+func (s *Service) receiptFor(a *model.Applicant) []byte {
+	m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey)
+	if err != nil || m == nil || m.Admission == nil || !bytes.Equal(m.Admission.Ticket, a.Ticket) {
+		return nil
+	}
+	return m.Admission.Receipt
+}
+
 func (s *Service) acceptInvited(a *model.Applicant) error {
 	if m, err := s.memberWithKey(a.Role, a.ID, a.PublicKey); m != nil || err != nil {
 		return err // the machine has already used the invitation, but missed the response
@@ -134,22 +148,23 @@ func (s *Service) acceptInvited(a *model.Applicant) error {
 	if err := fsm.CheckNodeInvitation(i, a.Role, s.replica.Time()); err != nil {
 		return err
 	}
-	return s.acceptMember(a, i.ID, "", i.Edge, replica.Origin{Who: i.CreatedBy})
+	return s.acceptMember(a, i.Edge, fsm.AcceptMember{Invitation: i.ID}, replica.Origin{Who: i.CreatedBy})
 }
 
-func (s *Service) acceptMember(a *model.Applicant, invitation, grantor string, edge bool, o replica.Origin) error {
+// acceptMember completes the command with the applicant, and commits it.
+func (s *Service) acceptMember(a *model.Applicant, edge bool, c fsm.AcceptMember, o replica.Origin) error {
 	clusterKey, err := s.keyring.ClusterKey()
 	if err != nil {
 		return err
 	}
-	m := api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey,
-		Edge: edge && a.Role == api.RoleClient}
-	if err := keyring.ShareClusterKey(clusterKey, &m); err != nil {
+	c.Member = api.MemberKey{ID: a.ID, Role: a.Role, Name: a.Name, PublicKey: a.PublicKey,
+		Edge: edge && a.Role == api.RoleClient, Admission: c.Member.Admission}
+	if err := keyring.ShareClusterKey(clusterKey, &c.Member); err != nil {
 		return err
 	}
 	if o.Audit == nil {
 		o.Audit = &api.AuditEntry{Action: "machine.join", From: a.Address}
 	}
-	_, err = s.replica.Apply(&fsm.AcceptMember{Member: m, Grantor: grantor, Invitation: invitation}, o)
+	_, err = s.replica.Apply(&c, o)
 	return err
 }

@@ -5,6 +5,7 @@ package membership
 import (
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -67,7 +68,7 @@ func New(r *replica.Replica, roster *members.Roster, credentials *identity.Crede
 
 // Lead queues the machines that ask to join, and keeps Raft's configuration in line with the accepted servers.
 func (s *Service) Lead(l *replica.Leadership) {
-	s.waiting.Set(l, new(waitingMachines))
+	s.waiting.Set(l, &waitingMachines{since: time.Now()})
 	if s.cfg.Dev { // a -dev server never has peers
 		return
 	}

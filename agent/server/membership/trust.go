@@ -46,9 +46,7 @@ func (s *Service) trustStatus(snapshot *fsm.Snapshot) (*api.TrustStatus, error) 
 			out.Clients++
 		}
 		if !s.online(m) {
-			view := *m
-			view.PublicKey, view.ClusterKey = nil, nil
-			out.Offline = append(out.Offline, view)
+			out.Offline = append(out.Offline, m.Public())
 		}
 	}
 	for i := range snapshot.NodeInvitations() {

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
+	"cube/internal/lib/signal"
 )
 
 const (
@@ -24,11 +25,17 @@ const (
 	maxWaitingPerAddress = 10
 	// waitingRetention is how long a machine stays on the list after its last request. Machines retry every second.
 	waitingRetention = 30 * time.Second
+	// relistWait is how long a new leader's list may be incomplete. A machine's request to a silent leader has to time
+	// out first.
+	relistWait = 20 * time.Second
 )
 
 // waitingMachines lists the machines that are waiting to be accepted. It is only kept in the leader's memory, because
 // the machines keep retrying. It is safe for concurrent use.
 type waitingMachines struct {
+	since time.Time // when the leadership began
+	added signal.Broadcast
+
 	mu    sync.Mutex
 	byKey map[string]*waitingMachine
 }
@@ -36,7 +43,6 @@ type waitingMachines struct {
 type waitingMachine struct {
 	*model.Applicant
 	since, lastSeen time.Time
-	receipt         []byte // set once the machine has been accepted
 }
 
 func (m *waitingMachine) view() api.WaitingMachine {
@@ -47,49 +53,52 @@ func (w *waitingMachines) prune(now time.Time) {
 	maps.DeleteFunc(w.byKey, func(_ string, m *waitingMachine) bool { return now.Sub(m.lastSeen) > waitingRetention })
 }
 
-// add records a request. If the machine has been accepted, add returns its receipt.
-func (w *waitingMachines) add(a *model.Applicant, now time.Time) (receipt []byte, err error) {
+// add records a request.
+func (w *waitingMachines) add(a *model.Applicant, now time.Time) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	key := string(a.PublicKey)
 	if m := w.byKey[key]; m != nil && slices.Equal(m.Ticket, a.Ticket) {
 		m.lastSeen = now
-		return m.receipt, nil
+		return nil
 	}
 	delete(w.byKey, key)
 	w.prune(now)
 	sameAddress := 0
 	for _, m := range w.byKey {
-		if m.Address == a.Address && m.receipt == nil {
+		if m.Address == a.Address {
 			sameAddress++
 		}
 	}
 	if len(w.byKey) >= maxWaiting || sameAddress >= maxWaitingPerAddress {
-		return nil, api.Errorf(api.CodeBusy,
+		return api.Errorf(api.CodeBusy,
 			"too many machines are waiting to be accepted. To skip the queue, use 'cube node invite'")
 	}
 	if w.byKey == nil {
 		w.byKey = map[string]*waitingMachine{}
 	}
 	w.byKey[key] = &waitingMachine{Applicant: a, since: now, lastSeen: now}
-	return nil, nil
+	w.added.Notify()
+	return nil
 }
 
-// find returns the machine with the given join code, or nil. The caller must call confirm once the machine is a member.
-func (w *waitingMachines) find(code *identity.EnteredCode, now time.Time) (found *waitingMachine, confirm func()) {
+// find returns the machine with the given join code and its receipt, or nil.
+func (w *waitingMachines) find(code *identity.EnteredCode, now time.Time) (_ *waitingMachine, receipt []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.prune(now)
 	for _, m := range w.byKey {
 		if receipt, ok := code.Match(m.Applicant); ok {
-			return m, func() {
-				w.mu.Lock()
-				defer w.mu.Unlock()
-				m.receipt = receipt
-			}
+			return m, receipt
 		}
 	}
 	return nil, nil
+}
+
+func (w *waitingMachines) remove(a *model.Applicant) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.byKey, string(a.PublicKey))
 }
 
 // list returns the machines that haven't been accepted yet, oldest first.
@@ -99,9 +108,7 @@ func (w *waitingMachines) list(now time.Time) []api.WaitingMachine {
 	w.prune(now)
 	var out []api.WaitingMachine
 	for _, m := range w.byKey {
-		if m.receipt == nil {
-			out = append(out, m.view())
-		}
+		out = append(out, m.view())
 	}
 	slices.SortStableFunc(out, func(a, b api.WaitingMachine) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))

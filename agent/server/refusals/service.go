@@ -49,7 +49,9 @@ func (s *Service) ReportRefusals(ctx context.Context, r *rpc.RefusalReport) (*rp
 	}
 	_, err := replica.CallLeader(ctx, s.replica, replica.NotWritten,
 		func() (*struct{}, error) { return s.DeliverRefusals(ctx, r) },
-		func(leader string) (*struct{}, error) { return s.peers.Peer(leader).DeliverRefusals(ctx, r) })
+		func(ctx context.Context, leader string) (*struct{}, error) {
+			return s.peers.Peer(leader).DeliverRefusals(ctx, r)
+		})
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,16 @@ type Leadership struct {
 // Context returns a context that is canceled when the leadership ends.
 func (l *Leadership) Context() context.Context { return l.ctx }
 
+// Bind returns a copy of ctx that also ends with the leadership. Its cause is then NotLeader.
+func (l *Leadership) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(l.ctx, func() { cancel(NotLeader()) })
+	return ctx, func() {
+		stop()
+		cancel(nil)
+	}
+}
+
 // Restart ends this leadership and begins a new one, without an election.
 func (l *Leadership) Restart() { l.restart() }
 

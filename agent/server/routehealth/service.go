@@ -38,7 +38,9 @@ func (s *Service) ReportRoutes(ctx context.Context, r *rpc.RouteReport) (*struct
 	}
 	return replica.CallLeader(ctx, s.replica, replica.NotWritten,
 		func() (*struct{}, error) { return s.DeliverRoutes(ctx, r) },
-		func(leader string) (*struct{}, error) { return s.peers.Peer(leader).DeliverRoutes(ctx, r) })
+		func(ctx context.Context, leader string) (*struct{}, error) {
+			return s.peers.Peer(leader).DeliverRoutes(ctx, r)
+		})
 }
 
 // DeliverRoutes implements rpc.Peer. Any node can claim to be an edge, so only those with the permission count.

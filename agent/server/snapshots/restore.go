@@ -25,12 +25,8 @@ import (
 // supported cluster needs.
 const MaxSize = 4 << 30
 
-const (
-	// maxSkippedEpochs is kept small because a short ID lookup has to try every epoch.
-	maxSkippedEpochs = 4093
-	// restoreTimeout is the timeout for restoring a snapshot into Raft.
-	restoreTimeout = time.Minute
-)
+// maxSkippedEpochs is kept small because a short ID lookup has to try every epoch.
+const maxSkippedEpochs = 4093
 
 // RestoreSnapshot implements api.Snapshots.
 func (s *Service) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
@@ -82,7 +78,8 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 	if err := s.peers.RequireFSMVersion(ctx, header.FSMVersion); err != nil {
 		return fmt.Errorf("the snapshot requires a newer FSM version on all servers: %w. Nothing was changed", err)
 	}
-	if err := s.replica.Raft().Restore(meta, f, restoreTimeout); err != nil {
+	// A timeout wouldn't interrupt Raft. It would only make it report a slow restore as failed afterward.
+	if err := s.replica.Raft().Restore(meta, f, 0); err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w", replica.RaftError(err))
 	}
 	t.Restart() // discard anything the loops cached from the old state

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/restic"
+	"cube/internal/lib/stall"
 )
 
 // BackUpVolume implements api.VolumeBackups.
@@ -40,6 +41,7 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 			}
 		}
 	}
+	err = orLeaderChange(ctx, stores, err)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return written, err
 }
@@ -155,6 +157,7 @@ func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.V
 		}
 	}
 	err = cmp.Or(err, f.storeError())
+	err = orLeaderChange(ctx, stores, err)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return err
 }
@@ -222,8 +225,8 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 		to.CloseWithError(s.dump(ctx, f.backups[0], path, to))
 	}()
 	if _, err := d.Peek(1); err != nil && err != io.EOF { // Report a wrong path before the response begins.
-		d.Close()
-		return nil, err
+		defer d.Close()
+		return nil, orLeaderChange(ctx, stores, err)
 	}
 	return d, nil
 }
@@ -252,6 +255,7 @@ func (w interruptibleWriter) Write(p []byte) (int, error) {
 	defer context.AfterFunc(w.ctx, func() {
 		w.to.CloseWithError(failure("the download broke off: run 'cube volume backup verify'"))
 	})()
+	defer stall.Progress(w.ctx)
 	return w.to.Write(p)
 }
 

@@ -80,6 +80,7 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 			return err
 		}))
 	}
+	err = orLeaderChange(ctx, stores, err)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return changed, err
 }

@@ -15,11 +15,17 @@ import (
 	"time"
 
 	"cube/agent/server/backup"
+	"cube/api"
 	"cube/internal/lib/restic"
+	"cube/internal/lib/stall"
 )
 
 // stallTimeout ends an operation that neither uses the repository nor reports progress.
 const stallTimeout = 15 * time.Minute
+
+func untilStalled(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	return stall.WithTimeout(ctx, d, failure("no progress for %.0fm", d.Minutes()))
+}
 
 // repository is a restic repository in a store.
 type repository struct {
@@ -40,7 +46,7 @@ func (r repository) holds(m *manifest) bool {
 
 // files returns the names of the files in one of restic's folders, or of all files.
 func (r repository) files(ctx context.Context, folder string) (names []string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	ctx, cancel := untilStalled(ctx, stallTimeout)
 	defer cancel()
 	files, err := r.Files(ctx, path.Join(r.folder(), folder))
 	for _, f := range files {
@@ -58,17 +64,14 @@ func (r repository) gone(ctx context.Context) (bool, error) {
 	return len(files) == 0, err
 }
 
-// serve lets operation use the repository. It returns once all requests have ended. The operation calls alive to show
-// progress that involves no request.
+// serve lets operation use the repository. It returns once all requests have ended.
 func (r repository) serve(ctx context.Context, access backup.Access,
-	operation func(ctx context.Context, h http.Handler, alive func()) error) (*backup.Handler, error) {
-	ctx, release := context.WithTimeoutCause(ctx, maxDuration, failure("timed out after %.0fh", maxDuration.Hours()))
+	operation func(ctx context.Context, h http.Handler) error) (*backup.Handler, error) {
+	ctx, release := stall.WithMinimum(ctx, minDailyBytes, 24*time.Hour,
+		failure("timed out: less than %s was transferred in 24h", api.FormatBytes(minDailyBytes)))
 	defer release()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(stallTimeout, func() { cancel(failure("no progress for %.0fm", stallTimeout.Minutes())) })
-	defer stalled.Stop()
-	alive := func() { stalled.Reset(stallTimeout) }
+	ctx, cancel := untilStalled(ctx, stallTimeout)
+	defer cancel()
 
 	h := backup.RepositoryHandler(r.Store, r.folder(), access)
 	var requests sync.RWMutex
@@ -80,12 +83,12 @@ func (r repository) serve(ctx context.Context, access backup.Access,
 			return
 		}
 		defer requests.RUnlock()
-		if !strings.HasPrefix(req.URL.Path, "/locks/") { // restic renews its lock even if it is stuck.
-			alive()
+		if strings.HasPrefix(req.URL.Path, "/locks/") { // restic renews its lock even if it is stuck.
+			req = req.WithContext(stall.WithoutProgress(req.Context()))
 		}
 		h.ServeHTTP(w, req)
 	})
-	err := h.Run(ctx, func(ctx context.Context) error { return operation(ctx, guarded, alive) })
+	err := h.Run(ctx, func(ctx context.Context) error { return operation(ctx, guarded) })
 	if err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
@@ -98,7 +101,7 @@ func (r repository) serve(ctx context.Context, access backup.Access,
 // run runs restic on this server.
 func (r repository) run(ctx context.Context, access backup.Access,
 	command func(restic.Repository, context.Context) error) error {
-	_, err := r.serve(ctx, access, func(ctx context.Context, h http.Handler, _ func()) error {
+	_, err := r.serve(ctx, access, func(ctx context.Context, h http.Handler) error {
 		if err := command(restic.Repository{Handler: h, Password: r.password(), Twin: r.twin}, ctx); err != nil {
 			return failure("%w", err) // The handler tells restic nothing about the store.
 		}
@@ -108,7 +111,7 @@ func (r repository) run(ctx context.Context, access backup.Access,
 }
 
 func (r repository) delete(ctx context.Context, files ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Hour)
+	ctx, cancel := untilStalled(ctx, stallTimeout)
 	defer cancel()
 	for _, name := range files {
 		if err := r.leads(ctx); err != nil {
@@ -122,7 +125,7 @@ func (r repository) delete(ctx context.Context, files ...string) error {
 }
 
 func (r repository) put(ctx context.Context, name string, content []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	if err := r.leads(ctx); err != nil {
 		return err

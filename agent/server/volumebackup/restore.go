@@ -35,6 +35,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
+	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := s.replica.Snapshot()
 	m := forPresentOwner(state, f.backups[0])
 	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
@@ -278,7 +279,7 @@ func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.W
 	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
 		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
 			Snapshot: m.ID, Size: m.Size, Root: m.Root}
-		_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler, _ func()) error {
+		_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler) error {
 			if err := to.RestoreVolume(ctx, order, h); err != nil {
 				return public{err}
 			}

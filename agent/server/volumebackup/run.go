@@ -17,6 +17,7 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/stall"
 )
 
 // run is one turn of work on a volume in a store. Nothing else writes to its repositories meanwhile.
@@ -91,8 +92,9 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
 			return err
 		}
+		s.dispatcher.AwaitNode(ctx, from.node)
 		if _, away := s.dispatcher.WorkerOf(from.node); away != nil && r.now().Before(nextBackup(r.status, false)) {
-			return away // The node may still be looking for a new leader.
+			return away // The node may be restarting.
 		}
 		if refused := r.checkLimit(from); refused != nil {
 			_ = r.failed(refused)
@@ -120,6 +122,7 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 		return nil, r.blocked(err)
 	}
 	node := state.Node(from.node)
+	s.dispatcher.AwaitNode(ctx, node.ID)
 	worker, err := s.dispatcher.WorkerOf(node.ID)
 	if err != nil {
 		return nil, r.blocked(failure("node %s is not connected", node.Name))
@@ -375,12 +378,12 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
 	}
 	var result *rpc.BackupResult
-	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler, alive func()) (err error) {
+	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler) (err error) {
 		var last api.VolumeBackupProgress
 		result, err = call(ctx, order, h, func(p api.VolumeBackupProgress) {
 			if p != last {
 				last = p
-				alive()
+				stall.Progress(ctx)
 				progress(p)
 			}
 		})

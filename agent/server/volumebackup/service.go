@@ -15,7 +15,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -34,8 +33,8 @@ const (
 	maxTransfers = 2
 	// maxSuspects bounds the queue of extra checks. The daily ones find whatever it drops.
 	maxSuspects = 8
-	// maxDuration ends an operation that keeps making a little progress. It allows 1 TB at 100 Mbit/s.
-	maxDuration = 24 * time.Hour
+	// minDailyBytes keeps a node or a caller from holding a place in a pool with a trickle. It is 100 kbit/s.
+	minDailyBytes = 1 << 30
 )
 
 // Service implements api.VolumeBackups. It is safe for concurrent use.
@@ -120,11 +119,17 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 	if len(stores) == 0 {
 		return nil, nil, nil, s.noStore()
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(l.Context(), func() {
-		cancel(api.Errorf(api.CodeUnknown, "the leader changed: try again"))
-	})
-	return ctx, stores, func() { stop(); cancel(nil) }, nil
+	ctx, end = l.Bind(ctx)
+	return ctx, stores, end, nil
+}
+
+// orLeaderChange returns the error of work in the stores, unless this server no longer leads. The work may notice that
+// first, in any of many ways, such as a node that has left. The new error tells the caller to ask the next leader.
+func orLeaderChange(ctx context.Context, stores []store, err error) error {
+	if err != nil && (stores[0].leadership.Err() != nil || replica.LostLeadership(stores[0].leads(ctx))) {
+		return api.Errorf(api.CodeUnknown, "the leader changed before it had finished")
+	}
+	return err
 }
 
 func (s *Service) noStore() error {

@@ -111,7 +111,7 @@ type listing struct {
 
 // list reads the manifests below a folder, such as NAMESPACE/VOLUME, of the volumes that are selected.
 func (s store) list(ctx context.Context, folder string, selects func(namespace, volume string) bool) (listing, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	files, err := s.Files(ctx, s.path("manifests", folder))
 	if err != nil {

@@ -3,9 +3,12 @@ package volumebackup
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,6 +20,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/stall"
 )
 
 func equal[T comparable](t *testing.T, what string, got, want T) {
@@ -134,9 +138,9 @@ func TestStalledOperationsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for step, want := range map[time.Duration]string{time.Hour: "no progress", time.Minute: "timed out"} {
 			_, err := repository{store: testRun(t).store}.serve(t.Context(), backup.AppendOnly,
-				func(ctx context.Context, _ http.Handler, alive func()) error {
+				func(ctx context.Context, _ http.Handler) error {
 					for signal.Pause(ctx, step) {
-						alive()
+						stall.Progress(ctx)
 					}
 					return ctx.Err()
 				})
@@ -251,4 +255,30 @@ func TestMissedPath(t *testing.T) {
 	} {
 		equal(t, d.Path, missedPath(task, "data", []model.ImageData{d}) != "", want)
 	}
+}
+
+// trickle delivers a byte a minute.
+type trickle struct{ io.Reader }
+
+func (r trickle) Read(p []byte) (int, error) {
+	time.Sleep(time.Minute)
+	return r.Reader.Read(p[:1])
+}
+
+func TestSlowUploadGetsItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		upload := func(kind string) error {
+			_, err := repository{store: testRun(t).store}.serve(t.Context(), backup.AppendOnly,
+				func(ctx context.Context, h http.Handler) error {
+					content := make([]byte, 60)
+					h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost,
+						fmt.Sprintf("/%s/%x", kind, sha256.Sum256(content)), trickle{bytes.NewReader(content)}))
+					return ctx.Err()
+				})
+			return err
+		}
+		succeeds(t, upload("data"))
+		fails(t, upload("locks"), "no progress")
+		time.Sleep(time.Hour) // for the abandoned write
+	})
 }

@@ -19,8 +19,8 @@ import (
 const (
 	// copyInterval is how often an unreachable node is retried and how often copy progress is updated.
 	copyInterval = time.Second
-	// copyAttempts is the maximum number of attempts to copy a volume. It allows about a minute for an agent or server
-	// to restart.
+	// copyAttempts is how many attempts to copy a volume may fail without getting further than the earlier ones. It
+	// allows about a minute for an agent or server to restart.
 	copyAttempts = 60
 	// copyCallTimeout is the timeout for querying a node's copy progress.
 	copyCallTimeout = 10 * time.Second
@@ -53,11 +53,16 @@ func (v *moveLoop) Run(ctx context.Context) error {
 
 // drive advances the move step by step until it completes or fails.
 func (v *moveLoop) drive(ctx context.Context, id string) {
+	var furthest int64 // bytes
 	for failures, pause := 0, time.Duration(0); signal.Pause(ctx, pause); {
 		s := v.Machine.Snapshot()
 		m := s.VolumeMove(id)
 		if m == nil || m.Ended() {
 			return
+		}
+		if m.Copied > furthest {
+			furthest = m.Copied
+			failures = 0
 		}
 		pause = loop.MigrationInterval
 		err := v.step(ctx, s, m)

@@ -127,6 +127,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	views := s.catalog().named(p, snapshot, name)
 	spare, err := findSpare(views, name, r.Copy, api.VolumeLocation{Node: r.Node})

@@ -61,11 +61,11 @@ func Pause(ctx context.Context, d time.Duration) bool { return Wait(ctx, nil, ti
 const retryDelay = 50 * time.Millisecond
 
 // Retry calls try repeatedly until try returns done. Between calls, Retry waits for a change notification. If try sent
-// a request, the wait is capped at retryDelay. Retry returns false if ctx is done or the timeout expires. However, a
-// single call that outlasts the timeout, such as a long poll, resets the timeout.
+// a request, the wait is capped at retryDelay. Retry returns false if ctx is done or the timeout expires. The timeout
+// starts after the first call, which may be a long poll. A later call that outlasts the timeout resets it.
 func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan struct{},
 	try func() (done, attempted bool)) bool {
-	deadline := time.Now().Add(timeout)
+	var deadline time.Time
 	for {
 		change := changed()
 		began := time.Now()
@@ -74,7 +74,7 @@ func Retry(ctx context.Context, timeout time.Duration, changed func() <-chan str
 			return true
 		}
 		now := time.Now()
-		if now.Sub(began) >= timeout {
+		if deadline.IsZero() || now.Sub(began) >= timeout {
 			deadline = now.Add(timeout)
 		}
 		next := deadline
