@@ -95,8 +95,8 @@ func (i *indexFlag) declareCheck(f *flag.FlagSet) {
 // timeoutFlag is the value of the -timeout flag.
 type timeoutFlag struct {
 	time.Duration
-	// explicit is true if the user passed -timeout. Unlike the default, an explicit timeout also applies during
-	// deployments.
+	// explicit is true if the user passed -timeout. Unlike the default, an explicit timeout also applies while
+	// there is progress.
 	explicit bool
 }
 
@@ -113,7 +113,7 @@ func (p *timeoutFlag) Set(s string) error {
 // timeoutVar defines the -timeout flag. The given note appears after the default value in the help text.
 func timeoutVar(f *flag.FlagSet, p *timeoutFlag, note string) {
 	p.Duration = defaultTimeout
-	f.Var(p, "timeout", "Stop waiting after this `duration`, such as 90s or 10m. Default: 5m"+note+".")
+	f.Var(p, "timeout", "Stop waiting after this `duration`, such as 90s or 10m. Default: 5m without progress"+note+".")
 }
 
 // lifetimeFlag is a positive duration that can also be given in days, such as 30d.

@@ -18,6 +18,8 @@ const (
 	// take at least slowCommit therefore don't count toward that timeout, up to a limit of maxSlowCommits.
 	slowCommit     = 10 * time.Second
 	maxSlowCommits = 3
+	// leaseRenewal is how often a long push reminds the leader of its finished layers, which it keeps for an hour.
+	leaseRenewal = 10 * time.Minute
 	// uploadReportInterval is the minimum time between two progress lines.
 	uploadReportInterval = 2 * time.Second
 )
@@ -31,6 +33,7 @@ type imageUpload struct {
 
 	begun       bool  // true once a server has responded
 	sent        int64 // bytes, before compression
+	failing     bool  // an attempt has failed since the last progress
 	slowCommits int
 	progressAt  time.Time
 	reportedAt  time.Time
@@ -46,6 +49,10 @@ func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.Im
 		if err == nil {
 			s.logStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))
 			return image, nil
+		}
+		if !u.failing { // A slow chunk was making progress until now.
+			u.failing = true
+			u.progressAt = s.Now()
 		}
 		if !u.shouldRetry(err) {
 			return nil, err
@@ -72,6 +79,7 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 		return nil, err
 	}
 	u.begun = true
+	leased := u.s.Now()
 	total := u.sent
 	for _, b := range missing {
 		total += b.Size - b.Offset
@@ -82,6 +90,12 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 			return nil, err
 		}
 		for at.Offset < at.Size {
+			if u.s.Now().Sub(leased) >= leaseRenewal {
+				leased = u.s.Now()
+				if _, err := u.cluster.BeginImagePush(ctx, u.push); err != nil {
+					return nil, err
+				}
+			}
 			chunk := io.NewSectionReader(content, at.Offset, api.MaxBlobChunk)
 			next, err := u.cluster.UploadBlob(ctx, u.push.Namespace, at, chunk)
 			if err != nil {
@@ -99,6 +113,7 @@ func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {
 }
 
 func (u *imageUpload) commit(ctx context.Context) (*api.Image, error) {
+	defer u.s.showWork(ctx, "copying the image to the other servers")()
 	began := u.s.Now()
 	image, err := u.cluster.CommitImage(ctx, u.push, api.WriteMeta{})
 	if took := u.s.Now().Sub(began); took >= slowCommit && u.slowCommits < maxSlowCommits {
@@ -110,6 +125,7 @@ func (u *imageUpload) commit(ctx context.Context) (*api.Image, error) {
 
 func (u *imageUpload) report(sent, total int64) {
 	u.sent += sent
+	u.failing = false
 	u.progressAt = u.s.Now()
 	if u.sent < total && u.progressAt.Sub(u.reportedAt) >= uploadReportInterval {
 		u.reportedAt = u.progressAt

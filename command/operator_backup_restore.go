@@ -81,7 +81,7 @@ func storedBackup(ctx context.Context, s *session, c api.Cluster, name string) r
 			err := confirm()
 			if err == nil {
 				defer s.showWork(ctx, "downloading the backup and its images")()
-				err = c.RestoreBackup(ctx, name, o, s.writeMeta())
+				err = writeOnce(ctx, s, func(w api.WriteMeta) error { return c.RestoreBackup(ctx, name, o, w) })
 			}
 			if err != nil {
 				return failed(err, "restoring %q", name)
@@ -102,11 +102,23 @@ func backupFile(ctx context.Context, s *session, c api.Cluster, path string) res
 			}
 			defer body.Close()
 			if err = confirm(); err == nil {
-				err = c.RestoreSnapshot(ctx, body, o, s.writeMeta())
+				err = uploadSnapshot(ctx, s, c, body, o)
 			}
 			if err != nil {
 				return failed(err, "restoring %q", path)
 			}
 			return nil
 		}}
+}
+
+// uploadSnapshot restores a snapshot. Unless it comes from a pipe, it is sent again if the leader changes meanwhile.
+func uploadSnapshot(ctx context.Context, s *session, c api.Cluster, body io.Reader, o api.RestoreOptions) error {
+	if file, ok := body.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return writeOnce(ctx, s, func(w api.WriteMeta) error {
+				return c.RestoreSnapshot(ctx, io.NewSectionReader(file, 0, info.Size()), o, w)
+			})
+		}
+	}
+	return c.RestoreSnapshot(ctx, body, o, s.writeMeta())
 }

@@ -2,8 +2,11 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+
+	"cube/api"
 )
 
 func newBackupSave(m *Meta) *command {
@@ -33,6 +36,9 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 				return nil
 			}
 			n, err := saveFile(args[0], body)
+			for try := 0; errors.Is(err, io.ErrUnexpectedEOF) && try < maxInterruptions; try++ {
+				n, err = saveAgain(ctx, s, cluster, args[0])
+			}
 			if err != nil {
 				return failed(err, "saving backup to %q", args[0])
 			}
@@ -41,4 +47,14 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 			return nil
 		},
 	}
+}
+
+// saveAgain starts over after the leader has failed during a download.
+func saveAgain(ctx context.Context, s *session, c api.Cluster, path string) (int64, error) {
+	body, err := retry(ctx, s, serversAway, func() (io.ReadCloser, error) { return c.SaveSnapshot(ctx) })
+	if err != nil {
+		return 0, err
+	}
+	defer body.Close()
+	return saveFile(path, body)
 }

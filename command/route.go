@@ -112,6 +112,9 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 // edgeCount says how many edges are ready. One that the leader can't ask probably still serves its visitors.
 func edgeCount(v *api.RouteView) string {
 	text := fmt.Sprintf("%d/%d", countEdges(v, api.EdgeReady), len(v.Edges))
+	if updating := countEdges(v, api.EdgeUpdating); updating > 0 {
+		text += fmt.Sprintf(", %d updating", updating)
+	}
 	switch unknown := countEdges(v, api.EdgeUnknown) + countEdges(v, api.EdgeDisconnected); unknown {
 	case 0:
 		return text

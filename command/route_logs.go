@@ -85,7 +85,7 @@ func (r *accessLogReader) read(ctx context.Context, s *session, c api.Cluster, s
 	warning := ""
 	for _, site := range sites {
 		log, err := c.AccessLog(ctx, site.job, api.AccessLogQuery{Host: site.host, Tail: tail, Cursor: r.cursors[site]})
-		if code := api.CodeOf(err); r.follow && (code == api.CodeUnavailable || code == api.CodeNoLeader) {
+		if r.follow && serversAway(err, 0) {
 			warning = "servers unreachable, retrying"
 			continue
 		} else if err != nil {

@@ -28,7 +28,7 @@ type runFlags struct {
 func (o *runFlags) declareFollow(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Print the evaluation IDs and return immediately.")
 	f.BoolVar(&o.verbose, "verbose", false, "Show full IDs and exact times.")
-	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
+	timeoutVar(f, &o.timeout, ", or until a deployment has ended")
 	o.check.declareCheck(f)
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
@@ -17,6 +18,7 @@ import (
 	"cube/agent/server/readiness"
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/signal"
 )
 
 const (
@@ -426,4 +428,49 @@ func TestRunInvalidFile(t *testing.T) {
 	}})
 	p.cube(1, "run", webFile(t))
 	p.complains(problem + "\"\\x1b[2J\"\n")
+}
+
+func TestDefaultTimeoutSparesSlowWork(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		c, began, failed := u.c.Up(), time.Now(), false
+		election := func(ctx context.Context, name string, q api.Query) (*api.JobStatus, api.ReadMeta, error) {
+			if time.Since(began) > defaultTimeout && !failed {
+				failed = true
+				return nil, api.ReadMeta{}, api.Errorf(api.CodeNoLeader, "no leader")
+			}
+			return c.Job(ctx, name, q)
+		}
+		late := u.through(onJob{c, election})
+		late.runs(0, fakeTask("slow", `kill_timeout = "6m"`, `config { ignore_signal = true }`,
+			hclBlock("update", `min_healthy_time = "7m"`, `healthy_deadline = "8m"`)))
+		late.shows("Reconnected to the servers")
+		u.takes(360, 420, func() { u.types(0, "stop", "slow") })
+	})
+}
+
+// pulling is a condition whose instance reports a new step each minute for a while, and then hangs.
+type pulling struct{ minutes int }
+
+func (p *pulling) observe(*api.JobStatus, error) { p.minutes++ }
+func (p *pulling) check(time.Time) outcome       { return outcome{} }
+func (p *pulling) timedOut() outcome             { return outcome{} }
+func (p *pulling) lines() []instanceLine {
+	return []instanceLine{{phase: api.PhasePreparing.String(), note: fmt.Sprint(min(p.minutes, 20))}}
+}
+
+func TestDefaultTimeoutCountsTimeWithoutProgress(t *testing.T) {
+	for explicit, want := range map[bool]time.Duration{true: defaultTimeout, false: 20*time.Minute + defaultTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			c := onJob{f: func(ctx context.Context, _ string, _ api.Query) (*api.JobStatus, api.ReadMeta, error) {
+				signal.Pause(ctx, time.Minute)
+				return &api.JobStatus{}, api.ReadMeta{}, nil
+			}}
+			began, s := time.Now(), &session{Meta: newTerminal(t, c).meta}
+			m := newMonitor(s, c, timeoutFlag{defaultTimeout, explicit}, false)
+			m.wait(t.Context(), map[string]condition{"web": &pulling{}}, nil)
+			if got := time.Since(began); got != want {
+				t.Errorf("waited %s, want %s", got, want)
+			}
+		})
+	}
 }

@@ -55,7 +55,7 @@ $ cube secret set shop:tls.key < tls.key`,
 func (o *runFlags) declareRotation(f *flag.FlagSet) {
 	f.BoolVar(&o.detach, "detach", false, "Return immediately instead of waiting for the jobs that use the secret.")
 	f.BoolVar(&o.json, "json", false, "Print the API response as JSON and return immediately.")
-	timeoutVar(f, &o.timeout, ", or longer while a deployment is in progress")
+	timeoutVar(f, &o.timeout, ", or until a deployment has ended")
 }
 
 // changeSecret submits a change to a secret and waits for the affected jobs to roll out the new value.

@@ -16,6 +16,7 @@ type stopCondition struct {
 	status  *api.JobStatus
 	readErr error
 	shown   map[string]bool // IDs of allocations seen running; only these are displayed
+	since   time.Time       // of the first check
 }
 
 func newStopCondition(allocation, what string) *stopCondition {
@@ -70,7 +71,8 @@ func (c *stopCondition) lines() []instanceLine {
 	return out
 }
 
-func (c *stopCondition) check(time.Time) outcome {
+func (c *stopCondition) check(now time.Time) outcome {
+	c.since = api.Earliest(c.since, now)
 	switch {
 	case api.CodeOf(c.readErr) == api.CodeNotFound: // the job has been purged
 		return metOutcome("%s has stopped", c.name)
@@ -83,7 +85,7 @@ func (c *stopCondition) check(time.Time) outcome {
 	}
 	for _, a := range c.instances() {
 		if !a.Phase.Terminal() {
-			return outcome{}
+			return outcome{hasDeadline: now.Sub(c.since) < c.allowed()}
 		}
 	}
 	for _, a := range c.instances() {
@@ -96,6 +98,15 @@ func (c *stopCondition) check(time.Time) outcome {
 		return metOutcome("%s is stopped", c.name)
 	}
 	return metOutcome("%s has stopped", c.name)
+}
+
+// allowed returns how long an orderly stop may take. Tasks that depend on each other stop one after the other.
+func (c *stopCondition) allowed() time.Duration {
+	total := time.Minute // for the nodes to hear of the stop, and to report it
+	for _, t := range c.status.Job.Tasks {
+		total += t.ShutdownDelay + t.KillTimeout
+	}
+	return total
 }
 
 func (c *stopCondition) timedOut() outcome {

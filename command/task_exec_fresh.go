@@ -10,7 +10,7 @@ import (
 	"cube/api"
 )
 
-// placementWait gives the scheduler time to place a console.
+// placementWait is how long a console waits for room. It waits for the scheduler for as long as that takes.
 const placementWait = 5 * time.Second
 
 // openConsole prepares a fresh container for 'cube task exec -fresh' and returns its allocation. The container starts
@@ -33,7 +33,7 @@ func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name str
 	a, err := s.awaitConsole(ctx, cluster, opened.Jobs[0].Name)
 	if err != nil {
 		// The job would expire by itself, but an instance may be waiting for its volumes.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tailTimeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 		defer cancel()
 		_, _ = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.EvaluationView, error) {
 			return cluster.StopJob(ctx, opened.Jobs[0].Name, api.StopRequest{}, w)
@@ -44,25 +44,33 @@ func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name str
 
 // awaitConsole waits until the one-off job of a console has been placed.
 func (s *session) awaitConsole(ctx context.Context, cluster api.Cluster, name string) (*api.Allocation, error) {
-	status, meta, err := cluster.Job(ctx, name, api.Query{})
+	var meta api.ReadMeta
+	read := func(job string, q api.Query) (*api.JobStatus, error) {
+		return retry(ctx, s, serversAway, func() (status *api.JobStatus, err error) {
+			status, meta, err = cluster.Job(ctx, job, q)
+			return status, err
+		})
+	}
+	status, err := read(name, api.Query{})
 	if err != nil {
 		return nil, err
 	}
 	console := status.Job
-	parent, _, err := cluster.Job(ctx, console.Parent, api.Query{})
+	index := meta.Index
+	parent, err := read(console.Parent, api.Query{})
 	if err != nil {
 		return nil, err
 	}
 	s.explainConsole(console, parent.Job)
-	for giveUp := s.Now().Add(placementWait); len(status.Allocations) == 0; {
+	for giveUp := s.Now().Add(placementWait); len(status.Allocations) == 0; index = meta.Index {
 		if console.OneOff.Exclusive && writerIsStopping(ctx, cluster, console) {
 			giveUp = s.Now().Add(placementWait)
 		}
-		if e := status.Evaluation; e != nil && !s.Now().Before(giveUp) {
+		if e := status.Evaluation; e != nil && e.Status != api.EvalPending && !s.Now().Before(giveUp) {
 			return nil, api.Errorf(api.CodeConflict, "no node can run the container: %s",
 				explainInOneLine(e.Explanations))
 		}
-		if status, meta, err = cluster.Job(ctx, name, api.Query{Index: meta.Index, Wait: time.Second}); err != nil {
+		if status, err = read(name, api.Query{Index: index, Wait: time.Second}); err != nil {
 			return nil, err
 		}
 	}

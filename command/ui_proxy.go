@@ -22,7 +22,7 @@ import (
 
 // signOutTimeout is the timeout for signing out after Ctrl-C. It is long enough to try another server if the first
 // is unresponsive.
-const signOutTimeout = 8 * time.Second
+const signOutTimeout = 10 * time.Second
 
 // uiProxy serves the web UI to a browser that can't verify the servers' certificates itself. Any user of the machine
 // can connect to the proxy, so the proxy has no credentials of its own. Each request must carry the browser's token.

@@ -1,11 +1,14 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 	"strings"
@@ -243,29 +246,68 @@ $ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png`,
 					return errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
 				}
 				of.Backup = rest[0]
-				body, err := c.ReadVolumeBackup(ctx, name, of, strings.Join(rest[1:], ""))
-				if err != nil {
-					return err
+				d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
+				d.open = func() (io.ReadCloser, error) {
+					return retry(ctx, s, func(err error, try int) bool {
+						return shouldRetryWrite(err, try) || d.size > 0 && serversAway(err, try)
+					}, func() (io.ReadCloser, error) {
+						return c.ReadVolumeBackup(ctx, name, of, strings.Join(rest[1:], ""))
+					})
 				}
-				defer body.Close()
-				_, err = io.Copy(s.Stdout, &backupDownload{s: s, body: body, volume: name, printed: s.Now()})
-				return err
+				return d.copyTo(s.Stdout)
 			}),
 	}
 }
 
-// backupDownload shows the progress of a download, and explains a read that fails.
+// backupDownload shows the progress of a download, resumes it after a change of leader, and explains a read that fails.
 type backupDownload struct {
-	s       *session
-	body    io.Reader
-	volume  string
-	size    int64
+	s      *session
+	volume string
+	open   func() (io.ReadCloser, error)
+
+	body    io.ReadCloser
+	size    int64     // bytes read so far
+	sum     hash.Hash // of those bytes
+	resumed int64     // the size at the last interruption
 	printed time.Time
+}
+
+func (d *backupDownload) copyTo(w io.Writer) (err error) {
+	if d.body, err = d.open(); err != nil {
+		return err
+	}
+	defer func() { d.body.Close() }()
+	_, err = io.Copy(w, d)
+	return err
+}
+
+// resume starts over and skips what has been read. It compares that part, because "latest" may be another backup now.
+func (d *backupDownload) resume() error {
+	d.resumed = d.size
+	body, err := d.open()
+	if err != nil {
+		return err
+	}
+	d.body.Close()
+	d.body = body
+	fmt.Fprintf(d.s.Stderr, "The download was interrupted, resuming at %s\n", wording.Size(d.size))
+	skipped := sha256.New()
+	if _, err := io.CopyN(skipped, body, d.size); err != nil && err != io.EOF {
+		return err
+	}
+	if !bytes.Equal(skipped.Sum(nil), d.sum.Sum(nil)) {
+		return errors.New("the backup has changed")
+	}
+	return nil
 }
 
 func (d *backupDownload) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	d.size += int64(n)
+	d.sum.Write(p[:n])
+	if err != nil && err != io.EOF && d.size > d.resumed { // Damage ends every attempt at the same place.
+		err = d.resume()
+	}
 	if err != nil && err != io.EOF {
 		return n, fmt.Errorf("the output is incomplete: it was cut off after %s (%w). Try again, or check the backup with 'cube volume backup verify %s'", wording.Size(d.size), err, d.volume)
 	}

@@ -41,3 +41,29 @@ func TestVolumeBackupCommands(t *testing.T) {
 		}
 	}
 }
+
+// interruptedBackup is truncated once, and then has the given content.
+type interruptedBackup struct {
+	truncatedBackup
+	content string
+	reads   int
+}
+
+func (b *interruptedBackup) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
+	path string) (io.ReadCloser, error) {
+	if b.reads++; b.reads == 1 {
+		return b.truncatedBackup.ReadVolumeBackup(ctx, name, of, path)
+	}
+	return io.NopCloser(strings.NewReader(b.content)), nil
+}
+
+func TestBackupDownloadResumes(t *testing.T) {
+	p := newTerminal(t, &interruptedBackup{content: "half and the rest"})
+	p.cube(0, "volume", "backup", "get", "db", "latest")
+	if got := p.stdout.String(); got != "half and the rest" {
+		t.Errorf("got %q", got)
+	}
+	p = newTerminal(t, &interruptedBackup{content: "a newer backup"})
+	p.cube(1, "volume", "backup", "get", "db", "latest")
+	p.complains("the backup has changed")
+}

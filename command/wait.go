@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// defaultTimeout is how long to wait for a job by default. It is long enough to pull most images.
+	// defaultTimeout is how long to wait by default for a job that makes no progress.
 	defaultTimeout = 5 * time.Minute
 	// watchWait is the maximum duration of a blocking query. It bounds the time needed to detect a dead agent.
 	watchWait = time.Minute
-	// retryPause is the time between retries. An election takes about a second.
+	// retryPause is the time between retries.
 	retryPause = 500 * time.Millisecond
 )
 
@@ -85,7 +85,9 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition, obs
 		refresh = t.C
 	}
 	offline, late := false, false
+	reached := milestones{}
 	for {
+		wasOffline := offline
 		select {
 		case <-ctx.Done():
 			return result{detached: true}
@@ -100,6 +102,8 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition, obs
 		case <-refresh:
 		}
 		lines := linesOf(conditions)
+		before := len(reached)
+		reached.add(lines)
 		if !m.verbose {
 			m.errors.collect(lines)
 		}
@@ -108,9 +112,33 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition, obs
 		if decided {
 			return result{outcomes: outcomes}
 		}
+		// A deployment may have used up the timeout long ago, so an outage gets one of its own.
+		if !m.timeout.explicit && (len(reached) > before || offline && !wasOffline && haveDeadlines(outcomes)) {
+			timeout.Reset(m.timeout.Duration)
+			late = false
+		}
 		if late && (m.timeout.explicit || offline || !haveDeadlines(outcomes)) {
 			return m.timeOut(conditions)
 		}
+	}
+}
+
+// milestones is the set of states that instances have been seen in. A new one is progress. An instance that keeps
+// crashing or being replaced only repeats its states.
+type milestones map[milestone]bool
+
+type milestone struct {
+	instance, phase, step string
+	done                  bool
+}
+
+func (m milestones) add(lines []instanceLine) {
+	for _, l := range lines {
+		reached := milestone{instance: l.name, phase: l.phase, done: l.done}
+		if l.phase == api.PhasePreparing.String() && l.restarts == 0 {
+			reached.step = l.note // such as how much of the image has arrived
+		}
+		m[reached] = true
 	}
 }
 
@@ -244,7 +272,7 @@ type outcome struct {
 	state       conditionState
 	summary     string   // summary starts with a lowercase letter. It is empty until the condition is resolved.
 	reasons     []string // reasons explains why the condition is not met. The strings are safe to print.
-	hasDeadline bool     // true if the wait is bounded by a deployment's deadline
+	hasDeadline bool     // true if the wait is bounded by a deadline from the task file
 }
 
 type conditionState int

@@ -10,7 +10,7 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// retryPause is the time between retries. An election takes about a second.
+// retryPause is the time between retries.
 const retryPause = 500 * time.Millisecond
 
 // Follower streams the logs of one instance.

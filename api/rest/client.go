@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,15 +10,18 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/local"
+	"cube/internal/lib/stall"
 )
 
 // DefaultAddress is the default address of an agent's HTTP API.
@@ -117,18 +121,32 @@ func queryValues(q api.Query) url.Values {
 	return v
 }
 
+// overdueAfter is how long a server may stay silent beyond the wait of a blocking query. The kernel of a frozen server
+// keeps the connection alive.
+const overdueAfter = time.Minute
+
 func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, meta api.ReadMeta, err error) {
 	if enc := queryValues(q).Encode(); enc != "" {
 		path += "?" + enc
 	}
+	var silent error
+	if q.Index > 0 {
+		silent = api.Errorf(api.CodeUnavailable, "%s has stopped responding", c.address)
+		var cancel context.CancelFunc
+		ctx, cancel = stall.WithTimeout(ctx, cmp.Or(q.Wait, api.DefaultWait)+overdueAfter, silent)
+		defer cancel()
+	}
 	resp, err := c.send(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
+		if silent != nil && errors.Is(context.Cause(ctx), silent) {
+			err = silent
+		}
 		return v, meta, err
 	}
 	defer resp.Body.Close()
 	meta.Index, _ = strconv.ParseUint(resp.Header.Get(HeaderIndex), 10, 64) // some responses do not have this header
 	meta.Stale = resp.Header.Get(HeaderStale) == "true"
-	if err := json.NewDecoder(resp.Body).Decode(&v); err != nil {
+	if err := json.NewDecoder(stall.Reader(ctx, resp.Body)).Decode(&v); err != nil {
 		return v, meta, fmt.Errorf("failed to read the response to GET %s from %s: %w", path, c.address, err)
 	}
 	return v, meta, nil
@@ -146,7 +164,11 @@ func post[T any](ctx context.Context, c *Client, path string, body any, m api.Wr
 		return v, err
 	}
 	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(&v); err != nil {
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return v, api.Errorf(api.CodeUnknown, "the response from %s was cut off: %w", c.address, err)
+	}
+	if err := json.Unmarshal(answer, &v); err != nil {
 		return v, fmt.Errorf("failed to read the response to POST %s from %s: %w", path, c.address, err)
 	}
 	return v, nil
@@ -167,7 +189,9 @@ func setMeta(header http.Header, m api.WriteMeta) {
 // send performs a single HTTP request. Non-2xx responses are returned as an *api.Error.
 func (c *Client) send(ctx context.Context, method, path string, header http.Header,
 	body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
+	var sent atomic.Bool
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
+	req, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, trace), method, c.base+path, body)
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "%s %s: %w", method, path, err)
 	}
@@ -175,6 +199,10 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 		req.Header[k] = v
 	}
 	resp, err := c.http.Do(req)
+	if err != nil && method != http.MethodGet && sent.Load() && ctx.Err() == nil {
+		return nil, api.Errorf(api.CodeUnknown, "the connection to %s was lost before it answered: %w", c.address,
+			errors.Unwrap(err))
+	}
 	if err != nil {
 		return nil, c.connectionError(ctx, err)
 	}

@@ -1,10 +1,13 @@
 package rest
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cube/api"
 )
@@ -40,4 +43,29 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("NewClient(%q): got %v, want CodeInvalid", in, err)
 		}
 	}
+}
+
+// pipeClient returns a client whose server reads a request, and then leaves the connection to the test.
+func pipeClient(then func(net.Conn)) *Client {
+	return NewTransportClient(&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		go func() {
+			far.Read(make([]byte, 4096))
+			then(far)
+		}()
+		return near, nil
+	}})
+}
+
+func TestServerFailsDuringRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		crashes := pipeClient(func(c net.Conn) { c.Close() })
+		if _, err := crashes.BackUp(t.Context(), api.WriteMeta{}); api.CodeOf(err) != api.CodeUnknown {
+			t.Errorf("a write that has arrived: %v", err)
+		}
+		freezes := pipeClient(func(net.Conn) {})
+		if _, _, err := freezes.Job(t.Context(), "web", api.Query{Index: 1}); api.CodeOf(err) != api.CodeUnavailable {
+			t.Errorf("a blocking query: %v", err)
+		}
+	})
 }

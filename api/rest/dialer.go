@@ -141,7 +141,9 @@ func (d *dialer) probe(ctx context.Context) error {
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
+	// Notice after a minute that the server's machine is gone. The default takes two and a half.
+	probes := net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 9}
+	return (&net.Dialer{Timeout: dialTimeout, KeepAliveConfig: probes}).DialContext(ctx, "tcp", addr)
 }
 
 // dialTLS opens a TLS connection and verifies the server using config.

@@ -60,8 +60,8 @@ func (c *Client) followBackup(ctx context.Context, path string, request any,
 		var u BackupUpdate
 		switch err := lines.Decode(&u); {
 		case err != nil:
-			return nil, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnavailable,
-				"the connection to the leader was lost before it had finished: try again"))
+			return nil, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnknown,
+				"the connection to the leader was lost before it had finished"))
 		case u.Error != nil:
 			return u.Backups, u.Error
 		case u.Done:

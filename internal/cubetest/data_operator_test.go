@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 )
@@ -31,6 +32,9 @@ type operator struct {
 	pasting  bool     // it copies one of Cube's commands, which must work without $CUBE_NAMESPACE
 	stdin    string
 	requests log // the method and path of each request that the CLI has sent
+
+	minServers    int           // for stories that need an election
+	extraPatience time.Duration // added to patience
 }
 
 // setting is what stays the same in a history.

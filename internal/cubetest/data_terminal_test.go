@@ -61,7 +61,7 @@ func (s screen) suggestions() (lines []string) {
 
 // cube runs a line in the real CLI.
 func (o *operator) cube(line string) screen {
-	ctx, cancel := context.WithTimeout(o.t.Context(), 4*patience)
+	ctx, cancel := context.WithTimeout(o.t.Context(), 4*patience+o.extraPatience)
 	defer cancel()
 	server := o.Servers[slices.IndexFunc(o.Servers, (*Agent).Running)]
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: server.dialAPI}
@@ -76,7 +76,7 @@ func (o *operator) cube(line string) screen {
 		Size:    func() (int, int, bool) { return 0, 0, false },
 		Connect: func(string) (api.Cluster, error) { return client, nil },
 		Interrupt: func(ctx context.Context) (context.Context, context.CancelFunc) {
-			return context.WithTimeout(ctx, patience)
+			return context.WithTimeout(ctx, patience+o.extraPatience)
 		},
 	}
 	code := meta.Run(strings.Fields(line))

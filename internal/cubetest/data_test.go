@@ -90,7 +90,7 @@ func (o *operator) report() {
 }
 
 func (o *operator) setUp() {
-	servers := pick(o.r, 1, 1, 1, 1, 3) // Three take twice as long.
+	servers := max(o.minServers, pick(o.r, 1, 1, 1, 1, 3)) // Three take twice as long.
 	for i := 1; i <= servers; i++ {
 		o.addServer(fmt.Sprint("s", i), fmt.Sprint("10.0.0.", i), servers)
 	}
