@@ -143,3 +143,17 @@ func (j *Job) RenamedIn(other *Job, task string) *Task {
 	}
 	return nil
 }
+
+// TimeToStop returns the maximum time it should take a healthy node to stop an instance of t.
+func (t *Task) TimeToStop() time.Duration {
+	total := max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
+	for i := range t.Parts {
+		switch p := &t.Parts[i]; p.Kind {
+		case KindSidecar:
+			total += t.KillTimeout
+		case KindPoststop:
+			total += p.Timeout
+		}
+	}
+	return total
+}

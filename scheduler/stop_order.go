@@ -90,22 +90,8 @@ func (o *stopOrder) waitOf(job *api.Job, task string) stopWait {
 			next.dependent = t.Name
 		}
 		w.dependent = cmp.Or(w.dependent, next.dependent)
-		w.limit = max(w.limit, next.limit+timeToStop(t))
+		w.limit = max(w.limit, next.limit+stopMargin+t.TimeToStop())
 	}
 	o.waits[job.Task(task)] = w
 	return w
-}
-
-// timeToStop returns the maximum time it should take a healthy node to stop an instance of t.
-func timeToStop(t *api.Task) time.Duration {
-	total := stopMargin + max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
-	for i := range t.Parts {
-		switch p := &t.Parts[i]; p.Kind {
-		case api.KindSidecar:
-			total += t.KillTimeout
-		case api.KindPoststop:
-			total += p.Timeout
-		}
-	}
-	return total
 }

@@ -11,12 +11,14 @@ const (
 	Driver   = Args1[string]("driver")   // a driver's explanation of how an instance ended
 
 	// How an instance exited, or why it failed to start.
-	Exit        = Args2[int, int]("exit")       // exit code, signal (0 for none)
-	OutOfMemory = Args1[int64]("out-of-memory") // memory limit in MiB (0 if unknown)
-	ChildMemory = Args1[int64]("child-memory")  // memory limit in MiB (a child process was killed)
-	ServiceExit = Plain("service-exit")         // a service exited with code 0, which counts as a failure
-	Interrupted = Plain("interrupted")          // The instance was stopped outside of Cube.
-	CauseUnseen = Plain("cause-unseen")
+	Exit            = Args2[int, int]("exit")       // exit code, signal (0 for none)
+	OutOfMemory     = Args1[int64]("out-of-memory") // memory limit in MiB (0 if unknown)
+	ChildMemory     = Args1[int64]("child-memory")  // memory limit in MiB (a child process was killed)
+	NodeMemory      = Plain("node-memory")          // killed below its limit, because the node ran out of memory
+	NodeMemoryChild = Plain("node-memory-child")    // the same for a child process
+	ServiceExit     = Plain("service-exit")         // a service exited with code 0, which counts as a failure
+	Interrupted     = Plain("interrupted")          // The instance was stopped outside of Cube.
+	CauseUnseen     = Plain("cause-unseen")
 	// The instance exited while the agent was down.
 	ExitUnseen     = Plain("exit-unseen")
 	InstanceGone   = Plain("instance-gone")                              // The instance was removed outside of Cube.
@@ -43,14 +45,16 @@ const (
 	LoopbackOnly = Args2[netip.AddrPort, int]("loopback-only") // address that the program listens on, port
 
 	// Killed ends a status message for some time after a kill. Its args are the number of kills and their cause,
-	// which is ChildMemory or one of the codes below.
-	Killed      = Args2[int, Reason]("killed")
-	KillTimeout = Args1[time.Duration]("kill-timeout") // kill_timeout
-	Rebooted    = Plain("rebooted")                    // The machine went down while the instance was running.
-	EngineDied  = Plain("engine-died")                 // The container engine went down, usually with its machine.
+	// which is ChildMemory, NodeMemory, NodeMemoryChild or one of the codes below.
+	Killed       = Args2[int, Reason]("killed")
+	KillTimeout  = Args1[time.Duration]("kill-timeout") // kill_timeout
+	Rebooted     = Plain("rebooted")                    // The machine went down while the instance was running.
+	EngineDied   = Plain("engine-died")                 // The container engine went down, but its machine did not.
+	NodeShutdown = Plain("node-shutdown")               // The instance was stopped before its machine went down.
 
 	// What a failure of the engine or the machine means for an instance.
 	EngineStopped  = Plain("engine-stopped")
+	NodeStopping   = Plain("node-stopping")
 	AwaitEngine    = Plain("await-engine")
 	StillAnswers   = Plain("still-answers")
 	Silent         = Plain("no-answer")
@@ -101,3 +105,9 @@ const (
 
 // AboutData returns the parts of r that describe what happened to the previous instance's data.
 func AboutData(r Reason) Reason { return Only(r, DataFetched, LinksSkipped, NoData) }
+
+// NodeRanOut reports whether a status message blames the latest out-of-memory kill on the node instead of a limit.
+func NodeRanOut(message Reason) bool {
+	_, cause, _ := Killed.Parse(Only(message, Killed))
+	return Has(cause, NodeMemory, NodeMemoryChild) && !Has(message, OutOfMemory, ChildMemory)
+}

@@ -32,10 +32,15 @@ var instanceTexts = map[reason.Kind]string{
 	reason.LoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
 
 	reason.KillTimeout: "killed because it did not stop within kill_timeout ({1})",
-	reason.Rebooted:    "killed when the node rebooted or lost power",
-	reason.EngineDied:  "killed when the node lost power or Docker crashed",
+	reason.Rebooted:    "killed when the node rebooted without warning or lost power",
+	reason.EngineDied:  "killed when Docker crashed",
 
-	reason.EngineStopped:  "stopped when Docker or the node shut down",
+	reason.NodeStopping:    "the node is shutting down",
+	reason.NodeShutdown:    "stopped for a reboot or shutdown of the node",
+	reason.NodeMemory:      "killed because the node ran out of memory",
+	reason.NodeMemoryChild: "one of its processes was killed because the node ran out of memory",
+
+	reason.EngineStopped:  "stopped when Docker shut down",
 	reason.AwaitEngine:    "waiting for Docker, which is not responding",
 	reason.StillAnswers:   "Docker is not responding, but the instance still answers",
 	reason.Silent:         "Docker is not responding, and neither is the instance",

@@ -152,9 +152,8 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	case model.FailureStart, model.FailurePortTaken:
 		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
 	case model.FailureOOM:
-		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"), fmt.Sprintf(
-			"Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
-			api.FormatMiB(t.Resources.MemoryLimit())))
+		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"),
+			memoryHint(f, t))
 	case model.FailureCheck:
 		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
 	case model.FailureTimeout:
@@ -167,6 +166,16 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
 	return f.describe(severity, state, verb, cmp.Or(message, exit), hint)
+}
+
+func memoryHint(f *FailingInstances, t *api.Task) string {
+	if reason.NodeRanOut(f.Status.Message) {
+		return fmt.Sprintf(
+			"The node ran out of memory, and task %s reserves %s. Set each task's memory to what it really uses.",
+			t.Name, api.FormatMiB(t.Resources.Memory))
+	}
+	return fmt.Sprintf("Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
+		api.FormatMiB(t.Resources.MemoryLimit()))
 }
 
 // UnhealthyProblem describes running instances whose checks fail. t is their task.
