@@ -27,8 +27,9 @@ import (
 func hostDrivers(dataDir, label string, enabled func(driver string) bool, names driver.PrivateNetwork,
 	logger hclog.Logger) config.DriverFactory {
 	return func(owner driver.Owner) ([]driver.Driver, error) {
+		boot, _ := supervised.BootID() // empty if the agent can't tell
 		d, err := docker.New(docker.Config{Owner: owner, Agent: label, DataDir: filepath.Join(dataDir, "docker"),
-			Names: names, Logger: logger.Named("docker")})
+			Names: names, BootID: boot, Logger: logger.Named("docker")})
 		if err != nil {
 			return nil, err
 		}

@@ -16,11 +16,11 @@ type oomDriver struct {
 	kills chan driver.Handle
 }
 
-func (d oomDriver) WatchOOM(ctx context.Context, survived func(driver.Handle)) error {
+func (d oomDriver) WatchOOM(ctx context.Context, survived func(driver.Handle, bool)) error {
 	for {
 		select {
 		case h := <-d.kills:
-			survived(h)
+			survived(h, false)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -82,9 +82,23 @@ func TestPowerLossIsReportedAfterTheRestart(t *testing.T) {
 		id := w.s.place(w.c.NodeID(), job(nil), 0)
 		w.after(time.Second)
 		w.down()
-		w.engine.Kill(id, driver.Exit{Code: 255, KilledBy: reason.EngineDied})
+		w.engine.Kill(id, driver.Exit{Code: 255, KilledBy: reason.Rebooted})
 		w.up()
 		w.after(time.Minute)
-		w.wantMessage(id, 1, api.PhaseRunning, "killed when the node lost power or Docker crashed")
+		w.wantMessage(id, 1, api.PhaseRunning, "killed when the node rebooted without warning or lost power")
+	})
+}
+
+func TestFullNodeIsReportedAfterTheRestart(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil), 0)
+		w.after(time.Second)
+		w.engine.Kill(id, driver.Exit{Code: 137, Signal: 9, OOM: true, NodeRanOut: true})
+		w.after(time.Minute)
+		st := w.wantMessage(id, 1, api.PhaseRunning, "killed because the node ran out of memory")
+		if !reason.NodeRanOut(st.Message) {
+			t.Error("the hint would blame the task's limit")
+		}
 	})
 }

@@ -142,8 +142,16 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 		if request.TTY { // The user's terminal is in raw mode.
 			newline = "\r\n"
 		}
-		fmt.Fprintf(request.Stderr, "The command ran out of memory (limit %s). To raise the limit, add -memory %dMiB%s",
-			api.FormatMiB(exit.memory), 2*exit.memory, newline)
+		fmt.Fprint(request.Stderr, outOfMemoryText(exit.status.Message, exit.memory), newline)
 	}
 	return int(exit.status.ExitCode), nil
+}
+
+// outOfMemoryText explains the kill of a command whose limit is given in MiB.
+func outOfMemoryText(status api.Reason, limit int64) string {
+	if reason.NodeRanOut(status) {
+		return "The command was killed because the node ran out of memory. To reserve more, add -memory"
+	}
+	return fmt.Sprintf("The command ran out of memory (limit %s). To raise the limit, add -memory %dMiB",
+		api.FormatMiB(limit), 2*limit)
 }

@@ -12,6 +12,10 @@ import (
 	"cube/internal/lib/model"
 )
 
+// OpenFiles is a program's limit on open files, unless its task sets one or the machine allows fewer. It is systemd's
+// default hard limit.
+const OpenFiles = 1 << 19
+
 // Owner identifies the client that owns an instance. Several clients can share an engine, so each driver sees only its
 // owner's instances.
 type Owner struct {
@@ -54,6 +58,9 @@ type Config struct {
 	Resources api.Resources
 	Options   map[string]any // the task's config block, already validated by CheckOptions
 	Dir       string         // the allocation directory on the node; guaranteed to exist
+	// KillSignal and KillTimeout are for an engine that stops the instance by itself. See Driver.Stop.
+	KillSignal  string
+	KillTimeout time.Duration
 	// Images lists the images that must be present before the instance starts. For a main instance, the list includes
 	// the sidecar and poststop images as well as its own, so that a missing image fails the deployment immediately.
 	Images []ImageUse
@@ -154,6 +161,8 @@ type Exit struct {
 	// Interrupted means that the instance was told to stop, either by Cube or externally, and then exited with code 0.
 	// Its work may be unfinished. Drivers that cannot detect this never set it.
 	Interrupted bool
+	// NodeRanOut is set with OOM if the node had no memory left, although the instance was below its limit.
+	NodeRanOut bool `json:",omitempty"`
 	// KilledBy is set if the instance went down with its machine or its engine.
 	KilledBy reason.Plain `json:",omitempty"`
 }

@@ -108,7 +108,7 @@ type OOMWatcher interface {
 	// WatchOOM invokes the callback when the kernel has killed one of an instance's processes for lack of memory and
 	// the instance keeps running. Kills in quick succession may be reported as one. The callback must not block.
 	// WatchOOM runs until ctx is done or the driver fails.
-	WatchOOM(ctx context.Context, survived func(Handle)) error
+	WatchOOM(ctx context.Context, survived func(h Handle, nodeRanOut bool)) error
 }
 
 // ImageVolumes is implemented by drivers whose images can declare volumes. These belong to an allocation, and stay when

@@ -25,11 +25,12 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	}
 	a.Exit = nil
 	a.recordExit(x)
-	if x.KilledBy != "" && a.Part == "" {
-		a.recordKill(x.KilledBy.New(), now)
-	}
 	success := x.Code == 0 && x.Signal == 0 && !x.OOM
 	why := exitReason(x, p.Memory)
+	if cause := outsideCause(x); cause != "" && a.Part == "" {
+		a.recordKill(cause.New(), now)
+		why = reason.Without(why, cause)
+	}
 	if success && p.Batch && !x.Interrupted {
 		a.finish(api.PhaseComplete, why)
 		return
@@ -56,6 +57,17 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	a.restartOrFail(p, restartRequest{reason: why, uptime: uptime}, now)
 }
 
+// outsideCause returns what the machine has done to end the instance, or "".
+func outsideCause(x driver.Exit) reason.Plain {
+	switch {
+	case !x.NodeRanOut:
+		return x.KilledBy
+	case x.Signal == int(syscall.SIGKILL):
+		return reason.NodeMemory
+	}
+	return reason.NodeMemoryChild
+}
+
 // exitReason describes why an instance exited. The memory argument is the instance's memory limit in MiB, or 0 if
 // unknown.
 func exitReason(x driver.Exit, memory int64) api.Reason {
@@ -63,10 +75,14 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 		return TextReason(reason.Driver, x.Message)
 	}
 	exit := reason.Exit.New(x.Code, x.Signal)
-	if x.OOM && x.Signal == int(syscall.SIGKILL) {
+	switch {
+	case !x.OOM:
+	case x.Signal != int(syscall.SIGKILL): // the kernel killed a child process, but the program exited by itself
+		exit = reason.Join(exit, ChildKillReason(memory, x.NodeRanOut))
+	case x.NodeRanOut:
+		exit = reason.Join(exit, reason.NodeMemory.New())
+	default:
 		exit = reason.OutOfMemory.New(memory)
-	} else if x.OOM { // the kernel killed a child process, but the program exited by itself
-		exit = reason.Join(exit, reason.ChildMemory.New(memory))
 	}
 	if x.Interrupted {
 		// The instance must have been stopped externally, since exitReason is not called when Cube stops an instance.
@@ -76,6 +92,14 @@ func exitReason(x driver.Exit, memory int64) api.Reason {
 		exit = reason.Join(exit, TextReason(reason.Driver, x.Message))
 	}
 	return exit
+}
+
+// ChildKillReason says why the kernel has killed a process other than the program itself. limit is in MiB.
+func ChildKillReason(limit int64, nodeRanOut bool) api.Reason {
+	if nodeRanOut {
+		return reason.NodeMemoryChild.New()
+	}
+	return reason.ChildMemory.New(limit)
 }
 
 // TextReason returns a reason that contains text from a driver or another external source. If the text is already an

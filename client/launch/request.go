@@ -101,6 +101,7 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 		WorkDir: i.Text(t.WorkDir), Images: images, NoHost: j.NoHostVolumes,
 		Network: Network(j, a, t, n),
 		Devices: devices, Volumes: volumes, Resources: t.Resources, Dir: p.Dir, Env: env,
+		KillSignal: t.KillSignal, KillTimeout: t.KillTimeout,
 	}
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
@@ -142,6 +143,8 @@ func ConfigureHook(
 		return nil, err
 	}
 	c.Ports, c.Env["CUBE_PART_NAME"] = nil, hook.Name
+	c.KillSignal = t.KillSignal
+	c.KillTimeout = t.KillTimeout
 	if hook.Kind == api.KindSidecar {
 		c.NetworkOf = a.Instance.Data
 	}

@@ -172,7 +172,8 @@ func TestInterpolation(t *testing.T) {
 	env := Environment(a, task, n, "id7")
 	env["WHERE"] = "dc1/20.10" // the task cannot override CUBE_NODE_ID
 	want := &driver.Config{
-		Owner: owner, Key: driver.Key{Allocation: 7}, ID: "id7", Job: "shop", Task: "web", Slot: 3, Version: 2,
+		KillTimeout: api.DefaultKillTimeout,
+		Owner:       owner, Key: driver.Key{Allocation: 7}, ID: "id7", Job: "shop", Task: "web", Slot: 3, Version: 2,
 		Images: []driver.ImageUse{{Name: "app:r7", Written: "app:${meta.rack}"}},
 		Image:  "app:r7", Command: "/bin/web", Args: []string{"-listen=:80", "20002", "${HOME} stays",
 			"plain"}, Env: env,

@@ -35,13 +35,15 @@ func (r *Handle) stopInstance(d driver.Driver, h driver.Handle, signal string, t
 // watchOOM reports the out-of-memory kills that instances survive, until ctx is done.
 func (r *Handle) watchOOM(ctx context.Context, d driver.OOMWatcher) {
 	for ctx.Err() == nil {
-		err := d.WatchOOM(ctx, func(h driver.Handle) { r.Post(func(r *Loop) { r.survivedOOM(instance.RefOf(h.Key)) }) })
+		err := d.WatchOOM(ctx, func(h driver.Handle, nodeRanOut bool) {
+			r.Post(func(r *Loop) { r.survivedOOM(instance.RefOf(h.Key), nodeRanOut) })
+		})
 		r.cfg.Log.Debug("stopped watching for out-of-memory kills", "error", err) // watchDriver warns about the driver
 		signal.Pause(ctx, driverRetryDelay)
 	}
 }
 
-func (r *Loop) survivedOOM(ref instance.Ref) {
+func (r *Loop) survivedOOM(ref instance.Ref, nodeRanOut bool) {
 	a := r.allocs[ref.ID]
 	if a == nil {
 		return
@@ -55,7 +57,7 @@ func (r *Loop) survivedOOM(ref instance.Ref) {
 		limit = p.Memory
 	}
 	r.outOfMemory(ref)
-	r.reportKill(ref, reason.ChildMemory.New(limit))
+	r.reportKill(ref, instance.ChildKillReason(limit, nodeRanOut))
 }
 
 // exited handles an exit that a driver has reported, possibly not for the first time.

@@ -1,8 +1,9 @@
-// Package cgroup reads the resource usage of cgroups.
+// Package cgroup reads what cgroups use, and holds the kernel settings that all drivers share.
 package cgroup
 
 import (
 	"bufio"
+	"context"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -20,6 +21,12 @@ const Root = "/sys/fs/cgroup"
 type Group struct {
 	Memory string // memory controller directory
 	CPU    string // CPU accounting controller directory
+}
+
+// Finder is implemented by drivers that put their instances into cgroups.
+type Finder interface {
+	// Cgroup returns a running instance's group, or the zero value if it has none on this machine.
+	Cgroup(ctx context.Context, h driver.Handle) (Group, error)
 }
 
 // Of returns the cgroup that a process belongs to, given the process's cgroup file (such as /proc/1/cgroup) and the

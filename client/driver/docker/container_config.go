@@ -2,6 +2,7 @@ package docker
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/docker/docker/api/types/container"
@@ -35,6 +36,8 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 		Hostname:     o.hostname,
 		ExposedPorts: exposed,
 		Healthcheck:  noHealthCheck(),
+		StopSignal:   c.KillSignal,
+		StopTimeout:  new(int(math.Ceil(c.KillTimeout.Seconds()))),
 		Labels:       d.labels(c, o),
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
@@ -19,7 +20,7 @@ func everything() *driver.Config {
 	return &driver.Config{
 		Key: driver.Key{Allocation: api.MakeID(0, 7), Restarts: 2}, Job: "shop", Task: "web", Slot: 1, Version: 3,
 		Image: "cube/hello:1", Command: "serve", Args: []string{"-v"}, Env: map[string]string{"B": "2", "A": "1"},
-		User: "1000", WorkDir: "/srv",
+		User: "1000", WorkDir: "/srv", KillSignal: "SIGINT", KillTimeout: 1500 * time.Millisecond,
 		Network: driver.Network{Address: "127.0.0.2", Ports: []api.PortBinding{{Label: "http", Host: 20001, To: 8080},
 			{Label: "raw", Host: 20002}}},
 		Resources: api.Resources{CPU: 250, Memory: 32, MemoryMax: 64, Swap: 16},
@@ -54,8 +55,8 @@ func TestHostConfigIsAllowed(t *testing.T) {
 		"ReadonlyRootfs": true, "Runtime": true, "SecurityOpt": true, "Tmpfs": true,
 		"ShmSize": true, "Sysctls": true, "Resources.Ulimits": true,
 		"Resources.CPUShares": true, "Resources.Memory": true, "Resources.MemorySwap": true,
-		"Resources.PidsLimit": true,
-		"Init":                true, "Mounts": true, "Resources.Devices": true, "Resources.DeviceRequests": true,
+		"Resources.PidsLimit": true, "OomScoreAdj": true,
+		"Init": true, "Mounts": true, "Resources.Devices": true, "Resources.DeviceRequests": true,
 	}
 	c := everything()
 	o, err := parseOptions(c.Options)
@@ -131,6 +132,8 @@ func TestContainer(t *testing.T) {
 				BindOptions: &mount.BindOptions{}},
 		}},
 		{"host name", in.Hostname, "web1"},
+		{"stop signal", in.StopSignal, "SIGINT"},
+		{"stop timeout", *in.StopTimeout, 2},
 		{"user", in.User, "1000"},
 		{"directory", in.WorkingDir, "/srv"},
 		{"label", in.Labels["team"], "shop"},

@@ -45,6 +45,7 @@ type Config struct {
 	// DataDir holds the list of pulled images and links to saved output. It must not be shared with another driver.
 	DataDir string
 	Names   driver.PrivateNetwork // If Names is nil, containers join Docker's default network.
+	BootID  string                // tells a reboot from a restart of the engine; see api.Node
 	Logger  hclog.Logger
 }
 
@@ -52,6 +53,7 @@ type Config struct {
 type Driver struct {
 	owner   driver.Owner
 	agent   string
+	boot    string
 	text    model.IDText
 	engine  engine
 	archive *transcript.Archive
@@ -103,6 +105,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	}
 	return &Driver{
 		owner: c.Owner, agent: c.Agent, text: model.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		boot:        c.BootID,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},

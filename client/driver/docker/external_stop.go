@@ -18,6 +18,7 @@ import (
 
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/client/driver/cgroup"
 )
 
 // eventHistorySize is the number of past events that Docker retains. The history is lost when the daemon restarts.
@@ -37,6 +38,7 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	d.checkOOM(ctx, c.ID, s)
 	x := exitOf(s)
 	if x.Code != exitUnknown && x.OOM {
+		x.NodeRanOut = cgroup.NodeRanOut(c.ID)
 		return x, nil
 	}
 	known, stopped := false, false
@@ -57,8 +59,15 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	}
 	all := 0
 	err = d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(), func(events.Message) { all++ })
+	rebooted := cmp.Or(c.Config.Labels[labelBoot], d.boot) != d.boot
 	switch {
+	case rebooted && x.Code == exitUnknown:
+		x.OOM = false
+		x.KilledBy = reason.Rebooted
 	case err != nil || all >= eventHistorySize: // the container's events may simply have been evicted
+	case rebooted:
+		x.Interrupted = x.Code == 0
+		x.KilledBy = reason.NodeShutdown
 	case x.Code != exitUnknown:
 		x.Interrupted = x.Code == 0
 		x.KilledBy = reason.EngineStopped

@@ -71,8 +71,10 @@ func TestExplainExit(t *testing.T) {
 		"docker kill right after a worker": {137, true, past{ago(2, events.ActionOOM), ago(1, events.ActionKill), die},
 			false, ""},
 		"the program exits with 255": {255, false, past{die}, false, ""},
-		"a reboot":                   {143, false, nil, false, reason.EngineStopped},
-		"power loss":                 {255, true, nil, false, reason.EngineDied},
+		"a reboot":                   {143, false, nil, false, reason.NodeShutdown},
+		"Docker stops":               {143, false, nil, false, reason.EngineStopped},
+		"power loss":                 {255, true, nil, false, reason.Rebooted},
+		"Docker crashes":             {255, true, nil, false, reason.EngineDied},
 	} {
 		d, err := newDriver(Config{Owner: driver.Owner{ClusterID: "c", NodeID: "n"}, DataDir: t.TempDir()},
 			eventHistory{past: c.past})
@@ -81,8 +83,13 @@ func TestExplainExit(t *testing.T) {
 		}
 		state := &container.State{ExitCode: c.code, OOMKilled: c.flag, FinishedAt: end.Format(time.RFC3339Nano),
 			StartedAt: end.Add(-time.Hour).Format(time.RFC3339Nano)}
+		d.boot = "this"
+		config := &container.Config{Labels: d.labels(everything(), &options{})}
+		if name == "a reboot" || name == "power loss" {
+			d.boot = "next"
+		}
 		x, err := d.explainExit(t.Context(), container.InspectResponse{
-			ContainerJSONBase: &container.ContainerJSONBase{State: state}, Config: &container.Config{}})
+			ContainerJSONBase: &container.ContainerJSONBase{State: state}, Config: config})
 		if err != nil || x.OOM != c.oom || x.KilledBy != c.by {
 			t.Errorf("%s: exit = %+v, %v; want OOM %v, killed by %q", name, x, err, c.oom, c.by)
 		}

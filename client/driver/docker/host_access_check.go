@@ -16,8 +16,8 @@ import (
 // allowedHostFields lists the fields of HostConfig that Cube may set. All others must be zero, including any that later
 // versions of the SDK add.
 var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "Devices", "ExtraHosts", "Init",
-	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "PidsLimit", "PortBindings", "ReadonlyRootfs",
-	"RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
+	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "OomScoreAdj", "PidsLimit", "PortBindings",
+	"ReadonlyRootfs", "RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the
 // host than the client has approved in c, so that a mistake in a driver option can't expose the host.

@@ -7,14 +7,11 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"cube/client/driver"
+	"cube/client/driver/cgroup"
 )
 
 const (
 	mib = 1 << 20
-	// sharesPerCore is the CPU weight of one core. It is also Docker's default weight for a container, so other
-	// containers on the machine compete on equal terms.
-	sharesPerCore = 1024
-	minShares     = 2 // the kernel's minimum
 	// pidsLimit prevents a fork bomb in one container from filling the machine's process table. It is high enough for
 	// servers that use one thread per connection.
 	pidsLimit = 4096
@@ -49,8 +46,9 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		ShmSize:        o.shmSize,
 		Sysctls:        o.sysctls,
 		Mounts:         mounts(c),
+		OomScoreAdj:    cgroup.StartScore(c.Resources),
 		Resources: container.Resources{
-			CPUShares:  max(minShares, c.Resources.CPU*sharesPerCore/1000),
+			CPUShares:  cgroup.CPUShares(c.Resources),
 			Memory:     memory,
 			MemorySwap: memory + c.Resources.Swap*mib, // Docker limits the sum of memory and swap
 			PidsLimit:  &pids,

@@ -3,7 +3,11 @@
 package docker
 
 import (
+	"context"
+	"errors"
 	"testing"
+
+	"github.com/docker/docker/api/types/container"
 
 	"cube/client/driver/drivertest"
 )
@@ -25,5 +29,27 @@ func TestSwapLimit(t *testing.T) {
 		if got := drivertest.SwapLimit(t, i.State.Pid); got != mib<<20 {
 			t.Errorf("with swap = %d MiB the limit is %d bytes", mib, got)
 		}
+	}
+}
+
+func TestOpenFilesLimit(t *testing.T) {
+	t.Parallel()
+	s := newHarness(t)
+	limits := func() []*container.Ulimit {
+		i, err := s.inspect(s.ctx, s.start(drivertest.Program{}).Data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return i.HostConfig.Ulimits
+	}
+	if got := limits(); len(got) != 1 || got[0].Name != "nofile" || got[0].Soft != got[0].Hard {
+		t.Errorf("the limits are %v, want one on open files", got)
+	}
+	s.fault.start = func(context.Context, string) error {
+		s.fault.start = nil
+		return errors.New("error setting rlimit type 7: operation not permitted")
+	}
+	if got := limits(); len(got) != 0 {
+		t.Errorf("after a refusal, the limits are %v, want the engine's own", got)
 	}
 }

@@ -15,6 +15,7 @@ const (
 	labelCluster  = "cube.cluster"
 	labelNode     = "cube.node"
 	labelAgent    = "cube.agent" // see Config.Agent
+	labelBoot     = "cube.boot"  // see Config.BootID
 	labelJob      = "cube.job"
 	labelTask     = "cube.task"
 	labelAlloc    = "cube.alloc"
@@ -46,6 +47,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelCluster] = d.owner.ClusterID
 	l[labelNode] = d.owner.NodeID
 	l[labelAgent] = d.agent
+	l[labelBoot] = d.boot
 	l[labelJob] = c.Job
 	l[labelTask] = c.Task
 	l[labelAlloc] = d.text.Format(c.Key.Allocation)

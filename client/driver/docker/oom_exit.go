@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 
 	"cube/client/driver"
+	"cube/client/driver/cgroup"
 )
 
 // An OOM event is attributed to a container's exit if it falls within this window around the exit. An older event means
@@ -21,12 +22,14 @@ const (
 )
 
 // checkOOM corrects OOMKilled from the engine's events. Docker's own flag is missing if the OOM notification arrives
-// after the exit notification, and it stays set after a kill that the main process survived.
+// after the exit notification, and it stays set after a kill that the main process survived. On cgroup v1, Docker
+// isn't notified at all if the whole machine runs out.
 func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 	if !hasEnded(s) || !s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL) {
 		return
 	}
-	oom, died := false, false
+	oom := !s.OOMKilled && cgroup.NodeRanOut(id)
+	died := false
 	since, until := parseTime(s.FinishedAt).Add(-oomEarly), time.Now().Add(oomLate)
 	err := d.eventsBetween(ctx, since, until, filters.NewArgs(filters.Arg("container", id)), func(m events.Message) {
 		switch m.Action {
@@ -46,7 +49,7 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 var _ driver.OOMWatcher = (*Driver)(nil)
 
 // WatchOOM implements driver.OOMWatcher. A container has survived an OOM event if it still runs oomEarly later.
-func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) error {
+func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle, bool)) error {
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
@@ -71,8 +74,8 @@ func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) err
 					continue
 				}
 				delete(pending, h)
-				if d.outlived(ctx, h, due) {
-					survived(h)
+				if d.outlived(ctx, h, due) && !d.wasSpared(ctx, h) {
+					survived(h, cgroup.NodeRanOut(h.Data))
 				}
 			}
 		case err := <-errs:
@@ -84,6 +87,13 @@ func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) err
 			tick = time.After(time.Second)
 		}
 	}
+}
+
+// wasSpared reports whether the kernel is known to have killed nothing in the container. On cgroup v1, all containers
+// get an event when their parent group is full.
+func (d *Driver) wasSpared(ctx context.Context, h driver.Handle) bool {
+	g, _ := d.Cgroup(ctx, h)
+	return g.Memory != "" && g.OOMKills() == 0
 }
 
 // outlived reports whether the container was still running at the given time.

@@ -27,6 +27,8 @@ type options struct {
 	shmSize     int64             // bytes; 0 for Docker's default
 	sysctls     map[string]string
 	ulimits     []*container.Ulimit
+
+	fileLimitRefused bool // a start has failed with the limit from fileLimit
 }
 
 // parseOptions validates a config block against the driver's option schema, then applies the checks that the schema

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,6 +150,13 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 			plain.init = new(false)
 			return d.start(ctx, c, &plain, progress)
 		}
+		if o.needsFileLimit() && hasText(err, "rlimit") {
+			d.log.Warn("Docker refused a process limit; retrying with its own limit on open files",
+				"container", d.name(c.Key), "error", err)
+			plain := *o
+			plain.fileLimitRefused = true
+			return d.start(ctx, c, &plain, progress)
+		}
 		return startResult{err: err}
 	}
 	return r
@@ -222,6 +230,9 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	host := hostConfig(c, o, init)
+	if o.needsFileLimit() {
+		host.Ulimits = append(slices.Clip(host.Ulimits), fileLimit(d.engine.DaemonHost()))
+	}
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}

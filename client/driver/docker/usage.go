@@ -26,25 +26,36 @@ func (d *Driver) Usage(ctx context.Context, h driver.Handle) (driver.Usage, erro
 	if u, ok := d.measured.read(h.Data); ok {
 		return u, nil
 	}
-	if err := d.negotiate(ctx); err != nil {
+	g, err := d.Cgroup(ctx, h)
+	if err != nil {
 		return driver.Usage{}, err
+	}
+	if u, ok := g.Usage(); ok {
+		d.measured.remember(h.Data, g)
+		return u, nil
+	}
+	return d.engineUsage(ctx, h)
+}
+
+var _ cgroup.Finder = (*Driver)(nil)
+
+// Cgroup implements cgroup.Finder.
+func (d *Driver) Cgroup(ctx context.Context, h driver.Handle) (cgroup.Group, error) {
+	if err := d.negotiate(ctx); err != nil {
+		return cgroup.Group{}, err
 	}
 	full, err := d.inspect(ctx, h.Data)
 	if isNotFound(err) || err == nil && !full.State.Running {
-		return driver.Usage{}, d.notRunning(h)
+		return cgroup.Group{}, d.notRunning(h)
 	}
 	if err != nil {
-		return driver.Usage{}, fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
+		return cgroup.Group{}, fmt.Errorf("failed to inspect container %.12s: %w", h.Data, err)
 	}
 	g, ok := cgroup.Of(fmt.Sprintf("/proc/%d/cgroup", full.State.Pid), cgroup.Root)
-	here := ok && strings.Contains(g.Memory, full.ID) && strings.Contains(g.CPU, full.ID)
-	if here {
-		if u, ok := g.Usage(); ok {
-			d.measured.remember(h.Data, g)
-			return u, nil
-		}
+	if !ok || !strings.Contains(g.Memory, full.ID) || !strings.Contains(g.CPU, full.ID) {
+		return cgroup.Group{}, nil
 	}
-	return d.engineUsage(ctx, h)
+	return g, nil
 }
 
 func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage, error) {

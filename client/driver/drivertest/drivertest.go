@@ -134,6 +134,7 @@ func Run(t *testing.T, h Harness) {
 		{"ports", h.Ports, ports},
 		{"connections", h.Ports, connectionsAreCounted},
 		{"out of memory", h.OOM, outOfMemory},
+		{"the kernel knows the reservation", h.OOM && h.Surrounding, kernelSettings},
 		{"usage", h.Counts, usageIsCounted},
 		{"usage of a stopped instance", true, usageOfTheEnded},
 		{"sidecars are separate instances", h.Parts, sidecarsAreInstances},

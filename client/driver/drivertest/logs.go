@@ -253,7 +253,7 @@ func outOfMemory(b *bench) {
 	// Wait until the program is running, because Docker can't detect an OOM kill during container startup.
 	b.awaitOutput(d, h.Key.Allocation, "out 1\n")
 	b.stop(d, h, "SIGUSR1", testTimeout)
-	if x := e.of(h); !x.OOM {
+	if x := e.of(h); !x.OOM || x.NodeRanOut {
 		b.Errorf("exit = %+v, want an OOM kill", x)
 	}
 }

@@ -92,10 +92,7 @@ func reserveThreads(n int) {
 // prepareCommand sets up what the command inherits from this process, and returns the path of its program.
 func prepareCommand(e *supervised.ExecSpec) (string, *supervised.ExecError) {
 	unix.Umask(sandboxUmask)
-	var files syscall.Rlimit // Go has raised the soft limit, and would lower it again for the command.
-	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
-		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files)
-	}
+	supervised.SetFileLimit()
 	path, failed := e.Locate()
 	if failed != nil {
 		failed.Text = fmt.Sprintf("%s (the sandbox only has the node's /usr, artifacts and volumes)", failed.Text)

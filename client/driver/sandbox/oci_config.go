@@ -44,7 +44,7 @@ func (i *isolation) ociConfig(dir, name string, user sandboxUser, c *driver.Conf
 			Cwd:             "/",
 			Capabilities:    &specs.LinuxCapabilities{},
 			NoNewPrivileges: true,
-			OOMScoreAdj:     new(0), // the agent may be exempt from the out-of-memory killer
+			OOMScoreAdj:     new(cgroup.StartScore(c.Resources)),
 		},
 		Linux: &specs.Linux{
 			CgroupsPath: "/cube/" + name,

@@ -104,17 +104,15 @@ func (g group) limit(limits api.Resources) error {
 		}
 		return nil
 	}
-	shares := max(2, limits.CPU*1024/1000)
 	bytes, swap := limits.MemoryLimit()<<20, limits.Swap<<20
 	if bytes <= 0 {
 		return errors.New("memory must be positive")
 	}
 	if g.unified {
-		// Convert shares (2 to 262144) to a weight (1 to 10000) in the same way as runc.
-		weight := 1 + (shares-2)*9999/262142
+		weight := cgroup.CPUWeight(limits)
 		return errors.Join(set(0, "memory.max", bytes), set(0, "memory.swap.max", swap), set(0, "cpu.weight", weight))
 	}
-	err := errors.Join(set(0, "memory.limit_in_bytes", bytes), set(1, "cpu.shares", shares))
+	err := errors.Join(set(0, "memory.limit_in_bytes", bytes), set(1, "cpu.shares", cgroup.CPUShares(limits)))
 	// cgroup v1 limits the sum of memory and swap. The file is missing if the kernel does not track swap usage.
 	if refused := set(0, "memory.memsw.limit_in_bytes", bytes+swap); !errors.Is(refused, fs.ErrNotExist) {
 		err = errors.Join(err, refused)

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/priority"
 )
 
 // Exec runs a command in the instance's environment; see driver.Driver. It re-executes the Cube binary, which joins the
@@ -302,6 +303,8 @@ func execCommand(in io.Reader) *ExecError {
 	if now, ok := identify(e.Program.PID); !ok || now != e.Program {
 		return fail(-1, errInstanceEnded)
 	}
+	SetFileLimit()
+	_ = priority.SetScore(os.Getpid(), priority.Score(e.Program.PID)) // Giving up protection needs no privilege.
 	credential, err := credentialOf(e.User)
 	if err != nil {
 		return fail(-1, err)

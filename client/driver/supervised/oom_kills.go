@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/client/driver"
+	"cube/client/driver/cgroup"
 	"cube/internal/lib/signal"
 )
 
@@ -24,7 +25,7 @@ const (
 var _ driver.OOMWatcher = (*Driver)(nil)
 
 // WatchOOM implements driver.OOMWatcher. A run has survived a kill if its cgroup still exists one interval later.
-func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) error {
+func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle, bool)) error {
 	var before map[string]int64 // by run directory
 	for signal.Pause(ctx, oomInterval) {
 		now := map[string]int64{}
@@ -37,7 +38,7 @@ func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle)) err
 			if err := saveSurvivedKills(dir, kills); err != nil {
 				d.log.Warn("failed to record an out-of-memory kill", "dir", dir, "error", err)
 			}
-			survived(driver.Handle{Key: s.Labels.Key, Data: s.data()})
+			survived(driver.Handle{Key: s.Labels.Key, Data: s.data()}, cgroup.NodeRanOut(d.RunName(s.Labels.Key)))
 			return nil
 		})
 		if err != nil {

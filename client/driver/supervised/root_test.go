@@ -189,7 +189,7 @@ func TestSurvivedOOM(t *testing.T) {
 	ctx, cancel := context.WithCancel(s.Ctx)
 	defer cancel()
 	var got driver.Handle
-	err := s.WatchOOM(ctx, func(h driver.Handle) {
+	err := s.WatchOOM(ctx, func(h driver.Handle, _ bool) {
 		got = h
 		cancel()
 	})

@@ -158,6 +158,12 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 // an exit status, exitOf records one on its behalf.
 func (d *Driver) exitOf(dir string, s *Run) (*driver.Exit, error) {
 	x, err := readExit(dir)
+	if x != nil && x.Signal == int(syscall.SIGTERM) {
+		// If no agent is running at shutdown, the init system sends this signal to all remaining processes.
+		if boot, err := BootID(); err == nil && boot != s.Boot {
+			x.KilledBy = reason.NodeShutdown
+		}
+	}
 	if x != nil || err != nil {
 		return x, err
 	}

@@ -192,6 +192,9 @@ func (s *supervisor) launch() (pid int, err error) {
 	}
 	if s.group.accounting().OOMKills() > 0 {
 		err = fmt.Errorf("out of memory while starting (limit %d MiB)", s.spec.Resources.MemoryLimit())
+		if cgroup.NodeRanOut(s.spec.Name) {
+			err = errors.New("the node ran out of memory")
+		}
 	}
 	return 0, err
 }
@@ -210,7 +213,7 @@ func (s *supervisor) launchOnHost(stdout, stderr *os.File) (pid int, err error) 
 	}
 	opened, err := s.group.attributes(command.SysProcAttr)
 	if err == nil {
-		err = command.Start()
+		err = s.startUnprotected(command)
 		opened()
 	}
 	if left := leave(); left != nil {
@@ -275,6 +278,7 @@ func (s *supervisor) finish() error {
 		x.Code = 128 + x.Signal // Use the same exit code convention as shells and Docker.
 	}
 	x.OOM = x.Signal == int(syscall.SIGKILL) && s.group.accounting().OOMKills() > survivedKills(s.dir.FS())
+	x.NodeRanOut = x.OOM && cgroup.NodeRanOut(s.spec.Name)
 	s.group.remove()
 
 	for _, p := range s.pipes {

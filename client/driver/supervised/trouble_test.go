@@ -275,3 +275,20 @@ func TestOnlyRootMayRunAProgramAsAnotherUser(t *testing.T) {
 		t.Errorf("as user %d: %v", uid, err)
 	}
 }
+
+func TestOpenFilesLimit(t *testing.T) {
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files)
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 512, Max: files.Max}); err != nil {
+		t.Fatal(err)
+	}
+	s := newHarness(t)
+	c := s.Command("sh")
+	c.Args = []string{"-c", "ulimit -n"}
+	if got, want := s.Complete(c), fmt.Sprintln(min(files.Max, driver.OpenFiles)); got != want {
+		t.Errorf("the limit is %q, want %q", got, want)
+	}
+}

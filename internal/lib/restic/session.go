@@ -19,6 +19,7 @@ import (
 
 	"cube/api/brief"
 	"cube/internal/lib/model"
+	"cube/internal/lib/priority"
 )
 
 const (
@@ -111,8 +112,7 @@ func (s *session) run(ctx context.Context, c command) error {
 	if err := cmd.Start(); err != nil {
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("failed to start restic, which must be a plain binary: %w", err))
 	}
-	// If memory runs out, the kernel should take restic rather than the agent or a task.
-	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", cmd.Process.Pid), []byte("1000"), 0)
+	priority.Demote(cmd.Process.Pid)
 	if c.started != nil {
 		c.started(cmd.Process.Pid)
 	}

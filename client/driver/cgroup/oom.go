@@ -1,0 +1,108 @@
+package cgroup
+
+import (
+	"errors"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/internal/lib/priority"
+)
+
+// StartScore returns the out-of-memory score with which a task's program starts.
+func StartScore(r api.Resources) int { return priority.TaskScore(r, 0, machineMemory()) }
+
+func machineMemory() int64 {
+	var info unix.Sysinfo_t
+	_ = unix.Sysinfo(&info) // only fails for a bad pointer
+	return int64(info.Totalram) * int64(info.Unit)
+}
+
+// Capacity returns the bytes that the cgroups in dir share: the machine's memory, or a lower limit on dir or above it.
+func Capacity(dir string) int64 {
+	total := machineMemory()
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if limit, ok := readEither(dir, "memory.max", "memory.limit_in_bytes"); ok {
+			total = min(total, limit)
+		}
+	}
+	return total
+}
+
+// Score returns the out-of-memory score that the group's usage calls for. total is its parent's Capacity.
+func (g Group) Score(r api.Resources, total int64) int {
+	used, _ := readEither(g.Memory, "memory.current", "memory.usage_in_bytes")
+	if used > r.Memory<<20 { // Only now is it worth finding out how much of that is page cache.
+		u, _ := g.Usage()
+		used = u.Memory
+	}
+	return priority.TaskScore(r, used, total)
+}
+
+// SetScore gives the score to all processes in the group and below it that the agent may change.
+func (g Group) SetScore(score int) {
+	_ = filepath.WalkDir(g.Memory, func(dir string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return nil // The group can go at any time, and so can its processes.
+		}
+		list, _ := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
+		for field := range strings.FieldsSeq(string(list)) {
+			if pid, err := strconv.Atoi(field); err == nil {
+				_ = priority.SetScore(pid, score)
+			}
+		}
+		return nil
+	})
+}
+
+func readEither(dir, v2, v1 string) (int64, bool) {
+	if n, ok := readCounter(dir, v2, ""); ok {
+		return n, true
+	}
+	return readCounter(dir, v1, "")
+}
+
+// NodeRanOut reports whether the latest out-of-memory kill in a cgroup had another cause than the group's own limit.
+// name is a unique part of the group's path. Only the kernel's log still knows this once the group is gone, so the
+// answer is false for an agent that may not read it.
+func NodeRanOut(name string) bool { return name != "" && nodeRanOut(kernelLog, name) }
+
+// killRecord matches the kernel's summary of a kill. It captures the group that was full, if any, and the victim's.
+var killRecord = regexp.MustCompile(`^[^;]*;oom-kill:.*?,(?:global_oom|oom_memcg=([^,]*)),task_memcg=([^,]*),`)
+
+func nodeRanOut(log iter.Seq[string], name string) (ranOut bool) {
+	for record := range log {
+		if !strings.Contains(record, name) {
+			continue
+		}
+		if m := killRecord.FindStringSubmatch(record); m != nil && strings.Contains(m[2], name) {
+			ranOut = !strings.Contains(m[1], name)
+		}
+	}
+	return ranOut
+}
+
+// kernelLog yields the records that the kernel still has. An os.File would wait for more at the end.
+func kernelLog(yield func(string) bool) {
+	fd, err := unix.Open("/dev/kmsg", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return
+	}
+	defer unix.Close(fd)
+	for record := make([]byte, 8192); ; {
+		n, err := unix.Read(fd, record)
+		if errors.Is(err, unix.EPIPE) || errors.Is(err, unix.EINTR) { // EPIPE: the record was overwritten
+			continue
+		}
+		if n <= 0 || !yield(string(record[:n])) {
+			return
+		}
+	}
+}
