@@ -116,7 +116,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.cfg.Dev {
 		timeout = devStageTimeout
 	}
-	err := runStages(ctx, timeout, httpAPI, clients, a.edgeStage(), a.tunnelStage(), servers, members)
+	request := stage{func(running context.Context) error { return a.awaitStop(running, ctx.Done()) }}
+	err := runStages(context.WithoutCancel(ctx), timeout,
+		request, httpAPI, clients, a.edgeStage(), a.tunnelStage(), servers, members)
 	a.knownServers.writer.Flush()
 	if a.cfg.Dev {
 		err = errors.Join(err, os.RemoveAll(a.cfg.DataDir))

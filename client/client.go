@@ -248,3 +248,7 @@ func (c *Client) InstanceMetrics(ctx context.Context) ([]metering.InstanceMetric
 func (c *Client) Waiting(ctx context.Context) []string {
 	return c.runner.Waiting(ctx)
 }
+
+// StopForShutdown stops all instances as their tasks say, because the machine is going down. They start again with the
+// next agent. Call it while Run is running.
+func (c *Client) StopForShutdown(ctx context.Context) error { return c.shutdown.Run(ctx, c.runner) }

@@ -13,9 +13,11 @@ import (
 	"cube/client/logs"
 	"cube/client/metering"
 	"cube/client/network"
+	"cube/client/oomscore"
 	"cube/client/pause"
 	"cube/client/probe"
 	"cube/client/runner"
+	"cube/client/shutdown"
 	"cube/client/storage"
 )
 
@@ -33,6 +35,8 @@ type features struct {
 	images       *imagegc.Collector
 	imageVolumes *imagevolume.Tracker
 	disks        *diskpressure.Watcher
+	scores       *oomscore.Updater
+	shutdown     shutdown.Stopper
 }
 
 func (c *Client) buildFeatures() {
@@ -56,6 +60,7 @@ func (c *Client) buildFeatures() {
 	c.imageVolumes = imagevolume.New(imagevolume.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log})
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
 		Dir: c.dir, SpaceOf: diskpressure.SpaceOf})
+	c.scores = oomscore.New(c.runner)
 }
 
 // runnerFeatures returns the features that the runner calls, in the order in which it calls them.
@@ -69,6 +74,8 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.shipping.Feature(),
 		c.metering.Feature(),
 		c.imageVolumes.Feature(),
+		c.scores.Feature(),
+		c.shutdown.Feature(),
 		{Retained: c.releaseArtifacts},
 	}
 }
@@ -86,6 +93,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.imageVolumes.Find(ctx) })
 	running.Go(func() { c.imageVolumes.Check(ctx) })
 	running.Go(func() { c.disks.Run(ctx) })
+	running.Go(func() { c.scores.Run(ctx) })
 	running.Go(func() { c.node.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
 }

@@ -16,6 +16,7 @@ import (
 	"cube/agent/config"
 	"cube/agent/metrics"
 	"cube/internal/lib/background"
+	"cube/internal/lib/priority"
 )
 
 // addAgentCommands enables the commands that depend on package agent, which only builds on Linux.
@@ -68,6 +69,7 @@ $ cube agent -check -config /etc/cube`,
 			// its shutdown. signal.Ignore isn't used, because tasks would inherit it.
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 			tuneGC(cfg)
+			priority.Protect()
 			cfg.Timings = metrics.RecordTimings()
 			log := background.NewLog(s.Stderr)
 			defer log.Flush()
@@ -156,6 +158,8 @@ func stopMessage(cfg config.Config) string {
 	switch {
 	case cfg.Dev:
 		return "Stopping all instances, then the agent. To stop the agent immediately and leave the instances running, press Ctrl-C again"
+	case cfg.Client.Enabled && agent.MachineIsStopping():
+		return "The machine is shutting down. Stopping all instances, then the agent"
 	case cfg.Client.Enabled:
 		return "Stopping the agent. Instances keep running"
 	}

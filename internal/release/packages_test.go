@@ -33,6 +33,7 @@ func TestPackages(t *testing.T) {
 	s := suite{guide: readGuide(t), releases: buildReleases(t)}
 	t.Run("deb", func(t *testing.T) { s.lifecycle(t, "dpkg --install", "dpkg --remove") })
 	t.Run("rpm", func(t *testing.T) { s.lifecycle(t, "rpm --upgrade", "rpm --erase") })
+	t.Run("reboot", s.reboot)
 	t.Run("cluster", s.cluster)
 	t.Run("image", s.image)
 	t.Run("archive", s.archive)
@@ -147,6 +148,42 @@ func (s suite) lifecycle(t *testing.T, install, remove string) {
 	t.Log("A new installation finds the old data")
 	m.run(s.withFiles(t, newest, install) + "\n" + s.block(t, "systemctl enable"))
 	m.await("cube task status", "web")
+}
+
+// reboot shuts a machine down with two tasks. One takes longer to stop than the unit allows, and depends on the other.
+func (s suite) reboot(t *testing.T) {
+	m := boot(t, s.releases, newNetwork(t), "m1")
+	m.run(s.withFiles(t, newest, "dpkg --install") + `
+		sed -i '/^client {/a raw_exec = true' /etc/cube/cube.hcl
+		mkdir /etc/systemd/system/cube.service.d
+		printf '[Service]\nTimeoutStopSec=10\n' >/etc/systemd/system/cube.service.d/short.conf
+		install -m 666 /dev/null /stops
+		systemctl enable --now cube`)
+	m.await("cube node status m1", "raw_exec +yes +yes")
+	m.run(`cube task run - <<-EOF
+		job "shop" {
+		  task "web" {
+		    driver  = "raw_exec"
+		    command = "sh"
+		    args    = ["-c", "trap 'sleep 15; echo web >>/stops; exit' TERM; sleep 999 & wait"]
+		    depends_on "db" {}
+		  }
+		  task "db" {
+		    driver      = "raw_exec"
+		    command     = "sh"
+		    args        = ["-c", "trap 'echo db >>/stops; exit' USR1; sleep 999 & wait"]
+		    kill_signal = "SIGUSR1"
+		  }
+		}
+		EOF`)
+	m.run("systemctl restart cube; test ! -s /stops")
+	const powerOff = "SIGRTMIN+4"
+	docker(t, "kill", "--signal", powerOff, m.id)
+	docker(t, "wait", m.id)
+	docker(t, "start", m.id)
+	expect(t, m.run("cat /stops"), `^web\ndb$`)
+	m.await("pidof sleep", `^\d+ \d+$`)
+	t.Log(m.await("cube task timeline shop", `(?s).*stopped for a reboot.*`))
 }
 
 // checkReload checks that 'systemctl reload' only succeeds if the whole change has taken effect.

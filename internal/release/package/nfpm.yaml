@@ -23,6 +23,7 @@ overrides:
       - {dst: /etc/cube, type: dir, file_info: {mode: 0755}}
       - {src: cube.hcl, dst: /etc/cube/cube.hcl, type: config|noreplace, file_info: {mode: 0644}}
       - {src: cube.service, dst: /usr/lib/systemd/system/cube.service, file_info: {mode: 0644}}
+      - {src: docker.conf, dst: /usr/lib/systemd/system/docker.service.d/cube.conf, file_info: {mode: 0644}}
       - {src: sysusers.conf, dst: /usr/lib/sysusers.d/cube.conf, file_info: {mode: 0644}}
       - {dst: /usr/share/cube, type: dir, file_info: {mode: 0755}}
       - {src: server-only.conf, dst: /usr/share/cube/server-only.conf, file_info: {mode: 0644}}

@@ -1,0 +1,48 @@
+package instance
+
+import (
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/internal/lib/model"
+)
+
+// ShuttingDown means that the machine is about to go down. It begins a restart, and the caller must hold back the next
+// start. Sending it again does nothing.
+type ShuttingDown struct{}
+
+func (ShuttingDown) apply(a *State, p *Policy, now time.Time) {
+	switch {
+	case a.Stage == StagePending && a.runsPrestart():
+		a.restartExcused(reason.NodeStopping.New(), time.Time{})
+		a.recordKill(reason.NodeShutdown.New(), now)
+	case a.Stage != StageRunning:
+	case p != nil && p.RunsOnce: // A one-off job must not run twice.
+		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
+		a.stopFailed(reason.NodeShutdown.New())
+	default:
+		delay := p.shutdownDelay()
+		if p != nil && p.Drain > 0 && a.WasHealthy {
+			delay = max(delay, rotationDelay)
+		}
+		a.RemoveAt = now.Add(delay)
+		a.restartRunning(reason.NodeStopping.New())
+		a.recordKill(reason.NodeShutdown.New(), now) // The servers may not hear of it before the next run.
+	}
+}
+
+func (a *State) runsPrestart() bool {
+	return slices.ContainsFunc(a.Hooks, func(h State) bool {
+		return h.Kind == api.KindPrestart && a.currentHook(&h) && h.Stage == StageRunning
+	})
+}
+
+// MayHaveProcesses reports whether one of the allocation's containers may be running, or a poststop hook is to come.
+func (a *Allocation) MayHaveProcesses() bool {
+	active := func(s State) bool {
+		return s.Stage != StageExited && s.HasInstance() || s.waitsForOld() || s.Stage == StageCleanup
+	}
+	return active(a.s) || slices.ContainsFunc(a.s.Hooks, active)
+}
