@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/netns"
 )
 
 // Connections implements driver.Driver. It ignores connections over the container's loopback interface, because
@@ -30,12 +31,33 @@ func (d *Driver) Connections(ctx context.Context, h driver.Handle, ports []api.P
 
 // Listening implements driver.SocketLister.
 func (d *Driver) Listening(ctx context.Context, h driver.Handle, _ []api.PortBinding) (driver.Sockets, error) {
-	proc, err := d.procDir(ctx, h)
+	proc, err := d.cachedProcDir(ctx, h)
 	if proc == "" {
 		return driver.Sockets{}, err
 	}
-	addresses, err := driver.ListeningAddresses(ctx, proc)
+	addresses, err := netns.Listeners(ctx, proc)
 	return driver.Sockets{Addresses: addresses}, err
+}
+
+// maxCachedProcs is about the number of containers that fit on a bridge.
+const maxCachedProcs = 1024
+
+// cachedProcDir is like procDir, but only asks the engine once for as long as the process lives.
+func (d *Driver) cachedProcDir(ctx context.Context, h driver.Handle) (string, error) {
+	if proc, ok := d.procs.Get(h.Data); ok && runsIn(proc, h.Data) {
+		return proc, nil
+	}
+	proc, err := d.procDir(ctx, h)
+	if proc != "" {
+		d.procs.Add(h.Data, proc)
+	}
+	return proc, err
+}
+
+// runsIn reports whether the process with the given directory belongs to the container.
+func runsIn(proc, container string) bool {
+	groups, _ := os.ReadFile(proc + "/cgroup") // The process may have exited.
+	return strings.Contains(string(groups), container)
 }
 
 // procDir returns the directory in /proc of a container's first process, or "" if the container is not running.
@@ -55,7 +77,7 @@ func (d *Driver) procDir(ctx context.Context, h driver.Handle) (string, error) {
 	}
 	// With a remote engine, the process ID may belong to an unrelated process on this machine.
 	proc := fmt.Sprintf("/proc/%d", full.State.Pid)
-	if groups, _ := os.ReadFile(proc + "/cgroup"); !strings.Contains(string(groups), full.ID) {
+	if !runsIn(proc, full.ID) {
 		return "", api.Errorf(api.CodeNotSupported, "processes in container %.12s are not visible to the agent", h.Data)
 	}
 	return proc, nil

@@ -19,6 +19,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/versions"
 	"github.com/hashicorp/go-hclog"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"cube/api"
 	"cube/client/driver"
@@ -69,6 +70,7 @@ type Driver struct {
 	groups  processGroups
 
 	measured measuredGroups
+	procs    *lru.Cache[string, string] // by container ID; see cachedProcDir
 
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
@@ -99,6 +101,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
+	procs, _ := lru.New[string, string](maxCachedProcs) // The size is positive.
 	log := c.Logger
 	if log == nil {
 		log = hclog.NewNullLogger()
@@ -108,6 +111,7 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		boot:        c.BootID,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
+		procs:       procs,
 		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
 	}, nil

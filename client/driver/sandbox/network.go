@@ -54,7 +54,7 @@ func (d *Driver) Listening(ctx context.Context, h driver.Handle, _ []api.PortBin
 	if err != nil {
 		return driver.Sockets{}, err
 	}
-	addresses, err := driver.ListeningAddresses(ctx, proc)
+	addresses, err := netns.Listeners(ctx, proc)
 	return driver.Sockets{Addresses: addresses}, err
 }
 

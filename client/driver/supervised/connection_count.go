@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/netns"
 )
 
 // Connections implements driver.Driver. Instances share the agent's network and listen on their host ports.
@@ -19,7 +20,7 @@ func (d *Driver) Connections(ctx context.Context, _ driver.Handle, ports []api.P
 
 // Listening implements driver.SocketLister.
 func (d *Driver) Listening(ctx context.Context, _ driver.Handle, ports []api.PortBinding) (driver.Sockets, error) {
-	all, err := driver.ListeningAddresses(ctx, "/proc/self")
+	all, err := netns.Listeners(ctx, "/proc/self")
 	return driver.Sockets{OnHost: true, Addresses: slices.DeleteFunc(all, func(local netip.AddrPort) bool {
 		return !slices.ContainsFunc(ports, func(p api.PortBinding) bool { return p.Host == int(local.Port()) })
 	})}, err
