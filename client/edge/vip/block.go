@@ -38,6 +38,7 @@ type Block struct {
 	createdAt time.Time
 	size      int // of the table's rules, in bytes
 	members   []driver.Member
+	verified  string // the generation and the stamp with which Installed last succeeded
 }
 
 // NewBlock returns a Block for a prefix that another process has already claimed.

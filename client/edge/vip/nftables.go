@@ -205,8 +205,31 @@ func comment(text string) []byte { return userdata.AppendString(nil, userdata.Ty
 // Installed reports whether the table is still complete and up to date. Firewalls flush all tables when they reload,
 // and some then restore a saved copy.
 func (b *Block) Installed(r Redirect, members []driver.Member) bool {
-	rules := listRules(b.table().Name)
-	return len(rules) == b.size && bytes.Contains(rules, stamp(r, members))
+	want, current := stamp(r, members), generation()
+	state := string(current) + string(want)
+	if current != nil && state == b.verified {
+		return true
+	}
+	if rules := listRules(b.table().Name); len(rules) != b.size || !bytes.Contains(rules, want) {
+		return false
+	}
+	b.verified = state
+	return true
+}
+
+// generation returns a value that changes with each transaction on the machine's rules, or nil on failure.
+func generation() []byte {
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	found, _ := conn.Execute(netlink.Message{Data: nfgenmsg(unix.AF_UNSPEC),
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN, Flags: netlink.Request}})
+	if len(found) == 0 {
+		return nil
+	}
+	return attribute(found[0].Data[len(nfgenmsg(0)):], unix.NFTA_GEN_ID)
 }
 
 // listRules returns a table's rules as the kernel encodes them, or nothing if it is missing.
@@ -216,7 +239,7 @@ func listRules(table string) (rules []byte) {
 		return nil
 	}
 	defer conn.Close()
-	// This runs every second. Package nftables would make a request for each chain, and decode every rule.
+	// This may run every second. Package nftables would make a request for each chain, and decode every rule.
 	found, _ := conn.Execute(netlink.Message{
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETRULE,
 			Flags: netlink.Request | netlink.Dump},

@@ -131,6 +131,21 @@ func TestInstalledNoticesOutdatedPorts(t *testing.T) {
 	}
 }
 
+func TestInstalledOnlyListsTheRulesAfterAChange(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	b := install(t, newClient(t, t.TempDir(), api.DefaultNetworkRange), "198.18.0.1")
+	listing := testing.AllocsPerRun(5, func() { listRules(b.table().Name) })
+	if got := testing.AllocsPerRun(5, func() { b.Installed(someRedirect(), nil) }); got > listing/4 {
+		t.Errorf("a check takes %g allocations, and a listing %g", got, listing)
+	}
+	netnstest.Sh(t, "nft flush chain inet %s guard", b.table().Name)
+	if b.Installed(someRedirect(), nil) {
+		t.Error("a table with an empty chain is accepted")
+	}
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
