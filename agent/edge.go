@@ -12,11 +12,15 @@ import (
 	"strconv"
 	"syscall"
 
+	"runtime"
+	"runtime/debug"
+
 	"cube/agent/config"
 	"cube/api"
 	"cube/client"
 	"cube/client/edge"
 	"cube/client/tunnel"
+	"cube/internal/lib/heaptrim"
 )
 
 func edgeDir(dataDir string) string { return filepath.Join(dataDir, "client", "edge") }
@@ -76,7 +80,17 @@ func (a *Agent) edgeAddresses() string {
 }
 
 // ServeEdge implements the hidden command that runs the edge process. See package edge.
-func ServeEdge() int { return edge.Serve() }
+func ServeEdge() int {
+	keepHelperSmall()
+	return edge.Serve()
+}
+
+// keepHelperSmall saves memory in a process that serves no profiles. Its goroutine ends with the process.
+func keepHelperSmall() {
+	runtime.MemProfileRate = 0
+	debug.FreeOSMemory() // Initializing the binary's packages leaves garbage.
+	go heaptrim.Run(context.Background())
+}
 
 // StopEdge stops the edge process that an agent has left running, and reports whether there was one. If dataDir is
 // empty, the default directory is used. StopEdge fails if the agent is still running. It also removes the tunnel.

@@ -76,4 +76,7 @@ func (a *Agent) tunnelSummary() string {
 }
 
 // ServeTunnel implements the hidden command that runs the tunnel process. See package tunnel.
-func ServeTunnel(args []string) int { return tunnel.Serve(args) }
+func ServeTunnel(args []string) int {
+	keepHelperSmall()
+	return tunnel.Serve(args)
+}

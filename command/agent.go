@@ -85,6 +85,7 @@ $ cube agent -check -config /etc/cube`,
 				stop() // Restore default signal handling so that a second Ctrl-C kills the process.
 			})
 			defer silence()
+			defer trimHeap(ctx)()
 			return s.runAgent(ctx, a, cfg, log, hangups)
 		},
 	}

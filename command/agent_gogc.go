@@ -6,7 +6,11 @@ import (
 	"os"
 	"runtime/debug"
 
+	"context"
+	"sync"
+
 	"cube/agent/config"
+	"cube/internal/lib/heaptrim"
 )
 
 // tuneGC lets a server's heap grow to three times its live size between garbage collections, unless GOGC is set.
@@ -16,5 +20,16 @@ import (
 func tuneGC(cfg config.Config) {
 	if cfg.Server.Enabled && !cfg.Dev && os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(200)
+	}
+}
+
+// trimHeap gives back unused memory until stop is called.
+func trimHeap(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { heaptrim.Run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
 	}
 }
