@@ -154,7 +154,7 @@ bench-gossip: ## measure gossip on virtual time, in pools of several sizes: MEMB
 	$(GO) test ./agent/gossip -run TestScale -count=1 -v -timeout=0 -members $(MEMBERS)
 
 .PHONY: ratios
-ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit
+ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit; needs root and Docker
 	$(GO) run ./internal/bench ci -cube $(BIN)
 
 .PHONY: size

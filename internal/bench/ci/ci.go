@@ -1,4 +1,4 @@
-// Package ci runs small benchmarks for continuous integration. They take about a minute and fail only if a ratio
+// Package ci runs small benchmarks for continuous integration. They take a few minutes and fail only if a ratio
 // exceeds its limit. Wall-clock time is too noisy, so the benchmarks track counts (allocations, bytes, reads) and CPU
 // time relative to a fixed reference workload.
 package ci
@@ -23,7 +23,7 @@ import (
 )
 
 // limits.json holds the baseline and limit for each metric. Limits are set to twice the baseline to catch regressions
-// without tripping on noise. Counts of messages vary less, so their limits are closer.
+// without tripping on noise. Counts of messages and idle memory vary less, so their limits are closer.
 //
 //go:embed testdata/limits.json
 var limitsFile []byte
@@ -73,7 +73,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 		name string
 		run  func(context.Context, Config, map[string]float64) error
 	}{{"benchmarks", measureMicro}, {"instances", measureBursts}, {"watch", measureWatch},
-		{"followers", checkFollowers}} {
+		{"followers", checkFollowers}, {"init", measureInit}, {"containers", measureContainers}} {
 		cfg.Progress("%s", part.name)
 		if err := part.run(ctx, cfg, metrics); err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name, err)

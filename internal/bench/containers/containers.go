@@ -30,6 +30,13 @@ type Config struct {
 
 // Run measures the systems in turn, each on new machines. It needs root, and must be called inside the module's tree.
 func Run(ctx context.Context, cfg Config) (*result.Result, error) {
+	return withPrograms(ctx, cfg, compare)
+}
+
+// withPrograms calls measure with the absolute paths of Cube and of the program that the containers run.
+func withPrograms(ctx context.Context, cfg Config,
+	measure func(ctx context.Context, cfg Config, program, hello string) (*result.Result, error),
+) (*result.Result, error) {
 	program, err := filepath.Abs(cfg.Cube)
 	if err != nil {
 		return nil, err
@@ -43,12 +50,16 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	return measure(ctx, cfg, program, hello)
+}
+
+func compare(ctx context.Context, cfg Config, program, hello string) (*result.Result, error) {
 	r := result.New("containers")
 	r.Set("instances", cfg.Instances)
 	r.Note("Three machines share this host. All run instances, and the first is also the only server. The third loses power")
 	r.Note("An instance counts when its process runs. Plain Docker's time includes one docker command for each")
 	r.Note("PSS is the sum over all machines, without Docker and the instances. They share one copy of the binary. Cube's helpers include the init process that it adds to each container")
-	systems := []system{docker(), cube(program)}
+	systems := []system{docker(), isolatedDocker(), cube(program)}
 	if out, err := exec.CommandContext(ctx, "nomad", "version").Output(); err != nil {
 		r.Note("Nomad was not measured: %v", err)
 	} else {
@@ -58,7 +69,7 @@ func Run(ctx context.Context, cfg Config) (*result.Result, error) {
 	}
 	for _, s := range systems {
 		t := trial{system: s, cfg: cfg, result: r}
-		if err := t.run(ctx, hello); err != nil {
+		if err := t.run(ctx, hello, t.steps()...); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -73,19 +84,26 @@ type trial struct {
 	result *result.Result
 }
 
-func (t *trial) run(ctx context.Context, hello string) (err error) {
+// step is a part of a trial.
+type step func(context.Context) error
+
+func (t *trial) steps() []step {
+	if t.agent == "" {
+		return []step{t.measureStart}
+	}
+	return []step{t.startAgents, t.measureStart, t.measureMemory, t.measureRecovery}
+}
+
+func (t *trial) run(ctx context.Context, hello string, steps ...step) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.Timeout)
 	defer cancel()
 	defer func() { err = errors.Join(err, t.stop()) }()
 	t.cfg.Progress("%s: starting the machines", t.name)
-	err = t.start(ctx, hello, "PROGRAM="+t.program, "IMAGE="+helloimage.Tag, fmt.Sprint("COUNT=", t.cfg.Instances))
+	err = t.start(ctx, hello, "PROGRAM="+t.program, "IMAGE="+helloimage.Tag, fmt.Sprint("COUNT=", t.cfg.Instances),
+		"ENGINE_FLAGS="+t.engineFlags)
 	if err != nil {
 		return err
 	}
-	if t.agent == "" {
-		return t.measureStart(ctx)
-	}
-	steps := []func(context.Context) error{t.startAgents, t.measureStart, t.measureMemory, t.measureRecovery}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
@@ -129,9 +147,11 @@ func (t *trial) measureMemory(ctx context.Context) error {
 	if err := sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	count, mib := t.agentMemory()
+	count, mib := t.agentMemory("Pss")
 	t.add("agents and helper processes", float64(count), "")
 	t.add("PSS of those processes", mib, "MiB")
+	_, mib = t.agentMemory("Anonymous")
+	t.add("private memory of those processes", mib, "MiB")
 	return nil
 }
 

@@ -1,9 +1,12 @@
 package containers
 
+import "strings"
+
 // system is a way to run containers, as shell scripts. $PROGRAM is its binary, and $COUNT the number of instances.
 // Every container gets one published port and 32 MiB.
 type system struct {
 	name, program string
+	engineFlags   string // for dockerd
 	agent         string // runs on every machine; empty if there is no orchestrator
 	ready         string // runs on machine 1, and waits until all machines can take instances
 	submit        string // runs on machine 1, and waits until the system considers the work done
@@ -14,6 +17,15 @@ func docker() system {
 	return system{name: "Docker", program: "docker",
 		submit: `for i in $(seq $COUNT); do echo $((i % 3 + 1)); done |
 			xargs -P0 -I{} "$PROGRAM" -H "unix://$HOME/docker{}.sock" run -d -p 8080 -m 32m $IMAGE`}
+}
+
+// isolatedDocker also has a network of its own and an init process, like Cube. It shows what those cost in the engine.
+func isolatedDocker() system {
+	s := docker()
+	s.name = "Docker with a network and init"
+	s.submit = `seq 3 | xargs -P0 -I{} "$PROGRAM" -H "unix://$HOME/docker{}.sock" network create own; ` +
+		strings.Replace(s.submit, " run ", " run --network own --init ", 1)
+	return s
 }
 
 func cube(program string) system {

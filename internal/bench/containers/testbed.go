@@ -21,8 +21,9 @@ const (
 	addressScript = `ip addr add 10.77.0.$me/24 dev eth0; ip link set eth0 up; ip route add default via 10.77.0.254`
 
 	engineScript = `echo {} >docker$me.json
-		exec dockerd --config-file docker$me.json --data-root "$HOME/docker$me" -H unix:///run/docker.sock \
-			-H "unix://$HOME/docker$me.sock" --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent "/${HOME##*/}"`
+		exec dockerd $ENGINE_FLAGS --config-file docker$me.json --data-root "$HOME/docker$me" \
+			-H unix:///run/docker.sock -H "unix://$HOME/docker$me.sock" \
+			--exec-opt native.cgroupdriver=cgroupfs --cgroup-parent "/${HOME##*/}"`
 
 	// Cgroups are the only trace that containers leave on the host. They can stay busy for a moment.
 	cleanupScript = `for d in /sys/fs/cgroup/"$0" /sys/fs/cgroup/*/"$0"; do
@@ -129,8 +130,8 @@ func awaitRunning(ctx context.Context, want int, machines []*machine.Machine) er
 	return nil
 }
 
-// agentMemory returns the number and the total PSS of all processes that plain Docker would not have.
-func (b *testbed) agentMemory() (count int, mib float64) {
+// agentMemory returns the number of processes that plain Docker would not have, and their sum of a field of smaps.
+func (b *testbed) agentMemory(field string) (count int, mib float64) {
 	plain := []string{"bash", "sleep", "hello", "dockerd", "docker-proxy", "containerd", "containerd-shim"}
 	for name, dirs := range processes(b.machines...) {
 		if slices.Contains(plain, name) {
@@ -138,7 +139,7 @@ func (b *testbed) agentMemory() (count int, mib float64) {
 		}
 		for _, dir := range dirs {
 			rollup, _ := os.ReadFile(dir + "/smaps_rollup") // empty if the process has just exited
-			_, rest, _ := strings.Cut(string(rollup), "\nPss:")
+			_, rest, _ := strings.Cut(string(rollup), "\n"+field+":")
 			var kib float64
 			if _, err := fmt.Sscan(rest, &kib); err == nil {
 				count++
