@@ -114,6 +114,8 @@ type Allocation struct {
 	Unknown bool `json:",omitempty"`
 	// Excused is set if the instance has restarted, but not because it failed. The node may have rebooted, for example.
 	Excused bool `json:",omitempty"`
+	// SlowStop is set if the instance is taking long to stop. Message then says what it is waiting for.
+	SlowStop bool `json:",omitempty"`
 }
 
 // InstanceName returns an instance's display name, such as web[0]. If the job and task names differ, both are included,
@@ -212,6 +214,8 @@ func (a *Allocation) Note() string {
 	switch {
 	case a.Phase == PhaseComplete:
 		return ""
+	case a.SlowStop:
+		return a.Message
 	case a.Desired == DesiredStop && a.DesiredReason != "":
 		return a.DesiredReason
 	case a.Phase != PhaseRunning || a.Restarts > 0 || a.Health != HealthHealthy || a.Unknown:

@@ -95,7 +95,7 @@ const (
 	// DefaultMinHealthyTime is long enough to catch most configuration errors, which tend to crash a program at
 	// startup, but short enough to keep small deployments fast.
 	DefaultMinHealthyTime = 5 * time.Second
-	// DefaultHealthyDeadline leaves time to pull a large image. If min_healthy_time is long, the parser extends both
+	// DefaultHealthyDeadline leaves time for a slow program. If min_healthy_time is long, the parser extends both
 	// deadlines (see jobspec/update_migrate_blocks.go).
 	DefaultHealthyDeadline = 5 * time.Minute
 	// DefaultProgressDeadline is twice DefaultHealthyDeadline. If an instance doesn't become healthy, this leaves time

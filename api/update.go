@@ -24,10 +24,10 @@ type Update struct {
 	// MinHealthyTime is how long an instance must run before it can be considered healthy. An instance without health
 	// checks becomes healthy as soon as this time has elapsed.
 	MinHealthyTime time.Duration
-	// HealthyDeadline is how long an instance has to become healthy after it is placed. If the deadline is exceeded,
+	// HealthyDeadline is how long an instance has to become healthy once it has started. If the deadline is exceeded,
 	// the deployment fails.
 	HealthyDeadline time.Duration
-	// ProgressDeadline is how long the deployment can go without a new healthy instance before it fails.
+	// ProgressDeadline is how long the deployment can go without progress before it fails.
 	ProgressDeadline time.Duration
 	// Canary is the number of new instances to run alongside the old ones until the deployment is promoted. Zero
 	// disables canaries.

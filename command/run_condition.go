@@ -215,6 +215,9 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 	line := lineOf(a)
 	if a.JobVersion < c.version {
 		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
+		if a.SlowStop {
+			line.note += ": " + a.Message
+		}
 		return line
 	}
 	line.note = cmp.Or(line.note, healthNote(c.status.Job.Task(a.Task), a))
@@ -231,7 +234,7 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 func lineOf(a *api.Allocation) instanceLine {
 	line := instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: statusOf(a), restarts: a.Restarts,
 		failedStart: a.Restarts > 0 && a.StartedAt.IsZero()}
-	if a.Phase != api.PhaseRunning {
+	if a.Phase != api.PhaseRunning || a.SlowStop {
 		line.note = a.Message
 	}
 	return line

@@ -19,6 +19,7 @@ type allocation struct {
 	createdAt  int64  // FSM clock, in Unix nanoseconds
 	modifiedAt int64  // FSM clock, in Unix nanoseconds
 	reloadedAt int64  // FSM clock, in Unix nanoseconds; 0 if the allocation was never reloaded
+	progressAt int64  // FSM clock, in Unix nanoseconds; see model.AllocationRow.ProgressAt
 	seq        uint64
 	started    int64 // node's clock, in Unix milliseconds
 	finished   int64 // node's clock, in Unix milliseconds
@@ -157,6 +158,9 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, model.HealthOf(a.phase, a.health)
 	a.routing = model.RoutingOf(a.phase, a.routing)
+	if a.desired != old.desired {
+		a.progressAt = s.now
+	}
 	before, after := old, a
 	// The job's counters track one representative allocation per slot. If this allocation is the newest in its slot and
 	// is not a replacement, it must be the representative, so we can skip the lookup.
@@ -282,6 +286,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Varint(a.reloadedAt)
 		k.Uint8(uint8(a.routing))
 		k.Uint8(uint8(a.imageVolumes))
+		k.Varint(a.progressAt)
 		text := t.messages(a.id)
 		k.String(string(text.message))
 		k.String(string(text.reason))
@@ -310,7 +315,7 @@ func (l *loader) restoreAllocation(r *reader) {
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: model.Failure(r.Uint8()),
 		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: model.RoutingState(r.Uint8()),
-		imageVolumes: model.ImageVolumeUse(r.Uint8())}
+		imageVolumes: model.ImageVolumeUse(r.Uint8()), progressAt: r.Varint()}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/fsm/rowtree"
 	"cube/internal/lib/model"
 )
@@ -21,7 +22,7 @@ func (t *tables) row(a *allocation) model.AllocationRow {
 		Health:       a.health, Failure: a.failure,
 		Restarts: a.restarts, Seq: a.seq, Held: a.held, CreatedAt: a.createdAt, CreateIndex: a.create,
 		ModifyIndex: a.modify, Reloading: a.reloading, ReloadedAt: a.reloadedAt, Routing: a.routing,
-		ImageVolumes: a.imageVolumes,
+		ImageVolumes: a.imageVolumes, ProgressAt: a.progressAt,
 	}
 }
 
@@ -162,6 +163,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 			out.PublicAddress = node.Address
 		}
 	}
+	out.SlowStop = s.stopsSlowly(&a)
 	if a.finished != 0 {
 		exit := int(a.exit)
 		out.ExitCode = &exit
@@ -179,6 +181,27 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		}
 	}
 	return out, true
+}
+
+func (t *tables) stopsSlowly(a *allocation) bool {
+	return a.live() && a.desired == api.DesiredStop &&
+		reason.Has(t.messages(a.id).message, reason.SlowStop, reason.SlowStart, reason.StartStuck)
+}
+
+// ProgressAhead returns the latest ProgressAt of the allocations that the given one may be waiting for: those on its
+// node that were placed no later. They take turns to start, and share downloads.
+func (s *Snapshot) ProgressAhead(id api.ID) (latest int64) {
+	waiting, ok := s.allocations.get(id)
+	if !ok {
+		return 0
+	}
+	s.eachOfNode(waiting.node, waiting.create, func(a allocation) bool {
+		if a.create <= waiting.create {
+			latest = max(latest, a.progressAt)
+		}
+		return true
+	})
+	return latest
 }
 
 // milliseconds converts Unix milliseconds to a time. 0 becomes the zero time.

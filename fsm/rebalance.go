@@ -74,6 +74,7 @@ func (t *tables) moveState(m *model.Move) (f balance.State) {
 		case other.replaces != a.id || other.desired == api.DesiredStop:
 		case other.live():
 			f.HasReplacement, f.OnTarget = true, t.names[other.node] == m.To
+			f.ProgressAt = other.progressAt
 		case other.create > m.Begun:
 			f.Failed = endReason(&other, t.messages(other.id).message)
 		}

@@ -81,6 +81,7 @@ func (s *state) rewindAllocations(r rewind) {
 			a.createdAt = r.nanos(a.createdAt)
 			a.modifiedAt = r.nanos(a.modifiedAt)
 			a.reloadedAt = r.nanos(a.reloadedAt)
+			a.progressAt = r.nanos(a.progressAt)
 			s.allocations.rows.Set(a)
 		}
 		return true

@@ -30,7 +30,7 @@ func (s *Snapshot) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	history := model.RescheduleHistory{Tracker: row.RescheduleTracker, PlacedAt: last.createdAt,
 		EndedAt: last.modifiedAt}
 	for _, a := range slices.Backward(s.allocations.ofSlot(last.job, last.task, last.slot)) {
-		failed := a.phase == api.PhaseFailed && !a.failure.External() && a.desired == api.DesiredRun
+		failed := a.phase == api.PhaseFailed && a.failure.AvoidsNode() && a.desired == api.DesiredRun
 		if node := s.names[a.node]; failed && a.version == last.version && !slices.Contains(history.FailedNodes, node) {
 			history.FailedNodes = append(history.FailedNodes, node)
 		}

@@ -68,6 +68,9 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		text.message = message
 		s.setMessages(text)
 	}
+	if startAdvanced(&old, &a, before, text.message) {
+		a.progressAt = s.now
+	}
 	if st.Failure == model.FailurePortTaken && st.Port != 0 {
 		s.quarantinePort(a.node, st.Port, text.message)
 	}
@@ -90,6 +93,19 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		}
 	}
 	s.evaluateAfterEnd(j, a)
+}
+
+// maxProgressRestarts is how often a start may fail and still make progress. A download may break once or twice, but
+// an endless series of attempts must run into its deadline.
+const maxProgressRestarts = 2
+
+// startAdvanced reports whether a status brings an allocation closer to its first run.
+func startAdvanced(old, a *allocation, before, message api.Reason) bool {
+	if old.started != 0 || !a.wanted() || a.restarts > maxProgressRestarts {
+		return false
+	}
+	return a.started != 0 || a.phase == api.PhasePreparing && message != before &&
+		reason.Has(reason.Join(before, message), reason.Progress, reason.DataFetching, reason.AwaitTurn, reason.Hook)
 }
 
 // encodeReports encodes the statuses column by column, because grouping similar values improves compression.

@@ -101,7 +101,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		c.cannotLeave(r, s, row, reason.OverQuota.New(c.job.Namespace()), false)
 		return false
 	}
-	var away []int32
+	away := s.nextRetry.avoid(c.view)
 	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
 		away = []int32{int32(s.beside.NodeOrdinal)}
 	}
@@ -281,7 +281,7 @@ func (s *slot) moveTimedOut() bool {
 // healthyBy returns the health deadline for a migrated instance, in Unix nanoseconds.
 func (c *reconciler) healthyBy(t *api.Task, row *model.AllocationRow) int64 {
 	_, deadline := t.MigrateTimes()
-	return row.CreatedAt + int64(deadline)
+	return max(row.CreatedAt, row.ProgressAt) + int64(deadline)
 }
 
 // abandonLate stops replacements that missed their health deadline so that they don't block other migrations.

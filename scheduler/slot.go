@@ -47,6 +47,8 @@ type slot struct {
 	// node is the ordinal of the slot's node. It is set only for jobs that run on every node.
 	node  int
 	retry *retry // set if the last instance failed and will be rescheduled
+	// nextRetry is set if a node could not start the latest successor.
+	nextRetry *retry
 }
 
 // hasTwo reports whether a slot has two instances, which is the maximum.
@@ -143,6 +145,8 @@ func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow)
 			s.beside, s.next = in.ended, slotFailed
 		} else if in.ended.Desired == api.DesiredStop {
 			s.beside = in.ended
+		} else if in.ended.Failure == model.FailureEngine {
+			s.nextRetry = c.sameAttempt(in.ended)
 		}
 	}
 	return s

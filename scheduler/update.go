@@ -176,7 +176,7 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) (rest
 	r.count(c.rows, c.result.Placements)
 	nodes := placer{c: c}
 	for n, i := range next {
-		place := func() (int, grant, bool) { return nodes.next(r, slots[i].number, nil) }
+		place := func() (int, grant, bool) { return nodes.next(r, slots[i].number, slots[i].nextRetry.avoid(c.view)) }
 		if !c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: place}) {
 			return next[n:]
 		}

@@ -10,6 +10,12 @@ const (
 	Progress = Args1[string]("progress") // driver's progress message during startup
 	Driver   = Args1[string]("driver")   // a driver's explanation of how an instance ended
 
+	// What a slow start or stop is waiting for.
+	AwaitTurn  = Plain("await-turn")
+	SlowStart  = Args1[string]("slow-start")                 // driver
+	StartStuck = Args2[string, time.Duration]("start-stuck") // driver, time without progress
+	SlowStop   = Args1[time.Duration]("slow-stop")           // kill_timeout
+
 	// How an instance exited, or why it failed to start.
 	Exit            = Args2[int, int]("exit")       // exit code, signal (0 for none)
 	OutOfMemory     = Args1[int64]("out-of-memory") // memory limit in MiB (0 if unknown)

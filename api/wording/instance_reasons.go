@@ -27,6 +27,9 @@ var instanceTexts = map[reason.Kind]string{
 	reason.Hook:           "{1} {2}: {3}",
 	reason.Running:        "running",
 
+	reason.AwaitTurn: "waiting for its turn: the node is busy starting other instances",
+	reason.SlowStop:  "waiting for the program to exit (kill_timeout is {1})",
+
 	reason.NotListening: "nothing listens on port {1}",
 	reason.OtherPort:    "listens on {1}, but the port block says {2}",
 	reason.LoopbackOnly: "listens on {1}, which can't be reached from outside. Make it listen on 0.0.0.0:{2}",
@@ -87,6 +90,10 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 		return "the node's disk is almost full, and namespace " + a.text(1) + " uses " +
 			api.FormatMiB(int64(a.number(2))) + " of it, which is more than its share"
 	},
+	reason.SlowStart: func(a arguments) string { return "waiting for " + starter(a.text(1)) + " to start it" },
+	reason.StartStuck: func(a arguments) string {
+		return starter(a.text(1)) + " has not started it after " + a.text(2) + ", and may need a restart"
+	},
 	reason.ConnectionsLeft: func(a arguments) string {
 		return "stopping: " + a.count(1, "connection") + " left"
 	},
@@ -125,6 +132,14 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 	reason.DataFetching: func(a arguments) string {
 		return fmt.Sprintf("fetching %s of data from node %s (%s%%)", Size(int64(a.number(2))), a.text(1), a.text(3))
 	},
+}
+
+// starter names what starts a driver's instances.
+func starter(driver string) string {
+	if driver == api.DefaultDriver {
+		return "Docker"
+	}
+	return "the node"
 }
 
 func limit(mib int) string {

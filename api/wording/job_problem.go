@@ -128,7 +128,8 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	}
 	// The message is cleared when an instance runs again, but the cause of its last exit is kept.
 	message := ""
-	if f.Row.Phase != api.PhaseRunning && !reason.Has(f.Status.Message, reason.Progress) {
+	if f.Row.Phase != api.PhaseRunning &&
+		!reason.Has(f.Status.Message, reason.Progress, reason.AwaitTurn, reason.SlowStart) {
 		message = Reason(f.Status.Message)
 	}
 	retrying := "the node is trying again. For the last error, run 'cube task timeline " + f.Row.Job + "'"

@@ -21,8 +21,17 @@ type State struct {
 	Failed         api.Reason    // reason a replacement failed during this move; "" if none failed
 	Evaluated      bool          // the scheduler has evaluated the job since the move began
 	Deadline       time.Duration // time allowed for the replacement to become healthy
+	ProgressAt     int64         // of the replacement; see model.AllocationRow
 	Target         string        // name of the target node
 	TargetUnready  bool          // the target node does not accept new instances
+}
+
+// healthyBy returns when the move is undone unless the replacement is healthy.
+func (f State) healthyBy(m *model.Move) time.Time {
+	if at := time.Unix(0, f.ProgressAt).UTC(); at.After(m.BegunAt) {
+		return at.Add(f.Deadline)
+	}
+	return m.BegunAt.Add(f.Deadline)
 }
 
 // Request is a request to start a rebalance. Each move's Stage field is ignored.
@@ -110,7 +119,7 @@ func Next(r *model.Rebalance, stateOf func(*model.Move) State) (at time.Time) {
 	for i := range r.Moves {
 		m := &r.Moves[i]
 		if m.Stage == api.MoveActive {
-			earlier(m.BegunAt.Add(stateOf(m).Deadline))
+			earlier(stateOf(m).healthyBy(m))
 		}
 		if !m.BegunAt.IsZero() {
 			begun = append(begun, m.BegunAt)
@@ -170,7 +179,7 @@ func (s *step) update(m *model.Move) (evaluate bool) {
 			s.drop(m, m.Reason)
 		}
 	case f.OnTarget:
-		if !s.now.Before(m.BegunAt.Add(f.Deadline)) {
+		if !s.now.Before(f.healthyBy(m)) {
 			m.Stage, m.Reason = api.MoveUndone, reason.MoveLate.New(f.Target, f.Deadline)
 			s.changed, evaluate = true, true
 		}

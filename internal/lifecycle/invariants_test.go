@@ -298,7 +298,7 @@ func (w *world) checkIdle() {
 		}
 	}
 	s.Deployments().Active(func(d *model.Deployment) bool {
-		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at, rollout.Waits{})
+		v := rollout.Assess(d, s.Job(d.Job), deployments.Rows(s, d.Job), w.at, rollout.Waits{Ahead: s.ProgressAhead})
 		if v.Step == "" && v.Next.IsZero() {
 			w.fatalf("an active deployment has no deadline: %+v", d)
 		}

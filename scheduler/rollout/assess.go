@@ -36,6 +36,9 @@ type Waits struct {
 	Runs    []model.OneOffRun // the job's one-off jobs
 	Release model.ReleaseWait
 	Outage  bool // an instance or a release step is not placed; see api.Explanation.Outage
+	// Ahead returns the latest ProgressAt of an allocation and of those that start before it on its node. It may be
+	// nil.
+	Ahead func(api.ID) int64
 }
 
 // Assess decides whether a deployment continues, succeeds or fails as of the given time. The caller must pass the job's
@@ -43,9 +46,10 @@ type Waits struct {
 // sorted by task and slot.
 //
 // A deployment fails if an instance of the target version fails permanently, uses an image that does not exist, or
-// misses its task's healthy_deadline. That deadline is measured from when the instance was placed or the deployment was
-// resumed. A deployment also fails if no additional instance becomes healthy within progress_deadline, if a task times
-// out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within api.MaxHold. It
+// misses its task's healthy_deadline. That deadline is measured from when the instance was placed, its first start last
+// advanced, or the deployment was resumed. A deployment also fails if it makes no progress within progress_deadline, if
+// a task times out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within
+// api.MaxHold. Progress is one more healthy instance, a start that advances, or an old instance that is stopping. It
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
 // running.
 //
@@ -53,7 +57,7 @@ type Waits struct {
 //
 // Before that, the release steps must succeed.
 func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow], now time.Time, w Waits) Outcome {
-	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}}
+	j := assessment{d: d, job: job, now: now, tasks: map[string]*count{}, ahead: w.Ahead}
 	j.outage = w.Outage && now.Before(d.CreatedAt.Add(api.MaxHold))
 	for _, t := range job.Tasks {
 		c := &count{task: t, healthy: make([]bool, t.Count), running: make([]bool, t.Count),
@@ -66,6 +70,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 		j.tasks[t.Name] = c
 	}
 	for row := range rows {
+		j.noteStop(&row)
 		c := j.tasks[row.Task]
 		switch {
 		case c == nil:
@@ -96,7 +101,10 @@ type assessment struct {
 
 	outage   bool      // an instance that the deployment waits for is caught in a node's outage
 	starting bool      // an instance of the target version is not healthy yet, on a node that works
-	extendAt time.Time // when to extend the deadlines next; zero unless an outage holds the deployment up
+	extendAt time.Time // when to extend the deadlines next; zero unless an outage or a stop holds the deployment up
+
+	ahead    func(api.ID) int64 // see Waits
+	workedAt int64              // the latest ProgressAt of the starts and stops that the deployment waits for
 
 	awaitsDependent bool       // see Outcome
 	advice          api.Reason // see Outcome
@@ -155,6 +163,12 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 // checkStarting fails the deployment if an instance of the target version can't become healthy in time.
 func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	j.starting = true
+	// Looking at the node's other allocations is costly, so it is left until it matters.
+	if j.ahead != nil && row.Phase < api.PhaseRunning && row.Restarts == 0 &&
+		j.now.Sub(j.since(row)) >= c.task.Update.HealthyDeadline/2 {
+		row.ProgressAt = max(row.ProgressAt, j.ahead(row.ID))
+	}
+	j.workedAt = max(j.workedAt, row.ProgressAt)
 	due := j.since(row).Add(c.task.Update.HealthyDeadline)
 	switch {
 	case row.Failure == model.FailureImage && j.isNew(row):
@@ -167,6 +181,30 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 		})
 	default:
 		j.next = api.Earliest(j.next, due)
+	}
+}
+
+// noteStop counts the stop of an old instance as progress until its ProgressAt, which may be in the future.
+func (j *assessment) noteStop(row *model.AllocationRow) {
+	if row.Version != j.d.Version && row.Live() && row.Desired == api.DesiredStop && !row.Disconnected {
+		j.workedAt = max(j.workedAt, row.ProgressAt)
+	}
+}
+
+// awaitProgress fails the deployment at its progress_deadline, unless starts or stops have advanced. That is stored,
+// because the instance that shows it may be gone by the next assessment.
+func (j *assessment) awaitProgress(v *Outcome, deadline time.Duration, failure api.Reason) {
+	v.Deadline = j.d.ProgressAt.Add(deadline)
+	storeAt := j.d.ProgressAt.Add(max(deadline/maxExtensions, time.Second))
+	worked := j.workedAt >= storeAt.UnixNano()
+	switch {
+	case worked && !j.now.Before(storeAt):
+		v.Step = model.StepProgress
+		v.Deadline = j.now.Add(deadline)
+	case !v.Deadline.After(j.now):
+		v.Step, v.Reason = model.StepFail, failure
+	case worked:
+		j.extendAt = storeAt
 	}
 }
 
@@ -223,8 +261,8 @@ func (j *assessment) isNew(row *model.AllocationRow) bool {
 
 // since returns the time from which the instance's healthy_deadline is measured.
 func (j *assessment) since(row *model.AllocationRow) time.Time {
-	if j.isNew(row) {
-		return time.Unix(0, row.CreatedAt)
+	if at := time.Unix(0, max(row.CreatedAt, row.ProgressAt)); !at.Before(j.d.Since) {
+		return at
 	}
 	return j.d.Since
 }
@@ -284,7 +322,7 @@ func (j *assessment) resized() bool {
 // would write a log entry for every instance.
 const maxProgressWrites = 20
 
-// maxExtensions limits the number of log entries per healthy_deadline during an outage.
+// maxExtensions limits the number of log entries per deadline during an outage, or a slow start or stop.
 const maxExtensions = 10
 
 // sum aggregates the results of all tasks.
@@ -373,8 +411,8 @@ func (j *assessment) outcome() Outcome {
 		wait(j.d.ProgressAt.Add(api.MaxHold), reason.NotPromoted.New(api.MaxHold),
 			meanwhile)
 	default:
-		wait(j.d.ProgressAt.Add(s.deadline), reason.NoProgress.New(s.healthy, s.desired,
-			s.deadline), progress)
+		v.Reason = progress
+		j.awaitProgress(&v, s.deadline, reason.NoProgress.New(s.healthy, s.desired, s.deadline))
 	}
 	j.setNext(&v, progressed, storeAt)
 	return v

@@ -39,6 +39,9 @@ func (j *assessment) checkReleases(runs []model.OneOffRun) {
 			}
 		case run.Active:
 			j.release = waitFor(run, ours)
+			if j.ahead != nil {
+				j.workedAt = max(j.workedAt, j.ahead(run.Allocation))
+			}
 		}
 	}
 	i := slices.IndexFunc(j.job.Unreleased, j.dependenciesMet)
@@ -109,7 +112,7 @@ func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 		if j.now.Sub(j.d.ProgressAt) >= max(progressDeadline/maxExtensions, time.Second) {
 			v.Step = model.StepProgress
 		}
-	case !v.Deadline.After(j.now):
-		v.Step = model.StepFail
+	default:
+		j.awaitProgress(v, progressDeadline, v.Reason)
 	}
 }

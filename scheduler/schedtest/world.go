@@ -165,7 +165,7 @@ func (w *World) RescheduleHistory(id api.ID) model.RescheduleHistory {
 	last, _, _ := w.Allocation(id)
 	for _, row := range slices.Backward(w.rows[last.Job]) {
 		if row.Task == last.Task && row.Slot == last.Slot && row.Version == last.Version &&
-			row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed && !row.Failure.External() &&
+			row.Desired == api.DesiredRun && row.Phase == api.PhaseFailed && row.Failure.AvoidsNode() &&
 			!slices.Contains(past.FailedNodes, row.Node) {
 			past.FailedNodes = append(past.FailedNodes, row.Node)
 		}

@@ -158,7 +158,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (
 
 // Assess calls rollout.Assess for an active deployment.
 func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome {
-	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job)}
+	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job), Ahead: s.ProgressAhead}
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
 		w.Outage = w.Outage || !run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name)
@@ -186,7 +186,8 @@ func transitionReason(s *fsm.Snapshot, v *rollout.Outcome) api.Reason {
 
 // Rows returns the allocations that determine the health of a job's deployment. For instances on a node that
 // has reconnected, CreatedAt is set to the reconnect time, which resets their healthy_deadline. They need the extra
-// time because their health was unknown during the outage and they may have to restart.
+// time because their health was unknown during the outage and they may have to restart. For instances that are
+// stopping, ProgressAt is the end of the time that their task allows for it.
 func Rows(s *fsm.Snapshot, job string) iter.Seq[model.AllocationRow] {
 	return func(yield func(model.AllocationRow) bool) {
 		var node *api.Node // Remember the last node, since consecutive rows are often on the same one.
@@ -200,11 +201,29 @@ func Rows(s *fsm.Snapshot, job string) iter.Seq[model.AllocationRow] {
 			if row.Phase.Terminal() && row.Failure == model.FailureEngine && (node == nil || !node.Unhealthy()) {
 				row.Failure = model.FailureDisconnect // It is still not the task's fault, but the outage is over.
 			}
+			if row.Live() && row.Desired == api.DesiredStop {
+				row.ProgressAt += int64(stopTime(s.JobVersion(job, row.Version), row.Task))
+			}
 			if !yield(row) {
 				return
 			}
 		}
 	}
+}
+
+// stopTime returns how long an orderly stop of one of the task's instances can take.
+func stopTime(job *api.Job, task string) time.Duration {
+	if job == nil || job.Task(task) == nil {
+		return 0
+	}
+	t := job.Task(task)
+	total := max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
+	for i := range t.Parts {
+		if part := &t.Parts[i]; part.Kind != api.KindPrestart {
+			total += part.Timeout + t.KillTimeout
+		}
+	}
+	return total
 }
 
 // shortestDeadline returns the shortest healthy_deadline among the job's tasks.

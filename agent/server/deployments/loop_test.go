@@ -2,6 +2,7 @@ package deployments
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -185,4 +186,25 @@ func TestPromoteAfterScaling(t *testing.T) {
 		t.Errorf("desired count = %d, want 1", n)
 	}
 	r.apply(&fsm.ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentPromote}})
+}
+
+func TestPullOnlyFailsOnceItStandsStill(t *testing.T) {
+	r := newDeploymentRig(t, 1)
+	r.place(0)
+	pulled := func(mib int) {
+		for row := range r.Machine.Snapshot().JobRows("web") {
+			r.apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: "n1", Statuses: []model.AllocationStatus{
+				{ID: row.ID, Seq: row.Seq + 1, Phase: api.PhasePreparing,
+					Message: reason.Progress.New(fmt.Sprint(mib))},
+			}}}})
+		}
+	}
+	for mib := range 60 {
+		r.at = r.at.Add(time.Minute)
+		pulled(mib)
+		r.sweep(api.DeploymentRunning)
+	}
+	r.at = r.at.Add(api.DefaultHealthyDeadline)
+	pulled(59)
+	r.sweep(api.DeploymentFailed)
 }

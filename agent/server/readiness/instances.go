@@ -168,7 +168,11 @@ func (j *judge) startDeadline(a *api.Allocation) time.Time {
 	if !j.isCurrent(a) || j.Job.Type.Completes() {
 		return time.Time{}
 	}
-	deadline := a.CreatedAt.Add(j.Job.Task(a.Task).Update.HealthyDeadline)
+	since := a.CreatedAt
+	if a.Restarts == 0 && !a.StartedAt.IsZero() {
+		advance(&since, api.Earliest(a.StartedAt, a.ModifiedAt)) // The node's clock may be ahead.
+	}
+	deadline := since.Add(j.Job.Task(a.Task).Update.HealthyDeadline)
 	if a.ListensElsewhere {
 		return api.Earliest(deadline, a.StartedAt.Add(ElsewhereTimeout))
 	}

@@ -20,7 +20,7 @@ const (
 	FailureDisconnect // The client stopped the instance after being disconnected for StopOnClientAfter.
 	FailureImage      // The image or an artifact is missing, forbidden or invalid. The client keeps retrying.
 	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
-	// instance only fails with it if it has never started, and should be placed on another node.
+	// instance only fails with it if its node can't start it, and it should be placed on another one.
 	FailureEngine
 )
 
@@ -29,6 +29,9 @@ const (
 func (f Failure) External() bool {
 	return f == FailurePortTaken || f == FailureDisconnect || f == FailureEngine
 }
+
+// AvoidsNode reports whether the replacement of an instance with this failure should prefer another node.
+func (f Failure) AvoidsNode() bool { return !f.External() || f == FailureEngine }
 
 // Reason returns the reason to record when an instance on the named node is replaced because of this failure.
 func (f Failure) Reason(node string) api.Reason {
@@ -102,6 +105,7 @@ type AllocationRow struct {
 	Held              api.Resources // resources reserved on the node until the allocation is terminal
 	CreatedAt         int64         // Unix nanoseconds (leader's clock)
 	ReloadedAt        int64         // start of the latest reload, in Unix nanoseconds; 0 if there was none
+	ProgressAt        int64         // when its first start last advanced, or it was told to stop; 0 if neither
 	CreateIndex       uint64
 	ModifyIndex       uint64
 }
