@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/internal/lib/version"
+	"cube/internal/lib/watchdog"
 )
 
 const (
@@ -32,7 +33,7 @@ var errStalled = errors.New("the server stopped sending")
 func (f *fetch) fromURL(ctx context.Context, t *tree) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	stall := watchdog.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	defer stall.Stop()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, f.Source, nil)
 	if err != nil {
@@ -61,6 +62,7 @@ func (f *fetch) fromURL(ctx context.Context, t *tree) error {
 	body := readerFunc(func(p []byte) (int, error) {
 		stall.Reset(stallTimeout)
 		n, err := response.Body.Read(p)
+		stall.Stop() // A slow disk is not the server's silence.
 		if sum.Write(p[:n]); err != nil && err != io.EOF {
 			err = failed(cmp.Or(context.Cause(ctx), withoutQuotes(err)))
 		}

@@ -171,6 +171,23 @@ func TestFetchRetries(t *testing.T) {
 	})
 }
 
+func TestSlowFetchMayTakeHours(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := newTaking(t)
+		whole := pack(t, k.dirs[7])
+		k.answer = func(int) (io.Reader, error) { return trickle{bytes.NewReader(whole)}, nil }
+		k.finds("by the last", "data fetched from node n1: ")
+	})
+}
+
+// trickle delivers a byte every ten seconds.
+type trickle struct{ io.Reader }
+
+func (r trickle) Read(p []byte) (int, error) {
+	time.Sleep(10 * time.Second)
+	return r.Reader.Read(p[:min(1, len(p))])
+}
+
 type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, errors.New("connection reset") }

@@ -15,6 +15,7 @@ import (
 	"cube/api/reason"
 	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/watchdog"
 )
 
 // Migration moves sticky data from a slot's previous allocation to a new one.
@@ -56,8 +57,6 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	case !m.Remote:
 		return "", errors.New("the sticky disk is no longer there")
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxTime)
-	defer cancel()
 	start := time.Now()
 	got, err := m.fetch(ctx, m.Previous)
 	if err != nil {
@@ -77,6 +76,8 @@ func (m *Migration) fetch(ctx context.Context, f model.PreviousAllocation) (got 
 	partial := DataDir(m.Dir) + ".part"
 	defer os.RemoveAll(partial)
 	since := time.Now()
+	var furthest int64
+	breaks := 0
 	for {
 		if err := os.RemoveAll(partial); err != nil { // a crash may have left a partial directory
 			return got, err
@@ -86,8 +87,13 @@ func (m *Migration) fetch(ctx context.Context, f model.PreviousAllocation) (got 
 		if err == nil {
 			break
 		}
-		if got.Bytes > 0 {
+		if got.Bytes > furthest {
+			furthest = got.Bytes
+			breaks = 0
+		}
+		if got.Bytes > 0 && breaks <= maxBreaks {
 			since = time.Now()
+			breaks++
 		}
 		if !temporary || ctx.Err() != nil || time.Since(since) >= retryTimeout {
 			return got, err
@@ -111,7 +117,7 @@ func (m *Migration) stream(ctx context.Context, f model.PreviousAllocation, dir 
 	err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	idle := time.AfterFunc(idleTimeout, func() { cancel(fmt.Errorf("no data received for %s", idleTimeout)) })
+	idle := watchdog.AfterFunc(idleTimeout, func() { cancel(fmt.Errorf("no data received for %s", idleTimeout)) })
 	defer idle.Stop()
 	in, err := m.Fetch(ctx, f.Allocation, false)
 	if err != nil {
@@ -139,18 +145,17 @@ func withCause(ctx context.Context, err error) error {
 	return err
 }
 
-// idleReader resets the idle timer whenever data arrives.
+// idleReader runs the idle timer during each read, so that a slow disk doesn't count as the sender's silence.
 type idleReader struct {
 	in     io.Reader
-	idle   *time.Timer
+	idle   *watchdog.Timer
 	failed atomic.Bool // set if a read from the underlying stream has failed
 }
 
 func (r *idleReader) Read(p []byte) (int, error) {
+	r.idle.Reset(idleTimeout)
 	n, err := r.in.Read(p)
-	if n > 0 {
-		r.idle.Reset(idleTimeout)
-	}
+	r.idle.Stop()
 	if err != nil && err != io.EOF {
 		r.failed.Store(true)
 	}

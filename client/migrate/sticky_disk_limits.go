@@ -8,11 +8,11 @@ const (
 	maxBytes = 16 << 30
 	// maxEntries limits the number of files in a migration to bound memory usage.
 	maxEntries = 1_000_000
-	// maxTime limits the duration of the whole migration.
-	maxTime = time.Hour
 	// retryTimeout is how long to retry while the other node is unreachable. This is long enough for an agent or server
 	// to restart.
 	retryTimeout = time.Minute
+	// maxBreaks is how many attempts may break without getting further than an earlier one.
+	maxBreaks = 5
 	// retryDelay is the delay between attempts.
 	retryDelay = 2 * time.Second
 	// idleTimeout is how long a transfer may stall before it is aborted.

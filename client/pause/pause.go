@@ -54,7 +54,7 @@ func (m *Manager) Feature() *runner.Feature {
 
 const (
 	// settleTimeout is how long a pause waits for writers that are starting or stopping, or paused for another volume.
-	settleTimeout = 2 * time.Minute
+	settleTimeout = 10 * time.Minute
 	settlePoll    = 50 * time.Millisecond
 	// resumeRetry is the delay after a failed attempt to resume. The engine may be restarting.
 	resumeRetry = time.Second

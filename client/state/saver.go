@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/instance"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/watchdog"
 )
 
 // Saver writes the client's state in the background, so that instances never have to wait for the disk. After a crash,
@@ -25,10 +26,10 @@ type Saver struct {
 	// rewrite requests a full rewrite of the state after a corrupt store has been replaced.
 	rewrite func()
 
-	mu           sync.Mutex // guards the fields below
-	pending      Changes
-	writingSince time.Time // zero unless a write is in progress
-	lastErr      error     // result of the most recent write
+	mu      sync.Mutex // guards the fields below
+	pending Changes
+	writing context.Context // done if the write in progress has stalled; nil if there is none
+	lastErr error           // result of the most recent write
 
 	wake chan struct{} // signals that changes are pending
 }
@@ -96,12 +97,14 @@ func (s *Saver) write() error {
 	if changes.Empty() {
 		return nil
 	}
+	writing, cancel := watchdog.WithTimeout(context.Background(), stallTimeout)
+	defer cancel()
 	s.mu.Lock()
-	s.writingSince = time.Now()
+	s.writing = writing
 	s.mu.Unlock()
 	err := s.save(&changes)
 	s.mu.Lock()
-	s.writingSince = time.Time{}
+	s.writing = nil
 	if err != nil {
 		newer := s.pending
 		s.pending = changes
@@ -158,7 +161,7 @@ var ErrDiskStalled = errors.New("the disk with the agent's data directory is not
 func (s *Saver) Stalled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.writingSince.IsZero() && time.Since(s.writingSince) > stallTimeout
+	return s.writing != nil && s.writing.Err() != nil
 }
 
 // Cluster holds what the client knows about its cluster.
