@@ -165,8 +165,8 @@ type Tuning struct {
 	// seconds, which is enough because load is only used to rank nodes. If negative, the load is sent only along with
 	// other reports.
 	LoadInterval time.Duration
-	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. A higher
-	// limit would only make each instance take longer to start. See runner.Gate for how namespaces share this limit.
+	// Starts is the maximum number of instances that each driver may start concurrently. The default is 64. On a busy
+	// machine, most of them wait for their turn. See runner.Gate for how namespaces share this limit.
 	Starts int
 	// Fingerprint is how often healthy drivers are checked. The default is 30 seconds. Unhealthy drivers are checked
 	// six times as often.

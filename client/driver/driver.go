@@ -79,6 +79,7 @@ type Config struct {
 	// NamesOf is the job whose tasks the instance reaches by their short names, if that is not Job.
 	NamesOf string
 	Console *Console // nil unless a user is attached to the instance's program
+	Pacing  Turn     // may be nil; drivers use the Turn method
 }
 
 // ImageSource downloads an instance's images from the servers. Images are identified by their digests. Both methods
@@ -147,6 +148,7 @@ type Instance struct {
 	Version   uint64
 	Running   bool
 	Paused    bool // see Pauser; a paused instance counts as running
+	Unstarted bool // the instance was created, but its start has not finished
 	StartedAt time.Time
 	Exit      *Exit // nil if the instance is running or if its result is unknown
 }
@@ -193,7 +195,7 @@ func (e *StartError) Unwrap() error { return e.Err }
 
 // Driver runs instances. All methods are safe for concurrent use, and calls for different instances do not block each
 // other. Every method honors context cancellation. Drivers also apply their own timeouts so that no call hangs on an
-// unresponsive engine.
+// unresponsive engine, except during a Turn.
 type Driver interface {
 	// Name returns the name used to select the driver in task files.
 	Name() string

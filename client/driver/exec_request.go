@@ -34,4 +34,8 @@ type ExecRequest struct {
 
 	Resize  <-chan api.WindowSize // new terminal sizes; can be nil
 	Signals <-chan syscall.Signal // signals to send to the command and its child processes; can be nil
+
+	// Launching is optional. A driver that may need long to launch the command calls it first, and then calls the
+	// result soon after the command has begun.
+	Launching func() (launched func())
 }

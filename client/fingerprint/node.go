@@ -18,6 +18,7 @@ import (
 	"cube/client/state"
 	"cube/client/volume"
 	"cube/internal/lib/restic"
+	"cube/internal/lib/watchdog"
 )
 
 // Config holds what a Node needs.
@@ -71,7 +72,9 @@ func New(cfg Config) *Node {
 func (n *Node) Detect(ctx context.Context) {
 	n.fingerprintDevices(true)
 	n.FingerprintVolumes()
-	n.fingerprintDrivers(ctx, func(api.DriverInfo) bool { return true })
+	ctx, cancel := watchdog.WithTimeout(ctx, fingerprintTimeout)
+	defer cancel()
+	n.fingerprintDrivers(ctx, true)
 }
 
 // RefreshSoon makes Watch check everything at once. It doesn't block.
@@ -94,6 +97,9 @@ func (n *Node) ClusterChanged() {
 // unresponsive engine can be reported in the first registration.
 const fingerprintTimeout = 3 * time.Second
 
+// slowFingerprintTimeout replaces fingerprintTimeout while nothing waits for the node's description.
+const slowFingerprintTimeout = 25 * time.Second
+
 // unhealthyFactor is how much more often unhealthy drivers are checked than healthy ones.
 const unhealthyFactor = 6
 
@@ -115,36 +121,54 @@ func (n *Node) Watch(ctx context.Context, upkeep func(context.Context), register
 		upkeep(ctx)
 		n.FingerprintVolumes()
 		n.fingerprintOrphans(ctx)
-		n.fingerprintDrivers(ctx, func(i api.DriverInfo) bool { return all || !i.Healthy })
+		n.refreshDrivers(ctx, all)
 		if ctx.Err() == nil {
 			register(n.Describe())
 		}
 	}
 }
 
-// fingerprintDrivers concurrently fingerprints the drivers selected by the given predicate, then updates the node's
-// description.
-func (n *Node) fingerprintDrivers(ctx context.Context, due func(latest api.DriverInfo) bool) {
+// refreshDrivers gives slow drivers their time, unless there is news such as an outage.
+func (n *Node) refreshDrivers(ctx context.Context, all bool) {
+	ctx, cancel := watchdog.WithTimeout(ctx, slowFingerprintTimeout)
+	defer cancel()
+	slow := time.AfterFunc(fingerprintTimeout, func() {
+		select {
+		case <-n.fingerprintNow:
+			n.RefreshSoon()
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	defer slow.Stop()
+	n.fingerprintDrivers(ctx, all)
+}
+
+// fingerprintDrivers concurrently fingerprints all drivers or only the unhealthy ones, then updates the node's
+// description. One that doesn't answer in time keeps its health or fault, because the runner decides whether it hangs.
+func (n *Node) fingerprintDrivers(ctx context.Context, all bool) {
 	n.mu.Lock()
 	list, generation := n.cfg.Drivers.All()
 	infos := maps.Clone(n.driverInfos)
+	outages := maps.Clone(n.outages)
 	n.mu.Unlock()
 	if infos == nil {
 		infos = map[string]api.DriverInfo{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
-	defer cancel()
 	var checks sync.WaitGroup
 	var mu sync.Mutex // guards infos
 	for _, d := range list {
 		mu.Lock()
 		latest := infos[d.Name()]
 		mu.Unlock()
-		if !due(latest) {
+		if _, down := outages[d.Name()]; down || latest.Healthy && !all {
 			continue
 		}
 		checks.Go(func() {
 			info := d.Fingerprint(ctx)
+			if ctx.Err() != nil && (latest.Healthy || latest.Fault != "") {
+				return
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			infos[d.Name()] = info

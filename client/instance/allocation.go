@@ -109,6 +109,7 @@ func (a *Allocation) Busy() Op                           { return a.s.Busy }
 func (a *Allocation) Queued() bool                       { return a.s.Queued }
 func (a *Allocation) Counting() bool                     { return a.s.Counting }
 func (a *Allocation) Announced() bool                    { return a.s.Announced }
+func (a *Allocation) Refusals() uint32                   { return a.s.Refusals }
 func (a *Allocation) SightAt() time.Time                 { return a.s.SightAt }
 func (a *Allocation) Wake() time.Time                    { return a.s.Wake }
 func (a *Allocation) Data() DataState                    { return a.s.Data }
@@ -129,6 +130,7 @@ func (a *Allocation) ImageVolumeOwner() api.ID                  { return a.s.Ima
 func (a *Allocation) IsCleanedUp() bool                         { return a.s.IsCleanedUp() }
 func (a *Allocation) IsOrphan() bool                            { return a.s.IsOrphan() }
 func (a *Allocation) Key() driver.Key                           { return a.s.Key() }
+func (a *Allocation) MayOverlap(p *Policy) bool                 { return a.s.MayOverlap(p) }
 func (a *Allocation) NeedsServer(p *Policy) reason.Plain        { return a.s.NeedsServer(p) }
 func (a *Allocation) Ref() Ref                                  { return a.s.Ref() }
 func (a *Allocation) ReloadedVersion() uint64                   { return a.s.ReloadedVersion() }

@@ -38,6 +38,11 @@ type (
 	}
 	// AddressChanged means that the instance's ports are published on an address that the node no longer has.
 	AddressChanged struct{ To string }
+	// CannotStart means that the machine keeps one of the allocation's containers from starting.
+	CannotStart struct {
+		Ref    Ref
+		Reason api.Reason
+	}
 )
 
 const (
@@ -151,12 +156,45 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 func (a *State) retryStart(err error, now time.Time) {
 	a.Stage = StagePending
 	a.Due = now.Add(machineRetry)
+	a.Refusals++
 	a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
 }
 
-// mayStartElsewhere reports whether the allocation has never run, so that nothing is lost if another node takes it.
+// MayOverlap reports whether it is harmless if the engine briefly runs the instance beside its replacement.
+func (a *State) MayOverlap(p *Policy) bool {
+	// What the node knows about an image's VOLUME lags behind the program's writes.
+	imageData := a.Status.ImageVolumes.Pins() || a.Status.ImageVolumes != model.ImageVolumesNone && a.EverStarted()
+	return p != nil && !p.Exclusive && !a.Status.HasDisk && !imageData
+}
+
+// mayStartElsewhere reports whether nothing is lost if another node takes the allocation.
 func (a *State) mayStartElsewhere(p *Policy) bool {
-	return a.Outage == OutageNone && a.Part == "" && a.Status.StartedAt == 0 && p != nil && !p.RunsOnce
+	untouched := a.Stage == StagePending && a.Status.StartedAt == 0 && len(a.Hooks) == 0
+	return a.MayOverlap(p) || untouched && p != nil && !p.RunsOnce
+}
+
+// apply hands the allocation back to the servers if it can. During an outage, the leader decides that.
+func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
+	m := a.container(e.Ref)
+	if m == nil || a.Outage != OutageNone {
+		return
+	}
+	if m.Kind == api.KindPoststop && a.MayOverlap(p) { // It would keep the allocation from ending.
+		a.stepHook(HookEvent{Ref: e.Ref, Event: Stop{Reason: e.Reason}}, p, now)
+		return
+	}
+	if !slices.Contains([]Stage{StagePending, StageStarting, StageRunning}, a.Stage) || !a.mayStartElsewhere(p) {
+		return
+	}
+	if m.Part != "" {
+		e.Reason = m.HookReason(e.Reason)
+	}
+	idle := a.Stage == StagePending && !a.waitsForOld()
+	a.stopFailed(e.Reason)
+	a.Outcome.Failure = model.FailureEngine
+	if idle {
+		a.finishStop()
+	}
 }
 
 // OnOldAddress reports whether the instance must restart to be reachable at the node's address. A one-off job is left

@@ -16,6 +16,7 @@ type Policy struct {
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
 	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
+	Exclusive        bool // a second copy of an instance could do harm
 	RoutesEarly      bool // see model.RoutingEarly
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
@@ -46,7 +47,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
 		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
-		needsServer: needsServer(j, t),
+		needsServer: needsServer(j, t), Exclusive: writesToVolume(t) || !t.Disconnect.IsZero() || j.OneOff != nil,
 	}
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
 	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
@@ -68,7 +69,7 @@ func needsServer(j *api.Job, t *api.Task) reason.Plain {
 	switch {
 	case j.Type.Completes() || j.OneOff != nil:
 		return reason.OfflineBatch
-	case slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() }):
+	case writesToVolume(t):
 		return reason.OfflineVolume
 	case t.Confidential():
 		return reason.OfflineSecret
@@ -76,6 +77,10 @@ func needsServer(j *api.Job, t *api.Task) reason.Plain {
 		return reason.OfflineDisconnect
 	}
 	return ""
+}
+
+func writesToVolume(t *api.Task) bool {
+	return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() })
 }
 
 // hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.

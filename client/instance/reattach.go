@@ -100,6 +100,17 @@ func (a *State) adoptInstance(in *driver.Instance, p *Policy, now time.Time) {
 		a.Version = in.Version
 	}
 	a.Instance, a.StartedVersion = in.Handle, in.Version
+	// An earlier agent may have found it unstarted.
+	a.Old = slices.DeleteFunc(slices.Clone(a.Old), func(h driver.Handle) bool { return h == in.Handle })
+	if in.Unstarted && p != nil && (!p.RunsOnce || a.Part != "") {
+		// The engine may still finish this start, so the next attempt waits for the removal. It is no restart.
+		a.retire()
+		a.Stage, a.Replacing = StagePending, true
+		a.setStatus(func(s *model.AllocationStatus) {
+			s.Restarts, s.Phase = in.Handle.Key.Restarts, api.PhasePreparing
+		})
+		return
+	}
 	a.Stage, a.Replacing = StageRunning, false
 	a.setStatus(func(s *model.AllocationStatus) {
 		if s.Phase != api.PhaseRunning || s.Restarts != in.Handle.Key.Restarts {

@@ -59,3 +59,13 @@ func TestAdopt(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedStartIsNoRestart(t *testing.T) {
+	p := &Policy{Restart: api.DefaultRestart()}
+	a := with(run(0), func(a *State) { a.Stage = StageUnknown })
+	found := driver.Instance{Handle: a.Instance, Job: "web", Task: "web", Version: 1, Unstarted: true}
+	a = adopt(&a, a.ID, []driver.Instance{found}, p, at(10))
+	if a.Status.Restarts != 0 || a.Stage != StagePending || !a.waitsForOld() {
+		t.Errorf("got %+v, want the same run to start once the container is removed", a)
+	}
+}

@@ -127,6 +127,7 @@ type transient struct {
 	Queued    bool      // Queued is true while a driver call is held back by the concurrency limit.
 	Counting  bool      // a connection count is in flight
 	Announced bool      // the log says whether the allocation starts without a server
+	Refusals  uint32    // how many starts in a row the machine has made fail
 	SightAt   time.Time // when to look for the instance again during an outage
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.

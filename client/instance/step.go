@@ -100,7 +100,7 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 
 func (a *State) progressed(message api.Reason) {
 	switch a.Stage {
-	case StageStarting:
+	case StageStarting, StageStopping:
 		a.setStatus(func(s *model.AllocationStatus) { s.Message = message })
 	case StagePending:
 		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, message })
@@ -109,6 +109,7 @@ func (a *State) progressed(message api.Reason) {
 
 func (a *State) started(e Started, p *Policy, now time.Time) {
 	early := a.Exit
+	a.Refusals = 0
 	a.Instance, a.Exit = e.Handle, nil
 	if a.Stage == StageStopping {
 		return // the next driver call will stop this instance
@@ -175,11 +176,6 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 		if start.Failure != model.FailureNone {
 			failure = start.Failure
 		}
-	}
-	if failure == model.FailureEngine && permanent && a.mayStartElsewhere(p) {
-		a.setStatus(func(s *model.AllocationStatus) { s.Failure, s.FinishedAt = failure, now.UnixMilli() })
-		a.finish(api.PhaseFailed, reason.StartFailed.New(err))
-		return
 	}
 	if a.Outage != OutageNone || failure == model.FailureEngine {
 		a.retryStart(err, now)

@@ -20,6 +20,7 @@ import (
 	"cube/client/fingerprint"
 	"cube/client/instance"
 	"cube/client/runner"
+	"cube/internal/lib/watchdog"
 )
 
 // Config holds what a Prober needs.
@@ -83,11 +84,7 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	running, pingEngine := r.Context(), r.EnginePing(a)
 	r.Go(func(r *runner.Handle) {
 		start := time.Now()
-		failure := runProbe(policy.DefaultChecks, diagnose, func() string {
-			ctx, cancel := context.WithTimeout(running, c.Timeout)
-			defer cancel()
-			return p.cfg.Probe(ctx, c, target)
-		})
+		failure := runProbe(policy.DefaultChecks, diagnose, func() string { return p.connect(running, c, target) })
 		if failure != "" && (c.Type == api.CheckExec || c.RestartAfter > 0) {
 			pingEngine(r)
 		}
@@ -106,6 +103,36 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 	})
 }
 
+// launchTimeout is how long an engine may take to launch a check's command.
+const launchTimeout = time.Minute
+
+// probeTarget is what a probe looks at.
+type probeTarget struct {
+	check.Target
+	driver driver.Driver // nil unless the check runs a command
+	handle driver.Handle
+}
+
+// connect probes the target once. The check's timeout only counts time that the program has had: not a pause of the
+// machine, and not the time that the engine needs to launch a command.
+func (p *Prober) connect(ctx context.Context, c *api.Check, t probeTarget) (failure string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timeout := watchdog.AfterFunc(c.Timeout, cancel)
+	defer timeout.Stop()
+	launching := func() func() {
+		timeout.Reset(launchTimeout)
+		return func() { timeout.Reset(c.Timeout) }
+	}
+	if t.driver != nil {
+		t.Exec = func(ctx context.Context, command []string, out io.Writer) (int, error) {
+			return t.driver.Exec(ctx, t.handle,
+				&driver.ExecRequest{Command: command, Stdout: out, Stderr: out, Launching: launching})
+		}
+	}
+	return p.cfg.Probe(ctx, c, t.Target)
+}
+
 // startQueuedProbes starts queued probes up to the concurrency limit. It drops probes for instances that are no longer
 // running.
 func (p *Prober) startQueuedProbes(r *runner.Loop) {
@@ -122,9 +149,9 @@ func (p *Prober) retryProbe(r *runner.Loop, q probeRequest) {
 }
 
 // probeTarget returns the target to probe for check c.
-func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Check) (t check.Target) {
+func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Check) (t probeTarget) {
 	if d := r.Driver(a); d != nil && !r.EngineDown(a) && c.Type == api.CheckExec {
-		t.Exec = execIn(d, a.Instance())
+		t.driver, t.handle = d, a.Instance()
 	}
 	for _, b := range a.Ports() {
 		if b.Label == c.Port {
@@ -132,13 +159,6 @@ func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Chec
 		}
 	}
 	return t
-}
-
-// execIn returns a function that runs commands in the given instance.
-func execIn(d driver.Driver, h driver.Handle) check.Exec {
-	return func(ctx context.Context, command []string, out io.Writer) (int, error) {
-		return d.Exec(ctx, h, &driver.ExecRequest{Command: command, Stdout: out, Stderr: out})
-	}
 }
 
 const (
@@ -182,7 +202,7 @@ func (p *Prober) portDiagnosis(r *runner.Loop, a *instance.Allocation, c *api.Ch
 		if lister == nil || i < 0 {
 			return "", false
 		}
-		ctx, cancel := context.WithTimeout(running, listingTimeout)
+		ctx, cancel := watchdog.WithTimeout(running, listingTimeout)
 		defer cancel()
 		sockets, err := lister.Listening(ctx, handle, ports)
 		if err != nil {

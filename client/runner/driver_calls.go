@@ -146,8 +146,10 @@ func (r *Loop) failWithoutDriver(a *instance.Allocation, do instance.Op) {
 	}
 }
 
-// inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event.
-func (r *Loop) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func(*Handle) instance.Event) {
+// inBackground runs f, which calls a driver, in a separate goroutine. f returns the resulting event. Once that has been
+// applied, it is passed to then, unless that is nil.
+func (r *Loop) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, f func(*Handle) instance.Event,
+	then func(*Loop, instance.Event)) {
 	note(r.allocs[ref.ID], instance.Calling{Ref: ref, Op: do})
 	job := r.find(ref).Job()
 	r.Go(func(r *Handle) {
@@ -160,6 +162,9 @@ func (r *Loop) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, 
 			}
 			r.Send(ref, event)
 			d.gate(do).Leave(job)
+			if then != nil {
+				then(r, event)
+			}
 		})
 	})
 }
@@ -169,7 +174,8 @@ func (r *Loop) start(a *instance.Allocation, d *managedDriver) {
 	ref := a.Ref()
 	r.Send(ref, instance.Starting{Address: r.cfg.Node.Describe().PortAddress()})
 	ctx, cancel := context.WithCancel(r.calls)
-	r.cancels[ref] = cancel
+	t := &turn{runner: &Handle{r.shared}, driver: d, ref: ref, job: a.Job(), cancel: cancel}
+	r.cancels[ref] = func() { t.abort(r) }
 	request := r.Request(r.allocs[ref.ID])
 	if ref.Part != "" {
 		request.Instance = new(r.find(ref).State())
@@ -183,8 +189,26 @@ func (r *Loop) start(a *instance.Allocation, d *managedDriver) {
 	r.inBackground(ref, d, instance.OpStart, func(r *Handle) instance.Event {
 		defer cancel()
 		request.Progress = r.progress(ref)
-		return r.startInstance(ctx, d, request)
-	})
+		return r.startInstance(ctx, t, request)
+	}, func(r *Loop, result instance.Event) { r.afterStart(t, result) })
+}
+
+// maxRefusals is how often the machine may make a start fail although no fingerprint finds a fault.
+const maxRefusals = 12
+
+// afterStart ends the turn, and hands an allocation back to the servers if the machine keeps it from starting.
+func (r *Loop) afterStart(t *turn, result instance.Event) {
+	failure, failed := result.(instance.StartFailed)
+	t.end(!failed)
+	if cause, ok := errors.AsType[*driver.StartError](failure.Err); !ok || cause.Failure != model.FailureEngine {
+		return
+	}
+	r.cfg.Node.RefreshSoon()
+	// Until the node is unhealthy, a replacement could be placed here again, which must not become a busy loop.
+	reported := r.cfg.Node.Describe().Drivers[t.driver.Name()].Fault != ""
+	if m := r.find(t.ref); m != nil && (reported || m.Refusals() >= maxRefusals) {
+		r.Step(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: reason.StartFailed.New(failure.Err)})
+	}
 }
 
 // Request describes the allocation's main instance for work in the background. It holds a copy of the state, because
@@ -195,20 +219,15 @@ func (r *Loop) Request(a *instance.Allocation) *launch.Request {
 		ID: r.text.Format(a.ID()), Progress: func(string) {}}
 }
 
-func (r *Handle) startInstance(ctx context.Context, d *managedDriver, request *launch.Request) instance.Event {
+func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Request) instance.Event {
 	c, err := r.cfg.Prepare(ctx, request)
 	if err != nil {
 		return instance.StartFailed{Err: err}
 	}
+	c.Pacing = t
 	h, at, err := r.cfg.Start(ctx, request, c)
 	if err != nil {
-		r.pingEngine(ctx, d)
-		if failed, ok := errors.AsType[*driver.StartError](err); ok && failed.Failure == model.FailureEngine {
-			// Until the node is unhealthy, a replacement could be placed here again.
-			reported := r.cfg.Node.Describe().Drivers[d.Name()].Fault != ""
-			err = &driver.StartError{Failure: failed.Failure, Permanent: reported, Err: failed.Err}
-			r.cfg.Node.RefreshSoon()
-		}
+		r.pingEngine(ctx, t.driver)
 		if request.Inputs != nil {
 			err = request.Inputs.RedactError(err)
 		}

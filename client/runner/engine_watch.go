@@ -14,6 +14,7 @@ import (
 	"cube/client/instance"
 	"cube/client/state"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/watchdog"
 )
 
 const (
@@ -21,6 +22,10 @@ const (
 	pingInterval = 5 * time.Second
 	// pingTimeout tells a hung engine from one that is busy starting dozens of containers.
 	pingTimeout = 10 * time.Second
+	// slowPingTimeout applies during an outage, and to an engine whose latest answer took longer than slowPing. An
+	// engine that answers late is alive.
+	slowPingTimeout = 40 * time.Second
+	slowPing        = 3 * time.Second
 	// outageInterval is how often the client looks for the engine and its instances during an outage.
 	outageInterval = 2 * time.Second
 )
@@ -70,9 +75,16 @@ func (r *Handle) ping(ctx context.Context, d *managedDriver) error {
 	if d.engine == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	limit := pingTimeout
+	if d.down.Load() || d.slow.Load() {
+		limit = slowPingTimeout
+	}
+	ctx, cancel := watchdog.WithTimeout(ctx, limit)
 	defer cancel()
-	return d.engine.Ping(ctx)
+	began := time.Now()
+	err := d.engine.Ping(ctx)
+	d.slow.Store(time.Since(began) > slowPing)
+	return err
 }
 
 // tryRecovery ends the outage if the engine can list its containers again.
@@ -150,7 +162,7 @@ func (r *Loop) advanceOutage(a *instance.Allocation, now time.Time) {
 }
 
 func (r *Handle) acceptsConnections(ports []api.PortBinding) bool {
-	ctx, cancel := context.WithTimeout(r.calls, outageInterval/2)
+	ctx, cancel := watchdog.WithTimeout(r.calls, outageInterval/2)
 	defer cancel()
 	return slices.ContainsFunc(ports, func(p api.PortBinding) bool {
 		target := check.Target{Address: net.JoinHostPort(r.cfg.Node.Describe().PortAddress(), strconv.Itoa(p.Host))}

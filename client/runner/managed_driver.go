@@ -24,9 +24,11 @@ type managedDriver struct {
 	listed bool // the driver has listed its instances, and the client has adopted them
 	starts Gate[api.ID]
 	stops  Gate[api.ID] // limits concurrent Stop and Remove calls
+	pacer  startPacer
 
 	engine    driver.Engine // nil if the driver has none
 	down      atomic.Bool   // the engine doesn't respond; only the runner goroutine changes it
+	slow      atomic.Bool   // see slowPingTimeout
 	failed    chan struct{} // wakes watchEngine
 	listAgain chan struct{} // wakes watchDriver
 
@@ -52,6 +54,7 @@ func (r *Loop) UseDrivers(list []driver.Driver, clusterID string, listed func())
 		engine, _ := d.(driver.Engine)
 		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: Gate[api.ID]{Limit: r.cfg.Starts},
 			stops: Gate[api.ID]{Limit: maxStops}, engine: engine,
+			pacer:  startPacer{turns: Gate[*turn]{Limit: firstTurns()}},
 			failed: make(chan struct{}, 1), listAgain: make(chan struct{}, 1)}
 	}
 	all := slices.Collect(maps.Values(r.allocs))

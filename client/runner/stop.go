@@ -7,10 +7,14 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/instance"
 )
+
+// slowStop is when the status says that a stop is waiting for the program.
+const slowStop = 15 * time.Second
 
 func (r *Loop) stop(a *instance.Allocation, d *managedDriver) {
 	h := a.Instance()
@@ -24,6 +28,14 @@ func (r *Loop) stop(a *instance.Allocation, d *managedDriver) {
 		}
 	}
 	r.inBackground(a.Ref(), d, instance.OpStop, func(r *Handle) instance.Event {
+		slow := time.AfterFunc(slowStop, func() {
+			r.Post(func(r *Loop) {
+				if m := r.find(instance.RefOf(h.Key)); m != nil && m.Busy() == instance.OpStop && m.StopReason() != "" {
+					r.Send(m.Ref(), instance.Progress{Message: reason.SlowStop.New(timeout)})
+				}
+			})
+		})
+		defer slow.Stop()
 		var err error
 		stop := func() { err = r.stopInstance(d.Driver, h, signal, timeout) }
 		for _, wrap := range slices.Backward(wrappers) {
@@ -32,7 +44,7 @@ func (r *Loop) stop(a *instance.Allocation, d *managedDriver) {
 		}
 		stop()
 		return instance.Stopped{Err: err}
-	})
+	}, nil)
 }
 
 // remove stops and removes the oldest of the allocation's previous instances.
@@ -62,7 +74,7 @@ func (r *Loop) remove(a *instance.Allocation, d *managedDriver) {
 			r.cfg.Log.Warn("failed to remove old instance, retrying", "instance", name, "allocation", id, "error", err)
 		}
 		return instance.Removed{Handle: h, Err: err}
-	})
+	}, nil)
 }
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.

@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/ociarchive"
+	"cube/internal/lib/watchdog"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 	// maxBaseCandidates is the maximum number of local images to search for shared layers, newest first. Each image
 	// requires an API call.
 	maxBaseCandidates = 100
-	// unpackTimeout is how long the engine may take to unpack an archive after it has received the last byte.
+	// unpackTimeout is how long the engine may be silent while it unpacks an image.
 	unpackTimeout = 15 * time.Minute
 )
 
@@ -131,7 +132,7 @@ func (d *Driver) sharedLayers(ctx context.Context, layers []api.Blob) (most int)
 func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr, engineErr error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	l.stalled = time.AfterFunc(d.pull, func() { cancel(errStalled) })
+	l.stalled = watchdog.AfterFunc(d.pull, func() { cancel(errStalled) })
 	defer l.stalled.Stop()
 	l.patience = d.pull
 	archive, w := io.Pipe()
@@ -141,7 +142,7 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 		written <- err // send the result before the engine sees EOF
 		w.CloseWithError(err)
 	}()
-	engineErr = d.importArchive(ctx, archive)
+	engineErr = d.importArchive(ctx, archive, func() { l.stalled.Reset(unpackTimeout) })
 	if engineErr != nil && errors.Is(context.Cause(ctx), errStalled) {
 		downloadErr = errors.New("download stalled")
 	}
@@ -158,7 +159,7 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 	return downloadErr, engineErr
 }
 
-func (d *Driver) importArchive(ctx context.Context, archive io.Reader) error {
+func (d *Driver) importArchive(ctx context.Context, archive io.Reader, onProgress func()) error {
 	response, err := d.engine.ImageLoad(ctx, archive)
 	if err != nil {
 		return err
@@ -172,6 +173,7 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader) error {
 		} else if err != nil {
 			return fmt.Errorf("failed to read load progress: %w", err)
 		}
+		onProgress()
 		if m.Error != nil {
 			return m.Error
 		}
@@ -190,7 +192,7 @@ type imageLoad struct {
 	title    string // image name shown to users
 	progress driver.Progress
 
-	stalled         *time.Timer
+	stalled         *watchdog.Timer
 	patience        time.Duration
 	received, total int64 // bytes
 }

@@ -31,11 +31,7 @@ import (
 const Name = "docker"
 
 const (
-	// callTimeout is the timeout for API calls that normally return immediately. It is generous because any call can
-	// take seconds while the engine is starting dozens of containers.
-	callTimeout = 30 * time.Second
-	// fingerprintTimeout is the timeout for fingerprinting. An engine that is this slow to report its version can't
-	// start containers either.
+	// fingerprintTimeout limits the questions whose answers the driver can do without.
 	fingerprintTimeout = 5 * time.Second
 )
 
@@ -74,7 +70,7 @@ type Driver struct {
 
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
-	infoFailed  atomic.Bool // the latest fingerprint got no answer
+	infoFailed  atomic.Bool // the latest fingerprint has no answer, or none yet
 
 	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.
 	call time.Duration
@@ -82,6 +78,9 @@ type Driver struct {
 	sync time.Duration
 
 	work sync.WaitGroup // tracks start operations, which may outlive their callers
+
+	closed  context.Context // done when Close no longer waits for the engine
+	abandon context.CancelFunc
 }
 
 var _ driver.Driver = (*Driver)(nil)
@@ -106,7 +105,9 @@ func newDriver(c Config, e engine) (*Driver, error) {
 	if log == nil {
 		log = hclog.NewNullLogger()
 	}
+	closed, abandon := context.WithCancel(context.Background())
 	return &Driver{
+		closed: closed, abandon: abandon,
 		owner: c.Owner, agent: c.Agent, text: model.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
 		boot:        c.BootID,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
@@ -128,7 +129,9 @@ func (d *Driver) CheckOptions(options map[string]any) error {
 // Close waits for canceled Start calls to finish cleaning up, then closes the connections to the engine. Containers
 // keep running.
 func (d *Driver) Close() error {
+	giveUp := time.AfterFunc(callTimeout, d.abandon) // The next agent finds what is left.
 	d.work.Wait()
+	giveUp.Stop()
 	d.releaseNetworks()
 	if err := d.engine.Close(); err != nil {
 		return fmt.Errorf("failed to close Docker client: %w", err)
@@ -139,11 +142,12 @@ func (d *Driver) Close() error {
 // Fingerprint reports the engine's health along with the attributes version, api_version, os, cgroup_version,
 // storage and runtimes.
 func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
-	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
+	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	if err := d.negotiate(ctx); err != nil {
 		return api.DriverInfo{Reason: err.Error()}
 	}
+	d.infoFailed.Store(true)
 	info, err := d.engine.Info(ctx)
 	d.infoFailed.Store(err != nil)
 	if err != nil {
@@ -183,23 +187,6 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		found.Healthy = true
 	}
 	return found
-}
-
-func (d *Driver) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, d.call,
-		fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
-}
-
-// withStartTimeout returns a context whose timeout only applies to opening a stream. Once the stream is established,
-// the caller must call opened() to stop the timer. The context then stays valid until it is canceled.
-func (d *Driver) withStartTimeout(
-	ctx context.Context,
-) (stream context.Context, opened func(), cancel context.CancelFunc) {
-	stream, cancelCause := context.WithCancelCause(ctx)
-	t := time.AfterFunc(d.call, func() {
-		cancelCause(fmt.Errorf("no response from Docker after %v: %w", d.call, context.DeadlineExceeded))
-	})
-	return stream, func() { t.Stop() }, func() { t.Stop(); cancelCause(context.Canceled) }
 }
 
 func (d *Driver) inspect(ctx context.Context, id string) (container.InspectResponse, error) {

@@ -28,7 +28,7 @@ func (d *Driver) negotiate(ctx context.Context) error {
 	case d.negotiating <- struct{}{}:
 		defer func() { <-d.negotiating }()
 	case <-callCtx.Done():
-		return failed(callCtx.Err())
+		return failed(context.Cause(callCtx))
 	}
 	if d.negotiated.Load() {
 		return nil

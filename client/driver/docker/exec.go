@@ -25,6 +25,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/signal"
 )
 
 const (
@@ -47,6 +48,11 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if err := d.negotiate(ctx); err != nil {
 		return -1, err
 	}
+	ctx = patiently(ctx)
+	var launched func()
+	if r.Launching != nil {
+		launched = r.Launching()
+	}
 	id, err := d.createExec(ctx, h, r)
 	if err != nil {
 		return -1, d.execError(ctx, h, err)
@@ -56,7 +62,29 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 		return -1, d.execError(ctx, h, err)
 	}
 	x := &execution{d: d, id: id, container: h.Data, r: r, conn: conn, out: out}
+	if launched != nil {
+		polling, cancel := context.WithCancel(ctx)
+		var poller sync.WaitGroup
+		defer poller.Wait()
+		defer cancel()
+		poller.Go(func() {
+			x.awaitLaunch(polling)
+			launched()
+		})
+	}
 	return x.run(ctx)
+}
+
+// launchPoll is long enough for most commands of health checks to end without a single poll.
+const launchPoll = 250 * time.Millisecond
+
+// awaitLaunch waits until the command has a process, for which the engine sends no event.
+func (x *execution) awaitLaunch(ctx context.Context) {
+	for signal.Pause(ctx, launchPoll) {
+		if i, err := x.inspect(ctx); err != nil || i.Pid > 0 {
+			return
+		}
+	}
 }
 
 func (d *Driver) createExec(ctx context.Context, h driver.Handle, r *driver.ExecRequest) (string, error) {

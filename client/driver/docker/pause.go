@@ -22,7 +22,7 @@ func (d *Driver) setPaused(ctx context.Context, h driver.Handle, paused bool) er
 		return err
 	}
 	// The engine would complete a canceled request, possibly after the one that is meant to undo it.
-	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
+	ctx, cancel := d.withTimeout(patiently(context.WithoutCancel(ctx)))
 	defer cancel()
 	change := d.engine.ContainerUnpause
 	if paused {

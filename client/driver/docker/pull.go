@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/watchdog"
 )
 
 // pullTimeout is how long a pull may go without making progress.
@@ -63,13 +64,14 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	if err != nil {
 		return startFailed(true, fmt.Errorf("invalid image name %q: %w", name, err)).err
 	}
+	c.Turn().Release()
 	before, err := d.listImages(ctx)
 	if err != nil {
 		return startFailed(false, err).err
 	}
 	stream, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stalled := time.AfterFunc(d.pull, func() { cancel(errStalled) })
+	stalled := watchdog.AfterFunc(d.pull, func() { cancel(errStalled) })
 	defer stalled.Stop()
 
 	progress("pulling " + api.ShortImage(name))
@@ -80,8 +82,13 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	if err != nil {
 		d.log.Warn("failed to read registry credentials; pulling without them", "image", name, "error", err)
 	}
-	err = d.receive(stream, name, auth, func(message string) {
-		stalled.Reset(d.pull)
+	limit := d.pull
+	err = d.receive(stream, name, auth, func(message string, needsRegistry bool) {
+		limit = unpackTimeout
+		if needsRegistry {
+			limit = d.pull
+		}
+		stalled.Reset(limit)
 		if message != "" && ctx.Err() == nil {
 			progress(message)
 		}
@@ -93,7 +100,7 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 	case ctx.Err() != nil:
 		return fmt.Errorf("failed to pull %s: %w", name, ctx.Err())
 	case errors.Is(context.Cause(stream), errStalled):
-		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; check that the registry %s is reachable from this node", api.ShortImage(name), d.pull,
+		return startFailed(false, fmt.Errorf("pull of image %s made no progress for %v; check that the registry %s is reachable from this node", api.ShortImage(name), limit,
 			reference.Domain(named))).err
 	}
 	return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
@@ -101,7 +108,8 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 
 // receive reads Docker's progress messages until the pull completes. It calls onProgress for every message, passing the
 // updated status line or "" if it hasn't changed.
-func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func(message string)) error {
+func (d *Driver) receive(ctx context.Context, name, auth string,
+	onProgress func(message string, needsRegistry bool)) error {
 	body, err := d.engine.ImagePull(ctx, name, image.PullOptions{RegistryAuth: auth})
 	if err != nil {
 		return err
@@ -125,28 +133,68 @@ func (d *Driver) receive(ctx context.Context, name, auth string, onProgress func
 		} else {
 			previous = message
 		}
-		onProgress(message)
+		onProgress(message, layers.needRegistry())
 	}
 }
 
 // layers tracks pull progress for each image layer, keyed by layer ID.
-type layers map[string]*jsonmessage.JSONProgress
+type layers map[string]layer
+
+type layer struct {
+	size, downloaded, unpacked int64
+	downloading                bool
+}
 
 // add records progress for one layer and returns a progress message for the whole image. It returns "" if no layer
 // sizes are known yet.
 func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
-	if m.Status == "Downloading" && m.Progress != nil && m.Progress.Total > 0 {
-		l[m.ID] = m.Progress
-	} else if have := l[m.ID]; have != nil && (m.Status == "Download complete" || m.Status == "Pull complete") {
-		have.Current = have.Total
+	l.record(m)
+	var all layer
+	for _, one := range l {
+		all.size += one.size
+		all.downloaded += one.downloaded
+		all.unpacked += one.unpacked
 	}
-	var current, total int64
-	for _, p := range l {
-		current += p.Current
-		total += p.Total
-	}
-	if total == 0 {
+	if all.size == 0 {
 		return ""
 	}
-	return fmt.Sprintf("pulling %s: %d of %d MiB", name, current/mib, (total+mib-1)/mib)
+	message := fmt.Sprintf("pulling %s: %d of %d MiB", name, all.downloaded/mib, (all.size+mib-1)/mib)
+	if all.downloaded == all.size && all.unpacked >= mib {
+		message += fmt.Sprintf(", %d unpacked", all.unpacked/mib)
+	}
+	return message
+}
+
+func (l layers) record(m *jsonmessage.JSONMessage) {
+	one := l[m.ID]
+	counted := m.Progress != nil && m.Progress.Total > 0
+	one.downloading = m.Status == "Pulling fs layer" || m.Status == "Downloading"
+	switch m.Status {
+	case "Pulling fs layer", "Waiting":
+	case "Downloading":
+		if counted {
+			one.downloaded, one.size = m.Progress.Current, m.Progress.Total
+		}
+	case "Download complete", "Already exists", "Extracting":
+		one.downloaded = one.size
+		if counted {
+			one.unpacked = m.Progress.Current
+		}
+	case "Pull complete":
+		one.downloaded, one.unpacked = one.size, one.size
+	default:
+		return
+	}
+	l[m.ID] = one
+}
+
+// needRegistry reports whether silence would be the registry's. The engine is also silent while it writes a layer to
+// a slow disk, or while the layers wait for those of other pulls.
+func (l layers) needRegistry() bool {
+	for _, one := range l {
+		if one.downloading {
+			return true
+		}
+	}
+	return len(l) == 0
 }

@@ -40,7 +40,7 @@ func TestProgress(t *testing.T) {
 		{"Downloading", "b", 5 * mib, 10 * mib, "pulling redis:7: 11 of 40 MiB"},
 		{"Download complete", "b", 0, 0, "pulling redis:7: 16 of 40 MiB"},
 		{"Extracting", "b", 1 * mib, 10 * mib, "pulling redis:7: 16 of 40 MiB"},
-		{"Downloading", "a", 30 * mib, 30 * mib, "pulling redis:7: 40 of 40 MiB"},
+		{"Downloading", "a", 30 * mib, 30 * mib, "pulling redis:7: 40 of 40 MiB, 1 unpacked"},
 	} {
 		m := &jsonmessage.JSONMessage{Status: c.status, ID: c.id}
 		if c.total > 0 {

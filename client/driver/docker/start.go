@@ -43,7 +43,7 @@ func (d *Driver) Start(
 	results := make(chan startResult)
 	d.work.Go(func() {
 		defer unlock()
-		r := d.loadAndStart(ctx, c, progress)
+		r := d.loadAndStart(patiently(ctx), c, progress)
 		select {
 		case results <- r:
 		case <-ctx.Done():
@@ -87,6 +87,7 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 }
 
 func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progress driver.Progress) startResult {
+	c.Turn().Release() // This may be a second attempt.
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return startFailed(false, err)
 	}
@@ -164,19 +165,19 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 
 // run starts the created container and records when it started.
 func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) error {
-	if err := ctx.Err(); err != nil {
+	if err := c.Turn().Commit(ctx); err != nil {
 		return fmt.Errorf("failed to start container: %w", err)
 	}
+	err := d.engine.ContainerStart(d.closed, r.id, container.StartOptions{})
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	if err := d.engine.ContainerStart(ctx, r.id, container.StartOptions{}); err != nil {
+	if err != nil {
 		return d.withPortHolder(ctx, c, d.startError(c, err))
 	}
-	i, err := d.engine.ContainerInspect(ctx, r.id)
-	if err != nil {
-		return startFailed(false, fmt.Errorf("failed to get container start time: %s", d.errorText(err))).err
+	r.at = time.Now().Round(0) // The program runs, so it must not be removed for lack of the exact time.
+	if i, err := d.engine.ContainerInspect(ctx, r.id); err == nil {
+		r.at = parseTime(i.State.StartedAt)
 	}
-	r.at = parseTime(i.State.StartedAt)
 	select {
 	case d.names.started <- struct{}{}:
 	default:
@@ -193,7 +194,7 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *en
 	name := d.name(c.Key)
 	pulled := o.forcePull
 	for range maxCreateAttempts {
-		if err := ctx.Err(); err != nil {
+		if err := c.Turn().Take(ctx); err != nil {
 			return startResult{err: fmt.Errorf("failed to create container: %w", err)}
 		}
 		created, err := d.tryCreate(ctx, c, o, e, name)
@@ -248,7 +249,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 		endpoints = d.configureEndpoint(e, config, host)
 		d.mountResolvConf(host, c)
 	}
-	created, err := d.engine.ContainerCreate(ctx, config, host, endpoints, nil, name)
+	created, err := d.engine.ContainerCreate(d.closed, config, host, endpoints, nil, name)
 	return created.ID, err
 }
 
@@ -292,7 +293,7 @@ func (d *Driver) discard(id string) {
 
 // removeContainer removes a container and its anonymous volumes, then waits for the removal to complete.
 func (d *Driver) removeContainer(ctx context.Context, id string, force bool) error {
-	callCtx, cancel := d.withTimeout(ctx)
+	callCtx, cancel := d.withTimeout(patiently(ctx))
 	defer cancel()
 	err := d.engine.ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
 	switch {

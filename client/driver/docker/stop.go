@@ -11,14 +11,13 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"cube/client/driver"
+	"cube/internal/lib/watchdog"
 )
-
-// killTimeout is how long to wait for a container to exit after SIGKILL. Its processes can be stuck in the kernel.
-const killTimeout = 15 * time.Second
 
 // Stop signals the container and kills it after the timeout; see driver.Driver. It does not lock the instance, which
 // allows a concurrent Stop with a shorter timeout to take effect.
 func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeout time.Duration) (bool, error) {
+	ctx = patiently(ctx)
 	if err := d.negotiate(ctx); err != nil {
 		return false, err
 	}
@@ -38,16 +37,16 @@ func (d *Driver) Stop(ctx context.Context, h driver.Handle, signal string, timeo
 	if err != nil {
 		return false, ignoreEnded(err)
 	}
-	graceCtx, cancel := context.WithTimeout(ctx, timeout)
+	graceCtx, cancel := watchdog.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = d.await(graceCtx, h.Data, container.WaitConditionNotRunning)
-	if err == nil || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+	if err == nil || ctx.Err() != nil || graceCtx.Err() == nil {
 		return false, err
 	}
 	if err := d.kill(ctx, h.Data, "SIGKILL"); err != nil {
 		return false, ignoreEnded(err)
 	}
-	final, cancel := context.WithTimeout(ctx, killTimeout)
+	final, cancel := d.withTimeout(ctx) // Its processes can be stuck in the kernel.
 	defer cancel()
 	if err := d.await(final, h.Data, container.WaitConditionNotRunning); err != nil {
 		return true, fmt.Errorf("container %.12s did not stop after SIGKILL: %w", h.Data, err)
@@ -60,7 +59,7 @@ func (d *Driver) Signal(ctx context.Context, h driver.Handle, signal string) err
 	if err := d.negotiate(ctx); err != nil {
 		return err
 	}
-	return ignoreEnded(d.kill(ctx, h.Data, signal))
+	return ignoreEnded(d.kill(patiently(ctx), h.Data, signal))
 }
 
 // errEnded means that a signal could not be sent because the container is not running.
@@ -112,7 +111,7 @@ func (d *Driver) await(ctx context.Context, id string, condition container.WaitC
 		case <-results:
 		case <-errs:
 		}
-		return fmt.Errorf("failed to wait for container %.12s: %w", id, ctx.Err())
+		return fmt.Errorf("failed to wait for container %.12s: %w", id, context.Cause(ctx))
 	}
 }
 
@@ -127,7 +126,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 		return err
 	}
 	// The engine reports "not implemented" for a console, which has no log.
-	if err := d.keepOutput(ctx, h); err != nil && !isNotFound(err) && !errdefs.IsNotImplemented(err) {
+	if err := d.keepOutput(patiently(ctx), h); err != nil && !isNotFound(err) && !errdefs.IsNotImplemented(err) {
 		// Remove the container even if its output is unreadable.
 		d.log.Warn("failed to save container logs", "container", d.name(h.Key), "error", err)
 	}

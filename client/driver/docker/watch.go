@@ -24,12 +24,12 @@ const (
 )
 
 // List returns the owner's containers; see driver.Driver. A container that was created but never started is reported as
-// not running, with no Exit. If inspecting a container times out, List falls back to its labels.
+// Unstarted. If inspecting a container times out, List falls back to its labels.
 func (d *Driver) List(ctx context.Context) ([]driver.Instance, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
-	all, err := d.list(ctx)
+	all, err := d.list(patiently(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 		Handle: h, Job: s.Labels[labelJob], Task: s.Labels[labelTask], Version: version,
 		Running:   s.State == container.StateRunning || s.State == container.StatePaused,
 		Paused:    s.State == container.StatePaused,
+		Unstarted: s.State == container.StateCreated,
 		StartedAt: time.Unix(s.Created, 0),
 	}
 	full, err := d.inspect(ctx, s.ID)
@@ -78,6 +79,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 	}
 	i.Running = full.State.Running
 	i.StartedAt = parseTime(full.State.StartedAt)
+	i.Unstarted = i.StartedAt.IsZero()
 	if !hasEnded(full.State) {
 		return i
 	}

@@ -86,6 +86,9 @@ func (d *Driver) Start(
 			return none(ctx.Err())
 		}
 	}
+	if err := d.engine.takeTurn(ctx, c.Turn()); err != nil {
+		return none(err)
+	}
 	if c.Console != nil {
 		close(c.Console.Drained) // A simulated program writes nothing to its console.
 	}

@@ -32,6 +32,9 @@ type Engine struct {
 	noRules atomic.Bool // see LoseRules
 	waiting func(op string, key driver.Key) <-chan struct{}
 
+	startTime  atomic.Int64 // see SlowStarts
+	answerTime atomic.Int64 // see SlowAnswers
+
 	frozen      chan struct{} // closed by Recover; nil unless the engine is frozen
 	unreported  []func()      // exits during an outage
 	connections map[api.ID]int

@@ -1,11 +1,14 @@
 package fake
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"cube/api/reason"
 	"cube/client/driver"
+	"cube/internal/lib/signal"
 )
 
 var _ driver.Engine = (*Driver)(nil)
@@ -36,6 +39,23 @@ func (e *Engine) Freeze() {
 // LoseRules makes starts fail as they do after a firewall reload.
 func (e *Engine) LoseRules() { e.noRules.Store(true) }
 
+// SlowStarts makes each further start take a turn that lasts for the given time, as Docker's starts do. Zero undoes it.
+func (e *Engine) SlowStarts(each time.Duration) { e.startTime.Store(int64(each)) }
+
+func (e *Engine) takeTurn(ctx context.Context, turn driver.Turn) error {
+	if e.startTime.Load() == 0 {
+		return nil
+	}
+	if err := cmp.Or(turn.Take(ctx), turn.Commit(ctx)); err != nil {
+		return err
+	}
+	signal.Pause(ctx, time.Duration(e.startTime.Load()))
+	return ctx.Err()
+}
+
+// SlowAnswers delays all calls by the given time, including pings. Zero undoes it.
+func (e *Engine) SlowAnswers(each time.Duration) { e.answerTime.Store(int64(each)) }
+
 // Recover undoes Break, Crash, Freeze and LoseRules, and reports the exits that have happened meanwhile.
 func (e *Engine) Recover() {
 	e.mu.Lock()
@@ -61,6 +81,9 @@ func (d *Driver) Ping(ctx context.Context) error {
 	e.mu.Unlock()
 	if broken != "" {
 		return errors.New(broken)
+	}
+	if delay := time.Duration(e.answerTime.Load()); delay > 0 && !signal.Pause(ctx, delay) {
+		return ctx.Err()
 	}
 	if frozen != nil {
 		select {

@@ -16,6 +16,8 @@ import (
 	"cube/client/driver/supervised"
 
 	"golang.org/x/sys/unix"
+
+	"cube/internal/lib/watchdog"
 )
 
 // joinFlag makes `cube supervise` run a command after runc has put it into a sandbox.
@@ -75,7 +77,7 @@ func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervise
 	}
 	// Let runc reap its child. An orphan would keep the sandbox from ending until the machine's init process does.
 	i.SignalCommand(command.Process.Pid, unix.SIGKILL)
-	giveUp := time.AfterFunc(reapTimeout, func() { _ = command.Process.Kill() })
+	giveUp := watchdog.AfterFunc(reapTimeout, func() { _ = command.Process.Kill() })
 	defer giveUp.Stop()
 	_ = command.Wait() // the report or the output describes the failure
 	if unreported {

@@ -49,12 +49,17 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	}
 	var command *exec.Cmd
 	send := SignalGroup
+	launched := func() {}
+	if r.Launching != nil {
+		launched = r.Launching()
+	}
 	if d.isolation != nil {
 		send = d.isolation.SignalCommand
 		command, err = d.isolation.Enter(ctx, run, target, []*os.File{ends.stdin, ends.stdout, ends.stderr})
 	} else {
 		command, err = d.enter(ctx, target, ends)
 	}
+	launched()
 	ends.close()
 	if err != nil {
 		s.close()

@@ -18,12 +18,13 @@ import (
 	"cube/client/driver/cgroup"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/model"
+	"cube/internal/lib/watchdog"
 )
 
 const (
-	// startTimeout is how long to wait for a supervisor to start its program. This takes only milliseconds on an idle
-	// machine.
-	startTimeout = 30 * time.Second
+	// startTimeout is how long a supervisor may stay silent. It needs only milliseconds on an idle machine, and closes
+	// its pipe if it dies, so this only ends one that hangs.
+	startTimeout = 10 * time.Minute
 	// abortTimeout is how long to wait for a supervisor to exit after the abort signal.
 	abortTimeout = 10 * time.Second
 )
@@ -108,6 +109,9 @@ func (d *Driver) startSupervisor(ctx context.Context, dir string, c *driver.Conf
 	if err != nil {
 		return nil, err
 	}
+	if err := c.Turn().Take(ctx); err != nil {
+		return nil, fmt.Errorf("failed to start %s: %w", c.Command, err)
+	}
 	in, err := json.Marshal(target)
 	if err != nil {
 		return nil, startError(false, fmt.Errorf("failed to encode supervisor configuration: %w", err))
@@ -184,10 +188,8 @@ func Exchange(
 		return nil, nil, fmt.Errorf("failed to start %s: %w", command.Path, err)
 	}
 	closeAll(input, reports)
-	until := time.Now().Add(startTimeout)
-	if err := errors.Join(sender.SetWriteDeadline(until), reader.SetReadDeadline(until)); err != nil {
-		return nil, nil, err
-	}
+	ctx, cancel := watchdog.WithTimeout(ctx, startTimeout)
+	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
 		_ = sender.SetWriteDeadline(time.Unix(1, 0))
 		_ = reader.SetReadDeadline(time.Unix(1, 0))
@@ -204,7 +206,7 @@ func Exchange(
 // endSupervisor terminates a supervisor and any program it has started.
 func (d *Driver) endSupervisor(p *os.Process) {
 	_ = p.Signal(abortSignal)
-	killTimer := time.AfterFunc(abortTimeout, func() { _ = p.Kill() })
+	killTimer := watchdog.AfterFunc(abortTimeout, func() { _ = p.Kill() })
 	defer killTimer.Stop()
 	if _, err := p.Wait(); err != nil && !errors.Is(err, syscall.ECHILD) {
 		d.log.Warn("failed to stop supervisor", "pid", p.Pid, "error", err)

@@ -15,10 +15,11 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/transcript"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/watchdog"
 )
 
 // killTimeout is how long to wait for an instance to exit after SIGKILL. Its processes can be stuck in the kernel.
-const killTimeout = 15 * time.Second
+const killTimeout = 5 * time.Minute
 
 // Stop signals the program, then kills it and all its descendants after the timeout; see driver.Driver. Stop does not
 // lock the instance, which allows a concurrent call with a shorter timeout to take effect.
@@ -83,7 +84,7 @@ var errStillRunning = errors.New("the instance is still running")
 
 // awaitEnd waits for the supervisor to exit, which it does once all of the instance's processes have exited.
 func (d *Driver) awaitEnd(ctx context.Context, supervisor *process, timeout time.Duration) error {
-	callCtx, cancel := context.WithTimeout(ctx, timeout)
+	callCtx, cancel := watchdog.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := supervisor.wait(callCtx)
 	switch {

@@ -1,0 +1,209 @@
+package runner
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/client/instance"
+)
+
+const (
+	// A start that takes less than quickStart lets one more run at once. One that takes more than slowStart halves
+	// their number. In between, the machine is fully used, and more starts would only make each one slower.
+	quickStart = 5 * time.Second
+	slowStart  = 15 * time.Second
+	// minTurns keeps one slow image from holding up all others.
+	minTurns = 2
+	// maxTurn is how long a start keeps others waiting. It may hang, and then it uses nothing.
+	maxTurn = time.Minute
+	// turnTick is when the status first says what a start waits for. Time is counted in ticks, so that a pause of the
+	// machine only counts as one.
+	turnTick = 10 * time.Second
+	// minPatience is how long a step of a start may take before it counts as stuck. It leaves time to try another node
+	// within the default deadlines.
+	minPatience = 3 * time.Minute
+)
+
+// startPacer decides how many of a driver's starts may keep the machine busy, much like TCP's congestion window.
+type startPacer struct {
+	turns Gate[*turn]
+	// patience is twice as long as the latest start took, finished or not. So an engine that is even slower than
+	// minPatience gets there in the end.
+	patience time.Duration
+}
+
+// firstTurns is the number of starts with which a burst begins.
+func firstTurns() int { return max(2*minTurns, runtime.GOMAXPROCS(0)) }
+
+// adapt learns from the time that a start has taken.
+func (p *startPacer) adapt(took time.Duration) {
+	switch {
+	case took < quickStart:
+		p.turns.Limit++
+	case took > slowStart:
+		p.turns.Limit = max(minTurns, p.turns.Limit/2)
+	}
+}
+
+// admit begins the turns for which there is room.
+func (p *startPacer) admit() {
+	for t, ok := p.turns.Dequeue(); ok; t, ok = p.turns.Dequeue() {
+		if t.state == turnQueued {
+			t.counted = p.turns.Take(t.job)
+			t.begin()
+		}
+	}
+	if p.turns.inFlight == 0 { // The machine may be in another state by the next burst.
+		p.turns.Limit = min(p.turns.Limit, firstTurns())
+	}
+}
+
+type turnState uint8
+
+const (
+	turnNone turnState = iota
+	turnQueued
+	turnActive
+	turnCommitted
+)
+
+// turn paces and watches one call of a driver's Start. It implements driver.Turn, whose methods post to the runner
+// goroutine. Only that goroutine uses the other methods.
+type turn struct {
+	runner *Handle
+	driver *managedDriver
+	ref    instance.Ref
+	job    string
+	cancel context.CancelFunc // cancels the call
+
+	state   turnState
+	granted chan struct{}
+	counted bool // it occupies a place in startPacer.turns
+	began   time.Time
+	timer   *time.Timer
+	waited  time.Duration // since the latest step
+	limit   time.Duration // of waited
+	said    api.Reason
+}
+
+func (t *turn) Take(ctx context.Context) error {
+	granted := make(chan struct{})
+	t.runner.Post(func(r *Loop) {
+		if ctx.Err() != nil || t.state != turnNone {
+			close(granted)
+			return
+		}
+		t.granted = granted
+		if t.ref.Part != "" && r.allocs[t.ref.ID].Stage() != instance.StagePending {
+			t.begin() // Its allocation has had a turn, and must not wait behind all others again.
+			return
+		}
+		t.enter(turnQueued)
+		t.driver.pacer.turns.Enqueue(t.job, t)
+		t.driver.pacer.admit()
+	})
+	select {
+	case <-granted:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+func (t *turn) Release() { t.runner.Post(func(*Loop) { t.release() }) }
+
+func (t *turn) Commit(ctx context.Context) error {
+	if err := t.runner.PostAndWait(ctx, func(*Loop) {
+		if ctx.Err() == nil {
+			t.enter(turnCommitted)
+		}
+	}); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+func (t *turn) begin() {
+	t.began = time.Now()
+	t.enter(turnActive)
+	close(t.granted)
+}
+
+// enter takes a step, which counts as progress.
+func (t *turn) enter(state turnState) {
+	t.state = state
+	t.waited = 0
+	t.limit = max(minPatience, t.driver.pacer.patience)
+	if t.timer != nil {
+		t.timer.Stop()
+	}
+	if state != turnNone {
+		t.timer = time.AfterFunc(turnTick, func() { t.runner.Post(t.tick) })
+	}
+}
+
+// tick says what the start is waiting for, and gives it up if it is stuck and may go elsewhere.
+func (t *turn) tick(r *Loop) {
+	if t.state == turnNone {
+		return
+	}
+	t.timer.Reset(turnTick)
+	t.waited += turnTick
+	if t.counted && t.waited >= maxTurn {
+		t.driver.pacer.adapt(t.waited)
+		t.makeRoom()
+	}
+	switch {
+	case t.state == turnQueued:
+		t.say(r, reason.AwaitTurn.New())
+	case !t.stuck():
+		t.say(r, reason.SlowStart.New(t.driver.Name()))
+	default:
+		t.say(r, reason.StartStuck.New(t.driver.Name(), t.limit))
+		r.StepIfChanged(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: t.said})
+	}
+}
+
+func (t *turn) stuck() bool { return t.state >= turnActive && t.waited >= t.limit }
+
+func (t *turn) say(r *Loop, message api.Reason) {
+	if message != t.said {
+		t.said = message
+		r.Send(t.ref, instance.Progress{Message: message})
+	}
+}
+
+// abort cancels a start that is no longer needed. If the program will run anyway, it lets the start finish, so that
+// the instance is stopped in order, and before its successor gets its ports and volumes.
+func (t *turn) abort(r *Loop) {
+	if a := r.allocs[t.ref.ID]; t.state != turnCommitted || t.stuck() && a.MayOverlap(r.Policy(a)) {
+		t.cancel()
+	}
+}
+
+// end must be called when Start has returned and its context is done.
+func (t *turn) end(started bool) {
+	if t.state >= turnActive && (started || t.stuck()) {
+		t.driver.pacer.patience = 2 * min(t.waited, t.limit)
+	}
+	if started && t.counted {
+		t.driver.pacer.adapt(time.Since(t.began))
+	}
+	t.release()
+}
+
+func (t *turn) release() {
+	t.said = ""
+	t.enter(turnNone)
+	t.makeRoom()
+}
+
+func (t *turn) makeRoom() {
+	if t.counted {
+		t.counted = false
+		t.driver.pacer.turns.Leave(t.job)
+		t.driver.pacer.admit()
+	}
+}
