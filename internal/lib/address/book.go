@@ -1,0 +1,151 @@
+// Package address keeps the addresses of an agent's machine.
+//
+// The machine's own address is on one of its interfaces, and stays for as long as the machine has it. If that address
+// is private, the machine can also have an external address, at which other networks reach it. That may be on a second
+// interface, or be translated by the provider. The agent learns it from the cluster's servers, and from nobody else.
+// It is used next to the own address, so nothing has to restart, and neighbors keep the way that works for them.
+package address
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/signal"
+)
+
+const recordFile = "addresses.json"
+
+// Record is what an agent remembers about its addresses. Unknown addresses are zero.
+type Record struct {
+	Own      netip.Addr
+	External netip.Addr `json:",omitzero"`
+	// Reached is set once another server has connected to External. Until then, it may only be good for the way out.
+	Reached bool       `json:",omitempty"`
+	Source  netip.Addr `json:",omitzero"` // where servers in other networks see this machine's connections come from
+}
+
+// Load reads the record in a directory. A missing or damaged record is empty, since all of it can be learned again.
+func Load(dir string) (r Record) {
+	if data, _ := os.ReadFile(filepath.Join(dir, recordFile)); json.Unmarshal(data, &r) != nil {
+		return Record{}
+	}
+	return r
+}
+
+// Save replaces the record in a directory.
+func (r Record) Save(dir string) error {
+	data, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(dir, recordFile), data)
+}
+
+// Book holds a running agent's Record. It is safe for concurrent use. The zero value never learns anything.
+type Book struct {
+	// Changed is notified whenever the record changes.
+	Changed signal.Broadcast
+	learns  bool
+	public  netip.Addr
+
+	mu     sync.Mutex
+	record Record
+}
+
+// Chosen returns the book for an address that the user has set. It never learns another.
+func Chosen(own netip.Addr) *Book { return &Book{record: Record{Own: own}} }
+
+// Detected returns the book for an address that the agent has picked. public is a public address on one of the
+// machine's interfaces, or zero. The earlier record only counts if the machine hasn't moved.
+func Detected(own, public netip.Addr, earlier Record) *Book {
+	if !IsPrivate(own) {
+		return Chosen(own)
+	}
+	if earlier.Own != own {
+		earlier = Record{Own: own}
+	}
+	if public.Is4() != own.Is4() {
+		public = netip.Addr{}
+	}
+	return &Book{learns: true, public: public, record: earlier}
+}
+
+// Learns reports whether the machine can get an external address.
+func (b *Book) Learns() bool { return b.learns }
+
+// Record returns the current addresses.
+func (b *Book) Record() Record {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.record
+}
+
+// External returns the external address, or "" if there is none.
+func (b *Book) External() string { return text(b.Record().External) }
+
+// Public returns the best address for someone outside the cluster, or "" if none is better than the own address.
+func (b *Book) Public() string {
+	if r := b.Record(); r.Reached {
+		return text(r.External)
+	}
+	return text(b.public)
+}
+
+// ReachedAt records that another server has connected to this one at the given address.
+func (b *Book) ReachedAt(at netip.Addr) {
+	b.update(func(r *Record) {
+		if r.accepts(at) {
+			r.External = at
+			r.Reached = true
+		}
+	})
+}
+
+// SeenAt records where servers see this machine's connections come from. Those can leave by another address than the
+// one that lets connections in, so an external address that was learned otherwise stays.
+func (b *Book) SeenAt(sources []netip.Addr) {
+	b.update(func(r *Record) {
+		sources = slices.DeleteFunc(slices.Clone(sources), func(a netip.Addr) bool { return !r.accepts(a) })
+		if public := slices.DeleteFunc(slices.Clone(sources), IsPrivate); len(public) > 0 {
+			sources = public
+		}
+		if len(sources) == 0 || slices.Contains(sources, r.Source) {
+			return
+		}
+		if cmp.Or(r.External, r.Source) == r.Source {
+			r.External = sources[0]
+			r.Reached = false
+		}
+		r.Source = sources[0]
+	})
+}
+
+// accepts reports whether a could become the external address. A private address never replaces a public one.
+func (r *Record) accepts(a netip.Addr) bool {
+	return CanBeExternal(r.Own, a) && (!r.External.IsValid() || IsPrivate(r.External) || !IsPrivate(a))
+}
+
+func (b *Book) update(change func(*Record)) {
+	if !b.learns {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before := b.record
+	if change(&b.record); b.record != before {
+		b.Changed.Notify()
+	}
+}
+
+func text(a netip.Addr) string {
+	if !a.IsValid() {
+		return ""
+	}
+	return a.String()
+}
