@@ -33,6 +33,8 @@ type Member struct {
 	ClusterID  string // "" if not known yet
 	HasState   bool   // whether the server has Raft state; servers only
 	Expect     int    // value of -bootstrap-expect; servers only
+	// ExternalAddress is the IP address at which other networks reach an agent that has a private address.
+	ExternalAddress string `json:",omitempty"`
 	// StateVersions is a comma-separated list of the state versions (FSM version and formats) that the server
 	// supports.
 	StateVersions string `json:",omitempty"`

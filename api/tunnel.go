@@ -54,5 +54,20 @@ func (n *Node) SilentPeers() (peers []netip.Addr) {
 	return peers
 }
 
+// AttributeExternalAddress holds the value of Node.ExternalAddress.
+const AttributeExternalAddress = "network.external_address"
+
+// ExternalAddress returns the address at which other networks reach a node that has a private address, or "". Like
+// Address, it is the node's own claim.
+func (n *Node) ExternalAddress() string {
+	address, _ := netip.ParseAddr(n.Attributes[AttributeExternalAddress])
+	if !address.IsGlobalUnicast() || address.Zone() != "" {
+		return ""
+	}
+	return address.Unmap().String()
+}
+
 // BehindNAT reports whether the servers see the node at another address than the one that it advertises.
-func (n *Node) BehindNAT() bool { return n.SourceAddress != "" && n.SourceAddress != n.Address }
+func (n *Node) BehindNAT() bool {
+	return n.SourceAddress != "" && n.SourceAddress != n.Address || n.ExternalAddress() != ""
+}

@@ -116,6 +116,9 @@ func (c *Client) completeNode(n *api.Node) {
 	n.Name = c.cfg.Name
 	n.Datacenter = c.cfg.Datacenter
 	n.Address = c.cfg.Address
+	if external := c.cfg.ExternalAddress; external != nil && external() != "" {
+		n.Attributes[api.AttributeExternalAddress] = external()
+	}
 	n.HTTPAddr = c.cfg.HTTPAddr
 	n.Version = c.cfg.Version
 	n.Incarnation = c.incarnation

@@ -25,7 +25,9 @@ type Config struct {
 	Address    string // see api.Node
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
 	Version    string // Cube version
-	BootID     string // see api.Node
+	// ExternalAddress, if set, returns the value of api.Node.ExternalAddress.
+	ExternalAddress func() string
+	BootID          string // see api.Node
 
 	// DataDir is the client's data directory. It must not be shared with another agent. The free space on its file
 	// system determines the node's disk capacity.

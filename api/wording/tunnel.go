@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -54,13 +55,14 @@ func BlockedTunnelProblem(to *api.Node, from []*api.Node) api.Problem {
 		callers += ", " + from[1].Name + " and " + count(len(from)-2, "other node")
 	}
 	p := api.Problem{Kind: api.ProblemNode, Name: to.Name, Severity: api.SeverityError, Summary: "Tunnel is blocked",
-		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name, to.Address, to.Tunnel.Port),
-		Hint:   fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)}
+		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name,
+			cmp.Or(to.ExternalAddress(), to.Address), to.Tunnel.Port),
+		Hint: fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)}
 	if own := from[0].Tunnel.Port; own != 0 && own != to.Tunnel.Port { // The responses may be what is blocked.
 		p.Hint = fmt.Sprintf("Allow UDP ports %d and %d between the nodes, in both directions.", to.Tunnel.Port, own)
 	}
 	if to.BehindNAT() && from[0].BehindNAT() {
-		p.Hint += " Both are behind NAT: forward the port to one of them, and set its -advertise to the public address."
+		p.Hint += " Both are behind NAT: forward the port to one of them."
 	}
 	return p
 }

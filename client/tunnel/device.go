@@ -55,11 +55,11 @@ func (t *Tunnel) wantedPeers() peerSet {
 		if !own.IsValid() || address == own || p.Key == t.publicKey || !nodes.Contains(address) {
 			continue
 		}
-		w := peer{address: address, endpoint: p.Endpoint}
-		if p.BehindNAT && !t.moved[p.Key] {
-			w.endpoint = cmp.Or(t.saved.Recent[address], p.Endpoint)
+		w := peer{address: address, endpoint: cmp.Or(t.tried[p.Key], p.Endpoint)}
+		if (p.BehindNAT || w.endpoint != p.Endpoint) && !t.moved[p.Key] {
+			w.endpoint = cmp.Or(t.saved.Recent[address], w.endpoint)
 		}
-		if t.peers[own].BehindNAT && !p.BehindNAT {
+		if needsKeepalive(t.peers[own], p) {
 			w.keepalive = keepalive
 		}
 		wanted[p.Key] = w

@@ -40,6 +40,8 @@ type Config struct {
 	Absent api.TunnelKind
 	// Subnet, if set, returns the network of the node's containers, or the zero value while that is unknown.
 	Subnet func() netip.Prefix
+	// JoinedAt, if set, returns another address at which the agent has reached a machine, or the zero value.
+	JoinedAt func(advertised netip.Addr) netip.Addr
 	// Changed is called when Fingerprint has something new to report. It must not block.
 	Changed func()
 	Logger  hclog.Logger
@@ -55,9 +57,10 @@ type Tunnel struct {
 
 	mu       sync.Mutex // guards the fields below, and is held during a check
 	saved    savedState
-	peers    map[netip.Addr]rpc.TunnelPeer // includes the node itself
-	moved    map[wgtypes.Key]bool          // peers whose new endpoint the device doesn't have yet
-	link     link                          // without an index while the node has no interface
+	peers    map[netip.Addr]rpc.TunnelPeer  // includes the node itself
+	moved    map[wgtypes.Key]bool           // peers whose new endpoint the device doesn't have yet
+	tried    map[wgtypes.Key]netip.AddrPort // the endpoint in use, for peers that have two
+	link     link                           // without an index while the node has no interface
 	contacts contacts
 	hadPeers bool // whether peers may still hold sessions with an earlier device
 	removed  bool
@@ -180,7 +183,8 @@ func (t *Tunnel) ApplyPeers(u *rpc.PeersUpdate) (err error) {
 			return
 		}
 		for address, p := range peers {
-			if old, known := t.peers[address]; known && old.Endpoint != p.Endpoint {
+			if old, known := t.peers[address]; known && (old.Endpoint != p.Endpoint || old.External != p.External) {
+				delete(t.tried, p.Key)
 				t.moved[p.Key] = true
 			}
 		}
@@ -238,6 +242,7 @@ func (t *Tunnel) reconcile() error {
 	if t.removed || network.NoTunnel {
 		return t.close(baseRoutes(network))
 	}
+	t.chooseEndpoints(time.Now())
 	peers := t.wantedPeers()
 	var err error
 	if t.link, err = claimLink(t.cfg.Dir, t.saved.Slot); err != nil {

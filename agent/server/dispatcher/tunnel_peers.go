@@ -135,6 +135,9 @@ func tunnelPeer(snapshot *fsm.Snapshot, n *api.Node) (_ rpc.TunnelPeer, ok bool)
 	member := snapshot.MemberKey(n.ID)
 	p := rpc.TunnelPeer{Address: n.Network.Address, Key: key, BehindNAT: n.BehindNAT(),
 		Endpoint: netip.AddrPortFrom(host.Unmap(), n.Tunnel.Port)}
+	if external, _ := netip.ParseAddr(n.ExternalAddress()); !snapshot.Network().Prefix().Contains(external) {
+		p.External = external
+	}
 	return p, valid && err == nil && (member == nil || !member.Revoked)
 }
 

@@ -16,6 +16,10 @@ type JoinRequest struct {
 	Invitation string `json:",omitempty"`
 	Ticket     []byte `json:",omitempty"` // used by the leader to match this request to a user-entered code
 	Edge       bool   `json:",omitempty"` // requests the edge permission; see MemberKey.Edge
+	// Dialed is the IP address at which the sender has reached the server. It is only set if a user chose that address.
+	Dialed string `json:",omitempty"`
+	// OnlySource asks for JoinAnswer.Source instead of a certificate.
+	OnlySource bool `json:",omitempty"`
 }
 
 // Check validates the request, which may come from an unauthenticated sender.
@@ -36,6 +40,7 @@ type Applicant struct {
 	JoinRequest
 	PublicKey []byte // from the TLS handshake
 	Address   string // source IP address
+	Receiver  string `json:",omitempty"` // ID of the server that the applicant has connected to
 	Sponsor   string `json:",omitempty"` // name of the server, if the applicant is a client in the same process
 }
 
@@ -45,6 +50,7 @@ type JoinAnswer struct {
 	Credentials *MemberCredentials `json:",omitempty"`
 	Receipt     []byte             `json:",omitempty"` // proves that a user has entered the machine's code
 	Error       *api.Error         `json:",omitempty"`
+	Source      string             `json:",omitempty"` // the IP address that the request came from
 }
 
 // MethodCredentials is the RPC that a server uses to send new MemberCredentials to a client, encoded as JSON.

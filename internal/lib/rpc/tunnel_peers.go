@@ -31,6 +31,7 @@ type TunnelPeer struct {
 	Address   netip.Addr // the private address, which identifies the peer
 	Key       [32]byte   // zero if the peer has been removed
 	Endpoint  netip.AddrPort
+	External  netip.Addr // replaces the endpoint's address in other networks; zero if there is none
 	BehindNAT bool
 }
 
@@ -45,6 +46,7 @@ func (l PeerList) Append(p TunnelPeer) PeerList {
 	w.Bytes(p.Endpoint.Addr().AsSlice())
 	w.Uint16(p.Endpoint.Port())
 	w.Bool(p.BehindNAT)
+	w.Bytes(p.External.AsSlice())
 	return w.B
 }
 
@@ -57,6 +59,7 @@ func (l PeerList) ApplyTo(peers map[netip.Addr]TunnelPeer) error {
 		host, _ := netip.AddrFromSlice(r.Bytes())
 		p.Endpoint = netip.AddrPortFrom(host, r.Uint16())
 		p.BehindNAT = r.Bool()
+		p.External, _ = netip.AddrFromSlice(r.Bytes())
 		switch {
 		case r.Err != nil:
 			return r.Err

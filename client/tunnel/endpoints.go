@@ -1,0 +1,59 @@
+package tunnel
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"cube/internal/lib/address"
+	"cube/internal/lib/rpc"
+)
+
+// chooseEndpoints picks an endpoint for each peer that has two. While a peer is silent, they take turns.
+func (t *Tunnel) chooseEndpoints(now time.Time) {
+	self, tried := t.peers[t.saved.Network.Address], map[wgtypes.Key]netip.AddrPort{}
+	for _, p := range t.peers {
+		both, ok := t.endpointsOf(self, p)
+		if !ok {
+			continue
+		}
+		before := t.tried[p.Key]
+		recent, inTouch := t.saved.Recent[p.Address]
+		tried[p.Key] = cmp.Or(before, both[0])
+		if !before.IsValid() && recent == both[1] {
+			tried[p.Key] = recent
+		}
+		if since := t.contacts[p.Key].waitingSince; !since.IsZero() && now.Sub(since) >= responseTimeout {
+			tried[p.Key] = both[now.Sub(since)/responseTimeout%2]
+		}
+		// At the agent's start, the device may know better.
+		if tried[p.Key] != before && (before.IsValid() || !inTouch) {
+			t.moved[p.Key] = true
+		}
+	}
+	t.tried = tried
+}
+
+// endpointsOf returns the two endpoints of a peer, the more promising one first. ok is false if it only has one.
+func (t *Tunnel) endpointsOf(self, p rpc.TunnelPeer) (_ [2]netip.AddrPort, ok bool) {
+	var joinedAt netip.Addr
+	if t.cfg.JoinedAt != nil {
+		joinedAt = t.cfg.JoinedAt(p.Endpoint.Addr())
+	}
+	external := netip.AddrPortFrom(cmp.Or(p.External, joinedAt), p.Endpoint.Port())
+	if external.Addr() == self.External { // Many routers don't lead back into their own network.
+		return [2]netip.AddrPort{p.Endpoint, external}, external.IsValid()
+	}
+	return [2]netip.AddrPort{external, p.Endpoint}, external.IsValid()
+}
+
+// needsKeepalive reports whether a peer may only be able to reach this node after this node has sent to it.
+func needsKeepalive(self, p rpc.TunnelPeer) bool {
+	if self.BehindNAT {
+		return !p.BehindNAT || p.External.IsValid() && p.External != self.External
+	}
+	// A node in the servers' own network doesn't know how it looks from outside.
+	return address.IsPrivate(self.Endpoint.Addr()) && address.IsPublic(cmp.Or(p.External, p.Endpoint.Addr()))
+}
