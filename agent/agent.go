@@ -23,6 +23,7 @@ import (
 	"cube/client/tunnel"
 	"cube/client/volume"
 	"cube/fsm"
+	"cube/internal/lib/address"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
@@ -38,6 +39,7 @@ type Agent struct {
 	rpc    net.Listener // nil on client-only agents
 	gossip string       // host:port that other agents use to join
 
+	addresses       *address.Book
 	detectedAddress bool        // the user has not chosen the advertised address
 	restarting      atomic.Bool // see ErrAddressChanged
 
@@ -109,8 +111,9 @@ func (a *Agent) open() error {
 	if err := a.listen(); err != nil {
 		return err
 	}
+	a.openAddresses()
 	self := api.Member{Name: a.cfg.Name, Datacenter: a.cfg.Datacenter, Version: version.Number,
-		HTTPAddr: a.http.Addr().String(), Role: api.RoleClient}
+		HTTPAddr: a.http.Addr().String(), Role: api.RoleClient, ExternalAddress: a.addresses.External()}
 	if a.cfg.Client.Enabled {
 		if err := a.newClient(); err != nil {
 			return err
@@ -144,7 +147,7 @@ func (a *Agent) open() error {
 	a.pool, err = gossip.New(gossip.Config{
 		Self: self, Bind: a.gossipBind(), Advertise: a.gossip, Transport: transport, SaveServers: a.knownServers.save,
 		Keys: a.gossipKeys, KeysChanged: a.credentials().Changed.Wait, Joined: a.credentials().Joined,
-		Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
+		Addresses: a.addresses, Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
 	})
 	if err != nil {
 		return err
@@ -158,6 +161,7 @@ func (a *Agent) open() error {
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Backups: a.cfg.Server.Backups, Notify: a.cfg.Server.Notify, MeasureHost: a.hostMeasurer(),
 		Membership:     a.pool,
+		Addresses:      a.addresses,
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,
 		Policy: server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt,
 			Rebalance: a.cfg.Server.Rebalance, QuietHours: a.cfg.Server.QuietHours},

@@ -15,6 +15,7 @@ import (
 	"cube/client/edge"
 	"cube/client/tunnel"
 	"cube/client/volume"
+	"cube/internal/lib/address"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/version"
 )
@@ -75,6 +76,7 @@ func (a *Agent) newClient() error {
 	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
 		cfg.GuardPause = pauseGuard{DataDir: dir}.start
 	}
+	cfg.ExternalAddress = a.addresses.External
 	cfg.BootID, _ = supervised.BootID() // empty if the agent can't tell
 	if a.edge != nil {
 		cfg.AccessLog = a.edge.AccessLog
@@ -99,7 +101,9 @@ func (a *Agent) newClient() error {
 func (a *Agent) servers() []string {
 	addrs := a.pool.Servers()
 	if discovered := a.discovered.Load(); len(addrs) == 0 && discovered != nil {
-		return slices.Clone(*discovered)
+		return slices.DeleteFunc(slices.Clone(*discovered), func(addr string) bool {
+			return a.pool.JoinedAt(address.Of(addr)).IsValid() // The list also has the address that worked.
+		})
 	}
 	return addrs
 }

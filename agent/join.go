@@ -11,10 +11,16 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"cube/agent/config"
+	"cube/agent/gossip"
 	"cube/agent/join"
+	"cube/agent/server/membership"
 	"cube/api"
 	"cube/api/rest"
+	"cube/api/wording"
+	"cube/internal/lib/address"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
@@ -40,11 +46,21 @@ func (a *Agent) joinAsServer(ctx context.Context) error {
 		if !a.foundExistingCluster(servers) || j.Credentials.Joined() {
 			return join.ErrWaiting
 		}
+		if len(servers) > 1 { // A server in another network can have the same private address as this one.
+			servers = slices.DeleteFunc(servers, func(addr string) bool { return addr == a.advertised(a.rpc) })
+		}
 		return j.Join(ctx, servers)
 	})
+	accepted, warnings := time.Now(), rate.Sometimes{Interval: 5 * time.Minute}
 	// A server that restarts with a new address can only be found through gossip, but its gossip key may be outdated.
 	for err == nil && signal.Pause(ctx, rejoinInterval) {
 		a.checkClock()
+		if len(a.server.Replica.Servers()) == 0 && time.Since(accepted) > membership.JoinTime {
+			warnings.Do(func() {
+				a.logger.Error("this server was accepted, but no leader has added it. "+wording.UnreachableServerFix,
+					"address", address.WithHost(a.advertised(a.rpc), a.addresses.External()))
+			})
+		}
 		if _, _, known := a.server.Replica.LeaderInfo(); known || len(a.pool.Servers()) > 1 {
 			continue
 		}
@@ -135,6 +151,9 @@ func (a *Agent) joiner(c *identity.Credentials) *join.Joiner {
 	return &join.Joiner{
 		Credentials: c, Name: a.cfg.Name, Dial: a.cfg.Network.Dial, Invitation: a.cfg.Invitation,
 		LocalInvitation: a.localInvitation, Edge: a.cfg.Edge.Enabled && c.Self().Role == api.RoleClient,
+		Chosen: func(ctx context.Context, addr string) bool {
+			return slices.Contains(gossip.Resolve(ctx, a.cfg.Join), address.Of(addr))
+		},
 		ShowCode: func(code string) {
 			a.showedCode.Store(true)
 			a.showedCodeChanged.Notify()

@@ -34,11 +34,11 @@ func TestPorts(t *testing.T) {
 type card struct {
 	config.Network
 	own    string
-	public bool
+	public string
 	taken  map[string]bool
 }
 
-func (c card) DefaultAddress() (string, bool) { return c.own, c.public }
+func (c card) DefaultAddress() (string, string) { return c.own, c.public }
 func (c card) Listen(addr string) (net.Listener, error) {
 	if c.taken[addr] {
 		return nil, &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}

@@ -86,7 +86,7 @@ func runStages(ctx context.Context, timeout time.Duration, stages ...stage) erro
 // the agent accepts no new requests. The client is next; with -dev, it also stops its instances. The server then
 // transfers leadership and stops. Gossip stops last because the other components depend on the member list.
 func (a *Agent) Run(ctx context.Context) error {
-	httpAPI := stage{a.serveAPI, a.watchAddress}
+	httpAPI := stage{a.serveAPI, a.watchAddress, a.learnAddress, a.announceAddresses, a.saveAddresses}
 	if a.cfg.NotifySocket != "" {
 		httpAPI = append(httpAPI, a.reportToSystemd)
 	}

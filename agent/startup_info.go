@@ -58,6 +58,9 @@ func (a *Agent) Notes() []string {
 		notes = append(notes, "Only agents on this machine can join. To change that, set -bind to another address")
 	case len(a.cfg.Join) == 0:
 		notes = append(notes, "Traffic between agents is encrypted. To add a machine, run this on that machine: cube agent -client -join "+a.cfg.Advertise)
+		if public := a.addresses.Public(); public != "" {
+			notes = append(notes, "From outside this machine's private network, use -join "+public)
+		}
 	}
 	if address := commandAddress(a.http.Addr().String()); address != rest.DefaultAddress {
 		notes = append(notes, "To send commands to this agent, run: export CUBE_ADDR="+address)

@@ -26,7 +26,7 @@ func (a *Agent) openTunnel() error {
 	}
 	return a.tunnel.Open(tunnel.Config{Dir: tunnelDir(a.cfg.DataDir), Executable: a.cfg.Executable,
 		Key: [32]byte(key.Bytes()), Absent: a.whyNoTunnel(), Changed: a.client.FingerprintSoon,
-		Subnet: a.edge.Subnet, Logger: a.logger.Named("tunnel")})
+		JoinedAt: a.pool.JoinedAt, Subnet: a.edge.Subnet, Logger: a.logger.Named("tunnel")})
 }
 
 // whyNoTunnel returns "" if the agent should have a tunnel.

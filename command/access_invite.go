@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"cube/api"
@@ -50,6 +51,7 @@ With -browser, prints a code for the web UI's sign-in page instead, so that the 
 					printable(t.Name), tokenRoles(t.Token), duration(t.Expires.Sub(t.CreatedAt)))
 				server := strings.TrimSuffix(printable(t.Address), ":5556")
 				fmt.Fprintf(s.Stdout, "cube login %s %s\n", shellQuote(server), printable(t.Secret))
+				s.noteIfPrivate(t.Address)
 			}),
 	}
 }
@@ -60,5 +62,12 @@ func printEarlierTokens(s *session, f format, t *api.IssuedToken) {
 	}
 	for _, old := range t.Existing {
 		fmt.Fprintf(s.Stderr, "Note: %s already has %s token %s, which now has the same roles. To revoke it: cube token revoke %[3]s\n", printable(t.Name), old.Kind, f.id(old.ID))
+	}
+}
+
+// noteIfPrivate follows a command that names a server. Behind NAT, a single server doesn't know its public address.
+func (s *session) noteIfPrivate(server string) {
+	if at, _ := netip.ParseAddrPort(server); at.Addr().IsPrivate() {
+		fmt.Fprintf(s.Stderr, "From another network, replace %s with the server's public address\n", at.Addr())
 	}
 }

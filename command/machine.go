@@ -115,7 +115,9 @@ func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Memb
 			slices.ContainsFunc(members, announces) {
 			return n
 		}
-		if n.Name == server.Name && (n.Address == host || n.Address == "") && n.Connected == server.Alive {
+		// Any node can claim an external address, so that only counts together with the name.
+		there := n.Address == host || n.Address == "" || host != "" && n.ExternalAddress() == host
+		if n.Name == server.Name && there && n.Connected == server.Alive {
 			found = append(found, n)
 		}
 	}

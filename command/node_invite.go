@@ -56,6 +56,7 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 				fmt.Fprintf(s.Stdout, "Created invitation %s for %s, valid for %s. To join, run:\n\n    %s\n",
 					f.id(i.ID), countOf(i.Remaining, roleText(i.Role, i.Edge)), duration(request.For),
 					printable(line))
+				s.noteIfPrivate(i.Join)
 			}),
 	}
 }

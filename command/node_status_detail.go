@@ -117,6 +117,9 @@ func printNode(s *session, f format, n *api.NodeView) {
 	if alias := n.LoopbackAlias(); alias != "" {
 		address += " (from containers: " + alias + ")"
 	}
+	if external := n.ExternalAddress(); external != "" {
+		address += " (from other networks: " + external + ")"
+	}
 	b.add("Address", "%s", address)
 	if private := n.Network.Address; private.IsValid() {
 		b.add("Private IP", "%s", private)

@@ -1,10 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"strconv"
+
+	"cube/api"
+	"cube/internal/lib/address"
 )
 
 // Default ports.
@@ -53,13 +58,16 @@ func (c *Config) completeAddresses() error {
 		return fmt.Errorf("invalid advertise address %q: must be an IP address", c.Advertise)
 	}
 	if c.Network == nil {
-		c.Network = hostNetwork{join: c.Join}
+		c.Network = hostNetwork{join: c.Join, earlier: c.EarlierAddresses().Own}
 	}
 	own, public := c.Network.DefaultAddress()
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
-		if ip := net.ParseIP(own); public && !isPublic(ip) || ip.To4() == nil {
-			// A cluster on a private network has no reason to listen on a public address.
+		ip := net.ParseIP(own)
+		onlyOwn := c.Advertise == own || c.Advertise == "" && !c.Server.Enabled
+		if onlyOwn && (public != "" && !isPublic(ip) || ip.To4() == nil) {
+			// A client on a private network has no reason to listen on a public address. A server does: it can't know
+			// by which address people will join it or log in.
 			c.Bind = own
 		}
 	}
@@ -79,6 +87,22 @@ func (c *Config) completeAddresses() error {
 	}
 	_, _, err := c.HTTPAddress()
 	return err
+}
+
+// EarlierAddresses returns what the agent knew about its addresses when it last ran, in either role.
+func (c *Config) EarlierAddresses() address.Record {
+	dir := c.DataDir
+	if dir == "" {
+		dir, _ = DefaultDataDir() // CompleteDataDir reports the error.
+	}
+	var server, client address.Record
+	if c.Server.Enabled {
+		server = address.Load(filepath.Join(dir, string(api.RoleServer)))
+	}
+	if c.Client.Enabled && !c.Client.NewIdentity {
+		client = address.Load(filepath.Join(dir, string(api.RoleClient)))
+	}
+	return cmp.Or(server, client)
 }
 
 // HTTPAddress splits Config.HTTP into its host and port.

@@ -31,8 +31,8 @@ type Config struct {
 	NeverEdge  bool // the edge is explicitly disabled, so the servers can't turn it on
 	Dev        bool // run a server and a client on loopback, with a temporary data directory
 
-	// Bind is the IP address to listen on. It defaults to all interfaces, or to Network.DefaultAddress if the machine
-	// has both a private and a public address.
+	// Bind is the IP address to listen on. It defaults to all interfaces. On a machine with both a private and a public
+	// address, an agent only listens on the private one if it is just a client, or if Advertise names that address.
 	Bind string
 	// Advertise is the IP address that other agents connect to. It defaults to Bind, or to Network.DefaultAddress if
 	// Bind is 0.0.0.0.

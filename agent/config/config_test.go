@@ -17,14 +17,14 @@ import (
 type card struct {
 	Network
 	own    string
-	public bool
+	public string
 }
 
-func (c card) DefaultAddress() (string, bool) { return c.own, c.public }
+func (c card) DefaultAddress() (string, string) { return c.own, c.public }
 
 func TestAddresses(t *testing.T) {
-	private, public := card{own: "10.0.0.5"}, card{own: "10.0.0.5", public: true}
-	onlyPublic := card{own: "8.8.4.4", public: true}
+	private, public := card{own: "10.0.0.5"}, card{own: "10.0.0.5", public: "8.8.4.4"}
+	onlyPublic := card{own: "8.8.4.4", public: "8.8.4.4"}
 	cases := []struct {
 		name                  string
 		cfg                   Config
@@ -37,8 +37,15 @@ func TestAddresses(t *testing.T) {
 			http: "127.0.0.4:5555"},
 		{name: "private", cfg: Config{Network: private, Bind: "10.0.0.5"}, bind: "10.0.0.5", advertise: "10.0.0.5",
 			http: "127.0.0.1:5555"},
-		{name: "private and public addresses", cfg: Config{Network: public}, bind: "10.0.0.5", advertise: "10.0.0.5",
+		{name: "private and public addresses", cfg: Config{Network: public}, bind: "0.0.0.0", advertise: "10.0.0.5",
 			http: "127.0.0.1:5555"},
+		{name: "client with both", cfg: Config{Network: public, Client: Client{Enabled: true}}, bind: "10.0.0.5",
+			advertise: "10.0.0.5", http: "127.0.0.1:5555"},
+		{name: "private one advertised", cfg: Config{Network: public, Advertise: "10.0.0.5"}, bind: "10.0.0.5",
+			advertise: "10.0.0.5", http: "127.0.0.1:5555"},
+		{name: "public one advertised", cfg: Config{Network: public, Advertise: "8.8.4.4"}, bind: "0.0.0.0",
+			advertise: "8.8.4.4",
+			http:      "127.0.0.1:5555"},
 		{name: "only a public address", cfg: Config{Network: onlyPublic}, bind: "0.0.0.0", advertise: "8.8.4.4",
 			http: "127.0.0.1:5555"},
 		{name: "public, all", cfg: Config{Network: public, Bind: "0.0.0.0"}, bind: "0.0.0.0",
@@ -53,7 +60,7 @@ func TestAddresses(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := c.cfg
-			cfg.Server.Enabled = true
+			cfg.Server.Enabled = !cfg.Client.Enabled
 			err := cfg.Complete()
 			if c.refused != "" {
 				if err == nil || !strings.Contains(err.Error(), c.refused) {

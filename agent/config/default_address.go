@@ -19,10 +19,20 @@ type hostAddress struct {
 	ip     net.IP
 }
 
-func (h hostNetwork) DefaultAddress() (advertise string, public bool) {
-	all := hostAddresses()
-	public = slices.ContainsFunc(all, func(a hostAddress) bool { return isPublic(a.ip) })
-	return chooseAddress(all, defaultRoute(), h.routeToCluster).String(), public
+func (h hostNetwork) DefaultAddress() (advertise, public string) {
+	return h.defaultAddress(hostAddresses(), defaultRoute())
+}
+
+func (h hostNetwork) defaultAddress(all []hostAddress, route net.IP) (advertise, public string) {
+	for _, a := range all {
+		if isPublic(a.ip) && (public == "" || a.ip.Equal(route)) {
+			public = a.ip.String()
+		}
+	}
+	if slices.ContainsFunc(all, h.isEarlier) {
+		return h.earlier.String(), public
+	}
+	return chooseAddress(all, route, h.routeToCluster).String(), public
 }
 
 // chooseAddress picks the address to advertise. route is the source address of the default route, and toCluster returns

@@ -1,9 +1,14 @@
 package config
 
 import (
+	"errors"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"cube/internal/lib/address"
 )
 
 func TestChooseAddress(t *testing.T) {
@@ -28,6 +33,21 @@ func TestChooseAddress(t *testing.T) {
 		got := chooseAddress(all, net.ParseIP(c.route), func() net.IP { return net.ParseIP(c.toCluster) })
 		if got.String() != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestEarlierAddressStays(t *testing.T) {
+	all := []hostAddress{{"eth0", net.ParseIP("8.8.4.4")}, {"tailscale0", net.ParseIP("100.101.102.103")}}
+	for earlier, want := range map[string]string{"8.8.4.4": "8.8.4.4", "8.8.8.8": "100.101.102.103"} {
+		cfg := Config{DataDir: t.TempDir(), Server: Server{Enabled: true}}
+		dir := filepath.Join(cfg.DataDir, "server")
+		err := errors.Join(os.Mkdir(dir, 0o700), address.Record{Own: address.Of(earlier)}.Save(dir), cfg.Complete())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, public := cfg.Network.(hostNetwork).defaultAddress(all, all[0].ip); got != want || public != "8.8.4.4" {
+			t.Errorf("after %s: got %s and the public address %s, want %s", earlier, got, public, want)
 		}
 	}
 }

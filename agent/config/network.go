@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 
@@ -25,14 +27,15 @@ type Network interface {
 	Gossip(addr string) (memberlist.NodeAwareTransport, error)
 	// CheckGossipPort returns an error if addr is not free for both TCP and UDP.
 	CheckGossipPort(addr string) error
-	// DefaultAddress returns the IP address to advertise, and whether the machine has a public address. It prefers an
-	// address on a private network to a public one, and returns 127.0.0.1 if the machine has neither.
-	DefaultAddress() (advertise string, public bool)
+	// DefaultAddress returns the IP address to advertise, and the machine's public address or "". It prefers the
+	// address that the agent had before, then one on a private network, then a public one, and then 127.0.0.1.
+	DefaultAddress() (advertise, public string)
 }
 
 // hostNetwork implements Network using the operating system's network stack.
 type hostNetwork struct {
-	join []string // see Config.Join
+	join    []string   // see Config.Join
+	earlier netip.Addr // the address that the agent had before, or zero
 }
 
 func (hostNetwork) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
@@ -63,12 +66,24 @@ func (hostNetwork) CheckGossipPort(addr string) error {
 	return p.Close()
 }
 
+// LateAddressWait is how long after its start an agent still returns to its earlier address. After a reboot, a VPN or a
+// second network card can come up later than the agent.
+const LateAddressWait = 2 * time.Minute
+
+func (h hostNetwork) isEarlier(a hostAddress) bool { return a.ip.Equal(h.earlier.AsSlice()) }
+
 // FollowAddress returns a function that tells which address has replaced the given one, or "" if none has. While the
 // network is down, the default address may be that of another network. So the new address must be on the same interface
 // as the old one, or have the default route.
 func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
-	device := interfaceOf(address)
+	device, start := interfaceOf(address), time.Now()
 	return func() string {
+		if earlier := h.earlier.String(); h.earlier.IsGlobalUnicast() && earlier != address &&
+			time.Since(start) < LateAddressWait {
+			if slices.ContainsFunc(hostAddresses(), h.isEarlier) {
+				return earlier
+			}
+		}
 		// Binding is much cheaper than listing the interfaces, of which each container has one.
 		c, err := net.ListenPacket("udp", net.JoinHostPort(address, "0"))
 		if err == nil {

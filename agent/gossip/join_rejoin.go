@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
+	"cube/internal/lib/address"
 	"cube/internal/lib/backoff"
 	"cube/internal/lib/signal"
 )
@@ -141,9 +142,11 @@ func (p *Pool) missing(addrs []string) []string {
 	for _, m := range p.Members() {
 		switch {
 		case m.Status == api.MemberAlive:
-			alive[m.GossipAddr] = true
+			for _, addr := range p.gossipAddresses(m) {
+				alive[addr] = true
+			}
 		case m.Status == api.MemberFailed && m.Role == api.RoleServer:
-			targets = append(targets, m.GossipAddr)
+			targets = append(targets, p.gossipAddresses(m)...)
 		}
 	}
 	slices.Sort(targets)
@@ -192,7 +195,7 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 			if t == p.addr {
 				err = errors.New("this is the agent's own address")
 			} else {
-				_, err = p.list.Join([]string{t})
+				err = p.joinOne(t)
 			}
 			results <- joinError{t, err}
 		}()
@@ -211,6 +214,24 @@ func (p *Pool) joinAll(ctx context.Context, targets []string) (reached int, fail
 	}
 	slices.SortStableFunc(failed, func(a, b joinError) int { return strings.Compare(a.addr, b.addr) })
 	return reached, failed
+}
+
+// joinOne exchanges state with the agent at target. If no member admits to that address, it finds out whose it is.
+func (p *Pool) joinOne(target string) error {
+	_, err := p.list.Join([]string{target})
+	if err == nil && address.Of(target).IsGlobalUnicast() && slices.Contains(p.missing([]string{target}), target) {
+		_, err = p.askForServers(target)
+	}
+	return err
+}
+
+// Resolve returns the IP addresses of the given hosts, which may have a port. It skips hosts that it can't resolve.
+func Resolve(ctx context.Context, addrs []string) (ips []netip.Addr) {
+	targets, _ := resolve(ctx, addrs)
+	for _, t := range targets {
+		ips = append(ips, address.Of(t))
+	}
+	return ips
 }
 
 // resolve resolves the configured addresses to IP:port pairs.

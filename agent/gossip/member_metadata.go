@@ -3,18 +3,20 @@ package gossip
 import (
 	"encoding/binary"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/address"
 )
 
 // Version 1 of the member metadata has the following layout:
 //
 //	version, 1 byte | flags, 1 byte | incarnation, uvarint | expect, uvarint |
-//	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name, state versions
+//	datacenter, version, RPC address, HTTP address, cluster ID, node ID, name, state versions, external address
 //
 // The incarnation changes each time an agent starts. Strings have a one-byte length prefix. Decoders ignore trailing
 // data, so new fields must be appended at the end. The role and ID are omitted because they are part of the member's
@@ -43,7 +45,8 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
-	available := min(memberlist.MetaMaxSize-len(b)-len(m.StateVersions)-2, 255)
+	external := address.Of(m.ExternalAddress).AsSlice()
+	available := min(memberlist.MetaMaxSize-len(b)-len(m.StateVersions)-len(external)-3, 255)
 	if available < 0 || len(m.StateVersions) > 255 {
 		return nil, api.Errorf(api.CodeTooLarge,
 			"datacenter, version, addresses and IDs must not exceed %d bytes in total, got %d",
@@ -51,7 +54,8 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 	}
 	name := brief.Text(m.Name, available)
 	b = append(append(b, byte(len(name))), name...)
-	return append(append(b, byte(len(m.StateVersions))), m.StateVersions...), nil
+	b = append(append(b, byte(len(m.StateVersions))), m.StateVersions...)
+	return append(append(b, byte(len(external))), external...), nil
 }
 
 // decodeNode converts a memberlist node to a Member with status alive.
@@ -85,11 +89,21 @@ func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error
 	}
 	if len(b) > 0 && len(b) > int(b[0]) {
 		m.StateVersions = strings.ToValidUTF8(string(b[1:1+int(b[0])]), "?")
+		m.ExternalAddress = decodeExternal(b[1+int(b[0]):])
 	}
 	if m.NodeID == "" && m.Role == api.RoleClient {
 		m.NodeID = m.ID
 	}
 	return m, incarnation, nil
+}
+
+func decodeExternal(b []byte) string {
+	if len(b) > 0 && len(b) > int(b[0]) {
+		if a, _ := netip.AddrFromSlice(b[1 : 1+int(b[0])]); a.IsGlobalUnicast() {
+			return a.Unmap().String()
+		}
+	}
+	return ""
 }
 
 func memberName(m api.Member) string { return string(m.Role) + ":" + m.ID }

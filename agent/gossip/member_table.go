@@ -153,20 +153,28 @@ func (t *memberTable) members(cluster string) []api.Member {
 	return out
 }
 
-// servers returns the sorted RPC addresses of the live servers. It serves unauthenticated requests, so it avoids
-// copying and sorting all members.
-func (t *memberTable) servers(cluster string) (addrs []string) {
+// servers returns the live servers. It serves unauthenticated requests, so it avoids copying and sorting all members.
+func (t *memberTable) servers(cluster string) (live []api.Member) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.known {
 		m := &e.member
 		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.RPCAddr != "" &&
 			!otherCluster(cluster, m.ClusterID) {
-			addrs = append(addrs, m.RPCAddr)
+			live = append(live, *m)
 		}
 	}
-	slices.Sort(addrs)
-	return addrs
+	return live
+}
+
+// externalAddress returns what the named member announces, or "".
+func (t *memberTable) externalAddress(name string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.known[name]; e != nil {
+		return e.member.ExternalAddress
+	}
+	return ""
 }
 
 // reap deletes failed and departed members whose retention period has expired.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"cube/api"
 )
 
 // filteredTransport validates incoming data before it reaches memberlist. As of v0.6, memberlist is vulnerable to
@@ -18,6 +20,8 @@ import (
 type filteredTransport struct {
 	memberlist.NodeAwareTransport
 	keys    keyring
+	table   *memberTable
+	paths   *paths
 	servers func() []string // answers discovery requests
 	streams chan net.Conn
 	packets chan *memberlist.Packet
@@ -45,11 +49,11 @@ const (
 	msgError        = 13
 )
 
-func newFilteredTransport(inner memberlist.NodeAwareTransport, keys keyring,
+func newFilteredTransport(inner memberlist.NodeAwareTransport, keys keyring, table *memberTable, paths *paths,
 	servers func() []string) *filteredTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &filteredTransport{NodeAwareTransport: inner, ctx: ctx, cancel: cancel, closed: make(chan struct{}),
-		keys: keys, servers: servers}
+		keys: keys, table: table, paths: paths, servers: servers}
 	g.streams, g.packets = make(chan net.Conn), make(chan *memberlist.Packet)
 	g.done.Add(2)
 	go g.forward()
@@ -86,6 +90,7 @@ func (g *filteredTransport) forwardPackets() {
 			if p.Buf, err = g.keys.open(packetLabel, p.Buf); err != nil || !allowedPacket(p.Buf) {
 				continue
 			}
+			g.paths.noteSender(p.From)
 			select {
 			case g.packets <- p:
 			case <-g.ctx.Done():
@@ -107,7 +112,21 @@ func (g *filteredTransport) WriteToAddress(b []byte, a memberlist.Address) (time
 	if err != nil {
 		return time.Time{}, err
 	}
-	return g.NodeAwareTransport.WriteToAddress(sealed, a)
+	var sent time.Time
+	for i, addr := range g.pathsTo(a) {
+		at, failure := g.NodeAwareTransport.WriteToAddress(sealed, memberlist.Address{Addr: addr, Name: a.Name})
+		if i == 0 || failure == nil {
+			sent, err = at, failure
+		}
+	}
+	return sent, err
+}
+
+func (g *filteredTransport) pathsTo(a memberlist.Address) []string {
+	if a.Name == "" { // a join
+		return []string{a.Addr}
+	}
+	return g.paths.to(api.Member{GossipAddr: a.Addr, ExternalAddress: g.table.externalAddress(a.Name)})
 }
 
 // PacketCh returns the filtered packets.
@@ -160,11 +179,16 @@ func (g *filteredTransport) DialTimeout(addr string, timeout time.Duration) (net
 
 // DialAddressTimeout connects to a member. The member's responses are validated in the same way as incoming streams.
 func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	conn, err := g.dial(a, timeout)
-	if err != nil {
-		return nil, err
+	var failure error
+	paths := g.pathsTo(a)
+	for _, addr := range paths {
+		conn, err := g.dial(memberlist.Address{Addr: addr, Name: a.Name}, timeout/time.Duration(len(paths)))
+		if err == nil {
+			return &checkedConn{Conn: &encryptedConn{Conn: conn, keys: g.keys, dialed: true}}, nil
+		}
+		failure = err
 	}
-	return &checkedConn{Conn: &encryptedConn{Conn: conn, keys: g.keys, dialed: true}}, nil
+	return nil, failure
 }
 
 func (g *filteredTransport) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {

@@ -13,6 +13,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,6 +26,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
+	"cube/internal/lib/address"
 	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
@@ -34,9 +36,10 @@ const DefaultPort = 5557
 
 // Config configures a Pool.
 type Config struct {
-	Self      api.Member // Role and ID are required; Status and GossipAddr are ignored
-	Bind      string     // host:port for TCP and UDP; port 0 picks a free port
-	Advertise string     // host:port advertised to other members; defaults to the bound address and port
+	Self      api.Member    // Role and ID are required; Status and GossipAddr are ignored
+	Bind      string        // host:port for TCP and UDP; port 0 picks a free port
+	Advertise string        // host:port advertised to other members; defaults to the bound address and port
+	Addresses *address.Book // optional
 	// Keys returns the gossip keys, starting with the one to encrypt with. Without a key, the pool sends no messages.
 	Keys        func() []*seal.Key
 	KeysChanged func() <-chan struct{} // returns a channel that is closed when the keys change
@@ -58,7 +61,9 @@ type Pool struct {
 	addr          string
 	role          api.Role
 	incarnation   uint64 // creation time in Unix microseconds
+	id            string
 	table         *memberTable
+	paths         *paths
 	leaveMessages *memberlist.TransmitLimitedQueue
 	events        chan model.MemberEvent
 
@@ -94,7 +99,9 @@ func New(c Config) (*Pool, error) {
 		log:         c.Logger,
 		role:        c.Self.Role,
 		incarnation: uint64(time.Now().UnixMicro()),
+		id:          c.Self.ID,
 		table:       newMemberTable(),
+		paths:       newPaths(cmp.Or(c.Addresses, new(address.Book))),
 		events:      make(chan model.MemberEvent),
 		self:        c.Self,
 
@@ -129,9 +136,12 @@ func New(c Config) (*Pool, error) {
 			cfg.AdvertisePort = t.GetAutoBindPort()
 		}
 	}
-	p.transport = newFilteredTransport(inner, c.Keys, func() []string {
+	p.transport = newFilteredTransport(inner, c.Keys, p.table, p.paths, func() []string {
 		if !c.Joined() {
 			return nil
+		}
+		if p.role == api.RoleServer && p.paths.self.Learns() {
+			return append([]string{selfPrefix + c.Self.RPCAddr}, p.Servers()...)
 		}
 		return p.Servers()
 	})
@@ -153,8 +163,18 @@ func (p *Pool) Addr() string { return p.addr }
 // and departed members for ten minutes.
 func (p *Pool) Members() []api.Member { return p.table.members(p.cluster()) }
 
-// Servers returns the RPC addresses of the live servers.
-func (p *Pool) Servers() []string { return p.table.servers(p.cluster()) }
+// Servers returns the sorted RPC addresses of the live servers. Of a server's two addresses, it picks the one that is
+// more likely to work from this machine.
+func (p *Pool) Servers() (addrs []string) {
+	for _, m := range p.table.servers(p.cluster()) {
+		if best := p.paths.to(m)[0]; best != m.GossipAddr && m.ID != p.id {
+			m.RPCAddr = address.WithHost(m.RPCAddr, address.Of(best).String())
+		}
+		addrs = append(addrs, m.RPCAddr)
+	}
+	slices.Sort(addrs)
+	return addrs
+}
 
 // Events returns a channel that receives an event whenever a member, including this agent, joins, changes, fails or
 // leaves. A slow reader may miss a member's intermediate states but always sees the latest one. The channel is closed
@@ -248,12 +268,12 @@ func (p *Pool) deliver(ctx context.Context) {
 func (p *Pool) otherServers() []string {
 	var out []string
 	for _, m := range p.Members() {
-		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.GossipAddr != p.addr {
-			out = append(out, m.GossipAddr)
+		if m.Role == api.RoleServer && m.Status == api.MemberAlive && m.ID != p.id {
+			out = append(out, p.gossipAddresses(m)...)
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.DeleteFunc(out, func(addr string) bool { return addr == p.addr })
 }
 
 // announceChanges broadcasts this agent's metadata whenever it changes.

@@ -9,11 +9,16 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"cube/internal/lib/address"
 )
 
 // maxDiscoveryAnswer limits the size of a discovery response. It is large enough for the server addresses of any
 // realistic cluster.
 const maxDiscoveryAnswer = 1024
+
+// selfPrefix marks the RPC address of the responding server, if that server also answers at other addresses.
+const selfPrefix = "self="
 
 // DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the
 // first non-empty response. It needs no gossip key, which lets a new machine join through any member. The response is
@@ -65,7 +70,15 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 		return nil, err
 	}
 	answer, err := io.ReadAll(io.LimitReader(conn, maxDiscoveryAnswer))
-	return slices.DeleteFunc(strings.Fields(string(answer)), func(addr string) bool {
+	servers := strings.Fields(string(answer))
+	if len(servers) > 0 {
+		self, marked := strings.CutPrefix(servers[0], selfPrefix)
+		if own, at := address.Of(self), address.Of(target); marked && address.CanBeExternal(own, at) {
+			p.paths.noteReached(own, at)
+			servers[0] = address.WithHost(self, at.String()) // This address has just worked.
+		}
+	}
+	return slices.DeleteFunc(servers, func(addr string) bool {
 		_, err := netip.ParseAddrPort(addr)
 		return err != nil
 	}), err

@@ -31,6 +31,7 @@ func TestMetaRoundTrip(t *testing.T) {
 			want.NodeID = short.Draw(t, "node")
 			want.StateVersions = short.Draw(t, "state versions")
 		}
+		want.ExternalAddress = rapid.SampledFrom([]string{"", "192.0.2.1", "2001:db8::1"}).Draw(t, "external")
 		incarnation := rapid.Uint64().Draw(t, "incarnation")
 		b, err := encodeMeta(want, incarnation)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/address"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
 )
@@ -35,6 +36,8 @@ type Joiner struct {
 	// LocalInvitation gets an invitation from the server at addr. It returns nil, nil unless that server runs on this
 	// machine and allows this user to add machines.
 	LocalInvitation func(ctx context.Context, addr string, role api.Role) (*identity.Invitation, error)
+	// Chosen, if set, reports whether the user has named a server's address. Any node can forge the other addresses.
+	Chosen func(ctx context.Context, addr string) bool
 	// ShowCode is called with each new join code.
 	ShowCode func(code string)
 
@@ -85,6 +88,15 @@ func (j *Joiner) Renew(ctx context.Context, servers []string) error {
 	return j.Credentials.Install(answer.Credentials)
 }
 
+// Source asks a server of the agent's cluster from which IP address it sees the agent connect.
+func (j *Joiner) Source(ctx context.Context, server string) (string, error) {
+	answer, err := j.send(ctx, server, j.Credentials.Self().RootPin(), model.JoinRequest{OnlySource: true})
+	if err != nil {
+		return "", err
+	}
+	return answer.Source, nil
+}
+
 // WithInvitation joins with an invitation. The secret is only sent to servers of the cluster that issued it.
 func (j *Joiner) WithInvitation(ctx context.Context, servers []string, i identity.Invitation) error {
 	answer, err := j.ask(ctx, servers, i.Pin, model.JoinRequest{Invitation: i.Secret})
@@ -107,6 +119,10 @@ func (j *Joiner) ask(ctx context.Context, servers []string, pin string, r model.
 	r.Name = j.Name
 	failure := errors.New("no known servers")
 	for i, addr := range servers {
+		r.Dialed = ""
+		if self.Role == api.RoleServer && j.Chosen != nil && j.Chosen(ctx, addr) {
+			r.Dialed = address.Of(addr).String()
+		}
 		answer, err := j.send(ctx, addr, pin, r)
 		switch {
 		case err != nil:
@@ -147,7 +163,7 @@ func (j *Joiner) send(ctx context.Context, addr, pin string, r model.JoinRequest
 func (j *Joiner) connect(ctx context.Context, addr string, verify func(identity.Peer) error) (*identity.Conn, error) {
 	conn, err := j.Dial(ctx, addr)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w. Allow that port, or if the address is wrong, check -advertise on the server", err)
 	}
 	return j.Credentials.Connect(ctx, conn, identity.ProtocolJoin, func(p identity.Peer) error {
 		if p.RootPin() == "" {

@@ -15,6 +15,7 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/address"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
@@ -33,6 +34,8 @@ type Config struct {
 	Dial     func(ctx context.Context, addr string) (net.Conn, error) // Dial opens a TCP connection.
 	// Advertise is the host:port that other servers use to reach Listener.
 	Advertise string
+	// Addresses knows at which other address Listener is reached. It is optional.
+	Addresses *address.Book
 
 	Joining         bool // true if -join was given, which prevents bootstrapping a single-server cluster
 	BootstrapExpect int  // optional: number of servers to wait for before bootstrapping

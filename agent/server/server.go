@@ -123,7 +123,8 @@ func (s *Server) buildBeforeRaft() {
 	c := &s.cfg
 	registry := sessions.NewRegistry()
 	s.Roster = members.NewRoster(c.Membership.Members(), registry.Probe)
-	s.Replica = replica.New(replica.Self{ID: c.ID, Name: c.Name, Address: c.Advertise}, s.Roster, c.Logger)
+	s.Replica = replica.New(replica.Self{ID: c.ID, Name: c.Name, Address: c.Advertise, Addresses: c.Addresses},
+		s.Roster, c.Logger)
 	s.Peers = peers.New(s.Replica, s.Roster, c.Credentials, peers.Config{Dial: c.Dial, Gossip: c.Membership,
 		Joining: c.Joining, BootstrapExpect: c.BootstrapExpect}, c.Logger)
 	s.stream = raftnode.NewStream(c.Advertise, s.Peers.DialRaft)
@@ -170,7 +171,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 		s.VolumeBackups, s.Images)
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
-			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images},
+			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership},
 			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }

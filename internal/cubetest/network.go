@@ -25,8 +25,8 @@ type host struct {
 	remote bool
 }
 
-func (h host) DefaultAddress() (string, bool) { return h.IP(), false }
-func (h host) CheckGossipPort(string) error   { return nil }
+func (h host) DefaultAddress() (string, string) { return h.IP(), "" }
+func (h host) CheckGossipPort(string) error     { return nil }
 func (h host) Gossip(addr string) (memberlist.NodeAwareTransport, error) {
 	return h.Host.Transport(addr)
 }

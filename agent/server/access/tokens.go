@@ -109,7 +109,7 @@ func (s *Service) issueToken(ctx context.Context, command *fsm.IssueToken, secre
 	}
 	snapshot := s.replica.Snapshot()
 	t.Grants = snapshot.GrantsOf(t.Subject(), t.CreatedAt)
-	return &api.IssuedToken{Token: t, Secret: secret, Address: s.replica.Address(), Cluster: snapshot.ClusterID(),
+	return &api.IssuedToken{Token: t, Secret: secret, Address: s.replica.PublicAddress(), Cluster: snapshot.ClusterID(),
 		Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(), UI: s.ingress.UIURL(snapshot)}, nil
 }
 

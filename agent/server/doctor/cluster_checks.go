@@ -97,7 +97,8 @@ func checkGossip(f *Facts, found *findings) {
 		return
 	}
 	for _, m := range f.agents() {
-		if m.Gossip != api.MemberAlive && m.Facts.Uptime >= gossipSettleTime {
+		needsNoPorts := m.Node != nil && m.Node.BehindNAT()
+		if m.Gossip != api.MemberAlive && !needsNoPorts && m.Facts.Uptime >= gossipSettleTime {
 			found.add(blocked, m.Name, "gossip status: %s", cmp.Or(m.Gossip, "unknown"))
 		}
 	}

@@ -353,6 +353,7 @@ func TestNoFalseAlarms(t *testing.T) {
 		"large disk":                func(c cluster) { space(c.n1, 9500*gib, 10_000*gib) },
 		"small, empty disk":         func(c cluster) { space(c.n1, mib, gib) },
 		"no inode limit":            func(c cluster) { c.n1.Facts.Disks[0].Inodes = model.Utilization{Used: 5} },
+		"node is behind NAT":        func(c cluster) { c.n1.Gossip, c.n1.Node.SourceAddress = "", "192.0.2.77" },
 		"agent has just started":    func(c cluster) { c.n1.Gossip, c.n1.Facts.Uptime = api.MemberLeft, time.Second },
 		"leader has just started":   func(c cluster) { c.n1.Gossip, c.s1.Facts.Uptime = "", time.Second },
 		"KillMode on a server":      func(c cluster) { c.s1.Facts.Unit.KillMode = "control-group" },

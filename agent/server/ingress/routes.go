@@ -62,7 +62,8 @@ func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 		if n.Edge == nil {
 			continue
 		}
-		e := api.EdgeView{Name: n.Name, Address: n.Address, EdgeInfo: *n.Edge, Status: api.EdgeReady,
+		e := api.EdgeView{Name: n.Name, Address: cmp.Or(n.ExternalAddress(), n.Address), EdgeInfo: *n.Edge,
+			Status: api.EdgeReady,
 			Denied: !snapshot.EdgeAllowed(n.ID)}
 		if e.Local {
 			e.Address = "127.0.0.1"

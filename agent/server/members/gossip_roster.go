@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/address"
 	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
@@ -35,6 +36,9 @@ type MemberState struct {
 	api.Member
 	Since time.Time
 }
+
+// RPCAddrs returns the addresses that a server announces, starting with the external one.
+func (s MemberState) RPCAddrs() []string { return address.Both(s.RPCAddr, s.ExternalAddress) }
 
 // NewRoster returns a roster with the given members. onFailed is called whenever gossip reports a node's agent as
 // failed, and must not block.

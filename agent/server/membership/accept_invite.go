@@ -44,6 +44,7 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 	if err := s.acceptMember(m.Applicant, m.Edge, c, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
+	s.learnAddress(m.Applicant) // The user's next command may already print the address.
 	s.waiting.Get(l).remove(m.Applicant)
 	view := m.view()
 	return &view, nil
@@ -117,8 +118,7 @@ func (s *Service) InviteMachines(ctx context.Context, r api.NodeInvitationReques
 	if _, err := s.replica.Apply(command, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
-	self, _ := s.roster.Server(s.replica.ID())
-	return &api.NewNodeInvitation{NodeInvitation: i, Invitation: secret.String(), Join: self.GossipAddr}, nil
+	return &api.NewNodeInvitation{NodeInvitation: i, Invitation: secret.String(), Join: s.joinAddress()}, nil
 }
 
 // RevokeNodeInvitation implements api.Admissions. id may be a unique prefix.

@@ -28,6 +28,11 @@ func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 	if json.NewDecoder(io.LimitReader(conn, maxJoinRequest)).Decode(&a.JoinRequest) != nil {
 		return
 	}
+	if a.OnlySource {
+		_ = json.NewEncoder(conn).Encode(model.JoinAnswer{Source: a.Address}) // the machine retries if this fails
+		return
+	}
+	a.Receiver = s.replica.ID()
 	member, _ := s.memberWithKey(a.Role, a.ID, a.PublicKey)
 	answer, err := s.join(ctx, a)
 	if err != nil {
@@ -36,6 +41,9 @@ func (s *Service) serveJoin(ctx context.Context, conn *identity.Conn) {
 		}
 		s.noteRefusal("join", conn.RemoteAddr(), err)
 		answer = &model.JoinAnswer{Error: errorForStranger(err)}
+	}
+	if answer.Credentials != nil {
+		s.learnAddress(a)
 	}
 	conn.SetDeadline(time.Now().Add(joinIOTimeout))
 	_ = json.NewEncoder(conn).Encode(answer) // the machine retries if this fails

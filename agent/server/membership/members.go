@@ -54,6 +54,9 @@ func (s *Service) Members(context.Context) ([]api.Member, error) {
 	for i := range out {
 		if n := snapshot.Node(out[i].ID); n != nil { // in gossip, a node can use any name
 			out[i].Name = n.Name
+			if out[i].Status == api.MemberFailed && n.BehindNAT() && n.Status == api.NodeReady {
+				out[i].Status = api.MemberAlive // Gossip may not get through, but the node's session does.
+			}
 		}
 		if m := &out[i]; m.Role == api.RoleServer {
 			// The recorded error may be stale, because followers don't connect to each other and so never clear it.

@@ -97,6 +97,9 @@ func (s *Service) ownAddresses() []net.IP {
 	if ip := net.ParseIP(host); ip != nil {
 		addresses = append(addresses, ip)
 	}
+	if ip := net.ParseIP(s.replica.Addresses().Public()); ip != nil {
+		addresses = append(addresses, ip)
+	}
 	return addresses
 }
 

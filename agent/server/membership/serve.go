@@ -12,6 +12,7 @@ import (
 
 	"cube/agent/server/dispatcher"
 	"cube/api"
+	"cube/internal/lib/address"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
@@ -88,6 +89,9 @@ func (s *Service) serveMember(ctx context.Context, conn *identity.Conn, handler 
 		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)
 		return
 	}
+	if in.Hello.Role == api.RoleServer { // CheckHello has refused addresses that this server doesn't announce.
+		s.replica.Addresses().ReachedAt(address.Of(in.Hello.TargetAddress))
+	}
 	member := &memberConn{Conn: conn, session: in.Session, renewal: newRenewal(conn.Peer.Version, conn.Peer.Expires)}
 	defer s.memberConns.add(member)()
 	if conn.Peer.Role == api.RoleClient && s.memberConns.count(conn.Peer.ID) > MaxNodeSessions {
@@ -124,7 +128,7 @@ func (s *Service) CheckHello(h session.Hello) error {
 	}
 	switch h.Role {
 	case api.RoleServer:
-		if h.TargetAddress != "" && h.TargetAddress != s.replica.Address() {
+		if h.TargetAddress != "" && h.TargetAddress != s.replica.Address() && h.TargetAddress != s.externalAddress() {
 			return api.Errorf(api.CodeConflict, "address mismatch: this server advertises %s, not %s",
 				s.replica.Address(), h.TargetAddress)
 		}

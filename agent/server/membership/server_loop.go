@@ -23,22 +23,27 @@ import (
 // is an earlier change that hasn't been committed yet.
 const configurationRetry = time.Second
 
+// externalRetry is how long a server that works at its private address stays there if its external one doesn't answer.
+const externalRetry = time.Minute
+
 // serverLoop adds new servers to the Raft configuration and promotes them to voters once they are stable.
 type serverLoop struct {
 	loop.State
-	Node      *raftnode.Node
-	Roster    *members.Roster
-	Self      string // Raft ID
-	Address   string // this server's
-	ClusterID string
+	Node           *raftnode.Node
+	Roster         *members.Roster
+	Self           string        // Raft ID
+	Address        func() string // this server's
+	AddressChanged func() <-chan struct{}
+	ClusterID      string
 	// Compatible reports whether a server is compatible with this one. Incompatible servers are never added or
 	// promoted.
 	Compatible func(members.MemberState) bool
 	// Greet connects to a server and checks that it has the ID and address that gossip reports.
 	Greet func(members.MemberState) error
 
-	voters       members.Voters
-	unresponsive unresponsiveServers
+	voters        members.Voters
+	unresponsive  unresponsiveServers
+	externalRetry map[string]time.Time // by server ID
 }
 
 // unresponsiveServers tracks the servers that aren't responding to the leader's heartbeats.
@@ -77,7 +82,7 @@ func (s *unresponsiveServers) get() map[string]bool {
 // and recoveries, and when a new server is due for promotion.
 func (m *serverLoop) Run(ctx context.Context) error {
 	m.voters.Self = m.Self
-	m.voters.Address = m.Address
+	m.externalRetry = make(map[string]time.Time)
 	m.unresponsive.ids = make(map[string]bool)
 	observer := raft.NewObserver(nil, false, m.unresponsive.observe)
 	m.Node.RegisterObserver(observer)
@@ -87,7 +92,8 @@ func (m *serverLoop) Run(ctx context.Context) error {
 
 func (m *serverLoop) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{Changes: [4]<-chan struct{}{m.Roster.Changed.Wait(), m.unresponsive.changed.Wait(),
-		m.Watch(fsm.TableTrust)}}
+		m.Watch(fsm.TableTrust), m.AddressChanged()}}
+	m.voters.Address = m.Address()
 	servers, retry := m.verifiedServers()
 	change, again := m.voters.Next(now, m.ClusterID, m.Node.Servers(), servers, m.unresponsive.get())
 	wake.At = api.Earliest(again, retry)
@@ -128,27 +134,58 @@ func (m *serverLoop) unfinishedRemoval() *members.Change {
 // has the gossip key, so gossip alone must never add a server or change its address. If a server didn't respond, retry
 // is the time at which to try again.
 func (m *serverLoop) verifiedServers() (servers []members.MemberState, retry time.Time) {
-	snapshot, config := m.Machine.Snapshot(), m.Node.Servers()
-	servers = slices.DeleteFunc(m.Roster.Servers(), func(s members.MemberState) bool {
-		key := snapshot.MemberKey(s.ID)
-		switch {
+	snapshot := m.Machine.Snapshot()
+	for _, s := range m.Roster.Servers() {
+		switch key := snapshot.MemberKey(s.ID); {
 		case s.Status != api.MemberAlive || s.ID == m.Self:
-			return false
 		case key == nil || key.Role != api.RoleServer || key.Leaving || key.Revoked || !m.Compatible(s):
-			return true
-		case slices.ContainsFunc(config, func(c raft.Server) bool {
-			return string(c.ID) == s.ID && string(c.Address) == s.RPCAddr
-		}):
-			return false
+			continue
+		default:
+			if s.RPCAddr = m.verifiedAddress(s); s.RPCAddr == "" {
+				retry = time.Now().Add(configurationRetry)
+				continue
+			}
+			if at := m.externalRetry[s.ID]; at.After(time.Now()) {
+				retry = api.Earliest(retry, at)
+			}
 		}
-		err := m.Greet(s)
-		if err != nil {
-			m.Logger.Debug("failed to verify a server's address", "server", s.ID, "address", s.RPCAddr, "error", err)
-			retry = time.Now().Add(configurationRetry)
-		}
-		return err != nil
-	})
+		servers = append(servers, s)
+	}
 	return servers, retry
+}
+
+// verifiedAddress returns the address that a server should have in the Raft configuration, or "" if it answers at none.
+// A public address serves more callers than a private one, so it is preferred, and kept for as long as it works.
+func (m *serverLoop) verifiedAddress(s members.MemberState) string {
+	current := ""
+	for _, c := range m.Node.Servers() {
+		if string(c.ID) == s.ID {
+			current = string(c.Address)
+		}
+	}
+	candidates := s.RPCAddrs()
+	if slices.Contains(candidates, current) {
+		if s.RPCAddr = candidates[0]; isPublic(current) || !isPublic(s.RPCAddr) ||
+			time.Now().Before(m.externalRetry[s.ID]) {
+			return current
+		}
+		if m.Greet(s) == nil {
+			return s.RPCAddr
+		}
+		m.externalRetry[s.ID] = time.Now().Add(externalRetry)
+		return current
+	}
+	if isPublic(current) && slices.ContainsFunc(candidates, func(a string) bool { return !isPublic(a) }) {
+		candidates = slices.Insert(candidates, 0, current)
+	}
+	for _, s.RPCAddr = range candidates {
+		err := m.Greet(s)
+		if err == nil {
+			return s.RPCAddr
+		}
+		m.Logger.Debug("failed to verify a server's address", "server", s.ID, "address", s.RPCAddr, "error", err)
+	}
+	return ""
 }
 
 // apply commits one change to the Raft configuration.

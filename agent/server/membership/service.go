@@ -73,7 +73,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 		return
 	}
 	servers := &serverLoop{State: s.replica.LoopState("members"), Node: s.replica.Raft(), Roster: s.roster,
-		Self: s.replica.ID(), Address: s.replica.Address(),
+		Self: s.replica.ID(), Address: s.raftAddress, AddressChanged: s.replica.Addresses().Changed.Wait,
 		ClusterID: s.replica.Snapshot().ClusterID(), Compatible: s.peers.CompatibleMember,
 		Greet: func(m members.MemberState) error {
 			_, err := s.peers.Greet(l.Context(), m.ID, m.RPCAddr)

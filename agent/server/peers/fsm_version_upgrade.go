@@ -93,7 +93,7 @@ func (s *Service) RequireFSMVersion(ctx context.Context, version uint16) error {
 		if string(peer.ID) == s.replica.ID() {
 			continue
 		}
-		if _, err := s.Greet(ctx, string(peer.ID), string(peer.Address)); err != nil {
+		if err := s.Reach(ctx, string(peer.ID)); err != nil {
 			s.upgrade.to.Store(before)
 			return err
 		}

@@ -3,6 +3,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -16,13 +17,15 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/address"
 )
 
 // Self identifies this server.
 type Self struct {
-	ID      string // Raft ID
-	Name    string
-	Address string // the host:port at which other servers reach this one
+	ID        string // Raft ID
+	Name      string
+	Address   string        // the host:port at which other servers reach this one
+	Addresses *address.Book // optional
 }
 
 // Replica is safe for concurrent use once Open has returned.
@@ -48,6 +51,7 @@ type Replica struct {
 // New returns a replica with an empty state. Until Open has returned, only that state and the server's identity can be
 // used. That is enough to observe the first entry, and to greet the servers that Raft connects to.
 func New(self Self, roster *members.Roster, logger hclog.Logger) *Replica {
+	self.Addresses = cmp.Or(self.Addresses, new(address.Book))
 	return &Replica{self: self, boot: rand.Uint64(), logger: logger, machine: fsm.New(), roster: roster}
 }
 
@@ -82,6 +86,14 @@ func (r *Replica) Name() string { return r.self.Name }
 
 // Address returns the host:port at which other servers reach this one.
 func (r *Replica) Address() string { return r.self.Address }
+
+// Addresses returns what is known about this machine's addresses.
+func (r *Replica) Addresses() *address.Book { return r.self.Addresses }
+
+// PublicAddress returns the best host:port for someone outside the cluster.
+func (r *Replica) PublicAddress() string {
+	return address.WithHost(r.Address(), r.Addresses().Public())
+}
 
 // Boot returns a number that changes each time the server starts.
 func (r *Replica) Boot() uint64 { return r.boot }

@@ -45,7 +45,7 @@ func (s *Service) unreachableServers(ctx context.Context) []string {
 	for i, peer := range peers {
 		if id := string(peer.ID); id != s.replica.ID() {
 			all.Go(func() {
-				if _, err := s.peers.Greet(ctx, id, string(peer.Address)); err != nil {
+				if err := s.peers.Reach(ctx, id); err != nil {
 					failed[i] = id
 				}
 			})

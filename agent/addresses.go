@@ -1,0 +1,166 @@
+package agent
+
+import (
+	"context"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/agent/config"
+	"cube/agent/gossip"
+	"cube/api"
+	"cube/internal/lib/address"
+	"cube/internal/lib/background"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// sourceInterval is how often a server checks whether its provider has given it another external address. A client
+	// loses its session when that happens, so it only checks once in each session.
+	sourceInterval = time.Minute
+	// maxSourceServers limits how many servers are asked at once.
+	maxSourceServers = 9
+)
+
+func (a *Agent) openAddresses() {
+	own := address.Of(a.cfg.Advertise)
+	a.addresses = address.Chosen(own)
+	if a.detectedAddress {
+		_, public := a.cfg.Network.DefaultAddress()
+		a.addresses = address.Detected(own, address.Of(public), a.cfg.EarlierAddresses())
+	}
+}
+
+// announceAddresses tells the cluster about each new external address until ctx is done.
+func (a *Agent) announceAddresses(ctx context.Context) error {
+	for announced := ""; ; {
+		changed := a.addresses.Changed.Wait()
+		if external := a.addresses.External(); external != announced {
+			announced = external
+			a.logger.Info("other networks know this machine by another address", "address", external)
+			a.pool.Update(func(self *api.Member) { self.ExternalAddress = external })
+			if a.client != nil {
+				a.client.FingerprintSoon()
+			}
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
+			return nil
+		}
+	}
+}
+
+// saveAddresses keeps the addresses on disk until ctx is done. It starts once others can depend on them.
+func (a *Agent) saveAddresses(ctx context.Context) error {
+	earlier := a.cfg.EarlierAddresses().Own
+	if a.detectedAddress && earlier.IsGlobalUnicast() && earlier != a.addresses.Record().Own {
+		signal.Pause(ctx, config.LateAddressWait)
+	}
+	a.awaitJoined(ctx)
+	writer := background.NewTask(func() {
+		for role, enabled := range map[api.Role]bool{api.RoleServer: a.server != nil, api.RoleClient: a.client != nil} {
+			dir, record := filepath.Join(a.cfg.DataDir, string(role)), a.addresses.Record()
+			if !enabled || a.cfg.Dev || address.Load(dir) == record {
+				continue
+			}
+			if err := record.Save(dir); err != nil {
+				a.logger.Warn("failed to save the machine's address; a restart may choose another", "error", err)
+			}
+		}
+	})
+	for ctx.Err() == nil {
+		changed := a.addresses.Changed.Wait()
+		writer.Run()
+		signal.Wait(ctx, changed, time.Time{})
+	}
+	writer.Flush()
+	return nil
+}
+
+func (a *Agent) awaitJoined(ctx context.Context) {
+	for {
+		changed := a.credentials().Changed.Wait()
+		if a.credentials().Joined() || !signal.Wait(ctx, changed, time.Time{}) {
+			return
+		}
+	}
+}
+
+// learnAddress finds out where the servers see this machine, until ctx is done.
+func (a *Agent) learnAddress(ctx context.Context) error {
+	switch {
+	case !a.addresses.Learns():
+		<-ctx.Done()
+	case a.server != nil:
+		a.learnAsServer(ctx)
+	default:
+		a.learnAsClient(ctx)
+	}
+	return nil
+}
+
+func (a *Agent) learnAsClient(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed, retry := a.client.CurrentChanged(), time.Time{}
+		if server, connected := (upstream{a}).Current(); connected && !a.askSource(ctx, []string{server}) {
+			retry = time.Now().Add(rejoinInterval)
+		}
+		signal.Wait(ctx, changed, retry)
+	}
+}
+
+// learnAsServer asks at the addresses in the Raft configuration and in -join. Those in gossip could lead through a
+// hostile node, which would then pass for this server. They are only the last resort of a server that has no peers yet.
+func (a *Agent) learnAsServer(ctx context.Context) {
+	newcomer := !a.credentials().Joined()
+	a.awaitJoined(ctx)
+	var asked []string
+	var due time.Time
+	for ; ctx.Err() == nil; signal.Pause(ctx, rejoinInterval) {
+		servers := a.server.Replica.ServerAddresses()
+		_, _, led := a.server.Replica.LeaderInfo()
+		if led && slices.Equal(servers, asked) && time.Now().Before(due) {
+			continue
+		}
+		asked = slices.Clone(servers)
+		due = time.Now().Add(sourceInterval)
+		if newcomer || !led {
+			for _, ip := range gossip.Resolve(ctx, a.cfg.Join) {
+				servers = append(servers, netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
+			}
+		}
+		if a.askSource(ctx, servers) {
+			newcomer = false
+		} else if len(asked) == 0 {
+			a.askSource(ctx, a.pool.DiscoverServers(ctx, a.cfg.Join))
+		} else if len(asked) > 1 {
+			due = time.Time{}
+		}
+	}
+}
+
+// askSource records where the servers see this machine, and reports whether any has answered.
+func (a *Agent) askSource(ctx context.Context, servers []string) bool {
+	servers = slices.Compact(slices.Sorted(slices.Values(servers)))
+	self := a.addresses.Record()
+	sources := make([]netip.Addr, min(len(servers), maxSourceServers))
+	var all sync.WaitGroup
+	for i := range sources {
+		host := address.Of(servers[i])
+		if a.server != nil && (host == self.Own || host == self.External) {
+			continue
+		}
+		all.Go(func() {
+			source, err := a.joiner(a.credentials()).Source(ctx, servers[i])
+			if err != nil {
+				a.logger.Debug("failed to ask a server for this machine's address", "server", servers[i], "error", err)
+			} else if sources[i] = address.Of(source); sources[i] == host { // a relay, or this machine
+				sources[i] = self.Own
+			}
+		})
+	}
+	all.Wait()
+	a.addresses.SeenAt(sources)
+	return slices.ContainsFunc(sources, netip.Addr.IsValid)
+}

@@ -1,0 +1,91 @@
+package membership
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/internal/lib/address"
+	"cube/internal/lib/model"
+)
+
+// JoinTime is how long an accepted machine may take to become a server or a node before that is reported.
+const JoinTime = 20 * time.Second
+
+// externalAddress returns this server's host:port for other networks. That is its own if it has no other.
+func (s *Service) externalAddress() string {
+	return address.WithHost(s.replica.Address(), s.replica.Addresses().External())
+}
+
+// learnAddress notes the address by which an accepted machine has joined this server. Only a server's word counts.
+func (s *Service) learnAddress(a *model.Applicant) {
+	relayed := a.Dialed == a.Address
+	if a.Role != api.RoleServer || a.Receiver != s.replica.ID() || relayed || !s.replica.Addresses().Learns() {
+		return
+	}
+	_, _, led := s.replica.LeaderInfo()
+	if led && s.replica.Addresses().External() != "" &&
+		slices.Contains(s.replica.ServerAddresses(), s.externalAddress()) {
+		return // The other servers use the current address.
+	}
+	for n := range s.replica.Snapshot().Nodes() {
+		if n.Address == a.Dialed {
+			return
+		}
+	}
+	s.replica.Addresses().ReachedAt(address.Of(a.Dialed))
+}
+
+// raftAddress returns the address that the leader should give itself. Nobody verifies it, so the external address must
+// have been reached, and be of use to another server.
+func (s *Service) raftAddress() string {
+	external, config := s.externalAddress(), s.replica.Servers()
+	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == external })
+	useful := s.replica.Addresses().Record().Reached &&
+		slices.ContainsFunc(config, func(c raft.Server) bool { return isPublic(string(c.Address)) })
+	if len(config) > 1 && (holder < 0 && useful || holder >= 0 && string(config[holder].ID) == s.replica.ID()) {
+		return external
+	}
+	return s.replica.Address()
+}
+
+func isPublic(hostPort string) bool { return address.IsPublic(address.Of(hostPort)) }
+
+// joinAddress returns the gossip address for new machines. A cluster that has formed on a private network stays there.
+func (s *Service) joinAddress() string {
+	self, _ := s.roster.Server(s.replica.ID())
+	private := s.replica.Addresses().External() == "" &&
+		slices.ContainsFunc(s.cfg.Gossip.Members(), func(m api.Member) bool {
+			host := address.Of(m.GossipAddr)
+			return host != address.Of(self.GossipAddr) && address.IsPrivate(host) && m.ExternalAddress == ""
+		})
+	if private {
+		return self.GossipAddr
+	}
+	return address.WithHost(self.GossipAddr, s.replica.Addresses().Public())
+}
+
+// AddStatus implements status.Reporter. It reports the machines that were accepted, but can't take part.
+func (s *Service) AddStatus(_ context.Context, out *api.ClusterStatus) {
+	snapshot, now := s.replica.Snapshot(), s.replica.Time()
+	for key := range snapshot.MemberKeys() {
+		switch {
+		case out.Leader == "" || key.Revoked || key.Leaving || now.Sub(key.AcceptedAt) < JoinTime:
+		case key.Role == api.RoleClient:
+			if snapshot.Node(key.ID) == nil && s.roster.Node(key.ID) == api.MemberAlive {
+				out.Problems = append(out.Problems, wording.UnregisteredNodeProblem(key.Name))
+			}
+		case !s.replica.InConfiguration(key.ID):
+			m, seen := s.roster.Server(key.ID)
+			if seen && m.Status != api.MemberLeft && !m.HasState && s.peers.WhyIncompatible(key.ID) == "" {
+				at := strings.Join(m.RPCAddrs(), " or ")
+				out.Problems = append(out.Problems, wording.UnreachableServerProblem(key.Name, at))
+			}
+		}
+	}
+}
