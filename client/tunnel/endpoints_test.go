@@ -20,8 +20,9 @@ func TestEndpointsOfTranslatedPeers(t *testing.T) {
 		"same router":         {external: public(1), want: inside},
 		"already in touch":    {external: public(2), recent: inside, want: inside, keepalive: keepalive},
 		"silent":              {external: public(2), silent: responseTimeout, want: inside, keepalive: keepalive},
-		"still silent":        {external: public(2), silent: 2 * responseTimeout, want: public(2), keepalive: keepalive},
-		"unaware of its NAT":  {joinedAt: public(2), want: public(2), keepalive: keepalive},
+		"still silent": {external: public(2), silent: 2 * responseTimeout, want: public(2),
+			keepalive: keepalive},
+		"unaware of its NAT": {joinedAt: public(2), want: public(2), keepalive: keepalive},
 	} {
 		now, key := time.Now(), wgtypes.Key{2}
 		list := rpc.PeerList{}.
