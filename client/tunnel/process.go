@@ -18,17 +18,18 @@ import (
 
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"cube/internal/lib/hang"
 )
 
 const (
 	socketFile   = "control.sock"
 	readyMessage = "ready"
-	// readTimeout is when a process counts as hung. A needless restart loses a few packets, but no connection.
+	// readTimeout is when an idle process counts as hung. A needless restart loses a few packets, but no connection.
 	readTimeout = 4 * time.Second
-	// writeTimeout also covers starting the process on a busy machine. Each new peer takes a key exchange.
-	writeTimeout        = 20 * time.Second
-	writeTimeoutPerPeer = 10 * time.Millisecond
-	maxLogSize          = 1 << 20
+	// writeTimeout also covers starting the process.
+	writeTimeout = 20 * time.Second
+	maxLogSize   = 1 << 20
 )
 
 // process is the agent's side of the process that runs wireguard-go. They speak WireGuard's own protocol
@@ -57,16 +58,17 @@ func (p process) start(executable string, s slot) error {
 	if err != nil {
 		return fmt.Errorf("failed to start the tunnel process: %w", err)
 	}
-	defer time.AfterFunc(writeTimeout, func() { _ = cmd.Process.Kill() }).Stop()
-	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
+	watched := hang.Conn{Stream: output.(*os.File), PID: cmd.Process.Pid, Limit: writeTimeout}
+	answer, _ := io.ReadAll(io.LimitReader(watched, 1024))
 	go func() { _ = cmd.Wait() }() // This goroutine runs until the process exits, so it may outlive the Tunnel.
 	if string(answer) != readyMessage {
+		_ = cmd.Process.Kill() // It has usually exited already.
 		return fmt.Errorf("failed to start the tunnel process: %s", cmp.Or(string(answer), "see "+p.logPath()))
 	}
 	return nil
 }
 
-func (p process) dial(timeout time.Duration) (*net.UnixConn, error) {
+func (p process) dial() (*net.UnixConn, error) {
 	dir, err := os.Open(p.dir)
 	if err != nil {
 		return nil, err
@@ -74,29 +76,20 @@ func (p process) dial(timeout time.Duration) (*net.UnixConn, error) {
 	defer dir.Close()
 	// The full path may be too long for a socket address.
 	path := fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), socketFile)
-	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
-	if err == nil {
-		_ = conn.SetDeadline(time.Now().Add(timeout))
-	}
-	return conn, err
+	return net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
 }
 
 // kill ends the process, if there is one, and waits until it has exited.
 func (p process) kill() {
 	defer os.Remove(filepath.Join(p.dir, socketFile))
-	conn, err := p.dial(readTimeout)
+	conn, err := p.dial()
 	if err != nil {
 		return
 	}
 	defer conn.Close()
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			// A process in another PID namespace has no PID here. It exits when its socket is gone.
-			peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-			if err == nil && peer.Pid > 0 {
-				killAndWait(int(peer.Pid))
-			}
-		})
+	// A process in another PID namespace has no PID here. It exits when its socket is gone.
+	if pid := hang.Peer(conn, readTimeout).PID; pid > 0 {
+		killAndWait(pid)
 	}
 }
 
@@ -114,15 +107,16 @@ func killAndWait(pid int) {
 
 // call sends a request, and passes each line of the response to field.
 func (p process) call(request string, timeout time.Duration, field func(name, value string)) error {
-	conn, err := p.dial(timeout)
+	conn, err := p.dial()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, request+"\n"); err != nil {
+	watched := hang.Peer(conn, timeout)
+	if _, err := io.WriteString(watched, request+"\n"); err != nil {
 		return err
 	}
-	lines := bufio.NewScanner(io.LimitReader(conn, 64<<20))
+	lines := bufio.NewScanner(io.LimitReader(watched, 64<<20))
 	for lines.Scan() {
 		switch name, value, _ := strings.Cut(lines.Text(), "="); {
 		case name != "errno":
@@ -193,6 +187,5 @@ func (p process) write(key wgtypes.Key, changes peerSet) error {
 		request = fmt.Appendf(request, "replace_allowed_ips=true\nallowed_ip=%s/32\npersistent_keepalive_interval=%d\n",
 			change.address, change.keepalive/time.Second)
 	}
-	timeout := writeTimeout + time.Duration(len(changes))*writeTimeoutPerPeer
-	return p.call(string(request), timeout, func(string, string) {})
+	return p.call(string(request), writeTimeout, func(string, string) {})
 }
