@@ -4,11 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"time"
 
+	"cube/client/edge/shortage"
+	"cube/internal/lib/hang"
 	"cube/internal/lib/rpc"
 )
 
@@ -88,6 +91,7 @@ type status struct {
 	DNS          netip.Addr        // invalid if service names are not available
 	NamesError   string            `json:",omitempty"`
 	PortErrors   map[string]string `json:",omitempty"` // see stream.Proxy.PortErrors
+	Shortages    []shortage.Kind   `json:",omitempty"`
 }
 
 // withShortPath calls f with a path to dir/name that fits in a Unix socket address, which is limited to 107 bytes.
@@ -120,15 +124,16 @@ func call(ctx context.Context, dir string, r request, out any) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := send(conn, r); err != nil {
+	peer := hang.Peer(conn, callTimeout)
+	if err := send(peer, r); err != nil {
 		return err
 	}
-	return json.NewDecoder(conn).Decode(out)
+	return json.NewDecoder(peer).Decode(out)
 }
 
 // send writes a request without a trailing newline. A newline could still be unread when the process closes the
 // connection, which would cause a connection reset.
-func send(conn net.Conn, r request) error {
+func send(conn io.Writer, r request) error {
 	encoded, err := json.Marshal(r)
 	if err == nil {
 		_, err = conn.Write(encoded)

@@ -1,10 +1,12 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"cube/internal/lib/rpc"
@@ -85,15 +87,17 @@ func (p *process) streamStatus(out *json.Encoder) error {
 	defer p.watchers.Add(-1)
 	stopped := p.stopped.Done()
 	message, requested, portsChanged := p.status()
-	for {
+	for reported := message; ; reported = cmp.Or(message, reported) {
 		if err := out.Encode(message); err != nil {
 			return err
 		}
 		select {
 		case <-heartbeat.C:
 			p.table.Ingress() // If the table is deadlocked, this blocks and the heartbeats stop.
-			message = nil
-			continue
+			if slices.Equal(p.table.Shortages.Recent(), reported.Shortages) {
+				message = nil
+				continue
+			}
 		case <-stopped:
 			stopped = nil
 		case <-requested:
@@ -113,5 +117,6 @@ func (p *process) status() (_ *status, requested, portsChanged <-chan struct{}) 
 	subscription, requested := p.table.Subscription()
 	s.Subscription = *subscription
 	s.PortErrors, portsChanged = p.streams.PortErrors()
+	s.Shortages = p.table.Shortages.Recent()
 	return &s, requested, portsChanged
 }

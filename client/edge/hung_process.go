@@ -10,32 +10,22 @@ import (
 
 const (
 	heartbeatInterval = time.Second
-	// maxMissedHeartbeats is high enough that a process isn't killed just because it is busy. Killing it would drop its
-	// connections.
-	maxMissedHeartbeats = 5
+	// hungAfter is how long a process may miss its heartbeats although it isn't busy. Killing it drops its connections.
+	hungAfter = 5 * heartbeatInterval
 )
 
-var errHung = fmt.Errorf("no heartbeat for %s", maxMissedHeartbeats*heartbeatInterval)
-
-// Read reads from the control connection. It counts missed heartbeats rather than elapsed time, so that a suspended
-// machine doesn't look like a hung process.
-func (h *handle) Read(p []byte) (int, error) {
-	for range maxMissedHeartbeats {
-		_ = h.conn.SetReadDeadline(time.Now().Add(heartbeatInterval)) // any error will surface in Read
-		if n, err := h.conn.Read(p); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return n, err
-		}
-	}
-	return 0, errHung
-}
+var errHung = fmt.Errorf("no heartbeat for %s", hungAfter)
 
 // next waits for the next status. It fails if the process has exited or is hung.
 func (h *handle) next() (s *status, err error) {
 	for s == nil && err == nil {
 		err = h.statuses.Decode(&s)
 	}
-	if errors.Is(err, io.EOF) {
+	switch {
+	case errors.Is(err, io.EOF):
 		err = errors.New("process exited")
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		err = errHung
 	}
 	return s, err
 }

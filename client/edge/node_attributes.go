@@ -60,17 +60,9 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		problems = append(problems, fmt.Sprintf("the edge can't expose port %s: %s", port, latest.PortErrors[port]))
 		n.Attributes["edge.expose."+port] = fmt.Sprintf("%.100s", latest.PortErrors[port]) // shown by 'cube route'
 	}
-	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
-		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
-	}
-	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
-	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
-		if err := vip.CheckUnused(network.Prefix()); err != nil {
-			problems = append(problems, err.Error())
-		}
-	}
-	if s.table.network().lacksForwarding() {
-		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
+	problems = append(problems, s.networkProblems(latest)...)
+	for _, kind := range latest.Shortages {
+		problems = append(problems, kind.Problem())
 	}
 	if len(problems) > 0 {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
@@ -85,6 +77,23 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		}
 		n.Attributes["names.trouble"] = fmt.Sprintf("%s%.500s", namesProblem, problem)
 	}
+}
+
+// networkProblems returns what is wrong with the machine's network. s.mu must be held.
+func (s *Supervisor) networkProblems(latest *status) (problems []string) {
+	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
+		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
+	}
+	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
+	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
+		if err := vip.CheckUnused(network.Prefix()); err != nil {
+			problems = append(problems, err.Error())
+		}
+	}
+	if s.table.network().lacksForwarding() {
+		problems = append(problems, "IP forwarding is off, which cuts this node's containers off from other machines. Run 'sysctl -w net.ipv4.ip_forward=1', and look in /etc/sysctl.d for what has turned it off")
+	}
+	return problems
 }
 
 // UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.

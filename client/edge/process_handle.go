@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"cube/internal/lib/hang"
 )
 
 // handle is the agent's reference to an edge process. The process is not necessarily a child of the agent.
@@ -23,10 +23,13 @@ func attach(dir string) (*handle, *status, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	h := &handle{conn: conn, process: peerProcess(conn)}
-	h.statuses = json.NewDecoder(h)
+	peer := hang.Peer(conn, hungAfter)
+	h := &handle{conn: conn, statuses: json.NewDecoder(peer)}
+	if peer.PID > 0 {
+		h.process, _ = os.FindProcess(peer.PID) // holds a pidfd, so a reused PID is never signaled
+	}
 	var first *status
-	if err = send(conn, request{Method: methodWatch}); err == nil {
+	if err = send(peer, request{Method: methodWatch}); err == nil {
 		first, err = h.next()
 	}
 	if err != nil {
@@ -34,18 +37,6 @@ func attach(dir string) (*handle, *status, error) {
 		return nil, nil, err
 	}
 	return h, first, nil
-}
-
-func peerProcess(conn *net.UnixConn) (p *os.Process) {
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			peer, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-			if err == nil && peer.Pid > 0 {
-				p, _ = os.FindProcess(int(peer.Pid)) // holds a pidfd, so a reused PID is never signaled
-			}
-		})
-	}
-	return p
 }
 
 // waitForExit waits until the process has closed its sockets, or the timeout expires.

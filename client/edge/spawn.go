@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cube/internal/lib/hang"
 )
 
 // makeDir creates the directory, but not its parents, to avoid recreating a deleted data directory.
@@ -93,12 +95,13 @@ func (s *Supervisor) startAndWait(ctx context.Context, cmd exec.Cmd, in *startup
 		_ = cmd.Wait()
 		input.Close()
 	}()
-	deadline := time.Now().Add(callTimeout)
-	_ = errors.Join(input.SetDeadline(deadline), output.SetDeadline(deadline)) // pipes support deadlines
 	// Let a healthy process finish starting even if the agent is stopping. Killing it would leave its rules behind.
-	defer context.AfterFunc(ctx, func() { _ = output.SetDeadline(time.Now().Add(stopTimeout)) })()
-	_ = json.NewEncoder(input).Encode(in) // any failure surfaces when reading the response
-	answer, _ := io.ReadAll(io.LimitReader(output, 1024))
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, func() { output.Close() }) })()
+	watched := func(pipe *os.File) hang.Conn {
+		return hang.Conn{Stream: pipe, PID: cmd.Process.Pid, Limit: callTimeout}
+	}
+	_ = json.NewEncoder(watched(input)).Encode(in) // any failure surfaces when reading the response
+	answer, _ := io.ReadAll(io.LimitReader(watched(output), 1024))
 	if string(answer) != readyMessage {
 		_ = cmd.Process.Kill() // the process has usually exited already
 		return nil, errors.New(cmp.Or(string(answer), "the process exited or hung during startup"))

@@ -2,19 +2,18 @@ package stream
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"time"
 
 	"cube/api"
 	"cube/internal/lib/share"
 
-	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
+
+	"cube/client/edge/shortage"
 )
 
 // maxConnections caps memory usage at about 750 MB per traffic type.
@@ -30,21 +29,11 @@ func connectionLimit() int {
 	return int(min(files.Cur/8, maxConnections))
 }
 
-// flowLimit returns the maximum number of UDP flows, which is a third of the machine's ephemeral ports. The limit
-// applies separately to internal and exposed traffic. Every flow holds a port, and if a flood used them all up, no
-// program on the machine could send a DNS query.
-func flowLimit() int {
-	first, last := 32768, 60999 // the kernel's default
-	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
-	_, _ = fmt.Sscan(string(text), &first, &last)
-	return (last - first + 1) / 3
-}
-
 // limit caps the number of open connections. A single client may use at most a quarter of the limit.
 type limit struct {
 	max     int
 	sure    int // how many a client gets even if others have used up max
-	logger  hclog.Logger
+	config  Config
 	logging rate.Sometimes
 
 	byNamespace share.Pool // only for exposed ports
@@ -54,8 +43,8 @@ type limit struct {
 	byClient map[netip.Addr]int
 }
 
-func newLimit(n int, logger hclog.Logger) *limit {
-	return &limit{max: n, logger: logger, logging: rate.Sometimes{Interval: time.Minute},
+func newLimit(n int, c Config) *limit {
+	return &limit{max: n, config: c, logging: rate.Sometimes{Interval: time.Minute},
 		byClient: map[netip.Addr]int{}}
 }
 
@@ -64,8 +53,8 @@ const maxContainers = 1024
 
 // newInternalLimit returns a limit for this node's containers. The edge doesn't know their namespaces, so each
 // container gets a small share. These add up to at most half of the limit.
-func newInternalLimit(n int, logger hclog.Logger) *limit {
-	l := newLimit(n, logger)
+func newInternalLimit(n int, c Config) *limit {
+	l := newLimit(n, c)
 	l.sure = n / 2 / maxContainers
 	return l
 }
@@ -79,8 +68,7 @@ func (l *limit) acquireExposed(client netip.Addr, service string) (release func(
 	}
 	if !l.byNamespace.Take(namespace, 1, share.Hard(int64(l.max)).UnlessSingleTeam(namespace)) {
 		releaseClient()
-		l.logging.Do(func() { l.logger.Warn("too many connections, refusing new ones", "namespace", namespace) })
-		return nil, errTooManyConnections
+		return nil, l.refuse("namespace", namespace)
 	}
 	return func() {
 		l.byNamespace.Release(namespace, 1)
@@ -94,12 +82,7 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 	defer l.mu.Unlock()
 	guaranteed := l.byClient[client] < l.sure && l.total < l.max+l.sure*maxContainers
 	if l.total >= l.max && !guaranteed || l.byClient[client] >= l.max/4 {
-		l.logging.Do(func() {
-			l.logger.Warn("too many connections, refusing new ones", "client", client, "from_client",
-				l.byClient[client],
-				"total", l.total)
-		})
-		return nil, errTooManyConnections
+		return nil, l.refuse("client", client, "from_client", l.byClient[client], "total", l.total)
 	}
 	l.total++
 	l.byClient[client]++
@@ -111,6 +94,13 @@ func (l *limit) acquire(client netip.Addr) (release func(), err error) {
 			delete(l.byClient, client)
 		}
 	}, nil
+}
+
+// refuse reports that the limit has been reached, and returns the error for that.
+func (l *limit) refuse(details ...any) error {
+	l.config.Table.Shortages.Record(shortage.Connections)
+	l.logging.Do(func() { l.config.Logger.Warn("too many connections, refusing new ones", details...) })
+	return errTooManyConnections
 }
 
 // subscriber returns the address that identifies an external client for connection limits. IPv6 addresses are grouped

@@ -4,15 +4,14 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"cube/api"
 )
 
 func TestConnectionsAreShared(t *testing.T) {
 	const n = 4096
 	client := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}) }
-	exposed, internal := newLimit(n, hclog.NewNullLogger()), newInternalLimit(n, hclog.NewNullLogger())
+	c := newFixture(t).config
+	exposed, internal := newLimit(n, c), newInternalLimit(n, c)
 	for i := range 2 * n {
 		exposed.acquireExposed(client(i%8), api.ServiceName("blog:db", "db"))
 		internal.acquire(client(i % 8))

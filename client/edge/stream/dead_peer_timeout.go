@@ -4,16 +4,37 @@ import (
 	"net"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"cube/client/edge/tcpstate"
 )
 
-// deadPeerTimeout is how long a connection stays open after one side appears to be dead.
-const deadPeerTimeout = 10 * time.Second
+const (
+	// deadPeerTimeout is how long the machine of a removed instance may be silent.
+	deadPeerTimeout = 10 * time.Second
+	// stalledTimeout is how long one side may read nothing after the other has closed. It may be stuck in a write.
+	stalledTimeout = time.Minute
+	// deliveryInterval is short because that write only fails once the delivery has been noticed.
+	deliveryInterval = 50 * time.Millisecond
+)
 
-// probeInstance enables TCP keep-alives so that the connection is closed if the instance's host is down. Without them,
-// the client would wait up to 15 minutes for a TCP timeout. Keep-alives don't interrupt an instance that is shutting
-// down gracefully.
-func (c *connection) probeInstance() {
-	_ = c.instance.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second})
-	setOption(c.instance, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deadPeerTimeout.Milliseconds()))
+// probeInstance resets the connection if the instance's machine is down. Otherwise, the client would wait up to 15
+// minutes for a TCP timeout.
+func (c *connection) probeInstance() { tcpstate.WhenDead(c.instance, deadPeerTimeout, c.reset) }
+
+// awaitDelivery waits for as long as the remaining side makes progress with what the other sent before it closed.
+// Closing a socket that has unread data would discard the rest.
+func (c *connection) awaitDelivery(remaining *net.TCPConn) {
+	var delivered uint64
+	for stalled := time.Duration(0); stalled < stalledTimeout; stalled += deliveryInterval {
+		relayed := c.halfClosed.Load()
+		s := tcpstate.Of(remaining)
+		if !s.Open || relayed && !s.Pending {
+			return
+		}
+		if s.Delivered != delivered {
+			delivered = s.Delivered
+			stalled = 0
+		}
+		time.Sleep(deliveryInterval)
+	}
+	c.reset()
 }

@@ -136,10 +136,7 @@ func (e *exposer) listen(name string, spec model.IngressPort) (*exposedPort, err
 		return nil, err
 	}
 	port.socket = conn
-	u := &udpProxy{Proxy: e.Proxy, conn: conn.(*net.UDPConn)}
-	u.admit = func(client netip.Addr) (func(), error) {
-		return e.exposedUDP.acquireExposed(client, port.rule.Load().service)
-	}
+	u := &udpProxy{Proxy: e.Proxy, conn: conn.(*net.UDPConn), table: e.exposedUDP}
 	u.route = func(client netip.AddrPort) (target, error) {
 		rule := port.rule.Load()
 		return rule.target, rule.check(plain(client.Addr()))

@@ -31,7 +31,7 @@ func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketCo
 			return c.dial(target{service: d.Name(to.Addr()), at: to.Port(), caller: ipOf(c.client.RemoteAddr())})
 		})
 	})
-	u := &udpProxy{Proxy: p, conn: udp.(*net.UDPConn), admit: p.internalUDP.acquire}
+	u := &udpProxy{Proxy: p, conn: udp.(*net.UDPConn), table: p.internalUDP}
 	u.route = func(client netip.AddrPort) (target, error) {
 		to, err := d.UDPDestination(client, udp.LocalAddr().(*net.UDPAddr).AddrPort())
 		return target{service: d.Name(to.Addr()), at: to.Port(), udp: true, caller: plain(client.Addr())}, err

@@ -42,7 +42,8 @@ type Proxy struct {
 	buffers sync.Pool                             // pool of *buffer
 	callers atomic.Pointer[map[netip.Addr]string] // see SetCallers
 	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
-	internalTCP, internalUDP, exposedTCP, exposedUDP *limit
+	internalTCP, exposedTCP *limit
+	internalUDP, exposedUDP *flowTable
 
 	refusals  refusal.Counter
 	permitsMu sync.Mutex // guards permits and their users
@@ -66,10 +67,10 @@ func New(c Config) *Proxy {
 		config:      c,
 		permits:     map[permitKey]*permit{},
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
-		internalTCP: newInternalLimit(n, c.Logger),
-		internalUDP: newInternalLimit(flows, c.Logger),
-		exposedTCP:  newLimit(n, c.Logger),
-		exposedUDP:  newLimit(flows, c.Logger),
+		internalTCP: newInternalLimit(n, c),
+		internalUDP: newFlowTable(flows, c),
+		exposedTCP:  newLimit(n, c),
+		exposedUDP:  newFlowTable(flows, c),
 	}
 	p.aborted, p.abort = context.WithCancel(context.Background())
 	return p

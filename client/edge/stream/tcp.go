@@ -112,7 +112,7 @@ func (c *connection) relay(dst, src *net.TCPConn) {
 		_ = dst.CloseWrite()
 	case errors.Is(err, unix.EPIPE):
 		// dst closed cleanly, but its remaining data may still be in flight to src.
-		_ = src.SetWriteDeadline(time.Now().Add(deadPeerTimeout))
+		c.awaitDelivery(src)
 	default:
 		c.reset()
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"time"
 
 	"cube/api"
 	"cube/internal/netnstest"
@@ -167,5 +168,39 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	// The size of the stacks depends on the race detector.
 	if heap-heapBefore > 6500 || files > 4 {
 		t.Error("want at most 6500 B of heap and 4 files")
+	}
+}
+
+func TestBusyInstanceKeepsItsUploadWhileItDrains(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t).start(api.Expose{})
+	l := f.instance("127.0.0.1:1")
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	transfer(t, client, instance)
+	f.setEndpoints()
+	go client.Write(make([]byte, 32<<20))
+	<-time.After(deadPeerTimeout + 4*time.Second) // The instance is busy.
+	_, err := io.CopyN(io.Discard, instance, 32<<20)
+	check(t, err)
+}
+
+func TestSlowReaderGetsWhatWasSentBeforeTheClose(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	netnstest.Sh(t, "cd /proc/sys/net/ipv4; echo 4096 65536 65536 >tcp_rmem; echo 4096 2097152 2097152 >tcp_wmem")
+	l := newFixture(t).start(api.Expose{}).instance("127.0.0.1:1")
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	const size = 512 << 10
+	instance.Write(make([]byte, size))
+	instance.(*net.TCPConn).SetLinger(60) // Close blocks until the proxy has it all.
+	instance.Close()
+	for range size >> 12 {
+		client.Write([]byte("ping"))
+		<-time.After(5 * time.Millisecond) // The client is slow.
+		_, err := io.CopyN(io.Discard, client, 1<<12)
+		check(t, err)
 	}
 }

@@ -34,7 +34,7 @@ type udpProxy struct {
 	*Proxy
 	conn  *net.UDPConn
 	route func(client netip.AddrPort) (target, error)
-	admit func(client netip.Addr) (release func(), err error)
+	table *flowTable
 
 	flows  sync.Map // flowKey -> *flow
 	queued atomic.Int64
@@ -50,12 +50,16 @@ type flowKey struct {
 type flow struct {
 	flowKey
 	target   target
+	owner    flowOwner
+	end      func()    // makes way for a new flow with the same key, and closes this one
 	routedAt time.Time // only used by udpProxy.serve
 
-	mu       sync.Mutex   // guards the fields below
-	instance *net.UDPConn // nil until an instance is chosen
-	queue    [][]byte
-	flushed  bool // once set, no more datagrams may be queued
+	mu        sync.Mutex   // guards the fields below
+	instance  *net.UDPConn // nil until an instance is chosen
+	queue     [][]byte
+	flushed   bool // once set, no more datagrams may be queued
+	datagrams int  // forwarded in either direction
+	usedAt    time.Time
 }
 
 // serve runs until the socket is closed, and then ends all flows.
@@ -93,17 +97,46 @@ func (u *udpProxy) flowFor(ctx context.Context, key flowKey) *flow {
 		known.routedAt = time.Now()
 		return known
 	}
-	release, err := u.admit(plain(key.client.Addr()))
+	f := &flow{flowKey: key, target: t, owner: u.ownerOf(key, t), routedAt: time.Now()}
+	ctx, cancel := context.WithCancel(ctx)
+	f.end = func() {
+		u.flows.CompareAndDelete(key, f)
+		cancel()
+	}
+	evicted, err := u.table.add(f)
 	if err != nil {
+		cancel()
 		return nil
 	}
-	f := &flow{flowKey: key, target: t, routedAt: time.Now()}
+	for _, idle := range evicted {
+		idle.end()
+	}
 	u.flows.Store(key, f)
 	u.wg.Go(func() {
-		defer release()
+		defer u.table.remove(f)
+		defer f.end()
 		u.run(ctx, f)
 	})
 	return f
+}
+
+// ownerOf charges a flow to its caller's namespace, or for an exposed port, to the service's.
+func (u *udpProxy) ownerOf(key flowKey, t target) flowOwner {
+	if !t.caller.IsValid() {
+		return flowOwner{api.ServiceNamespace(t.service), subscriber(plain(key.client.Addr()))}
+	}
+	owner := flowOwner{client: t.caller} // The node's own programs have no namespace.
+	if callers := u.callers.Load(); callers != nil && (*callers)[t.caller] != "" {
+		owner.namespace = api.ServiceNamespace((*callers)[t.caller])
+	}
+	return owner
+}
+
+// touch notes a datagram in either direction. f.mu must be held.
+func (f *flow) touch() {
+	f.datagrams++
+	f.usedAt = time.Now()
+	_ = f.instance.SetReadDeadline(f.usedAt.Add(flowTimeout))
 }
 
 func (u *udpProxy) send(f *flow, datagram []byte) {
@@ -121,7 +154,7 @@ func (u *udpProxy) send(f *flow, datagram []byte) {
 // write sends a datagram to the instance. It drops the datagram if the socket's buffer is full, because waiting would
 // block all other flows.
 func (f *flow) write(datagram []byte) {
-	_ = f.instance.SetReadDeadline(time.Now().Add(flowTimeout))
+	f.touch()
 	raw, err := f.instance.SyscallConn()
 	if err == nil {
 		_ = raw.Control(func(fd uintptr) { _, err = unix.Write(int(fd), datagram) })
@@ -151,7 +184,6 @@ func (u *udpProxy) run(ctx context.Context, f *flow) {
 	// After detach is called, the client's next datagram starts a new flow, but this flow still delivers any
 	// outstanding replies.
 	detach := func() { u.flows.CompareAndDelete(f.flowKey, f) }
-	defer detach()
 	revoked, release, err := u.authorize(ctx, f.target)
 	if err != nil {
 		u.flush(f, nil)
@@ -190,12 +222,15 @@ func (u *udpProxy) relayReplies(f *flow, instance *net.UDPConn) error {
 	r := u.newReader(instance)
 	defer r.release()
 	control := sendFrom(f.local)
+	_ = instance.SetReadDeadline(time.Now().Add(flowTimeout))
 	for {
-		_ = instance.SetReadDeadline(time.Now().Add(flowTimeout))
 		datagram, err := r.next()
 		if err != nil {
 			return err
 		}
+		f.mu.Lock()
+		f.touch()
+		f.mu.Unlock()
 		_, _, _ = u.conn.WriteMsgUDPAddrPort(datagram, control, f.client)
 	}
 }

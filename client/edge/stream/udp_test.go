@@ -60,7 +60,7 @@ func TestUDPFrom(t *testing.T) {
 	f.exposedUDP.mu.Lock()
 	defer f.exposedUDP.mu.Unlock()
 	if f.exposedUDP.total != 1 {
-		t.Errorf("flows: %v", f.exposedUDP.byClient)
+		t.Errorf("flows: %v", f.exposedUDP.byOwner)
 	}
 }
 
@@ -115,4 +115,24 @@ func TestUDPFloodLeavesPortsForOtherPrograms(t *testing.T) {
 		keep(t, conn, err).Write(nil)
 	}
 	dial(t, "udp", "127.0.0.1:53")
+}
+
+func TestUDPWithANewSocketForEachQuery(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	echoUDP(t, "127.0.0.1:1", "")
+	f := newFixture(t)
+	f.exposedUDP.max = 40
+	f.start(api.Expose{}).setEndpoints(endpoint("127.0.0.1:1"))
+	for range 200 {
+		client := dial(t, "udp", exposed)
+		transfer(t, client, client)
+	}
+	waittest.Eventually(t, "evicted flows free their ports", netnstest.Patience, func() error {
+		if got := netnstest.Sh(t, "ss -Hun dport = :1 | wc -l"); got != "10\n" {
+			return fmt.Errorf("%s sockets", got)
+		}
+		return nil
+	})
 }

@@ -15,6 +15,7 @@ type Backend struct {
 	ID   api.ID
 	Addr netip.AddrPort
 
+	label     string // of the port
 	ipOptions *IPOptions
 	service   *Service
 	active    atomic.Int64

@@ -4,10 +4,15 @@ package table
 
 import (
 	"net"
+	"net/http"
 	"net/netip"
+	"slices"
 	"testing"
+	"time"
 
+	"cube/client/edge/shortage"
 	"cube/internal/netnstest"
+	"cube/internal/waittest"
 )
 
 func TestConnectionsShareLocalPorts(t *testing.T) {
@@ -27,5 +32,32 @@ func TestConnectionsShareLocalPorts(t *testing.T) {
 			t.Fatalf("backend %d: %v", i, err)
 		}
 		defer conn.Close()
+	}
+}
+
+func TestClosedConnectionsGiveUpTheirPorts(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	machine := netnstest.NewPeer(t, "lan", "ip address add 10.0.0.2/24 dev eth0")
+	netnstest.Sh(t, "ip address add 10.0.0.1/24 dev lan; echo 40000 40003 >/proc/sys/net/ipv4/ip_local_port_range")
+	var l net.Listener
+	if err := machine.Do(func() (err error) { l, err = net.Listen("tcp4", ":80"); return err }); err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go http.Serve(l, nil) // closes each connection after the caller has
+	b := &Backend{Addr: netip.MustParseAddrPort("10.0.0.2:80"), service: &Service{shortages: &shortage.Recorder{}}}
+	for range 10 {
+		waittest.Eventually(t, "a port is free before TIME_WAIT ends", 30*time.Second, func() error {
+			conn, err := b.Dial(t.Context())
+			if err == nil {
+				conn.Close()
+			}
+			return err
+		})
+	}
+	if got := b.service.shortages.Recent(); !slices.Equal(got, []shortage.Kind{shortage.Ports}) {
+		t.Errorf("reported %v", got)
 	}
 }

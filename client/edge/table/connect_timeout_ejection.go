@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 	"net"
+	"slices"
 	"time"
 
 	"cube/internal/lib/backoff"
@@ -12,19 +13,24 @@ const (
 	// connectTimeout is short because a dead machine doesn't respond at all, and another instance can handle the
 	// request.
 	connectTimeout = time.Second
+	// lastResortTimeout applies to further attempts if there is no other instance. The machine may just be slow.
+	lastResortTimeout = 3 * time.Second
 	// A backend that can't be reached is ejected for minEjection. The duration doubles with each subsequent failure.
 	minEjection = time.Second
 	maxEjection = 30 * time.Second
 )
 
-// Dial opens a TCP connection. If that fails, the backend is ejected, and it is safe to try another one.
+// Dial opens a TCP connection. If that fails, it is safe to try another backend. This one is ejected, unless the
+// fault is this machine's.
 func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	options := b.ipOptions.of(b)
 	// Dialer.DialTCP would bind a local port first. Nothing else on the machine could use that port until TIME_WAIT
 	// ends, so about 470 connections per second would use up all ports.
-	conn, err := dialerWith(options, connectTimeout).DialContext(ctx, "tcp", b.Addr.String())
+	conn, err := dialerWith(options, b.connectTimeout()).DialContext(ctx, "tcp", b.Addr.String())
 	if err != nil {
-		if ctx.Err() == nil {
+		if kind := b.shortageOf(err); kind != "" {
+			b.relieve(kind)
+		} else if ctx.Err() == nil {
 			b.Eject()
 		}
 		return nil, err
@@ -40,9 +46,32 @@ func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
 	return conn.(*net.TCPConn), nil
 }
 
+func (b *Backend) connectTimeout() time.Duration {
+	b.service.mu.Lock()
+	failedBefore := b.ejection > 0
+	b.service.mu.Unlock()
+	if failedBefore && !b.HasAlternative() {
+		return lastResortTimeout
+	}
+	return connectTimeout
+}
+
+// HasAlternative reports whether another instance with the same port is usable, and not ejected.
+func (b *Backend) HasAlternative() bool {
+	now := time.Now()
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	return slices.ContainsFunc(b.service.backends[b.label], func(other *Backend) bool {
+		return other != b && other.usable && !now.Before(other.ejectedUntil)
+	})
+}
+
 // DialUDP returns a socket that sends to the backend.
 func (b *Backend) DialUDP() (*net.UDPConn, error) {
 	conn, err := dialerWith(b.ipOptions.of(b), 0).Dial("udp", b.Addr.String())
+	if kind := b.shortageOf(err); kind != "" {
+		b.service.shortages.Record(kind)
+	}
 	socket, _ := conn.(*net.UDPConn)
 	return socket, err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/edge/shortage"
 	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
@@ -22,6 +23,8 @@ type Service struct {
 	answer   func()
 	changed  signal.Broadcast
 	requests requestCounter
+
+	shortages *shortage.Recorder // the table's
 
 	mu       sync.Mutex            // guards backends and their mutable fields
 	backends map[string][]*Backend // keyed by port label
@@ -68,7 +71,7 @@ func (s *Service) update(spec *model.Service, ipOptions *IPOptions, now time.Tim
 			delete(old, k)
 			if b == nil {
 				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent(),
-					ipOptions: ipOptions}
+					label: port.Label, ipOptions: ipOptions}
 			}
 			b.update(e, port, now)
 			s.backends[port.Label] = append(s.backends[port.Label], b)

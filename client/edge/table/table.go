@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/client/edge/outcome"
+	"cube/client/edge/shortage"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -22,6 +23,8 @@ type Table struct {
 	IPOptions *IPOptions
 	// Outcomes records what the visitors of the ingress get.
 	Outcomes outcome.Recorder
+	// Shortages records what the proxies have run out of.
+	Shortages shortage.Recorder
 
 	edge      bool
 	updated   signal.Broadcast
@@ -86,6 +89,7 @@ func (t *Table) ensure(name string, now time.Time) *Service {
 	s := t.services[name]
 	if s == nil {
 		s = newService(name, now)
+		s.shortages = &t.Shortages
 		t.services[name] = s
 	}
 	return s

@@ -12,12 +12,15 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"cube/client/edge/shortage"
 )
 
 // clientConns tracks client connections. Unlike http.Server, it also tracks websockets.
 type clientConns struct {
-	limit func() int // can be raised while the process runs
-	log   *limitedLog
+	limit     func() int // can be raised while the process runs
+	log       *limitedLog
+	shortages *shortage.Recorder
 	// trusts is set if the server's only idle timeout is the one for trusted proxies. Other clients then get a timer.
 	trusts func(netip.Addr) bool
 	// perClient limits the requests in flight from one address, so that a single client can't keep all connections
@@ -64,6 +67,7 @@ func clientOf(r *http.Request) *clientConn { return r.Context().Value(clientConn
 // that idle connections can't lock out legitimate clients. If all other connections are busy, the new connection is
 // closed instead.
 func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
+	limitUnsent(conn)
 	c := &clientConn{conn: conn}
 	ctx, c.cancel = context.WithCancel(ctx)
 	cs.mu.Lock()
@@ -78,6 +82,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 	cs.perClient.Store(requestLimit(limit))
 	if len(cs.all) > limit {
 		cs.close(cs.waiting.Front().Value.(*clientConn))
+		cs.shortages.Record(shortage.Connections)
 		cs.log.log(hclog.Warn, "closing excess connections; raise the open file limit", "connections", limit)
 	}
 	return context.WithValue(ctx, clientConnKey{}, c)

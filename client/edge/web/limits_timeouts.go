@@ -22,10 +22,11 @@ const (
 	maxHeaderBytes         = 64 << 10
 	maxHeaderFields        = 256
 	maxResponseHeaderBytes = 256 << 10
-	maxBufferedBody        = 64 << 10 // larger request bodies are streamed and can't be replayed
-	maxHops                = 10       // maximum number of entries in the Via header
-	maxStreams             = 250      // per HTTP/2 connection
-	maxFrameBytes          = 16 << 10 // each HTTP/2 connection keeps a buffer of this size
+	maxBufferedBody        = 64 << 10  // larger request bodies are streamed and can't be replayed
+	maxUnsentBytes         = 128 << 10 // per client connection; data in flight doesn't count
+	maxHops                = 10        // maximum number of entries in the Via header
+	maxStreams             = 250       // per HTTP/2 connection
+	maxFrameBytes          = 16 << 10  // each HTTP/2 connection keeps a buffer of this size
 
 	// A client that cancels more requests than this is running a rapid reset attack (CVE-2023-44487).
 	maxResets   = 4 * maxStreams

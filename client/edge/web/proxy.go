@@ -65,7 +65,8 @@ func New(config Config) *Proxy {
 	}
 	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
 	p.stopping, p.stop = context.WithCancel(context.Background())
-	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{}}
+	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{},
+		shortages: &config.Table.Shortages}
 	p.fallback.load = sync.OnceValues(newFallbackCertificate)
 	p.traffic.reset()
 	p.tls = &tls.Config{

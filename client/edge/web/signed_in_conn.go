@@ -27,7 +27,7 @@ func (x *exchange) connFor(out *http.Request, p *pool) (*instanceConn, error) {
 		}
 		c.close()
 	}
-	c, err := p.get(out.Context(), name)
+	c, err := p.get(out.Context(), name, x.route.timeout())
 	if err == nil && signsIn(out) {
 		c.signedIn = true
 		// A proxy sends the requests of many visitors over one connection.

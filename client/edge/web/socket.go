@@ -1,6 +1,7 @@
 package web
 
 import (
+	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cube/client/edge/tcpstate"
 )
 
 const (
@@ -23,9 +26,9 @@ const (
 var errUnreachable = errors.New("upstream host stopped responding")
 
 // awaitResponse waits for the first byte of the response. It detects a dead host by watching for unacknowledged
-// packets. A host that loses power stops sending ACKs without closing its connections, whereas a slow instance keeps
-// sending ACKs. We can't use TCP_USER_TIMEOUT because it would also abort uploads that the instance reads slowly.
+// packets. The route's timeout starts again whenever the instance takes a part of the request.
 func (c *instanceConn) awaitResponse(x *exchange) error {
+	var delivered uint64
 	for probing := false; ; probing = true {
 		_ = c.tcp.SetReadDeadline(time.Now().Add(livenessInterval))
 		if _, err := c.reader.Peek(1); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -34,7 +37,12 @@ func (c *instanceConn) awaitResponse(x *exchange) error {
 			}
 			return err
 		}
-		if lost := c.socket.unanswered(); lost >= suspectAfter {
+		state := tcpstate.Of(c.tcp)
+		if probing && state.Delivered != delivered {
+			c.waited.Store(0)
+		}
+		delivered = state.Delivered
+		if lost := state.Unanswered; lost >= suspectAfter {
 			c.pool.backend.Eject()
 			c.pool.closeIdle()
 			if x.replayable() || lost >= deadAfter {
@@ -45,7 +53,7 @@ func (c *instanceConn) awaitResponse(x *exchange) error {
 			return errResponseTimeout
 		}
 		if !probing {
-			probeEverySecond(c.tcp)
+			tcpstate.Probe(c.tcp)
 		}
 	}
 }
@@ -68,25 +76,20 @@ func newSocket(conn *net.TCPConn) *socket {
 // must not be reused.
 func (s *socket) quiet() bool { return s.raw.Control(s.read) == nil && s.empty }
 
-func probeEverySecond(conn *net.TCPConn) {
-	_ = conn.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second})
-}
-
-// unanswered returns the number of consecutive unacknowledged retransmissions or keep-alive probes.
-func (s *socket) unanswered() (n int) {
-	_ = s.raw.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			n = int(max(info.Retransmits, info.Probes))
-		}
-	})
-	return n
-}
-
-// setUserTimeout makes the kernel close the connection if the peer acknowledges nothing for d.
-func (s *socket) setUserTimeout(d time.Duration) {
-	_ = s.raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
-	})
+// limitUnsent makes writes to a client follow its progress. Otherwise, the kernel queues megabytes and blocks the next
+// write until a third of them is gone, which takes a slow reader longer than idleTimeout.
+func limitUnsent(conn net.Conn) {
+	switch conn := conn.(type) {
+	case *tls.Conn:
+		limitUnsent(conn.NetConn())
+	case interface{ Raw() net.Conn }: // begins with a PROXY header
+		limitUnsent(conn.Raw())
+	case *net.TCPConn:
+		raw, _ := conn.SyscallConn() // only fails for a nil connection
+		_ = raw.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+		})
+	}
 }
 
 func readWouldBlock(fd uintptr) bool {

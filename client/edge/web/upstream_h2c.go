@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cube/client/edge/tcpstate"
 )
 
 // h2cDeadAfter is how long a machine may be unresponsive before its h2c connections are closed. One connection carries
@@ -29,8 +31,10 @@ func (p *pool) newH2CTransport() *http.Transport {
 				return nil, err
 			}
 			// HTTP/2 pings are not an option, because gRPC servers disconnect clients that send too many.
-			probeEverySecond(conn)
-			newSocket(conn).setUserTimeout(h2cDeadAfter)
+			tcpstate.WhenDead(conn, h2cDeadAfter, func() {
+				_ = conn.SetLinger(0) // Queued requests must not arrive after they have failed.
+				_ = conn.Close()
+			})
 			return conn, nil
 		},
 	}

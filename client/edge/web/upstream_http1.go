@@ -33,7 +33,7 @@ type instanceConn struct {
 	// The fields below describe the current request.
 	sent     atomic.Bool  // at least one byte was written
 	wroteAll atomic.Bool  // the whole request was written
-	waited   atomic.Int64 // number of liveness intervals since the last write
+	waited   atomic.Int64 // number of liveness intervals without progress
 }
 
 type halfCloser interface {

@@ -4,9 +4,11 @@ package web
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/edge/table"
 )
 
 // unplug makes the kernel drop all packets for a socket, as if its machine had lost power.
@@ -97,4 +100,50 @@ func TestBusyInstanceIsNotMistakenForDead(t *testing.T) {
 	equal(t, "upload that fills the window", e.post(string(make([]byte, 16<<20))).status, 200)
 	equal(t, "GET", (<-get).status, 200)
 	equal(t, "attempts", i.requests.Load(), 2)
+}
+
+func TestBusyH2CInstanceKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	e, l := newEdge(t), listen(t)
+	e.setService("web", endpointAt(l))
+	service, err := e.config.Table.Lookup(t.Context(), "web")
+	check(t, err)
+	backend, err := service.Pick(t.Context(), table.Request{Port: service.Spec().Ports[0].Label})
+	check(t, err)
+	conn, err := e.poolFor(backend).h2c.DialContext(t.Context(), "", "")
+	check(t, err)
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(h2cDeadAfter + 3*time.Second))
+	if _, err := conn.Write(make([]byte, 32<<20)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a write into a full window ended with %v", err)
+	}
+}
+
+func TestSlowlyReadUploadOutlastsTheRoutesTimeout(t *testing.T) {
+	t.Parallel()
+	e := newEdge(t)
+	e.serve(func(_ http.ResponseWriter, r *http.Request) {
+		for range 32 {
+			<-time.After(250 * time.Millisecond)
+			io.CopyN(io.Discard, r.Body, 32<<10)
+		}
+		io.Copy(io.Discard, r.Body)
+	})
+	e.setRoutes(to("web", api.Route{Host: "web.test", Timeout: 6 * time.Second}))
+	equal(t, "status", e.post(string(make([]byte, 2<<20))).status, 200)
+}
+
+// Each write to a client has a deadline, so it must not wait behind a long queue.
+func TestLittleIsQueuedForASlowReader(t *testing.T) {
+	e := newEdge(t)
+	e.dial().send("GET " + ReadyPath + " HTTP/1.1\r\nHost: x\r\n\r\n").reply()
+	e.clients.mu.Lock()
+	defer e.clients.mu.Unlock()
+	equal(t, "connections", len(e.clients.all), 1)
+	for conn := range e.clients.all {
+		conn.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
+		if n, _ := conn.Write(make([]byte, 8<<20)); n > 1<<20 {
+			t.Errorf("%d bytes are queued", n)
+		}
+	}
 }

@@ -82,8 +82,8 @@ func (p *pool) dial(ctx context.Context) (*net.TCPConn, error) {
 	return conn, nil
 }
 
-// get returns a connection with the given instanceConn.serverName.
-func (p *pool) get(ctx context.Context, serverName string) (*instanceConn, error) {
+// get returns a connection with the given instanceConn.serverName. The timeout is for the TLS handshake.
+func (p *pool) get(ctx context.Context, serverName string, timeout time.Duration) (*instanceConn, error) {
 	for c := p.pop(serverName); c != nil; c = p.pop(serverName) {
 		if time.Since(c.respondedAt) < reuseFor && c.quiet() {
 			return c, nil
@@ -96,7 +96,7 @@ func (p *pool) get(ctx context.Context, serverName string) (*instanceConn, error
 	}
 	c := newInstanceConn(conn, p)
 	if serverName != "" {
-		err = c.startTLS(ctx, serverName)
+		err = c.startTLS(ctx, serverName, timeout)
 	}
 	return c, err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/edge/tcpstate"
 )
 
 // serverName returns the name to ask the instance for in the TLS handshake, or "" if it doesn't speak TLS.
@@ -22,18 +23,28 @@ func (x *exchange) serverName(out *http.Request) string {
 }
 
 // startTLS accepts any certificate. Such programs sign their own, and the private network identifies the machine.
-func (c *instanceConn) startTLS(ctx context.Context, serverName string) error {
+func (c *instanceConn) startTLS(ctx context.Context, serverName string, timeout time.Duration) error {
 	conn := tls.Client(c.tcp, &tls.Config{ServerName: serverName, InsecureSkipVerify: true})
 	c.stream = conn
 	c.limit.R = conn
 	c.serverName = serverName
-	limited, cancel := context.WithTimeout(ctx, headerTimeout/2) // leaves time to try another instance
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	defer time.AfterFunc(instanceWait/2, func() {
+		if c.pool.backend.HasAlternative() {
+			cancel() // while there is time to try it
+		} else {
+			tcpstate.WhenDead(c.tcp, deadAfter*livenessInterval, cancel)
+		}
+	}).Stop()
 	err := conn.HandshakeContext(limited)
 	if err == nil {
 		return nil
 	}
 	c.close()
+	if limited.Err() != nil && ctx.Err() == nil {
+		err = os.ErrDeadlineExceeded
+	}
 	if errors.As(err, new(tls.RecordHeaderError)) {
 		return errors.New(`the instance doesn't speak HTTPS: remove protocol = "https" from the route`)
 	}

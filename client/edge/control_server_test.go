@@ -1,0 +1,33 @@
+package edge
+
+import (
+	"encoding/json"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cube/api"
+	"cube/client/edge/shortage"
+	"cube/client/edge/stream"
+	"cube/client/edge/table"
+)
+
+func TestAShortageIsAProblemOfTheNodeUntilItIsOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &process{table: table.New(false), streams: stream.New(stream.Config{}), stopped: t.Context()}
+		r, w := io.Pipe()
+		defer r.Close()
+		go p.streamStatus(json.NewEncoder(w))
+		h := &handle{statuses: json.NewDecoder(r)}
+		for _, want := range []bool{false, true, false} {
+			latest, err := h.next()
+			n := &api.Node{Attributes: map[string]string{}}
+			(&Supervisor{status: latest}).Fingerprint(n)
+			if err != nil || strings.Contains(n.Attributes["edge.trouble"], "UDP flows") != want {
+				t.Fatalf("got %v, %v", n.Attributes, err)
+			}
+			p.table.Shortages.Record(shortage.Flows)
+		}
+	})
+}
