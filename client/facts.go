@@ -16,10 +16,10 @@ const engineFactsTimeout = 5 * time.Second
 // Facts implements rpc.Worker.
 func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.MachineFacts, error) {
 	start := time.Now()
-	silent := c.probePeers(ctx, r.Peers)
+	probed := c.probePeers(ctx, r.Peers)
 	facts := &model.MachineFacts{Engine: c.engineFacts(ctx, r.Images[:min(len(r.Images), api.MaxImageChecks)])}
 	facts.ImageCopies = c.imageCopies(ctx, r.Unpinned[:min(len(r.Unpinned), api.MaxImageChecks)])
-	facts.SilentPeers = <-silent
+	facts.SilentPeers, facts.SmallPaths = probed()
 	facts.LogShipping = c.shipping.Facts()
 	if c.cfg.MeasureHost == nil {
 		return facts, nil

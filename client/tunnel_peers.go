@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"net/netip"
+	"sync"
 	"time"
 
 	"cube/api"
 	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -20,6 +22,8 @@ type Tunnel interface {
 	ApplyPeers(*rpc.PeersUpdate) error
 	// Probe contacts the given private addresses, and returns those that don't respond.
 	Probe(ctx context.Context, peers []netip.Addr) []netip.Addr
+	// ProbeMTU sends them packets of all sizes, and returns the paths that only lose the large ones.
+	ProbeMTU(ctx context.Context, peers []netip.Addr) []model.PathMTU
 }
 
 // followPeers relays the peer list from the server to Config.Tunnel until ctx is done. It leaves it to poll to notice
@@ -49,13 +53,17 @@ func (s *session) followPeers(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// probePeers starts a probe, and returns the channel that receives the silent peers.
-func (c *Client) probePeers(ctx context.Context, peers []netip.Addr) <-chan []netip.Addr {
-	silent := make(chan []netip.Addr, 1)
-	if c.cfg.Tunnel == nil || len(peers) == 0 {
-		close(silent)
-	} else {
-		go func() { silent <- c.cfg.Tunnel.Probe(ctx, peers[:min(len(peers), api.MaxProbedPeers)]) }()
+// probePeers starts the probes, and returns a function that waits for their results.
+func (c *Client) probePeers(ctx context.Context, peers []netip.Addr) func() ([]netip.Addr, []model.PathMTU) {
+	var silent []netip.Addr
+	var small []model.PathMTU
+	var probes sync.WaitGroup
+	if peers = peers[:min(len(peers), api.MaxProbedPeers)]; c.cfg.Tunnel != nil && len(peers) > 0 {
+		probes.Go(func() { silent = c.cfg.Tunnel.Probe(ctx, peers) })
+		probes.Go(func() { small = c.cfg.Tunnel.ProbeMTU(ctx, peers) })
 	}
-	return silent
+	return func() ([]netip.Addr, []model.PathMTU) {
+		probes.Wait()
+		return silent, small
+	}
 }

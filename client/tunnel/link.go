@@ -16,11 +16,7 @@ import (
 	"cube/api"
 )
 
-const (
-	// mtu leaves room for WireGuard's headers on links that are tunnels themselves.
-	mtu      = 1280
-	maxSlots = 64
-)
+const maxSlots = 64
 
 // slot numbers the tunnels on a machine. An agent holds a slot by having created its interface.
 type slot uint8
@@ -36,7 +32,8 @@ type link struct {
 	index  int    // 0 if the interface doesn't exist
 	owner  string // the interface's alias; see ownerName
 	kernel bool   // a WireGuard interface rather than a TUN interface
-	ready  bool   // it was found up, and with the right MTU
+	ready  bool   // it was found up
+	mtu    int
 }
 
 // ownerName returns the alias that marks the interface of the agent with the given directory.
@@ -66,8 +63,7 @@ func claimLink(dir string, last slot) (link, error) {
 	if err != nil || found && l.ready {
 		return l, err
 	}
-	err = cmp.Or(netlink.LinkSetAlias(l.device(), ownerName(dir)), netlink.LinkSetMTU(l.device(), mtu),
-		netlink.LinkSetUp(l.device()))
+	err = cmp.Or(netlink.LinkSetAlias(l.device(), ownerName(dir)), netlink.LinkSetUp(l.device()))
 	if err != nil {
 		return l, fmt.Errorf("failed to bring up %s: %w", l.slot, err)
 	}
@@ -150,7 +146,8 @@ func (s slot) link() (link, error) {
 	l.index = found.Attrs().Index
 	l.owner = found.Attrs().Alias
 	l.kernel = found.Type() == "wireguard"
-	l.ready = found.Attrs().Flags&net.FlagUp != 0 && found.Attrs().MTU == mtu
+	l.ready = found.Attrs().Flags&net.FlagUp != 0
+	l.mtu = found.Attrs().MTU
 	return l, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
 	"cube/internal/waittest"
@@ -328,4 +330,47 @@ func TestFiveThousandPeers(t *testing.T) {
 	if !a.link.kernel {
 		t.Log(netnstest.Sh(t, "grep RssAnon /proc/%d/status /proc/%d/status", a.pid(), b.pid()))
 	}
+}
+
+func TestTunnelFollowsTheMTU(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	a, b := twoMachines(t)
+	formCluster(a, b)
+	transfer := a.connect(b)
+	for _, c := range []struct{ line, tunnel int }{{1280, 1216}, {1000, 928}, {1400, 1280}} {
+		netnstest.Sh(t, "ip link set wire mtu %d", c.line)
+		transfer() // before the agent has noticed
+		a.repair()
+		netnstest.Sh(t, "ip link show cube-wg0 | grep 'mtu %d'", c.tunnel)
+		transfer()
+	}
+}
+
+func TestProbeFindsAPathThatLosesLargePackets(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	a, b := twoMachines(t)
+	formCluster(a, b)
+	a.connect(b)()
+	probe := func() []model.PathMTU { return a.ProbeMTU(t.Context(), []netip.Addr{private(2)}) }
+	if got := probe(); len(got) > 0 {
+		t.Errorf("a good path: got %v", got)
+	}
+	b.do(exec.Command("sh", "-ec", `ip link set eth0 mtu 1200`).Run)
+	netnstest.Sh(t, "ip link set wire gso_max_segs 1") // A veth pair lets batches of any size pass.
+	waittest.Eventually(t, "the probe finds the limit", netnstest.Patience, func() error {
+		if got := probe(); !slices.Equal(got, []model.PathMTU{{Peer: private(2), MTU: 1148}}) {
+			return fmt.Errorf("got %v", got)
+		}
+		return nil
+	})
+	netnstest.Sh(t, "ip link set wire mtu 1148")
+	a.repair()
+	if got := probe(); len(got) > 0 {
+		t.Errorf("after the fix: got %v", got)
+	}
+	a.connect(b)()
 }

@@ -1,7 +1,9 @@
 package tunnel
 
 import (
+	"errors"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.zx2c4.com/wireguard/conn"
@@ -87,7 +89,12 @@ func (b windowedBind) Open(port uint16) ([]conn.ReceiveFunc, uint16, error) {
 // Send treats a packet that can't be sent as lost on the way. It then counts as sent, so the agent also notices when
 // this machine's own firewall blocks the tunnel.
 func (b windowedBind) Send(packets [][]byte, to conn.Endpoint) error {
-	_ = b.Bind.Send(packets, to)
+	// The kernel refuses a batch whose packets exceed the path's MTU, but it fragments single ones.
+	if err := b.Bind.Send(packets, to); errors.Is(err, syscall.EMSGSIZE) || errors.Is(err, syscall.EINVAL) {
+		for i := range packets {
+			_ = b.Bind.Send(packets[i:i+1], to)
+		}
+	}
 	b.outbound.leave(len(packets))
 	return nil
 }

@@ -151,6 +151,10 @@ func faults() []fault {
 			c.n1.Probes = []netip.Addr{c.n2.Node.Network.Address}
 			c.n1.Facts.SilentPeers = c.n1.Probes
 		}},
+		{"error tunnel n1", "1276 bytes get to n2", "ip link set", func(c cluster) {
+			c.n2.Node.Network.Address = netip.MustParseAddr("198.18.128.2")
+			c.n1.Facts.SmallPaths = []model.PathMTU{{Peer: c.n2.Node.Network.Address, MTU: 1276}}
+		}},
 		{"warning encryption n1", "public address", "-tunnel on", func(c cluster) {
 			c.n1.Node.Address = "203.0.113.1"
 			c.n1.Node.Network.NoTunnel, c.n2.Node.Network.NoTunnel = true, true

@@ -29,6 +29,21 @@ func checkTunnels(f *Facts, found *findings) {
 				"%s", p.Reason)
 		}
 	}
+	checkLargePackets(f, found)
+}
+
+func checkLargePackets(f *Facts, found *findings) {
+	names := map[netip.Addr]string{}
+	for _, m := range f.Nodes {
+		names[m.Node.Network.Address] = m.Name
+	}
+	for _, m := range responding(f.Nodes) {
+		for _, path := range m.Facts.SmallPaths {
+			found.add(failure("The network drops large packets", "Tasks on these nodes connect, and then hang.",
+				"On both machines, lower the MTU of the interface between them to the size that arrives: 'ip link set INTERFACE mtu SIZE'. Put it in their network settings too. Cube follows without a restart."),
+				m.Name, "packets of %d bytes get to %s and back, but larger ones are lost", path.MTU, names[path.Peer])
+		}
+	}
 }
 
 func checkEncryption(f *Facts, found *findings) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
@@ -31,3 +32,5 @@ func (t *tunnel) ApplyPeers(u *rpc.PeersUpdate) error {
 }
 
 func (t *tunnel) Probe(context.Context, []netip.Addr) []netip.Addr { return nil }
+
+func (t *tunnel) ProbeMTU(context.Context, []netip.Addr) []model.PathMTU { return nil }

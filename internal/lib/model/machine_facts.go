@@ -35,10 +35,17 @@ type MachineFacts struct {
 	LogShipping *LogShippingFacts `json:",omitempty"` // nil unless the node has a logs block
 	ImageCopies []ImageCopy       `json:",omitempty"` // of FactsRequest.Unpinned
 	SilentPeers []netip.Addr      `json:",omitempty"` // those of FactsRequest.Peers that did not respond
+	SmallPaths  []PathMTU         `json:",omitempty"` // those of them that only small packets reach
 
 	// Only servers set the following fields.
 	Settings    map[string]string `json:",omitempty"` // settings that should match on all servers, keyed by name
 	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
+}
+
+// PathMTU describes a path between two nodes that loses the tunnel's large packets.
+type PathMTU struct {
+	Peer netip.Addr // the private address
+	MTU  int        // the largest packet that is known to pass, in bytes, with all headers
 }
 
 // LogShippingFacts describes the status of log shipping on a node.
@@ -124,6 +131,8 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	f.Settings, f.Unreachable = nil, nil
 	f.SilentPeers = slices.DeleteFunc(slices.Clone(r.Peers),
 		func(p netip.Addr) bool { return !slices.Contains(f.SilentPeers, p) })
+	f.SmallPaths = slices.DeleteFunc(f.SmallPaths[:min(len(f.SmallPaths), len(r.Peers))],
+		func(p PathMTU) bool { return !slices.Contains(r.Peers, p.Peer) })
 	f.ImageCopies = slices.DeleteFunc(f.ImageCopies, func(c ImageCopy) bool {
 		return !slices.ContainsFunc(r.Unpinned, func(use JobImage) bool { return use.Image == c.Image })
 	})
