@@ -36,6 +36,11 @@ type Bridge struct {
 // Gateway returns the bridge's own IPv4 address.
 func (b *Bridge) Gateway() netip.Addr { return b.Subnet.Addr().Next() }
 
+// Address6 returns the IPv6 address of the member with the given IPv4 address.
+func (b *Bridge) Address6(address netip.Addr) netip.Addr {
+	return netip.AddrFrom16([16]byte(append(b.Subnet6.Addr().AsSlice()[:12], address.AsSlice()...)))
+}
+
 // Attachment holds the network settings of a container or a sandbox.
 type Attachment struct {
 	Member
@@ -73,6 +78,8 @@ func (m Member) HostsOf(p HostPort) []netip.Addr {
 type Sandboxer interface {
 	// Member returns the member that an instance was started as. It fails with api.CodeConflict if that has ended.
 	Member(h Handle) (Member, error)
+	// FollowUplink gives a running instance the MTU and the IPv6 that the machine has now.
+	FollowUplink(h Handle) error
 }
 
 // CallerTask returns the Caller without its slot.

@@ -5,12 +5,14 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/client/driver"
 	"cube/client/edge/dns"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
@@ -40,6 +42,7 @@ type serviceNames struct {
 	destinations destinations
 	dns, proxy   socketPair
 	ipv6         atomic.Bool // proxy6 is open, and the rules for IPv6 are installed
+	warnOfIPv6   sync.Once
 
 	mu        sync.Mutex // guards the fields below and the kernel's table
 	proxy6    socketPair
@@ -132,11 +135,23 @@ func (n *serviceNames) reconcile() error {
 	if err != nil { // The rules are needed all the same.
 		n.Logger.Warn("failed to turn on forwarding for sandboxes: set net.ipv4.ip_forward=1", "error", err)
 	}
-	want := vip.Redirect{LAN: state.LAN, NoRouter: noRouter, DNS: n.dns.ports, Proxy: n.proxy.ports}
+	want := vip.Redirect{LAN: state.LAN, NoRouter: noRouter, DNS: n.dns.ports, Proxy: n.proxy.ports,
+		NoRouter6: vip.OwnsIPv6Forwarding(slices.ContainsFunc(state.Members, driver.Member.OwnNetwork))}
 	// If IPv6 can't be set up, there are no AAAA records and containers use IPv4.
 	if n.Block.HasIPv6() && n.Block.AddIPv6Address() == nil && n.listen(&n.proxy6, "names", vip.IPv6(local)) == nil {
 		want.Proxy6 = n.proxy6.ports
 	}
+	if err := n.install(want, state); err != nil || !want.NoRouter6 {
+		return err
+	}
+	if err := vip.EnsureIPv6Forwarding(); err != nil {
+		n.warnOfIPv6.Do(func() { n.Logger.Warn("failed to turn on forwarding, so tasks have no IPv6", "error", err) })
+	}
+	return nil
+}
+
+// install brings the kernel's table up to date. n.mu must be held.
+func (n *serviceNames) install(want vip.Redirect, state *networkState) error {
 	if want == n.installed {
 		if n.Block.Installed(want, n.applied.Members) &&
 			(state == n.applied || n.Block.SetMembers(want, state.Members) == nil) {

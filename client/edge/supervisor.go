@@ -47,9 +47,9 @@ type Supervisor struct {
 	changed      signal.Broadcast // notified when any field below changes
 	resubscribed signal.Broadcast // see Subscription
 
-	opening         sync.Mutex // held by openHostFirewall
-	openingFailed   bool       // guarded by opening
-	openToSandboxes atomic.Bool
+	opening       sync.Mutex // held by openHostFirewall
+	openingFailed bool       // guarded by opening
+	openToForward atomic.Bool
 
 	// sending is like updating, for the networkState. If both are needed, it is locked second.
 	sending sync.Mutex

@@ -43,6 +43,8 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 	}
 	if m.Sandbox {
 		a.Link = vip.NewBlock(bridge.Subnet, api.Network{}).Link(a.Address)
+	}
+	if forwardedByCube()(m) {
 		s.openHostFirewall(ctx, false)
 	}
 	if m.OwnNetwork() {

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/driver/netns"
 	"cube/client/edge/vip"
 	"cube/internal/lib/signal"
 )
@@ -40,6 +41,12 @@ func (n *networkState) callers() map[netip.Addr]string {
 
 func (n *networkState) hasSandbox() bool {
 	return slices.ContainsFunc(n.Members, func(m driver.Member) bool { return m.Sandbox })
+}
+
+// forwardedByCube returns a test for the members that send packets for which Docker has no rules.
+func forwardedByCube() func(driver.Member) bool {
+	ipv6 := netns.MachineHasIPv6()
+	return func(m driver.Member) bool { return m.Sandbox || m.Container && ipv6 }
 }
 
 // lacksForwarding reports whether the machine has containers, but doesn't forward their packets.
@@ -171,21 +178,21 @@ func (s *Supervisor) keepHostFirewallOpen(ctx context.Context) {
 	}
 }
 
-// openHostFirewall is slow. Unless it is told to check, it only acts for the node's first sandbox.
+// openHostFirewall is slow. Unless it is told to check, it only acts for the first task that needs forwarding.
 func (s *Supervisor) openHostFirewall(ctx context.Context, check bool) {
-	if !check && s.openToSandboxes.Load() {
+	if !check && s.openToForward.Load() {
 		return
 	}
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if !check && s.openToSandboxes.Load() {
+	if !check && s.openToForward.Load() {
 		return
 	}
-	sandboxes := s.network().hasSandbox()
-	err := vip.OpenHostFirewall(ctx, sandboxes)
+	forwarded := slices.ContainsFunc(s.network().Members, forwardedByCube())
+	err := vip.OpenHostFirewall(ctx, forwarded)
 	if err != nil && !s.openingFailed && ctx.Err() == nil {
 		s.log.Warn("failed to add a rule to the machine's firewall, which may block the tasks' traffic", "error", err)
 	}
 	s.openingFailed = err != nil
-	s.openToSandboxes.Store(sandboxes)
+	s.openToForward.Store(forwarded)
 }

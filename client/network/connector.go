@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -32,6 +33,9 @@ type Config struct {
 // Connector attaches programs and sandboxes to the private network. It is safe for concurrent use.
 type Connector struct {
 	cfg Config
+
+	mu      sync.Mutex                  // guards uplinks
+	uplinks map[driver.Key]netns.Uplink // what each sandbox is known to have
 }
 
 // New returns a Connector.
@@ -125,11 +129,12 @@ type program struct {
 	handle  driver.Handle
 }
 
-// SyncPrograms tells the private network which programs are running.
+// SyncPrograms tells the private network which programs are running, and makes sandboxes follow the machine's network.
 func (c *Connector) SyncPrograms(ctx context.Context) {
 	if c.cfg.PrivateNetwork == nil {
 		return
 	}
+	var sandboxes []program
 	err := c.cfg.PrivateNetwork.Sync(ctx, false, func() (members []driver.Member, _ error) {
 		var programs []program
 		if err := c.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { programs = c.programs(r) }); err != nil {
@@ -138,6 +143,7 @@ func (c *Connector) SyncPrograms(ctx context.Context) {
 		for _, p := range programs {
 			var err error
 			if p.sandbox != nil {
+				sandboxes = append(sandboxes, p)
 				p.member, err = p.sandbox.Member(p.handle)
 			}
 			if err == nil {
@@ -150,6 +156,24 @@ func (c *Connector) SyncPrograms(ctx context.Context) {
 	})
 	if err != nil {
 		c.cfg.Log.Debug("failed to update the private ports", "error", err)
+	}
+	c.followUplink(sandboxes)
+}
+
+func (c *Connector) followUplink(sandboxes []program) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	current := sync.OnceValue(netns.SandboxUplink)
+	before := c.uplinks
+	c.uplinks = map[driver.Key]netns.Uplink{}
+	for _, p := range sandboxes {
+		if before[p.handle.Key] != current() {
+			if err := p.sandbox.FollowUplink(p.handle); err != nil {
+				c.cfg.Log.Debug("failed to update a sandbox's MTU and IPv6, retrying", "error", err)
+				continue
+			}
+		}
+		c.uplinks[p.handle.Key] = current()
 	}
 }
 

@@ -39,3 +39,26 @@ func TestBridgeFollowsTheEngineAndTheRange(t *testing.T) {
 	runsBehind("10.200.0.1")
 	m.awaitEdges(t, 1, 1)
 }
+
+func TestTasksFollowTheMachinesNetwork(t *testing.T) {
+	t.Parallel()
+	m := newRouter(t).attach(t, "m", 1).withDocker(t)
+	m.sh(t, "ip link set eth0 mtu 1450; ip6tables -P FORWARD DROP")
+	a := newSoloAgent(t, m, "127.0.0.1").boot()
+	start := func(name string) (inside func(command string) func() string) {
+		a.submit(`task "` + name + `" { image = "cube/hello:1" }`)
+		awaitText(t, "the containers", name, func() string { return m.sh(t, "docker ps") })
+		pid := strings.TrimSpace(m.sh(t, "docker inspect -f {{.State.Pid}} $(docker ps -ql)"))
+		return func(command string) func() string {
+			return func() string { return m.sh(t, "nsenter -t %s -n %s 2>&1 || true", pid, command) }
+		}
+	}
+	const callRouter = "timeout 2 bash -c ': </dev/tcp/" + routerIP6 + "/1'"
+	early := start("early")
+	awaitText(t, "the interfaces", "mtu 1450", early("ip link"))
+	m.sh(t, "ip link set eth0 mtu 1500; ip route add default via %s", routerIP6)
+	for _, inside := range []func(string) func() string{early, start("later")} {
+		awaitText(t, "the interfaces", "mtu 1500", inside("ip link show eth0"))
+		awaitText(t, "the router's answer", "refused", inside(callRouter))
+	}
+}

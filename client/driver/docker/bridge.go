@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -37,14 +38,20 @@ type privateNetwork struct {
 	synced   atomic.Bool   // the server has been told about the running containers
 	noMount  atomic.Bool   // the engine can't reach the agent's files
 	started  chan struct{} // signals that a container has started
+	uplinks  uplinks
 }
 
 // endpoint is a container's place on the bridge.
 type endpoint struct {
 	driver.Attachment
 	bridge  *driver.Bridge
-	ipv6    bool
+	ipv6    bool   // the engine assigns Address6
+	mtu     int    // what the engine gives the container
 	settled func() // see driver.PrivateNetwork.Attach
+
+	// configureEndpoint sets these.
+	refusesIPv6 bool
+	ownStack    bool // its runtime may not use the kernel's network stack
 }
 
 // joinBridge prepares the network for a container. It returns nil if the container gets Docker's default network, or
@@ -92,7 +99,7 @@ func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, 
 	m := c.Member(c.Key)
 	m.Container = true
 	m.NamesOf = cmp.Or(c.NamesOf, c.Job)
-	e := &endpoint{bridge: bridge, ipv6: hasSubnet(found, bridge.Subnet6)}
+	e := &endpoint{bridge: bridge, ipv6: hasSubnet(found, bridge.Subnet6), mtu: mtuOf(found)}
 	if e.Attachment, e.settled, err = d.names.server.Attach(ctx, m, taken); err != nil {
 		return nil, err
 	}
@@ -125,9 +132,8 @@ func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.I
 }
 
 func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
-	// The engine's own settings only apply to its default network.
-	model, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
-	if err != nil && !isNotFound(err) {
+	model, err := d.inspectDefaultNetwork(ctx)
+	if err != nil {
 		return err
 	}
 	o := network.CreateOptions{
@@ -137,9 +143,7 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 		Options: map[string]string{optionName: b.Name, optionICC: "false"},
 		Labels:  map[string]string{labelCluster: d.owner.ClusterID, labelNode: d.owner.NodeID},
 	}
-	if mtu := model.Options[optionMTU]; mtu != "" {
-		o.Options[optionMTU] = mtu
-	}
+	o.Options[optionMTU] = strconv.Itoa(d.names.uplinks.current().MTU)
 	if model.EnableIPv6 {
 		o.IPAM.Config = append(o.IPAM.Config,
 			network.IPAMConfig{Subnet: b.Subnet6.String(), Gateway: b.Subnet6.Addr().Next().String()})
@@ -176,6 +180,8 @@ func (d *Driver) configureEndpoint(e *endpoint, c *container.Config, h *containe
 ) *network.NetworkingConfig {
 	label, _ := json.Marshal(e.Member) // The type has nothing that could fail.
 	c.Labels[labelMember] = string(label)
+	e.refusesIPv6 = refusesIPv6(h.Sysctls)
+	e.ownStack = c.Labels[labelRuntime] != ""
 	h.NetworkMode = container.NetworkMode(e.bridge.Name)
 	h.DNS = []string{e.bridge.Gateway().String()}
 	h.DNSSearch = e.Search
@@ -209,6 +215,7 @@ func (d *Driver) syncMembers(ctx context.Context) (running []container.Summary, 
 	})
 	if err == nil {
 		d.names.synced.Store(true)
+		d.names.uplinks.keepOnly(running)
 	}
 	return running, err
 }
@@ -246,8 +253,8 @@ func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	bridge, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
-	if err != nil && !isNotFound(err) {
+	bridge, err := d.inspectDefaultNetwork(ctx)
+	if err != nil {
 		return false, err
 	}
 	name, problem := bridge.Options[optionName], ""

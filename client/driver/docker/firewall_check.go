@@ -75,6 +75,9 @@ func (f *firewallCheck) run(ctx context.Context) error {
 		return err
 	}
 	d.names.bridge.Store(bridge)
+	if err := d.followUplink(ctx, bridge, running); err != nil {
+		d.log.Debug("failed to update the containers' MTU and IPv6, retrying", "error", err)
+	}
 	if f.passed, err = d.anyReaches(ctx, running, bridge.Gateway()); err != nil {
 		return err
 	}

@@ -138,6 +138,7 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 		d.discard(r.id)
 		return startResult{err: err}
 	}
+	defer d.followFromStart(ctx, e, r.id)()
 	if err := d.runAttached(ctx, c, &r); err != nil {
 		d.discard(r.id)
 		if c.Alias != "" && hasText(err, c.Alias+":") {

@@ -1,5 +1,5 @@
 // Package netns works with network namespaces. It connects one to the node's private network, which is what Docker does
-// for a container, and it opens sockets inside one. It needs root.
+// for a container, keeps its MTU and IPv6 like the machine's, and opens sockets inside it. It needs root.
 package netns
 
 import (

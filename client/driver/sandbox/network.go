@@ -26,6 +26,24 @@ func (d *Driver) Member(h driver.Handle) (driver.Member, error) {
 	return s.Attachment.Member, err
 }
 
+// FollowUplink implements driver.Sandboxer.
+func (d *Driver) FollowUplink(h driver.Handle) error {
+	run, err := d.Running(h)
+	if err != nil {
+		return err
+	}
+	var s settings
+	if err := json.Unmarshal(run.Sandbox, &s); err != nil || !s.Attachment.Address.IsValid() {
+		return err
+	}
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", run.Program.PID))
+	if err != nil {
+		return err
+	}
+	defer namespace.Close()
+	return netns.FollowSandbox(namespace, s.Attachment)
+}
+
 // procDir returns the directory in /proc of a running program.
 func (d *Driver) procDir(h driver.Handle) (string, error) {
 	run, err := d.Running(h)

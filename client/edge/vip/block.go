@@ -79,5 +79,5 @@ func (b *Block) Contains(addr netip.Addr) bool { return b.Prefix().Contains(IPv4
 // Uninstall removes the block's rules and routes from the kernel. The block stays reserved.
 func (b *Block) Uninstall() error {
 	b.Close()
-	return errors.Join(endForwarding(), b.deleteRoutes(), b.deleteTable())
+	return errors.Join(endForwarding(), endIPv6Forwarding(), b.deleteRoutes(), b.deleteTable())
 }

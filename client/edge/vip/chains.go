@@ -28,7 +28,7 @@ const (
 	refuseChain    = "refuse"       // records an attempt, and continues with answerChain
 	answerChain    = "answer"       // tells the caller that the port is closed
 	recipientChain = "recipient"    // refuses a call that is meant for an earlier owner of the port
-	bridgesChain   = "bridges"      // keeps sandboxes away from the networks of other containers
+	bridgesChain   = "bridges"      // keeps tasks away from the networks of other containers
 	privateChain   = "private_port" // decides on a packet for a private port that didn't come through the tunnel
 )
 
@@ -89,7 +89,7 @@ func (b *Block) chains(r Redirect) []chain {
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules(r.LAN)),
-		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r.NoRouter)),
+		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r)),
 		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
 			slices.Concat(b.publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
 		// If several clients have the same range, the first one serves the machine's own programs.
@@ -184,8 +184,8 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 // tagRules label an instance's calls into the LAN, because other nodes will see this node's address as the source.
 func tagRules(lan netip.Addr) (rules []rule) {
 	for _, network := range api.PrivateNetworks() {
-		if lan.Is4() && network.Contains(lan) {
-			rules = append(rules, rule{}.to(network).state(expr.CtStateBitNEW).tag())
+		if network.Contains(lan) {
+			rules = append(rules, rule{}.to(network).state(expr.CtStateBitNEW).tag(versionOf(lan)))
 		}
 	}
 	return rules
@@ -235,7 +235,7 @@ func privatePortRules(lan netip.Addr) []rule {
 	if !lan.IsValid() {
 		return append(rules, all.drop())
 	}
-	rules = append(rules, all.tagged().goTo(answerChain))
+	rules = append(rules, all.tagged(versionOf(lan)).goTo(answerChain))
 	for _, bridge := range []string{"docker*", "podman*", "br-*"} {
 		rules = append(rules, all.in(bridge).toInterface().negated().drop())
 	}
@@ -249,16 +249,21 @@ func privatePortRules(lan netip.Addr) []rule {
 }
 
 // transitRules cover the packets that can only be judged by where they would leave the machine.
-func (b *Block) transitRules(noRouter string) (rules []rule) {
+func (b *Block) transitRules(r Redirect) []rule {
 	var all rule
-	for name := range strings.FieldsSeq(noRouter) {
+	rules := []rule{all.in(ownInterfaces).clampMSS(), all.out(ownInterfaces).clampMSS()}
+	if r.NoRouter6 {
+		rules = append(rules, noRouter6Rules()...)
+	}
+	for name := range strings.FieldsSeq(r.NoRouter) {
 		rules = append(rules, all.in(name).out(linkPrefix+"*").negated().drop())
 	}
-	// Docker admits its containers' packets to the machine's firewall. For sandboxes, that happens here.
+	// Docker admits its containers' packets to the machine's firewall. For sandboxes and IPv6, that happens here.
 	return append(rules,
 		all.in(b.links()).translated().admit(),
 		all.out(b.links()).translated().admit(),
 		all.out(b.links()).natReply().admit(),
+		all.version(ip6).out(b.Bridge()).natReply().admit(),
 		all.translated().accept(),
 		all.to(b.network.Services()).drop(),
 		all.to(IPv6Prefix(b.network.Services())).drop(),
@@ -267,13 +272,14 @@ func (b *Block) transitRules(noRouter string) (rules []rule) {
 		all.out(ownInterfaces).drop(), // broadcast and multicast
 		all.out("docker*").goTo(refuseChain),
 		all.out("podman*").goTo(refuseChain),
-		all.in(b.links()).and(&expr.Verdict{Kind: expr.VerdictJump, Chain: bridgesChain}),
-		all.in(b.links()).admit(),
+		all.version(ip4).in(b.Bridge()).accept(),
+		all.and(&expr.Verdict{Kind: expr.VerdictJump, Chain: bridgesChain}),
+		all.admit(),
 	)
 }
 
-// bridgeRules do for sandboxes what Docker's isolation does for containers. Its networks can have any name, so every
-// bridge is closed unless it has a port that is no veth pair, such as a network card.
+// bridgeRules do for sandboxes and IPv6 what Docker's isolation does otherwise. Its networks can have any name, so
+// every bridge is closed unless it has a port that is no veth pair, such as a network card.
 func bridgeRules() []rule {
 	const kind = 27 // NFT_META_OIFKIND
 	closed := rule{}.equals(meta(kind), interfaceName("bridge")...)

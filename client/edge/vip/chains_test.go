@@ -351,3 +351,23 @@ func TestForwardingForSandboxesMakesNoRouter(t *testing.T) {
 	check(t, n.block.Uninstall())
 	n.expectSilence(n.stranger, "10.0.0.2:80")
 }
+
+func TestConnectionsFitTheirRoute(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	n := newNode(t, "198.18.128.1", someRedirect())
+	n.sh(nil, "ip link set lan mtu 1100")
+	check(t, n.web.Do(func() error {
+		conn, err := net.Dial("tcp", "45.0.0.1:80")
+		check(t, err)
+		defer conn.Close()
+		raw, _ := conn.(*net.TCPConn).SyscallConn()
+		return raw.Control(func(fd uintptr) {
+			size, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG)
+			if size < 1000 || size > 1060 {
+				t.Errorf("segments have %d bytes (%v)", size, err)
+			}
+		})
+	}))
+}

@@ -19,16 +19,16 @@ const admittedMark uint32 = 1 << 27
 
 // OpenHostFirewall makes the machine's own firewall, such as ufw, accept the packets that a block has admitted. A
 // packet has to pass every table, so a block can't do this in its own. The added rule has no effect without a block,
-// and only Uninstall removes it. Forwarded packets only need it if there are sandboxes. The caller must be root.
-func OpenHostFirewall(ctx context.Context, sandboxes bool) error {
-	err := openNFTables(sandboxes)
+// and only Uninstall removes it. Forwarded packets only need it for sandboxes and IPv6. The caller must be root.
+func OpenHostFirewall(ctx context.Context, forwarded bool) error {
+	err := openNFTables(forwarded)
 	for _, program := range []string{"iptables", "ip6tables"} {
 		err = errors.Join(err, openIPTables(ctx, program, "INPUT"))
-		if sandboxes {
+		if forwarded {
 			err = errors.Join(err, openIPTables(ctx, program, "FORWARD"))
 		}
 	}
-	if sandboxes {
+	if forwarded {
 		err = errors.Join(err, openFirewalld(ctx))
 	}
 	return err
@@ -90,23 +90,23 @@ func iptablesPath(program string) string {
 func iptablesMark() string { return fmt.Sprintf("%#x/%#[1]x", admittedMark) }
 
 func iptablesRules(chain string) [][]string {
-	accept := func(direction, prefix string) []string {
-		return []string{direction, prefix + "+", "-m", "mark", "--mark", iptablesMark(), "-j", "ACCEPT"}
+	accept := func(direction string) []string {
+		return []string{direction, interfacePrefix + "+", "-m", "mark", "--mark", iptablesMark(), "-j", "ACCEPT"}
 	}
 	if chain == "INPUT" {
-		return [][]string{accept("-i", interfacePrefix)}
+		return [][]string{accept("-i")}
 	}
-	return [][]string{accept("-i", linkPrefix), accept("-o", linkPrefix)}
+	return [][]string{accept("-i"), accept("-o")}
 }
 
 const admittedComment = "admitted by Cube"
 
-func openNFTables(sandboxes bool) error {
+func openNFTables(forwarded bool) error {
 	var conn nftables.Conn
 	chains, err := conn.ListChains()
 	label := comment(admittedComment)
 	for _, c := range chains {
-		if !isHostFilter(c) || *c.Hooknum == *nftables.ChainHookForward && !sandboxes {
+		if !isHostFilter(c) || *c.Hooknum == *nftables.ChainHookForward && !forwarded {
 			continue
 		}
 		rules, failure := conn.GetRules(c.Table, c)
@@ -124,7 +124,7 @@ func openNFTables(sandboxes bool) error {
 func addAdmitted(conn *nftables.Conn, c *nftables.Chain, rules []*nftables.Rule) {
 	matches, position := []rule{rule{}.in(ownInterfaces)}, 0
 	if *c.Hooknum == *nftables.ChainHookForward {
-		matches = []rule{rule{}.in(linkPrefix + "*"), rule{}.out(linkPrefix + "*")}
+		matches = append(matches, rule{}.out(ownInterfaces))
 		position = slices.IndexFunc(rules, refusesEverything)
 	}
 	for _, match := range matches {

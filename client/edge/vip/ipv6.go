@@ -6,6 +6,8 @@ import (
 	"cube/api"
 
 	"github.com/vishvananda/netlink"
+
+	"cube/client/driver/netns"
 )
 
 // IPv6 returns the IPv6 address that maps to the same service as the IPv4 address addr. It embeds addr in the unique
@@ -27,11 +29,12 @@ func IPv4(addr netip.Addr) netip.Addr {
 // IPv6Prefix is like IPv6, for a network.
 func IPv6Prefix(p netip.Prefix) netip.Prefix { return netip.PrefixFrom(IPv6(p.Addr()), 96+p.Bits()) }
 
-// HasIPv6 reports whether the block's containers have IPv6 addresses. It is called every second, so it lists nothing.
+// HasIPv6 reports whether the engine gives all of the block's containers IPv6 addresses. Those from package netns are
+// only a way out, and come and go. It is called every second, so it lists nothing.
 func (b *Block) HasIPv6() bool {
 	// No sandbox has the last address, and so no route of its own.
 	routes, unreachable := netlink.RouteGet(IPv6(api.AddressAt(b.Prefix(), api.PrefixSize(b.Prefix())-1)).AsSlice())
-	if unreachable != nil || len(routes) == 0 {
+	if unreachable != nil || len(routes) == 0 || routes[0].Priority == netns.BridgeRouteMetric {
 		return false
 	}
 	link, err := netlink.LinkByIndex(routes[0].LinkIndex)

@@ -39,9 +39,11 @@ type Redirect struct {
 	LAN netip.Addr
 	// NoRouter has the interfaces that only forward packets to sandboxes, separated by spaces; see EnsureForwarding.
 	NoRouter string
-	DNS      Ports // bound to Block.DNS
-	Proxy    Ports // bound to Block.DNS
-	Proxy6   Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
+	// NoRouter6 says that the machine only forwards IPv6 for tasks; see OwnsIPv6Forwarding.
+	NoRouter6 bool
+	DNS       Ports // bound to Block.DNS
+	Proxy     Ports // bound to Block.DNS
+	Proxy6    Ports // bound to the IPv6 equivalent of Block.DNS; zero if IPv6 is unavailable
 }
 
 // Ports holds the port numbers for a TCP and a UDP socket.

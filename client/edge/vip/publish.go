@@ -58,7 +58,7 @@ func (b *Block) masqueradeRules() []rule {
 		asGateway(loopback()),
 		asGateway(b.Prefix()),
 		all.listed(ip4.memberSets(nil).sandboxes).and(&expr.Masq{}),
-		// Before version 27, Docker only masquerades IPv4.
+		// Docker only masquerades IPv6 since version 27, and only the addresses that it has assigned.
 		all.from(IPv6Prefix(b.Prefix())).out(b.Bridge()).negated().to(IPv6Prefix(b.network.Prefix())).negated().
 			and(&expr.Masq{}),
 	}

@@ -1,0 +1,190 @@
+package docker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"cube/client/driver"
+	"cube/client/driver/netns"
+)
+
+// uplinks tracks the containers' MTU and IPv6. The driver sets both itself, because Docker can't change a network that
+// is in use. With IPv6, Docker would also turn on forwarding at every boot, which costs the machine its router
+// advertisements, and lead public ports to an address on which many programs don't listen.
+type uplinks struct {
+	engineMTU atomic.Int64 // from the engine's settings; 0 until it is known
+	applied   sync.Map     // the netns.Uplink that each container is known to have, by ID
+}
+
+// current returns what containers should have.
+func (u *uplinks) current() netns.Uplink {
+	return netns.ReadUplink(cmp.Or(int(u.engineMTU.Load()), netns.EthernetMTU))
+}
+
+func mtuOf(n network.Inspect) int {
+	mtu, _ := strconv.Atoi(n.Options[optionMTU])
+	return cmp.Or(mtu, netns.EthernetMTU)
+}
+
+// inspectDefaultNetwork returns the only network to which the engine's own settings apply, and notes its MTU.
+func (d *Driver) inspectDefaultNetwork(ctx context.Context) (network.Inspect, error) {
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	found, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	if err != nil && !isNotFound(err) {
+		return found, err
+	}
+	d.names.uplinks.engineMTU.Store(int64(mtuOf(found)))
+	return found, nil
+}
+
+// followUplink brings the bridge and the running containers up to date.
+func (d *Driver) followUplink(ctx context.Context, b *driver.Bridge, running []container.Summary) error {
+	if _, err := d.inspectDefaultNetwork(ctx); err != nil {
+		return err
+	}
+	u, applied := d.names.uplinks.current(), &d.names.uplinks.applied
+	err := netns.FollowBridge(b, u)
+	for _, c := range running {
+		if has, _ := applied.Load(c.ID); has != u {
+			err = errors.Join(err, d.applyUplink(ctx, b, c.ID, u))
+		}
+	}
+	return err
+}
+
+// keepOnly forgets the containers that have ended.
+func (u *uplinks) keepOnly(running []container.Summary) {
+	for id := range u.applied.Range {
+		if !slices.ContainsFunc(running, func(c container.Summary) bool { return c.ID == id }) {
+			u.applied.Delete(id)
+		}
+	}
+}
+
+func (d *Driver) applyUplink(ctx context.Context, b *driver.Bridge, id string, u netns.Uplink) error {
+	i, err := d.inspect(ctx, id)
+	if err != nil {
+		return err
+	}
+	var a driver.Attachment
+	if err := json.Unmarshal([]byte(i.Config.Labels[labelMember]), &a.Member); err != nil {
+		return err
+	}
+	if e := i.NetworkSettings.Networks[b.Name]; e != nil && e.GlobalIPv6Address == "" &&
+		!refusesIPv6(i.HostConfig.Sysctls) {
+		a.Address6 = b.Address6(a.Address)
+	}
+	namespace, err := d.openNetworkNamespace(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close()
+	if err := netns.FollowContainer(namespace, a, u); err != nil {
+		return err
+	}
+	d.names.uplinks.applied.Store(id, u)
+	return nil
+}
+
+func refusesIPv6(sysctls map[string]string) bool {
+	return cmp.Or(sysctls["net.ipv6.conf.all.disable_ipv6"], "0") != "0"
+}
+
+// followFromStart applies the uplink to a container that is about to start. The caller must call done after the start.
+//
+// Docker has no hook between connecting a container and running its program, and doesn't say which process it has
+// until then. But it has much left to do when the interface comes up, so acting on that event is nearly always in time.
+func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (done func()) {
+	if e == nil || e.ownStack {
+		return func() {}
+	}
+	u, a, applied := d.names.uplinks.current(), e.Attachment, &d.names.uplinks.applied
+	if e.ipv6 || e.refusesIPv6 {
+		a.Address6 = netip.Addr{}
+	}
+	if u.MTU == e.mtu && !(u.IPv6 && a.Address6.IsValid()) {
+		return func() { applied.Store(id, u) }
+	}
+	err := netns.FollowBridge(e.bridge, u)
+	older := processIDs()
+	stop := whenLinksComeUp(func() {
+		if _, ok := applied.Load(id); ok {
+			return
+		}
+		if namespace := findNamespace(id, older); namespace != nil {
+			defer namespace.Close()
+			if netns.FollowContainer(namespace, a, u) == nil {
+				applied.Store(id, u)
+			}
+		}
+	})
+	return func() {
+		stop()
+		// The engine may have undone a part of it.
+		applied.Delete(id)
+		if err := errors.Join(err, d.applyUplink(ctx, e.bridge, id, u)); err != nil {
+			d.log.Debug("failed to set a container's MTU and IPv6, retrying", "container", id, "error", err)
+		}
+	}
+}
+
+// whenLinksComeUp calls f for the events of connected veth pairs, until stop returns. It may miss some.
+func whenLinksComeUp(f func()) (stop func()) {
+	events, stopped := make(chan netlink.LinkUpdate), make(chan struct{})
+	if netlink.LinkSubscribe(events, stopped) != nil {
+		return func() {}
+	}
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for e := range events {
+			if e.Link.Type() == "veth" && e.Flags&unix.IFF_LOWER_UP != 0 {
+				f()
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		watching.Wait()
+	}
+}
+
+// processIDs returns the names in /proc.
+func processIDs() map[string]bool {
+	entries, _ := os.ReadDir("/proc")
+	ids := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		ids[e.Name()] = true
+	}
+	return ids
+}
+
+// findNamespace opens the network namespace of a container whose processes are not among the older ones. It returns nil
+// if there is none yet.
+func findNamespace(id string, older map[string]bool) *os.File {
+	for pid := range processIDs() {
+		if older[pid] {
+			continue
+		}
+		if cgroups, _ := os.ReadFile("/proc/" + pid + "/cgroup"); strings.Contains(string(cgroups), id) {
+			if namespace, err := os.Open("/proc/" + pid + "/ns/net"); err == nil {
+				return namespace
+			}
+		}
+	}
+	return nil
+}
