@@ -135,15 +135,17 @@ func TestSlowlyReadUploadOutlastsTheRoutesTimeout(t *testing.T) {
 
 // Each write to a client has a deadline, so it must not wait behind a long queue.
 func TestLittleIsQueuedForASlowReader(t *testing.T) {
-	e := newEdge(t)
-	e.dial().send("GET " + ReadyPath + " HTTP/1.1\r\nHost: x\r\n\r\n").reply()
-	e.clients.mu.Lock()
-	defer e.clients.mu.Unlock()
-	equal(t, "connections", len(e.clients.all), 1)
-	for conn := range e.clients.all {
-		conn.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
-		if n, _ := conn.Write(make([]byte, 8<<20)); n > 1<<20 {
-			t.Errorf("%d bytes are queued", n)
-		}
+	l := listen(t)
+	client, err := net.Dial("tcp", l.Addr().String())
+	check(t, err)
+	defer client.Close()
+	conn, err := l.Accept()
+	check(t, err)
+	clients := New(Config{Table: table.New(true)}).clients
+	clients.add(t.Context(), conn)
+	defer clients.closeAll()
+	conn.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
+	if n, _ := conn.Write(make([]byte, 8<<20)); n > 1<<20 {
+		t.Errorf("%d bytes are queued", n)
 	}
 }
