@@ -47,7 +47,7 @@ func TestTasksFollowTheMachinesNetwork(t *testing.T) {
 	a := newSoloAgent(t, m, "127.0.0.1").boot()
 	start := func(name string) (inside func(command string) func() string) {
 		a.submit(`task "` + name + `" { image = "cube/hello:1" }`)
-		awaitText(t, "the containers", name, func() string { return m.sh(t, "docker ps") })
+		awaitText(t, "the containers", "Up", func() string { return m.sh(t, "docker ps -f label=cube.job=%s", name) })
 		pid := strings.TrimSpace(m.sh(t, "docker inspect -f {{.State.Pid}} $(docker ps -ql)"))
 		return func(command string) func() string {
 			return func() string { return m.sh(t, "nsenter -t %s -n %s 2>&1 || true", pid, command) }
