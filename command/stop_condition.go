@@ -104,7 +104,7 @@ func (c *stopCondition) check(now time.Time) outcome {
 func (c *stopCondition) allowed() time.Duration {
 	total := time.Minute // for the nodes to hear of the stop, and to report it
 	for _, t := range c.status.Job.Tasks {
-		total += t.ShutdownDelay + t.KillTimeout
+		total += t.TimeToStop()
 	}
 	return total
 }

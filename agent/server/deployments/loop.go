@@ -216,14 +216,7 @@ func stopTime(job *api.Job, task string) time.Duration {
 	if job == nil || job.Task(task) == nil {
 		return 0
 	}
-	t := job.Task(task)
-	total := max(t.ShutdownDelay, t.DrainTimeout()) + t.KillTimeout
-	for i := range t.Parts {
-		if part := &t.Parts[i]; part.Kind != api.KindPrestart {
-			total += part.Timeout + t.KillTimeout
-		}
-	}
-	return total
+	return job.Task(task).TimeToStop()
 }
 
 // shortestDeadline returns the shortest healthy_deadline among the job's tasks.

@@ -7,6 +7,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"cube/internal/lib/watchdog"
 )
 
 type limitKey struct{}
@@ -15,7 +17,7 @@ type limitKey struct{}
 type limit struct {
 	ctx     context.Context
 	outer   *limit // of the work that this is a part of; may be nil
-	timer   *time.Timer
+	timer   *watchdog.Timer
 	period  time.Duration
 	minimum int64        // bytes in each period
 	moved   atomic.Int64 // bytes since the timer was restarted
@@ -32,7 +34,7 @@ func WithTimeout(ctx context.Context, d time.Duration, cause error) (_ context.C
 func WithMinimum(ctx context.Context, bytes int64, d time.Duration, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	l := &limit{ctx: ctx, outer: limitOf(ctx), period: d, minimum: bytes}
-	l.timer = time.AfterFunc(d, func() { cancel(cause) })
+	l.timer = watchdog.AfterFunc(d, func() { cancel(cause) })
 	return context.WithValue(ctx, limitKey{}, l), func() {
 		cancel(nil)
 		l.timer.Stop()
