@@ -301,6 +301,7 @@ func goldenStories() map[string]func(failer) *cluster {
 		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,
 		"restart": restartStory,
 		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
+		"recover":     recoverStory,
 		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,
 	}
 }

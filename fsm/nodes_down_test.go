@@ -41,5 +41,5 @@ func TestNodeDown(t *testing.T) {
 
 	lost := collect(s.JobAllRows("a"))[0]
 	c.report(lost.ID, api.PhaseRunning)
-	equal(t, "lost never revives", c.phase(lost.ID), api.PhaseLost)
+	equal(t, "a report revives nothing", c.phase(lost.ID), api.PhaseLost)
 }

@@ -16,6 +16,16 @@ func (c *cluster) returns(id api.ID, edit func(*api.Node)) api.Phase {
 	return c.phase(id)
 }
 
+func recoverStory(t failer) *cluster {
+	c := newCluster(t)
+	c.nodes("n1")
+	c.register(testJob("db", api.JobService, 1))
+	id := c.run("db", 1, "n1")[0]
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.returns(id, nil)
+	return c
+}
+
 func TestLostDatabaseIsRecovered(t *testing.T) {
 	for name, tt := range map[string]struct {
 		meanwhile func(*cluster)

@@ -51,6 +51,7 @@ func navigation() []group {
 			{"autoscaling", "Autoscaling", "Scale tasks by load or on a schedule."},
 			{"capacity", "Capacity", "Check available capacity and simulate failures."},
 			{"namespaces", "Namespaces", "Share a cluster between teams."},
+			{"timeouts", "Timeouts", "What Cube waits for, and when it gives up."},
 			{"limits", "Shared limits", "How much of a server or a node one team can use."},
 		}},
 		{Title: "Security", entries: []entry{

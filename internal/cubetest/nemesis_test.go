@@ -271,6 +271,7 @@ func (n *nemesis) heal() {
 		if a.Engine != nil {
 			a.Engine.Recover()
 			a.Engine.Hang(nil)
+			a.Engine.SlowStarts(0)
 		}
 		a.machine.writeDelay.Store(0)
 		if allMoved && a.Running() && !slices.Contains(n.Servers, a) {

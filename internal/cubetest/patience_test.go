@@ -124,8 +124,9 @@ func (n *nemesis) slowDown(serverPause time.Duration) (what string) {
 		return fmt.Sprintf("%s takes %s for a write", server.Name, d)
 	}
 	node, d := n.Clients[n.r.IntN(len(n.Clients))], n.upTo(45*time.Second)
+	node.Engine.SlowStarts(d)
 	node.Engine.Hang(func(op string, _ driver.Key) <-chan struct{} {
-		if op != "start" && op != "stop" {
+		if op != "stop" {
 			return nil
 		}
 		done := make(chan struct{})

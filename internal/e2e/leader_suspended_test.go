@@ -16,7 +16,7 @@ import (
 )
 
 // TestLeaderSuspended suspends the leader, simulating heavy swapping or a paused VM. The others must elect a new leader
-// immediately. When the old one resumes, it still believes that it is the leader. It must become a follower and answer
+// in seconds. When the old one resumes, it still believes that it is the leader. It must become a follower and answer
 // the requests it has received. Nothing may be lost or done twice.
 func TestLeaderSuspended(t *testing.T) {
 	if onOwnMachine(t) {

@@ -163,7 +163,8 @@ func TestProjectFiles(t *testing.T) {
 	}
 }
 
-// TestSleeps finds tests that sleep in real time. Such tests are slow, and they fail on slow machines.
+// TestSleeps finds tests that sleep in real time. Such tests are slow, and they fail on slow machines. A test
+// that plays a slow peer against the kernel's own timers has to let time pass, and uses time.After for that.
 func TestSleeps(t *testing.T) {
 	for _, s := range tree(t) {
 		if !s.test || slices.Contains(s.imports, "testing/synctest") ||
