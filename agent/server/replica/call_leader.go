@@ -72,10 +72,12 @@ func CallLeader[T any](ctx context.Context, r *Replica, retryable func(error) bo
 			if out, err = remote(call, leader.ID); err != nil && !NotWritten(err) && call.Err() != ctx.Err() {
 				err = Replaced()
 			}
+		case r.leader.stopped.Load():
+			err = NotLeader()
 		default:
 			return false, false
 		}
-		return err == nil || !retryable(err), true
+		return err == nil || !retryable(err) || r.leader.stopped.Load(), true
 	})
 	switch {
 	case answered:

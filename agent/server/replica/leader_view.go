@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ import (
 // leaderView tracks which server this server believes to be the leader.
 type leaderView struct {
 	changed signal.Broadcast
+	stopped atomic.Bool // the server is shutting down, so the view no longer changes
 
 	mu    sync.Mutex
 	id    string
@@ -93,6 +95,8 @@ func (r *Replica) WatchLeader(ctx context.Context) error {
 		case <-seen:
 		case <-diskChanged:
 		case <-ctx.Done():
+			r.leader.stopped.Store(true)
+			r.leader.changed.Notify()
 			return nil
 		}
 	}
