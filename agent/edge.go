@@ -59,7 +59,7 @@ func (a *Agent) edgeStage() stage {
 // connect implements client.Config.Connect. It stops the edge process if the node has been removed, so that the machine
 // doesn't keep serving old routes with the cluster's certificates.
 func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
-	if h.ClusterID == "" {
+	if h.ClusterID == "" || h.ClusterID == a.restoredCluster() {
 		if err := a.joinRestoredCluster(ctx); err != nil {
 			return nil, err
 		}

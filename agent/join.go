@@ -249,7 +249,7 @@ func (a *Agent) restoredCluster() string {
 }
 
 // joinRestoredCluster replaces the client's certificate if it was issued before the agent's own server was restored
-// from a backup of another cluster. The client must have left its old cluster.
+// from a backup of another cluster. The client must have left its old cluster, or belong to the restored one.
 func (a *Agent) joinRestoredCluster(ctx context.Context) error {
 	if restored := a.restoredCluster(); restored == "" || restored == a.connector.Credentials.Self().Cluster {
 		return nil
