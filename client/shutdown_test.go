@@ -45,6 +45,24 @@ func TestRebootFollowsTheTaskFile(t *testing.T) {
 	})
 }
 
+func TestRebootDuringSlowStarts(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		w.engine.SlowStarts(40 * time.Second)
+		for slot := range uint32(20) {
+			w.s.place(w.c.NodeID(), job(nil), slot)
+		}
+		w.after(10 * time.Second)
+		began := time.Now()
+		err := w.c.StopForShutdown(w.Context())
+		if took := time.Since(began); err != nil || took < 29*time.Second || took > time.Minute {
+			t.Errorf("the shutdown took %s, want the rest of one start: %v", took, err)
+		}
+		w.after(5 * time.Minute)
+		w.wantRuns()
+	})
+}
+
 func TestRebootIsNoFailure(t *testing.T) {
 	never := restarts(api.Restart{Interval: time.Hour, Mode: api.RestartFail})
 	for _, j := range []*api.Job{job(nil, never), job(nil, never, batchJob),

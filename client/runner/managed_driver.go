@@ -54,7 +54,7 @@ func (r *Loop) UseDrivers(list []driver.Driver, clusterID string, listed func())
 		engine, _ := d.(driver.Engine)
 		r.drivers[d.Name()] = &managedDriver{Driver: d, starts: Gate[api.ID]{Limit: r.cfg.Starts},
 			stops: Gate[api.ID]{Limit: maxStops}, engine: engine,
-			pacer:  startPacer{turns: Gate[*turn]{Limit: firstTurns()}},
+			pacer:  startPacer{turns: Gate[*turn]{Limit: firstTurns()}, launching: map[*turn]bool{}},
 			failed: make(chan struct{}, 1), listAgain: make(chan struct{}, 1)}
 	}
 	all := slices.Collect(maps.Values(r.allocs))

@@ -32,7 +32,9 @@ type startPacer struct {
 	turns Gate[*turn]
 	// patience is twice as long as the latest start took, finished or not. So an engine that is even slower than
 	// minPatience gets there in the end.
-	patience time.Duration
+	patience  time.Duration
+	launching map[*turn]bool // the turns that have begun
+	halted    bool           // see Loop.HaltStarts
 }
 
 // firstTurns is the number of starts with which a burst begins.
@@ -50,6 +52,9 @@ func (p *startPacer) adapt(took time.Duration) {
 
 // admit begins the turns for which there is room.
 func (p *startPacer) admit() {
+	if p.halted {
+		return
+	}
 	for t, ok := p.turns.Dequeue(); ok; t, ok = p.turns.Dequeue() {
 		if t.state == turnQueued {
 			t.counted = p.turns.Take(t.job)
@@ -59,6 +64,25 @@ func (p *startPacer) admit() {
 	if p.turns.inFlight == 0 { // The machine may be in another state by the next burst.
 		p.turns.Limit = min(p.turns.Limit, firstTurns())
 	}
+}
+
+// HaltStarts lets no further start take its turn. Those that have one finish, and poststop hooks need none.
+func (r *Loop) HaltStarts() {
+	for _, d := range r.drivers {
+		d.pacer.halted = true
+	}
+}
+
+// IsLaunching reports whether one of the allocation's containers has its turn, so that a program may run at any moment.
+func (r *Loop) IsLaunching(a *instance.Allocation) bool {
+	for _, d := range r.drivers {
+		for t := range d.pacer.launching {
+			if t.ref.ID == a.ID() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 type turnState uint8
@@ -127,6 +151,7 @@ func (t *turn) Commit(ctx context.Context) error {
 
 func (t *turn) begin() {
 	t.began = time.Now()
+	t.driver.pacer.launching[t] = true
 	t.enter(turnActive)
 	close(t.granted)
 }
@@ -195,6 +220,7 @@ func (t *turn) end(started bool) {
 }
 
 func (t *turn) release() {
+	delete(t.driver.pacer.launching, t)
 	t.said = ""
 	t.enter(turnNone)
 	t.makeRoom()

@@ -42,6 +42,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 		var longest time.Duration
 		err := r.PostAndWait(ctx, func(r *runner.Loop) {
 			s.begun = true
+			r.HaltStarts()
 			active := activeAllocations(r)
 			left = len(active)
 			for _, a := range active {
@@ -68,7 +69,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 
 func activeAllocations(r *runner.Loop) []*instance.Allocation {
 	return slices.DeleteFunc(slices.Collect(r.Allocations()), func(a *instance.Allocation) bool {
-		return !a.MayHaveProcesses() || r.EngineDown(a)
+		return !a.MayHaveProcesses() && !r.IsLaunching(a) || r.EngineDown(a)
 	})
 }
 
