@@ -9,7 +9,7 @@ import (
 
 // recoverLost takes back the lost instances that a returning node still runs, unless something has taken their place.
 // Stopping them would only start them again, and a database would be down for nothing. This is the only way out of a
-// terminal phase. It is safe because a node that is down gets no assignments, so it has never heard of the loss.
+// terminal phase. The node has not begun to stop them, and gets no assignments while it is down.
 func (s *state) recoverLost(old *api.Node, running []api.ID) {
 	if old == nil || old.Status != api.NodeDown || old.Restored {
 		return

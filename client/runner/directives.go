@@ -26,7 +26,7 @@ func (r *Loop) Inventory() []rpc.InventoryItem {
 	for _, a := range r.allocs {
 		if !a.Ended() {
 			out = append(out, rpc.InventoryItem{ID: a.ID(), Version: a.Version(), Restarts: a.Status().Restarts,
-				Phase: a.Status().Phase})
+				Phase: a.Status().Phase, Stopping: a.StopReason() != ""})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b rpc.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })

@@ -122,7 +122,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		c.Ready = clean && r.ClusterID != ""
 		for _, item := range r.Inventory {
 			if known.Restored && !item.Phase.Terminal() ||
-				known.Status == api.NodeDown && item.Phase == api.PhaseRunning {
+				known.Status == api.NodeDown && item.Phase == api.PhaseRunning && !item.Stopping {
 				c.Running = append(c.Running, item.ID)
 			}
 		}

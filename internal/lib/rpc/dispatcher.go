@@ -59,6 +59,7 @@ type InventoryItem struct {
 	Version  uint64
 	Restarts uint32
 	Phase    api.Phase
+	Stopping bool `json:",omitempty"` // the node has begun to stop it
 }
 
 // RegistrationAnswer is the response to a Registration.

@@ -78,7 +78,7 @@ func TestNodeGoesDownDuringRegistration(t *testing.T) {
 			defer close(done)
 			resp, err = m.Dispatcher.Register(context.Background(),
 				&rpc.Registration{Node: &life, Inventory: []rpc.InventoryItem{{ID: web[0].ID,
-					Phase: api.PhaseRunning}}})
+					Phase: api.PhaseRunning, Stopping: true}}}) // so it can't be recovered
 		}()
 		time.Sleep(time.Second)
 		if _, err := m.Replica.Apply(&fsm.NodesDown{Nodes: []string{n.Row.ID}, Reason: "test"},
