@@ -44,8 +44,9 @@ func (a *Agent) newClient() error {
 	if err != nil {
 		return err
 	}
-	a.connector = &Connector{Dial: a.cfg.Network.Dial, servers: a.servers, rejectedBy: make(chan string),
-		Worker: func() http.Handler { return httpserver.NodeHandler(a.client, a.metrics) }}
+	a.connector = &Connector{Dial: a.cfg.Network.Dial, rejectedBy: make(chan string),
+		givesUp: func(server string) bool { return a.client.LeavesSlowServer(server) },
+		Worker:  func() http.Handler { return httpserver.NodeHandler(a.client, a.metrics) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
 	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)

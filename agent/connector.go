@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -39,8 +38,8 @@ type Connector struct {
 	Dial        func(ctx context.Context, addr string) (net.Conn, error)
 	Worker      func() http.Handler // returns the handler for requests from the server
 
-	servers    func() []string // returns the servers that are alive in gossip; can be nil
-	rejectedBy chan string     // receives a server's address if the client needs a new certificate; can be nil
+	givesUp    func(server string) bool // see session.Handler.GiveUp; can be nil
+	rejectedBy chan string              // receives a server's address if the client needs a new certificate; can be nil
 	serving    sync.WaitGroup
 }
 
@@ -60,19 +59,10 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 		// The error is ignored so that the agent keeps running. The client watches the Done channel to detect that the
 		// session has ended.
 		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials,
-			GiveUp: func() bool { return c.knowsBetterServer(addr) }})
+			GiveUp: func() bool { return c.givesUp != nil && c.givesUp(addr) }})
 	})
 	return &clientConn{Dispatcher: rpc.NewDispatcher(s.Call), DataMigrator: rpc.NewDataMigrator(s.Transport()),
 		ImageSource: rpc.NewImageSource(s.Transport()), session: s}, nil
-}
-
-// knowsBetterServer reports whether gossip lists a server as alive, but not the one at addr.
-func (c *Connector) knowsBetterServer(addr string) bool {
-	if c.servers == nil {
-		return false
-	}
-	alive := c.servers()
-	return len(alive) > 0 && !slices.Contains(alive, addr)
 }
 
 // Wait blocks until all sessions have closed.

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -282,4 +283,26 @@ func (s *session) shouldLeaveLeader(asked bool) bool {
 	s.moves++
 	s.lastMove = now
 	return true
+}
+
+// LeavesSlowServer reports whether the node should stop waiting for a server whose machine is up, but which doesn't
+// answer. Most nodes only leave if gossip has lost it. An edge leaves for any other, because it must not miss a
+// deployment. A node with stop_on_client_after always does, because that time is already running.
+func (c *Client) LeavesSlowServer(addr string) bool {
+	alive := c.cfg.Servers()
+	hasOther := slices.ContainsFunc(alive, func(s string) bool { return s != addr })
+	if hasOther && (!slices.Contains(alive, addr) || c.node.Describe().Edge != nil) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	var hurried atomic.Bool
+	_ = c.runner.PostAndWait(ctx, func(r *runner.Loop) { // A busy runner is asked again after the next ping.
+		for a := range r.Allocations() {
+			if p := r.Policy(a); p != nil && p.StopDisconnected > 0 && !a.Ended() {
+				hurried.Store(true)
+			}
+		}
+	})
+	return hurried.Load()
 }

@@ -129,7 +129,7 @@ func TestLeavesServerWithTooManyNodes(t *testing.T) {
 	})
 }
 
-// A node switches servers immediately when asked to. If it can't find another server, it stays put for a while.
+// A node switches servers immediately when asked to. If it can't find another server, it tries ever more rarely.
 func TestMovesOnRequest(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		on := func() string {
@@ -146,7 +146,7 @@ func TestMovesOnRequest(t *testing.T) {
 		if on() != "s2" {
 			t.Error("the client ignored the redirect")
 		}
-		w.after(minSession + time.Minute) // the node moves at most once per minSession
+		w.after(minSession + time.Minute)
 		w.s.set(func() { w.s.busy = map[string]bool{"s2": true} })
 		w.after(2 * time.Minute)
 		if on() != "s1" {
@@ -155,10 +155,15 @@ func TestMovesOnRequest(t *testing.T) {
 		w.after(minSession + time.Minute)
 		w.s.shut("s2")
 		w.s.set(func() { w.s.busy = map[string]bool{"s1": true} })
-		w.after(2 * time.Minute)
 		enrolled := len(w.s.enrolled)
-		w.after(minSession / 2)
-		if on() != "s1" || len(w.s.enrolled) > enrolled {
+		w.after(minSession - time.Second)
+		if len(w.s.enrolled) < enrolled+2 {
+			t.Error("the client did not try again soon")
+		}
+		w.after(2 * minSession)
+		enrolled = len(w.s.enrolled)
+		w.after(4 * minSession)
+		if on() != "s1" || len(w.s.enrolled) > enrolled+4 {
 			t.Errorf("registered %d times with no other server available", len(w.s.enrolled)-enrolled)
 		}
 	})

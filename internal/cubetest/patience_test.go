@@ -163,6 +163,18 @@ func TestFailoverTimes(t *testing.T) {
 	})
 }
 
+func TestHungServerDoesNotDelayStopOnClientAfter(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		c.Submit(fakeTask("web", `disconnect { stop_on_client_after = "5s" }`))
+		c.healthy("web", 1, time.Minute)
+		c.Net.Stall(c.Servers[0].IP, 20*time.Second)
+		time.Sleep(6 * time.Second)
+		c.counts("after 6 s without a server", 0)
+		time.Sleep(20 * time.Second)
+	})
+}
+
 // Whatever keeps an instance from being replaced, it goes on when its node returns.
 func TestIrreplaceableInstancesOutlastAnOutage(t *testing.T) {
 	withTables(t, "", func(t *testing.T, c *Cluster, _, table *nodeTable) {
