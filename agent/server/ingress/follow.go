@@ -79,7 +79,7 @@ func serviceChanges(ctx context.Context, call *routing.Call, node *api.Node, edg
 const (
 	// edgeLeaderlessWait is how long an edge waits for an election before it is told to try another server. This server
 	// may be cut off from the others, and an edge must not miss a deployment.
-	edgeLeaderlessWait = 1500 * time.Millisecond
+	edgeLeaderlessWait = time.Second
 	// drainingBit is flipped in the ingress version of a draining edge.
 	drainingBit = 1 << 63
 )
@@ -104,7 +104,9 @@ func (s *Service) followAsEdge(ctx context.Context, call *routing.Call, r *rpc.F
 		if _, _, known := s.replica.LeaderInfo(); known {
 			leaderless = nil
 		} else if leaderless == nil {
-			leaderless = time.After(edgeLeaderlessWait)
+			// A new request doesn't start the wait over. The minimum slows down an edge that has no other server.
+			left := time.Until(s.replica.LeaderChangedAt().Add(edgeLeaderlessWait))
+			leaderless = time.After(max(left, edgeLeaderlessWait/4))
 		}
 		select {
 		case <-call.Changed():
