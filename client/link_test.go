@@ -140,6 +140,11 @@ func TestMovesOnRequest(t *testing.T) {
 			}
 			return conn.(*memConn).addr
 		}
+		registrations := func() int {
+			w.s.mu.Lock()
+			defer w.s.mu.Unlock()
+			return len(w.s.enrolled)
+		}
 		w.s.set(func() { w.s.busy = map[string]bool{"s1": true} })
 		w.up()
 		w.after(time.Second)
@@ -155,16 +160,16 @@ func TestMovesOnRequest(t *testing.T) {
 		w.after(minSession + time.Minute)
 		w.s.shut("s2")
 		w.s.set(func() { w.s.busy = map[string]bool{"s1": true} })
-		enrolled := len(w.s.enrolled)
+		enrolled := registrations()
 		w.after(minSession - time.Second)
-		if len(w.s.enrolled) < enrolled+2 {
+		if registrations() < enrolled+2 {
 			t.Error("the client did not try again soon")
 		}
 		w.after(2 * minSession)
-		enrolled = len(w.s.enrolled)
+		enrolled = registrations()
 		w.after(4 * minSession)
-		if on() != "s1" || len(w.s.enrolled) > enrolled+4 {
-			t.Errorf("registered %d times with no other server available", len(w.s.enrolled)-enrolled)
+		if on() != "s1" || registrations() > enrolled+4 {
+			t.Errorf("registered %d times with no other server available", registrations()-enrolled)
 		}
 	})
 }
