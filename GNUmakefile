@@ -68,7 +68,9 @@ SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench
 .PHONY: test-race
 test-race: ## run the concurrent tests of 'make test' under the race detector; needs a C compiler
 	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
-	CGO_ENABLED=1 $(TEST) -race -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
+	@# The timers of a synctest bubble share one context in the detector, which crashes if two threads fire them at once
+	@# (Go issue 78156). It finds races by missing synchronization, so one thread will do.
+	CGO_ENABLED=1 $(TEST) -race -cpu 1 -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
