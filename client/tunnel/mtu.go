@@ -34,6 +34,7 @@ const (
 	conclusiveRounds = 5
 	pingInterval     = 400 * time.Millisecond
 	pingHeaders      = 28
+	ethernetMTU      = 1500
 )
 
 // overhead returns the size of the IP, UDP and WireGuard headers in a packet to an endpoint.
@@ -81,14 +82,32 @@ func (t *Tunnel) ProbeMTU(ctx context.Context, peers []netip.Addr) []model.PathM
 	for i, address := range peers {
 		if p, ok := known[address]; ok {
 			probes.Go(func() {
-				if size := largestPing(ctx, t.Network().Address, address, mtu); size > 0 && size < mtu {
-					paths[i] = model.PathMTU{Peer: address, MTU: size + overhead(p.Endpoint)}
+				outside := make(chan int, 1)
+				go func() { outside <- hiddenMTU(ctx, p.Endpoint.Addr().Unmap()) }()
+				size := largestPing(ctx, t.Network().Address, address, mtu)
+				paths[i] = model.PathMTU{Peer: address, MTU: <-outside}
+				if size > 0 && size < mtu {
+					paths[i].MTU = size + overhead(p.Endpoint)
 				}
 			})
 		}
 	}
 	probes.Wait()
 	return slices.DeleteFunc(paths, func(p model.PathMTU) bool { return p.MTU == 0 })
+}
+
+// hiddenMTU probes the path outside the tunnel, where the agents' own packets are larger. It returns the size that gets
+// through if that is less than the kernel believes, or else 0. It only knows IPv4.
+func hiddenMTU(ctx context.Context, to netip.Addr) int {
+	from, mtu := netns.RouteTo(to)
+	if !from.Is4() {
+		return 0
+	}
+	size := largestPing(ctx, from, to, min(mtu, ethernetMTU))
+	if _, mtu = netns.RouteTo(to); size+pingStep > min(mtu, ethernetMTU) { // A router may have told the kernel by now.
+		return 0
+	}
+	return size
 }
 
 // largestPing returns the size of the largest packet up to mtu that gets to a peer and back, or 0 if it can't tell.

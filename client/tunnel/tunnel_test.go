@@ -359,6 +359,10 @@ func TestProbeFindsAPathThatLosesLargePackets(t *testing.T) {
 	if got := probe(); len(got) > 0 {
 		t.Errorf("a good path: got %v", got)
 	}
+	b.do(exec.Command("sh", "-ec", `ip link set eth0 mtu 1400`).Run)
+	if got := probe(); !slices.Equal(got, []model.PathMTU{{Peer: private(2), MTU: 1372}}) {
+		t.Errorf("a path that is only too small outside the tunnel: got %v", got)
+	}
 	b.do(exec.Command("sh", "-ec", `ip link set eth0 mtu 1200`).Run)
 	netnstest.Sh(t, "ip link set wire gso_max_segs 1") // A veth pair lets batches of any size pass.
 	waittest.Eventually(t, "the probe finds the limit", netnstest.Patience, func() error {

@@ -42,7 +42,7 @@ type MachineFacts struct {
 	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
 }
 
-// PathMTU describes a path between two nodes that loses the tunnel's large packets.
+// PathMTU describes a path between two nodes that loses large packets.
 type PathMTU struct {
 	Peer netip.Addr // the private address
 	MTU  int        // the largest packet that is known to pass, in bytes, with all headers
