@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -160,7 +161,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 			out.PublicPorts = j.Task(task).PublicPorts()
 		}
 		if len(out.PublicPorts) > 0 {
-			out.PublicAddress = node.Address
+			out.PublicAddress = cmp.Or(node.ExternalAddress(), node.Address)
 		}
 	}
 	out.SlowStop = s.stopsSlowly(&a)

@@ -58,7 +58,11 @@ func (c *Config) completeAddresses() error {
 		return fmt.Errorf("invalid advertise address %q: must be an IP address", c.Advertise)
 	}
 	if c.Network == nil {
-		c.Network = hostNetwork{join: c.Join, earlier: c.EarlierAddresses().Own}
+		network := hostNetwork{join: c.Join}
+		if c.Advertise == "" { // Otherwise the second start would take it for the default, and listen differently.
+			network.earlier = c.EarlierAddresses().Own
+		}
+		c.Network = network
 	}
 	own, public := c.Network.DefaultAddress()
 	if c.Bind == "" {

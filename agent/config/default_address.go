@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/address"
 )
 
 // joinLookupTimeout limits how long a name server can delay the agent's start.
@@ -31,6 +32,10 @@ func (h hostNetwork) defaultAddress(all []hostAddress, route net.IP) (advertise,
 	}
 	if slices.ContainsFunc(all, h.isEarlier) {
 		return h.earlier.String(), public
+	}
+	if now := address.Of(route.String()); address.IsPublic(h.earlier) && address.IsPublic(now) &&
+		now.Is4() == h.earlier.Is4() { // A cluster on public addresses may not reach a VPN that was added since.
+		return now.String(), public
 	}
 	return chooseAddress(all, route, h.routeToCluster).String(), public
 }

@@ -39,7 +39,9 @@ func TestChooseAddress(t *testing.T) {
 
 func TestEarlierAddressStays(t *testing.T) {
 	all := []hostAddress{{"eth0", net.ParseIP("8.8.4.4")}, {"tailscale0", net.ParseIP("100.101.102.103")}}
-	for earlier, want := range map[string]string{"8.8.4.4": "8.8.4.4", "8.8.8.8": "100.101.102.103"} {
+	for earlier, want := range map[string]string{
+		"8.8.4.4": "8.8.4.4", "8.8.8.8": "8.8.4.4", "10.0.0.1": "100.101.102.103",
+	} {
 		cfg := Config{DataDir: t.TempDir(), Server: Server{Enabled: true}}
 		dir := filepath.Join(cfg.DataDir, "server")
 		err := errors.Join(os.Mkdir(dir, 0o700), address.Record{Own: address.Of(earlier)}.Save(dir), cfg.Complete())

@@ -92,7 +92,8 @@ func (h hostNetwork) FollowAddress(address string) (replacement func() string) {
 		if !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return ""
 		}
-		now, _ := h.DefaultAddress()
+		lost, _ := netip.ParseAddr(address)
+		now, _ := hostNetwork{join: h.join, earlier: lost}.DefaultAddress()
 		if now != address && (interfaceOf(now) == device || defaultRoute().String() == now) {
 			return now
 		}

@@ -140,10 +140,10 @@ func New(c Config) (*Pool, error) {
 		if !c.Joined() {
 			return nil
 		}
-		if p.role == api.RoleServer && p.paths.self.Learns() {
+		if p.role == api.RoleServer && p.paths.self.IsDetected() {
 			return append([]string{selfPrefix + c.Self.RPCAddr}, p.Servers()...)
 		}
-		return p.Servers()
+		return append(p.Servers(), p.detours()...)
 	})
 	cfg.Transport = p.transport
 	list, err := memberlist.Create(cfg)

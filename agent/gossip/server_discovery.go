@@ -20,6 +20,20 @@ const maxDiscoveryAnswer = 1024
 // selfPrefix marks the RPC address of the responding server, if that server also answers at other addresses.
 const selfPrefix = "self="
 
+// detourSeparator stands between a server's own address and the one at which the responder has joined it.
+const detourSeparator = ">"
+
+// detours passes on what gossip doesn't say: the addresses of servers that only their clients know.
+func (p *Pool) detours() (fields []string) {
+	for _, m := range p.table.servers(p.cluster()) {
+		own := address.Of(m.GossipAddr)
+		if at := p.paths.reached(own); at.IsValid() && m.ExternalAddress == "" {
+			fields = append(fields, own.String()+detourSeparator+at.String())
+		}
+	}
+	return fields
+}
+
 // DiscoverServers asks the agents at the given gossip addresses for the RPC addresses of their servers, and returns the
 // first non-empty response. It needs no gossip key, which lets a new machine join through any member. The response is
 // not authenticated, so the caller must verify the servers.
@@ -73,9 +87,16 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 	servers := strings.Fields(string(answer))
 	if len(servers) > 0 {
 		self, marked := strings.CutPrefix(servers[0], selfPrefix)
-		if own, at := address.Of(self), address.Of(target); marked && address.CanBeExternal(own, at) {
+		if own, at := address.Of(self), address.Of(target); marked && at != own && at.IsGlobalUnicast() {
 			p.paths.noteReached(own, at)
 			servers[0] = address.WithHost(self, at.String()) // This address has just worked.
+		}
+	}
+	for _, field := range servers {
+		first, second, _ := strings.Cut(field, detourSeparator)
+		own, at := address.Of(first), address.Of(second)
+		if address.CanBeExternal(own, at) && !p.paths.reached(own).IsValid() {
+			p.paths.noteReached(own, at)
 		}
 	}
 	return slices.DeleteFunc(servers, func(addr string) bool {

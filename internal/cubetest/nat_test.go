@@ -1,12 +1,14 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +21,9 @@ import (
 type translated struct {
 	host
 	private string
-	closed  bool // the RPC port is not forwarded
+	closed  bool                         // the RPC port is not forwarded
+	gateway *atomic.Pointer[memnet.Host] // once it is set, connections leave by this host
+	join    string                       // by default, the first machine
 }
 
 func (h translated) DefaultAddress() (string, string) { return h.private, "" }
@@ -38,6 +42,9 @@ func (h translated) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		addr = address.WithHost(addr, h.IP())
 	case h.IP():
 		return nil, fmt.Errorf("the router doesn't lead back to %s", addr)
+	}
+	if h.gateway != nil && h.gateway.Load() != nil && address.Of(addr).String() != h.IP() {
+		return h.gateway.Load().Dial(ctx, addr)
 	}
 	return h.host.Dial(ctx, addr)
 }
@@ -61,7 +68,7 @@ func (c *Cluster) rent(role api.Role, network translated) *Agent {
 	network.host = host{Host: c.Net.Host(a.IP), remote: true}
 	a.cfg.Network = network
 	a.cfg.Bind = ""
-	a.cfg.Join = []string{"203.0.113.1"}
+	a.cfg.Join = []string{cmp.Or(network.join, "203.0.113.1")}
 	if role == api.RoleServer {
 		c.enableServer(a, 0)
 		if !network.closed {
@@ -184,5 +191,45 @@ func TestServerThatAcceptsNoConnectionsIsAProblem(t *testing.T) {
 		if trust, _, err := c.Up().TrustStatus(t.Context(), api.Query{}); err != nil || len(trust.Offline) != 1 {
 			t.Errorf("'cube node remove' can't find the machine in %+v, %v", trust, err)
 		}
+	})
+}
+
+func TestJoinThroughAClientOfAServerBehindNAT(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.rent(api.RoleServer, translated{private: "172.31.0.10"})
+		c.enterCodeOf(c.rent(api.RoleClient, translated{private: "203.0.113.2"}), api.RoleClient)
+		c.staysTogether()
+		last := c.rent(api.RoleClient, translated{private: "203.0.113.3", join: "203.0.113.2"})
+		c.enterCodeOf(last, api.RoleClient)
+		c.staysTogether()
+		last.Crash()
+		time.Sleep(time.Minute)
+		last.Return()
+		c.staysTogether()
+	})
+}
+
+func TestServersKeepTheWayInWhenTheWayOutChanges(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := newCluster(t)
+		var gateways [3]atomic.Pointer[memnet.Host]
+		for i := range gateways {
+			c.rent(api.RoleServer, translated{private: fmt.Sprint("10.0.0.", 4+i), gateway: &gateways[i]})
+		}
+		c.enterCodeOf(c.Servers[1], api.RoleServer)
+		c.enterCodeOf(c.Servers[2], api.RoleServer)
+		c.staysTogether()
+		for i := range gateways {
+			gateways[i].Store(c.Net.Host(fmt.Sprint("198.51.100.", 1+i)))
+		}
+		time.Sleep(3 * time.Minute)
+		for _, s := range c.Servers {
+			s.Crash()
+			c.Leader()
+			s.Return()
+			c.staysTogether()
+		}
+		c.invitesAt(c.Leader().IP)
 	})
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -20,6 +21,14 @@ const JoinTime = 20 * time.Second
 // externalAddress returns this server's host:port for other networks. That is its own if it has no other.
 func (s *Service) externalAddress() string {
 	return address.WithHost(s.replica.Address(), s.replica.Addresses().External())
+}
+
+// formerAddress returns the host:port of address.Record.Former, or "" if there is none.
+func (s *Service) formerAddress() string {
+	if former := s.replica.Addresses().Record().Former; former.IsValid() {
+		return address.WithHost(s.replica.Address(), former.String())
+	}
+	return ""
 }
 
 // learnAddress notes the address by which an accepted machine has joined this server. Only a server's word counts.
@@ -44,7 +53,7 @@ func (s *Service) learnAddress(a *model.Applicant) {
 // raftAddress returns the address that the leader should give itself. Nobody verifies it, so the external address must
 // have been reached, and be of use to another server.
 func (s *Service) raftAddress() string {
-	external, config := s.externalAddress(), s.replica.Servers()
+	external, config := cmp.Or(s.formerAddress(), s.externalAddress()), s.replica.Servers()
 	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == external })
 	useful := s.replica.Addresses().Record().Reached &&
 		slices.ContainsFunc(config, func(c raft.Server) bool { return isPublic(string(c.Address)) })

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,7 +129,7 @@ func (s *Service) CheckHello(h session.Hello) error {
 	}
 	switch h.Role {
 	case api.RoleServer:
-		if h.TargetAddress != "" && h.TargetAddress != s.replica.Address() && h.TargetAddress != s.externalAddress() {
+		if !slices.Contains([]string{"", s.replica.Address(), s.externalAddress(), s.formerAddress()}, h.TargetAddress) {
 			return api.Errorf(api.CodeConflict, "address mismatch: this server advertises %s, not %s",
 				s.replica.Address(), h.TargetAddress)
 		}

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/address"
 )
 
 // probeTimeout is how long a machine has to answer a connection attempt. It allows for two lost packets.
@@ -52,7 +54,8 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 	n := snapshot.Node(l.Data.NodeID)
 	var neighbors []*api.Node // other agents that answer at the same address
 	for o := range snapshot.Nodes() {
-		if n != nil && o != n && o.Address == n.Address && s.dispatcher.Reaches(o) {
+		if n != nil && o != n && o.Address == n.Address && o.ExternalAddress() == n.ExternalAddress() &&
+			s.dispatcher.Reaches(o) {
 			neighbors = append(neighbors, o)
 		}
 	}
@@ -65,8 +68,8 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 		return false // The machine has rejoined, which has ended its earlier instances.
 	case s.roster.Node(n.ID) == api.MemberAlive:
 		sign = "other machines heard from it in the last seconds"
-	case len(neighbors) == 0 && s.answers(ctx, n):
-		sign = "it answers at " + n.Address
+	case len(neighbors) == 0 && s.answers(ctx, n, probeHost(snapshot, n)):
+		sign = "it answers at " + probeHost(snapshot, n)
 	}
 	if sign != "" {
 		l.Name, l.Message = "", wording.MachineAlive(&l.Data, n, sign)
@@ -74,21 +77,34 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 	return sign != "" || !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
 }
 
+// probeHost returns the address at which only a node's machine can answer. In another network, its own address may be a
+// stranger's. An external address that several machines have is their router's.
+func probeHost(snapshot *fsm.Snapshot, n *api.Node) string {
+	external := n.ExternalAddress()
+	for o := range snapshot.Nodes() {
+		if o.Address != n.Address && o.ExternalAddress() == external {
+			return n.Address
+		}
+	}
+	return cmp.Or(external, n.Address)
+}
+
 // answers reports whether a node's machine reacts to a connection. A refusal counts: containers outlive their agent.
-func (s *Service) answers(ctx context.Context, n *api.Node) bool {
-	address := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
+func (s *Service) answers(ctx context.Context, n *api.Node, at string) bool {
+	gossip := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
 	for _, server := range s.roster.Servers() {
 		host, port, _ := net.SplitHostPort(server.GossipAddr)
-		if server.Status == api.MemberAlive && (host == n.Address || net.ParseIP(n.Address).IsLoopback()) {
+		if server.Status == api.MemberAlive && (host == at || server.ExternalAddress == at ||
+			net.ParseIP(n.Address).IsLoopback()) {
 			return false // The answer would be the server's.
 		}
-		if address == "" {
-			address = net.JoinHostPort(n.Address, port)
+		if gossip == "" {
+			gossip = net.JoinHostPort(n.Address, port)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := s.dial(ctx, address)
+	conn, err := s.dial(ctx, address.WithHost(gossip, at))
 	if err == nil {
 		conn.Close()
 	}

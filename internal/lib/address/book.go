@@ -28,6 +28,9 @@ type Record struct {
 	// Reached is set once another server has connected to External. Until then, it may only be good for the way out.
 	Reached bool       `json:",omitempty"`
 	Source  netip.Addr `json:",omitzero"` // where servers in other networks see this machine's connections come from
+	// Former is the external address that was last reached, while the new one hasn't been. Only the way out may have
+	// changed, so the machine answers at both, and keeps the one that another server reaches first.
+	Former netip.Addr `json:",omitzero"`
 }
 
 // Load reads the record in a directory. A missing or damaged record is empty, since all of it can be learned again.
@@ -50,9 +53,10 @@ func (r Record) Save(dir string) error {
 // Book holds a running agent's Record. It is safe for concurrent use. The zero value never learns anything.
 type Book struct {
 	// Changed is notified whenever the record changes.
-	Changed signal.Broadcast
-	learns  bool
-	public  netip.Addr
+	Changed  signal.Broadcast
+	detected bool
+	learns   bool
+	public   netip.Addr
 
 	mu     sync.Mutex
 	record Record
@@ -65,7 +69,7 @@ func Chosen(own netip.Addr) *Book { return &Book{record: Record{Own: own}} }
 // machine's interfaces, or zero. The earlier record only counts if the machine hasn't moved.
 func Detected(own, public netip.Addr, earlier Record) *Book {
 	if !IsPrivate(own) {
-		return Chosen(own)
+		return &Book{detected: true, record: Record{Own: own}}
 	}
 	if earlier.Own != own {
 		earlier = Record{Own: own}
@@ -73,8 +77,11 @@ func Detected(own, public netip.Addr, earlier Record) *Book {
 	if public.Is4() != own.Is4() {
 		public = netip.Addr{}
 	}
-	return &Book{learns: true, public: public, record: earlier}
+	return &Book{detected: true, learns: true, public: public, record: earlier}
 }
+
+// IsDetected reports whether the agent has picked its own address. Others may then use any address that works for them.
+func (b *Book) IsDetected() bool { return b.detected }
 
 // Learns reports whether the machine can get an external address.
 func (b *Book) Learns() bool { return b.learns }
@@ -103,6 +110,7 @@ func (b *Book) ReachedAt(at netip.Addr) {
 		if r.accepts(at) {
 			r.External = at
 			r.Reached = true
+			r.Former = netip.Addr{}
 		}
 	})
 }
@@ -119,6 +127,9 @@ func (b *Book) SeenAt(sources []netip.Addr) {
 			return
 		}
 		if cmp.Or(r.External, r.Source) == r.Source {
+			if r.Reached {
+				r.Former = r.External
+			}
 			r.External = sources[0]
 			r.Reached = false
 		}
