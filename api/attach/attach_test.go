@@ -136,6 +136,25 @@ func TestOutputWaitsForItsReader(t *testing.T) {
 	})
 }
 
+func TestSlowReaderGetsTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serve(t, t.Context(), func(_ context.Context, c *Command) (int, error) {
+			_, err := c.Stdout.Write(make([]byte, 3*maxPayload))
+			return 7, err
+		})
+		read := 0
+		p := &Client{Stderr: io.Discard, Stdout: writer(func(b []byte) (int, error) {
+			time.Sleep(10 * time.Minute)
+			read += len(b)
+			return len(b), nil
+		})}
+		if code, err := p.Run(t.Context(), s.client); code != 7 || err != nil || read != 3*maxPayload {
+			t.Errorf("got %d bytes, code %d and error %v", read, code, err)
+		}
+		<-s.served
+	})
+}
+
 type writer func([]byte) (int, error)
 
 func (w writer) Write(p []byte) (int, error) { return w(p) }

@@ -17,7 +17,7 @@ const (
 	keepaliveInterval = 15 * time.Second
 	// idleTimeout is how long to wait for data before closing the connection.
 	idleTimeout = time.Minute
-	// linger bounds the time spent sending the exit status and waiting for the client to close the connection.
+	// linger bounds the time spent sending the exit status of a canceled command.
 	linger = 5 * time.Second
 )
 

@@ -36,7 +36,7 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 	})
 	sizes, signals := make(chan api.WindowSize, 1), make(chan syscall.Signal, maxSignals)
 	ep.start(func(err error) { ep.cancel(err) })
-	closed, exited := make(chan struct{}), make(chan struct{})
+	closed := make(chan struct{})
 	ep.wg.Go(func() {
 		defer close(closed)
 		ep.cancel(ep.read(func(k kind, payload []byte) error {
@@ -44,16 +44,21 @@ func Serve(ctx context.Context, conn io.ReadWriteCloser,
 		}))
 		conn.Close()
 	})
-	ep.wg.Go(func() { ep.keepAlive(exited) })
+	ep.wg.Go(func() { ep.keepAlive(closed) })
 	code, err := run(ep.ctx, &Command{Stdin: in, Stdout: stream{ep, kindStdout}, Stderr: stream{ep, kindStderr},
 		Resize: sizes, Signals: signals})
 	in.Close()
-	close(exited)
 
-	// Send the exit status even if ctx is canceled. The client should close the connection once it receives the status;
-	// otherwise we close it after the linger timeout.
-	timer := time.AfterFunc(linger, func() { conn.Close() })
-	defer timer.Stop()
+	// Send the exit status even if ctx is canceled. The client closes the connection once it has read that far, and has
+	// its time for as long as it sends keepalives.
+	ep.wg.Go(func() {
+		<-ep.ctx.Done()
+		select {
+		case <-closed:
+		case <-time.After(linger):
+			conn.Close()
+		}
+	})
 	ep.out <- exitFrame(code, err)
 	close(ep.quit)
 	<-closed
