@@ -41,6 +41,29 @@ type streamConn struct {
 	net.Conn
 	stream   *Stream
 	accepted bool
+	deadline time.Time // only for the goroutine that has taken the connection from Raft's pool
+}
+
+// writeStep is how much a follower must take within transportTimeout.
+const writeStep = 32 << 10
+
+func (c *streamConn) SetDeadline(t time.Time) error {
+	c.deadline = t
+	return c.Conn.SetDeadline(t)
+}
+
+// Write moves the deadline while bytes flow. Raft's own is for a whole batch, which it would send again forever.
+func (c *streamConn) Write(p []byte) (written int, _ error) {
+	for step := range slices.Chunk(p, writeStep) {
+		n, err := c.Conn.Write(step)
+		if written += n; err != nil {
+			return written, err
+		}
+		if next := time.Now().Add(transportTimeout); !c.deadline.IsZero() && next.After(c.deadline) {
+			_ = c.SetDeadline(next) // It only fails if the connection is closed.
+		}
+	}
+	return written, nil
 }
 
 func (c *streamConn) Read(p []byte) (int, error) {
@@ -64,7 +87,7 @@ func (c *streamConn) Close() error {
 // track registers a connection to be closed on shutdown. If the stream is already closed, the connection is closed
 // immediately.
 func (s *Stream) track(conn net.Conn, accepted bool) (net.Conn, error) {
-	c := &streamConn{conn, s, accepted}
+	c := &streamConn{Conn: conn, stream: s, accepted: accepted}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
