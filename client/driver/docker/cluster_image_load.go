@@ -142,7 +142,12 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 		written <- err // send the result before the engine sees EOF
 		w.CloseWithError(err)
 	}()
-	engineErr = d.importArchive(ctx, archive, func() { l.stalled.Reset(unpackTimeout) })
+	engineErr = d.importArchive(ctx, archive, func(m *jsonmessage.JSONMessage) {
+		l.stalled.Reset(unpackTimeout)
+		if message := unpacking(l.title, m); message != "" {
+			l.progress(message)
+		}
+	})
 	if engineErr != nil && errors.Is(context.Cause(ctx), errStalled) {
 		downloadErr = errors.New("download stalled")
 	}
@@ -159,7 +164,8 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 	return downloadErr, engineErr
 }
 
-func (d *Driver) importArchive(ctx context.Context, archive io.Reader, onProgress func()) error {
+func (d *Driver) importArchive(ctx context.Context, archive io.Reader,
+	onProgress func(*jsonmessage.JSONMessage)) error {
 	response, err := d.engine.ImageLoad(ctx, archive)
 	if err != nil {
 		return err
@@ -173,7 +179,7 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader, onProgres
 		} else if err != nil {
 			return fmt.Errorf("failed to read load progress: %w", err)
 		}
-		onProgress()
+		onProgress(&m)
 		if m.Error != nil {
 			return m.Error
 		}
@@ -182,6 +188,18 @@ func (d *Driver) importArchive(ctx context.Context, archive io.Reader, onProgres
 			return errors.New(m.Stream)
 		}
 	}
+}
+
+// unpacking describes the engine's work on a layer, or returns "". A deployment waits for as long as the text changes.
+func unpacking(name string, m *jsonmessage.JSONMessage) string {
+	switch p := m.Progress; {
+	case p == nil:
+	case p.Total == 0 && p.Units == "s": // The containerd image store only counts seconds.
+		return fmt.Sprintf("unpacking %s: layer %s for %d s", name, m.ID, min(p.Current, int64(unpackTimeout.Seconds())))
+	case p.Current >= mib:
+		return fmt.Sprintf("unpacking %s: %d MiB of layer %s", name, p.Current/mib, m.ID)
+	}
+	return ""
 }
 
 // imageLoad tracks a single image download. It is not safe for concurrent use.

@@ -149,6 +149,9 @@ type layer struct {
 // sizes are known yet.
 func (l layers) add(name string, m *jsonmessage.JSONMessage) string {
 	l.record(m)
+	if m.Status == "Extracting" && m.Progress != nil && m.Progress.Total == 0 && !l.needRegistry() {
+		return unpacking(name, m)
+	}
 	var all layer
 	for _, one := range l {
 		all.size += one.size

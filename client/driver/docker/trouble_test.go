@@ -172,6 +172,10 @@ func TestOneContainerThatHangs(t *testing.T) {
 		}
 		return nil
 	}
+	list, err := s.List(s.ctx)
+	if err != nil || len(list) != 2 {
+		t.Errorf("while one container hangs, List returns %+v, %v, want both", list, err)
+	}
 	seen := s.watch()
 	for _, h := range []driver.Handle{stuck, fine} {
 		if err := s.fault.engine.ContainerKill(s.ctx, h.Data, "SIGKILL"); err != nil {
@@ -179,10 +183,6 @@ func TestOneContainerThatHangs(t *testing.T) {
 		}
 	}
 	s.await(seen, fine)
-	list, err := s.List(s.ctx)
-	if err != nil || len(list) != 2 {
-		t.Errorf("while one container hangs, List returns %+v, %v, want both", list, err)
-	}
 }
 
 func TestLostEvents(t *testing.T) {

@@ -93,16 +93,32 @@ func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volu
 		mounts = append(mounts, readVolume(previous, from))
 	}
 	return d.withHelper(ctx, c.Image, mounts, func(id string) error {
-		archive, name, err := d.openDir(ctx, id, from)
-		if archive == nil {
+		files, name, err := d.openDir(ctx, id, from)
+		if files == nil {
 			return err
 		}
-		defer archive.Close()
+		defer files.Close()
+		archive := io.TeeReader(files, &fillProgress{volume: v.Name, report: progress})
 		if mounted { // Another task was faster. Its container would not notice if the directory were replaced.
 			return d.extract(ctx, c.Image, archive, name, v.Path)
 		}
 		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, c.Image, archive, name, dir) })
 	})
+}
+
+// fillProgress counts what is copied into a volume, so that a deployment waits for it.
+type fillProgress struct {
+	volume string
+	report driver.Progress
+	bytes  int64
+}
+
+func (f *fillProgress) Write(p []byte) (int, error) {
+	before := f.bytes / mib
+	if f.bytes += int64(len(p)); f.bytes/mib > before {
+		f.report(fmt.Sprintf("copying files to volume %s: %d MiB", f.volume, f.bytes/mib))
+	}
+	return len(p), nil
 }
 
 // isMounted reports whether a container that is running, or is about to, uses the directory.
