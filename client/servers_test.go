@@ -89,7 +89,8 @@ func (s *servers) placeWith(node string, job *api.Job, slot uint32, devices []ap
 func (s *servers) placeAs(node string, job *api.Job, a model.Assignment) api.ID {
 	s.change(func(index uint64) {
 		s.jobs[state.SpecKey{Job: job.Name, Version: job.Version}] = job
-		a.ID, a.Job, a.Version, a.Task = api.MakeID(s.epoch, uint32(index)), job.Name, job.Version, job.Tasks[0].Name
+		a.ID, a.Job, a.Version = api.MakeID(s.epoch, uint32(index)), job.Name, job.Version
+		a.Task = cmp.Or(a.Task, job.Tasks[0].Name)
 		s.rows[a.ID] = &row{node: node, index: index, Assignment: a}
 	})
 	return a.ID

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/model"
 )
 
 const stoppedForReboot = "stopped for a reboot or shutdown of the node"
@@ -110,5 +111,47 @@ func TestRebootGivesUpOnAStopThatHangs(t *testing.T) {
 		if w.shutDown()() == nil {
 			t.Error("the shutdown reported no error")
 		}
+	})
+}
+
+func TestRebootStopsADatabaseWhoseClientHangs(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		j := job(nil)
+		db := *j.Tasks[0]
+		db.Name = "db"
+		j.Tasks[0].DependsOn = []api.Dependency{{Task: db.Name}}
+		j.Tasks = append(j.Tasks, &db)
+		web := w.s.place(w.c.NodeID(), j, 0)
+		w.s.placeAs(w.c.NodeID(), j, model.Assignment{Task: db.Name})
+		w.after(time.Minute)
+		w.engine.Hang(func(op string, k driver.Key) <-chan struct{} {
+			if op == "stop" && k.Allocation == web {
+				return make(chan struct{})
+			}
+			return nil
+		})
+		finish := w.shutDown()
+		w.after(time.Minute)
+		w.wantRuns("main 0", "main 0")
+		if finish() == nil {
+			t.Error("the shutdown reported no error")
+		}
+		w.wantRuns("main 0")
+	})
+}
+
+func TestRebootWaitsForASluggishEngine(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		w.s.place(w.c.NodeID(), job(nil), 0)
+		w.after(time.Minute)
+		w.engine.Freeze()
+		w.after(20 * time.Second)
+		time.AfterFunc(30*time.Second, w.engine.Recover)
+		if err := w.shutDown()(); err != nil {
+			t.Error(err)
+		}
+		w.wantRuns()
 	})
 }

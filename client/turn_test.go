@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/client/driver"
 	"cube/internal/lib/model"
 )
 
@@ -50,6 +51,10 @@ func TestVerySlowEngineGetsThere(t *testing.T) {
 		if st := w.wantPhase(first, 0, api.PhaseFailed); st.Failure != model.FailureEngine {
 			t.Errorf("the task is blamed: %+v", st)
 		}
+		w.engine.SlowStarts(time.Second)
+		w.s.place(w.c.NodeID(), job(nil, named("quick")), 0)
+		w.after(time.Minute)
+		w.engine.SlowStarts(4 * time.Minute)
 		second := w.s.place(w.c.NodeID(), job(nil), 0)
 		w.after(5 * time.Minute)
 		w.wantPhase(second, 0, api.PhaseRunning)
@@ -87,6 +92,18 @@ func TestStuckHooksDoNotHoldTheAllocation(t *testing.T) {
 			t.Errorf("the task is blamed: %+v", st)
 		}
 		w.wantCount(0)
+	})
+}
+
+func TestStuckSidecarLeavesAServingInstanceAlone(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		id := w.s.place(w.c.NodeID(), job(nil, sidecar("logs", nil)), 0)
+		w.after(time.Minute)
+		w.engine.SlowStarts(10 * time.Minute)
+		w.engine.KillPart(id, "logs", driver.Exit{Code: 1})
+		w.after(15 * time.Minute)
+		w.wantRuns("logs 0.1", "main 0")
 	})
 }
 

@@ -67,6 +67,12 @@ func (r *Loop) EngineDown(a *instance.Allocation) bool {
 	return d != nil && d.down.Load()
 }
 
+// EngineGone reports whether the allocation's driver has an outage that slowness can't explain.
+func (r *Loop) EngineGone(a *instance.Allocation) bool {
+	d := r.drivers[a.Driver()]
+	return r.EngineDown(a) && !d.diskStalled && !d.slow.Load()
+}
+
 // ping returns why the driver can't work. No driver can start an instance without the disk.
 func (r *Handle) ping(ctx context.Context, d *managedDriver) error {
 	if r.cfg.Saver != nil && r.cfg.Saver.Stalled() {

@@ -30,11 +30,12 @@ const (
 // startPacer decides how many of a driver's starts may keep the machine busy, much like TCP's congestion window.
 type startPacer struct {
 	turns Gate[*turn]
-	// patience is twice as long as the latest start took, finished or not. So an engine that is even slower than
-	// minPatience gets there in the end.
-	patience  time.Duration
-	launching map[*turn]bool // the turns that have begun
-	halted    bool           // see Loop.HaltStarts
+	// patience is twice as long as the slowest recent start took, finished or not. So an engine that is even slower
+	// than minPatience gets there in the end.
+	patience     time.Duration
+	patientUntil time.Time      // quicker starts, of other images perhaps, don't lower it before
+	launching    map[*turn]bool // the turns that have begun
+	halted       bool           // see Loop.HaltStarts
 }
 
 // firstTurns is the number of starts with which a burst begins.
@@ -211,7 +212,11 @@ func (t *turn) abort(r *Loop) {
 // end must be called when Start has returned and its context is done.
 func (t *turn) end(started bool) {
 	if t.state >= turnActive && (started || t.stuck()) {
-		t.driver.pacer.patience = 2 * min(t.waited, t.limit)
+		p, patience := &t.driver.pacer, 2*min(t.waited, t.limit)
+		if patience >= p.patience || time.Now().After(p.patientUntil) {
+			p.patience = patience
+			p.patientUntil = time.Now().Add(time.Hour)
+		}
 	}
 	if started && t.counted {
 		t.driver.pacer.adapt(time.Since(t.began))

@@ -32,13 +32,13 @@ func (s *Stopper) Feature() *runner.Feature {
 	}}
 }
 
-// Run returns once all instances have stopped, except for those whose engine is down. It gives up if none has stopped
-// for longer than the slowest may take.
+// Run returns once all instances have stopped, except for those whose engine is gone. If none stops for longer than the
+// slowest may take, the rest no longer wait for their dependents. If that doesn't help, it gives up.
 func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 	var before int
 	var deadline time.Time
-	for {
-		var left int
+	for inOrder := true; ; {
+		var left, held int
 		var longest time.Duration
 		err := r.PostAndWait(ctx, func(r *runner.Loop) {
 			s.begun = true
@@ -49,7 +49,9 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 				if t := r.Task(a); t != nil {
 					longest = max(longest, t.TimeToStop())
 				}
-				if !isNeeded(r, a, active) {
+				if inOrder && isNeeded(r, a, active) {
+					held++
+				} else {
 					stop(r, a)
 				}
 			}
@@ -60,6 +62,9 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 		case left != before:
 			before = left
 			deadline = time.Now().Add(longest + margin)
+		case time.Now().After(deadline) && held > 0:
+			inOrder = false
+			deadline = time.Now().Add(longest + margin)
 		case time.Now().After(deadline):
 			return fmt.Errorf("%d did not stop within %s", left, longest+margin)
 		}
@@ -69,7 +74,7 @@ func (s *Stopper) Run(ctx context.Context, r *runner.Handle) error {
 
 func activeAllocations(r *runner.Loop) []*instance.Allocation {
 	return slices.DeleteFunc(slices.Collect(r.Allocations()), func(a *instance.Allocation) bool {
-		return !a.MayHaveProcesses() && !r.IsLaunching(a) || r.EngineDown(a)
+		return !a.MayHaveProcesses() && !r.IsLaunching(a) || r.EngineGone(a)
 	})
 }
 
