@@ -44,13 +44,27 @@ func (a *allocation) silent() bool {
 }
 
 // stranded reports whether the allocation is silent, and its node's grace period is over. One with an image
-// volume waits for the engine until it is told to stop, because the node can't look for recent writes.
+// volume waits for the engine until it is told to stop, because the node can't look for recent writes. So does one
+// that has run with a local volume, which nothing could replace.
 func (t *tables) stranded(a *allocation) bool {
 	if !a.silent() || a.wanted() && a.imageVolumes != model.ImageVolumesNone {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return n.node.EngineLost()
+	return n.node.EngineLost() && !(a.wanted() && a.started != 0 && t.hasLocalVolume(a))
+}
+
+// hasLocalVolume reports whether the allocation's slot is bound to data that only its node has.
+func (t *tables) hasLocalVolume(a *allocation) bool {
+	task := t.taskOf(a)
+	if task == nil {
+		return false
+	}
+	j := t.jobs.get(t.names[a.job]).version(uint64(a.version)).job
+	return slices.ContainsFunc(j.BoundVolumes(task), func(volume string) bool {
+		b, ok := t.volumes.of(j, task.Name, a.slot, volume)
+		return ok && !b.Shared && b.NodeID == t.names[a.node]
+	})
 }
 
 // replaceStranded marks an allocation as lost unless its task tolerates a disconnect, and evaluates its job.

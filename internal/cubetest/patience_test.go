@@ -51,7 +51,8 @@ func slowHistory(t *testing.T, seed uint64) {
 	n := &nemesis{Cluster: c, r: rand.New(rand.NewPCG(seed, 1))}
 	serverPause := []time.Duration{leaderPause, machinePause}[seed%2]
 	for version, end := uint64(1), time.Now().Add(storm); time.Now().Before(end); version++ {
-		c.Submit(fakeTask("shop", "count = 3", fmt.Sprintf(`env = { VERSION = "%d" }`, version)))
+		c.Submit(fakeTask("shop", "count = 3", fmt.Sprintf(`env = { VERSION = "%d" }`, version),
+			"update {\nhealthy_deadline = \"80s\"\nprogress_deadline = \"80s\"\n}")) // one slow start and a pause
 		c.Eventually("the deployment ends", 20*time.Minute, func(context.Context) error {
 			t.Log(time.Now().Format("04:05.000"), n.slowDown(serverPause))
 			time.Sleep(2*time.Second + n.upTo(5*time.Second))
@@ -216,5 +217,17 @@ func TestIrreplaceableInstancesOutlastAnOutage(t *testing.T) {
 				t.Errorf("%v ran before outage %d, and %v after it", before, outages, after)
 			}
 		}
+	})
+}
+
+func TestPrestartHookOutlastsAnOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		c.Submit(fakeTask("db", writesToVolume, "prestart \"upgrade\" {\nconfig { run_for = \"3m\" }\n}"))
+		time.Sleep(20 * time.Second)
+		c.Net.Partition([]string{c.Clients[0].IP})
+		time.Sleep(2 * time.Minute)
+		c.Net.Heal()
+		c.healthy("db", 1, 2*time.Minute) // too soon for a second run
 	})
 }

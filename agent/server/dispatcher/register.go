@@ -121,8 +121,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		// ready.
 		c.Ready = clean && r.ClusterID != ""
 		for _, item := range r.Inventory {
-			if known.Restored && !item.Phase.Terminal() ||
-				known.Status == api.NodeDown && item.Phase == api.PhaseRunning && !item.Stopping {
+			atWork := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
+			if known.Restored && !item.Phase.Terminal() || known.Status == api.NodeDown && atWork && !item.Stopping {
 				c.Running = append(c.Running, item.ID)
 			}
 		}
