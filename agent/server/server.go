@@ -230,6 +230,9 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		ended <- errors.Join(err, s.close())
 	}()
 	<-run.Done()
+	// A follower whose disk has stalled still answers heartbeats, so a write can wait for it forever. Without its
+	// connections, the leader steps down and fails such writes.
+	defer time.AfterFunc(shutdownTimeout/5, func() { s.stream.Close() }).Stop()
 	select {
 	case err := <-ended:
 		return err

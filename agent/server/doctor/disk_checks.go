@@ -74,7 +74,7 @@ func checkInodes(f *Facts, found *findings) {
 
 func checkSyncTime(f *Facts, found *findings) {
 	slow := warning("Server's disk is slow",
-		"Every change must be synced to the servers' disks. A server shuts down if a write takes 5 seconds.",
+		"Every change must be synced to the servers' disks. A leader gives way to another server if a write takes 5 seconds.",
 		"Stop other programs from writing to the disk, or stop the agent and move its data directory to an SSD.")
 	for _, s := range responding(f.Servers) {
 		if took := s.Facts.SyncTime; took > slowSync {
