@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,14 +124,14 @@ func TestInstanceOutlivesHungEngine(t *testing.T) {
 func TestSilentDatabaseWaitsForItsEngine(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := runOnFirst(t, 2, map[string]string{"db": writesToVolume})
-		before, sick := idsOf(c.Runs("db", 1, 0)), c.Clients[0]
+		before, sick := c.Runs("db", 1, 0)[0].ID, c.Clients[0]
 		sick.Engine.Freeze()
 		time.Sleep(30 * time.Second)
 		sick.Engine.Kill(sick.Engine.Instances(sick.Engine.Owners()[0])[0].Handle.Key.Allocation, driver.Exit{Code: 1})
 		time.Sleep(5 * time.Minute)
 		sick.Engine.Recover()
 		time.Sleep(time.Minute)
-		if after := idsOf(c.Runs("db", 1, 0)); !slices.Equal(before, after) {
+		if after := c.Runs("db", 1, 0)[0].ID; after != before {
 			t.Errorf("%v was given up for %v", before, after)
 		}
 	})
