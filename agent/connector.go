@@ -68,8 +68,13 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 // Wait blocks until all sessions have closed.
 func (c *Connector) Wait() { c.serving.Wait() }
 
+// dialTimeout is short, because the kernel of even the busiest server answers at once.
+const dialTimeout = 5 * time.Second
+
 func (c *Connector) dial(ctx context.Context, addr string, h client.Hello) (*session.Session, error) {
-	conn, err := c.Dial(ctx, addr)
+	dial, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := c.Dial(dial, addr)
 	if err == nil {
 		conn, err = c.Credentials.Connect(ctx, conn, identity.ProtocolClient, c.verifyServer)
 	}

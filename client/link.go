@@ -20,7 +20,10 @@ import (
 )
 
 const (
-	connectTimeout = 5 * time.Second
+	// A node moves on quickly from a server that hangs. But each attempt that runs out of time doubles the next one's,
+	// so that slow machines get through instead of starting over forever.
+	connectTimeout    = 5 * time.Second
+	maxConnectTimeout = 30 * time.Second
 
 	// Retries use exponential backoff with full jitter, from retryBase up to retryCeiling.
 	retryBase    = 100 * time.Millisecond
@@ -38,6 +41,8 @@ type link struct {
 	save   *state.Saver // nil if the client has no data directory
 
 	registerSoon chan struct{} // signals that the node needs to re-register
+
+	timeouts int // attempts to connect that have run out of time since the last session; only for run
 
 	registering sync.Mutex // held while registering
 
@@ -104,9 +109,14 @@ func (l *link) run(ctx context.Context) {
 
 // serve runs a session with the server at addr and returns its duration and the error that ended it.
 func (l *link) serve(ctx context.Context, addr string) (time.Duration, error) {
-	dial, cancel := context.WithTimeout(ctx, connectTimeout)
+	dial, cancel := context.WithTimeout(ctx, backoff.Delay(connectTimeout, maxConnectTimeout, l.timeouts))
 	conn, err := l.c.cfg.Connect(dial, addr, Hello{NodeID: l.c.id, Name: l.c.cfg.Name, Incarnation: l.c.incarnation,
 		ClusterID: l.clusterState().Cluster})
+	if deadline, _ := dial.Deadline(); err == nil {
+		l.timeouts = 0
+	} else if !time.Now().Before(deadline) {
+		l.timeouts++
+	}
 	cancel()
 	if api.CodeOf(err) == api.CodeNodeRemoved {
 		l.runner.Post((*runner.Loop).NodeRemoved)

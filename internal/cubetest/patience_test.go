@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -229,5 +230,39 @@ func TestPrestartHookOutlastsAnOutage(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.Net.Heal()
 		c.healthy("db", 1, 2*time.Minute) // too soon for a second run
+	})
+}
+
+// overloaded is a machine that takes eight seconds to react to the first answer on a connection to a server.
+type overloaded struct{ host }
+
+func (h overloaded) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := h.host.Dial(ctx, addr)
+	if err == nil && strings.HasSuffix(addr, ":5556") {
+		conn = lateReader{conn, time.Now().Add(8 * time.Second)}
+	}
+	return conn, err
+}
+
+type lateReader struct {
+	net.Conn
+	from time.Time
+}
+
+func (r lateReader) Read(p []byte) (int, error) {
+	time.Sleep(time.Until(r.from))
+	return r.Conn.Read(p)
+}
+
+func TestSlowHandshakeGetsThrough(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		c.NodesReady(1, time.Minute)
+		node := c.Clients[0]
+		node.Crash()
+		node.cfg.Network = overloaded{node.cfg.Network.(host)}
+		node.Return()
+		c.Submit(fakeTask("web"))
+		c.healthy("web", 1, time.Minute)
 	})
 }

@@ -50,7 +50,6 @@ type nodes struct {
 	engines []*fake.Engine
 	running errgroup.Group // the clients
 	joining chan struct{}  // a semaphore that limits concurrent joins
-	dialing chan struct{}  // a semaphore that limits concurrent handshakes
 	left    atomic.Int64   // clients that have stopped
 
 	followers followers
@@ -59,7 +58,6 @@ type nodes struct {
 // start starts all nodes. They run until ctx is done. Use n.wait to block until they have stopped.
 func (n *nodes) start(ctx context.Context) error {
 	n.joining = make(chan struct{}, maxJoins)
-	n.dialing = make(chan struct{}, cmp.Or(n.cfg.MaxDials, n.cfg.Nodes))
 	for i := range n.cfg.Nodes {
 		connector := &agent.Connector{Dial: dial}
 		c, engine, err := n.node(ctx, n.cfg.First+i, connector)
@@ -97,15 +95,6 @@ func (n *nodes) join(ctx context.Context, name string, c *identity.Credentials) 
 	}
 }
 
-// connect waits for its turn (see Config.MaxDials) and opens a session. The wait doesn't count toward the timeout.
-func (n *nodes) connect(ctx context.Context, c *agent.Connector, addr string, h client.Hello) (client.Conn, error) {
-	n.dialing <- struct{}{}
-	defer func() { <-n.dialing }()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	return c.Connect(ctx, addr, h)
-}
-
 func dial(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
@@ -123,11 +112,9 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff), Version: version.Number,
 		Meta: map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
-		Connect: func(_ context.Context, addr string, h client.Hello) (client.Conn, error) {
-			return n.connect(ctx, connector, addr, h)
-		},
-		Servers:   func() []string { return n.cfg.Servers },
-		DecodeJob: n.jobs.decode, Tunnel: &tunnel{}, Logger: logger,
+		Connect:    connector.Connect,
+		Servers:    func() []string { return n.cfg.Servers },
+		DecodeJob:  n.jobs.decode, Tunnel: &tunnel{}, Logger: logger,
 		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},

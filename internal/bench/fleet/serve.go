@@ -31,9 +31,6 @@ type Config struct {
 	Classes    int           // number of distinct meta.class values
 	Node       api.Resources // resources per node
 	Following  *Following    // nil if the nodes follow no names
-	// MaxDials limits concurrent handshakes; 0 means no limit. Real nodes each have their own CPU, but here thousands
-	// of handshakes share one. After a stall, they would all time out, and so would their retries.
-	MaxDials int
 }
 
 // Stats describes the state of a fleet.

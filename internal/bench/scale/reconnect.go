@@ -13,7 +13,6 @@ const reconnectTarget = 10 * time.Second
 // Reconnect kills a follower and measures how long its nodes take to connect to the other servers. All of them start a
 // TLS handshake at the same moment, which must not cause an election.
 func Reconnect(ctx context.Context, cfg Config) (_ *result.Result, err error) {
-	cfg.dialAtOnce = true
 	s, err := startTestbed(ctx, cfg, cfg.Nodes)
 	if err != nil {
 		return nil, err

@@ -32,8 +32,7 @@ type Config struct {
 	Timeout     time.Duration // maximum duration of each phase
 	Progress    func(format string, args ...any)
 
-	following  *fleet.Following // set by Churn
-	dialAtOnce bool             // set by Reconnect
+	following *fleet.Following // set by Churn
 }
 
 // testbed is a cluster with simulated nodes.
@@ -66,10 +65,6 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 		return nil, err
 	}
 	cfg.Progress("%d servers are running; the leader is %s", s.c.Size(), s.apiClient.Address())
-	maxDials := 128
-	if cfg.dialAtOnce {
-		maxDials = 0
-	}
 	first := 0
 	for i, n := range split {
 		invitation, err := s.invite(ctx, n)
@@ -77,7 +72,7 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 			return nil, err
 		}
 		f, err := fleet.Start(fleet.Config{Invitation: invitation, Servers: s.c.RPC(), Nodes: n, First: first,
-			Classes: cfg.Classes, Node: cfg.Node, Following: cfg.following, MaxDials: maxDials},
+			Classes: cfg.Classes, Node: cfg.Node, Following: cfg.following},
 			filepath.Join(s.c.Dir(), fmt.Sprintf("fleet%d.log", i+1)))
 		if err != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"time"
 )
 
 // maxPending is the maximum number of pending handshakes. It allows every node in the largest supported cluster to
@@ -42,16 +43,23 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 	defer a.track(conn)()
 	limited := &throttledConn{Conn: conn}
 	defer limited.unthrottle()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	notANode := time.AfterFunc(handshakeTimeout, cancel)
+	defer notANode.Stop()
 	config := baseTLS("")
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		for _, protocol := range hello.SupportedProtos {
 			if config := a.configs[protocol]; config != nil {
+				if protocol == ProtocolClient {
+					notANode.Stop()
+				}
 				return config, limited.throttle(hello.Context(), a.cpus[protocol])
 			}
 		}
 		return nil, errors.New("the peer did not request a supported protocol (ALPN)")
 	}
-	return handshake(ctx, tls.Server(limited, config))
+	return handshake(ctx, tls.Server(limited, config), nodeHandshakeTimeout)
 }
 
 // track counts conn as pending until the returned function is called. At the limit, it closes the oldest connection

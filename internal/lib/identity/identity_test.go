@@ -155,7 +155,7 @@ func TestAttackIdleHandshakes(t *testing.T) {
 		if took := time.Since(start); took > time.Second || pending.Load() > maxPending {
 			t.Errorf("connecting took %s, with %d pending handshakes", took, pending.Load())
 		}
-		time.Sleep(handshakeTimeout + time.Second)
+		time.Sleep(nodeHandshakeTimeout + time.Second)
 		if pending.Load() != 0 {
 			t.Errorf("%d handshakes did not time out", pending.Load())
 		}

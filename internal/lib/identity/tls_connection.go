@@ -19,6 +19,10 @@ const (
 // handshakeTimeout is long enough for a slow network and a busy machine.
 const handshakeTimeout = 5 * time.Second
 
+// nodeHandshakeTimeout applies to ProtocolClient. When thousands of nodes connect at once, a handshake that is given up
+// halfway has only added to the load.
+const nodeHandshakeTimeout = 30 * time.Second
+
 func baseTLS(protocol string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -43,8 +47,8 @@ type Conn struct {
 }
 
 // handshake performs the TLS handshake and closes the connection if it fails.
-func handshake(ctx context.Context, conn *tls.Conn) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+func handshake(ctx context.Context, conn *tls.Conn, limit time.Duration) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	c := &Conn{Conn: conn, closed: make(chan struct{})}
 	err := conn.HandshakeContext(ctx)
@@ -83,7 +87,11 @@ func (c *Credentials) Connect(ctx context.Context, conn net.Conn, protocol strin
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return c.certificate(), nil
 	}
-	out, err := handshake(ctx, tls.Client(conn, config))
+	limit := handshakeTimeout
+	if protocol == ProtocolClient {
+		limit = nodeHandshakeTimeout
+	}
+	out, err := handshake(ctx, tls.Client(conn, config), limit)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ func DialRaw(ctx context.Context, conn net.Conn, h Hello) (net.Conn, error) {
 }
 
 // Accept performs the server side of the handshake. If the optional check function returns an error, the connection is
-// rejected and the error is sent to the peer. conn is closed on error. Accept can block for up to five seconds, so it
+// rejected and the error is sent to the peer. conn is closed on error. Accept can block for up to 30 seconds, so it
 // should run in its own goroutine. The caller must then call Serve on the new session.
 func Accept(ctx context.Context, conn net.Conn, check func(Hello) error) (*Incoming, error) {
 	h, err := serverHandshake(ctx, conn, check)

@@ -34,8 +34,8 @@ const (
 	statusRejected = 2
 )
 
-// handshakeTimeout is long enough for a slow network and a busy machine.
-const handshakeTimeout = 5 * time.Second
+// handshakeTimeout is long enough for an overloaded machine. The peer has shown its certificate by now.
+const handshakeTimeout = 30 * time.Second
 
 // errProtocol means that the peer sent invalid data.
 var errProtocol = errors.New("the peer is not using the Cube protocol")
