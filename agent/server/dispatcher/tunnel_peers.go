@@ -20,6 +20,9 @@ const (
 	// peerSpacing is the pause between versions of the peer list, per node. Each version goes to every node, so this
 	// limits a cluster to 2,500 responses a second. With 5,000 nodes, a removal waits for two seconds at most.
 	peerSpacing = 400 * time.Microsecond
+	// maxHeldVersions is how many versions in a row may wait for a later one while nodes keep joining. On a slow host,
+	// telling all nodes about each would take the CPU time that the others need to join.
+	maxHeldVersions = 9
 	// maxPeerVersions is how many versions a node can be behind before it gets the full list.
 	maxPeerVersions = 256
 )
@@ -40,6 +43,7 @@ type peerList struct {
 	peers   map[netip.Addr]rpc.TunnelPeer
 	encoded rpc.PeerList
 	history []peerChanges // oldest first
+	urgent  bool          // the previous list has a peer that this one removes or changes
 }
 
 // peerChanges leads from a version to the next one.
@@ -50,6 +54,7 @@ type peerChanges struct {
 
 // TrackTunnelPeers keeps the list for TunnelPeers up to date until ctx is done.
 func (s *Service) TrackTunnelPeers(ctx context.Context) error {
+	var pace peerPace
 	for list := (&peerList{}); ; {
 		nodes := s.replica.Watch(fsm.WatchKey{Table: fsm.TableNodes})
 		members := s.replica.Watch(fsm.WatchKey{Table: fsm.TableTrust})
@@ -57,10 +62,13 @@ func (s *Service) TrackTunnelPeers(ctx context.Context) error {
 		list = old.next(s.replica.Snapshot())
 		s.tunnels.list.Store(list)
 		s.tunnels.stored.Notify()
-		if list.version != old.version || list.epoch != old.epoch {
+		if pace.announce(list.version != old.version, list.urgent || list.epoch != old.epoch) {
 			s.tunnels.changed.Notify()
 		}
 		signal.Pause(ctx, time.Duration(list.nodes)*peerSpacing)
+		if pace.streak > 0 && ctx.Err() == nil {
+			continue // to announce what was held, and to notice the end of the streak
+		}
 		select {
 		case <-nodes:
 		case <-members:
@@ -68,6 +76,27 @@ func (s *Service) TrackTunnelPeers(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// peerPace decides when the waiting nodes hear of a new list. The longer nodes keep joining, the less often that is.
+type peerPace struct {
+	streak int // lists in a row that had changes
+	held   int // those of them since the last announcement
+}
+
+func (p *peerPace) announce(changed, urgent bool) bool {
+	if !changed {
+		urgent = urgent || p.held > 0
+		*p = peerPace{}
+		return urgent
+	}
+	p.streak++
+	if !urgent && p.held < min(p.streak/4, maxHeldVersions) {
+		p.held++
+		return false
+	}
+	p.held = 0
+	return true
 }
 
 // TunnelPeers implements rpc.Dispatcher. Any server can serve the request from its local state.
@@ -111,7 +140,8 @@ func (l *peerList) next(snapshot *fsm.Snapshot) *peerList {
 			}
 		}
 	}
-	for address := range l.peers {
+	for address, p := range l.peers {
+		next.urgent = next.urgent || next.peers[address] != p
 		if _, kept := next.peers[address]; !kept {
 			changes = changes.Append(rpc.TunnelPeer{Address: address})
 		}
