@@ -57,6 +57,7 @@ func (u *Updater) Run(ctx context.Context) {
 	var lookups sync.WaitGroup
 	defer lookups.Wait()
 	known := map[driver.Handle]*container{}
+	relief := relief{proc: "/proc"}
 	for {
 		if len(known) == 0 {
 			select {
@@ -68,12 +69,16 @@ func (u *Updater) Run(ctx context.Context) {
 			u.runner.PostAndWait(ctx, func(r *runner.Loop) { refresh(r, known) }) != nil {
 			return
 		}
-		capacities := map[string]int64{}
+		capacities, exceeded := map[string]int64{}, false
 		for h, c := range known {
 			if !c.finding.Swap(true) { // An engine is slowest when memory is short, so don't wait for it.
 				lookups.Go(func() { c.find(ctx, h) })
 			}
 			c.update(capacities)
+			exceeded = exceeded || c.score == priority.Expendable
+		}
+		if exceeded {
+			relief.check()
 		}
 	}
 }
