@@ -12,9 +12,11 @@ const (
 	// pingTimeout is how long to wait for any data after a ping. The session then ends, unless the peer's kernel has
 	// acknowledged the ping. That shows that the machine is up, and that its agent is only slow.
 	pingTimeout = 3 * time.Second
-	// maxUnanswered is the number of pings in a row that a slow agent may leave unanswered, which takes half a minute.
-	// Counting pings leaves out the time in which this process was paused.
+	// maxUnanswered is how often in a row a slow agent may let pingTimeout pass, which takes half a minute.
+	// Counting leaves out the time in which this process was paused.
 	maxUnanswered = 10
+	// pingAgainAfter is after how many of those it gets another ping. More would add to the load that makes it slow.
+	pingAgainAfter = 4
 	// overdue is how long the dialing side waits for a late ping before it sends one itself.
 	overdue = time.Second
 	// minPingInterval and maxPingInterval are the bounds for Handler.PingInterval.
@@ -25,7 +27,7 @@ const (
 	gracePeriod = 250 * time.Millisecond
 	// writeTimeout is how long a write may make no progress. It is longer than the wait for a slow agent.
 	writeTimeout    = time.Minute
-	maxPendingPongs = 8
+	maxPendingPongs = 2
 )
 
 // keepalive decides when to send pings and when to consider the peer dead. All times are relative to the start of the
@@ -36,7 +38,7 @@ type keepalive struct {
 	mu         sync.Mutex
 	isServer   bool // true on the accepting side
 	interval   time.Duration
-	unanswered int           // number of pings since the peer was last heard
+	unanswered int           // number of waits for an answer since the peer was last heard
 	pingSentAt time.Duration // when the latest ping was sent
 	deadline   time.Duration // when it times out
 	inGrace    bool          // true during the grace period
@@ -72,6 +74,9 @@ func (p *keepalive) check(now, lastRead, lastWrite time.Duration, slow bool) (ke
 		p.inGrace = true
 		return actionWait, now + gracePeriod
 	case slow && p.unanswered < maxUnanswered:
+		if p.unanswered%pingAgainAfter != 0 {
+			return actionWait, p.sent(now, pingTimeout)
+		}
 		return actionPing, p.sent(now, pingTimeout)
 	}
 	return actionClose, 0
