@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
@@ -23,6 +21,8 @@ const (
 	maxLookups = 16
 	// maxAskedNodes is how many nodes may fail at one tag. Not every node has a login, or a route to the registry.
 	maxAskedNodes = 3
+	// maxCandidates is enough to tell one machine from several. Looking at thousands would slow every submission.
+	maxCandidates = 16
 )
 
 // lookup is what the nodes said about a tag. If digest and err are both empty, the image only exists on nodes.
@@ -30,7 +30,7 @@ type lookup struct {
 	digest   string
 	node     string // the name of the node that answered
 	err      error
-	machines int // how many could have been asked
+	machines int // how many could have been asked, up to maxCandidates
 	// outdated means that a job runs the tag unpinned, and has another image than the registry.
 	outdated bool
 }
@@ -69,27 +69,35 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 	return l
 }
 
-// nodesToAsk returns the nodes on which the job may use the image. A node could name any digest of the repository, such
-// as an old and vulnerable one, so a server's own node comes first. Those that run the job are next.
-func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) []*api.Node {
-	running := map[string]bool{}
-	for row := range snapshot.JobRows(q.Job) {
-		running[row.Node] = running[row.Node] || row.Live()
-	}
-	var server, hosts, others []*api.Node
-	for n := range snapshot.Nodes() {
-		switch {
-		case !n.Drivers[q.Driver].Healthy || !s.dispatcher.Reaches(n):
-		case !n.Access.AllowsImage(api.NamespaceOf(q.Job), q.NoHost, q.Image):
-		case server == nil && s.isServer(n):
-			server = append(server, n)
-		case running[n.ID]:
-			hosts = append(hosts, n)
-		default:
-			others = append(others, n)
+// nodesToAsk returns some nodes on which the job may use the image. A node could name any digest of the repository,
+// such as an old and vulnerable one, so a server's own node comes first. Those that run the job are next.
+func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) (nodes []*api.Node) {
+	add := func(n *api.Node) {
+		if s.dispatcher.Reaches(n) && n.Drivers[q.Driver].Healthy && !slices.Contains(nodes, n) &&
+			n.Access.AllowsImage(api.NamespaceOf(q.Job), q.NoHost, q.Image) {
+			nodes = append(nodes, n)
 		}
 	}
-	return slices.Concat(server, hosts, others)
+	for _, server := range s.replica.Servers() { // In gossip alone, any agent can call itself a server.
+		if m, _ := s.roster.Server(string(server.ID)); nodes == nil && s.roster.ServerOn(m.NodeID) == m.ID {
+			add(snapshot.Node(m.NodeID))
+		}
+	}
+	for row := range snapshot.JobRows(q.Job) {
+		if len(nodes) == maxCandidates {
+			break
+		}
+		if row.Live() {
+			add(snapshot.Node(row.Node))
+		}
+	}
+	for n := range snapshot.Nodes() {
+		if len(nodes) == maxCandidates {
+			break
+		}
+		add(n)
+	}
+	return nodes
 }
 
 // lacksSession reports whether no node can be asked about a tag, although one might be able to answer.
@@ -101,12 +109,6 @@ func (s *Service) lacksSession(uses []*tagUse) bool {
 		}
 	}
 	return false
-}
-
-// isServer doesn't rely on gossip alone, in which any agent can call itself a server.
-func (s *Service) isServer(n *api.Node) bool {
-	id := raft.ServerID(s.roster.ServerOn(n.ID))
-	return id != "" && slices.ContainsFunc(s.replica.Servers(), func(p raft.Server) bool { return p.ID == id })
 }
 
 // runsOther reports whether a node of the task is known to have another image under the tag.
