@@ -7,7 +7,6 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/client/driver"
 	"cube/internal/lib/model"
 )
 
@@ -92,18 +91,6 @@ func TestStuckHooksDoNotHoldTheAllocation(t *testing.T) {
 			t.Errorf("the task is blamed: %+v", st)
 		}
 		w.wantCount(0)
-	})
-}
-
-func TestStuckSidecarLeavesAServingInstanceAlone(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.up()
-		id := w.s.place(w.c.NodeID(), job(nil, sidecar("logs", nil)), 0)
-		w.after(time.Minute)
-		w.engine.SlowStarts(10 * time.Minute)
-		w.engine.KillPart(id, "logs", driver.Exit{Code: 1})
-		w.after(15 * time.Minute)
-		w.wantRuns("logs 0.1", "main 0")
 	})
 }
 

@@ -186,9 +186,6 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 	if !slices.Contains([]Stage{StagePending, StageStarting, StageRunning}, a.Stage) || !a.mayStartElsewhere(p) {
 		return
 	}
-	if a.Stage == StageRunning && a.WasHealthy { // Only a sidecar is missing, and there may be no other node.
-		return
-	}
 	if m.Part != "" {
 		e.Reason = m.HookReason(e.Reason)
 	}
