@@ -117,9 +117,15 @@ func (a *Agent) learnAsServer(ctx context.Context) {
 	a.awaitJoined(ctx)
 	var asked []string
 	var due time.Time
+	lastLed := time.Now()
 	for ; ctx.Err() == nil; signal.Pause(ctx, rejoinInterval) {
 		servers := a.server.Replica.ServerAddresses()
 		_, _, led := a.server.Replica.LeaderInfo()
+		if led {
+			lastLed = time.Now()
+		} else if time.Since(lastLed) > sourceInterval {
+			a.addresses.Doubt()
+		}
 		if led && slices.Equal(servers, asked) && time.Now().Before(due) {
 			continue
 		}

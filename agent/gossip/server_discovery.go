@@ -27,7 +27,11 @@ const detourSeparator = ">"
 func (p *Pool) detours() (fields []string) {
 	for _, m := range p.table.servers(p.cluster()) {
 		own := address.Of(m.GossipAddr)
-		if at := p.paths.reached(own); at.IsValid() && m.ExternalAddress == "" {
+		switch at := p.paths.reached(own); {
+		case !at.IsValid() || m.ExternalAddress != "":
+		case address.IsPublic(own): // The caller may not have this machine's way there.
+			fields = append(fields, m.RPCAddr)
+		default:
 			fields = append(fields, own.String()+detourSeparator+at.String())
 		}
 	}
@@ -95,7 +99,7 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 	for _, field := range servers {
 		first, second, _ := strings.Cut(field, detourSeparator)
 		own, at := address.Of(first), address.Of(second)
-		if address.CanBeExternal(own, at) && !p.paths.reached(own).IsValid() {
+		if address.CanBeExternal(own, at) && len(p.keys()) == 0 { // A member asks the servers themselves.
 			p.paths.noteReached(own, at)
 		}
 	}

@@ -68,8 +68,8 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 		return false // The machine has rejoined, which has ended its earlier instances.
 	case s.roster.Node(n.ID) == api.MemberAlive:
 		sign = "other machines heard from it in the last seconds"
-	case len(neighbors) == 0 && s.answers(ctx, n, probeHost(snapshot, n)):
-		sign = "it answers at " + probeHost(snapshot, n)
+	case len(neighbors) == 0 && s.answers(ctx, n, s.probeHost(snapshot, n)):
+		sign = "it answers at " + s.probeHost(snapshot, n)
 	}
 	if sign != "" {
 		l.Name, l.Message = "", wording.MachineAlive(&l.Data, n, sign)
@@ -79,10 +79,15 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 
 // probeHost returns the address at which only a node's machine can answer. In another network, its own address may be a
 // stranger's. An external address that several machines have is their router's.
-func probeHost(snapshot *fsm.Snapshot, n *api.Node) string {
+func (s *Service) probeHost(snapshot *fsm.Snapshot, n *api.Node) string {
 	external := n.ExternalAddress()
 	for o := range snapshot.Nodes() {
 		if o.Address != n.Address && o.ExternalAddress() == external {
+			return n.Address
+		}
+	}
+	for _, server := range s.roster.Servers() {
+		if server.NodeID != n.ID && server.ExternalAddress == external {
 			return n.Address
 		}
 	}
@@ -94,8 +99,7 @@ func (s *Service) answers(ctx context.Context, n *api.Node, at string) bool {
 	gossip := s.roster.GossipAddress(n.ID) // Firewalls leave this port open.
 	for _, server := range s.roster.Servers() {
 		host, port, _ := net.SplitHostPort(server.GossipAddr)
-		if server.Status == api.MemberAlive && (host == at || server.ExternalAddress == at ||
-			net.ParseIP(n.Address).IsLoopback()) {
+		if server.Status == api.MemberAlive && (host == at || net.ParseIP(n.Address).IsLoopback()) {
 			return false // The answer would be the server's.
 		}
 		if gossip == "" {

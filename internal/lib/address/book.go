@@ -137,6 +137,16 @@ func (b *Book) SeenAt(sources []netip.Addr) {
 	})
 }
 
+// Doubt announces the source address again, for a server that the others no longer seem to reach. If the external
+// address still works, it returns with the next connection to it.
+func (b *Book) Doubt() {
+	b.update(func(r *Record) {
+		if r.Reached && r.Source != r.External && r.accepts(r.Source) {
+			*r = Record{Own: r.Own, External: r.Source, Source: r.Source, Former: r.External}
+		}
+	})
+}
+
 // accepts reports whether a could become the external address. A private address never replaces a public one.
 func (r *Record) accepts(a netip.Addr) bool {
 	return CanBeExternal(r.Own, a) && (!r.External.IsValid() || IsPrivate(r.External) || !IsPrivate(a))
