@@ -69,7 +69,7 @@ func (d *Driver) describe(ctx context.Context, s container.Summary) *driver.Inst
 		Unstarted: s.State == container.StateCreated,
 		StartedAt: time.Unix(s.Created, 0),
 	}
-	if !i.Running { // Without the exit code, a run that has succeeded would count as failed.
+	if s.State == container.StateExited { // Without the exit code, a run that has succeeded would count as failed.
 		ctx = patiently(ctx)
 	}
 	full, err := d.inspect(ctx, s.ID)
