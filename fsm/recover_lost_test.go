@@ -62,6 +62,7 @@ func TestReplacedInstanceStaysLost(t *testing.T) {
 	c.put(p, 0, "n1", 20000)
 	c.ok(&CommitPlan{Plan: p})
 	id := c.live("web")[0]
+	c.report(id, api.PhaseRunning)
 
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
 	equal(t, "without a replacement", c.returns(id, nil), api.PhaseRunning)
