@@ -55,12 +55,22 @@ func (n *Node) watchLeaderExit(ctx context.Context) error {
 // candidate only campaigns if the earlier ones lost, typically because their logs were behind.
 func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	address, leader := n.LeaderWithID()
+	ahead := 0
+	if h := n.transport.heartbeat.Load(); leader == "" && h != nil && n.CurrentTerm() <= h.Term+1 {
+		// A quicker server has already asked for this one's vote, so Raft has forgotten the leader.
+		ahead = 1
+		for _, s := range n.Servers() {
+			if s.ID == raft.ServerID(h.ID) {
+				address, leader = s.Address, s.ID
+			}
+		}
+	}
 	rank := n.electionRank(leader)
 	if leader == "" || rank < 0 || !n.refusesConnections(ctx, address, leader) {
 		return 0
 	}
 	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
-	if !signal.Pause(ctx, time.Duration(rank)*campaignSpacing) {
+	if !signal.Pause(ctx, time.Duration(max(rank, ahead))*campaignSpacing) {
 		return 0
 	}
 	// Give up if another leader has been elected. An empty leader ID doesn't count: it means that an earlier candidate

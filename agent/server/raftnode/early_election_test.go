@@ -67,9 +67,7 @@ func TestOnlyIncomingConnectionsCount(t *testing.T) {
 			t.Fatal(err)
 		}
 		far.Close()
-		if _, err := conn.Read(make([]byte, 1)); err == nil {
-			t.Fatal("read from a closed connection")
-		}
+		conn.Close()
 		if missed := len(s.lost) == 1; missed != accepted {
 			t.Errorf("accepted is %v, but signalled is %v", accepted, missed)
 		}

@@ -66,18 +66,14 @@ func (c *streamConn) Write(p []byte) (written int, _ error) {
 	return written, nil
 }
 
-func (c *streamConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if err != nil && c.accepted {
+// Close is called by Raft after a failed read or write. Either can be the first sign of the leader's exit.
+func (c *streamConn) Close() error {
+	if c.accepted {
 		select {
 		case c.stream.lost <- struct{}{}:
 		default: // already signaled
 		}
 	}
-	return n, err
-}
-
-func (c *streamConn) Close() error {
 	c.stream.mu.Lock()
 	delete(c.stream.open, c)
 	c.stream.mu.Unlock()

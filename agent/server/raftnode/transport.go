@@ -35,8 +35,9 @@ type guardedTransport struct {
 	rpcs chan raft.RPC
 	// term returns the current term. It is nil until Raft has started.
 	term       atomic.Pointer[func() uint64]
-	full       atomic.Pointer[func() bool] // reports whether the disk is full; can be nil
-	stalls     *stalls                     // set before Raft starts
+	full       atomic.Pointer[func() bool]               // reports whether the disk is full; can be nil
+	stalls     *stalls                                   // set before Raft starts
+	heartbeat  atomic.Pointer[raft.AppendEntriesRequest] // the latest one of a leader; can be nil
 	preVotes   preVotes
 	commits    commitNotifier
 	reconnects reconnects
@@ -153,6 +154,7 @@ func (t *guardedTransport) SetHeartbeatHandler(fast func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if t.sameTerm(rpc) && t.beginHeartbeat() {
 			defer t.done.Done()
+			t.heartbeat.Store(rpc.Command.(*raft.AppendEntriesRequest))
 			fast(rpc)
 			return
 		}
