@@ -359,7 +359,7 @@ func TestProbeFindsAPathThatLosesLargePackets(t *testing.T) {
 	if got := probe(); len(got) > 0 {
 		t.Errorf("a good path: got %v", got)
 	}
-	b.do(exec.Command("sh", "-ec", `ip link set eth0 mtu 1400`).Run)
+	netnstest.Sh(t, "ip link set wire mtu 1500") // The other end stays at 1400.
 	if got := probe(); !slices.Equal(got, []model.PathMTU{{Peer: private(2), MTU: 1372}}) {
 		t.Errorf("a path that is only too small outside the tunnel: got %v", got)
 	}
