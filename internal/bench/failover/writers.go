@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -29,6 +30,8 @@ type writers struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	writers []*writer
+	// verifying holds back new writes. On a slow host, each check would otherwise leave more to check than the last.
+	verifying atomic.Bool
 
 	mu           sync.Mutex // guards the fields below while the workers run
 	acknowledged int
@@ -77,6 +80,9 @@ func (w *writers) start(ctx context.Context) error {
 			case <-tick.C:
 			case <-ctx.Done():
 				return
+			}
+			if w.verifying.Load() {
+				continue
 			}
 			select {
 			case tickets <- struct{}{}:
@@ -166,6 +172,8 @@ func (w *writers) nextAccepted(since time.Time) <-chan time.Time {
 // verifyWrites checks all writes acknowledged since the previous call. It resends each write with its original request
 // ID and expects the same result.
 func (w *writers) verifyWrites(ctx context.Context) error {
+	w.verifying.Store(true)
+	defer w.verifying.Store(false)
 	var wg sync.WaitGroup
 	errs := make([]error, len(w.writers))
 	for i, wr := range w.writers {
