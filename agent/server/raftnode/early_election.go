@@ -70,6 +70,9 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 		return 0
 	}
 	n.logger.Info("the leader's process has exited", "leader", leader, "address", address)
+	// Raft handles no requests during a replay. A campaign would wait behind another server's, and depose the winner.
+	for n.isReplaying() && signal.Pause(ctx, dialPause) {
+	}
 	if !signal.Pause(ctx, time.Duration(max(rank, ahead))*campaignSpacing) {
 		return 0
 	}
@@ -142,12 +145,14 @@ func (n *Node) electionRank(leader raft.ServerID) int {
 // isCatchingUp reports whether this server has no entry from the current term yet, or is still replaying its log after
 // a restart.
 func (n *Node) isCatchingUp() bool {
-	if n.CommitIndex() > n.AppliedIndex()+maxApplyLag {
+	if n.isReplaying() {
 		return true
 	}
 	var last raft.Log
 	return n.logs.GetLog(n.LastIndex(), &last) == nil && last.Term < n.CurrentTerm()
 }
+
+func (n *Node) isReplaying() bool { return n.CommitIndex() > n.AppliedIndex()+maxApplyLag }
 
 // refusesConnections reports whether the leader's address refuses connections.
 func (n *Node) refusesConnections(ctx context.Context, address raft.ServerAddress, id raft.ServerID) bool {

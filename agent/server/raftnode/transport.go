@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -101,7 +102,19 @@ func (t *guardedTransport) appendEntries(id raft.ServerID, address raft.ServerAd
 // RequestVote implements raft.Transport.
 func (t *guardedTransport) RequestVote(id raft.ServerID, address raft.ServerAddress,
 	args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.NetworkTransport.RequestVote(id, targetOf(id, address), args, resp)
+	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, targetOf(id, address), args, resp) })
+}
+
+// retryStale repeats a request until it gets a connection that is still open. Followers don't talk to each other, so
+// their idle connections may be from before the other's restart, and Raft only asks for a vote once in an election.
+func retryStale(request func() error) (err error) {
+	for range transportPool + 1 {
+		err = request()
+		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
+			break
+		}
+	}
+	return err
 }
 
 // TimeoutNow implements raft.Transport.

@@ -154,3 +154,33 @@ func TestEntriesWaitForFollower(t *testing.T) {
 		<-answered
 	})
 }
+
+func TestVoteReachesARestartedServer(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	var server *Stream
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		near, dialErr := net.Dial("tcp", listener.Addr().String())
+		far, acceptErr := listener.Accept()
+		go server.Deliver(far)
+		return near, errors.Join(dialErr, acceptErr)
+	}
+	candidate := newTransport(NewStream("candidate", dial), hclog.NewNullLogger())
+	defer candidate.Close()
+	for restarts := range 2 {
+		server = NewStream("server", dial)
+		voter := newTransport(server, hclog.NewNullLogger())
+		go func() {
+			rpc := <-voter.Consumer()
+			rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
+		}()
+		var vote raft.RequestVoteResponse
+		if err := candidate.RequestVote("s", "server", &raft.RequestVoteRequest{}, &vote); !vote.Granted {
+			t.Errorf("no vote after %d restarts: %v", restarts, err)
+		}
+		voter.Close()
+	}
+}
