@@ -29,6 +29,7 @@ const (
 	warmUp          = time.Second            // how long to write before each kill
 	coolDown        = 500 * time.Millisecond // how long to keep writing after recovery
 	recoveryTimeout = 30 * time.Second       // maximum wait for a write to succeed
+	replayTimeout   = 5 * time.Minute        // maximum wait for a restarted server
 )
 
 // Run kills the leader cfg.Times times and reports the results.
@@ -119,7 +120,24 @@ func failOver(ctx context.Context, cfg Config, servers *cluster.Cluster, w *writ
 	if err := servers.AwaitLeader(ctx); err != nil {
 		return 0, err
 	}
-	return gap, w.verifyWrites(ctx)
+	if err := w.verifyWrites(ctx); err != nil {
+		return 0, err
+	}
+	return gap, awaitReplay(ctx, servers, leader)
+}
+
+// awaitReplay waits until a restarted server has caught up. Until then, killing the leader would be a second failure.
+func awaitReplay(ctx context.Context, servers *cluster.Cluster, restarted int) error {
+	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+	defer cancel()
+	other, err := servers.API((restarted + 1) % servers.Size()).Health(ctx)
+	for err == nil {
+		if own, err := servers.API(restarted).Health(ctx); err == nil && own.Index >= other.Index {
+			return nil
+		}
+		err = sleep(ctx, 10*retryDelay)
+	}
+	return fmt.Errorf("the restarted server did not catch up: %w", err)
 }
 
 func takeDown(cfg Config, servers *cluster.Cluster, leader int) error {
