@@ -54,8 +54,8 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade|TestExamples)$$'
-	$(GO) test -tags integration,long -count=1 -timeout 30m ./internal/e2e -v -parallel 1 \
-		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors)$$'
+	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
+		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill)$$'
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an emulated machine; needs root, installs packages
