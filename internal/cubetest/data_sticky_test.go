@@ -73,9 +73,18 @@ func (o *operator) forgetStickyDisk(t dataset) {
 		return now.datasetKey == t.datasetKey && (then == nil || !continues(now.rows, then))
 	})
 	m := o.named(t.machine)
-	if t.place != o.saved.places[t.datasetKey] || m.nodeID() != o.saved.nodes[m] {
+	if t.place != o.saved.places[t.datasetKey] || m.nodeID() != o.saved.nodes[m] || o.hasMovedOn(t) {
 		o.update(t.datasetKey, func(t *dataset) { t.stranded = true })
 	}
+}
+
+// hasMovedOn reports whether a disk has gone to another machine since its last write.
+func (o *operator) hasMovedOn(t dataset) bool {
+	synctest.Wait() // Nothing moves while the disks are read.
+	has := func(m *Agent) bool {
+		return slices.ContainsFunc(rowsBelow(m.cfg.DataDir), func(r []string) bool { return continues(r, t.rows) })
+	}
+	return !has(o.named(t.machine)) && slices.ContainsFunc(o.Clients, has)
 }
 
 // strikeAtHandover runs a line, and cuts off the first machine that gets a disk, before it can tell the servers.
