@@ -133,6 +133,7 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 	diff := comparison{before: &s.tables, after: &restored.tables}
 	for _, j := range s.jobs.all() {
 		diff.job(j.name, restored.Job(j.name))
+		diff.stickyHandovers(j)
 		if restored.Job(j.name) == nil && len(restored.volumes.copiesOf(j.name)) == 0 {
 			diff.mounts(j.current(), &api.Job{Name: j.name}) // It may have had another name then, with other data.
 		}

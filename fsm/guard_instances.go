@@ -138,6 +138,24 @@ func (c *comparison) stickyDisks(current, next *api.Job) {
 	}
 }
 
+// stickyHandovers finds the disks that another node may have fetched without getting to report that. A restored state
+// would ignore the report, because it doesn't know the allocation.
+func (c *comparison) stickyHandovers(j *job) {
+	t := c.before
+	t.eachOfJob(j.handle, func(a allocation) bool {
+		d, ok := t.sticky.bySlot.Get(stickyDisk{Job: j.name, Task: t.names[a.task], Slot: a.slot})
+		if !ok || !c.protects(d) || j.everyNode() || a.id < d.Allocation || t.names[a.node] == d.Node {
+			return true
+		}
+		_, remembered := c.after.allocations.get(a.id)
+		if n, ok := t.nodes.get(t.names[a.node]); ok && !remembered && (a.live() || a.phase == api.PhaseLost) {
+			d.Node, d.NodeName = n.id, n.node.Name
+			c.loseStickyDisk(api.LossStickyMoved, d)
+		}
+		return true
+	})
+}
+
 func keepsStickyDisk(was, is *api.Task, slot int) bool {
 	return is != nil && is.Sticky() && is.EphemeralDisk.Destination == was.EphemeralDisk.Destination &&
 		(is.Count == 0 || was.Count > 0 && is.Count >= was.Count || slot < is.Count)

@@ -127,3 +127,14 @@ func TestStickyDiskArrivesAsItsNodeIsCutOff(t *testing.T) {
 		}
 	}, useStickyDisks)
 }
+
+func TestRestoreAsksAboutAStickyDiskOnItsWay(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.strikeAtHandover("node drain -detach " + o.dataOf(db).machine)
+		for range 2 { // The second time, the new node is down.
+			o.refuses("operator backup restore "+o.snapshotFile(), "-accept-loss db")
+			o.pause(60)
+		}
+	}, useStickyDisks)
+}
