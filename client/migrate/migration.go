@@ -25,7 +25,10 @@ type Migration struct {
 	Remote   bool                     // Previous ran on another node
 	// Local has the directories of the slot's allocations on this node from Previous on, newest first. A later one may
 	// have taken the data without getting to report that.
-	Local     []string
+	Local []string
+	// Forgotten means that one of Local has run. If Previous is remote, a restore has made the servers forget that, and
+	// the data here may have been given up since. It only counts if the other node has none.
+	Forgotten bool
 	MountPath string // mount point inside the container; empty if the task uses the host path
 	Never     bool   // see api.DiskMoveNever
 	// Fetch opens the stream from another node; see rpc.DataMigrator.Fetch.
@@ -44,8 +47,9 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	if _, err := os.Stat(data); err == nil {
 		return "", nil
 	}
-	for _, dir := range m.Local {
-		if err := os.Rename(DataDir(dir), data); !errors.Is(err, os.ErrNotExist) {
+	fetchFirst := m.Forgotten && m.Remote && !m.Previous.Abandoned && !m.Never
+	if !fetchFirst {
+		if err := m.takeLocal(); !errors.Is(err, os.ErrNotExist) {
 			return "", err
 		}
 	}
@@ -59,6 +63,11 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 	}
 	start := time.Now()
 	got, err := m.fetch(ctx, m.Previous)
+	if fetchFirst && api.CodeOf(err) == api.CodeNotFound {
+		if err := m.takeLocal(); !errors.Is(err, os.ErrNotExist) {
+			return "", err
+		}
+	}
 	if err != nil {
 		return "", err
 	}
@@ -68,6 +77,16 @@ func (m *Migration) Run(ctx context.Context) (note api.Reason, err error) {
 		note = reason.Join(note, reason.LinksSkipped.New(got.SkippedLinks))
 	}
 	return note, nil
+}
+
+// takeLocal takes over the newest data on this node. It returns os.ErrNotExist if there is none.
+func (m *Migration) takeLocal() error {
+	for _, dir := range m.Local {
+		if err := os.Rename(DataDir(dir), DataDir(m.Dir)); !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return os.ErrNotExist
 }
 
 // fetch copies a previous allocation's data directory from another node. It retries on temporary errors but gives up if

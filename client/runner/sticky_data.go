@@ -93,6 +93,9 @@ func (r *Loop) migrateData(a *instance.Allocation, remote bool) {
 		Dir: r.cfg.Dir.Allocation(id), Previous: a.Previous(), Remote: remote,
 		Local:     r.dirsFrom(a.Previous().Allocation, a),
 		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
+		Forgotten: slices.ContainsFunc(r.earlierInSlot(a), func(o *instance.Allocation) bool {
+			return o.ID() > a.Previous().Allocation && r.isSticky(o) && o.EverStarted()
+		}),
 	}
 	r.transfers.Add(1)
 	r.Go(func(r *Handle) {

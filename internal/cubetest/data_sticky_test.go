@@ -138,3 +138,26 @@ func TestRestoreAsksAboutAStickyDiskOnItsWay(t *testing.T) {
 		}
 	}, useStickyDisks)
 }
+
+func TestRestoreDoesNotReviveAStickyDiskThatWasGivenUp(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		first := o.named(o.dataOf(db).machine)
+		second := o.named(machineAfter(first.Name))
+		o.must("node eligibility -disable " + machineAfter(second.Name))
+		o.saveCluster()
+		o.must("node drain -force " + first.Name)
+		o.must("node eligibility -enable " + first.Name)
+		o.strike(second, poweredOff)
+		o.pause(180)
+		o.must("task restart -instance 0 -accept-loss db db/db")
+		o.repair(second)
+		o.pause(15)
+		o.observe()
+		o.strike(first, poweredOff)
+		o.must("operator backup restore " + o.snapshotFile())
+		o.pause(600)
+		o.repair(first)
+		o.bringBack(db)
+	}, useStickyDisks)
+}
