@@ -99,3 +99,21 @@ func (r *request) unclaimedAdvice() api.Reason {
 	}
 	return ""
 }
+
+// downAdvice explains how to go on if only nodes that are down have a volume that the task writes to. They may never
+// return: a restore of the cluster also brings back the nodes that were removed.
+func (r *request) downAdvice() api.Reason {
+	for _, wanted := range r.task.Volumes {
+		usable := func(n *api.Node) bool { return n.LacksVolume(r.job, &wanted) == "" }
+		up := func(n *api.Node) bool { return n.Status != api.NodeDown && n.Volume(wanted.Source) != nil }
+		i := slices.IndexFunc(r.view.nodes, usable)
+		if i < 0 || wanted.Reads() || wanted.Creates() || slices.ContainsFunc(r.view.nodes, up) {
+			continue
+		}
+		n := r.view.nodes[i]
+		if v := n.Volume(wanted.Source); !v.Empty && !v.Shared && !v.System {
+			return reason.ReleasedLost.New(v.Name, n.Name, fmt.Sprintf("%.8s", n.ID))
+		}
+	}
+	return ""
+}

@@ -369,3 +369,14 @@ func TestRestoreDoesNotVouchForACutOffWriter(t *testing.T) {
 		o.refuses("volume release -node "+second.Name+" db-data_db", "-machine-is-off "+second.Name)
 	})
 }
+
+func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
+	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
+		o.must("stop db")
+		o.must("volume release -node n1 db-data")
+		o.strike(o.named("n1"), poweredOff)
+		o.pause(60)
+		o.must(o.unchanged(o.apps[0]) + " -detach")
+		o.shows("status db", "cube node remove")
+	})
+}
