@@ -14,6 +14,7 @@ type dataModel struct {
 	mu        sync.Mutex
 	datasets  map[datasetKey]*dataset
 	stored    map[string]place // the rows in volumes that no fault has destroyed, and where they were written
+	ownCopies []ownCopy
 	writes    int
 	story     []string
 	violation string // the first one
@@ -36,6 +37,9 @@ type place struct {
 }
 
 func (p place) String() string { return p.name + " on " + p.machine }
+
+// ownCopy is a backup that the operator has restored to a machine for a job that it has named.
+type ownCopy struct{ job, machine string }
 
 // dataset is what a program has last served. The next one must serve at least these rows.
 type dataset struct {
@@ -167,6 +171,21 @@ func (m *dataModel) addWriter(k datasetKey, first, second place) {
 	if first.name == second.name && !second.inImage && !m.datasets[k].forgotten {
 		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
 	}
+}
+
+func (m *dataModel) addOwnCopy(c ownCopy) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ownCopies = append(m.ownCopies, c)
+}
+
+// areSeparate models a limit of the promise: a job with a new name is a new job. If the operator has given the second
+// job a copy of its own, and has given up the data of the first, the second needn't wait for the first.
+func (m *dataModel) areSeparate(first, second *program) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return first.job != second.job && first.place.machine != second.place.machine &&
+		slices.Contains(m.ownCopies, ownCopy{second.job, second.place.machine}) && m.datasets[first.dataset].excused
 }
 
 // excuse allows the loss of the datasets that match, unless revoke is called.

@@ -41,6 +41,7 @@ type program struct {
 	driver  programDriver
 	handle  driver.Handle
 	id      string // of its instance
+	job     string
 	paused  bool
 }
 
@@ -88,7 +89,7 @@ func (ps *programs) start(p *program, dir string) (err error) {
 	defer ps.mu.Unlock()
 	for _, other := range ps.alive() {
 		switch {
-		case other.dataset != p.dataset:
+		case other.dataset != p.dataset, ps.dataModel.areSeparate(other, p):
 		case other.handle == p.handle && other.place == p.place:
 			return nil // The agent has repeated its call.
 		default:
@@ -126,7 +127,8 @@ func (d programDriver) Start(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (driver.Handle, time.Time, error) {
 	h, started, err := d.Driver.Start(ctx, c, progress)
 	for path := range strings.FieldsSeq(c.Env["PATHS"]) {
-		p := &program{dataset: datasetKey{c.Env["APP"], path, int(c.Slot)}, driver: d, handle: h, id: c.ID}
+		p := &program{dataset: datasetKey{c.Env["APP"], path, int(c.Slot)}, driver: d, handle: h, id: c.ID,
+			job: c.Job}
 		var dir string
 		if err == nil {
 			p.place, dir, err = d.mount(c, path)

@@ -25,6 +25,7 @@ var (
 		`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
 	backupID      = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
 	instanceName  = regexp.MustCompile(`[\w/]+\[\d\]`)
+	restoreForJob = regexp.MustCompile(`^volume restore .*-to (\S+) .*-instance (\w+)`)
 	permanentLoss = regexp.MustCompile(`can't be undone|corrupts a database`)
 	emptySize     = regexp.MustCompile(`Size += empty`)
 	usageError    = regexp.MustCompile(`For help, run|Usage: cube`)
@@ -107,6 +108,9 @@ func (o *operator) enter(line string) screen {
 		revoke()
 	} else {
 		o.accepted = append(o.accepted, accepted...)
+	}
+	if m := restoreForJob.FindStringSubmatch(line); m != nil && s.code == 0 {
+		o.addOwnCopy(ownCopy{job: o.qualified(m[2]), machine: m[1]})
 	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
