@@ -266,18 +266,23 @@ func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBindin
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It
 // returns "" if there is nothing to suggest.
 func (r *request) createAdvice(candidates []*api.Node) api.Reason {
+	namespace := r.job.Namespace()
+	node := "<node>"
+	if len(candidates) == 1 {
+		node = candidates[0].Name
+	}
 	for _, v := range r.task.Volumes {
 		has := func(n *api.Node) bool {
 			return n.Volume(v.Source) != nil &&
 				(n.Status != api.NodeDown || !slices.Contains(n.ReplacedVolumes, v.Source))
 		}
-		switch name := api.QualifiedName(r.job.Namespace(), v.Source); {
-		case api.HasOwnerInName(v.Source):
-		case slices.ContainsFunc(r.view.nodes, has):
-		case len(candidates) == 1:
-			return reason.CreateVolume.New(name, candidates[0].Name)
-		case len(candidates) > 1:
-			return reason.CreateVolume.New(name, "<node>")
+		switch {
+		case len(candidates) == 0, api.HasOwnerInName(v.Source), slices.ContainsFunc(r.view.nodes, has):
+		case v.Source != api.VolumeNameIn(namespace, v.Source) && !v.Reads():
+			// Only a node's configuration can give a volume this name.
+			return reason.CreateInstead.New(v.Source, api.QualifiedName(namespace, r.job.OwnVolume(v.Source)), node)
+		default:
+			return reason.CreateVolume.New(api.QualifiedName(namespace, v.Source), node)
 		}
 	}
 	return ""

@@ -380,3 +380,19 @@ func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
 		o.shows("status db", "cube node remove")
 	})
 }
+
+func TestAdviceIfANamespaceLosesItsHostVolume(t *testing.T) {
+	withOperator(t, 3, func(o *operator) { // The job is in a namespace, and only n1 has the directory.
+		o.must("stop db")
+		o.must("volume release -node n1 db-data")
+		o.strike(o.named("n1"), diskLost)
+		o.pause(60)
+		o.must(o.unchanged(o.apps[0]) + " -detach")
+		o.consents = true
+		o.insist("node remove n1")
+		o.pause(10)
+		o.shows("status db", "cube volume create -node <node> shop:db-data_db_shop")
+		o.must("volume create -node n2 shop:db-data_db_shop")
+		o.must(o.unchanged(o.apps[0]))
+	})
+}

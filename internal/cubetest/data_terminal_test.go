@@ -26,6 +26,7 @@ var (
 	backupID      = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
 	instanceName  = regexp.MustCompile(`[\w/]+\[\d\]`)
 	restoreForJob = regexp.MustCompile(`^volume restore .*-to (\S+) .*-instance (\w+)`)
+	startEmpty    = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)
 	permanentLoss = regexp.MustCompile(`can't be undone|corrupts a database`)
 	emptySize     = regexp.MustCompile(`Size += empty`)
 	usageError    = regexp.MustCompile(`For help, run|Usage: cube`)

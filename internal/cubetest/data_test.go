@@ -258,6 +258,9 @@ func (o *operator) bringBack(a *app) {
 			if o.consents && strings.Contains(status.out, "to create the volume") {
 				o.insist("volume create -node " + o.workingMachine().Name + " " + a.volume)
 			}
+			if m := startEmpty.FindStringSubmatch(status.out); o.consents && m != nil {
+				o.insist(strings.Replace(m[1], "<node>", o.workingMachine().Name, 1))
+			}
 			o.follow(status.suggestions())
 			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.
 			o.observe()
