@@ -38,7 +38,9 @@ func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 	}
 	t.preVotes.latest.Store(id, args)
 	for {
-		err := retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, targetOf(id, target), args, resp) })
+		err := retryStale(func() error {
+			return t.NetworkTransport.RequestPreVote(id, targetOf(id, target), args, resp)
+		})
 		if err == nil && (resp.Granted || resp.Term > args.Term) {
 			return nil
 		}
