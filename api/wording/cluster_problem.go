@@ -112,7 +112,11 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 	p := api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
 		Reason: "The servers are electing a leader.",
 		Hint:   "Running instances are not affected, but nothing can be changed."}
-	if len(missing) > 0 {
+	if c.Healthy > c.Voters/2 {
+		p.Summary = "This server doesn't hear from the leader"
+		p.Reason = "The other servers have a leader, but it doesn't get through to this one."
+		p.Hint = "If this lasts, check this machine's address and firewall. Meanwhile, run your commands on another server."
+	} else if len(missing) > 0 {
 		p.Reason = fmt.Sprintf("Electing a leader requires %d of %s. Not responding: %s.", c.Voters/2+1,
 			count(c.Voters, "server"), strings.Join(missing, ", "))
 		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."

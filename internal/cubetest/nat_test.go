@@ -233,3 +233,60 @@ func TestServersKeepTheWayInWhenTheWayOutChanges(t *testing.T) {
 		c.invitesAt(c.Leader().IP)
 	})
 }
+
+// firewalled is a machine whose RPC port can be closed, also for the connections that it has accepted.
+type firewalled struct {
+	host
+	closed context.Context
+}
+
+func (h firewalled) Listen(addr string) (net.Listener, error) {
+	l, err := h.host.Listen(addr)
+	if err == nil && strings.HasSuffix(addr, ":5556") {
+		l = firewalledPort{l, h.closed}
+	}
+	return l, err
+}
+
+type firewalledPort struct {
+	net.Listener
+	closed context.Context
+}
+
+func (l firewalledPort) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		context.AfterFunc(l.closed, func() { conn.Close() })
+	}
+	return conn, err
+}
+
+func TestLeaderThatAcceptsNoConnectionsStepsDown(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 3, 3)
+		closePort := map[*Agent]context.CancelFunc{}
+		for _, s := range c.Servers {
+			s.check(s.Stop())
+			network := firewalled{host: s.cfg.Network.(host)}
+			network.closed, closePort[s] = context.WithCancel(t.Context())
+			s.cfg.Network = network
+			s.Start()
+			time.Sleep(30 * time.Second)
+		}
+		c.NodesReady(3, time.Minute)
+		c.Submit("task \"web\" {\ndriver = \"fake\"\ncount = 3\n}")
+		before := c.Runs("web", 3, time.Minute)
+		leader := c.bypassLeader()
+		closePort[leader]()
+		time.Sleep(5 * time.Minute)
+		c.Servers = c.Servers[:2]
+		c.NodesReady(3, time.Second)
+		same := func(a, b *api.Allocation) bool { return a.ID == b.ID }
+		if !slices.EqualFunc(before, c.Runs("web", 3, time.Second), same) {
+			t.Error("instances were replaced")
+		}
+		c.hasProblem(c.Leader(), "warning server "+leader.Name)
+		c.hasProblem(leader, "error server ", "firewall")
+		c.Servers = append(c.Servers, leader)
+	})
+}

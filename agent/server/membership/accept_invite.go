@@ -71,7 +71,7 @@ func (s *Service) machineWithCode(ctx context.Context, l *replica.Leadership,
 	for {
 		added := waiting.added.Wait()
 		m, receipt := waiting.find(code, time.Now())
-		if m != nil || s.replica.OtherVoters() == 0 || !time.Now().Before(complete) {
+		if m != nil || len(s.replica.OtherVoters()) == 0 || !time.Now().Before(complete) {
 			return m, receipt, nil
 		}
 		if !signal.Wait(ctx, added, complete) {

@@ -149,7 +149,7 @@ func (s *Service) revokedByPeers(ctx context.Context) bool {
 }
 
 func (s *Service) checkCanLeave() error {
-	if s.replica.OtherVoters() == 0 {
+	if len(s.replica.OtherVoters()) == 0 {
 		return api.Errorf(api.CodeForbidden,
 			"this server is the only voter and cannot leave the cluster: stop the agent instead")
 	}

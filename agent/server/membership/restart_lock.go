@@ -25,7 +25,7 @@ const progressWait = time.Second
 
 // AcquireRestartLock implements api.Servers.
 func (s *Service) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.RestartLock, error) {
-	if s.replica.OtherVoters() == 0 || !s.replica.InConfiguration(s.replica.ID()) {
+	if len(s.replica.OtherVoters()) == 0 || !s.replica.InConfiguration(s.replica.ID()) {
 		return &api.RestartLock{Server: s.replica.Name()}, nil
 	}
 	r := &rpc.RestartLockRequest{Server: s.replica.ID(), Boot: s.replica.Boot(), Who: w.Who, Audit: w.Audit}

@@ -2,6 +2,7 @@ package nodes
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cube/agent/server/loop"
@@ -19,15 +20,21 @@ const livenessInterval = 250 * time.Millisecond
 // pausedAfter is how late a pass must be to show that the leader itself was paused.
 const pausedAfter = 3 * time.Second
 
+// unheardLimit is how long a leader goes on once the reports of all other voters have timed out.
+const unheardLimit = 15 * time.Second
+
 // Liveness marks unreachable nodes as down, and engines that stay down as lost.
 type Liveness struct {
 	loop.State
 	Directory    *sessions.Directory
 	Roster       *members.Roster
 	GracePeriods GracePeriods
+	OtherVoters  func() []string // returns their IDs
+	StepDown     func()
 
-	massFailure massFailureDetector
-	engines     engineOutages
+	unheardSince time.Time
+	massFailure  massFailureDetector
+	engines      engineOutages
 }
 
 // Run runs the loop until ctx is canceled or a Raft write fails. It wakes up on session changes, gossip events, node
@@ -57,6 +64,10 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{
 		Changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.Watch(fsm.TableNodes)},
 		Pause:   livenessInterval,
+	}
+	if l.stepDownIfUnreachable(now) {
+		wake.At = now.Add(time.Second)
+		return wake, nil
 	}
 	var lost []string
 	if lost, wake.At = l.engines.advance(l.Machine.Snapshot().Nodes(), now); len(lost) > 0 {
@@ -110,6 +121,25 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 		l.massFailure.recordDown(now, len(nodes))
 	}
 	return wake, nil
+}
+
+// stepDownIfUnreachable reports whether no other voter gets through to this leader, and steps down if that lasts. Raft
+// doesn't notice a closed port or a lost address, because the leader opens its connections. But the silence of the
+// nodes then says nothing about them.
+func (l *Liveness) stepDownIfUnreachable(now time.Time) bool {
+	voters := l.OtherVoters()
+	if len(voters) == 0 || slices.ContainsFunc(voters, func(id string) bool { return l.Directory.Reporting(id, now) }) {
+		l.unheardSince = time.Time{}
+		return false
+	}
+	if l.unheardSince.IsZero() {
+		l.unheardSince = now
+	} else if now.Sub(l.unheardSince) >= unheardLimit {
+		l.Logger.Error("no other server can connect to this leader, so it steps down: check its firewall and its address")
+		l.unheardSince = now
+		l.StepDown()
+	}
+	return true
 }
 
 // isSilentServer reports whether the node's agent is also a server, and that server doesn't report to the leader.

@@ -34,7 +34,8 @@ func (s *Service) Lead(l *replica.Leadership) {
 	drains := &DrainLoop{State: s.replica.LoopState("drain")}
 	l.Go(drains.Run)
 	liveness := &Liveness{State: s.replica.LoopState("liveness"), Directory: s.dispatcher.Directory(l),
-		Roster: s.roster, GracePeriods: s.grace}
+		Roster: s.roster, GracePeriods: s.grace, OtherVoters: s.replica.OtherVoters,
+		StepDown: s.replica.TransferLeadership}
 	l.Go(liveness.Run)
 }
 

@@ -177,7 +177,7 @@ const transferTimeout = 2 * time.Second
 // TransferLeadership hands off leadership to another voter. It is a no-op if this server isn't the leader or is the
 // only voter.
 func (r *Replica) TransferLeadership() {
-	if r.node.State() != raft.Leader || r.OtherVoters() == 0 {
+	if r.node.State() != raft.Leader || len(r.OtherVoters()) == 0 {
 		return
 	}
 	done := make(chan error, 1)

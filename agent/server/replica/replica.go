@@ -166,15 +166,14 @@ func (r *Replica) ServerAddresses() []string {
 	return out
 }
 
-// OtherVoters returns the number of voters besides this server.
-func (r *Replica) OtherVoters() int {
-	n := 0
+// OtherVoters returns the IDs of the voters besides this server.
+func (r *Replica) OtherVoters() (ids []string) {
 	for _, peer := range r.node.Servers() {
 		if peer.Suffrage == raft.Voter && string(peer.ID) != r.self.ID {
-			n++
+			ids = append(ids, string(peer.ID))
 		}
 	}
-	return n
+	return ids
 }
 
 // removed reports whether this server is absent from its latest Raft configuration. A removed server receives the log
