@@ -131,7 +131,8 @@ type NodeLoss struct {
 	ID, Name string
 	Missing  int    // number of instances that could not be placed
 	Instance string // first instance that could not be placed, such as web[3]
-	// Lacks identifies the filter that rejected the best candidate node for that instance.
+	// Lacks identifies the filter that rejected the best candidate node for that instance. A filter for volume data
+	// has no name if the data is in a sticky disk.
 	Lacks Filter `json:",omitzero"`
 }
 

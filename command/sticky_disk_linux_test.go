@@ -72,12 +72,23 @@ func TestStickyDiskOutlastsReschedules(t *testing.T) {
 	source := fakeTask("queue", stickyDisk, "restart {\nattempts = 0\nmode = \"fail\"\n}",
 		"reschedule {\ndelay = \"10s\"\nmax_delay = \"10s\"\n}")
 	withStickyData(t, source, func(u user, n1, _ *cubetest.Agent) {
+		u.types(0, "task", "stop", "queue") // A running instance would just wait for its node.
 		n1.Crash()
-		u.waits(10 * time.Minute)
+		u.waits(time.Minute)
+		u.runs(0, source, "-detach")
+		u.waits(2 * time.Minute)
 		u.types(0, "status", "queue")
-		u.shows("= 0/1", "to start empty")
+		u.shows("= 0/1", "failed to fetch data", "to start empty")
 		n1.Return()
 		u.queueHasItsData()
+	})
+}
+
+func TestStickyDiskMakesItsNodeCritical(t *testing.T) {
+	withStickyData(t, fakeTask("queue", stickyDisk), func(u user, _, _ *cubetest.Agent) {
+		u.waits(time.Minute)
+		u.types(0, "cluster", "status")
+		u.shows("queue[0]: its sticky disk is on that node")
 	})
 }
 

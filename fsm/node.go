@@ -99,6 +99,8 @@ func (s *state) putNode(n nodeRow) {
 		s.nodeAvailable(n.id)
 	case known && old.node.Ready():
 		s.nodeUnavailable()
+	case known && old.node.Status == api.NodeDown:
+		s.resourcesFreed() // A slot may be waiting for its data on this node.
 	}
 	if len(n.node.Volumes) > 0 || known && len(old.node.Volumes) > 0 {
 		// Wake blocked evaluations. This node's volumes may have prevented their jobs from using volumes on other

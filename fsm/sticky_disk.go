@@ -162,13 +162,17 @@ func (t *tables) holdsStickySlot(a *allocation) bool {
 		t.allocations.newest(a.job, a.task, a.slot) == a.id
 }
 
-// missingStickyDisks returns the disks that the selected instances have failed to get.
+// missingStickyDisks returns the disks that the selected instances can't get.
 func (s *state) missingStickyDisks(j *job, task string, slots []int) []stickyDisk {
 	return slices.DeleteFunc(s.sticky.ofJob(j.name), func(d stickyDisk) bool {
 		if task != "" && d.Task != task || len(slots) > 0 && !slices.Contains(slots, int(d.Slot)) {
 			return true
 		}
 		return !slices.ContainsFunc(s.allocations.ofSlot(j.handle, s.handles[d.Task], d.Slot), func(a allocation) bool {
+			if n, ok := s.nodes.get(d.Node); ok && n.node.Status == api.NodeDown && a.id == d.Allocation &&
+				a.phase == api.PhaseLost {
+				return true // No successor is placed to find that out.
+			}
 			// A successor gets the disk before anything else, so nothing else can have failed.
 			return a.id > d.Allocation && a.failure == model.FailureStart ||
 				a.id == d.Allocation && reason.Has(s.messages(a.id).message, reason.DataRequired)

@@ -13,12 +13,13 @@ import (
 // are still missing, and nil otherwise.
 func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	c.retryWithImageData(r, slots)
+	awaited := c.awaitNodesWithData(r.task, slots)
 	wanted, vacant, waiting, later, failed := len(slots), 0, 0, 0, []uint32(nil)
 	for _, s := range slots {
 		switch s.state {
 		case slotVacant, slotPrevious:
 			vacant++
-		case slotWaiting:
+		case slotWaiting, slotAwaitsNode:
 			waiting++
 		case slotRetry:
 			later++
@@ -37,7 +38,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 			vacant -= c.fill(r.before, slots, slotPrevious)
 		}
 	}
-	if c.full || vacant+len(failed)+later == 0 {
+	if c.full || vacant+len(failed)+later == 0 && awaited == "" {
 		return nil
 	}
 	e := &api.Explanation{Task: r.task.Name, Wanted: wanted, Placed: wanted - vacant - waiting - later - len(failed)}
@@ -48,6 +49,11 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if later > 0 {
 		e.Retry = c.scheduleRetry(r.task, slots)
 		c.messages = append(c.messages, e.Retry.Reason())
+	}
+	if awaited != "" {
+		c.result.Status = api.EvalBlocked
+		e.Note = reason.Join(e.Note, awaited)
+		c.report(awaited)
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked

@@ -1,7 +1,9 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/api/reason"
@@ -71,9 +73,18 @@ func (c *reconciler) nodesWithData(t *api.Task, s *slot) (nodes []int) {
 	return nodes
 }
 
-// leftImageData reports whether an instance has failed, and left data in its image's VOLUME on a node that still lives.
+// leftImageData reports whether an instance has ended by a fault, and left data in its image's VOLUME on a living node.
 func (c *reconciler) leftImageData(row *model.AllocationRow) bool {
-	return row != nil && row.LeftImageData() && !c.down(row) && !slices.Contains(c.toReplace, row.ID)
+	return row != nil && (row.LeftImageData() || c.lostWithImageData(row)) && !c.down(row) &&
+		!slices.Contains(c.toReplace, row.ID)
+}
+
+// lostWithImageData reports whether only the data in its image's VOLUME ties a lost instance to its node. A volume does
+// that by itself, and a restore of it must not wait.
+func (c *reconciler) lostWithImageData(row *model.AllocationRow) bool {
+	return row.Phase == api.PhaseLost && row.Desired == api.DesiredRun && row.NodeOrdinal >= 0 &&
+		row.ImageVolumes == model.ImageVolumesWritten && row.Version == c.job.Version && c.evicting(row) == nil &&
+		len(c.job.BoundVolumes(c.job.Task(row.Task))) == 0
 }
 
 // retryWithImageData fills the slots of such instances on the same node. If that is not possible, they wait.
@@ -100,4 +111,43 @@ func (c *reconciler) retryWithImageData(r *request, slots []slot) {
 		c.report(reason.ImageDataWaits.New(api.InstanceName(c.job.Name, r.task.Name, s.number),
 			c.nodeName(s.last.Node)))
 	}
+}
+
+// imageDataWait is how long a lost instance with data in its image's VOLUME waits for its node. It covers a restart of
+// the agent or the machine. It ends, because the files are often just a cache, and the task file declares no data.
+const imageDataWait = 5 * time.Minute
+
+// awaitNodesWithData keeps slots vacant whose instance was lost with its data, so that it can go on when its node
+// returns. It returns why the first of them waits, or "" if none does.
+func (c *reconciler) awaitNodesWithData(t *api.Task, slots []slot) (first api.Reason) {
+	if c.job.Type.EveryNode() {
+		return ""
+	}
+	for i := range slots {
+		s := &slots[i]
+		if s.state != slotVacant && s.state != slotPrevious || s.last == nil {
+			continue
+		}
+		if why := c.whyAwaited(t, s.last); why != "" {
+			s.state, first = slotAwaitsNode, cmp.Or(first, why)
+		}
+	}
+	return first
+}
+
+func (c *reconciler) whyAwaited(t *api.Task, row *model.AllocationRow) api.Reason {
+	if row.Phase != api.PhaseLost || row.Desired != api.DesiredRun || !c.down(row) {
+		return ""
+	}
+	n := c.view.nodes[row.NodeOrdinal]
+	waits := reason.AwaitsDataNode.New(api.InstanceName(c.job.Name, t.Name, row.Slot), n.Name)
+	if disk := c.state.StickyDisk(row); t.MovesData() && disk.Allocation == row.ID && !disk.Abandoned {
+		return reason.Join(waits, reason.DataRequired.New(c.job.Name, t.Name, row.Slot))
+	}
+	due := n.StatusAt.Add(imageDataWait)
+	if !c.lostWithImageData(row) || !due.After(time.Unix(0, c.options.Now)) {
+		return ""
+	}
+	c.wake(due)
+	return reason.Join(waits, reason.ImageDataExpires.New(imageDataWait, c.job.Name, t.Name, row.Slot))
 }

@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -33,16 +34,21 @@ func (d uploadsDriver) ImageData(ctx context.Context, ids []api.ID) (all []model
 
 func (uploadsDriver) RemoveImageVolumes(context.Context, []api.ID) error { return nil }
 
+// writeUploads switches a node to uploadsDriver, and gives it the time to notice the files.
+func (a *Agent) writeUploads() {
+	a.check(a.Stop())
+	a.cfg.Client.Drivers = func(o driver.Owner) ([]driver.Driver, error) {
+		return []driver.Driver{uploadsDriver{a.Engine.Driver(o)}}, nil
+	}
+	a.Start()
+	time.Sleep(2 * time.Minute)
+}
+
 func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := runOnFirst(t, 2, map[string]string{"blog": "restart {\nattempts = 0\nmode = \"fail\"\n}"})
 		home, other := c.Clients[0], c.Clients[1]
-		home.check(home.Stop())
-		home.cfg.Client.Drivers = func(o driver.Owner) ([]driver.Driver, error) {
-			return []driver.Driver{uploadsDriver{home.Engine.Driver(o)}}, nil
-		}
-		home.Start()
-		time.Sleep(2 * time.Minute)
+		home.writeUploads()
 		status, _, err := c.Up().Job(t.Context(), "blog", api.Query{})
 		home.check(err)
 		if p := status.DataProblems; len(p) != 1 || !strings.Contains(p[0].Reason, "blog[0] wrote to a VOLUME") {
@@ -70,5 +76,62 @@ func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 			api.WriteMeta{Consent: api.Consent{Loss: []string{"blog"}}})
 		home.check(err)
 		c.awaitJobsOn(other, 10*time.Second, "blog")
+	})
+}
+
+func TestInstancesWithDataOutliveTheirAgent(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 3, map[string]string{"blog": "", "cache": "", "queue": "ephemeral_disk {\nsticky = true\n}"})
+		home, other := c.Clients[0], c.Clients[1]
+		c.eligible(c.Clients[2], false)
+		home.writeUploads()
+		runs := func() map[driver.Key]bool {
+			keys := map[driver.Key]bool{}
+			for _, in := range home.running() {
+				keys[in.Handle.Key] = true
+			}
+			return keys
+		}
+		before := runs()
+		home.check(home.Stop())
+		time.Sleep(4 * time.Minute)
+		c.hasProblem(c.Leader(), "error job blog", "node n1 is down", "after 5m")
+		c.hasProblem(c.Leader(), "error job queue", "node n1 is down", "to start empty")
+		home.Start()
+		time.Sleep(10 * time.Minute)
+		if after := runs(); len(after) != 3 || !maps.Equal(before, after) {
+			t.Fatalf("the node ran %v, and now runs %v", before, after)
+		}
+
+		home.Crash()
+		for key := range before { // as in a power cut
+			home.Engine.Kill(key.Allocation, driver.Exit{Code: 255})
+		}
+		time.Sleep(time.Minute)
+		home.Return()
+		c.awaitJobsOn(home, time.Minute, "blog", "cache", "queue")
+		time.Sleep(2 * time.Minute)
+
+		home.Crash()
+		time.Sleep(time.Minute)
+		_, err := c.Up().RestartJob(t.Context(), "cache", api.RestartRequest{Task: "cache", Instances: []int{0}},
+			api.WriteMeta{Consent: api.Consent{Loss: []string{"cache"}}})
+		home.check(err)
+		c.awaitJobsOn(other, 10*time.Second, "cache")
+		c.awaitJobsOn(other, 5*time.Minute, "blog", "cache")
+	})
+}
+
+func TestGivingUpANodeEndsTheWaitForImageData(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 3, map[string]string{"blog": ""})
+		home := c.Clients[0]
+		c.eligible(c.Clients[2], false)
+		home.writeUploads()
+		home.Crash()
+		time.Sleep(time.Minute)
+		_, err := c.Up().RemoveNode(t.Context(), home.Name, api.NodeRemoval{}, api.WriteMeta{})
+		home.check(err)
+		c.awaitJobsOn(c.Clients[1], 10*time.Second, "blog")
 	})
 }

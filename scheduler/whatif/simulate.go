@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/api/reason"
@@ -228,7 +229,8 @@ func (m *simulation) lose(id, how string, change func(*api.Node)) error {
 	return nil
 }
 
-func goesDown(n *api.Node) { n.Status = api.NodeDown }
+// goesDown dates the failure far back, so that the result is the lasting one.
+func goesDown(n *api.Node) { n.Status, n.StatusAt = api.NodeDown, time.Time{} }
 
 // affectedJobs returns the sorted names of the jobs that would lose instances.
 func (m *simulation) affectedJobs() []string { return slices.Sorted(maps.Keys(m.fateByJob)) }
