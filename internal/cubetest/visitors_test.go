@@ -201,6 +201,27 @@ func TestFailingRouteIsAProblem(t *testing.T) {
 	})
 }
 
+func TestOutageThatIsOverIsNoProblem(t *testing.T) {
+	withSite(t, 1, func(t *testing.T, s *site) {
+		s.leave()
+		r := s.edge.Ingress().Routes[0]
+		fail := func(ago time.Duration) {
+			s.edge.Outcomes.Record(outcome.Request{Route: rpc.RouteKey{Service: r.Service, Pattern: r.Pattern()},
+				Outcome: api.OutcomeNoInstance}, time.Now().Add(-ago))
+		}
+		a := s.Runs("web", 1, 0)[0]
+		for _, before := range []time.Duration{30 * time.Second, 15 * time.Second, time.Second} {
+			fail(time.Since(a.ModifiedAt) + before)
+		}
+		for range 20 {
+			time.Sleep(time.Second)
+			s.shows("web", api.JobRunning, "", 0)
+		}
+		fail(0) // The edge doesn't know about the instance.
+		s.shows("web", api.JobUnhealthy, "no instance is healthy", 20*time.Second)
+	})
+}
+
 func TestJobWithoutAnEdgeIsNotHealthy(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 2)

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/loop"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 )
@@ -146,8 +147,10 @@ func (t *tracker) sightings(s *fsm.Snapshot, now time.Time) map[rpc.RouteKey][]s
 }
 
 func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, edges int) (found []api.RouteFailure) {
-	add := func(name string, key rpc.RouteKey) {
-		all := slices.DeleteFunc(slices.Clone(seen[key]), func(x sighting) bool { return outdated(s, j, x) })
+	add := func(task, name string, key rpc.RouteKey) {
+		all := slices.DeleteFunc(slices.Clone(seen[key]), func(x sighting) bool {
+			return outdated(s, j, x) || instanceIsBack(s, j.Name, task, name, x)
+		})
 		if len(all) > 0 && s.ShouldServe(j.Name, name) {
 			found = append(found, combine(name, all, edges))
 		}
@@ -155,10 +158,10 @@ func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, e
 	for _, t := range j.Tasks {
 		service := api.ServiceName(j.Name, t.Name)
 		for _, r := range t.Routes {
-			add(r.Pattern(), rpc.RouteKey{Service: service, Pattern: r.Pattern()})
+			add(t.Name, r.Pattern(), rpc.RouteKey{Service: service, Pattern: r.Pattern()})
 		}
 		for _, e := range t.Exposes {
-			add(e.Name(t), rpc.RouteKey{Service: service, Exposed: e.Port})
+			add(t.Name, e.Name(t), rpc.RouteKey{Service: service, Exposed: e.Port})
 		}
 	}
 	return found
@@ -168,6 +171,23 @@ func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, e
 func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 	d := s.Deployment(j.Name)
 	return d != nil && d.Status == api.DeploymentSuccessful && d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
+}
+
+// instanceIsBack reports whether a route lacked an instance, and its task has got one since the last failure. A failure
+// that is already announced takes longer to end, because the instance may keep crashing.
+func instanceIsBack(s *fsm.Snapshot, job, task, route string, x sighting) bool {
+	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
+	if x.Cause != api.OutcomeNoInstance || announced && x.Age < reportLifetime {
+		return false
+	}
+	for row := range s.JobRows(job) {
+		if state, listed := row.EndpointState(); row.Task == task && listed && state == model.EndpointHealthy {
+			if a, _ := s.Allocation(row.ID); a.ModifiedAt.After(x.failedAt) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func combine(route string, all []sighting, edges int) api.RouteFailure {
