@@ -102,6 +102,11 @@ func TestInstanceOutlivesHungEngine(t *testing.T) {
 		if j := jobs[0]; j.Status != api.JobRunning || j.Answering != 1 {
 			t.Errorf("a job that still answers is shown as %+v", j)
 		}
+		nodes, _, err := c.Up().ListNodes(t.Context(), api.Query{})
+		c.Servers[0].check(err)
+		if running := nodes[0].Running + nodes[1].Running; running != 1 {
+			t.Errorf("the nodes count %d running instances, want 1", running)
+		}
 		sick.Crash()
 		sick.Return()
 		time.Sleep(2 * time.Minute)

@@ -39,7 +39,7 @@ func (s *Service) nodeView(snapshot *fsm.Snapshot, n *api.Node) *api.NodeView {
 	v.Held, v.Allocations, v.Running = snapshot.NodeHeld(n.ID)
 	if n.EngineDown() {
 		for row := range snapshot.NodeRows(n.ID, 0) {
-			if row.Unknown() {
+			if row.Unknown() && row.Health != api.HealthHealthy { // as in api.JobSummary.Answering
 				v.Running--
 			}
 		}
