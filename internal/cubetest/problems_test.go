@@ -202,3 +202,13 @@ func TestSearch(t *testing.T) {
 		}
 	})
 }
+
+func TestPinnedInstanceAsksForItsNode(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 4, map[string]string{"db": writesToVolume,
+			"pinned": "constraint {\n attribute = \"node.name\"\n value = \"n1\"\n}"})
+		c.Clients[0].Crash()
+		c.hasProblem(c.Leader(), "error job pinned", "It would fit on n1", "Bring the node back")
+		c.hasProblem(c.Leader(), "error job db", "It would fit on n1", "Bring the node back")
+	})
+}

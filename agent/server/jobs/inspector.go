@@ -225,10 +225,23 @@ func (in *inspector) unplaced(j *api.Job) *api.Explanation {
 	return &e.Explanations[at]
 }
 
+// awaitedNode returns a node that would fit if it weren't down, unless another one only lacks room.
+func (in *inspector) awaitedNode(d *api.TaskDiagnosis) *api.NodeDiagnosis {
+	if !slices.ContainsFunc(d.Nodes[d.Nearest].Failures, func(f api.FilterFailure) bool { return !f.Kind.Numeric() }) {
+		return nil
+	}
+	for i, n := range d.Nodes {
+		if len(n.Failures) == 1 && in.Node(n.ID).Status == api.NodeDown {
+			return &d.Nodes[i]
+		}
+	}
+	return nil
+}
+
 func (in *inspector) nearestNode(j *api.Job, e *api.Explanation) *api.NodeDiagnosis {
 	if in.diagnoses++; in.diagnoses <= maxDiagnoses && j.Task(e.Task) != nil {
 		if d := scheduler.Diagnose(in.Snapshot, j, e.Task, in.options); d.Nearest >= 0 {
-			return &d.Nodes[d.Nearest]
+			return cmp.Or(in.awaitedNode(&d), &d.Nodes[d.Nearest])
 		}
 	}
 	if e.Nearest == nil {
