@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,8 +39,8 @@ func (c *Config) completeSettings() error {
 	if !c.Server.Enabled && !c.Client.Enabled {
 		return fmt.Errorf("an agent must be a server, a client or both: set -server, -client or -dev")
 	}
-	if c.Dev && len(c.Join) > 0 {
-		return fmt.Errorf("-join cannot be used with -dev, which starts a standalone cluster")
+	if err := c.checkJoin(); err != nil {
+		return err
 	}
 	if c.Name == "" {
 		host, err := os.Hostname()
@@ -69,6 +70,19 @@ func (c *Config) completeSettings() error {
 		return err
 	}
 	return c.completeAddresses()
+}
+
+func (c *Config) checkJoin() error {
+	if c.Dev && len(c.Join) > 0 {
+		return fmt.Errorf("-join cannot be used with -dev, which starts a standalone cluster")
+	}
+	for _, address := range c.Join {
+		// The advice leaves the port out, because that of a URL is the HTTP API's.
+		if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
+			return fmt.Errorf("-join takes a server's address, not a URL: use -join %s", u.Hostname())
+		}
+	}
+	return nil
 }
 
 func (c *Config) completeScheduler() error {

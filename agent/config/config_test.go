@@ -194,6 +194,7 @@ client {
 func TestInvalidConfig(t *testing.T) {
 	for says, cfg := range map[string]Config{
 		"-server, -client or -dev": {},
+		"not a URL: use -join b":   {Client: Client{Enabled: true}, Join: []string{"a:1", "https://b:5555/"}},
 		"cannot be used with -dev": {Dev: true, Server: Server{Enabled: true}, Join: []string{"a"}},
 		"-bootstrap-expect":        {Client: Client{Enabled: true}, Server: Server{BootstrapExpect: 3}},
 		"bootstrap-expect":         {Server: Server{Enabled: true, BootstrapExpect: -1}},
