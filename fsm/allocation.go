@@ -37,6 +37,7 @@ type allocation struct {
 
 	imageVolumes model.ImageVolumeUse
 	reloading    bool // see model.AllocationRow.Reloading
+	lastResort   bool // see model.AllocationRow.LastResort
 	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
 	// updates. It stays set when the newer allocations are deleted, so it can differ between servers.
 	followed bool
@@ -137,6 +138,9 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	if previous, ok := s.allocations.get(s.allocations.newest(a.job, a.task, a.slot)); ok {
 		s.countSlot(&t, j, s.allocations.representative(previous), -1)
 		s.allocations.markFollowed(previous)
+		if previous.lastResort && !previous.live() {
+			s.endLastResort(previous.id)
+		}
 	}
 	s.countSlot(&t, j, s.allocations.representative(a), 1)
 	t.countLive(j, a, 1)
@@ -287,6 +291,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Uint8(uint8(a.routing))
 		k.Uint8(uint8(a.imageVolumes))
 		k.Varint(a.progressAt)
+		k.Bool(a.lastResort)
 		text := t.messages(a.id)
 		k.String(string(text.message))
 		k.String(string(text.reason))
@@ -315,7 +320,7 @@ func (l *loader) restoreAllocation(r *reader) {
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: model.Failure(r.Uint8()),
 		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: model.RoutingState(r.Uint8()),
-		imageVolumes: model.ImageVolumeUse(r.Uint8()), progressAt: r.Varint()}
+		imageVolumes: model.ImageVolumeUse(r.Uint8()), progressAt: r.Varint(), lastResort: r.Bool()}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

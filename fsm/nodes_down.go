@@ -58,6 +58,7 @@ func (s *state) markLost(j *job, old allocation, why api.Reason) {
 	}
 	lost := old
 	lost.phase = api.PhaseLost
+	lost.lastResort = s.mayBeLastResort(&old)
 	text := s.messages(old.id)
 	text.message = reason.Limit(why, api.MaxStatusMessage)
 	s.setMessages(text)

@@ -181,7 +181,6 @@ func (s *state) deleteNode(n nodeRow) {
 	s.nodes.rows.Delete(n)
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
-	s.resourcesFreed() // A slot may be waiting for its data on this node.
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})
 	s.emit(model.Event{Type: model.EventDeregistered, Node: n.id, By: s.by, Detail: reason.FromText(n.node.Name)})
 	s.deleted[TableNodes], s.deleted[TableNodeAllocations] = s.index, s.index

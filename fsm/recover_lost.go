@@ -39,34 +39,34 @@ func (s *state) recoverLost(old *api.Node, running []api.ID) {
 }
 
 // stillAwaited reports whether a lost allocation's slot is vacant, and nobody has given up on its node or its data.
-func (s *state) stillAwaited(a *allocation) bool {
-	j, task := s.jobs.get(s.names[a.job]), s.taskOf(a)
+func (t *tables) stillAwaited(a *allocation) bool {
+	j, task := t.jobs.get(t.names[a.job]), t.taskOf(a)
 	if a.phase != api.PhaseLost || a.desired != api.DesiredRun || task == nil || j.current().Stopped ||
-		j.current().OneOff != nil || a.slot >= j.count(a.task) || s.slotDone(j, a.task, a.slot) {
+		j.current().OneOff != nil || a.slot >= j.count(a.task) || t.slotDone(j, a.task, a.slot) {
 		return false
 	}
-	if slices.ContainsFunc(s.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
+	if slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
 		return o.live() || o.id > a.id
 	}) {
 		return false
 	}
-	n, _ := s.nodes.get(s.names[a.node])
+	n, _ := t.nodes.get(t.names[a.node])
 	version := j.version(uint64(a.version)).job
 	if n.node.Drain != nil && n.node.Drain.Drains(version.Type) && !n.node.KeepsForReboot(version, task.Name) {
 		return false
 	}
-	return s.ownsItsData(n.node, version, task, a.slot)
+	return t.ownsItsData(n.node, version, task, a.slot)
 }
 
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.
-func (s *state) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
+func (t *tables) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
 	for _, volume := range j.BoundVolumes(task) {
-		b, ok := s.volumes.of(j, task.Name, slot, volume)
+		b, ok := t.volumes.of(j, task.Name, slot, volume)
 		if !ok || b.NodeID != n.ID || b.Restored && b.Shared || !b.Allows(n) || b.Lost(n) {
 			return false
 		}
 	}
-	d, ok := s.sticky.bySlot.Get(stickyDisk{Job: j.Name, Task: task.Name, Slot: slot})
+	d, ok := t.sticky.bySlot.Get(stickyDisk{Job: j.Name, Task: task.Name, Slot: slot})
 	return !ok || d.Node == n.ID && !d.Abandoned
 }
 

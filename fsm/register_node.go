@@ -111,6 +111,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.refreshBindings(&node)
 	s.stopRevivedWriters(old, b.Running)
 	s.recoverLost(old, b.Running)
+	s.endLastResortsOn(old)
 	s.queueVolumeProblems(&node, old)
 	if engineBack {
 		s.evaluateKept(row)

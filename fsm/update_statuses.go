@@ -56,6 +56,7 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	a.failure = st.Failure
 	a.health = model.HealthOf(st.Phase, st.Health)
 	a.routing = st.Routing
+	a.lastResort = false
 	a.imageVolumes = st.ImageVolumes
 	a.exit = st.ExitCode
 	a.signal = st.Signal

@@ -194,7 +194,7 @@ func (l *changeLog) record(changed []WatchKey) {
 	}
 	for _, k := range changed {
 		switch k.Table {
-		case TableJobs, TableDeployments, TableNodes, TableAllocations:
+		case TableJobs, TableDeployments, TableNodes, TableAllocations, TableVolumes:
 			l.keys = append(l.keys, k)
 		}
 	}
@@ -203,9 +203,9 @@ func (l *changeLog) record(changed []WatchKey) {
 	}
 }
 
-// TakeChanges returns a snapshot and the jobs, deployments, nodes and allocations that have changed since the previous
-// call, possibly with duplicates. If complete is false, anything may have changed. This happens on the first call,
-// after Restore, and if the caller has fallen too far behind. A Machine supports only one such reader.
+// TakeChanges returns a snapshot and the jobs, deployments, nodes, allocations and volumes that have changed since the
+// previous call, possibly with duplicates. If complete is false, anything may have changed. This happens on the first
+// call, after Restore, and if the caller has fallen too far behind. A Machine supports only one such reader.
 func (m *Machine) TakeChanges() (snapshot *Snapshot, changed []WatchKey, complete bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -7,6 +7,7 @@ package routing
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,7 @@ type job struct {
 	name     string
 	views    map[*view]struct{}
 	services map[string]*service // by task; nil until the endpoints are loaded
+	lost     map[api.ID]struct{} // the allocations with LastResort, listed or not; nil like services
 }
 
 // position locates an endpoint in service.endpoints.
@@ -96,7 +98,7 @@ func (c *Cache) sync() {
 			row, _ := snapshot.Row(k.ID)
 			c.patch(k.ID, &row)
 		case fsm.TableNodes:
-			for row := range snapshot.NodeRows(k.Key, 0) {
+			for row := range snapshot.NodeRows(k.Key, 1) { // 0 would skip the lost ones.
 				c.patch(row.ID, &row)
 			}
 			if f := c.followers[k.Key]; f != nil {
@@ -110,6 +112,22 @@ func (c *Cache) sync() {
 				c.wakeAddresses(k.Key)
 			}
 		}
+	}
+	if slices.Contains(changed, fsm.WatchKey{Table: fsm.TableVolumes}) {
+		for _, j := range c.jobs {
+			c.patchLost(j)
+		}
+	}
+}
+
+// patchLost checks again which of a job's lost instances are a last resort.
+func (c *Cache) patchLost(j *job) {
+	for id := range j.lost {
+		row, _ := c.snapshot.Row(id)
+		if !row.LastResort {
+			delete(j.lost, id)
+		}
+		c.patch(id, &row)
 	}
 }
 
@@ -127,6 +145,7 @@ func (c *Cache) refresh(j *job, table fsm.Table) {
 		s.layout = nil
 	}
 	if changed {
+		c.patchLost(j)
 		j.invalidate()
 	}
 }
@@ -151,6 +170,7 @@ func (j *job) invalidate() {
 // load reads a job's endpoints from the state, and returns the number of rows that it has read.
 func (c *Cache) load(j *job) (rows int) {
 	j.services = map[string]*service{}
+	j.lost = map[api.ID]struct{}{}
 	for row := range c.snapshot.JobAllRows(j.name) {
 		c.patch(row.ID, &row)
 		rows++
@@ -165,6 +185,7 @@ func (c *Cache) unload(j *job) {
 		}
 	}
 	j.services = nil
+	j.lost = nil
 	j.invalidate()
 	for v := range j.views {
 		v.follower.lose() // Any endpoint may be gone.

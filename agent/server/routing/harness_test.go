@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -38,7 +39,16 @@ func testNode(i int) *api.Node {
 func (s *server) apply(body fsm.Body) {
 	s.Helper()
 	s.index++
-	if r := s.machine.Apply(s.index, &fsm.Command{At: 1e18, Body: body}); r.Err != nil || len(r.Rejections) > 0 {
+	r := s.machine.Apply(s.index, &fsm.Command{At: 1e18, Body: body})
+	if refusal, ok := errors.AsType[*fsm.Refusal](r.Err); ok {
+		consent := &fsm.Clearance{}
+		for _, l := range refusal.Losses {
+			consent.Disproved = append(consent.Disproved, fsm.LossKey(&l))
+		}
+		s.index++
+		r = s.machine.Apply(s.index, &fsm.Command{At: 1e18, Body: body, Clearance: consent})
+	}
+	if r.Err != nil || len(r.Rejections) > 0 {
 		s.Fatalf("%T: %v %v", body, r.Err, r.Rejections)
 	}
 }

@@ -66,6 +66,9 @@ func (c *Cache) serviceOf(j *job, task string) *service {
 
 // patch adds, replaces or removes an allocation's endpoint. The row is empty if the allocation was deleted.
 func (c *Cache) patch(id api.ID, row *model.AllocationRow) {
+	if j := c.jobs[row.Job]; row.LastResort && j != nil && j.lost != nil {
+		j.lost[id] = struct{}{}
+	}
 	next, listed := c.instanceOf(row)
 	if at, ok := c.listed[id]; ok {
 		if at.service.endpoints[at.index].instance == next {
@@ -86,6 +89,9 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	if !listed && row.Wanted() && row.Phase == api.PhaseRunning {
 		state, listed = model.EndpointUnready, true
 	}
+	if row.LastResort && c.snapshot.IsLastResort(row.ID) {
+		state, listed = lostState(c.snapshot.JobVersion(row.Job, row.Version), row.Task), true
+	}
 	if j := c.jobs[row.Job]; !listed || j == nil || j.services == nil {
 		return instance{}, false
 	}
@@ -102,6 +108,13 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 		}
 	}
 	return e, true
+}
+
+func lostState(j *api.Job, task string) model.EndpointState {
+	if t := j.Task(task); t.Sticky() || len(j.BoundVolumes(t)) > 0 {
+		return model.EndpointLostWriter
+	}
+	return model.EndpointLost
 }
 
 func (c *Cache) remove(at position) {
@@ -129,7 +142,7 @@ func (s *service) changed(e *instance, delta int) {
 			v.invalidate()
 		}
 	}
-	if delta > 0 || e.state != model.EndpointHealthy {
+	if delta > 0 || e.state != model.EndpointHealthy && !e.state.Lost() {
 		return
 	}
 	for v := range s.outdated {

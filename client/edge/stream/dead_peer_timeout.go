@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// deadPeerTimeout is how long the machine of a removed instance may be silent.
+	// deadPeerTimeout is how long the machine of a removed or lost instance may be silent.
 	deadPeerTimeout = 10 * time.Second
 	// stalledTimeout is how long one side may read nothing after the other has closed. It may be stuck in a write.
 	stalledTimeout = time.Minute

@@ -75,7 +75,8 @@ func (c *connection) dial(t target) error {
 		return err
 	}
 	c.cleanups = append(c.cleanups, backend.Release)
-	c.when(backend.Removed(), c.probeInstance)
+	c.when(backend.Doubted(), c.probeInstance)
+	c.when(backend.GivenUp(), c.reset)
 	c.when(revoked, c.reset)
 	return revoked.Err()
 }

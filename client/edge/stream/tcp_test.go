@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/model"
 	"cube/internal/netnstest"
 )
 
@@ -203,4 +204,21 @@ func TestSlowReaderGetsWhatWasSentBeforeTheClose(t *testing.T) {
 		_, err := io.CopyN(io.Discard, client, 1<<12)
 		check(t, err)
 	}
+}
+
+func TestLostWriterKeepsItsConnectionsUntilItIsGivenUp(t *testing.T) {
+	if netnstest.Rerun(t) {
+		return
+	}
+	f := newFixture(t).start(api.Expose{})
+	l := f.instance("127.0.0.1:1")
+	client, instance := dial(t, "tcp", exposed), accept(t, l)
+	e := endpoint("127.0.0.1:1")
+	for _, e.State = range []model.EndpointState{model.EndpointLostWriter, model.EndpointHealthy,
+		model.EndpointLostWriter} {
+		f.setEndpoints(e)
+		transfer(t, client, instance)
+	}
+	f.setEndpoints()
+	expectReset(t, client)
 }

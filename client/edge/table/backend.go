@@ -21,6 +21,7 @@ type Backend struct {
 	active    atomic.Int64
 	version   atomic.Uint64
 	removed   event
+	givenUp   event
 
 	// The fields below are guarded by service.mu.
 	state        model.EndpointState
@@ -29,6 +30,7 @@ type Backend struct {
 	usable       bool      // false if the instance is unhealthy and can't be used even as a last resort
 	healthyAt    time.Time // when the slow start period began
 	unhealthy    event
+	doubted      event
 	ejection     time.Duration
 	ejectedUntil time.Time
 }
@@ -45,10 +47,23 @@ func newEvent() event {
 }
 
 func (b *Backend) update(e model.Endpoint, port api.ServicePort, now time.Time) {
+	if e.State.Lost() {
+		b.doubted.fire()
+	} else if b.state.Lost() {
+		b.doubted = newEvent()
+	}
 	b.setState(e.State, port, now)
 	b.distance = e.Distance
 	b.canary = e.Canary
 	b.version.Store(e.Version)
+}
+
+func (b *Backend) remove() {
+	b.removed.fire()
+	b.doubted.fire()
+	if b.state == model.EndpointLostWriter {
+		b.givenUp.fire()
+	}
 }
 
 // Version returns the version of the instance's job. An update in place changes it.
@@ -63,3 +78,14 @@ func (b *Backend) Release() {
 // Removed returns a context that is canceled when the backend is removed from the table. The caller should then close
 // its idle connections to the backend, because a stopping instance waits for them to close.
 func (b *Backend) Removed() context.Context { return b.removed.Context }
+
+// Doubted returns a context that is canceled when the backend is removed or lost. Its machine may then be dead.
+func (b *Backend) Doubted() context.Context {
+	b.service.mu.Lock()
+	defer b.service.mu.Unlock()
+	return b.doubted.Context
+}
+
+// GivenUp returns a context that is canceled when a model.EndpointLostWriter is removed. No agent is there to stop the
+// instance, so the caller must end its connections.
+func (b *Backend) GivenUp() context.Context { return b.givenUp.Context }

@@ -32,6 +32,7 @@ type Request struct {
 	Sticky   api.ID     // preferred instance, used as long as it is healthy and reachable
 	Canary   *float64   // see api.Route.Canary
 	Local    bool       // prefer instances on this node, unless they are busier than others
+	Lost     bool       // accept a model.EndpointLost
 	Tried    []*Backend // backends on which this request has already failed
 	Deadline time.Time  // how long to wait for an instance; if zero, Pick never waits
 }

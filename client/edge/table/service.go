@@ -3,6 +3,7 @@ package table
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,6 +61,7 @@ func (s *Service) update(spec *model.Service, ipOptions *IPOptions, now time.Tim
 		now = time.Time{} // Skip the slow start, since there are no other instances to take the load.
 	}
 	s.backends = map[string][]*Backend{}
+	hasOthers := slices.ContainsFunc(spec.Endpoints, func(e model.Endpoint) bool { return !e.State.Lost() })
 	for _, e := range spec.Endpoints {
 		address := addressOf(e)
 		for i, port := range spec.Ports {
@@ -71,14 +73,18 @@ func (s *Service) update(spec *model.Service, ipOptions *IPOptions, now time.Tim
 			delete(old, k)
 			if b == nil {
 				b = &Backend{ID: e.ID, Addr: k.addr, service: s, removed: newEvent(), unhealthy: newEvent(),
-					label: port.Label, ipOptions: ipOptions}
+					doubted: newEvent(), givenUp: newEvent(), label: port.Label, ipOptions: ipOptions}
 			}
 			b.update(e, port, now)
+			if e.State.Lost() && hasOthers {
+				b.usable = false
+				b.unhealthy.fire() // UDP flows move to the others.
+			}
 			s.backends[port.Label] = append(s.backends[port.Label], b)
 		}
 	}
 	for _, b := range old {
-		b.removed.fire()
+		b.remove()
 	}
 	s.spec.Store(spec)
 	s.answer()

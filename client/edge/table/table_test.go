@@ -224,3 +224,19 @@ func TestRarelyUsedNamesStayKnown(t *testing.T) {
 		}
 	})
 }
+
+func TestLostInstanceIsTheLastResortOfTasks(t *testing.T) {
+	table, lost := New(false), model.Endpoint{ID: 1, State: model.EndpointLost}
+	s := setWeb(t, table, lost)
+	b := s.backends["http"][0]
+	wantUsed(t, s, Request{Lost: true}, 1)
+	wantUsed(t, s, Request{})
+	wantUsed(t, setWeb(t, table, lost, model.Endpoint{ID: 2}), Request{Lost: true}, 2)
+	wantUsed(t, setWeb(t, table, lost), Request{Lost: true}, 1)
+	if b.Doubted().Err() == nil {
+		t.Error("connections would not notice a dead machine")
+	}
+	if setWeb(t, table); b.GivenUp().Err() != nil {
+		t.Error("the connections to an instance without data were cut")
+	}
+}

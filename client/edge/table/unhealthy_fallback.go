@@ -32,9 +32,9 @@ func (b *Backend) Unhealthy() context.Context {
 	return b.unhealthy.Context
 }
 
-// Usable reports whether Pick has any instance to choose from for the port with the given label.
+// Usable reports whether Pick has any instance to choose from for the port with the given label, lost ones aside.
 func (s *Service) Usable(port string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.backends[port], func(b *Backend) bool { return b.usable })
+	return slices.ContainsFunc(s.backends[port], func(b *Backend) bool { return b.usable && !b.state.Lost() })
 }

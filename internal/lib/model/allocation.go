@@ -94,6 +94,7 @@ type AllocationRow struct {
 	Desired           api.Desired
 	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
+	LastResort        bool // it was serving when it was lost; see fsm.Snapshot.IsLastResort
 	Reloading         bool // the instance is not yet known to be healthy after a reload
 	Phase             api.Phase
 	Health            api.HealthStatus

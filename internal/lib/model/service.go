@@ -66,7 +66,16 @@ const (
 	// service names, because replicas may have to reach each other before they can pass their checks, and for
 	// RoutingEarly.
 	EndpointUnready
+	// The instance was healthy when its node went down, and nothing has replaced it. Only tasks call it, and only while
+	// the name has no other endpoint.
+	EndpointLost
+	// Like EndpointLost, for an instance with data. Its connections end when it is no longer listed, because what they
+	// write from then on may be discarded.
+	EndpointLostWriter
 )
+
+// Lost reports whether the servers have lost the instance.
+func (s EndpointState) Lost() bool { return s >= EndpointLost }
 
 // Distance indicates how far an endpoint is from the node that requested it.
 type Distance uint8

@@ -1,0 +1,57 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// IsLastResort reports whether other tasks may still call an instance that was lost, because it may have outlived its
+// agent. After a recovery, this holds until the node reports on the instance. The answer only changes together with the
+// allocation, its job, its node or TableVolumes.
+func (s *Snapshot) IsLastResort(id api.ID) bool {
+	a, _ := s.allocations.get(id)
+	if !a.lastResort || a.live() {
+		return a.lastResort && a.wanted()
+	}
+	n := s.Node(s.names[a.node])
+	// Outside the tunnel, another machine could get the node's address, and answer on the instance's port.
+	inTunnel := n.Network.Address.IsValid() && n.Network.Network == s.network
+	restoring := slices.ContainsFunc(s.volumesOf(&a), func(v api.VolumeRequest) bool {
+		return slices.Contains(n.MovingVolumes, v.Source)
+	})
+	return n.Status == api.NodeDown && !n.Restored && inTunnel && !restoring && s.stillAwaited(&a)
+}
+
+// mayBeLastResort reports whether an allocation that is about to be lost serves its slot alone. Tasks that fail over
+// are left out, because only their checks could tell that an instance is no longer the primary.
+func (t *tables) mayBeLastResort(a *allocation) bool {
+	task := t.taskOf(a)
+	if task == nil || !a.countsHealthy() && !a.lastResort || task.HasStandbys() ||
+		slices.ContainsFunc(task.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose }) {
+		return false
+	}
+	return !slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
+		return o.id > a.id || o.id < a.id && o.live()
+	})
+}
+
+// endLastResortsOn gives up the instances that a returning node has not recovered, in case it goes down again.
+func (s *state) endLastResortsOn(old *api.Node) {
+	if old == nil || old.Status != api.NodeDown {
+		return
+	}
+	for _, a := range s.allocationsOn(s.handles[old.ID]) {
+		if a.lastResort && !a.live() {
+			s.endLastResort(a.id)
+		}
+	}
+}
+
+// endLastResort leaves the modify index alone, because neither users nor the node see the change.
+func (s *state) endLastResort(id api.ID) {
+	a, _ := s.allocations.get(id)
+	a.lastResort = false
+	s.allocations.rows.Set(a)
+	s.touch(WatchKey{Table: TableAllocations, ID: id})
+}
