@@ -53,7 +53,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if awaited != "" {
 		c.result.Status = api.EvalBlocked
 		e.Note = reason.Join(e.Note, awaited)
-		c.report(awaited)
+		c.report(reason.Without(awaited, reason.DataRequired, reason.ImageDataExpires)) // Events outlive their advice.
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked

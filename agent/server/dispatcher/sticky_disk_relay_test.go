@@ -193,12 +193,21 @@ func TestOnlyStickyDataMoves(t *testing.T) {
 		t.Errorf("fetched data that is not sticky: %v", err)
 	}
 
+	r = newMigrationRig(t, func(*api.Task) {})
+	r.apply(&fsm.NodesDown{Nodes: []string{"n1"}})
+	r.schedule()
+	if a := r.told(r.row()); a.Moved || r.row().Node != "n2" {
+		t.Errorf("the replacement of a lost instance got %+v", a)
+	}
+
 	r = newMigrationRig(t, sticky)
 	first := r.row()
+	r.apply(&fsm.StopAllocation{ID: first.ID}) // An instance that should go on would wait for its node.
+	r.schedule()
 	r.apply(&fsm.NodesDown{Nodes: []string{"n1"}})
 	r.schedule()
 	a := r.told(r.row())
-	if a.Moved || a.Previous.Allocation != first.ID {
+	if a.Previous.Allocation != first.ID {
 		t.Errorf("the replacement of a lost instance got %+v", a)
 	}
 	if _, err := dispatcher.CheckFetch(r.m.Snapshot(), "n2",
