@@ -60,8 +60,10 @@ func (o *operator) moveStickyDisk(a *app) {
 
 // strandStickyDisks models a limit of the promise: Cube doesn't find the sticky disks of a machine's former identity.
 func (o *operator) strandStickyDisks(m *Agent) {
-	for _, t := range o.find(func(t dataset) bool { return t.sticky && t.machine == m.Name }) {
-		o.update(t.datasetKey, func(t *dataset) { t.stranded = true })
+	for _, t := range o.find(func(t dataset) bool { return t.sticky }) {
+		if t.machine == m.Name || o.hasMovedOn(t) && t.isOn(m) {
+			o.update(t.datasetKey, func(t *dataset) { t.stranded = true })
+		}
 	}
 }
 
@@ -81,10 +83,11 @@ func (o *operator) forgetStickyDisk(t dataset) {
 // hasMovedOn reports whether a disk has gone to another machine since its last write.
 func (o *operator) hasMovedOn(t dataset) bool {
 	synctest.Wait() // Nothing moves while the disks are read.
-	has := func(m *Agent) bool {
-		return slices.ContainsFunc(rowsBelow(m.cfg.DataDir), func(r []string) bool { return continues(r, t.rows) })
-	}
-	return !has(o.named(t.machine)) && slices.ContainsFunc(o.Clients, has)
+	return !t.isOn(o.named(t.machine)) && slices.ContainsFunc(o.Clients, t.isOn)
+}
+
+func (t dataset) isOn(m *Agent) bool {
+	return slices.ContainsFunc(rowsBelow(m.cfg.DataDir), func(r []string) bool { return continues(r, t.rows) })
 }
 
 // strikeAtHandover runs a line, and cuts off the first machine that gets a disk, before it can tell the servers.
