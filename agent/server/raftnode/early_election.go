@@ -163,6 +163,8 @@ func (n *Node) refusesConnections(ctx context.Context, address raft.ServerAddres
 		switch {
 		case err == nil:
 			conn.Close() // the dial was only a probe
+			// To the other server, that is a lost connection. Two that take each other for the leader must not spin.
+			signal.Pause(ctx, dialPause)
 			return false
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return true

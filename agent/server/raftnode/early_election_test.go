@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -121,4 +122,18 @@ func TestServersBehindComeLast(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Error(err)
 	}
+}
+
+// Closing a probe wakes the other server, which probes back if it takes this one for the leader.
+func TestProbesOfALivingServerAreSpaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Node{stream: NewStream("a", func(context.Context, string, string) (net.Conn, error) {
+			conn, _ := net.Pipe()
+			return conn, nil
+		})}
+		start := time.Now()
+		if refused := n.refusesConnections(t.Context(), "b", "b"); refused || time.Since(start) < dialPause {
+			t.Errorf("the probe returned %v after %s", refused, time.Since(start))
+		}
+	})
 }
