@@ -125,6 +125,7 @@ $(UI_PACKAGES): website/ui/package-lock.json
 check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
 	$(GO) vet -tags integration,rclone,long ./...
+	for tags in integration integration,rclone integration,long; do $(GO) vet -tags $$tags ./internal/e2e; done
 	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
 
 .PHONY: check-ui

@@ -15,11 +15,6 @@ import (
 	"cube/internal/waittest"
 )
 
-// pgbench adds each amount to an account, a teller, a branch and the history, in one transaction.
-const balancesAddUp = `SELECT 'balanced: ' || (count(DISTINCT total) = 1 AND count(total) = 4) FROM (
-	SELECT sum(abalance) total FROM pgbench_accounts UNION ALL SELECT sum(tbalance) FROM pgbench_tellers UNION ALL
-	SELECT sum(bbalance) FROM pgbench_branches UNION ALL SELECT sum(delta) FROM pgbench_history) sums`
-
 // TestRecoveryDrill follows volume-backups.md with the Django example, while its database is under write load. It
 // destroys every machine where the page says so. Like TestExamples, it needs the whole machine.
 func TestRecoveryDrill(t *testing.T) {
