@@ -16,6 +16,9 @@ type Build struct {
 	Args       map[string]string `json:",omitempty"`
 	Secrets    []BuildSecret     `json:",omitempty"`
 	SSH        bool              `json:",omitempty"` // the build may use the user's SSH agent
+
+	// SensitiveArgs has the values for which Args holds RedactedValue. Only the CLI needs them, so they aren't stored.
+	SensitiveArgs SensitiveValues `json:"-"`
 }
 
 // BuildSecret says where the CLI finds the value for a Dockerfile's RUN --mount=type=secret. Either Env or File is set.

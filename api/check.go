@@ -202,7 +202,7 @@ func (c *Check) validateRequest() error {
 		return errorAt("body", "body must be at most %d bytes, got %d", maxValue, len(c.Body))
 	}
 	for _, word := range c.Command {
-		if err := checkText("command", word); err != nil {
+		if err := checkArgument("command", word); err != nil {
 			return err
 		}
 	}

@@ -198,7 +198,7 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 	for _, k := range slices.Compact(keys) {
 		old, new := x[k], y[k]
 		differs := old != new
-		if field == "Env" && d.secrets[k] {
+		if field == "Env" && d.secrets[k] || field == "SensitiveValues" {
 			old, new = redact(old), redact(new)
 		}
 		d.value(out, k, old, new, differs)

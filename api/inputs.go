@@ -7,19 +7,25 @@ import (
 	"slices"
 )
 
-// Inputs holds the environment and templates of a task, sidecar or hook. These are the only settings that can contain
-// secrets or sensitive values. See Task for the fields.
+// Inputs holds the settings of a task, sidecar or hook that can contain secrets or sensitive values.
+// See Task for the fields.
 type Inputs struct {
 	Env       map[string]string
 	Sensitive []string
 	Secrets   SecretVersions
 	Templates []Template
+
+	SensitiveValues SensitiveValues
 }
 
 // Inputs returns the inputs of the main container. The maps and slices are shared with the task.
-func (t *Task) Inputs() Inputs { return Inputs{t.Env, t.Sensitive, t.Secrets, t.Templates} }
+func (t *Task) Inputs() Inputs {
+	return Inputs{t.Env, t.Sensitive, t.Secrets, t.Templates, t.SensitiveValues}
+}
 
-func (p *TaskPart) inputs() Inputs { return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates} }
+func (p *TaskPart) inputs() Inputs {
+	return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates, p.SensitiveValues}
+}
 
 // AllInputs yields the inputs of the main container under the name "", followed by those of the sidecars and hooks,
 // and finally those of the release step under the name ReleaseInputs.
@@ -37,7 +43,7 @@ func (t *Task) AllInputs() iter.Seq2[string, Inputs] {
 
 // Confidential reports whether the inputs contain secrets or sensitive values.
 func (in Inputs) Confidential() bool {
-	return len(in.Sensitive)+len(in.Secrets) > 0 ||
+	return len(in.Sensitive)+len(in.Secrets)+len(in.SensitiveValues) > 0 ||
 		slices.ContainsFunc(in.Templates, func(t Template) bool { return t.Sensitive || len(t.Secrets) > 0 })
 }
 
@@ -61,7 +67,8 @@ func (in Inputs) AllSecrets() SecretVersions {
 }
 
 func (in Inputs) clone() Inputs {
-	out := Inputs{maps.Clone(in.Env), in.Sensitive, maps.Clone(in.Secrets), slices.Clone(in.Templates)}
+	out := Inputs{maps.Clone(in.Env), in.Sensitive, maps.Clone(in.Secrets), slices.Clone(in.Templates),
+		maps.Clone(in.SensitiveValues)}
 	for i := range out.Templates {
 		out.Templates[i].Secrets = maps.Clone(out.Templates[i].Secrets)
 	}
@@ -84,11 +91,13 @@ func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 		in := t.Inputs().clone()
 		edit(t.Name, "", in)
 		t.Env, t.Secrets, t.Templates = in.Env, in.Secrets, in.Templates
+		t.SensitiveValues = in.SensitiveValues
 		t.Parts = slices.Clone(t.Parts)
 		for n := range t.Parts {
 			p := &t.Parts[n]
 			in := p.inputs().clone()
 			edit(t.Name, p.Name, in)
+			p.SensitiveValues = in.SensitiveValues
 			p.Env, p.Secrets, p.Templates = in.Env, in.Secrets, in.Templates
 		}
 		if t.Release != nil {
@@ -96,6 +105,7 @@ func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 			r, in := *t.Release, t.Release.inputs().clone()
 			edit(t.Name, "", in)
 			r.Env, r.Secrets = in.Env, in.Secrets
+			r.SensitiveValues = in.SensitiveValues
 			t.Release = &r
 		}
 		out.Tasks[i] = &t

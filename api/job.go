@@ -153,8 +153,8 @@ const (
 
 // Limits for individual values. They are far higher than any real job needs.
 const (
-	maxText       = 4 << 10  // length of a command, argument or path
-	maxValue      = 64 << 10 // length of an environment variable's value
+	maxText       = 4 << 10  // length of a command or path
+	maxValue      = 64 << 10 // length of an argument, or of an environment variable's value
 	maxKey        = 256
 	maxEntries    = 1024 // number of entries in a map or list
 	maxImageName  = 512

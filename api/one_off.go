@@ -110,6 +110,7 @@ func (t *Task) oneOffTask() *Task {
 	c.Image = t.Image
 	c.Artifacts = t.Artifacts
 	c.Config = t.Config
+	c.SensitiveValues = t.SensitiveValues.ofConfig()
 	c.User = t.User
 	c.WorkDir = t.WorkDir
 	c.Meta = t.Meta

@@ -43,6 +43,8 @@ type TaskPart struct {
 	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
 	Secrets   SecretVersions `json:",omitempty"` // see Task.Secrets
 	Templates []Template     `json:",omitempty"` // see Task.Templates
+
+	SensitiveValues SensitiveValues `json:",omitempty"` // see Task.SensitiveValues
 }
 
 // MaxTaskParts is the maximum number of sidecars and hooks in a task.
@@ -83,6 +85,7 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	c.Args = p.Args
 	c.Env = p.Env
 	c.Sensitive = p.Sensitive
+	c.SensitiveValues = p.SensitiveValues
 	c.Secrets = p.Secrets
 	c.Templates = p.Templates
 	c.User = p.User

@@ -21,6 +21,8 @@ type Release struct {
 	Volumes   []string       `json:",omitempty"`
 	Sensitive []string       `json:",omitempty"` // see Task.Sensitive
 	Secrets   SecretVersions `json:",omitempty"` // see Task.Secrets
+
+	SensitiveValues SensitiveValues `json:",omitempty"` // see Task.SensitiveValues
 }
 
 // DefaultReleaseTimeout is generous, because a migration that is killed halfway is worse than a slow deployment.
@@ -33,7 +35,7 @@ func (r *Release) inputs() Inputs {
 	if r == nil {
 		return Inputs{}
 	}
-	return Inputs{Env: r.Env, Sensitive: r.Sensitive, Secrets: r.Secrets}
+	return Inputs{Env: r.Env, Sensitive: r.Sensitive, Secrets: r.Secrets, SensitiveValues: r.SensitiveValues}
 }
 
 func (r *Release) canonical() *Release {
@@ -54,6 +56,7 @@ func (t *Task) releaseTask() *Task {
 	r, c := t.Release, t.oneOffTask()
 	c.Command = r.Command
 	c.Args = r.Args
+	c.SensitiveValues = c.SensitiveValues.with(r.SensitiveValues, "")
 	c.MaxRunDuration = cmp.Or(r.Timeout, DefaultReleaseTimeout)
 	// A migration may well finish while its node can't reach the servers.
 	c.Disconnect = Disconnect{LostAfter: c.MaxRunDuration, Reconcile: ReconcileOriginal}
@@ -108,6 +111,7 @@ func sameRelease(a, b *Task) bool {
 	step := func(t *Task) Release {
 		r := *t.Release
 		r.Secrets = nil
+		r.SensitiveValues = nil
 		r.Env = maps.Clone(r.Env)
 		for _, key := range r.Sensitive {
 			delete(r.Env, key)

@@ -164,6 +164,9 @@ func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job
 				in.Env[key] = replace(container+" env "+key, value)
 			}
 		}
+		for _, field := range sortedKeys(in.SensitiveValues) {
+			in.SensitiveValues[field] = replace(container+" field "+field, in.SensitiveValues[field])
+		}
 		for i := range in.Templates {
 			if t := &in.Templates[i]; t.Sensitive {
 				t.Data = replace(container+" template "+t.Destination, t.Data)

@@ -70,6 +70,8 @@ type Task struct {
 	Sensitive []string       `json:",omitempty"`
 	Secrets   SecretVersions `json:",omitempty"` // the secrets that Env refers to
 	Templates []Template     `json:",omitempty"` // sorted by destination
+	// SensitiveValues has those outside env and templates. They are encrypted and hidden in the same way.
+	SensitiveValues SensitiveValues `json:",omitempty"`
 }
 
 // UnmarshalJSON applies defaults for missing keys and rejects unknown keys.

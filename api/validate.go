@@ -151,17 +151,23 @@ func (t *Task) validateProgram() error {
 		}
 	}
 	for _, text := range t.Args {
-		if err := checkText("args", text); err != nil {
+		if err := checkArgument("args", text); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(checkText("command", t.Command), checkText("user", t.User), checkText("work_dir", t.WorkDir))
+	return cmp.Or(checkText("command", t.Command), checkText("user", t.User), checkText("work_dir", t.WorkDir),
+		t.SensitiveValues.validate())
 }
 
-func checkText(key, text string) error {
-	if len(text) > maxText || strings.ContainsRune(text, 0) {
+func checkText(key, text string) error { return checkTextUpTo(maxText, key, text) }
+
+// checkArgument leaves room for a whole script.
+func checkArgument(key, text string) error { return checkTextUpTo(maxValue, key, text) }
+
+func checkTextUpTo(limit int, key, text string) error {
+	if len(text) > limit || strings.ContainsRune(text, 0) {
 		return errorAt(key,
-			"%s must be at most %d bytes and must not contain NUL characters, got %.40q", key, maxText, text)
+			"%s must be at most %d bytes and must not contain NUL characters, got %.40q", key, limit, text)
 	}
 	return nil
 }

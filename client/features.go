@@ -43,7 +43,8 @@ func (c *Client) buildFeatures() {
 	cfg := &c.cfg
 	c.inputs = inputs.New(inputs.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
 		Files: c.files, Fetch: c.link.fetchSecrets, RetryDelay: retryDelay})
-	c.probes = probe.New(probe.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor})
+	c.probes = probe.New(probe.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor,
+		SensitiveValues: c.inputs.SensitiveValues})
 	c.consoles = console.New(console.Config{Runner: c.runner, NodeName: cfg.Name})
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,

@@ -54,6 +54,51 @@ func TestCheckOutputIsRedacted(t *testing.T) {
 	}
 }
 
+func TestSensitiveCheckWaitsForItsValue(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const field = "check.db.command[1]"
+		j := job(nil)
+		j.Tasks[0].SensitiveValues = api.SensitiveValues{field: "sealed"}
+		j.Tasks[0].Checks = []api.Check{{Name: "db", Type: api.CheckExec, Command: []string{"login", api.RedactedValue},
+			Interval: time.Second, Timeout: time.Second}}
+		var away atomic.Bool
+		var probes atomic.Int32
+		w.tune = func(c *Config) {
+			c.Connect = func(ctx context.Context, addr string, h Hello) (Conn, error) {
+				conn, err := w.s.connect(ctx, addr, h)
+				return secretConn{conn, func() (*rpc.SecretAnswer, error) {
+					if away.Load() {
+						return nil, api.Errorf(api.CodeUnavailable, "no leader")
+					}
+					opened := api.Inputs{SensitiveValues: api.SensitiveValues{field: "hunter2"}}
+					return &rpc.SecretAnswer{Inputs: map[string]api.Inputs{"": opened}}, nil
+				}}, err
+			}
+		}
+		w.alter = func(c *Client) {
+			c.probe = func(_ context.Context, spec *api.Check, _ check.Target) string {
+				if probes.Add(1); spec.Command[1] != "hunter2" {
+					t.Errorf("the check ran %q", spec.Command)
+				}
+				return ""
+			}
+		}
+		w.up()
+		id := w.s.place(w.c.id, j, 0)
+		w.after(30 * time.Second)
+		w.down()
+		away.Store(true)
+		w.up()
+		w.after(time.Minute)
+		probes.Store(0)
+		away.Store(false)
+		w.after(2 * time.Minute)
+		if w.wantPhase(id, 0, api.PhaseRunning); probes.Load() == 0 {
+			t.Error("the check did not resume")
+		}
+	})
+}
+
 // secretConn is a session whose server answers queries for secrets with a function.
 type secretConn struct {
 	Conn

@@ -112,6 +112,11 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 	}
 	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdout, cmd.Stderr = s.Stderr, s.Stderr
+	if len(b.SensitiveArgs) > 0 { // Docker prints each instruction with its arguments expanded.
+		masked := newMaskingWriter(s.Stderr, b.SensitiveArgs)
+		defer masked.flush()
+		cmd.Stdout, cmd.Stderr = masked, masked
+	}
 	s.logStep(true, "Building %q", taskPath(j.Name, b.Task))
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("'docker build' failed (%w): see its output above. Nothing was submitted", err)
@@ -157,7 +162,7 @@ func buildOptions(b api.Build, dir, dockerfile string) []string {
 		options = append(options, "--platform="+b.Platform)
 	}
 	for _, name := range sortedKeys(b.Args) {
-		options = append(options, "--build-arg="+name+"="+b.Args[name])
+		options = append(options, "--build-arg="+name+"="+b.SensitiveArgs.Text("args."+name, b.Args[name]))
 	}
 	return append(options, dir)
 }

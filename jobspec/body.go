@@ -25,6 +25,11 @@ type body struct {
 	blocks       []string          // block types looked up so far
 	hints        map[string]string // hints for commonly misplaced keys
 
+	// hidden receives the sensitive values of the keys that are read with hideSensitive, each under hiddenPrefix and
+	// its key.
+	hidden       *api.SensitiveValues
+	hiddenPrefix string
+
 	finished bool
 }
 
@@ -66,7 +71,7 @@ func (b *body) value(name string, opts evalOptions) (v cty.Value, rng hcl.Range,
 		return cty.NilVal, rng, false
 	}
 	rng = a.Expr.Range()
-	if v, ok = b.p.value(a.Expr, opts); ok && v.IsNull() {
+	if v, ok = b.evaluate(name, a.Expr, opts); ok && v.IsNull() {
 		b.p.addf(rng, "%s must not be null; remove it to use the default", api.QuoteKey(name))
 		ok = false
 	}
@@ -186,7 +191,7 @@ func (b *body) stringMap(name string, to *map[string]string, opts evalOptions) (
 	}
 	b.singleBlock(name, func(inner *body) {
 		for _, a := range attributes(inner.block.Body) {
-			if v, ok := b.p.value(a.Expr, opts); ok {
+			if v, ok := b.evaluate(name+"."+a.Name, a.Expr, opts); ok {
 				set(a.Name, v, a.Expr.Range())
 			}
 		}

@@ -23,7 +23,8 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		r.text("dockerfile", &build.Dockerfile)
 		r.text("target", &build.Target)
 		r.text("platform", &build.Platform)
-		r.stringMap("args", &build.Args, 0)
+		r.hideIn(&build.SensitiveArgs, "")
+		r.stringMap("args", &build.Args, hideSensitive)
 		r.boolean("ssh", &build.SSH)
 		r.each("secret", 1, func(s *body) { build.Secrets = append(build.Secrets, readBuildSecret(s)) })
 		if r.finish(); r.hasErrors() || p.collector != nil {

@@ -11,7 +11,8 @@ import (
 )
 
 // readConfig reads the task's driver options (see api.DriverOptions).
-func readConfig(b *body, t *api.Task) {
+func readConfig(b *body, t *api.Task, hidden *api.SensitiveValues) {
+	b.hideIn(hidden, "config.")
 	options, known := api.DriverOptions(t.Driver)
 	if !known {
 		b.allowAnyKey() // Skip the options. The unknown driver is reported later by package api.
@@ -30,14 +31,18 @@ func readConfig(b *body, t *api.Task) {
 		config[name] = v
 	}
 	for _, o := range options {
+		opts := runtimeNames
+		if o.Name == "entrypoint" || o.Name == "labels" {
+			opts |= hideSensitive
+		}
 		if o.Kind == api.OptionMap {
 			var m map[string]string
-			if b.stringMap(o.Name, &m, runtimeNames); m != nil {
+			if b.stringMap(o.Name, &m, opts); m != nil {
 				config[o.Name] = plainMap(m)
 			}
 			continue
 		}
-		if v, rng, ok := b.value(o.Name, runtimeNames); ok {
+		if v, rng, ok := b.value(o.Name, opts); ok {
 			if plain, err := plainValue(v); err != nil {
 				b.p.addf(rng, "%s %s", o.Name, err)
 			} else {

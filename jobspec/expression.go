@@ -22,6 +22,7 @@ const (
 	sensitiveValues             // allow sensitive values
 	wantString                  // convert numbers to strings
 	keepMarks                   // keepMarks preserves cty marks on values that other expressions will use.
+	hideSensitive               // move sensitive values to body.hidden
 )
 
 // expression is an AST walker that prepares an expression for evaluation. It preserves runtime names for the client to

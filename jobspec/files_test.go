@@ -103,7 +103,7 @@ func TestFileErrors(t *testing.T) {
 		{"", `env_file = [["ok.env"]]`, `env_file must be a path or a list of paths`},
 		{"", `user = file("binary")`, `it is not UTF-8 text`},
 		{"", `user = file("${node.name}")`, `node.name is only known when an instance starts`},
-		{`variable "A" { env_file = "ok.env" }`, `user = var.A`, `only allowed in env and templates`},
+		{`variable "A" { env_file = "ok.env" }`, `user = var.A`, `only allowed in env, templates`},
 		{`variable "A" { env_file = "ok.env" }`, `env = { B = file(var.A) }`, `path of a file cannot be sensitive`},
 		{`variable "B" { env_file = "ok.env" }`, ``, `variable "B" has no value; set it in "ok.env"`},
 		{"variable \"A\" {\nenv_file = \"ok.env\"\ndefault = 1\n}", ``, `add sensitive = false`},

@@ -9,8 +9,9 @@ func readRelease(b *body, t *api.Task) {
 			"image":  "; the release step uses the task's image",
 			"volume": "; define it in the task: the release step mounts all of the task's volumes",
 		}
-		r.textWith("command", &step.Command, runtimeNames)
-		r.stringList("args", &step.Args, runtimeNames)
+		r.hideIn(&step.SensitiveValues, "")
+		r.textWith("command", &step.Command, runtimeNames|hideSensitive)
+		r.stringList("args", &step.Args, runtimeNames|hideSensitive)
 		step.Sensitive = r.readEnv(&step.Env, nil)
 		r.positiveDuration("timeout", &step.Timeout, "use the default")
 		r.stringList("volumes", &step.Volumes, 0)

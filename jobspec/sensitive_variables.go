@@ -1,7 +1,11 @@
 package jobspec
 
 import (
+	"maps"
+	"strings"
+
 	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
 	"cube/api"
@@ -31,11 +35,93 @@ func markSensitive(v cty.Value) cty.Value {
 
 // checkSensitiveAllowed rejects a sensitive value in a field that the API doesn't redact.
 func (p *parser) checkSensitiveAllowed(at hcl.Range, v cty.Value, opts evalOptions) bool {
-	if opts&sensitiveValues == 0 && v.ContainsMarked() {
-		p.addf(at, "sensitive variables are only allowed in env and templates")
+	if opts&(sensitiveValues|hideSensitive) == 0 && v.ContainsMarked() {
+		p.addf(at, "sensitive variables are only allowed in env, templates, command, args, entrypoint and labels")
 		return false
 	}
 	return true
+}
+
+// hideIn says where the block's sensitive values go. See api.SensitiveValues for the prefixes.
+func (b *body) hideIn(values *api.SensitiveValues, prefix string) {
+	b.hidden = values
+	b.hiddenPrefix = prefix
+}
+
+// evaluate returns the value of a key. With hideSensitive, its sensitive parts are replaced by api.RedactedValue.
+func (b *body) evaluate(key string, x hclsyntax.Expression, opts evalOptions) (cty.Value, bool) {
+	v, runtime, ok := b.p.evaluate(x, opts)
+	if !ok || opts&hideSensitive == 0 || !v.ContainsMarked() {
+		return v, ok
+	}
+	found := api.SensitiveValues{}
+	if v = hide(found, b.hiddenPrefix+key, v); v.ContainsMarked() {
+		b.p.addf(x.Range(), "only strings in %s can be sensitive", key)
+		return v, false
+	}
+	whole := map[string]bool{}
+	for _, text := range found {
+		whole[text] = true
+		_, names := api.Interpolate(text, func(string) (string, bool) { return "", false })
+		if runtime && names != nil {
+			b.p.addf(x.Range(), "a string in %s cannot have both a sensitive and a runtime variable: use env for one of them", key)
+			return v, false
+		}
+	}
+	// A program that complains about a password prints only that, and not the whole script around it.
+	for name, text := range b.p.sensitiveInputs(x) {
+		if !whole[text] {
+			found[b.hiddenPrefix+key+" var."+name] = text
+		}
+	}
+	if *b.hidden == nil {
+		*b.hidden = api.SensitiveValues{}
+	}
+	maps.Copy(*b.hidden, found)
+	return v, true
+}
+
+// hide moves the sensitive strings in v to found. Whatever else is sensitive keeps its mark.
+func hide(found api.SensitiveValues, field string, v cty.Value) cty.Value {
+	plain, marks := v.Unmark()
+	switch {
+	case !v.ContainsMarked() || plain.IsNull():
+	case plain.Type().IsPrimitiveType():
+		if text, err := toString(plain); err == nil {
+			found[field] = text
+			return cty.StringVal(api.RedactedValue)
+		}
+	case isList(plain):
+		elements := plain.AsValueSlice()
+		for i, element := range elements {
+			elements[i] = hide(found, api.ElementField(field, i), element.WithMarks(marks))
+		}
+		return cty.TupleVal(elements)
+	case !v.IsMarked() && (v.Type().IsObjectType() || v.Type().IsMapType()):
+		elements := v.AsValueMap()
+		for key, element := range elements {
+			elements[key] = hide(found, field+"."+key, element)
+		}
+		return cty.ObjectVal(elements)
+	}
+	return v
+}
+
+// sensitiveInputs returns the values of the sensitive variables that x names.
+func (p *parser) sensitiveInputs(x hclsyntax.Expression) map[string]string {
+	values := map[string]string{}
+	_ = hclsyntax.VisitAll(x, func(n hclsyntax.Node) hcl.Diagnostics { // reports nothing
+		reference, ok := operandOf(n).(*hclsyntax.ScopeTraversalExpr)
+		if !ok {
+			return nil
+		}
+		path, _ := dotted(reference.Traversal)
+		if name, ok := strings.CutPrefix(path, "var."); ok && p.variables[name] != nil && p.variables[name].sensitive {
+			values[name] = p.inputs[name]
+		}
+		return nil
+	})
+	return values
 }
 
 // checkDefaultAllowed rejects default values for sensitive variables.

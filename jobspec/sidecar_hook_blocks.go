@@ -15,8 +15,9 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.title = "a " + string(kind)
 			r.hints = partHints(kind)
 			r.textWith("image", &part.Image, runtimeNames)
-			r.textWith("command", &part.Command, runtimeNames)
-			r.stringList("args", &part.Args, runtimeNames)
+			r.hideIn(&part.SensitiveValues, "")
+			r.textWith("command", &part.Command, runtimeNames|hideSensitive)
+			r.stringList("args", &part.Args, runtimeNames|hideSensitive)
 			part.Sensitive = r.readEnv(&part.Env, nil)
 			r.textWith("user", &part.User, runtimeNames)
 			r.textWith("work_dir", &part.WorkDir, runtimeNames)
@@ -29,7 +30,7 @@ func (p *parser) readParts(b *body, t *api.Task) {
 			r.singleBlock("resources", func(r *body) { readResources(r, &part.Resources) })
 			stub := api.DefaultTask("x")
 			stub.Driver = t.Driver
-			r.singleBlock("config", func(c *body) { readConfig(c, stub) })
+			r.singleBlock("config", func(c *body) { readConfig(c, stub, &part.SensitiveValues) })
 			part.Config = stub.Config
 			if r.finish(); taskValid && !r.hasErrors() {
 				stub.Image = "x"

@@ -17,8 +17,9 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
 	p.readBuild(b, j, t)
-	b.textWith("command", &t.Command, runtimeNames)
-	b.stringList("args", &t.Args, runtimeNames)
+	b.hideIn(&t.SensitiveValues, "")
+	b.textWith("command", &t.Command, runtimeNames|hideSensitive)
+	b.stringList("args", &t.Args, runtimeNames|hideSensitive)
 	t.Sensitive = b.readEnv(&t.Env, func(f api.EnvFile) {
 		f.Task = name
 		p.envFiles[j] = append(p.envFiles[j], f)
@@ -67,7 +68,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		r.positiveDuration("timeout", &d.Timeout, "wait indefinitely")
 		t.DependsOn = append(t.DependsOn, d)
 	})
-	b.singleBlock("config", func(c *body) { readConfig(c, t) })
+	b.singleBlock("config", func(c *body) { readConfig(c, t, &t.SensitiveValues) })
 	if b.finish(); b.hasErrors() {
 		return nil
 	}

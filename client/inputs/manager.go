@@ -57,6 +57,15 @@ func (m *Manager) Redactor(_ *runner.Loop, id api.ID) func(string) string {
 	return new(source).redactOutput
 }
 
+// SensitiveValues returns the decrypted values of an allocation's main container, or nil until they have been fetched.
+// They are the same in all versions that the allocation runs.
+func (m *Manager) SensitiveValues(_ *runner.Loop, id api.ID) api.SensitiveValues {
+	if s := m.states[id]; s != nil && s.source.secrets.Load() != nil {
+		return s.source.secrets.Load().Inputs[""].SensitiveValues
+	}
+	return nil
+}
+
 func (m *Manager) starting(_ *runner.Loop, request *launch.Request) {
 	if s := m.states[request.Main.ID]; s != nil {
 		s.version = 0 // Recheck the files after the start, in case a concurrent refresh overwrites them.

@@ -49,6 +49,11 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 	if err != nil {
 		return nil, err
 	}
+	if values := out.inputs.SensitiveValues; len(values) > 0 {
+		cfg.Command = values.Text("command", cfg.Command)
+		cfg.Args = values.List("args", cfg.Args)
+		cfg.Options = values.Config(cfg.Options)
+	}
 	cfg.Volumes = append(cfg.Volumes, out.mounts...)
 	for _, f := range out.files {
 		if f.Mode != "" || f.Owner != "" {

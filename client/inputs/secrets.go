@@ -3,6 +3,7 @@ package inputs
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -85,6 +86,7 @@ func (c *cachedSecrets) values() (values []string) {
 			values = append(values, string(value))
 		}
 		for _, in := range answer.Inputs {
+			values = slices.AppendSeq(values, maps.Values(in.SensitiveValues))
 			for _, key := range in.Sensitive {
 				values = append(values, in.Env[key])
 			}

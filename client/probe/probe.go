@@ -20,6 +20,7 @@ import (
 	"cube/client/fingerprint"
 	"cube/client/instance"
 	"cube/client/runner"
+	"cube/internal/lib/signal"
 	"cube/internal/lib/watchdog"
 )
 
@@ -29,6 +30,8 @@ type Config struct {
 	Probe func(context.Context, *api.Check, check.Target) (failure string) // see check.Prober
 	// Redactor returns a function that removes an allocation's secrets from its output.
 	Redactor func(*runner.Loop, api.ID) func(string) string
+	// SensitiveValues returns an allocation's decrypted values, or nil until the node has them.
+	SensitiveValues func(*runner.Loop, api.ID) api.SensitiveValues
 }
 
 // Prober runs the checks that are due, and queues those that exceed MaxProbes.
@@ -70,12 +73,20 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 		held.Defer(r, func(r *runner.Loop) { p.retryProbe(r, q) })
 		return
 	}
+	c := new(policy.Checks[q.check])
+	if len(task.SensitiveValues) > 0 && slices.Contains(c.Command, api.RedactedValue) {
+		values := p.cfg.SensitiveValues(r, a.ID())
+		if values == nil { // The agent has restarted. That it can't run the check says nothing about the instance.
+			p.retryLater(r, q)
+			return
+		}
+		c.Command = values.List(c.CommandField(), c.Command)
+	}
 	job := a.Job()
 	if !p.probes.Take(job) {
 		p.probes.Enqueue(job, q)
 		return
 	}
-	c := &policy.Checks[q.check]
 	diagnose := p.portDiagnosis(r, a, c)
 	target := p.probeTarget(r, a, c)
 	if task.Confidential() {
@@ -139,6 +150,15 @@ func (p *Prober) startQueuedProbes(r *runner.Loop) {
 	for q, ok := p.probes.Dequeue(); ok; q, ok = p.probes.Dequeue() {
 		p.retryProbe(r, q)
 	}
+}
+
+func (p *Prober) retryLater(r *runner.Loop, q probeRequest) {
+	ctx := r.Context()
+	r.Go(func(r *runner.Handle) {
+		if signal.Pause(ctx, time.Second) {
+			r.Post(func(r *runner.Loop) { p.retryProbe(r, q) })
+		}
+	})
 }
 
 func (p *Prober) retryProbe(r *runner.Loop, q probeRequest) {
