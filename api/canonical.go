@@ -31,6 +31,7 @@ func (j *Job) Canonicalize() {
 		if t != nil {
 			t.canonicalize()
 			j.canonicalizeStableAddress(t)
+			j.canonicalizeNetworks(t)
 			if t.Reschedule == DefaultReschedule(j.Type) {
 				t.Reschedule = Reschedule{}
 			}

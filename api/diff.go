@@ -484,7 +484,7 @@ func entries(m reflect.Value) map[string]string {
 // fieldName converts a Go field name to its task file equivalent. For example, KillTimeout becomes kill_timeout.
 func fieldName(name string) string {
 	var b strings.Builder
-	runes := []rune(name)
+	runes := []rune(strings.ReplaceAll(name, "IPv6", "Ipv6"))
 	for i, r := range runes {
 		if unicode.IsUpper(r) && i > 0 && (unicode.IsLower(runes[i-1]) || i+1 < len(runes) &&
 			unicode.IsLower(runes[i+1])) {

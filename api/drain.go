@@ -165,8 +165,10 @@ func (n *Node) KeepsForReboot(j *Job, task string) bool {
 	if !n.AwaitsReboot() || j == nil || j.Type != JobService || j.Task(task) == nil {
 		return false
 	}
-	return slices.ContainsFunc(j.BoundVolumes(j.Task(task)), func(name string) bool {
-		v := n.Volume(name)
-		return v == nil || !v.Shared
+	return slices.ContainsFunc(j.Tasks, func(t *Task) bool {
+		return (t.Name == task || j.Together) && slices.ContainsFunc(j.BoundVolumes(t), func(name string) bool {
+			v := n.Volume(name)
+			return v == nil || !v.Shared
+		})
 	})
 }

@@ -78,8 +78,8 @@ func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.KeepCounts(a).spec(
 func (j *Job) spec() *Job {
 	return &Job{
 		Name: j.Name, Type: j.Type, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta,
-		Scheduler: j.Scheduler,
-		Periodic:  j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
+		Scheduler: j.Scheduler, Together: j.Together,
+		Periodic: j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
 	}
 }
 

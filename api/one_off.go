@@ -23,6 +23,8 @@ type OneOff struct {
 	// NoBindings is set if it must not use or change volume bindings, because its own slot, 0, is not the slot that
 	// the data belongs to. A constraint keeps it on the right node instead.
 	NoBindings bool `json:",omitempty"`
+	// Claimed is what the parent's tasks have on its networks.
+	Claimed NetworkNames `json:",omitzero"`
 }
 
 // IsConsole reports whether j is the one-off job of a console. j may be nil.
@@ -99,7 +101,7 @@ const ConsoleKillTimeout = 5 * time.Second
 func (j *Job) oneOffJob(t *Task, origin Reason) *Job {
 	return &Job{Type: JobBatch, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta, Scheduler: j.Scheduler,
 		Tasks: []*Task{t}, Parent: j.Name, Origin: origin, NoHostVolumes: j.NoHostVolumes,
-		OneOff: &OneOff{Version: j.Version}}
+		Together: j.Together, OneOff: &OneOff{Version: j.Version, Claimed: j.NetworkNames()}}
 }
 
 // oneOffTask returns a task with t's container settings, but without its program and without anything that would bring
@@ -133,6 +135,9 @@ func (t *Task) oneOffTask() *Task {
 	for _, p := range t.Ports {
 		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol,
 			Allow: p.Allow})
+	}
+	for _, n := range t.Networks {
+		c.Networks = append(c.Networks, n.Settings())
 	}
 	if d := t.EphemeralDisk; d != nil {
 		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination}

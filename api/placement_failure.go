@@ -66,6 +66,7 @@ const (
 	FilterFreeVolume    FilterKind = "free volume"   // volume that must not be in use by other instances
 	FilterImage         FilterKind = "image"         // image that the node must allow the namespace to run
 	FilterAllow         FilterKind = "allow"         // the node must be able to enforce the allow lists of ports
+	FilterTogether      FilterKind = "together"      // the node must be that of the whole job
 	FilterQuota         FilterKind = "quota"         // namespace; rules out all nodes at once
 	FilterOther         FilterKind = "other"         // catch-all for unlisted filters
 )

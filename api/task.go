@@ -50,6 +50,8 @@ type Task struct {
 	StableAddress bool `json:",omitempty"`
 	Metadata      bool `json:",omitempty"` // the containers may use the cloud's metadata service
 
+	Networks []JobNetwork `json:",omitempty"` // sorted by name; only in a job that runs together
+
 	Scale *Scale `json:",omitempty"` // optional autoscaling policy, which then controls Count
 
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default

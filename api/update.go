@@ -190,6 +190,8 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 		}
 	}
 	switch {
+	case t.hasFixedAddress():
+		return reason.OrderAddress.New()
 	case t.Sticky():
 		return reason.OrderStickyDisk.New()
 	case len(t.Devices) > 0:

@@ -24,7 +24,7 @@ func (j *Job) Validate() error {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}
-	if err := j.validateSize(); err != nil {
+	if err := cmp.Or(j.validateSize(), j.validateTogether()); err != nil {
 		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}
 	return nil

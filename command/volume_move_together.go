@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -28,7 +29,45 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 			}
 		}
 	}
+	if err := checkWholeJobs(ctx, cluster, all, r, names); err != nil {
+		return err
+	}
 	return leftBehind(all, moving, r.To, names)
+}
+
+// checkWholeJobs returns an error if a job that runs together would end up with its volumes on different nodes.
+func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeView, r api.VolumeMoveRequest,
+	names []string) error {
+	moved, left := map[string]bool{}, map[string][]string{} // by job
+	for _, v := range all {
+		if v.Shared || v.Move != nil || v.NodeStatus != api.NodeReady || v.NodeName == r.To ||
+			strings.HasPrefix(v.NodeID, r.To) {
+			continue
+		}
+		for _, b := range v.Bindings {
+			switch {
+			case b.Use.Unused:
+			case slices.Contains(names, v.Name):
+				moved[b.Job] = true
+			case !slices.Contains(left[b.Job], v.Name):
+				left[b.Job] = append(left[b.Job], v.Name)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(moved)) {
+		if len(left[name]) == 0 {
+			continue
+		}
+		j, _, err := cluster.Job(ctx, name, api.Query{})
+		if err != nil && api.CodeOf(err) != api.CodeNotFound {
+			return err
+		}
+		if err == nil && j.Job.Together {
+			return api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To,
+				strings.Join(slices.Concat(names, left[name]), " "))
+		}
+	}
+	return nil
 }
 
 // leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.

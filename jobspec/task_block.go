@@ -39,6 +39,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	b.boolean("stable_address", &t.StableAddress)
 	readRoutes(b, t)
 	readExposes(b, t)
+	readTaskNetworks(b, t)
 	t.Resources = api.DefaultResources()
 	b.singleBlock("resources", func(r *body) {
 		readResources(r, &t.Resources)

@@ -103,6 +103,9 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 // isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
 // is true if there is no previous instance, the task has changed, or the job was stopped in the meantime.
 func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
+	if c.whole != nil && last != nil && last.NodeOrdinal != c.whole.placesOn() {
+		return true // The whole job has moved.
+	}
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
 	}

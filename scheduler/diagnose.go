@@ -4,19 +4,22 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // Diagnose reports whether each node could currently run another instance of the given task. Each node's result
 // contains either its score or every filter it failed. Diagnose uses the same filters and scoring as Schedule. The job
 // must exist in s and must not be stopped.
 func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
-	c := &reconciler{batch: &batch{state: s, options: o, view: newView(s, o)}, job: job}
+	c := &reconciler{batch: &batch{state: s, options: o, view: newView(s, o), plan: &model.Plan{}}, job: job,
+		result: &model.JobPlan{}}
 	for row := range s.JobRows(job.Name) {
 		c.rows = append(c.rows, row)
 	}
 	t := job.Task(task)
 	slot := c.slotToDiagnose(t)
-	r := newRequest(c.view, job, t).forSlot(slot)
+	c.whole = c.findWholeJob()
+	r := c.request(job, t).forSlot(slot)
 	r.count(c.rows, nil)
 	d := api.TaskDiagnosis{Task: task, Wanted: t.Count, Algorithm: c.algorithmName(), Filters: r.filterNames()}
 	if job.Type.EveryNode() {

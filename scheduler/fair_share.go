@@ -125,7 +125,7 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Rese
 // replace them. That room is not up for sharing: otherwise, updating a database in a full cluster would give its place
 // away.
 func roomMade(s State, e *api.Evaluation) int {
-	if e.NumReserved() > 0 {
+	if j := s.Job(e.Job); e.NumReserved() > 0 && j != nil && !j.Together {
 		return math.MaxInt // Only trusted callers can set a priority that preempts ordinary jobs.
 	}
 	type place struct {

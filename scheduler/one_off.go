@@ -20,6 +20,7 @@ func (c *reconciler) oneOff() {
 	case c.job.IsConsole() && giveUp.UnixNano() <= c.options.Now:
 		c.report(reason.ConsoleNotPlaced.New(model.ConsolePlacementTimeout))
 	default:
+		c.whole = c.findWholeJob()
 		c.task(t)
 		if c.job.IsConsole() && len(c.result.Placements) == 0 {
 			c.wake(giveUp)

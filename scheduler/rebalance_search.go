@@ -245,6 +245,8 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 	switch {
 	case job.Type != api.JobService:
 		return reason.TypeNotMoved.New(string(job.Type))
+	case job.Together:
+		return reason.TogetherStays.New()
 	case cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin:
 		return reason.RoundRobin.New()
 	}

@@ -20,6 +20,7 @@ type reconciler struct {
 	by        string    // user who requested the replacements, if known
 	since     time.Time // when the evaluation was created
 	rows      []model.AllocationRow
+	whole     *wholeJob       // nil unless the job runs together
 	quota     api.QuotaStatus // includes the placements in this plan
 	result    *model.JobPlan
 	messages  []api.Reason
@@ -72,7 +73,7 @@ func (c *reconciler) addNote(t *api.Task, note api.Reason) (e *api.Explanation, 
 // task reconciles a single task. It determines the state of each slot, fills the vacant slots, and advances any
 // updates, drains and moves.
 func (c *reconciler) task(t *api.Task) {
-	r := newRequest(c.view, c.job, t)
+	r := c.request(c.job, t)
 	borrowers := c.borrowers(t)
 	c.stopForBorrowers(t, borrowers)
 	c.updateInPlace(r)

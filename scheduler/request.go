@@ -40,7 +40,7 @@ type request struct {
 	chosen  []int       // scratch buffer for device indexes
 
 	bound    bindings
-	narrowed bool // true if the request applies to a subset of slots; see forSlot
+	narrowed bool // true if the request is tied to nodes; see forSlot and reconciler.request
 
 	turns []int32 // number of instances that round-robin has placed on each node
 }

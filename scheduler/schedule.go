@@ -219,10 +219,14 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 		c.oneOff()
 	default:
 		c.stopUnwanted()
+		if c.whole = c.findWholeJob(); c.moveWhole() {
+			break
+		}
 		for _, t := range job.Tasks {
 			c.task(t)
 		}
 		c.reclaimRoom()
+		c.reserveWaiting()
 	}
 	if c.result.WakeAt != 0 && c.result.Status == api.EvalComplete {
 		c.result.Status = api.EvalWaiting

@@ -24,7 +24,7 @@ import (
 //	nodes         one node per line: NAME cpu=4 memory=8192 disk=10000 dc=dc1 KEY=VALUE (attr.x, meta.x),
 //	              driver.D=ok, or driver.D=REASON if it is unhealthy, device.TYPE=COUNT*MODEL,ATTRIBUTE=VALUE...,
 //	              and the words down, initializing and ineligible
-//	job NAME      type=, priority=, dc=, scheduler=; each call registers a new version. The first line of a task is
+//	job NAME      type=, priority=, dc=, scheduler=, together; each call registers a new version. A task begins with
 //	              task NAME count= cpu= memory= disk= image= driver= order= parallel=. These lines can follow:
 //	              constraint ATTR OP VALUE
 //	              affinity ATTR OP VALUE WEIGHT
@@ -231,6 +231,8 @@ func (s *story) job(d *datadriven.TestData, lines []string) error {
 			j.Datacenters = a.Vals
 		case "scheduler":
 			j.Scheduler = a.Vals[0]
+		case "together":
+			j.Together = true
 		case "count-change": // an in-place change without a new version
 			j.Version--
 		}

@@ -268,7 +268,7 @@ func (c *reconciler) previous(r *request) *request {
 	if before == nil {
 		return nil
 	}
-	return newRequest(c.view, before, before.Task(r.task.Name))
+	return c.request(before, before.Task(r.task.Name))
 }
 
 // fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the

@@ -231,6 +231,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}
+	if r.job.Together && r.job.OneOff == nil {
+		return r.togetherAdvice(home)
+	}
 	return reason.Bound.New(name, strings.Join(volumes, " "), home.Name)
 }
 

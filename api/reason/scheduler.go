@@ -88,6 +88,16 @@ const (
 	DeviceShareLeft = Args3[int16, int, string]("device-share-left") // largest free share, device count, model
 )
 
+// Reason codes for jobs that run together on one node.
+const (
+	TogetherOn    = Args1[string]("together-on")                    // node
+	TogetherTask  = Args2[string, Reason]("together-task")          // task, why it can't use a node
+	TogetherMoves = Args1[string]("together-moves")                 // node
+	TogetherData  = Args2[string, string]("together-data")          // instance, job
+	TogetherBound = Args3[string, string, string]("together-bound") // node, other node, volumes
+	TogetherStays = Plain("together-stays")                         // a rebalance skips the job
+)
+
 // Reason codes for namespace quotas. Amounts use the same units as Quota.
 const (
 	QuotaInstances = Args2[int64, int64]("quota-instances")     // used, limit
@@ -260,6 +270,7 @@ const (
 	OrderStaticPort  = Args1[int]("order-static-port")     // port
 	OrderHostNetwork = Args1[string]("order-host-network") // driver
 	OrderStickyDisk  = Plain("order-sticky-disk")
+	OrderAddress     = Plain("order-address")
 	OrderDevices     = Plain("order-devices")
 	OrderNoReplace   = Plain("order-no-replace")
 	OrderNoRoom      = Plain("order-no-room")

@@ -108,6 +108,8 @@ func filterCount(e *api.Explanation, i int) string {
 			Wanted(&f.FilterResult),
 			seen,
 		)
+	case api.FilterTogether:
+		return nodes + " can't take the whole job (" + seen + ")"
 	case api.FilterVolumeData:
 		return nodes + are + "ruled out (" + seen + ")"
 	case api.FilterVolume:
@@ -155,6 +157,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return fmt.Sprintf("port %s is in use (%s)", f.Name, seen)
 	case api.FilterDevice:
 		return fmt.Sprintf("no suitable %s (%s requested, found: %s)", f.Name, wanted, seen)
+	case api.FilterTogether:
+		return "can't take the whole job (" + seen + ")"
 	case api.FilterVolume, api.FilterVolumeData:
 		return seen
 	case api.FilterFreeVolume:

@@ -99,6 +99,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.OrderStaticPort:  "the task uses static port {1}",
 	reason.OrderHostNetwork: "the task uses {1} and has no port block, so it might listen on a fixed port",
 	reason.OrderStickyDisk:  "the task has a sticky disk",
+	reason.OrderAddress:     "the task has a fixed address",
 	reason.OrderDevices:     "the task uses devices",
 	reason.OrderNoReplace:   "the disconnect block sets replace to false",
 	reason.OrderNoRoom:      "no node has room for an extra instance",
@@ -161,6 +162,13 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.NoQuotaForBoth: "{1} needs quota for both the old and the new instance",
 	reason.OverQuota:      "namespace {1} is over its quota",
 	reason.OrderNoQuota:   "the quota does not allow an extra instance",
+
+	reason.TogetherOn:    "it runs on {1}",
+	reason.TogetherTask:  "task {1}: {2}",
+	reason.TogetherMoves: "the whole job moves to {1}",
+	reason.TogetherData:  "the job can't move, because {1} has data outside of a volume. To give up that data, run 'cube task stop {2}', and then run the job again",
+	reason.TogetherBound: "the whole job must run where its data is stored. To move the data, run 'cube volume move -from {1} -to {2} {3}'",
+	reason.TogetherStays: "the job runs together on one node",
 
 	reason.DispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
 	reason.NeverRuns:    "Never runs: the schedule does not match any future date",

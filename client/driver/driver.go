@@ -105,6 +105,8 @@ type Network struct {
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.
 	NetworkOf string
+
+	JobNetworks JobNetworks
 }
 
 // Device describes a host device assigned to the instance.

@@ -61,6 +61,11 @@ type Member struct {
 	Metadata  bool         `json:",omitempty"`
 	Hosts     []netip.Addr `json:",omitempty"` // the node's addresses that have the ports
 	Ports     []HostPort   `json:",omitempty"`
+
+	// A container on its job's networks has these addresses, and doesn't use Address.
+	JobAddresses []JobAddress `json:",omitempty"`
+	JobNames     []string     `json:",omitempty"` // see api.NetworkNames
+	Internal     bool         `json:",omitempty"` // all of its networks are internal
 }
 
 // OwnNetwork reports whether the member has a network namespace of its own.

@@ -24,6 +24,7 @@ import (
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
 	"cube/internal/lib/background"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/version"
@@ -110,7 +111,8 @@ func (p *process) start(ctx context.Context, in *startup) error {
 		return err
 	}
 	ingress := in.Settings.Ingress
-	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log})
+	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log,
+		Hides: func(caller netip.Addr, s *model.Service) bool { return p.network.Load().hides(caller, s) }})
 	if ingress.Enabled {
 		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
 			TrustedProxies: ingress.TrustedProxies})

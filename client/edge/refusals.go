@@ -53,7 +53,8 @@ func (n *serviceNames) lookups() *refusal.Lookups {
 				return m.NamesOf
 			}
 		}
-		return ""
+		job, _ := n.jobNames(address)
+		return job
 	}
 	return &refusal.Lookups{Counter: n.Streams.Refusals(), Caller: n.Streams.Caller, NamesOf: namesOf}
 }

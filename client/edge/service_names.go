@@ -94,7 +94,8 @@ func (n *serviceNames) run(ctx context.Context) {
 		defer n.mu.Unlock()
 		n.Block.Close()
 	}()
-	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load, Lookups: n.lookups()})
+	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load, Lookups: n.lookups(),
+		JobNames: n.jobNames, Hides: n.hides})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
 			n.Logger.Error("DNS server failed", "error", err)

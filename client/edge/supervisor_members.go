@@ -77,6 +77,9 @@ func (s *Supervisor) addMember(m driver.Member, subnet netip.Prefix, taken []net
 				return p.Number == q.Number && p.UDP == q.UDP
 			})
 		})
+		other.JobAddresses = slices.DeleteFunc(slices.Clone(other.JobAddresses), func(a driver.JobAddress) bool {
+			return slices.ContainsFunc(m.JobAddresses, func(b driver.JobAddress) bool { return a.Address == b.Address })
+		})
 		members = append(members, other)
 	}
 	if !known {

@@ -31,6 +31,9 @@ type networkState struct {
 func (n *networkState) callers() map[netip.Addr]string {
 	callers := map[netip.Addr]string{}
 	for _, m := range n.Members {
+		for _, a := range m.JobAddresses {
+			callers[a.Address] = m.Caller
+		}
 		if m.Address.IsValid() {
 			callers[m.Address] = m.Caller
 			callers[vip.IPv6(m.Address)] = m.Caller

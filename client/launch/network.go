@@ -23,5 +23,25 @@ func Network(j *api.Job, a *instance.State, t *api.Task, n *api.Node) driver.Net
 			network.UDP = append(network.UDP, port.Label)
 		}
 	}
+	if j != nil && len(t.Networks) > 0 {
+		network.JobNetworks = jobNetworks(j, a, t)
+	}
 	return network
+}
+
+func jobNetworks(j *api.Job, a *instance.State, t *api.Task) driver.JobNetworks {
+	out := driver.JobNetworks{Owner: j.Name, Version: j.Version, Claimed: j.NetworkNames()}
+	if j.OneOff != nil {
+		out.Owner = j.Parent
+		out.Version = j.OneOff.Version
+	}
+	for _, n := range t.Networks {
+		if j.OneOff == nil && a.Part == "" {
+			n.Aliases = t.NamesOn(n)
+		} else {
+			n = n.Settings()
+		}
+		out.Joined = append(out.Joined, n)
+	}
+	return out
 }

@@ -49,6 +49,8 @@ type endpoint struct {
 	mtu     int    // what the engine gives the container
 	settled func() // see driver.PrivateNetwork.Attach
 
+	jobs []*jobEndpoint // if set, the container is on these networks instead, and bridge may be nil
+
 	// configureEndpoint sets these.
 	refusesIPv6 bool
 	ownStack    bool // its runtime may not use the kernel's network stack
@@ -57,7 +59,7 @@ type endpoint struct {
 // joinBridge prepares the network for a container. It returns nil if the container gets Docker's default network, or
 // that of another container. The error is a driver.StartError.
 func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, error) {
-	if d.names.server == nil || c.NetworkOf != "" {
+	if c.NetworkOf != "" {
 		return nil, nil
 	}
 	e, err := d.newEndpoint(ctx, c)
@@ -67,11 +69,22 @@ func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, e
 	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.errorText(err))).err
 }
 
-func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, error) {
+// ownBridge returns nil if the node can't have one.
+func (d *Driver) ownBridge(ctx context.Context) (*driver.Bridge, error) {
+	if d.names.server == nil {
+		return nil, nil
+	}
 	if local, err := d.isLocal(ctx); !local {
 		return nil, err
 	}
-	bridge, err := d.names.server.Bridge(ctx)
+	return d.names.server.Bridge(ctx)
+}
+
+func (d *Driver) newEndpoint(ctx context.Context, c *driver.Config) (*endpoint, error) {
+	if len(c.JobNetworks.Joined) > 0 {
+		return d.joinJobNetworks(ctx, c)
+	}
+	bridge, err := d.ownBridge(ctx)
 	if bridge == nil || err != nil {
 		return nil, err
 	}
@@ -171,8 +184,14 @@ func (d *Driver) wasPruned(ctx context.Context, e *endpoint) bool {
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	_, err := d.engine.NetworkInspect(ctx, e.bridge.Name, network.InspectOptions{})
-	return isNotFound(err)
+	gone := func(name string) bool {
+		_, err := d.engine.NetworkInspect(ctx, name, network.InspectOptions{})
+		return isNotFound(err)
+	}
+	if len(e.jobs) == 0 {
+		return gone(e.bridge.Name)
+	}
+	return slices.ContainsFunc(e.jobs, func(j *jobEndpoint) bool { return gone(j.network) })
 }
 
 // configureEndpoint puts a new container on the bridge.

@@ -62,6 +62,7 @@ type Driver struct {
 	pulled  *pulledImages
 	alias   loopbackAlias
 	names   privateNetwork
+	jobs    jobNetworks
 	rules   firewallRules
 	groups  processGroups
 
@@ -133,6 +134,9 @@ func (d *Driver) Close() error {
 	d.work.Wait()
 	giveUp.Stop()
 	d.releaseNetworks()
+	if d.negotiated.Load() {
+		d.removeUnusedNetworks(context.Background())
+	}
 	if err := d.engine.Close(); err != nil {
 		return fmt.Errorf("failed to close Docker client: %w", err)
 	}

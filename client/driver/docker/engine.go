@@ -68,6 +68,8 @@ type engine interface {
 	NetworkCreate(ctx context.Context, name string, options network.CreateOptions) (network.CreateResponse, error)
 	NetworkList(ctx context.Context, options network.ListOptions) ([]network.Summary, error)
 	NetworkRemove(ctx context.Context, name string) error
+	NetworkConnect(ctx context.Context, name, container string, settings *network.EndpointSettings) error
+	NetworkDisconnect(ctx context.Context, name, container string, force bool) error
 	Events(ctx context.Context, options events.ListOptions) (<-chan events.Message, <-chan error)
 	Close() error
 }

@@ -66,7 +66,9 @@ func (f *firewallCheck) run(ctx context.Context) error {
 		return err
 	}
 	running, err := d.syncMembers(ctx)
-	running = slices.DeleteFunc(running, func(c container.Summary) bool { return c.Labels[labelRuntime] != "" })
+	running = slices.DeleteFunc(running, func(c container.Summary) bool {
+		return c.Labels[labelRuntime] != "" || onJobNetworks(c)
+	})
 	if len(running) == 0 {
 		return err
 	}

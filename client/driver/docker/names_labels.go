@@ -23,6 +23,7 @@ const (
 	labelVersion  = "cube.version"
 	labelRestarts = "cube.restarts"
 	labelMember   = "cube.network" // a driver.Member in JSON; empty unless the container is on Cube's bridge
+	labelBridge   = "cube.bridge"  // only on job networks; see driver.JobAddress
 	labelRuntime  = "cube.runtime" // empty unless the task chose one, which may hide the container from the kernel
 	labelPart     = "cube.part"    // empty except for sidecars and hooks
 	labelRun      = "cube.run"     // the main container's run number; only set on sidecars and hooks

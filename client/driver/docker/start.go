@@ -130,6 +130,10 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	if r.err != nil || !r.fresh {
 		return r
 	}
+	if err := d.connectJobNetworks(ctx, e, r.id); err != nil {
+		d.discard(r.id)
+		return startFailed(false, err)
+	}
 	if err := d.checkDestinations(ctx, c, r.id); err != nil {
 		d.discard(r.id)
 		return startResult{err: err}
@@ -246,7 +250,9 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	config := d.containerConfig(c, o)
 	configureConsole(config, host, c.Console)
 	var endpoints *network.NetworkingConfig
-	if e != nil {
+	if e != nil && len(e.jobs) > 0 {
+		endpoints = configureJobEndpoint(e, config, host)
+	} else if e != nil {
 		endpoints = d.configureEndpoint(e, config, host)
 		d.mountResolvConf(host, c)
 	}

@@ -110,7 +110,7 @@ func refusesIPv6(sysctls map[string]string) bool {
 // Docker has no hook between connecting a container and running its program, and doesn't say which process it has
 // until then. But it has much left to do when the interface comes up, so acting on that event is nearly always in time.
 func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (done func()) {
-	if e == nil || e.ownStack {
+	if e == nil || e.ownStack || len(e.jobs) > 0 {
 		return func() {}
 	}
 	u, a, applied := d.names.uplinks.current(), e.Attachment, &d.names.uplinks.applied

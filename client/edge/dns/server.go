@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/model"
 )
 
 // maxUDPSize is small enough to avoid fragmentation on almost all networks (DNS Flag Day 2020).
@@ -26,6 +27,10 @@ type Config struct {
 	IPv6       func() bool    // reports whether services are reachable over IPv6
 	ResolvConf string         // replaces the node's own resolver settings
 	Lookups    LookupObserver // optional
+	// Hides reports whether a service doesn't exist for a container. It is optional.
+	Hides func(netip.Addr, *model.Service) bool
+	// JobNames returns the job and its api.NetworkNames if a container is on job networks. It is optional.
+	JobNames func(netip.Addr) (job string, names []string)
 }
 
 // Server answers DNS queries. It performs no access control.
@@ -61,7 +66,7 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 	client := w.RemoteAddr().(interface{ AddrPort() netip.AddrPort }).AddrPort().Addr().Unmap()
 	reply := new(dns.Msg).SetReply(query)
 	reply.RecursionAvailable = true
-	reply.Rcode = s.observedAnswer(client, query, reply)
+	reply.Rcode = s.searchedAnswer(client, query, reply)
 	size := dns.MinMsgSize
 	if edns := query.IsEdns0(); edns != nil {
 		size = min(int(edns.UDPSize()), maxUDPSize)

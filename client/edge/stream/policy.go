@@ -66,6 +66,9 @@ func (p *Proxy) authorize(ctx context.Context, t target) (revoked context.Contex
 	if err != nil {
 		return nil, nil, err
 	}
+	if p.config.Hides != nil && p.config.Hides(t.caller, service.Spec()) {
+		return nil, nil, table.ErrNotFound
+	}
 	p.permitsMu.Lock() // before reading the spec, so that Enforce can't miss this connection
 	defer p.permitsMu.Unlock()
 	spec := service.Spec()

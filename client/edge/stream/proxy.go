@@ -15,6 +15,7 @@ import (
 
 	"cube/client/edge/refusal"
 	"cube/client/edge/table"
+	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -34,6 +35,8 @@ type Sockets interface {
 type Config struct {
 	Table  *table.Table
 	Logger hclog.Logger
+	// Hides reports whether a service doesn't exist for a container. It is optional.
+	Hides func(netip.Addr, *model.Service) bool
 }
 
 // Proxy forwards traffic for any number of sockets. It is safe for concurrent use.

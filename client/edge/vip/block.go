@@ -67,8 +67,13 @@ func (b *Block) Link(address netip.Addr) string {
 func (b *Block) links() string { return fmt.Sprintf("%s%d-*", linkPrefix, b.index()) }
 
 // own returns the rules that match what the block's containers and sandboxes send, and foreign matches the rest.
-func (b *Block) own() []rule   { return []rule{rule{}.in(b.Bridge()), rule{}.in(b.links())} }
-func (b *Block) foreign() rule { return rule{}.in(b.Bridge()).negated().in(b.links()).negated() }
+func (b *Block) own() []rule {
+	return []rule{rule{}.in(b.Bridge()), rule{}.in(b.links()), rule{}.in(b.jobBridges())}
+}
+
+func (b *Block) foreign() rule {
+	return rule{}.in(b.Bridge()).negated().in(b.links()).negated().in(b.jobBridges()).negated()
+}
 
 // index returns the block's position in its range. It is unique on the machine, even among different ranges.
 func (b *Block) index() int { return int(b.first.As4()[2] >> (24 - bridgeBits)) }

@@ -89,6 +89,7 @@ func (b *Block) chains(r Redirect) []chain {
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules(r.LAN)),
+		hooked("confine", filter, nftables.ChainHookInput, filterPriority, b.internalRules()),
 		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r)),
 		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
 			slices.Concat(b.publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),
@@ -162,7 +163,8 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 		sets, gateway := v.memberSets(nil), v.prefix(only(b.DNS()))
 		rules = append(rules,
 			// The edge knows a caller by its address. Forging an IPv6 address takes no capability, unlike a MAC.
-			all.from(v.prefix(b.Prefix())).negated().drop(),
+			all.in(b.jobBridges()).negated().from(v.prefix(b.Prefix())).negated().drop(),
+			all.in(b.jobBridges()).listed(sets.jobAddresses).negated().drop(),
 			all.from(gateway).drop(),
 			ethernet.listed(sets.containers).listed(sets.macs).negated().drop(),
 
@@ -252,6 +254,8 @@ func privatePortRules(lan netip.Addr) []rule {
 func (b *Block) transitRules(r Redirect) []rule {
 	var all rule
 	rules := []rule{all.in(ownInterfaces).clampMSS(), all.out(ownInterfaces).clampMSS()}
+	rules = append(rules, all.listed(withinJobNetwork(nil)).admit())
+	rules = append(rules, b.internalRules()...)
 	if r.NoRouter6 {
 		rules = append(rules, noRouter6Rules()...)
 	}
@@ -265,6 +269,8 @@ func (b *Block) transitRules(r Redirect) []rule {
 		all.out(b.links()).natReply().admit(),
 		all.version(ip6).out(b.Bridge()).natReply().admit(),
 		all.translated().accept(),
+		all.out(b.jobBridges()).natReply().admit(),
+		all.out(b.jobBridges()).drop(),
 		all.to(b.network.Services()).drop(),
 		all.to(IPv6Prefix(b.network.Services())).drop(),
 		neighborDiscovery().accept(),
@@ -273,6 +279,7 @@ func (b *Block) transitRules(r Redirect) []rule {
 		all.out("docker*").goTo(refuseChain),
 		all.out("podman*").goTo(refuseChain),
 		all.version(ip4).in(b.Bridge()).accept(),
+		all.version(ip4).in(b.jobBridges()).accept(),
 		all.and(&expr.Verdict{Kind: expr.VerdictJump, Chain: bridgesChain}),
 		all.admit(),
 	)

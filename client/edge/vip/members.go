@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"cube/client/driver"
@@ -19,6 +20,9 @@ type memberSets struct {
 	published  *set // the containers' private host ports
 	ownPorts   *set // the same, each with its container
 
+	jobAddresses *set // the addresses on job networks, each with its bridge
+	internal     *set // those of them that have no way out
+
 	programPorts *set // the ports of programs that run directly on the machine
 	closedPorts  *set // those of them that are private
 }
@@ -28,11 +32,12 @@ func setsOf(members []driver.Member) []*set {
 	private, public := portMaps(members)
 	ports, recipients := recipientSets(members)
 	return slices.Concat(ip4.memberSets(members).all(), ip6.memberSets(members).all(),
-		[]*set{private, public, ports, recipients})
+		[]*set{private, public, ports, recipients, withinJobNetwork(members)})
 }
 
 func (s memberSets) all() []*set {
-	return []*set{s.containers, s.sandboxes, s.macs, s.metadata, s.published, s.ownPorts, s.programPorts, s.closedPorts}
+	return []*set{s.containers, s.sandboxes, s.macs, s.metadata, s.published, s.ownPorts, s.programPorts, s.closedPorts,
+		s.jobAddresses, s.internal}
 }
 
 func (v ipVersion) memberSets(members []driver.Member) memberSets {
@@ -43,10 +48,17 @@ func (v ipVersion) memberSets(members []driver.Member) memberSets {
 		metadata:     v.newSet("metadata_users", v.source()),
 		published:    v.newSet("published", v.destination(), protocolField(), portField()),
 		ownPorts:     v.newSet("own_ports", v.source(), v.destination(), protocolField(), portField()),
+		jobAddresses: v.newSet("job_addresses", interfaceField(expr.MetaKeyIIFNAME), v.source()),
+		internal:     v.newSet("internal_only", v.source()),
 		programPorts: v.newSet("program_ports", protocolField(), portField()),
 		closedPorts:  v.newSet("closed_ports", protocolField(), portField()),
 	}
 	for _, m := range members {
+		for _, a := range m.JobAddresses {
+			if versionOf(a.Address) == v {
+				s.addJobAddress(a, m)
+			}
+		}
 		if m.OwnNetwork() {
 			s.addContainer(v.prefix(only(m.Address)).Addr(), m)
 			continue
@@ -67,6 +79,11 @@ func (s memberSets) addContainer(address netip.Addr, m driver.Member) {
 	if m.Sandbox {
 		s.sandboxes.add(address.AsSlice())
 	}
+	s.addRights(address, m)
+}
+
+// addRights records what only this member may reach.
+func (s memberSets) addRights(address netip.Addr, m driver.Member) {
 	if m.Metadata {
 		s.metadata.add(address.AsSlice())
 	}

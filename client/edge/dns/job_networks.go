@@ -1,0 +1,54 @@
+package dns
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+
+	"cube/api"
+)
+
+// A container on its job's networks asks Docker's resolver, which passes on the names that it doesn't know. Such a
+// container doesn't have Cube's search domains, because musl would try them either first or never. So the server
+// searches for it.
+
+// searchedAnswer is like observedAnswer, but expands the short names of such containers.
+func (s *Server) searchedAnswer(client netip.Addr, query, reply *dns.Msg) int {
+	if s.config.JobNames == nil || len(query.Question) != 1 {
+		return s.observedAnswer(client, query, reply)
+	}
+	name := strings.ToLower(strings.TrimSuffix(query.Question[0].Name, "."))
+	job, own := s.config.JobNames(client)
+	switch {
+	case job == "" || dns.IsSubDomain(zone, name+"."):
+		return s.observedAnswer(client, query, reply)
+	case slices.Contains(own, name): // The task is down or on another network. No other job may answer in its place.
+		return dns.RcodeNameError
+	case strings.Contains(name, "."):
+		rcode := s.observedAnswer(client, query, reply)
+		if rcode != dns.RcodeSuccess && s.search(client, job, name, reply) == dns.RcodeSuccess {
+			return dns.RcodeSuccess
+		}
+		return rcode
+	}
+	if rcode := s.search(client, job, name, reply); rcode != dns.RcodeNameError {
+		return rcode
+	}
+	return s.observedAnswer(client, query, reply)
+}
+
+// search looks for a name in a job and then in its namespace. It only changes reply if it finds the name.
+func (s *Server) search(client netip.Addr, job, name string, reply *dns.Msg) (rcode int) {
+	own := api.JobDomain(job) + "." + zone
+	_, namespace, _ := strings.Cut(own, ".")
+	for _, domain := range []string{own, namespace} {
+		found := &dns.Msg{MsgHdr: reply.MsgHdr, Question: reply.Question}
+		if rcode = s.answerInZone(client, name+"."+domain, found); rcode == dns.RcodeSuccess {
+			*reply = *found
+			break
+		}
+	}
+	return rcode
+}

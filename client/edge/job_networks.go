@@ -1,0 +1,45 @@
+package edge
+
+import (
+	"net/netip"
+	"slices"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/lib/model"
+)
+
+// jobMember returns the member that has an address on a job network, or nil.
+func (n *networkState) jobMember(address netip.Addr) *driver.Member {
+	for i := range n.Members {
+		for _, a := range n.Members[i].JobAddresses {
+			if a.Address == address {
+				return &n.Members[i]
+			}
+		}
+	}
+	return nil
+}
+
+// hides reports whether a service is a task of the caller's own job, and has no network in common with the caller. All
+// instances of that job are on this node.
+func (n *networkState) hides(caller netip.Addr, service *model.Service) bool {
+	m := n.jobMember(caller)
+	if m == nil || m.NamesOf != service.Job || !slices.Contains(m.JobNames, service.Task) {
+		return false
+	}
+	name := api.ServiceName(service.Job, service.Task)
+	return !slices.ContainsFunc(n.Members, func(o driver.Member) bool { return o.Service() == name && m.Meets(o) })
+}
+
+// jobNames implements dns.Config.JobNames.
+func (n *serviceNames) jobNames(client netip.Addr) (job string, names []string) {
+	if m := n.Network().jobMember(client); m != nil {
+		return m.NamesOf, m.JobNames
+	}
+	return "", nil
+}
+
+func (n *serviceNames) hides(caller netip.Addr, service *model.Service) bool {
+	return n.Network().hides(caller, service)
+}

@@ -1,0 +1,301 @@
+package scheduler
+
+import (
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/internal/lib/model"
+)
+
+// wholeJob chooses the one node of a job that runs together. The choice isn't stored: it follows from where the job's
+// instances and data are.
+type wholeJob struct {
+	c        *reconciler           // of the job, also if one of its one-off jobs is being placed
+	requests []*request            // what the job's slots need, without duplicates
+	total    api.Resources         // of all slots
+	held     map[int]api.Resources // by node; includes the one-off jobs
+	latest   *model.AllocationRow  // the newest instance, which is live if any is
+	live     []int                 // the nodes that are up and have instances
+
+	node int // where the job belongs; -1 if no node can take it
+}
+
+// findWholeJob returns nil unless the job runs together.
+func (c *reconciler) findWholeJob() *wholeJob {
+	if !c.job.Together {
+		return nil
+	}
+	if c.job.OneOff != nil {
+		parent := c.state.Job(c.job.Parent)
+		if parent == nil {
+			return nil
+		}
+		c = &reconciler{batch: c.batch, job: parent, rows: slices.Collect(c.state.JobRows(parent.Name)),
+			result: &model.JobPlan{}}
+	}
+	w := &wholeJob{c: c, held: map[int]api.Resources{}}
+	for _, t := range c.job.Tasks {
+		r := newRequest(c.view, c.job, t)
+		for slot := range uint32(t.Count) {
+			w.total = w.total.Add(t.Reserved())
+			if q := r.forSlot(slot); !slices.Contains(w.requests, q) {
+				w.requests = append(w.requests, q)
+			}
+		}
+	}
+	for i := range c.rows {
+		row := &c.rows[i]
+		if w.add(row); w.runs(row) && !slices.Contains(w.live, row.NodeOrdinal) {
+			w.live = append(w.live, row.NodeOrdinal)
+		}
+	}
+	family := []string{c.job.Name}
+	for _, run := range c.state.OneOffs(c.job.Name) {
+		family = append(family, run.Job.Name)
+		for row := range c.state.JobRows(run.Job.Name) {
+			w.add(&row)
+		}
+	}
+	var pinned bool
+	if w.node, pinned = w.pinnedTo(family); !pinned {
+		w.node = w.best()
+	}
+	return w
+}
+
+// runs reports whether the instance may be running, and hasn't been given up.
+func (w *wholeJob) runs(row *model.AllocationRow) bool {
+	return row.Live() && row.NodeOrdinal >= 0 && (row.Wanted() || !w.c.down(row))
+}
+
+func (w *wholeJob) add(row *model.AllocationRow) {
+	if row.NodeOrdinal < 0 {
+		return
+	}
+	if row.Live() {
+		w.held[row.NodeOrdinal] = w.held[row.NodeOrdinal].Add(row.Held)
+	}
+	if l := w.latest; l == nil || row.Live() && !l.Live() || row.Live() == l.Live() && row.ID > l.ID {
+		w.latest = row
+	}
+}
+
+// pinnedTo returns the node that the job stays on. family names the job and its one-off jobs.
+func (w *wholeJob) pinnedTo(family []string) (node int, ok bool) {
+	c := w.c
+	if len(w.live) > 0 {
+		return w.live[0], len(w.live) == 1 && !w.mustLeave(w.live[0])
+	}
+	for i := range c.plan.Jobs {
+		if p := &c.plan.Jobs[i]; len(p.Placements) > 0 && slices.Contains(family, p.Job) {
+			return c.view.ordinal(p.Placements[0].Node), true
+		}
+	}
+	for _, t := range c.job.Tasks {
+		for _, rows := range c.heldSlots(t) {
+			row := &rows[len(rows)-1]
+			if row.NodeOrdinal >= 0 && (c.leftImageData(row) || c.whyAwaited(t, row) != "") &&
+				!w.mustLeave(row.NodeOrdinal) {
+				return row.NodeOrdinal, true
+			}
+		}
+	}
+	return -1, false
+}
+
+// mustLeave reports whether the node is being drained, is ruled out by a task, or no longer has the job's data. A lack
+// of room is no reason, because a move stops every task.
+func (w *wholeJob) mustLeave(node int) bool {
+	for i := range w.c.rows {
+		if row := &w.c.rows[i]; row.Live() && w.c.evicting(row) != nil {
+			return true
+		}
+	}
+	return slices.ContainsFunc(w.requests, func(r *request) bool {
+		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, func(f filter) bool {
+			return (f.Kind == api.FilterVolumeData || f.Kind == api.FilterVolume && !w.creates(f.Name)) &&
+				!f.passes(node)
+		})
+	})
+}
+
+func (w *wholeJob) creates(volume string) bool {
+	return slices.ContainsFunc(w.requests, func(r *request) bool { return r.creates(volume) })
+}
+
+func (r *request) creates(volume string) bool {
+	return slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume && v.Creates() })
+}
+
+// best returns a node that fits the whole job, or -1. It prefers the job's previous node, and then its tasks' scores.
+func (w *wholeJob) best() int {
+	if l := w.latest; l != nil && w.lacks(l.NodeOrdinal) == "" {
+		return l.NodeOrdinal
+	}
+	v := w.c.view
+	var candidates []candidate
+	for node := range v.nodes {
+		if w.total.Fits(v.free[node].Add(w.held[node])) && w.lacks(node) == "" {
+			tie := mix64(v.hash[node] ^ hashString(w.c.job.Name))
+			candidates = append(candidates, candidate{node: int32(node), tie: tie})
+		}
+	}
+	if len(candidates) == 0 {
+		return -1
+	}
+	for _, r := range w.requests {
+		r.count(w.c.rows, nil)
+		score := w.c.algorithm(r)
+		for i := range candidates {
+			if node := int(candidates[i].node); r.feasible.has(node) && r.fits(node) {
+				candidates[i].score += score(node)
+			}
+		}
+	}
+	heapify(candidates, better)
+	return int(candidates[0].node)
+}
+
+// lacks returns why the node can't run the whole job, or "" if it can.
+func (w *wholeJob) lacks(node int) api.Reason {
+	n := w.c.view.nodes[node]
+	held, present := w.held[node]
+	for _, r := range w.requests {
+		for f := range r.failedFilters(node) {
+			switch {
+			case f.Kind == api.FilterVolume && !r.creates(f.Name) && w.creates(f.Name): // Its writer decides.
+			case f.rank >= len(r.fixed) && present: // The job itself may hold the port, the device or the volume.
+			case f.Kind == api.FilterDistinctHosts, f.Kind.Numeric() && f.Kind != api.FilterDynamicPorts:
+			default:
+				return reason.TogetherTask.New(r.task.Name, new(f.failure(n)).Reason())
+			}
+		}
+	}
+	free := w.c.view.free[node].Add(held)
+	for _, f := range []refusal{amountRefusal(0, api.FilterCPU, w.total.CPU, free.CPU),
+		amountRefusal(0, api.FilterMemory, w.total.Memory, free.Memory),
+		amountRefusal(0, api.FilterDisk, w.total.Disk, free.Disk)} {
+		if f.ask > f.free {
+			return new(f.failure(n)).Reason()
+		}
+	}
+	return ""
+}
+
+// placesOn returns the node for new instances, or -1. A job that has yet to leave its node keeps using it.
+func (w *wholeJob) placesOn() int {
+	if len(w.live) == 1 {
+		return w.live[0]
+	}
+	return w.node
+}
+
+// request is like newRequest, but keeps a job that runs together on its node.
+func (c *reconciler) request(job *api.Job, t *api.Task) *request {
+	r, w := newRequest(c.view, job, t), c.whole
+	if w == nil {
+		return r
+	}
+	home, only := w.placesOn(), newBitmap(len(c.view.nodes))
+	if home >= 0 {
+		only.add(home)
+	}
+	r.narrowed = true
+	r.addFixedSet("together", filter{Filter: api.Filter{Kind: api.FilterTogether}}, only, func(n *api.Node) api.Reason {
+		if w.node < 0 {
+			return w.lacks(c.view.ordinal(n.ID))
+		}
+		return reason.TogetherOn.New(c.view.nodes[home].Name)
+	})
+	return r
+}
+
+// moveWhole stops the instances that are not on the job's node. It reports whether the job has to wait for them.
+func (c *reconciler) moveWhole() bool {
+	w := c.whole
+	if w == nil || w.node < 0 || !slices.ContainsFunc(w.live, func(node int) bool { return node != w.node }) {
+		return false
+	}
+	c.result.Status = api.EvalBlocked
+	why := reason.TogetherMoves.New(c.view.nodes[w.node].Name)
+	away := map[string]bool{}
+	for i := range c.rows {
+		row := &c.rows[i]
+		if !w.runs(row) || row.NodeOrdinal == w.node {
+			continue
+		}
+		// A drain has asked for consent to lose such data. Nothing else has.
+		if t := c.job.Task(row.Task); t != nil && row.Wanted() && row.ImageVolumes.Pins() && c.evicting(row) == nil &&
+			c.unchanged(&request{task: t}, row) {
+			c.addNote(t, reason.TogetherData.New(api.InstanceName(row.Job, row.Task, row.Slot), row.Job))
+			return false
+		}
+		away[row.Task] = true
+	}
+	c.report(why)
+	c.stopInOrder(func(task string) bool { return away[task] }, why)
+	for _, t := range c.job.Tasks {
+		if away[t.Name] {
+			c.reserveSlots(t, t.Count, w.node)
+		}
+	}
+	return true
+}
+
+// reserveWaiting keeps room on the job's node for the instances that wait for their dependencies.
+func (c *reconciler) reserveWaiting() {
+	if c.whole == nil || c.whole.placesOn() < 0 {
+		return
+	}
+	for i := range c.result.Explanations {
+		e := &c.result.Explanations[i]
+		t := c.job.Task(e.Task)
+		if quota := c.quota; e.Waiting > 0 {
+			quota.Used = quota.Used.AddInstances(int64(e.Waiting-1), t.Reserved())
+			if quota.Fits(t.Reserved()) {
+				c.quota.Used = quota.Used.AddInstances(1, t.Reserved())
+				c.reserveSlots(t, e.Waiting, c.whole.placesOn())
+			}
+		}
+	}
+}
+
+// maxReservedSlots limits the size of an evaluation.
+const maxReservedSlots = api.MaxJobTasks
+
+func (c *reconciler) reserveSlots(t *api.Task, slots, node int) {
+	active := func(run model.OneOffRun) bool { return run.Active }
+	if c.job.Held() || slices.ContainsFunc(c.state.OneOffs(c.job.Name), active) {
+		return // A reservation would keep the job's own release step from its volumes.
+	}
+	room := api.Reservation{Node: c.view.nodes[node].ID, Resources: t.Reserved()}
+	for range min(slots, maxReservedSlots-len(c.result.Reservations)) {
+		c.result.Reservations = append(c.result.Reservations, room)
+		c.applyReservations(c.job.Name, []api.Reservation{room})
+	}
+}
+
+// togetherAdvice suggests the command that moves all of the job's data off a node.
+func (r *request) togetherAdvice(from *api.Node) api.Reason {
+	var volumes []string
+	to := "<node>"
+	for _, t := range r.job.Tasks {
+		for _, volume := range r.job.BoundVolumes(t) {
+			for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
+				switch n := r.view.node(b.NodeID); {
+				case b.Shared:
+				case n == from:
+					volumes = append(volumes, volume)
+				case n == nil || !n.Ready():
+					return "" // That volume has to come here, which its own task says.
+				default:
+					to = n.Name
+				}
+			}
+		}
+	}
+	slices.Sort(volumes)
+	return reason.TogetherBound.New(from.Name, to, strings.Join(slices.Compact(volumes), " "))
+}
