@@ -67,6 +67,7 @@ func (a *Agent) newClient() error {
 	if a.edge != nil {
 		cfg.PrivateNetwork = a.edge
 		cfg.SetEdgeMode = a.edge.SetMode
+		cfg.YieldEdgePorts = a.edge.Yield
 		a.tunnel = &tunnel.Tunnel{}
 		cfg.Tunnel = a.tunnel
 		cfg.SetNetwork = func(n api.NodeNetwork) {

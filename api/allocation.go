@@ -80,9 +80,10 @@ type Allocation struct {
 	JobVersion    uint64
 	NodeID        string
 	NodeName      string
-	NodeAddress   string   // has the private ports; see AddressOf
-	PublicAddress string   `json:",omitempty"` // has the public ports
-	PublicPorts   []string `json:",omitempty"` // labels
+	NodeAddress   string          // has the private ports; see AddressOf
+	PublicAddress string          `json:",omitempty"` // has the public ports
+	PublicPorts   []string        `json:",omitempty"` // labels
+	Published     []PublishedPort `json:",omitempty"`
 	Desired       Desired
 	DesiredReason string `json:",omitempty"`
 	Phase         Phase

@@ -264,7 +264,7 @@ func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
 		ports = slices.DeleteFunc(ports, func(p Port) bool { return !t.publishes(p.Label) })
 	}
 	for _, p := range ports {
-		if p.NoCheck || len(checks) == MaxChecks {
+		if p.NoCheck || p.Count > 0 || len(checks) == MaxChecks {
 			continue
 		}
 		c := DefaultCheck(p.Label)

@@ -60,6 +60,8 @@ type Submission struct {
 	Built []BuiltImage `json:",omitempty"`
 	// Pull says which tasks follow a tag that has moved in its registry.
 	Pull PullPolicy `json:",omitempty"`
+	// AcceptPublic lists the well-known database ports, such as "5432", that the jobs may newly open to other machines.
+	AcceptPublic []string `json:",omitempty"`
 	// Commit is recorded in the new versions. It is ignored without Source.
 	Commit *Commit `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists

@@ -23,14 +23,15 @@ const maxNodeText = 112
 type DriverNeed struct {
 	Driver    string
 	Namespace string // "" if the driver is open to all namespaces
+	Host      bool   // the task has host access
 	// If Attribute is set, the driver's attribute of that name must list Value.
 	Attribute, Value string
 }
 
 // DriverNeedOf returns the need of a task in the given namespace.
 func DriverNeedOf(namespace string, t *Task) DriverNeed {
-	need := DriverNeed{Driver: t.Driver}
-	if TraitsOf(t.Driver).Program {
+	need := DriverNeed{Driver: t.Driver, Host: len(t.HostAccess()) > 0}
+	if TraitsOf(t.Driver).Program || need.Host {
 		need.Namespace = namespace
 	}
 	switch runtime := RuntimeOf(t.Config); {
@@ -64,6 +65,8 @@ func (need DriverNeed) Lacks(n *Node) Reason {
 		return reason.DriverUnhealthy.New(need.Driver, "")
 	case !n.Access.AllowsDriver(need.Namespace, need.Driver):
 		return reason.NamespaceDenied.New(need.Namespace)
+	case need.Host && !n.Access.AllowsHost(need.Namespace):
+		return reason.HostAccessOff.New(need.Namespace)
 	case need.Attribute == AttributeRuntimes && !slices.Contains(n.Access.Runtimes, need.Value):
 		return reason.RuntimeDenied.New(need.Value)
 	case need.Attribute == "" || slices.Contains(strings.Split(d.Attributes[need.Attribute], ","), need.Value):

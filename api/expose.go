@@ -74,7 +74,7 @@ func (e *Expose) validateNumber(t *Task) error {
 		return errorAt("", "edge nodes use port %d for routes: use a route block, or choose another port", n)
 	case n >= firstAgentPort && n <= lastAgentPort:
 		return errorAt("", "ports %d to %d are reserved for Cube: choose another port", firstAgentPort, lastAgentPort)
-	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Static == n && p.Protocol == port.Protocol }):
+	case slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Holds(n) && p.Protocol == port.Protocol }):
 		return errorAt("", "port %d is also a static port, and an edge node cannot open both: remove the \"static\" attribute", n)
 	}
 	return nil

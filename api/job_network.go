@@ -128,7 +128,7 @@ func (j *Job) validateTogether() error {
 			return in(fmt.Sprintf("task %q", t.Name), err)
 		}
 	}
-	return nil
+	return j.validatePortsOnOneNode()
 }
 
 func (t *Task) validateOnOneNode() error {

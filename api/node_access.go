@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"cube/api/brief"
 	"cube/api/reason"
 )
 
@@ -42,6 +43,7 @@ func (l NamespaceList) Check() error {
 type NodeAccess struct {
 	RawExec    NamespaceList    `json:",omitempty"` // applies to all drivers that use the node's file system
 	Sandbox    NamespaceList    `json:",omitempty"` // applies to all sandboxed drivers
+	Host       NamespaceList    `json:",omitempty"` // whose containers may have host access; nobody's if empty
 	Runtimes   []string         `json:",omitempty"` // the Docker runtimes that tasks in any namespace may ask for
 	Registries []RegistryAccess `json:",omitempty"`
 }
@@ -53,6 +55,9 @@ func (a *NodeAccess) Check() error {
 	}
 	if err := a.Sandbox.Check(); err != nil {
 		return fmt.Errorf("sandbox: %w", err)
+	}
+	if err := a.Host.Check(); err != nil {
+		return fmt.Errorf("host_access: %w", err)
 	}
 	if len(a.Runtimes) > maxEntries {
 		return fmt.Errorf("at most %d docker_runtimes are allowed, got %d", maxEntries, len(a.Runtimes))
@@ -83,7 +88,7 @@ func (a *NodeAccess) Check() error {
 // Equal reports whether a and o have the same lists.
 func (a *NodeAccess) Equal(o *NodeAccess) bool {
 	return slices.Equal(a.RawExec, o.RawExec) && slices.Equal(a.Sandbox, o.Sandbox) &&
-		slices.Equal(a.Runtimes, o.Runtimes) &&
+		slices.Equal(a.Runtimes, o.Runtimes) && slices.Equal(a.Host, o.Host) &&
 		slices.EqualFunc(a.Registries, o.Registries, func(x, y RegistryAccess) bool {
 			return x.Prefix == y.Prefix && slices.Equal(x.Namespaces, y.Namespaces)
 		})
@@ -95,6 +100,11 @@ func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 		return a.Sandbox.Allows(namespace)
 	}
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
+}
+
+// AllowsHost reports whether the namespace's containers may have host access; see Task.HostAccess.
+func (a *NodeAccess) AllowsHost(namespace string) bool {
+	return len(a.Host) > 0 && a.Host.Allows(namespace)
 }
 
 // LacksVolume returns a non-empty reason if the node does not have the volume, the job may not use it, or the access
@@ -205,6 +215,11 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsDriver(namespace, t.Driver) }) {
 		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's configuration", namespace, t.Driver, driverSetting(t.Driver))
 	}
+	allowsHost := func(n *Node) bool { return n.Access.AllowsHost(namespace) }
+	if settings := t.HostAccess(); len(settings) > 0 && denied(hasDriver, allowsHost) {
+		return errorAt("config", "task %q needs host access (%s), which no node allows: %s", t.Name,
+			brief.List(settings, 3), fmt.Sprintf(HostAccessFix, namespace))
+	}
 	for _, v := range t.Volumes {
 		// Any node can create the job's own volume, whatever another node has under that name.
 		if !v.Creates() && denied(func(n *Node) bool { return n.Volume(v.Source) != nil },
@@ -225,6 +240,3 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	return err
 }
-
-// ReachesHost reports whether the task can use the node's own files or credentials.
-func (t *Task) ReachesHost() bool { return t.Metadata || TraitsOf(t.Driver).HostFiles }

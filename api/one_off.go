@@ -133,6 +133,9 @@ func (t *Task) oneOffTask() *Task {
 	c.StableAddress = t.StableAddress
 	// The environment may refer to the ports. Their static numbers are taken by the task's instances.
 	for _, p := range t.Ports {
+		if NetworkModeOf(t.Config) == ModeHost { // There, a port has no number but the node's.
+			p.To, p.Static = 0, 0
+		}
 		c.Ports = append(c.Ports, Port{Label: p.Label, To: cmp.Or(p.To, p.Static), Protocol: p.Protocol,
 			Allow: p.Allow})
 	}

@@ -205,7 +205,8 @@ func (p *TaskPart) validate(t *Task) error {
 		return outOfRange("timeout", time.Second, maxTimeout, p.Timeout)
 	}
 	if p.Kind == KindSidecar {
-		for _, name := range []string{"extra_hosts", "hostname"} {
+		for _, name := range []string{"dns", "dns_options", "dns_search", "domainname", "extra_hosts", "hostname",
+			"network_mode"} {
 			if _, ok := p.Config[name]; ok {
 				return in("config",
 					errorAt(name,

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -16,6 +18,11 @@ type Port struct {
 
 	// Public opens the host port to everyone. It is nil if the task file doesn't say; read it with IsPublic.
 	Public *bool `json:",omitempty"`
+	// Address opens the host port on this IP address of the node, such as 127.0.0.1. The cluster still reaches it.
+	Address string `json:",omitempty"`
+	// Count makes this a range of that many ports, starting at To and Static. Routes, checks and service names only
+	// use the first.
+	Count int `json:",omitempty"`
 
 	Allow AllowList `json:",omitzero"` // who may connect; routes and exposed ports ignore it
 
@@ -52,7 +59,7 @@ func (t *Task) PublicPorts() (labels []string) {
 
 // Privileged reports whether the port is static, and one on which clients expect the machine's own services or Cube.
 func (p Port) Privileged() bool {
-	return p.Static > 0 && p.Static < 1024 || p.Static >= firstAgentPort && p.Static <= lastAgentPort
+	return p.Static > 0 && p.Static < 1024 || p.lastStatic() >= firstAgentPort && p.Static <= lastAgentPort
 }
 
 // ServicePort returns the number that other tasks connect to, or 0 if the port has no fixed number.
@@ -63,6 +70,49 @@ type PortBinding struct {
 	Label string
 	Host  int // port on the node
 	To    int // port in the container
+	Count int `json:",omitempty"` // as in Port
+}
+
+// HostPorts yields the ports on the node: one, unless this is a range.
+func (b PortBinding) HostPorts() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := range max(b.Count, 1) {
+			if !yield(b.Host + i) {
+				return
+			}
+		}
+	}
+}
+
+// Overlaps reports whether two bindings have a port on the node in common.
+func (b PortBinding) Overlaps(o PortBinding) bool {
+	return b.Host < o.Host+max(o.Count, 1) && o.Host < b.Host+max(b.Count, 1)
+}
+
+// StaticPorts yields the static ports on the node, if there are any.
+func (p Port) StaticPorts() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for port := p.Static; p.Holds(port) && yield(port); {
+			port++
+		}
+	}
+}
+
+// Holds reports whether the number is the static port, or is in its range.
+func (p Port) Holds(number int) bool {
+	return p.Static != 0 && number >= p.Static && number <= p.lastStatic()
+}
+
+func (p Port) lastStatic() int { return p.Static + max(p.Count, 1) - 1 }
+
+// Collides reports whether two ports of one task need the same static port. They may share it on different addresses,
+// if it leads to the same port in the container, because both are also on the node's private address.
+func (p Port) Collides(o Port) bool {
+	if p.UDP() != o.UDP() || !p.Holds(o.Static) && !o.Holds(p.Static) {
+		return false
+	}
+	return p.Address == "" || o.Address == "" || p.Address == o.Address ||
+		cmp.Or(p.To, p.Static)-p.Static != cmp.Or(o.To, o.Static)-o.Static
 }
 
 func (t *Task) canonicalizePorts() {
@@ -72,6 +122,16 @@ func (t *Task) canonicalizePorts() {
 		p.Protocol = omitDefault(p.Protocol, portTCP)
 		p.OnUnhealthy = omitDefault(p.OnUnhealthy, portKeep)
 		p.Allow = p.Allow.canonical()
+		if p.Count == 1 {
+			p.Count = 0
+		}
+		if address, err := netip.ParseAddr(p.Address); err == nil {
+			p.Address = address.Unmap().String()
+		}
+		if NetworkModeOf(t.Config) == ModeHost { // Nothing translates or hides the program's own ports.
+			p.Static = cmp.Or(p.Static, p.To)
+			p.Public = cmp.Or(p.Public, new(true))
+		}
 	}
 }
 
@@ -101,11 +161,6 @@ func (t *Task) validatePorts() error {
 	if len(t.Ports) > MaxNameLength {
 		return tooMany("", "ports", MaxNameLength, len(t.Ports))
 	}
-	type staticPort struct {
-		number int
-		udp    bool
-	}
-	taken := map[staticPort]string{}
 	for i, p := range t.Ports {
 		if err := CheckName(strings.ReplaceAll(strings.ToLower(p.Label), "_", "-")); err != nil {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port label %.80q %w", p.Label, err)
@@ -113,15 +168,14 @@ func (t *Task) validatePorts() error {
 		if i > 0 && t.Ports[i-1].Label == p.Label {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
-		if err := cmp.Or(p.validate(), p.validateAt(t.Ports), p.Allow.validate()); err != nil {
+		if err := cmp.Or(p.validate(), p.validateAt(t.Ports), p.Allow.validate(), p.validateIn(t), p.validateAddress(),
+			p.validateCount()); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
-		hostPort := staticPort{p.Static, p.UDP()}
-		if other, ok := taken[hostPort]; ok && p.Static != 0 {
-			return in(fmt.Sprintf("port %q", p.Label),
-				errorAt("static", "static port %d is already used by port %q", p.Static, other))
+		if k := slices.IndexFunc(t.Ports[:i], p.Collides); k >= 0 {
+			return in(fmt.Sprintf("port %q", p.Label), errorAt("static", "static port %d is already used by port %q",
+				max(p.Static, t.Ports[k].Static), t.Ports[k].Label))
 		}
-		taken[hostPort] = p.Label
 	}
 	return nil
 }
@@ -136,7 +190,7 @@ func (p Port) validate() error {
 		return outOfRange("at", 1, 65535, p.At)
 	case p.Protocol != "" && p.Protocol != PortUDP:
 		return notOneOf("protocol", p.Protocol, portTCP, PortUDP)
-	case p.IsPublic() && p.Allow != nil && !slices.Contains(p.Allow, "*"):
+	case p.OpenToOthers() && p.Allow != nil && !slices.Contains(p.Allow, "*"):
 		return errorAt("allow", `a public port is open to everyone: remove "allow" or "public"`)
 	case p.OnUnhealthy != "" && p.OnUnhealthy != PortClose:
 		return notOneOf("on_unhealthy", p.OnUnhealthy, portKeep, PortClose)

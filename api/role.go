@@ -17,7 +17,7 @@ const (
 	CapSecretUse   Capability = "secret-use"   // list secrets and certificates, and refer to them in jobs
 	CapSecretWrite Capability = "secret-write" // set, revert and delete secrets and certificates
 	CapSecretRead  Capability = "secret-read"  // read secret values
-	CapHost        Capability = "host"         // use raw_exec, host volumes, expose and wildcard routes
+	CapHost        Capability = "host"         // use raw_exec, host access and volumes, expose and wildcard routes
 )
 
 // These capabilities affect the whole cluster. A grant that is limited to a namespace never includes them.

@@ -28,11 +28,18 @@ func (j *Job) RouteClaims() (claims []RouteClaim) {
 }
 
 // StaticPortClaims returns the job's static ports. They only conflict with the exposed ports of other namespaces.
-func (j *Job) StaticPortClaims() (claims []RouteClaim) {
+// Of a range, it only returns the first port and those that are exposed.
+func (j *Job) StaticPortClaims(exposed []int) (claims []RouteClaim) {
 	for _, t := range j.Tasks {
 		for _, p := range t.Ports {
 			if p.Static != 0 {
 				claims = append(claims, p.Claim(j.Name, t.Name))
+			}
+			for i := 0; p.Count > 0 && i < len(exposed); i++ {
+				if one := p; p.Holds(exposed[i]) {
+					one.Static = exposed[i]
+					claims = append(claims, one.Claim(j.Name, t.Name))
+				}
 			}
 		}
 	}

@@ -65,10 +65,14 @@ var safeSysctls = [...]string{
 	"net.ipv4.ping_group_range", "net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl",
 	"net.ipv4.tcp_keepalive_probes", "net.ipv4.tcp_keepalive_time", "net.ipv4.tcp_max_syn_backlog",
 	"net.ipv4.tcp_retries2", "net.ipv4.tcp_rmem", "net.ipv4.tcp_syncookies", "net.ipv4.tcp_tw_reuse",
-	"net.ipv4.tcp_wmem", "net.ipv6.conf.all.disable_ipv6",
+	"net.ipv4.tcp_wmem",
+	"net.ipv6.conf.all.disable_ipv6", "net.ipv6.conf.default.disable_ipv6", "net.ipv6.conf.lo.disable_ipv6",
+	// The node drops what a container forwards under another's address. It can't judge ARP, so proxy_arp is not safe.
+	"net.ipv4.conf.all.forwarding", "net.ipv4.conf.all.rp_filter", "net.ipv4.conf.all.src_valid_mark",
+	"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding", "net.ipv6.conf.default.forwarding",
 }
 
-// SafeSysctl reports whether a task may set the kernel parameter.
+// SafeSysctl reports whether a task may set the kernel parameter without host access.
 func SafeSysctl(name string) bool { return slices.Contains(safeSysctls[:], name) }
 
 func checkSysctls(option any) error {
@@ -79,8 +83,8 @@ func checkSysctls(option any) error {
 			if value == "" || len(value) > 256 || strings.Trim(value, "0123456789 ,-") != "" {
 				return fmt.Errorf("must set %s to one or more numbers, got %.40q", name, value)
 			}
-		case strings.HasPrefix(name, "net."):
-			return fmt.Errorf("cannot set %.80q: it is not among the parameters that are safe in a container", name)
+		case strings.HasPrefix(name, "net."), strings.HasPrefix(name, "fs.mqueue."), name == "kernel.domainname":
+			// These belong to the container too, but they are host access.
 		default:
 			return fmt.Errorf("cannot set %.80q for one container: set it on the node with 'sysctl -w'", name)
 		}

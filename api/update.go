@@ -202,6 +202,8 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 		return reason.OrderNoReplace.New()
 	case TraitsOf(t.Driver).HostNetwork() && len(t.Ports) == 0:
 		return reason.OrderHostNetwork.New(t.Driver)
+	case NetworkModeOf(t.Config) == ModeHost && len(t.Ports) == 0:
+		return reason.OrderHostNetwork.New("network_mode")
 	}
 	return ""
 }

@@ -66,7 +66,7 @@ func (o DriverOption) check(v any) error {
 		_, err := ParseUlimits(v)
 		return err
 	}
-	return nil
+	return checkDockerOption(o.Name, v)
 }
 
 // checkRuntime also rejects variables, because the scheduler has to know the name.

@@ -112,7 +112,7 @@ func TestInvalidJobs(t *testing.T) {
 		"image, URL": {func(_ *Job, k *Task) { k.Image = "https://hub/hello" },
 			`invalid image "https://hub/hello": invalid reference format`},
 		"driver":        {func(_ *Job, k *Task) { k.Driver = "podman" }, "podman"},
-		"option":        {func(_ *Job, k *Task) { k.Config["privileged"] = true }, "privileged"},
+		"option":        {func(_ *Job, k *Task) { k.Config["mac_address"] = true }, "mac_address"},
 		"option's kind": {func(_ *Job, k *Task) { k.Config["read_only"] = "yes" }, "read_only"},
 		"no image":      {func(_ *Job, k *Task) { k.Image = "" }, "image is required"},
 		"image a flag":  {func(_ *Job, k *Task) { k.Image = "-v" }, "image"},
@@ -200,8 +200,8 @@ func TestInvalidJobs(t *testing.T) {
 			"timeout is not allowed in a sidecar, which runs as long as the main container"},
 		"sidecar, host name": {func(_ *Job, k *Task) { k.Parts[0].Config = map[string]any{"hostname": "x"} },
 			"hostname must be set in the task's config, because sidecars share the main"},
-		"sidecar, option": {func(_ *Job, k *Task) { k.Parts[0].Config = map[string]any{"privileged": true} },
-			`sidecar "proxy": config: the docker driver does not support option "privileged"`},
+		"sidecar, option": {func(_ *Job, k *Task) { k.Parts[0].Config = map[string]any{"mac_address": true} },
+			`sidecar "proxy": config: the docker driver does not support option "mac_address"`},
 		"sidecar, volume": {func(_ *Job, k *Task) { k.Parts[0].Volumes = []string{"none"} },
 			`volumes: the task does not define volume "none"`},
 		"sidecar, memory": {func(_ *Job, k *Task) { k.Parts[0].Resources.Memory = 1 },
@@ -320,7 +320,7 @@ func TestFieldErrorPaths(t *testing.T) {
 		`task "web"/constraint 2/value`: func(_ *Job, k *Task) {
 			k.Constraints = []Constraint{{"meta.rack", OpEqual, "a"}, {"meta.rack", OpEqual, "b"}}
 		},
-		`task "web"/config/privileged`:            func(_ *Job, k *Task) { k.Config["privileged"] = true },
+		`task "web"/config/mac_address`:           func(_ *Job, k *Task) { k.Config["mac_address"] = true },
 		`task "web"/check "live"/port`:            func(_ *Job, k *Task) { k.Checks[0].Port = "https" },
 		`task "web"/check "ready"/headers/Host`:   func(_ *Job, k *Task) { k.Checks[1].Headers["Host"] = "a\n" },
 		`task "web"/update/min_healthy_time`:      func(_ *Job, k *Task) { k.Update.MinHealthyTime = -1 },

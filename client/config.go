@@ -99,6 +99,8 @@ type Config struct {
 	SetNetwork func(api.NodeNetwork)
 	// SetEdgeMode is optional. See rpc.Worker.
 	SetEdgeMode func(context.Context, api.EdgeMode) error
+	// YieldEdgePorts is optional. See edge.Supervisor.Yield.
+	YieldEdgePorts func(context.Context, []api.Port) (changed bool)
 
 	// MeasureHost is optional. It collects the host information returned by Client.Facts.
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts

@@ -51,7 +51,7 @@ func (c *Client) buildFeatures() {
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.registerIfChanged,
 		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters})
 	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log,
-		PrivateNetwork: cfg.PrivateNetwork})
+		PrivateNetwork: cfg.PrivateNetwork, YieldEdgePorts: cfg.YieldEdgePorts, EdgeChanged: c.FingerprintSoon})
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
 	c.logs = logs.NewReader(forLogs)
 	c.shipping = logs.NewShipping(forLogs, cfg.Logs)
@@ -72,6 +72,7 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.consoles.Feature(),
 		c.pauses.Feature(),
 		c.storage.Feature(),
+		c.network.Feature(),
 		c.shipping.Feature(),
 		c.metering.Feature(),
 		c.imageVolumes.Feature(),
@@ -103,6 +104,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 func (c *Client) upkeep(ctx context.Context) {
 	c.storage.ReleaseHostPaths(ctx)
 	c.network.SyncPrograms(ctx)
+	c.network.SyncWebPorts(ctx)
 	c.storage.WatchWriters(ctx)
 }
 

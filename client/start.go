@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"cube/api"
@@ -20,6 +19,7 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err != nil {
 		return nil, launch.PermanentFailure(err)
 	}
+	c.network.ClaimWebPorts(ctx, t)
 	if err := c.checkEdgePorts(t, r.Instance.Ports); err != nil {
 		return nil, err
 	}
@@ -117,21 +117,22 @@ func (c *Client) enforceAccess(driverName string, cfg *driver.Config) error {
 // checkEdgePorts returns an error if an instance's port conflicts with the edge process. Docker doesn't always detect
 // this, for example while the edge restarts, and its NAT rules would then divert the edge's traffic to the container.
 func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
-	for _, p := range ports {
+	if c.cfg.EdgeProcess == nil {
+		return nil
+	}
+	for _, b := range ports {
+		p, _ := t.Port(b.Label)
 		address := c.node.Describe().PortAddress()
-		if slices.Contains(t.PublicPorts(), p.Label) ||
-			api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
+		if p.IsPublic() || api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
 			address = ""
 		}
-		if c.cfg.EdgeProcess != nil && c.cfg.EdgeProcess.UsesPort(address, p.Host, isUDP(t, p.Label)) {
-			return &driver.StartError{Failure: model.FailurePortTaken, Port: p.Host,
-				Holder: reason.PortEdge.New(),
-				Err:    fmt.Errorf("port %d on %s is in use", p.Host, c.cfg.Address)}
+		for port := range b.HostPorts() {
+			if c.cfg.EdgeProcess.UsesPort(address, port, p.UDP()) ||
+				p.Address != "" && c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP()) {
+				return &driver.StartError{Failure: model.FailurePortTaken, Port: port, Holder: reason.PortEdge.New(),
+					Err: fmt.Errorf("port %d on %s is in use", port, c.cfg.Address)}
+			}
 		}
 	}
 	return nil
-}
-
-func isUDP(t *api.Task, label string) bool {
-	return slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Label == label && p.Protocol == api.PortUDP })
 }

@@ -27,6 +27,9 @@ func (f *agentFlags) config(getenv func(string) string) (config.Config, error) {
 		cfg.Edge.Enabled = *f.edge
 		cfg.NeverEdge = !*f.edge
 	}
+	if f.hostAccess != nil {
+		cfg.Client.Access.Host = f.hostAccess
+	}
 	if f.ui != nil {
 		cfg.DisableUI = !*f.ui
 	}

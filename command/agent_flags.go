@@ -5,15 +5,18 @@ package command
 import (
 	"flag"
 	"strconv"
+	"strings"
 
 	"cube/agent/config"
+	"cube/api"
 )
 
 // agentFlags holds the agent's command-line flags, which override the configuration files.
 type agentFlags struct {
 	dev, server, client bool
 	check               bool
-	edge, ui            *bool // nil if the flag is not set
+	edge, ui            *bool             // nil if the flag is not set
+	hostAccess          api.NamespaceList // likewise
 	cfg                 config.Config
 	invite              string
 	join, files         stringList
@@ -21,7 +24,7 @@ type agentFlags struct {
 
 func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.BoolVar(&f.dev, "dev", false,
-		"Run a server and a client in one process for development. The agent listens on loopback only, enables raw_exec and stores its data in a temporary directory. Ctrl-C stops all instances and deletes the data.")
+		"Run a server and a client in one process for development. The agent listens on loopback only, enables raw_exec and host access, and stores its data in a temporary directory. Ctrl-C stops all instances and deletes the data.")
 	s.BoolVar(&f.server, "server", false, "Run a server. Servers store the cluster's state and schedule instances.")
 	s.BoolVar(&f.client, "client", false, "Run a client. Clients run tasks.")
 	s.BoolFunc("edge", "Accept traffic from outside the cluster for all routes and exposed ports. Requires -client. Enabled by -dev. With -edge=false, the node never becomes an edge.", func(value string) error {
@@ -29,6 +32,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 		f.edge = &on
 		return err
 	})
+	s.BoolFunc("host-access", "Let containers in the default namespace use host paths, devices, capabilities and the like, which can give them root on this machine. For other namespaces, write -host-access=default,ops.", f.setHostAccess)
 	s.BoolFunc("ui", "Serve the web UI at /ui/ on the HTTP address. Enabled unless you pass -ui=false.",
 		func(value string) error {
 			on, err := strconv.ParseBool(value)
@@ -62,4 +66,16 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 		"`File` with a random secret that all -bootstrap-expect servers share. Not needed if they run on one machine. Default: the path in the CUBE_BOOTSTRAP_KEY environment variable.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
 		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. The old node's instances on this machine are stopped, and its volumes are kept.")
+}
+
+func (f *agentFlags) setHostAccess(value string) error {
+	switch value {
+	case "true":
+		f.hostAccess = api.NamespaceList{api.DefaultNamespace}
+	case "false":
+		f.hostAccess = api.NamespaceList{}
+	default:
+		f.hostAccess = strings.Split(value, ",")
+	}
+	return f.hostAccess.Check()
 }

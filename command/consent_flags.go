@@ -19,6 +19,10 @@ func (c *command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 	}
 }
 
+func acceptPublicVar(f *flag.FlagSet, ports *[]string) {
+	f.Func("accept-public", "Well-known database `port`, such as 5432, that this command may open to other machines. Only needed for the run that opens it. Can be repeated.", appendNames(ports))
+}
+
 func appendNames(list *[]string) func(string) error {
 	return func(value string) error {
 		for name := range strings.SplitSeq(value, ",") {

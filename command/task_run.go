@@ -11,6 +11,7 @@ import (
 func newTaskRun(m *Meta) *command {
 	o := runFlags{showAddresses: true}
 	var pull bool
+	var acceptPublic []string
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		mayLoseData: true,
@@ -38,6 +39,7 @@ $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
 			pullVar(f, &pull)
+			acceptPublicVar(f, &acceptPublic)
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -59,6 +61,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			submission.Pull = pullPolicy(pull)
 			submission.CheckIndex = o.check.index
+			submission.AcceptPublic = acceptPublic
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
 				return cluster.RegisterJobs(ctx, submission, w)
 			})

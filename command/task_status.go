@@ -191,6 +191,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	}
 	b.add("Submitted", "%s", f.ago(j.SubmittedAt))
 	addAddresses(&b, status)
+	addHostAccess(&b, status.Job)
 	s.print(b.render(s.style))
 
 	if e := status.Evaluation; e != nil && !j.Stopped {

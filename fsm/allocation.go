@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"cube/api"
 	"cube/fsm/rowtree"
 	"cube/internal/lib/model"
@@ -301,6 +303,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 			k.name(b.label)
 			k.Uint16(b.host)
 			k.Uint16(b.to)
+			k.Uint16(b.count)
 		}
 		return k.row()
 	})
@@ -325,7 +328,8 @@ func (l *loader) restoreAllocation(r *reader) {
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))
 	for i := range ports {
-		ports[i] = binding{owner: a.id, index: uint8(i), label: s.handle(r), host: r.Uint16(), to: r.Uint16()}
+		ports[i] = binding{owner: a.id, index: uint8(i), label: s.handle(r), host: r.Uint16(), to: r.Uint16(),
+			count: r.Uint16()}
 	}
 	if r.Err != nil {
 		return
@@ -348,7 +352,7 @@ func (l *loader) restoreAllocation(r *reader) {
 	for _, b := range ports {
 		s.ports.bindings.Load(b)
 		if a.live() {
-			l.held = append(l.held, heldPort{node: a.node, port: b.host, owner: a.id})
+			l.held = slices.AppendSeq(l.held, b.heldBy(a.node))
 		}
 	}
 }

@@ -159,6 +159,7 @@ func (s *Snapshot) Allocation(id api.ID) (*api.Allocation, bool) {
 		out.NodeName, out.NodeAddress = node.Name, node.PortAddress()
 		if j := s.JobVersion(job, out.JobVersion); j != nil && j.Task(task) != nil {
 			out.PublicPorts = j.Task(task).PublicPorts()
+			out.Published = j.Task(task).PublishedPorts(out.Ports, node)
 		}
 		if len(out.PublicPorts) > 0 {
 			out.PublicAddress = cmp.Or(node.ExternalAddress(), node.Address)

@@ -97,25 +97,42 @@ func (s *state) checkFit(n nodeRow, p *model.Placement, j *api.Job, task *api.Ta
 		name, wanted, seen := p.Held.Shortfall(free)
 		return reason.RejectNoRoom.New(name, wanted, seen)
 	}
-	for i, port := range p.Ports {
-		switch {
-		case !isPort(port.Host) || port.To < 0 || port.To > 65535:
-			return reason.RejectBadPort.New(strconv.Quote(port.Label))
-		case s.ports.isHeld(n.handle, uint16(port.Host)):
-			return reason.RejectPortHeld.New(port.Host)
-		case s.ports.isQuarantined(n.handle, uint16(port.Host)):
-			return reason.RejectPortForeign.New(port.Host)
-		}
-		for _, other := range p.Ports[:i] {
-			if other.Host == port.Host && task.IsUDP(other.Label) == task.IsUDP(port.Label) {
-				return reason.RejectPortTwice.New(port.Host)
-			}
-		}
+	if reason := s.checkPorts(n.handle, p.Ports, task); reason != "" {
+		return reason
 	}
 	if reason := s.checkVolumes(n.node, n.handle, j, task); reason != "" {
 		return reason
 	}
 	return s.checkDevices(n.node, n.devices, task, p)
+}
+
+func (s *state) checkPorts(node uint32, ports []api.PortBinding, task *api.Task) api.Reason {
+	for i, b := range ports {
+		if !isPort(b.Host) || b.To < 0 || b.To > 65535 || b.Count < 0 || b.Count > 65536-b.Host {
+			return reason.RejectBadPort.New(strconv.Quote(b.Label))
+		}
+		for port := range b.HostPorts() {
+			switch {
+			case s.ports.isHeld(node, uint16(port)):
+				return reason.RejectPortHeld.New(port)
+			case s.ports.isQuarantined(node, uint16(port)):
+				return reason.RejectPortForeign.New(port)
+			}
+		}
+		for _, other := range ports[:i] {
+			if b.Overlaps(other) && asStatic(task, b).Collides(asStatic(task, other)) {
+				return reason.RejectPortTwice.New(b.Host)
+			}
+		}
+	}
+	return ""
+}
+
+// asStatic returns the task's port with the numbers that it was given.
+func asStatic(task *api.Task, b api.PortBinding) api.Port {
+	p, _ := task.Port(b.Label)
+	p.Static, p.Count = b.Host, b.Count
+	return p
 }
 
 func (s *state) place(j *job, task uint32, evaluation api.ID, p *model.Placement) {

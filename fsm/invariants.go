@@ -231,14 +231,15 @@ func (c *checker) allocation(a *allocation) {
 	for _, d := range c.s.claimsOf(a.id) {
 		sum.devices[d.device] += int(d.share)
 	}
-	bindings := c.s.ports.of(a.id)
-	for i, b := range bindings {
-		if !slices.ContainsFunc(bindings[:i], func(o binding) bool { return o.host == b.host }) {
-			sum.ports++
+	ports := map[uint16]bool{}
+	for _, b := range c.s.ports.of(a.id) {
+		for want := range b.heldBy(a.node) {
+			ports[want.port] = true
+			held, _ := c.s.ports.held.Get(want)
+			c.that(held == want, "port %d is assigned to allocation %d but is not reserved", want.port, a.id)
 		}
-		held, ok := c.s.ports.held.Get(heldPort{node: a.node, port: b.host})
-		c.that(ok && held.owner == a.id, "port %d is assigned to allocation %d but is not reserved", b.host, a.id)
 	}
+	sum.ports += len(ports)
 }
 
 // slots checks that each slot has at most one live allocation, plus at most one live replacement.

@@ -129,6 +129,7 @@ func (w *planWriter) placements(placements []model.Placement) {
 			w.name(port.Label)
 			w.Varint(int64(port.Host))
 			w.Varint(int64(port.To))
+			w.Varint(int64(port.Count))
 		}
 	}
 	for i := range placements {
@@ -175,7 +176,7 @@ type planReader struct {
 const (
 	jobPlanSize   = 12 // one byte for each field and length
 	placementSize = 12 // one byte for each field and length
-	portSize      = 3
+	portSize      = 4
 	claimSize     = 3
 	stopSize      = 2
 	sizeSize      = 3
@@ -273,7 +274,8 @@ func (r *planReader) placements() []model.Placement {
 	for i := range out {
 		out[i].Ports = wire.Slice[api.PortBinding](r.Count(portSize))
 		for k := range out[i].Ports {
-			out[i].Ports[k] = api.PortBinding{Label: r.name(), Host: int(r.Varint()), To: int(r.Varint())}
+			out[i].Ports[k] = api.PortBinding{Label: r.name(), Host: int(r.Varint()), To: int(r.Varint()),
+				Count: int(r.Varint())}
 		}
 	}
 	for i := range out {

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"iter"
+
 	"cube/api"
 	"cube/fsm/rowtree"
 )
@@ -19,7 +21,19 @@ type binding struct {
 	index uint8
 	host  uint16
 	to    uint16
+	count uint16 // see api.Port.Count
 	label uint32
+}
+
+// heldBy yields the rows that the binding has while its allocation is live.
+func (b binding) heldBy(node uint32) iter.Seq[heldPort] {
+	return func(yield func(heldPort) bool) {
+		for i := range max(b.count, 1) {
+			if !yield(heldPort{node: node, port: b.host + i, owner: b.owner}) {
+				return
+			}
+		}
+	}
 }
 
 type portTables struct {
@@ -68,23 +82,30 @@ func (t *portTables) of(owner api.ID) []binding {
 
 func (s *state) bindPorts(a allocation, ports []api.PortBinding) {
 	for i, p := range ports {
-		s.ports.bindings.Set(binding{owner: a.id, index: uint8(i), host: uint16(p.Host), to: uint16(p.To),
-			label: s.intern(p.Label)})
-		s.ports.held.Set(heldPort{node: a.node, port: uint16(p.Host), owner: a.id})
+		b := binding{owner: a.id, index: uint8(i), host: uint16(p.Host), to: uint16(p.To), count: uint16(p.Count),
+			label: s.intern(p.Label)}
+		s.ports.bindings.Set(b)
+		for held := range b.heldBy(a.node) {
+			s.ports.held.Set(held)
+		}
 	}
 }
 
 // holdPorts undoes freePorts.
 func (s *state) holdPorts(a allocation) {
 	for _, b := range s.ports.of(a.id) {
-		s.ports.held.Set(heldPort{node: a.node, port: b.host, owner: a.id})
+		for held := range b.heldBy(a.node) {
+			s.ports.held.Set(held)
+		}
 	}
 }
 
 // freePorts releases the ports held by a terminal allocation.
 func (s *state) freePorts(a allocation) {
 	for _, b := range s.ports.of(a.id) {
-		s.ports.held.Delete(heldPort{node: a.node, port: b.host})
+		for held := range b.heldBy(a.node) {
+			s.ports.held.Delete(held)
+		}
 	}
 }
 
@@ -118,7 +139,8 @@ func isPort(port int) bool { return port > 0 && port <= 65535 }
 func (t *tables) Ports(id api.ID) []api.PortBinding {
 	var out []api.PortBinding
 	for _, b := range t.ports.of(id) {
-		out = append(out, api.PortBinding{Label: t.names[b.label], Host: int(b.host), To: int(b.to)})
+		out = append(out, api.PortBinding{Label: t.names[b.label], Host: int(b.host), To: int(b.to),
+			Count: int(b.count)})
 	}
 	return out
 }

@@ -88,6 +88,16 @@ func (s *Snapshot) Routes() iter.Seq[model.JobRoute] {
 	}
 }
 
+// ServesRoutes reports whether the edges serve the web UI, or a route of any job but the given ones.
+func (s *Snapshot) ServesRoutes(except ...string) bool {
+	found := s.UIHost().Host != ""
+	s.routes.Scan(func(row routeRow) bool {
+		found = found || len(row.routes) > 0 && !slices.Contains(except, row.job)
+		return !found
+	})
+	return found
+}
+
 // RoutedJobs yields the jobs that have a route or an exposed port and are not stopped, ordered by name.
 func (s *Snapshot) RoutedJobs() iter.Seq[*api.Job] {
 	return func(yield func(*api.Job) bool) {

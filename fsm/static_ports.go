@@ -17,18 +17,25 @@ func (t *tables) checkStaticPorts(jobs []*api.Job) error {
 		exposed := slices.DeleteFunc(j.RouteClaims(), func(c api.RouteClaim) bool {
 			return c.Host != "" || slices.Contains(held.claims, c)
 		})
-		if err := cmp.Or(t.checkNotExposed(j.StaticPortClaims()), t.checkNotStatic(exposed, jobs)); err != nil {
+		if err := cmp.Or(t.checkNotExposed(j), t.checkNotStatic(exposed, jobs)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *tables) checkNotExposed(static []api.RouteClaim) (err error) {
-	if len(static) == 0 {
+func (t *tables) checkNotExposed(j *api.Job) (err error) {
+	if len(j.StaticPortClaims(nil)) == 0 {
 		return nil
 	}
-	wanted := claimsByName(static)
+	var exposed []int
+	t.routes.Scan(func(row routeRow) bool {
+		for _, p := range row.ports {
+			exposed = append(exposed, p.Listen)
+		}
+		return true
+	})
+	wanted := claimsByName(j.StaticPortClaims(exposed))
 	t.routes.Scan(func(row routeRow) bool {
 		if c, held, found := foreignClaim(wanted, row.claims); found && held.Host == "" {
 			err = c.ConflictWith(held)
@@ -44,8 +51,14 @@ func (t *tables) checkNotStatic(exposed []api.RouteClaim, submitted []*api.Job) 
 		return nil
 	}
 	wanted := claimsByName(exposed)
+	numbers := make([]int, len(exposed))
+	for i, c := range exposed {
+		number, _, _ := strings.Cut(c.Name, "/")
+		numbers[i], _ = strconv.Atoi(number)
+	}
+	slices.Sort(numbers)
 	check := func(j *api.Job) {
-		if c, held, found := foreignClaim(wanted, j.StaticPortClaims()); found {
+		if c, held, found := foreignClaim(wanted, j.StaticPortClaims(numbers)); found {
 			err = c.ConflictWithStatic(held)
 		}
 	}
@@ -58,14 +71,9 @@ func (t *tables) checkNotStatic(exposed []api.RouteClaim, submitted []*api.Job) 
 		}
 		return err == nil
 	})
-	numbers := map[string]bool{}
-	for _, c := range exposed {
-		number, _, _ := strings.Cut(c.Name, "/")
-		numbers[number] = true
-	}
 	// The instances of a stopped job or an older version may still have the port.
 	t.ports.held.Scan(func(p heldPort) bool {
-		if numbers[strconv.Itoa(int(p.port))] {
+		if _, found := slices.BinarySearch(numbers, int(p.port)); found {
 			a, _ := t.allocations.get(p.owner)
 			if v := t.jobs.get(t.names[a.job]).version(uint64(a.version)); v != nil {
 				check(v.job)

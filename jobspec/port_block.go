@@ -1,15 +1,14 @@
 package jobspec
 
-import "cube/api"
+import (
+	"slices"
+
+	"cube/api"
+)
 
 const maxPort = 65535
 
 func (p *parser) readPorts(b *body, t *api.Task) {
-	type hostPort struct {
-		number int
-		udp    bool
-	}
-	static := map[hostPort]string{}
 	b.each("port", 1, func(r *body) {
 		port := api.Port{Label: r.block.Labels[0]}
 		r.integer("to", &port.To, 1, maxPort)
@@ -18,6 +17,8 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 			port.Public = new(bool)
 			r.boolean("public", port.Public)
 		}
+		r.text("address", &port.Address)
+		r.integer("count", &port.Count, 1, api.MaxPortCount)
 		r.integer("at", &port.At, 1, maxPort)
 		r.text("protocol", &port.Protocol)
 		r.text("on_unhealthy", &port.OnUnhealthy)
@@ -29,11 +30,11 @@ func (p *parser) readPorts(b *body, t *api.Task) {
 		check := true
 		r.boolean("check", &check)
 		port.NoCheck = !check
-		host := hostPort{port.Static, port.UDP()}
-		if other, ok := static[host]; ok && port.Static != 0 {
-			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q", port.Static, other)
+		earlier := t.Ports[:min(len(t.Ports), api.MaxNameLength)] // Validation refuses more.
+		if i := slices.IndexFunc(earlier, port.Collides); i >= 0 {
+			p.addf(r.attr("static").Expr.Range(), "static port %d is already used by port %q",
+				max(port.Static, t.Ports[i].Static), t.Ports[i].Label)
 		}
-		static[host] = port.Label
 		t.Ports = append(t.Ports, port)
 	})
 }

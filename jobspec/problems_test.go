@@ -156,8 +156,8 @@ func TestSingleErrors(t *testing.T) {
 		{inTask(`restart { attempts = 0 }`),
 			`3:24: attempts = 0 requires mode = "fail": with mode "delay", the task would never restart`},
 		// Driver options
-		{inTask(`config { privileged = true }`),
-			`3:12: unknown key "privileged"; the docker driver accepts cap_drop, entrypoint, extra_hosts,`},
+		{inTask(`config { mac_address = "" }`),
+			`3:12: unknown key "mac_address"; the docker driver accepts allow_setuid, cap_add, cap_drop,`},
 		{inTask(`config { hostnam = "x" }`), `3:12: unknown key "hostnam"; did you mean "hostname"?`},
 		{inTask(`config { read_only = "yes" }`), `3:24: read_only must be a bool, got "yes"`},
 		{inTask(`config { log_max_size = "big" }`), `3:27: log_max_size must be a size such as "10MiB", got "big"`},

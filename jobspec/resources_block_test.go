@@ -53,7 +53,12 @@ func TestAttackLimitsInTaskFiles(t *testing.T) {
 		{`config { ulimits = { core = "unlimited:5" } }`, "above its hard limit"},
 		{`config { ulimits = { core = "many" } }`, "must set core to a number"},
 		{`config { sysctls = { "vm.max_map_count" = 1 } }`, "set it on the node"},
-		{`config { sysctls = { "net.ipv4.ip_forward" = 1 } }`, "not among the parameters"},
+		{`config { network_mode = "${meta.mode}" }`, `must be "host" or "none"`},
+		{`config { pid_mode = "container:db" }`, `must be "host"`},
+		{`config { host_paths = ["cube-volume:/data"] }`, "must be /path:/destination"},
+		{`config { devices = ["/dev/a:/dev/b:x"] }`, "must be /path"},
+		{`config { dns_search = ["a\nnameserver b"] }`, "single words"},
+		{`config { security_opt = ["seccomp=./profile.json"] }`, "a profile's JSON"},
 		{`config { sysctls = { "net.core.somaxconn" = "1\nx2" } }`, "one or more numbers"},
 		{"sidecar \"s\" {\nimage = \"x\"\nconfig { sysctls = { \"net.core.somaxconn\" = 1 } }\n}", "sidecars share"},
 	} {

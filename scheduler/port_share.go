@@ -31,9 +31,12 @@ func (p *portShares) on(s State, node int) nodePorts {
 	return n
 }
 
-// inDynamicRange reports whether a port counts toward its namespace's share of the dynamic range.
-func inDynamicRange(p api.Port) bool {
-	return p.Static == 0 || p.Static >= api.MinDynamicPort && p.Static <= api.MaxDynamicPort
+// inDynamicRange returns how many of p's ports count toward its namespace's share of the dynamic range.
+func inDynamicRange(p api.Port) int {
+	if p.Static == 0 {
+		return 1
+	}
+	return max(0, min(p.Static+max(p.Count, 1), api.MaxDynamicPort+1)-max(p.Static, api.MinDynamicPort))
 }
 
 // attributePorts counts the dynamic ports that each namespace holds on a node.
@@ -46,10 +49,8 @@ func (v *view) attributePorts(node int) nodePorts {
 		}
 		holder := portHolder{node, job.Namespace()}
 		for _, p := range job.Task(row.Task).Ports {
-			if inDynamicRange(p) {
-				n.held++
-				set(&v.ports.own, holder, v.ports.own[holder]+1)
-			}
+			n.held += inDynamicRange(p)
+			set(&v.ports.own, holder, v.ports.own[holder]+inDynamicRange(p))
 		}
 	}
 	v.ports.nodes[node] = n
@@ -64,7 +65,7 @@ func (r *request) portShare(node int) int {
 	}
 	v := r.view
 	n := v.ports.on(v.state, node)
-	if n.held+n.planned <= plentyOfPorts {
+	if n.held+n.planned <= plentyOfPorts && r.dynamic <= maxCountedPorts {
 		return dynamicPorts
 	}
 	if !n.attributed {

@@ -14,11 +14,22 @@ type nodePort struct{ node, port int }
 // dynamicPorts is the number of host ports that can be assigned dynamically.
 const dynamicPorts = api.MaxDynamicPort - api.MinDynamicPort + 1
 
-func (r *request) requirePort(port int) {
+// requirePort filters out the nodes on which a static port, or any port of its range, is not available.
+func (r *request) requirePort(p api.Port) {
+	name := strconv.Itoa(p.Static)
+	if p.Count > 0 {
+		name += "-" + strconv.Itoa(p.Static+p.Count-1)
+	}
+	routed := len(p.WebPorts("")) > 0 && (r.job.HasRoutes() || r.view.state.ServesRoutes(r.job.Name))
+	keptByEdge := func(node int) bool { return routed && r.view.nodes[node].EdgePortIn(p) != 0 }
 	r.others = append(r.others, filter{
-		Filter: api.Filter{Kind: api.FilterPort, Name: strconv.Itoa(port)},
-		passes: func(node int) bool { return r.view.portFree(node, port) },
+		Filter: api.Filter{Kind: api.FilterPort, Name: name},
+		passes: func(node int) bool { return !keptByEdge(node) && r.view.firstTaken(node, p) == 0 },
 		seen: func(node int) api.Reason {
+			if keptByEdge(node) {
+				return reason.PortEdge.New()
+			}
+			port := r.view.firstTaken(node, p)
 			if wait := r.view.state.Quarantine(node, port); wait > 0 {
 				if holder := r.view.state.PortHolder(node, port); holder != "" {
 					if _, job, ok := reason.PortHolder.Parse(holder); !ok ||
@@ -32,6 +43,16 @@ func (r *request) requirePort(port int) {
 			return cmp.Or(r.view.taken[nodePort{node, port}], reason.PortHeld).New()
 		},
 	})
+}
+
+// firstTaken returns the first of p's static ports that is not available on the node, or 0.
+func (v *view) firstTaken(node int, p api.Port) int {
+	for port := range p.StaticPorts() {
+		if !v.portFree(node, port) {
+			return port
+		}
+	}
+	return 0
 }
 
 // portFree reports whether the given host port is available on the node.
@@ -64,7 +85,7 @@ func (v *view) bind(node int, ports []api.Port) (bindings []api.PortBinding, ok 
 		if to == 0 {
 			to = host
 		}
-		bindings[i] = api.PortBinding{Label: p.Label, Host: host, To: to}
+		bindings[i] = api.PortBinding{Label: p.Label, Host: host, To: to, Count: p.Count}
 	}
 	v.portCursor[node] = cursor
 	return bindings, true
@@ -110,7 +131,7 @@ func wellKnown(port int) bool {
 
 func ownsPort(port int, own []api.Port, bound []api.PortBinding) bool {
 	for _, p := range own {
-		if p.Static == port {
+		if p.Holds(port) {
 			return true
 		}
 	}

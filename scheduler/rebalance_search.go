@@ -177,13 +177,12 @@ func (h *search) move(t *movableTask) {
 	v.assign(from, api.Resources{}, grant{})
 	var ports []api.PortBinding
 	for _, p := range t.task.Ports {
-		if p.Static == 0 {
-			continue
+		for port := range p.StaticPorts() {
+			delete(v.taken, nodePort{from, port})
+			set(&h.vacated.ports, nodePort{from, port}, true)
+			delete(h.vacated.ports, nodePort{t.best.to, port})
+			ports = append(ports, api.PortBinding{Host: port})
 		}
-		delete(v.taken, nodePort{from, p.Static})
-		set(&h.vacated.ports, nodePort{from, p.Static}, true)
-		delete(h.vacated.ports, nodePort{t.best.to, p.Static})
-		ports = append(ports, api.PortBinding{Host: p.Static})
 	}
 	v.assign(t.best.to, t.task.Reserved(), grant{ports: ports})
 	s.node, s.moved = t.best.to, true

@@ -72,11 +72,9 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 		r.requireDistinctHosts()
 	}
 	for _, p := range t.Ports {
-		if inDynamicRange(p) {
-			r.dynamic++
-		}
+		r.dynamic += inDynamicRange(p)
 		if p.Static != 0 {
-			r.requirePort(p.Static)
+			r.requirePort(p)
 		}
 	}
 	for i := range t.Devices {

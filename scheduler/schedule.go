@@ -92,6 +92,8 @@ type State interface {
 	// PortHolder identifies the Cube container that was using the port when it was quarantined. It returns "" if the
 	// port was held by another program.
 	PortHolder(node int, port int) api.Reason
+	// ServesRoutes reports whether the edges need their HTTP ports for anything but the given jobs.
+	ServesRoutes(except ...string) bool
 }
 
 // Options contains the settings for Schedule.

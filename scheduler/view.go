@@ -147,7 +147,9 @@ func (v *view) assign(node int, held api.Resources, g grant) {
 	v.free[node] = v.free[node].Sub(held)
 	v.planned[node] = v.planned[node].Add(held)
 	for _, p := range g.ports {
-		v.taken[nodePort{node, p.Host}] = reason.PortHeld
+		for port := range p.HostPorts() {
+			v.taken[nodePort{node, port}] = reason.PortHeld
+		}
 	}
 	if len(g.devices) > 0 {
 		v.devices.take(node, v.nodes[node].Devices, g.devices)
@@ -174,8 +176,8 @@ func (v *view) reserve(node int, room api.Resources) (rest api.Resources) {
 // reserveClaims reserves t's static ports and volumes on the given node.
 func (v *view) reserveClaims(node int, t *api.Task) {
 	for _, p := range t.Ports {
-		if p.Static != 0 {
-			v.taken[nodePort{node, p.Static}] = reason.PortReserved
+		for port := range p.StaticPorts() {
+			v.taken[nodePort{node, port}] = reason.PortReserved
 		}
 	}
 	v.useVolumes(node, t.Volumes)

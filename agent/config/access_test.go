@@ -34,6 +34,8 @@ func TestNamespaceLists(t *testing.T) {
 		`raw_exec = "ops"`:   "must be true, false or a list",
 		`raw_exec = ["Ops"]`: `raw_exec: namespace "Ops" must`,
 
+		`host_access = ["Ops"]`: `host_access: namespace "Ops" must`,
+
 		`sandbox = ["ops"]`:           "sandbox true ops",
 		`docker_runtimes = ["runsc"]`: "sandbox false default, runtimes [runsc]",
 		`docker_runtimes = ["*"]`:     "must be the name of a runtime",

@@ -21,8 +21,9 @@ func Dev() Config {
 		Dev:    true,
 		Bind:   "127.0.0.1",
 		Server: Server{Enabled: true},
-		Client: Client{Enabled: true, RawExec: true, Sandbox: true},
-		Edge:   edge.IngressSettings{Enabled: true},
+		Client: Client{Enabled: true, RawExec: true, Sandbox: true,
+			Access: api.NodeAccess{Host: api.NamespaceList{api.DefaultNamespace}}},
+		Edge: edge.IngressSettings{Enabled: true},
 	}
 }
 

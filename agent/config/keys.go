@@ -31,6 +31,7 @@ func reloadableKeys() []reloadableKey {
 		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
 		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
 		{"client.volume", same(func(c *Config) any { return c.Client.Volumes }), Target.ApplyNodeSettings},
+		{"client.host_access", same(func(c *Config) any { return c.Client.Access.Host }), Target.ApplyNodeSettings},
 		{"client.sandbox", same(func(c *Config) any { return c.Client.Access.Sandbox }), Target.ApplyNodeSettings},
 		{"client.docker_runtimes", same(func(c *Config) any { return c.Client.Access.Runtimes }),
 			Target.ApplyNodeSettings},

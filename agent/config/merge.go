@@ -131,6 +131,13 @@ func (f *clientFile) applyAccess(c *Client) error {
 		applyDriverSetting(f.Sandbox, &c.Sandbox, &c.Access.Sandbox)); err != nil {
 		return err
 	}
+	var host bool
+	if err := applyDriverSetting(f.Host, &host, &c.Access.Host); err != nil {
+		return err
+	}
+	if host && len(c.Access.Host) == 0 {
+		c.Access.Host = api.NamespaceList{api.DefaultNamespace}
+	}
 	if f.Runtimes != nil {
 		c.Access.Runtimes = *f.Runtimes
 	}

@@ -63,8 +63,9 @@ type rebalanceFile struct {
 type clientFile struct {
 	Enabled  *bool             `hcl:"enabled"`
 	Meta     map[string]string `hcl:"meta,optional"`
-	RawExec  *hcl.Attribute    `hcl:"raw_exec"` // a boolean or a list of namespaces
-	Sandbox  *hcl.Attribute    `hcl:"sandbox"`  // likewise
+	RawExec  *hcl.Attribute    `hcl:"raw_exec"`    // a boolean or a list of namespaces
+	Sandbox  *hcl.Attribute    `hcl:"sandbox"`     // likewise
+	Host     *hcl.Attribute    `hcl:"host_access"` // likewise
 	Runtimes *[]string         `hcl:"docker_runtimes"`
 	Reserved *reservedFile     `hcl:"reserved,block"`
 	Devices  []deviceFile      `hcl:"device,block"`

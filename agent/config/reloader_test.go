@@ -116,6 +116,8 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 			`client {; logs { to = "loki+https://l" }; }`, "server.quiet_hours client.logs", ""},
 		{"", `server {; notify "a" {; on = ["all"]; url_file = "` + url + `"; }; }`, "server.notify", ""},
 		{restricted, `client { raw_exec = ["web"] }`, "client.raw_exec client.registry", ""},
+		{`client { host_access = true }`, `client { host_access = ["default"] }`, "", ""},
+		{`client { host_access = true }`, `client { host_access = false }`, "client.host_access", ""},
 		// The driver and the client keep running, so their restrictions must stay.
 		{`client { raw_exec = ["ops"] }`, `client { raw_exec = false }`, "", "client.raw_exec"},
 		{restricted, `client { enabled = false }`, "", "client.enabled client.raw_exec"},

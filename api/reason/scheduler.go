@@ -12,6 +12,7 @@ const (
 	BadConstraint  = Args1[error]("bad-constraint")            // error in the constraint
 	DriverMissing  = Plain("driver-missing")                   // the node does not have the driver
 	DriverOff      = Args2[string, string]("driver-off")       // the setting that enables it, namespace
+	HostAccessOff  = Args1[string]("host-access-off")          // namespace
 	RuntimeDenied  = Args1[string]("runtime-denied")           // runtime
 	RuntimeMissing = Args1[string]("runtime-missing")          // runtime
 	JavaMissing    = Args2[string, string]("java-missing")     // version, the node's versions

@@ -25,6 +25,9 @@ func FileWarnings(jobs []*api.Job) (warnings []api.Problem) {
 				}
 				warnings = append(warnings, JobWarning(j.Name, fmt.Sprintf("task %q: %s", name, summary), hint))
 			}
+			if settings := t.HostAccess(); len(settings) > 0 {
+				warn("it gets host access: "+strings.Join(settings, ", "), "")
+			}
 			warnAboutTraffic(t, warn)
 			warnAboutHooks(t, warn)
 			if api.TraitsOf(t.Driver).Guest {
@@ -46,7 +49,7 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 		}
 	}
 	for _, p := range t.Ports {
-		if p.Static != 0 && p.Public == nil {
+		if p.Static != 0 && p.Public == nil && p.Address == "" {
 			warn(fmt.Sprintf("static port %d is private to the cluster", p.Static), fmt.Sprintf(
 				"To open it, add public = true to port %q. To hide this warning, add public = false.", p.Label))
 		}

@@ -16,6 +16,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.BadConstraint:   "invalid constraint: {1}",
 	reason.DriverMissing:   "not detected",
 	reason.DriverOff:       `not enabled: add {1} = ["{2}"] to the client block of the node's configuration`,
+	reason.HostAccessOff:   "host access is not allowed: add {1} to host_access in the node's configuration",
 	reason.RuntimeDenied:   "runtime {1} is not allowed: add it to docker_runtimes in the node's configuration",
 	reason.RuntimeMissing:  "Docker has no runtime {1}: install it, and add it to Docker's daemon.json",
 	reason.JavaMissing:     "has Java {2}, not {1}: install a package such as openjdk-{1}-jre-headless",

@@ -96,6 +96,8 @@ type Network struct {
 	Ports   []api.PortBinding
 	UDP     []string // labels of the ports that use UDP
 	Public  []string // labels of the ports that are open to everyone, on all of the machine's addresses
+	// Addresses has the address on which a port is open besides the private one, by label; see api.Port.Address.
+	Addresses map[string]string
 	// Caller is the name of the slot that the instance calls services as, such as "0.db.web". A job that another has
 	// launched uses its parent's name.
 	Caller     string

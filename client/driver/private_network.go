@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"cube/api"
 )
 
 // PrivateNetwork is the node's part of the private network. Its methods are safe for concurrent use.
@@ -127,10 +129,23 @@ func (n *Network) Member(key Key) Member {
 		}
 	}
 	for _, p := range n.Ports {
-		m.Ports = append(m.Ports, HostPort{Number: uint16(p.Host), To: uint16(cmp.Or(p.To, p.Host)),
-			UDP: slices.Contains(n.UDP, p.Label), Public: slices.Contains(n.Public, p.Label)})
+		port := HostPort{Number: uint16(p.Host), To: uint16(cmp.Or(p.To, p.Host)),
+			UDP: slices.Contains(n.UDP, p.Label), Public: slices.Contains(n.Public, p.Label) || n.opensOwnAddress(p)}
+		if !slices.Contains(m.Ports, port) {
+			m.Ports = append(m.Ports, port)
+		}
 	}
 	return m
+}
+
+// opensOwnAddress reports whether the task publishes the port on the address that also has the private ports, which
+// happens without the tunnel. The firewall must then leave it open.
+func (n *Network) opensOwnAddress(p api.PortBinding) bool {
+	own, _ := netip.ParseAddr(n.Address)
+	return own.IsGlobalUnicast() && slices.ContainsFunc(n.Ports, func(o api.PortBinding) bool {
+		return n.Addresses[o.Label] == n.Address && o.Overlaps(api.PortBinding{Host: p.Host}) &&
+			slices.Contains(n.UDP, o.Label) == slices.Contains(n.UDP, p.Label)
+	})
 }
 
 // Unprotected ends the description of a problem that leaves a node without a bridge.

@@ -48,7 +48,7 @@ func (s *Supervisor) choosePorts(running socketFiles) (err error) {
 
 // choosePort opens the configured port. If no port is configured, it tries the standard port and then the fallbacks.
 func (s *Supervisor) choosePort(scheme string, configured, standard int, running socketFiles) (int, error) {
-	if configured != 0 {
+	if configured != 0 && !slices.Contains(s.yielded, configured) {
 		if err := s.openPort(scheme, configured, running); err != nil {
 			return 0, fmt.Errorf("edge.%s_port: port %d %s. Choose another port, or remove the setting to use a free one", scheme, configured, portProblem(err))
 		}
@@ -102,6 +102,9 @@ func portProblem(err error) string {
 
 // openPort adds the sockets for a port to s.listeners. On failure, it adds none of them.
 func (s *Supervisor) openPort(scheme string, port int, running socketFiles) error {
+	if slices.Contains(s.yielded, port) {
+		return syscall.EADDRINUSE
+	}
 	hosts := []string{s.cfg.Ingress.Bind}
 	if s.cfg.Dev && strings.HasPrefix(hosts[0], "127.") && hosts[0] != "127.0.0.1" {
 		hosts = append(hosts, "127.0.0.1") // .localhost names always resolve to this address

@@ -69,7 +69,7 @@ func (s *Supervisor) switchMode(mode api.EdgeMode) error {
 	if mode == s.mode || mode == api.EdgeModeLocal && s.mode != "" {
 		return nil
 	}
-	next := &Supervisor{cfg: s.cfg, log: s.log, listeners: socketFiles{}}
+	next := &Supervisor{cfg: s.cfg, log: s.log, listeners: socketFiles{}, yielded: s.yielded}
 	defer next.Close()
 	next.cfg.Ingress = s.configured.inMode(mode)
 	if next.cfg.Ingress.Enabled {

@@ -117,6 +117,9 @@ func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 func (s *Supervisor) describeEdge(n *api.Node, in IngressSettings) {
 	if in.Enabled {
 		n.Edge = &api.EdgeInfo{HTTPPort: in.HTTPPort, HTTPSPort: in.HTTPSPort, Local: s.mode == api.EdgeModeLocal}
+		if len(s.yielded) > 0 {
+			n.Attributes[api.AttributeEdgeYielded] = formatPorts(s.yielded)
+		}
 		if in.Bind != "" {
 			n.Attributes["edge.bind"] = in.Bind // shown by 'cube node edge'
 		}

@@ -28,9 +28,11 @@ const (
 // Supervisor starts, adopts, replaces and restarts a node's edge process. Call Open on the zero value, and then either
 // Run or Close. All other methods are safe for concurrent use.
 type Supervisor struct {
-	// cfg.Ingress holds the ports that were actually opened. It and mode only change with both updating and mu held.
+	// cfg.Ingress holds the ports that were actually opened. It, mode and yielded only change with both updating
+	// and mu held.
 	cfg        Config
 	mode       api.EdgeMode
+	yielded    []int           // see Yield
 	configured IngressSettings // without the mode
 	log        hclog.Logger
 	build      string
@@ -82,6 +84,7 @@ func (s *Supervisor) Open(cfg Config) (err error) {
 	s.listeners = socketFiles{}
 	s.settled = map[driver.Key]time.Time{}
 	s.loadMode()
+	s.loadYielded()
 	s.needed = s.cfg.Ingress.Enabled
 	s.removed, s.setRemoved = context.WithCancel(context.Background())
 	_ = os.Remove(filepath.Join(cfg.Dir, nextSocketFile)) // only exists if an agent died while starting a process

@@ -19,6 +19,12 @@ func Network(j *api.Job, a *instance.State, t *api.Task, n *api.Node) driver.Net
 		Public: t.PublicPorts(), Metadata: t.Metadata, Caller: fmt.Sprint(a.Slot, ".", api.ServiceName(job, a.Task))}
 	network.Restricted = t.RestrictsCallers()
 	for _, port := range t.Ports {
+		if port.Address != "" {
+			if network.Addresses == nil {
+				network.Addresses = map[string]string{}
+			}
+			network.Addresses[port.Label] = port.Address
+		}
 		if port.UDP() {
 			network.UDP = append(network.UDP, port.Label)
 		}

@@ -1,4 +1,4 @@
-// Package network sets up the firewall for instances that are not containers.
+// Package network sets up the firewall for instances that are not containers, and gets ports from the edge.
 package network
 
 import (
@@ -28,11 +28,16 @@ type Config struct {
 	Node           *fingerprint.Node
 	Log            hclog.Logger
 	PrivateNetwork driver.PrivateNetwork // optional
+	// YieldEdgePorts is optional; see edge.Supervisor.Yield. If it reports a change, EdgeChanged is called.
+	YieldEdgePorts func(context.Context, []api.Port) (changed bool)
+	EdgeChanged    func()
 }
 
 // Connector attaches programs and sandboxes to the private network. It is safe for concurrent use.
 type Connector struct {
 	cfg Config
+
+	yielding sync.Mutex // held by SyncWebPorts, so that an old list never follows a newer one
 
 	mu      sync.Mutex                  // guards uplinks
 	uplinks map[driver.Key]netns.Uplink // what each sandbox is known to have

@@ -82,7 +82,7 @@ func (r *Loop) volumesOf(a *instance.Allocation) []api.VolumeRequest {
 	return nil
 }
 
-func samePort(a, b api.PortBinding) bool { return a.Host == b.Host }
+func samePort(a, b api.PortBinding) bool { return a.Overlaps(b) }
 
 func sameDevice(a, b api.DeviceClaim) bool { return a.Type == b.Type && a.ID == b.ID }
 

@@ -184,12 +184,14 @@ func (w *World) hold(row *model.AllocationRow, sign int64, ports bool) {
 		Disk: sign * h.Disk}))
 	g := w.grants[row.ID]
 	for _, p := range g.ports {
-		if held := w.ports[worldPort{row.Node, p.Host}]; ports && !held {
-			set(&w.numPorts, row.Node, w.numPorts[row.Node]+1)
-		} else if held && !ports {
-			w.numPorts[row.Node]--
+		for port := range p.HostPorts() {
+			if held := w.ports[worldPort{row.Node, port}]; ports && !held {
+				set(&w.numPorts, row.Node, w.numPorts[row.Node]+1)
+			} else if held && !ports {
+				w.numPorts[row.Node]--
+			}
+			set(&w.ports, worldPort{row.Node, port}, ports)
 		}
-		set(&w.ports, worldPort{row.Node, p.Host}, ports)
 	}
 	if len(g.devices) > 0 {
 		delete(w.shares, row.Node)
@@ -466,6 +468,16 @@ func (w *World) Quarantine(node int, port int) time.Duration {
 		return 5 * time.Second
 	}
 	return 0
+}
+
+// ServesRoutes implements scheduler.State.
+func (w *World) ServesRoutes(except ...string) bool {
+	for j := range w.Jobs() {
+		if !j.Stopped && j.HasRoutes() && !slices.Contains(except, j.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // PortHolder always returns "", because TakePort only simulates programs outside Cube.

@@ -90,7 +90,9 @@ func (d *draft) release(row model.AllocationRow, ports []api.PortBinding, claims
 // claim marks the given ports and devices on the node as used or free. Pass 1 to claim them and -1 to release them.
 func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClaim, by int16) {
 	for _, p := range ports {
-		d.ports[nodePort{node, p.Host}] = by > 0
+		for port := range p.HostPorts() {
+			d.ports[nodePort{node, port}] = by > 0
+		}
 	}
 	if len(claims) == 0 {
 		return

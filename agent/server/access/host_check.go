@@ -113,8 +113,12 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 func (c *HostCheck) staticPorts(j *api.Job) error {
 	for _, t := range j.Tasks {
 		for _, p := range t.Ports {
-			if p.IsPublic() && api.NamespaceOf(j.Name) != api.DefaultNamespace {
-				return p.Claim(j.Name, t.Name).Errorf("%w", c.refusal(j.Name, "a public port"))
+			if p.Published() && api.NamespaceOf(j.Name) != api.DefaultNamespace {
+				what := "a public port"
+				if p.Address != "" {
+					what = "a port on " + p.Address
+				}
+				return p.Claim(j.Name, t.Name).Errorf("%w", c.refusal(j.Name, what))
 			}
 			if p.Privileged() {
 				what := fmt.Sprintf("the privileged port %d", p.Static)
@@ -176,11 +180,8 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 		return view.JobNotFound(row.Job)
 	}
 	t, n := j.Task(row.Task), c.snapshot().Node(row.Node)
-	if api.TraitsOf(t.Driver).HostFiles {
-		return c.refusal(j.Name, "the "+t.Driver+" driver")
-	}
-	if t.Metadata {
-		return c.refusal(j.Name, "the metadata service")
+	if use := t.HostUse(); use != "" {
+		return c.refusal(j.Name, use)
 	}
 	for _, v := range t.Volumes {
 		// A directory stays mounted after it has been removed from the node's configuration.
@@ -209,11 +210,8 @@ func (c *HostCheck) Tasks(j *api.Job, tasks ...*api.Task) error {
 
 func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume string) bool) error {
 	for _, t := range tasks {
-		if api.TraitsOf(t.Driver).HostFiles {
-			return c.refusal(j.Name, "the "+t.Driver+" driver")
-		}
-		if t.Metadata {
-			return c.refusal(j.Name, "the metadata service")
+		if use := t.HostUse(); use != "" {
+			return c.refusal(j.Name, use)
 		}
 		for _, v := range t.Volumes {
 			// The scheduler and the nodes enforce NoHostVolumes, so it doesn't matter what a node claims to have.

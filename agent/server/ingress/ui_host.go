@@ -23,8 +23,11 @@ import (
 const edgeKeyLabel = "edge key"
 
 // SetUIHost implements api.Routing.
-func (s *Service) SetUIHost(_ context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
+func (s *Service) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
 	if err := cmp.Or(u.Complete(), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	if err := checkFirstRoute(ctx, s.replica.Snapshot(), nil); err != nil && u.Host != "" {
 		return nil, err
 	}
 	if u.Certificate != "" {

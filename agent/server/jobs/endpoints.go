@@ -37,6 +37,10 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(ingress.CheckWebPorts(ctx, s.replica.Snapshot(), jobs...),
+		checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic)); err != nil {
+		return nil, err
+	}
 	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForSubmit)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cube/agent/server/images"
+	"cube/agent/server/ingress"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
@@ -31,6 +32,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			if err := checkNodeAccess(snapshot, jobs...); err != nil {
 				return nil, err
 			}
+			if err := ingress.CheckWebPorts(ctx, snapshot, jobs...); err != nil {
+				return nil, err
+			}
 			if err := snapshot.CheckRoutes(jobs...); err != nil {
 				return nil, explainRouteError(ctx, err, jobs...)
 			}
@@ -49,6 +53,8 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
 			f.Warnings = warnings(snapshot, jobs, pins)
+			opened := newPublicDatabases(snapshot, jobs...)
+			f.Warnings = append(f.Warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
 			return f, nil
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cube/agent/server/ingress"
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
@@ -127,7 +128,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		if err := s.authorizePriority(check.Permissions, target); err != nil {
 			return nil, err
 		}
-		if err := checkNodeAccess(snapshot, target); err != nil {
+		if err := cmp.Or(checkNodeAccess(snapshot, target), ingress.CheckWebPorts(ctx, snapshot, target)); err != nil {
 			return nil, err
 		}
 		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {
@@ -146,6 +147,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 	if err == nil && target != nil {
 		out.Warnings = append(out.Warnings, wording.LostRestrictions(snapshot.Job(name), target)...)
 		out.Warnings = append(out.Warnings, wording.Downgrades(snapshot.Job(name), target)...)
+		out.Warnings = append(out.Warnings, publicDatabaseWarnings(newPublicDatabases(snapshot, target), "")...)
 		_, kept := snapshot.WithDataPasswords(target)
 		for _, secret := range kept {
 			out.Warnings = append(out.Warnings, wording.PasswordKept(name, secret))

@@ -190,6 +190,7 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	}
 	v.Access.Sandbox = view.FilterNamespaces(p, v.Access.Sandbox)
 	v.Access.RawExec = view.FilterNamespaces(p, v.Access.RawExec)
+	v.Access.Host = view.FilterNamespaces(p, v.Access.Host)
 	registries := v.Access.Registries
 	v.Access.Registries = nil
 	for _, r := range registries {

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 	"golang.org/x/sync/singleflight"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -56,10 +57,10 @@ type endpoint struct {
 	ownStack    bool // its runtime may not use the kernel's network stack
 }
 
-// joinBridge prepares the network for a container. It returns nil if the container gets Docker's default network, or
-// that of another container. The error is a driver.StartError.
+// joinBridge prepares the network for a container. It returns nil if the container gets Docker's default network,
+// that of the node or of another container, or none. The error is a driver.StartError.
 func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, error) {
-	if c.NetworkOf != "" {
+	if c.NetworkOf != "" || api.NetworkModeOf(c.Options) != "" {
 		return nil, nil
 	}
 	e, err := d.newEndpoint(ctx, c)
@@ -202,9 +203,11 @@ func (d *Driver) configureEndpoint(e *endpoint, c *container.Config, h *containe
 	e.refusesIPv6 = refusesIPv6(h.Sysctls)
 	e.ownStack = c.Labels[labelRuntime] != ""
 	h.NetworkMode = container.NetworkMode(e.bridge.Name)
-	h.DNS = []string{e.bridge.Gateway().String()}
-	h.DNSSearch = e.Search
-	h.DNSOptions = e.Options
+	if len(h.DNS) == 0 {
+		h.DNS = []string{e.bridge.Gateway().String()}
+		h.DNSSearch = slices.Concat(e.Search, h.DNSSearch)
+		h.DNSOptions = slices.Concat(e.Options, h.DNSOptions)
+	}
 	settings := &network.EndpointSettings{IPAMConfig: &network.EndpointIPAMConfig{IPv4Address: e.Address.String()}}
 	if e.ipv6 {
 		settings.IPAMConfig.IPv6Address = e.Address6.String()

@@ -23,8 +23,8 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 		command = append(command, c.Command)
 	}
 	exposed := nat.PortSet{}
-	for _, p := range c.Ports {
-		exposed[containerPort(c, p)] = struct{}{}
+	for port := range portBindings(c) {
+		exposed[port] = struct{}{}
 	}
 	return &container.Config{
 		Image:        c.Image,
@@ -34,6 +34,9 @@ func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config
 		User:         c.User,
 		WorkingDir:   c.WorkDir,
 		Hostname:     o.hostname,
+		Domainname:   o.passed.text("domainname"),
+		Tty:          o.passed.flag("tty"),
+		OpenStdin:    o.passed.flag("stdin_open"),
 		ExposedPorts: exposed,
 		Healthcheck:  noHealthCheck(),
 		StopSignal:   c.KillSignal,

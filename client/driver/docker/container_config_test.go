@@ -36,8 +36,11 @@ func everything() *driver.Config {
 			{Name: "x", Path: "/srv/x", Destination: "/x", ReadOnly: true}},
 		Options: map[string]any{
 			"cap_drop": []any{"CHOWN"}, "entrypoint": []any{"/hello"}, "extra_hosts": []any{"db:10.0.0.1"},
-			"force_pull": true,
-			"hostname":   "web1", "init": true, "labels": map[string]any{"team": "shop"}, "log_max_files": float64(3),
+			"force_pull":   true,
+			"allow_setuid": false, "domainname": "example.com", "stdin_open": true, "tty": true,
+			"cap_add": []any{"KILL"}, "cpuset": "0", "group_add": []any{"video"},
+			"dns": []any{"192.0.2.1"}, "dns_options": []any{"ndots:2"}, "dns_search": []any{"example.com"},
+			"hostname": "web1", "init": true, "labels": map[string]any{"team": "shop"}, "log_max_files": float64(3),
 			"log_max_size": "1MiB",
 			"runtime":      "runsc",
 			"read_only":    true, "tmpfs": []any{"/tmp", "/run:size=64m"},
@@ -48,12 +51,14 @@ func everything() *driver.Config {
 }
 
 // TestHostConfigIsAllowed checks every field of the SDK's HostConfig. Fields that are not listed here must be zero for
-// every task, including fields that later versions of the SDK add.
+// a task without host access, including fields that later versions of the SDK add.
 func TestHostConfigIsAllowed(t *testing.T) {
 	allowed := map[string]bool{
 		"LogConfig": true, "PortBindings": true, "RestartPolicy": true, "CapDrop": true, "ExtraHosts": true,
 		"ReadonlyRootfs": true, "Runtime": true, "SecurityOpt": true, "Tmpfs": true,
-		"ShmSize": true, "Sysctls": true, "Resources.Ulimits": true,
+		"CapAdd": true, "DNS": true, "DNSOptions": true, "DNSSearch": true, "GroupAdd": true,
+		"Resources.CpusetCpus": true,
+		"ShmSize":              true, "Sysctls": true, "Resources.Ulimits": true,
 		"Resources.CPUShares": true, "Resources.Memory": true, "Resources.MemorySwap": true,
 		"Resources.PidsLimit": true, "OomScoreAdj": true,
 		"Init": true, "Mounts": true, "Resources.Devices": true, "Resources.DeviceRequests": true,
@@ -131,6 +136,8 @@ func TestContainer(t *testing.T) {
 			{Type: "bind", Source: "/srv/x", Target: "/x", ReadOnly: true,
 				BindOptions: &mount.BindOptions{}},
 		}},
+		{"terminal", in.Tty && in.OpenStdin, true},
+		{"domain", in.Domainname, "example.com"},
 		{"host name", in.Hostname, "web1"},
 		{"stop signal", in.StopSignal, "SIGINT"},
 		{"stop timeout", *in.StopTimeout, 2},
@@ -166,7 +173,7 @@ func TestContainer(t *testing.T) {
 func TestOptions(t *testing.T) {
 	table, _ := api.DriverOptions(Name)
 	for _, o := range table {
-		if _, ok := everything().Options[o.Name]; !ok {
+		if _, ok := everything().Options[o.Name]; !ok && hostOptions()[o.Name] == nil {
 			t.Errorf("this test does not use the option %s", o.Name)
 		}
 	}
@@ -179,7 +186,6 @@ func TestOptions(t *testing.T) {
 		{map[string]any{"log_max_size": "1"}, "at least 1 KiB"},
 		{map[string]any{"tmpfs": []any{"tmp"}}, "absolute"},
 		{map[string]any{"extra_hosts": []any{"db"}}, "name:address"},
-		{map[string]any{"privileged": true}, "does not support option"},
 		{map[string]any{"volumes": []any{"/:/host"}}, "does not support option"},
 		{map[string]any{"read_only": "yes"}, "bool"},
 	} {

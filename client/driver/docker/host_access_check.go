@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -17,30 +18,35 @@ import (
 // versions of the SDK add.
 var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "Devices", "ExtraHosts", "Init",
 	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "OomScoreAdj", "PidsLimit", "PortBindings",
-	"ReadonlyRootfs", "RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits"}
+	"ReadonlyRootfs", "RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits",
+	"Binds", "CapAdd", "CgroupnsMode", "CpusetCpus", "DNS", "DNSOptions", "DNSSearch", "GroupAdd", "IpcMode"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the
 // host than the client has approved in c, so that a mistake in a driver option can't expose the host.
 func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
+	if asked := api.HostSettings(c.Options); len(asked) > 0 {
+		if err := checkHostAccess(c, asked); err != nil {
+			return err
+		}
+		h = withoutHostAccess(*h)
+	}
 	value := reflect.ValueOf(h).Elem()
 	for _, f := range reflect.VisibleFields(value.Type()) {
 		if !f.Anonymous && !value.FieldByIndex(f.Index).IsZero() && !slices.Contains(allowedHostFields[:], f.Name) {
 			return fmt.Errorf("the container setting %s is not allowed", f.Name)
 		}
 	}
-	if h.NetworkMode != "" && string(h.NetworkMode) != "container:"+c.NetworkOf {
+	if h.NetworkMode != "" && !h.NetworkMode.IsNone() && string(h.NetworkMode) != "container:"+c.NetworkOf {
 		return fmt.Errorf("network mode %s is not allowed", h.NetworkMode)
 	}
 	if h.Runtime != "" && !slices.Contains(c.Access.Runtimes, h.Runtime) {
 		return fmt.Errorf("runtime %s is not in the node's docker_runtimes", h.Runtime)
 	}
-	if !slices.Equal(h.SecurityOpt, []string{"no-new-privileges"}) {
-		return fmt.Errorf("security options %q are not allowed", h.SecurityOpt)
-	}
-	for name := range h.Sysctls {
-		if !api.SafeSysctl(name) {
-			return fmt.Errorf("sysctl %s is not allowed", name)
-		}
+	if granted := api.HostSettings(map[string]any{
+		"cap_add": []string(h.CapAdd), "cgroupns_mode": h.CgroupnsMode, "host_paths": h.Binds, "ipc_mode": h.IpcMode,
+		"pids_limit": *cmp.Or(h.PidsLimit, new(int64)), "security_opt": h.SecurityOpt, "sysctls": h.Sysctls,
+	}); len(granted) > 0 {
+		return fmt.Errorf("%s is not allowed", granted[0])
 	}
 	for _, file := range h.Devices {
 		if !slices.ContainsFunc(c.Devices, func(d driver.Device) bool { return d.Path == file.PathOnHost }) {
@@ -48,6 +54,40 @@ func checkHostConfig(h *container.HostConfig, c *driver.Config) error {
 		}
 	}
 	return checkMounts(h, c.Volumes)
+}
+
+// checkHostAccess returns an error unless both the job's submitter and the node allow host access.
+func checkHostAccess(c *driver.Config, asked []string) error {
+	switch namespace := api.NamespaceOf(c.Job); {
+	case c.NoHost:
+		return fmt.Errorf("%s needs the %s capability, which the job's submitter lacks", asked[0], api.CapHost)
+	case !c.Access.AllowsHost(namespace):
+		return fmt.Errorf("%s needs host access, which this node doesn't allow: %s", asked[0],
+			fmt.Sprintf(api.HostAccessFix, namespace))
+	}
+	return nil
+}
+
+// withoutHostAccess clears the fields that a container with host access may set freely.
+func withoutHostAccess(h container.HostConfig) *container.HostConfig {
+	h.Binds = nil
+	h.CapAdd = nil
+	h.CgroupnsMode = ""
+	h.DeviceCgroupRules = nil
+	h.Devices = nil
+	h.IpcMode = ""
+	h.MaskedPaths, h.ReadonlyPaths = nil, nil
+	h.PidMode = ""
+	h.PidsLimit = new(int64(api.DefaultPidsLimit))
+	h.Privileged = false
+	h.SecurityOpt = nil
+	h.Sysctls = nil
+	h.UsernsMode = ""
+	h.UTSMode = ""
+	if h.NetworkMode.IsHost() {
+		h.NetworkMode = ""
+	}
+	return &h
 }
 
 func checkMounts(h *container.HostConfig, volumes []driver.Volume) error {

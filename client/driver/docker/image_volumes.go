@@ -51,6 +51,9 @@ func (d *Driver) imageVolumeMounts(ctx context.Context, c *driver.Config, o *opt
 	for _, v := range c.Volumes {
 		covered[path.Clean(v.Destination)] = true
 	}
+	for _, entry := range o.passed.list("host_paths") {
+		covered[hostPathDestination(entry)] = true
+	}
 	for p := range o.tmpfs {
 		covered[path.Clean(p)] = true
 	}

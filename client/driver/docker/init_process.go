@@ -39,6 +39,9 @@ func firstProgram(image *dockerspec.DockerOCIImageConfig, c *driver.Config, o *o
 	if len(o.entrypoint) > 0 {
 		entrypoint, command = o.entrypoint, nil
 	}
+	if slices.Equal(entrypoint, []string{""}) { // This clears the image's.
+		entrypoint, command = nil, c.Args
+	}
 	if c.Command != "" {
 		command = []string{c.Command}
 	}

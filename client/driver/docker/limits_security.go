@@ -6,31 +6,27 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/cgroup"
 )
 
-const (
-	mib = 1 << 20
-	// pidsLimit prevents a fork bomb in one container from filling the machine's process table. It is high enough for
-	// servers that use one thread per connection.
-	pidsLimit = 4096
-)
+const mib = 1 << 20
 
 // droppedCaps lists capabilities that Docker grants by default but Cube does not. Raw sockets would let a container
 // spoof packets from other containers on the same bridge (see CVE-2020-14386), and tasks never need to create device
 // nodes.
 var droppedCaps = [...]string{"NET_RAW", "MKNOD"}
 
-// hostConfig defines the container's access to the host. Tasks can't use privileged mode or host namespaces, and can
-// only access their own volumes and devices.
+// hostConfig defines the container's access to the host. Without host access, a task only gets its own volumes and
+// devices.
 func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
-	memory, pids := c.Resources.MemoryLimit()*mib, int64(pidsLimit)
+	memory, pids := c.Resources.MemoryLimit()*mib, int64(api.DefaultPidsLimit)
 	network := container.NetworkMode("") // An empty mode selects Docker's default bridge network.
 	if c.NetworkOf != "" {
 		network = container.NetworkMode("container:" + c.NetworkOf)
 	}
-	return &container.HostConfig{
+	h := &container.HostConfig{
 		NetworkMode:  network,
 		Runtime:      o.runtime,
 		Init:         &init,
@@ -38,8 +34,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		// Cube restarts instances itself, according to the task's policy.
 		RestartPolicy:  container.RestartPolicy{Name: container.RestartPolicyDisabled},
 		LogConfig:      container.LogConfig{Type: "json-file", Config: o.logConfig()},
-		CapDrop:        append(slices.Clone(droppedCaps[:]), o.capDrop...),
-		SecurityOpt:    []string{"no-new-privileges"},
+		CapDrop:        append(slices.DeleteFunc(slices.Clone(droppedCaps[:]), o.passed.adds), o.capDrop...),
 		ReadonlyRootfs: o.readOnly,
 		ExtraHosts:     o.extraHosts,
 		Tmpfs:          o.tmpfs,
@@ -58,6 +53,8 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 			DeviceRequests: deviceRequests(c),
 		},
 	}
+	o.passed.apply(h)
+	return h
 }
 
 // mounts converts the volumes to bind mounts. If a source directory is missing, Docker does not create it and the

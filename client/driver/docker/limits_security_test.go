@@ -30,11 +30,15 @@ func TestAttackHostConfig(t *testing.T) {
 		"propagation":  func(h *container.HostConfig) { h.Mounts[0].BindOptions.Propagation = "rshared" },
 		"other device": func(h *container.HostConfig) { h.Devices[0].PathOnHost = "/dev/sda" },
 		"no seccomp":   func(h *container.HostConfig) { h.SecurityOpt = append(h.SecurityOpt, "seccomp=unconfined") },
+		"Binds":        func(h *container.HostConfig) { h.Binds = []string{"/:/host:ro"} },
+		"capability":   func(h *container.HostConfig) { h.CapAdd = append(h.CapAdd, "NET_RAW") },
+		"processes":    func(h *container.HostConfig) { h.PidsLimit = nil },
+		"sysctl":       func(h *container.HostConfig) { h.Sysctls["net.ipv4.conf.all.proxy_arp"] = "1" },
 		"remount":      func(h *container.HostConfig) { h.Tmpfs["/link"] = "rw,remount" },
 	}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[container.HostConfig]()) {
 		field := func(h *container.HostConfig) reflect.Value { return reflect.ValueOf(h).Elem().FieldByIndex(f.Index) }
-		if field(build()).IsZero() {
+		if field(build()).IsZero() && attacks[f.Name] == nil {
 			attacks[f.Name] = func(h *container.HostConfig) { setNonZero(field(h)) }
 		}
 	}

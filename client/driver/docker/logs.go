@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -233,9 +234,49 @@ func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions
 	}
 	context.AfterFunc(ctx, func() { body.Close() })
 	return func(fn func(transcript.Record) error) error {
-		_, err := stdcopy.StdCopy(frames{transcript.Stdout, fn}, frames{transcript.Stderr, fn}, body)
+		err := copyLog(body, fn)
 		return cmp.Or(ctx.Err(), err)
 	}, nil
+}
+
+// copyLog parses the engine's answer. For a container with a terminal, that has no frames, and starts with a timestamp.
+func copyLog(body io.Reader, fn func(transcript.Record) error) error {
+	r, stdout := bufio.NewReader(body), frames{transcript.Stdout, fn}
+	switch first, err := r.Peek(1); {
+	case err == io.EOF:
+		return nil
+	case err != nil:
+		return err
+	case first[0] <= byte(stdcopy.Systemerr):
+		_, err := stdcopy.StdCopy(stdout, frames{transcript.Stderr, fn}, r)
+		return err
+	}
+	records := bufio.NewScanner(r)
+	records.Split(splitTerminalLog)
+	for records.Scan() {
+		if _, err := stdout.Write(bytes.Replace(records.Bytes(), []byte("\r\n"), []byte("\n"), 1)); err != nil {
+			return err
+		}
+	}
+	return records.Err()
+}
+
+// splitTerminalLog is a bufio.SplitFunc. The engine cuts a long line into records that all have the same timestamp.
+func splitTerminalLog(data []byte, atEOF bool) (advance int, record []byte, _ error) {
+	end := bytes.IndexByte(data, '\n') + 1
+	line := data[:cmp.Or(end, len(data))]
+	if stamp := bytes.IndexByte(line, ' ') + 1; stamp > 0 {
+		if next := bytes.Index(line[stamp:], line[:stamp]); next >= 0 {
+			end = stamp + next
+		}
+	}
+	if end == 0 && (atEOF || len(data) >= bufio.MaxScanTokenSize) {
+		end = len(data)
+	}
+	if end == 0 {
+		return 0, nil, nil
+	}
+	return end, data[:end], nil
 }
 
 // frames parses a single log stream from the engine. Each call to Write receives a timestamp, a space, and a complete

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -37,6 +38,11 @@ func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id str
 	for _, m := range created.Mounts {
 		if m.Source != resolvConfOf(c) { // The engine would mount its own file in the same place.
 			sources[m.Destination] = m.Source
+		}
+	}
+	for _, entry := range passedOptions(c.Options).list("host_paths") {
+		if !api.IsTimeZoneMount(entry) { // Whoever may mount the node's paths has no need to escape.
+			delete(sources, hostPathDestination(entry))
 		}
 	}
 	for destination := range created.HostConfig.Tmpfs {

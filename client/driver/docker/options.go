@@ -27,6 +27,7 @@ type options struct {
 	shmSize     int64             // bytes; 0 for Docker's default
 	sysctls     map[string]string
 	ulimits     []*container.Ulimit
+	passed      passedOptions
 
 	fileLimitRefused bool // a start has failed with the limit from fileLimit
 }
@@ -37,7 +38,7 @@ func parseOptions(values map[string]any) (*options, error) {
 	if err := api.CheckOptions(Name, values); err != nil {
 		return nil, err
 	}
-	o := &options{logMaxSize: logFileSize, logMaxFiles: logFiles}
+	o := &options{logMaxSize: logFileSize, logMaxFiles: logFiles, passed: passedOptions{}}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if err := o.set(key, values[key]); err != nil {
 			return nil, api.Errorf(api.CodeInvalid, "config: %s %w", key, err)
@@ -92,6 +93,10 @@ func (o *options) set(key string, value any) (err error) {
 	case "tmpfs":
 		paths, _ := api.OptionStrings(value)
 		o.tmpfs, err = tmpfsMounts(paths)
+	case "allow_setuid", "cap_add", "cgroupns_mode", "cpuset", "device_cgroup_rules", "devices", "dns", "dns_options",
+		"dns_search", "domainname", "group_add", "host_paths", "ipc_mode", "network_mode", "pid_mode", "pids_limit",
+		"privileged", "security_opt", "stdin_open", "tty", "userns_mode", "uts_mode":
+		o.passed[key] = value
 	default:
 		return api.Errorf(api.CodeInternal, "is not supported by the docker driver")
 	}

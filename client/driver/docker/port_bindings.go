@@ -21,20 +21,33 @@ import (
 )
 
 func portBindings(c *driver.Config) nat.PortMap {
+	if api.NetworkModeOf(c.Options) != "" {
+		return nil
+	}
 	host := c.Address
 	if a, err := netip.ParseAddr(host); err == nil && a.IsUnspecified() {
 		host = "" // An empty host makes Docker bind to all IPv4 and IPv6 addresses.
 	}
 	m := nat.PortMap{}
-	for _, p := range c.Ports {
-		in := containerPort(c, p)
-		if slices.Contains(c.Public, p.Label) {
-			m[in] = append(m[in], nat.PortBinding{HostPort: strconv.Itoa(p.Host)})
-			continue
+	bind := func(p api.PortBinding, address string) {
+		for port := range p.HostPorts() {
+			in := containerPort(c, api.PortBinding{Label: p.Label, To: cmp.Or(p.To, p.Host) + port - p.Host})
+			if b := (nat.PortBinding{HostIP: address, HostPort: strconv.Itoa(port)}); !slices.Contains(m[in], b) {
+				m[in] = append(m[in], b)
+			}
 		}
-		m[in] = append(m[in], nat.PortBinding{HostIP: host, HostPort: strconv.Itoa(p.Host)})
+	}
+	for _, p := range c.Ports {
+		address := c.Addresses[p.Label]
+		if slices.Contains(c.Public, p.Label) || address != "" {
+			if bind(p, address); address == "" || host == "" {
+				continue
+			}
+		}
+		p.Count = 0 // The cluster only uses the first port of a range.
+		bind(p, host)
 		if c.Alias != "" {
-			m[in] = append(m[in], nat.PortBinding{HostIP: c.Alias, HostPort: strconv.Itoa(p.Host)})
+			bind(p, c.Alias)
 		}
 	}
 	return m
@@ -53,9 +66,11 @@ func containerPort(c *driver.Config, p api.PortBinding) nat.Port {
 // port in c.
 func takenPort(c *driver.Config, text string) int {
 	for _, p := range c.Ports {
-		for _, end := range []string{" ", ":"} {
-			if strings.Contains(text, fmt.Sprintf(":%d%s", p.Host, end)) {
-				return p.Host
+		for port := range p.HostPorts() {
+			for _, end := range []string{" ", ":"} {
+				if strings.Contains(text, fmt.Sprintf(":%d%s", port, end)) {
+					return port
+				}
 			}
 		}
 	}

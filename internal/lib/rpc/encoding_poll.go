@@ -99,6 +99,7 @@ func (w *layoutWriter) assignments(list []model.Assignment) {
 			w.name(&label, p.Label)
 			w.Varint(int64(p.Host))
 			w.Varint(int64(p.To))
+			w.Varint(int64(p.Count))
 		}
 		w.Uvarint(uint64(len(a.Devices)))
 		for _, d := range a.Devices {
@@ -137,9 +138,10 @@ func (r *layoutReader) assignments() []model.Assignment {
 		a.SkipDrain = r.Bool()
 		a.Address = r.String()
 		a.Restarts, a.Phase, a.Seq = r.Uvarint32(), api.Phase(r.Uint8()), r.Uvarint()
-		a.Ports = wire.Slice[api.PortBinding](r.Count(3))
+		a.Ports = wire.Slice[api.PortBinding](r.Count(4))
 		for k := range a.Ports {
-			a.Ports[k] = api.PortBinding{Label: r.name(&label), Host: int(r.Varint()), To: int(r.Varint())}
+			a.Ports[k] = api.PortBinding{Label: r.name(&label), Host: int(r.Varint()), To: int(r.Varint()),
+				Count: int(r.Varint())}
 		}
 		a.Devices = wire.Slice[api.DeviceClaim](r.Count(3))
 		for k := range a.Devices {
