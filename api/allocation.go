@@ -25,7 +25,7 @@ const (
 	PhasePending   Phase = iota // placed, but not yet picked up by the client
 	PhasePreparing              // the client is pulling the image, or creating or starting the container
 	PhaseRunning
-	PhaseComplete // The instance was stopped on request, or it belongs to a batch job and exited with code 0.
+	PhaseComplete // The instance was stopped on request, or its task may complete and it exited with code 0.
 	PhaseFailed   // the instance exited unexpectedly and has no restarts left
 	PhaseLost     // the allocation's node went down
 )

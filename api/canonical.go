@@ -32,7 +32,8 @@ func (j *Job) Canonicalize() {
 			t.canonicalize()
 			j.canonicalizeStableAddress(t)
 			j.canonicalizeNetworks(t)
-			if t.Reschedule == DefaultReschedule(j.Type) {
+			j.canonicalizeRestartCondition(t)
+			if t.Reschedule == DefaultReschedule(j.Type) && !t.MayEnd() {
 				t.Reschedule = Reschedule{}
 			}
 		}

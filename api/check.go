@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,11 +44,24 @@ const (
 	// The check calls grpc.health.v1.Health/Check and passes if the server's overall status is SERVING.
 	CheckGRPC CheckType = "grpc"
 	CheckExec CheckType = "exec" // The check runs a command in the instance and passes if the exit code is 0.
+	// The check is the image's HEALTHCHECK, whose settings replace those that are 0. It passes if the image has none.
+	CheckImage CheckType = "image"
 )
 
 // CheckTypes returns all supported check types.
 func CheckTypes() []CheckType {
-	return []CheckType{CheckHTTP, CheckHTTPS, CheckTCP, CheckGRPC, CheckExec}
+	return []CheckType{CheckHTTP, CheckHTTPS, CheckTCP, CheckGRPC, CheckExec, CheckImage}
+}
+
+// RunsCommand reports whether a check of this type runs in the instance, instead of connecting to a port.
+func (t CheckType) RunsCommand() bool { return t == CheckExec || t == CheckImage }
+
+// Defaults returns a check with the defaults for this type. It doesn't set the type itself.
+func (t CheckType) Defaults(name string) Check {
+	if t == CheckImage {
+		return Check{Name: name, SuccessBeforePassing: DefaultSuccessBeforePassing}
+	}
+	return DefaultCheck(name)
 }
 
 // withoutTLS returns the type whose keys a check of this type has.
@@ -88,7 +102,9 @@ const MaxChecks = 16
 // UnmarshalJSON applies defaults for missing keys and rejects unknown keys.
 func (c *Check) UnmarshalJSON(b []byte) error {
 	type plain Check // avoids infinite recursion
-	p := plain(DefaultCheck(""))
+	var given struct{ Type CheckType }
+	_ = json.Unmarshal(b, &given) // DecodeJSON has the better message.
+	p := plain(given.Type.Defaults(""))
 	if err := DecodeJSON(b, &p); err != nil {
 		return err
 	}
@@ -102,13 +118,13 @@ func (t *Task) canonicalizeChecks() {
 	slices.SortStableFunc(t.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range t.Checks {
 		c := &t.Checks[i]
-		if c.Port == "" && c.Type != CheckExec {
+		if c.Port == "" && !c.Type.RunsCommand() {
 			c.Port = port
 		}
 		if c.Type.withoutTLS() == CheckHTTP {
 			c.Path, c.Method = cmp.Or(c.Path, "/"), strings.ToUpper(cmp.Or(c.Method, "GET"))
 		}
-		if c.Timeout == 0 {
+		if c.Timeout == 0 && c.Type != CheckImage {
 			c.Timeout = min(DefaultCheckTimeout, c.Interval)
 		}
 	}
@@ -126,6 +142,12 @@ func (t *Task) validateChecks() error {
 		}
 		if i > 0 && t.Checks[i-1].Name == c.Name {
 			return errorAt(block, "check %q is defined twice", c.Name)
+		}
+		if c.Type == CheckImage {
+			if err := t.validateImageCheck(c); err != nil {
+				return in(block, err)
+			}
+			c = new(c.WithImage(Check{})) // Only the keys that are set can be wrong.
 		}
 		for _, check := range []func() error{c.validateType, func() error { return c.validatePort(t) },
 			c.validateRequest, c.validateTimes} {
@@ -175,9 +197,9 @@ func typeNames() string {
 
 func (c *Check) validatePort(t *Task) error {
 	switch {
-	case c.Type == CheckExec && c.Port != "":
-		return errorAt("port", "port is not allowed in exec checks")
-	case c.Type == CheckExec:
+	case c.Type.RunsCommand() && c.Port != "":
+		return errorAt("port", "port is not allowed in %s checks", c.Type)
+	case c.Type.RunsCommand():
 		return nil
 	case len(t.Ports) == 0:
 		return errorAt("port", "%s checks require a port, but the task defines none", c.Type)
@@ -234,9 +256,8 @@ func (c *Check) validateTimes() error {
 		return outOfRange("interval", minInterval, maxTimeout, c.Interval)
 	case c.Timeout <= 0:
 		return errorAt("timeout", "timeout must be positive, got %s", brief.Duration(c.Timeout))
-	case c.Timeout > c.Interval:
-		return errorAt("timeout", "timeout must not be longer than interval (%s), got %s",
-			brief.Duration(c.Interval), brief.Duration(c.Timeout))
+	case c.Timeout > maxTimeout:
+		return errorAt("timeout", "timeout must be at most %s, got %s", brief.Duration(maxTimeout), brief.Duration(c.Timeout))
 	case c.StartPeriod < 0 || c.StartPeriod > maxTimeout:
 		return outOfRange("start_period", 0, maxTimeout, c.StartPeriod)
 	}
@@ -255,12 +276,14 @@ func (c *Check) validateTimes() error {
 
 // DefaultChecks returns the TCP checks that a task gets if it has no check of its own: one for each routed or exposed
 // port, or else one for its only TCP port. They are derived on demand and never stored. Batch jobs get none.
+//
+// For a task with an image check, they apply if the image has no HEALTHCHECK, and only to routed or exposed ports.
 func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
-	if len(t.Checks) > 0 || jobType.Completes() {
+	if len(t.Checks) > 0 && !t.HasImageCheck() || jobType.Completes() {
 		return nil
 	}
 	ports := t.tcpPorts()
-	if len(ports) > 1 {
+	if len(ports) > 1 || t.HasImageCheck() {
 		ports = slices.DeleteFunc(ports, func(p Port) bool { return !t.publishes(p.Label) })
 	}
 	for _, p := range ports {
@@ -282,4 +305,50 @@ func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
 func (t *Task) publishes(label string) bool {
 	return slices.ContainsFunc(t.Routes, func(r Route) bool { return r.Port == label }) ||
 		slices.ContainsFunc(t.Exposes, func(e Expose) bool { return e.Port == label })
+}
+
+// HasImageCheck reports whether the task leaves its health check to its image.
+func (t *Task) HasImageCheck() bool { return len(t.Checks) == 1 && t.Checks[0].Type == CheckImage }
+
+func (t *Task) validateImageCheck(c *Check) error {
+	switch {
+	case TraitsOf(t.Driver).Program:
+		return errorAt("type", "the %s driver has no image to take a check from", t.Driver)
+	case len(t.Checks) > 1:
+		return errorAt("type", "an image check must be the task's only check")
+	case c.RoutingOnly:
+		return errorAt("routing_only", "routing_only is not allowed in image checks")
+	}
+	return nil
+}
+
+// WithImage fills in the timing that an image check leaves open, from the image's check or else Docker's defaults.
+func (c Check) WithImage(image Check) Check {
+	const dockerDefault = 30 * time.Second
+	usable := func(d time.Duration) time.Duration {
+		return min(max(cmp.Or(d, dockerDefault), minInterval), maxTimeout)
+	}
+	c.Interval = cmp.Or(c.Interval, usable(image.Interval))
+	c.Timeout = cmp.Or(c.Timeout, usable(image.Timeout))
+	c.StartPeriod = cmp.Or(c.StartPeriod, min(max(image.StartPeriod, 0), maxTimeout))
+	c.FailuresBeforeCritical = cmp.Or(c.FailuresBeforeCritical, max(image.FailuresBeforeCritical, 0),
+		DefaultFailuresBeforeCritical)
+	return c
+}
+
+// CheckAllowance returns for how long a deployment lets the task's commands decide whether a new instance is healthy,
+// even beyond the default healthy_deadline. It is 0 if the task has a deadline of its own.
+func (t *Task) CheckAllowance() (longest time.Duration) {
+	switch {
+	case t.Update.HealthyDeadline != DefaultHealthyDeadline:
+		return 0
+	case t.HasImageCheck():
+		return MaxHold // Only the node knows the timing.
+	}
+	for _, c := range t.Checks {
+		if c.Type == CheckExec && !c.RoutingOnly {
+			longest = max(longest, c.StartPeriod+time.Duration(c.FailuresBeforeCritical+1)*(c.Interval+c.Timeout))
+		}
+	}
+	return min(longest, MaxHold)
 }

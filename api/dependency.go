@@ -25,7 +25,7 @@ type Dependency struct {
 const (
 	DependRunning  = "running"
 	DependHealthy  = "healthy"
-	DependComplete = "complete" // batch jobs only
+	DependComplete = "complete" // see Job.MayComplete
 )
 
 // DependConditions lists the conditions, with the default first.
@@ -79,9 +79,8 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 	case d.Timeout != 0 && d.Timeout < time.Second:
 		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait indefinitely",
 			brief.Duration(d.Timeout))
-	case d.Condition == DependComplete && j.Type != JobBatch:
-		return errorAt("condition", "condition \"complete\" is only allowed in batch jobs: a %s job never completes",
-			j.Type)
+	case d.Condition == DependComplete && !j.MayComplete(j.Task(d.Task)):
+		return errorAt("condition", `task %q never completes: it needs the restart condition "never" or "on-failure", and no route or expose block`, d.Task)
 	}
 	return nil
 }

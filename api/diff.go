@@ -258,7 +258,7 @@ func isDefault(v reflect.Value, i int) bool {
 	case reflect.TypeFor[TaskPart]():
 		defaults = reflect.ValueOf(DefaultPart(v.Interface().(TaskPart).Kind, ""))
 	case reflect.TypeFor[Check]():
-		defaults = reflect.ValueOf(DefaultCheck(""))
+		defaults = reflect.ValueOf(v.Interface().(Check).Type.Defaults(""))
 	case reflect.TypeFor[Template]():
 		defaults = reflect.ValueOf(Template{ChangeMode: ChangeRestart})
 	case reflect.TypeFor[Job]():
@@ -385,7 +385,7 @@ func formatValue(block, field string, v reflect.Value) string {
 		return formatList(w, len(w) > 0)
 	}
 	switch {
-	case v.Kind() == reflect.String && v.Len() == 0, field == "MemoryMax" && v.IsZero():
+	case v.Kind() == reflect.String && v.Len() == 0:
 		return ""
 	case block == "route" && field == "Password":
 		return strings.Trim(v.String(), "${}")
@@ -393,16 +393,28 @@ func formatValue(block, field string, v reflect.Value) string {
 		return strconv.Quote(ShortImage(v.String()))
 	case v.Kind() == reflect.String:
 		return strconv.Quote(v.String())
-	case block == "resources" && field == "CPU", block == "device" && field == "Share":
+	case block == "device" && field == "Share":
 		return FormatCPU(v.Int())
 	case block == "route" && field == "Canary":
 		return fmt.Sprintf(`"%v%%"`, v.Float())
 	case block == "scale" && (v.CanFloat() || field == "Requests"):
 		return formatTarget(v)
 	case block == "resources":
-		return formatExactMiB(v.Int())
+		return formatResource(field, v.Int())
 	}
 	return plainJSON(v.Interface())
+}
+
+func formatResource(field string, n int64) string {
+	switch {
+	case n == 0 && (field == "MemoryMax" || field == "CPUMax"):
+		return ""
+	case n == Unlimited:
+		return `"unlimited"`
+	case field == "CPU" || field == "CPUMax":
+		return FormatCPU(n)
+	}
+	return formatExactMiB(n)
 }
 
 func formatDurationField(block string, d time.Duration) string {

@@ -10,11 +10,11 @@ import (
 const (
 	JobPending   = "pending"   // no instance is healthy, and some have yet to be placed or started
 	JobStarting  = "starting"  // some instances are not healthy yet, but nothing has gone wrong
-	JobRunning   = "running"   // all instances are healthy; in a batch job, all are running or complete
+	JobRunning   = "running"   // all instances are complete or healthy; in a batch job, running is enough
 	JobDegraded  = "degraded"  // some instances work, while others crash, fail their checks, or can't be placed
 	JobUnhealthy = "unhealthy" // no instance works, and some crash, fail their checks or were lost
 	JobFailed    = "failed"    // a batch job with failed instances, none of which will be retried
-	JobComplete  = "complete"  // a batch job whose instances are all complete
+	JobComplete  = "complete"  // all instances are complete
 	JobWaiting   = "waiting"   // a periodic or parameterized job
 	JobStopping  = "stopping"  // the job is stopped, but some instances have yet to exit
 	JobDead      = "stopped"   // the job is stopped and has no instances left
@@ -50,6 +50,8 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 	case j.Type.Completes() && c.Complete == s.Desired &&
 		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
 		return JobComplete
+	case j.Type == JobService && c.Complete > 0 && c.Complete == s.Desired && live == 0:
+		return JobComplete
 	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open:
 		// The job is not considered failed until it has no live instances and no open evaluation. Before that, failed
 		// instances may still be rescheduled.
@@ -67,7 +69,7 @@ func (s *JobSummary) activeStatus(unplaced bool) string {
 	broken := c.Failed+c.Lost+c.Unknown-s.Answering+s.Failing+s.Unhealthy > 0
 	notStarted := c.Queued+c.Pending+c.Preparing > 0
 	switch {
-	case broken && s.Healthy+c.Complete == 0:
+	case broken && s.Healthy == 0 && (c.Complete == 0 || s.Type == JobService):
 		return JobUnhealthy
 	case broken:
 		return JobDegraded
@@ -77,7 +79,7 @@ func (s *JobSummary) activeStatus(unplaced bool) string {
 		return JobRunning
 	case unplaced && c.Queued > 0:
 		return JobDegraded
-	case notStarted || s.Healthy < s.Desired:
+	case notStarted || s.Healthy+c.Complete < s.Desired:
 		return JobStarting
 	}
 	return JobRunning

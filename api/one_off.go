@@ -127,6 +127,9 @@ func (t *Task) oneOffTask() *Task {
 	c.Constraints = slices.Clone(t.Constraints)
 	c.Affinities = t.Affinities
 	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))
+	if t.Resources.UnderQuota() != t.Resources { // A share of such a limit may not fit beside the task.
+		c.Resources = t.Resources
+	}
 	c.Restart.Attempts = 0
 	c.Restart.Mode = RestartFail
 	c.Drain = new(time.Duration)
@@ -150,8 +153,7 @@ func (t *Task) oneOffTask() *Task {
 
 // oneOffResources reserves as little as the memory limit allows, so that the container fits beside the task.
 func oneOffResources(limit int64) Resources {
-	reserved := max(min(limit, DefaultMemory), (limit+maxMemoryFactor-1)/maxMemoryFactor)
-	return Resources{CPU: DefaultCPU, Memory: reserved, MemoryMax: limit}
+	return Resources{CPU: DefaultCPU, Memory: min(limit, DefaultMemory), MemoryMax: limit}.UnderQuota()
 }
 
 // OneOffStatus is the progress of a one-off job.

@@ -109,7 +109,7 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 // together, so their requests are summed. Hooks run on their own, so a hook only increases the reservation for a
 // resource if it needs more than that sum.
 func (t *Task) Reserved() Resources {
-	// Swap and MemoryMax are never reserved. Adding to a zero value copies every other field.
+	// Limits are never reserved. Adding to a zero value copies every other field.
 	held := Resources{}.Add(t.Resources)
 	for i := range t.Parts {
 		if p := &t.Parts[i]; p.Kind == KindSidecar {
@@ -223,7 +223,7 @@ func (p *TaskPart) validate(t *Task) error {
 			}
 		}
 	}
-	return in("resources", p.Resources.validate())
+	return in("resources", p.Resources.validate(t.Driver))
 }
 
 // PartStatus is the status of a sidecar or hook. It is fetched from the node on demand and never persisted.

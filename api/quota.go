@@ -22,7 +22,7 @@ type Quota struct {
 	Hosts *[]string `json:",omitempty"`
 }
 
-// Unlimited can be passed to SetQuota to remove a limit.
+// Unlimited can be passed to SetQuota to remove a limit. It is also a value of Resources.MemoryMax.
 const Unlimited = -1
 
 // CheckChange validates the argument to SetQuota.

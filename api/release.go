@@ -102,7 +102,7 @@ func (t *Task) validateRelease(kind JobType) error {
 	}
 	c := t.releaseTask()
 	return cmp.Or(c.validateProgram(), c.validateEnvironment(), c.validateSecretReferences(),
-		in("resources", c.Resources.validate()))
+		in("resources", c.Resources.validate(t.Driver)))
 }
 
 // sameRelease reports whether two versions of a task have the same code and release step. The values of secrets and

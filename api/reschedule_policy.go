@@ -29,7 +29,7 @@ type Reschedule struct {
 
 // Rescheduling returns the task's effective reschedule policy for the given job type.
 func (t *Task) Rescheduling(kind JobType) Reschedule {
-	if t.Reschedule == (Reschedule{}) {
+	if t.Reschedule == (Reschedule{}) && !t.MayEnd() {
 		return DefaultReschedule(kind)
 	}
 	return t.Reschedule

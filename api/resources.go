@@ -14,16 +14,33 @@ type Resources struct {
 	// Swap is the amount of swap, in MiB, that an instance may use on top of Memory. It is a limit rather than a
 	// reservation, so it is excluded from totals and ignored by Fits.
 	Swap int64 `json:",omitempty"`
-	// MemoryMax is the memory limit in MiB, or 0 if Memory is the limit. Like Swap, it is not reserved.
+	// MemoryMax is the memory limit in MiB, 0 if Memory is the limit, or -1 for none. Like Swap, it is not reserved.
 	MemoryMax int64 `json:",omitempty"`
+	CPUMax    int64 `json:",omitempty"` // limit in thousandths of a core, or 0 for none
 }
 
-// maxMemoryFactor limits MemoryMax to a multiple of Memory. Placement and quotas only count Memory, so without this
+// maxMemoryFactor limits MemoryMax to a multiple of Memory under a quota. That only counts Memory, so without this
 // limit a tiny reservation could take a whole node.
 const maxMemoryFactor = 4
 
-// MemoryLimit returns the amount of memory, in MiB, above which the kernel kills a process of the container.
-func (r Resources) MemoryLimit() int64 { return max(r.Memory, r.MemoryMax) }
+// MemoryLimit returns the amount of memory, in MiB, above which the kernel kills a process of the container. It is 0
+// if there is no limit.
+func (r Resources) MemoryLimit() int64 {
+	if r.MemoryMax == Unlimited {
+		return 0
+	}
+	return max(r.Memory, r.MemoryMax)
+}
+
+// UnderQuota returns what a container gets in a namespace with a memory quota. It always has a limit there, and
+// reserves enough of it.
+func (r Resources) UnderQuota() Resources {
+	if r.MemoryMax == Unlimited {
+		r.MemoryMax = max(DefaultMemoryMax, maxMemoryFactor*r.Memory)
+	}
+	r.Memory = max(r.Memory, (r.MemoryMax+maxMemoryFactor-1)/maxMemoryFactor)
+	return r
+}
 
 // memoryUnset marks Memory before decoding, to tell an absent value from an explicit one.
 const memoryUnset = math.MinInt64
@@ -70,7 +87,7 @@ func (r Resources) Shortfall(free Resources) (name, wanted, seen string) {
 	return "", "", ""
 }
 
-func (r Resources) validate() error {
+func (r Resources) validate(driver string) error {
 	cores := func(n int64) string { return FormatCPU(n) + " cores" }
 	for _, amount := range []struct {
 		key          string
@@ -88,9 +105,38 @@ func (r Resources) validate() error {
 			return errorAt(amount.key, "%s must be at most %s, got %s", amount.key, amount.format(maxResource), got)
 		}
 	}
-	if most := maxMemoryFactor * r.Memory; r.MemoryMax != 0 && (r.MemoryMax < r.Memory || r.MemoryMax > most) {
-		return errorAt("memory_max", "memory_max must be between memory (%s) and %d times as much (%s), got %s",
-			FormatMiB(r.Memory), maxMemoryFactor, FormatMiB(most), FormatMiB(r.MemoryMax))
+	return cmp.Or(r.validateMemoryMax(driver), r.validateCPUMax(driver))
+}
+
+func (r Resources) validateMemoryMax(driver string) error {
+	switch unlimited := r.MemoryMax == Unlimited; {
+	case unlimited && TraitsOf(driver).Program:
+		return errorAt("memory_max", "the %s driver needs a memory limit: set memory_max to a size", driver)
+	case unlimited && r.Swap > 0:
+		return errorAt("swap", "swap needs a memory limit: set memory_max to a size")
+	case unlimited, r.MemoryMax == 0:
+	case r.MemoryMax < r.Memory:
+		return errorAt("memory_max", "memory_max must not be less than memory (%s), got %s", FormatMiB(r.Memory),
+			FormatMiB(r.MemoryMax))
+	case r.MemoryMax > maxResource:
+		return errorAt("memory_max", "memory_max must be at most %s, got %s", FormatMiB(maxResource),
+			FormatMiB(r.MemoryMax))
+	}
+	return nil
+}
+
+func (r Resources) validateCPUMax(driver string) error {
+	const least, most = 10, 10_000_000 // The kernel grants no less than a millisecond in a tenth of a second.
+	switch {
+	case r.CPUMax == 0:
+	case TraitsOf(driver).Program:
+		return errorAt("cpu_max", "cpu_max is not supported by the %s driver", driver)
+	case r.CPUMax < least || r.CPUMax > most:
+		return errorAt("cpu_max", "cpu_max must be between %s and %s cores, got %s", FormatCPU(least), FormatCPU(most),
+			FormatCPU(r.CPUMax))
+	case r.CPUMax < r.CPU:
+		return errorAt("cpu_max", "cpu_max must not be less than cpu (%s), got %s", FormatCPU(r.CPU),
+			FormatCPU(r.CPUMax))
 	}
 	return nil
 }

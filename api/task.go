@@ -123,6 +123,8 @@ type Restart struct {
 	Delay    time.Duration // delay before the first restart
 	MaxDelay time.Duration // maximum delay
 	Mode     string
+	// Condition is RestartOnFailure, RestartNever, or empty if a service restarts after every exit.
+	Condition string `json:",omitempty"`
 }
 
 // RenamedIn returns the task's counterpart in another version of the job if the task was renamed, and nil otherwise. A

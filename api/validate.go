@@ -51,7 +51,8 @@ func (j *Job) ValidateTasks() error {
 			err = fmt.Errorf("task %q is defined twice", t.Name)
 		} else {
 			err = in(fmt.Sprintf("task %q", t.Name),
-				cmp.Or(t.validate(), t.validateScale(j.Type), t.validateKind(j.Type),
+				cmp.Or(t.validateRestartCondition(j.Type), t.validate(), t.validateScale(j.Type),
+					t.validateKind(j.Type),
 					in("update", t.Update.validateFor(j.Type)), in("release", t.validateRelease(j.Type))))
 		}
 	}
@@ -117,7 +118,7 @@ func (t *Task) validate() error {
 			return err
 		}
 	}
-	return cmp.Or(in("resources", t.Resources.validate()), in("resources", t.validateDevices()),
+	return cmp.Or(in("resources", t.Resources.validate(t.Driver)), in("resources", t.validateDevices()),
 		in("restart", t.Restart.validate()),
 		in("reschedule", t.Reschedule.validate(t)), in("update", t.Update.validate()),
 		in("migrate", t.validateMigrate()),

@@ -21,15 +21,14 @@ func printJobs(s *session, f format, jobs []*api.JobSummary) {
 	s.printTable(f, t)
 }
 
-// runningOf formats the running and desired instance counts, such as "2/3". For batch jobs, completed instances count
-// as running.
+// runningOf formats the running and desired instance counts, such as "2/3". Completed instances count as running.
 func runningOf(j *api.JobSummary) string {
-	running := j.Counts.Running + j.Answering
-	if j.Type.Completes() {
-		running += j.Counts.Complete
-	}
+	running := j.Counts.Running + j.Answering + j.Counts.Complete
 	if j.Unconfirmed > 0 {
 		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)
+	}
+	if j.Type == api.JobService && j.Counts.Complete > 0 {
+		return fmt.Sprintf("%d/%d (%d complete)", running, j.Desired, j.Counts.Complete)
 	}
 	return fmt.Sprintf("%d/%d", running, j.Desired)
 }

@@ -213,12 +213,20 @@ func (c *runCondition) lines() []instanceLine {
 
 func (c *runCondition) line(a *api.Allocation) instanceLine {
 	line := lineOf(a)
+	if a.JobVersion < c.version && a.Phase.Terminal() && c.status.Job.Task(a.Task).MayEnd() {
+		line.note = fmt.Sprintf("in version %d", a.JobVersion)
+		line.done = a.Phase == api.PhaseComplete
+		return line
+	}
 	if a.JobVersion < c.version {
 		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
 		if a.SlowStop {
 			line.note += ": " + a.Message
 		}
 		return line
+	}
+	if a.Phase == api.PhaseRunning && c.status.Job.MustComplete(c.status.Job.Task(a.Task)) {
+		line.note = cmp.Or(line.note, "other tasks wait for it to complete")
 	}
 	line.note = cmp.Or(line.note, healthNote(c.status.Job.Task(a.Task), a))
 	if retry := c.status.Retry(a.Task); retry != nil && a.Phase == api.PhaseFailed && retry.Instance == a.Name {

@@ -187,7 +187,7 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	}
 	b.add("Running", "%s", runningOf(sum))
 	if wording.ShowsHealth(status) {
-		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired)
+		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
 	}
 	b.add("Submitted", "%s", f.ago(j.SubmittedAt))
 	addAddresses(&b, status)

@@ -59,13 +59,13 @@ func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[model.Allocation
 
 // JobRows yields the allocations that the scheduler needs in order to plan a job: all non-terminal allocations, plus
 // the newest allocation in each slot. They are ordered by task, slot and ID.
-func (s *Snapshot) JobRows(name string) iter.Seq[model.AllocationRow] {
+func (t *tables) JobRows(name string) iter.Seq[model.AllocationRow] {
 	return func(yield func(model.AllocationRow) bool) {
-		s.eachByTask(name, func(a allocation) bool {
-			if !a.live() && s.allocations.newest(a.job, a.task, a.slot) != a.id {
+		t.eachByTask(name, func(a allocation) bool {
+			if !a.live() && t.allocations.newest(a.job, a.task, a.slot) != a.id {
 				return true
 			}
-			return yield(s.row(&a))
+			return yield(t.row(&a))
 		})
 	}
 }

@@ -27,7 +27,7 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 	if !known || p.Slot >= current.count(task) {
 		return 0, reason.RejectSlotUnneeded.New()
 	}
-	if current.job.Type.Completes() && s.completed(j, p.Version, task, p.Slot) {
+	if current.job.MayComplete(planned.job.Task(p.Task)) && s.completed(j, p.Version, task, p.Slot) {
 		return 0, reason.RejectSlotComplete.New()
 	}
 	if reason := s.checkSlot(j, task, p, stops); reason != "" {

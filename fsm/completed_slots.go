@@ -3,9 +3,12 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"cube/api"
+	"cube/api/reason"
 )
 
-// completedSlots is a bitmap covering 64 slots in a batch task. A set bit means that the slot has completed and must
+// completedSlots is a bitmap covering 64 slots of a task. A set bit means that the slot has completed and must
 // not run again. There is one set of bitmaps per lineage, which is a series of job versions in which the task did not
 // change.
 type completedSlots struct {
@@ -15,25 +18,58 @@ type completedSlots struct {
 	bits      uint64
 }
 
-// complete records that a batch slot has completed, for all versions in the allocation's lineage.
+// complete records that a slot has completed, for all versions in the allocation's lineage.
 func (s *state) complete(j *job, a allocation) {
 	v := j.version(uint64(a.version))
 	if v == nil {
 		return
 	}
 	if i := v.task(a.task); i >= 0 {
-		key := completedSlots{job: a.job, task: a.task, lineage: v.lineages[i], word: a.slot / 64}
-		if row, ok := s.jobs.completed.Get(key); ok {
-			key = row
-		}
-		key.bits |= 1 << (a.slot % 64)
 		was := s.slotDone(j, a.task, a.slot)
-		s.jobs.completed.Set(key)
+		s.markCompleted(j, a.task, v.lineages[i], a.slot)
 		if !was && s.slotDone(j, a.task, a.slot) {
 			t := s.counters(a.job)
 			t.countInstance(j, s.allocations.representativeOf(a.position), -1)
 			t.countDone()
 			s.jobs.counters.Set(t)
+		}
+	}
+}
+
+func (s *state) markCompleted(j *job, task uint32, lineage uint64, slot uint32) {
+	key := completedSlots{job: j.handle, task: task, lineage: lineage, word: slot / 64}
+	if row, ok := s.jobs.completed.Get(key); ok {
+		key = row
+	}
+	key.bits |= 1 << (slot % 64)
+	s.jobs.completed.Set(key)
+}
+
+// completesSlot reports whether an allocation that has ended with the given message has done its slot's work. A node
+// also reports an instance as complete if it has stopped it on its own, and a service must come back from that.
+func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
+	if a.phase != api.PhaseComplete || a.desired != api.DesiredRun {
+		return false
+	}
+	task := t.taskOf(a)
+	return j.current().Type.Completes() ||
+		task != nil && j.current().MayComplete(task) && reason.Has(message, reason.Exit)
+}
+
+// reopenRestarted makes the completed slots that a service's restart selects run again. The restart is j's current
+// version, which must not have been stored yet.
+func (s *state) reopenRestarted(j *job) {
+	v, before := &j.versions[0], j.versions[1].job.Version
+	for i, t := range v.job.Tasks {
+		selects := func(r api.Renewal) bool { return r.Task == t.Name && r.Before == v.job.Version }
+		if !t.MayEnd() || !slices.ContainsFunc(v.job.Restarted.Renewals, selects) {
+			continue
+		}
+		v.lineages[i] = v.job.Version
+		for slot := range uint32(t.Count) {
+			if !v.job.Renews(t.Name, slot, before) && s.completed(j, before, v.handles[i], slot) {
+				s.markCompleted(j, v.handles[i], v.lineages[i], slot)
+			}
 		}
 	}
 }
@@ -44,7 +80,7 @@ func (t *tables) completed(j *job, number uint64, task uint32, slot uint32) bool
 		return false
 	}
 	i := v.task(task)
-	if i < 0 {
+	if i < 0 || !v.job.MayComplete(v.job.Tasks[i]) {
 		return false
 	}
 	row, ok := t.jobs.completed.Get(completedSlots{job: j.handle, task: task, lineage: v.lineages[i], word: slot / 64})
@@ -71,7 +107,7 @@ func (s *state) dropCompleted(j *job) {
 	}
 }
 
-// Completed reports whether a batch slot has completed, either in this version of the job or in an earlier version with
+// Completed reports whether a slot has completed, either in this version of the job or in an earlier version with
 // the same task.
 func (s *Snapshot) Completed(name, task string, number uint64, slot uint32) bool {
 	j := s.jobs.get(name)

@@ -54,6 +54,9 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	if a.phase == api.PhaseLost && j.everyNode() {
 		counts = false // a system job does not replace a lost instance while the node is down
 	}
+	if a.phase == api.PhaseComplete && counts && j.current().Type == api.JobService {
+		counts = false // The slot is not done, so it waits for another instance.
+	}
 	return counts, counts
 }
 
@@ -65,11 +68,11 @@ func (t *tables) countSlot(sum *counters, j *job, a allocation, by int32) {
 	}
 }
 
-// slotDone reports whether a slot of a batch job's current version has completed. Such a slot is counted from that
+// slotDone reports whether a slot of the job's current version has completed. Such a slot is counted from that
 // record, because its allocations are deleted with their node.
 func (t *tables) slotDone(j *job, task, slot uint32) bool {
 	current := j.current()
-	return current != nil && current.Type == api.JobBatch && slot < j.count(task) &&
+	return current != nil && !current.Type.EveryNode() && slot < j.count(task) &&
 		t.completed(j, current.Version, task, slot)
 }
 
@@ -161,8 +164,11 @@ func (t *tables) countOf(j *job) counters {
 		return true
 	})
 	flush()
-	if current := j.current(); current != nil && current.Type == api.JobBatch {
-		for _, task := range j.versions[0].handles {
+	if current := j.current(); current != nil && !current.Type.EveryNode() {
+		for i, task := range j.versions[0].handles {
+			if !current.MayComplete(current.Tasks[i]) {
+				continue
+			}
 			for slot := range j.count(task) {
 				if t.slotDone(j, task, slot) {
 					sum.countDone()
@@ -175,11 +181,12 @@ func (t *tables) countOf(j *job) counters {
 
 // CurrentHealth returns the number of placed and healthy instances for the job's current version. It also returns the
 // last log index at which an instance exited, became unhealthy, was stopped, lost its engine or failed to pull its
-// image. The call is cheap because it only reads counters.
+// image. The call is cheap because it only reads counters. Completed instances count as placed and healthy.
 func (s *Snapshot) CurrentHealth(job string) (placed, healthy int, degraded uint64) {
 	if j := s.jobs.get(job); j != nil {
 		t := s.counters(j.handle)
-		return int(t.current), int(t.currentHealthy), t.degraded
+		done := t.counts[api.PhaseComplete]
+		return int(t.current + done), int(t.currentHealthy + done), t.degraded
 	}
 	return 0, 0, 0
 }

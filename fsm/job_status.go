@@ -145,7 +145,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 
 // leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
 func leftUnfinished(d *model.Deployment, t *counters, desired int) bool {
-	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy) < desired ||
+	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired ||
 		reason.Has(d.Reason, reason.MoreErrors)
 }
 

@@ -58,7 +58,8 @@ func (s *state) newVersion(j *api.Job, before *job) version {
 		if old == nil || old.Stopped {
 			continue
 		}
-		if k := before.versions[0].task(v.handles[i]); k >= 0 && api.SameLineage(old.Tasks[k], t) {
+		k := before.versions[0].task(v.handles[i])
+		if k >= 0 && api.SameLineage(old.Tasks[k], t) && old.MayComplete(old.Tasks[k]) == j.MayComplete(t) {
 			v.lineages[i] = before.versions[0].lineages[k]
 		}
 	}

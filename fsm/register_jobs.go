@@ -101,7 +101,7 @@ type registration struct {
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	row := s.jobs.get(spec.Name)
 	old := row.current()
-	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retriesRelease(old, spec) {
+	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retries(old, spec) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
 	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}
@@ -126,12 +126,16 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if !r.restart {
 		accepted.Restarted = s.pendingRestarts(row)
 	}
+	s.keepFailedData(old, &accepted)
 	next.next++
 	before := row
 	if r.rerun {
 		before = nil // Every task starts a new lineage.
 	}
 	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
+	if r.restart {
+		s.reopenRestarted(next)
+	}
 	s.dropVersions(next)
 	s.putJob(next)
 	s.recount(next)
@@ -141,6 +145,11 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	s.stopBrokenRuns(&accepted, r.who)
 	return RegisteredJob{Name: next.name, Version: accepted.Version, Changed: true,
 		Evaluation: s.evaluate(next, r.cause, "", nil)}
+}
+
+// retries reports whether submitting next creates a new version although it has the same content as old.
+func (t *tables) retries(old, next *api.Job) bool {
+	return t.retriesRelease(old, next) || model.RetriesFailure(old, t.JobRows(old.Name))
 }
 
 // checkIndex returns an error if any of the jobs has been modified since the user ran the plan. Modify indexes are

@@ -143,3 +143,23 @@ func (s *state) pendingRestarts(j *job) *api.Restarted {
 		return needed
 	})
 }
+
+// keepFailedData lets the failed instances that a new version tries again go on with the data in their image's VOLUME,
+// as they would after a restart on their node.
+func (s *state) keepFailedData(old, next *api.Job) {
+	if old == nil || !slices.ContainsFunc(old.Tasks, (*api.Task).MayEnd) {
+		return
+	}
+	restarted := *cmp.Or(next.Restarted, &api.Restarted{})
+	s.eachByTask(next.Name, func(a allocation) bool {
+		was, is := s.taskOf(&a), next.Task(s.names[a.task])
+		if a.imageVolumes != model.ImageVolumesNone && s.latestFailure(s.jobs.get(next.Name), &a) &&
+			s.allocations.representative(a).id == a.id && was != nil && is != nil && was.MayEnd() &&
+			api.SameInstance(was, is) && !next.Renews(is.Name, a.slot, uint64(a.version)) {
+			restarted.Renewals = append(slices.Clip(restarted.Renewals),
+				api.Renewal{Task: is.Name, Slots: []int{int(a.slot)}, Before: next.Version, KeepData: true})
+			next.Restarted = &restarted
+		}
+		return true
+	})
+}

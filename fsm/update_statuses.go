@@ -87,7 +87,7 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		s.updateStranded(j, &old, &a)
 		return
 	}
-	if a.phase == api.PhaseComplete && a.desired == api.DesiredRun && j.current().Type.Completes() {
+	if s.completesSlot(j, &a, st.Message) {
 		s.complete(j, a)
 		if run := j.current(); run.OneOff != nil && !run.IsConsole() {
 			s.releaseSucceeded(run)

@@ -12,12 +12,12 @@ func (p *parser) readChecks(b *body, t *api.Task) {
 	const maxThreshold = 1000 // maximum number of consecutive results
 	taskValid := !b.hasErrors()
 	b.each("check", 1, func(r *body) {
-		c := api.DefaultCheck(r.block.Labels[0])
+		kind := ""
+		r.text("type", &kind)
+		c := api.CheckType(kind).Defaults(r.block.Labels[0])
 		if err := api.CheckName(c.Name); err != nil {
 			p.addf(r.block.LabelRanges[0], "check name %.80q %s", c.Name, err)
 		}
-		kind := ""
-		r.text("type", &kind)
 		c.Type = api.CheckType(kind)
 		r.text("port", &c.Port)
 		r.text("path", &c.Path)

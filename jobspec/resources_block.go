@@ -21,20 +21,17 @@ func sizes(r *api.Resources) []size {
 }
 
 func readResources(b *body, r *api.Resources) {
-	if v, rng, ok := b.value("cpu", 0); ok {
-		n, err := milliCores(v)
-		if err != nil {
-			b.p.addf(rng, "%s", err)
-		}
-		r.CPU = n
-	}
+	readCores(b, "cpu", &r.CPU)
+	readCores(b, "cpu_max", &r.CPUMax)
 	if b.attr("memory") != nil {
 		r.MemoryMax = 0 // The default limit belongs to the default reservation.
 	}
 	for _, s := range sizes(r) {
 		if v, rng, ok := b.value(s.name, 0); ok {
 			n, err := mebibytes(v)
-			if err != nil {
+			if s.to == &r.MemoryMax && v.RawEquals(cty.StringVal("unlimited")) {
+				n = api.Unlimited
+			} else if err != nil {
 				b.p.addf(rng, "%s %s", s.name, err)
 			}
 			*s.to = n
@@ -42,26 +39,36 @@ func readResources(b *body, r *api.Resources) {
 	}
 }
 
+func readCores(b *body, key string, to *int64) {
+	if v, rng, ok := b.value(key, 0); ok {
+		n, err := milliCores(key, v)
+		if err != nil {
+			b.p.addf(rng, "%s", err)
+		}
+		*to = n
+	}
+}
+
 const cpuForms = `a number of cores such as 0.25, or thousandths of a core such as "250m"`
 
 // milliCores parses a CPU value given in cores (0.25) or millicores ("250m").
-func milliCores(v cty.Value) (int64, error) {
+func milliCores(key string, v cty.Value) (int64, error) {
 	number := v
 	factor := big.NewFloat(1000)
 	if v.Type() == cty.String {
 		digits, ok := strings.CutSuffix(v.AsString(), "m")
 		n, err := numberFromText(digits)
 		if !ok || err != nil {
-			return 0, fmt.Errorf("invalid cpu %.40q: use %s", v.AsString(), cpuForms)
+			return 0, fmt.Errorf("invalid %s %.40q: use %s", key, v.AsString(), cpuForms)
 		}
 		number, factor = n, big.NewFloat(1)
 	}
 	if number.Type() != cty.Number {
-		return 0, fmt.Errorf("cpu must be %s, got %s", cpuForms, typeName(v.Type()))
+		return 0, fmt.Errorf("%s must be %s, got %s", key, cpuForms, typeName(v.Type()))
 	}
 	milli, _ := new(big.Float).Mul(number.AsBigFloat(), factor).Float64()
 	if milli > 1<<40 || milli < -1<<40 {
-		return 0, fmt.Errorf("cpu is too large: %s cores", number.AsBigFloat().Text('g', 6))
+		return 0, fmt.Errorf("%s is too large: %s cores", key, number.AsBigFloat().Text('g', 6))
 	}
 	if milli < 0 {
 		milli -= 0.5

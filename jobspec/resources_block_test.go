@@ -45,8 +45,10 @@ func TestMemoryLimit(t *testing.T) {
 
 func TestAttackLimitsInTaskFiles(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
-		{`resources { memory_max = 513 }`, "between memory (128 MiB) and 4 times as much (512 MiB)"},
-		{`resources { memory_max = 64 }`, "memory_max must be between"},
+		{`resources { cpu_max = 0.05 }`, "cpu_max must not be less than cpu (0.1)"},
+		{`resources { cpu_max = -1 }`, "cpu_max must be between 0.01 and"},
+		{`resources { memory = "unlimited" }`, "memory must be a size"},
+		{`resources { memory_max = 64 }`, "memory_max must not be less than memory"},
 		{`config { shm_size = "0MiB" }`, "at least 1 MiB"},
 		{`config { ulimits = { rtprio = 99 } }`, `ulimits cannot set "rtprio"`},
 		{`config { ulimits = { nofile = -1 } }`, "at most 1048576"},

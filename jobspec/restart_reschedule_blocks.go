@@ -32,6 +32,7 @@ func readRestartKeys(r *body, policy *api.Restart) {
 	r.duration("delay", &policy.Delay)
 	r.duration("max_delay", &policy.MaxDelay)
 	r.text("mode", &policy.Mode)
+	r.text("condition", &policy.Condition)
 	if r.attr("max_delay") == nil {
 		policy.MaxDelay = max(policy.MaxDelay, policy.Delay)
 	}

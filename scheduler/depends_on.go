@@ -102,15 +102,26 @@ func (c *reconciler) placedSince(t *api.Task, since time.Time) bool {
 
 // isFirstStart reports whether a slot's next instance is a fresh start and must therefore wait for dependencies. This
 // is true if there is no previous instance, the task has changed, or the job was stopped in the meantime.
+//
+// A task that may end might not survive a start without its dependencies. Even the replacement of a lost instance
+// therefore waits, as long as they can still be met.
 func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
 	if c.whole != nil && last != nil && last.NodeOrdinal != c.whole.placesOn() {
 		return true // The whole job has moved.
+	}
+	if last != nil && r.task.MayEnd() && (!r.waitFailed || last.Version != c.job.Version && endedByItself(last)) {
+		return true
 	}
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
 	}
 	old := c.state.JobVersion(c.job.Name, last.Version)
 	return old != nil && old.Stopped || !c.unchanged(r, last)
+}
+
+// endedByItself reports whether an instance has completed or failed, and was neither stopped nor lost.
+func endedByItself(row *model.AllocationRow) bool {
+	return row.Desired == api.DesiredRun && (row.Phase == api.PhaseComplete || row.FailedPermanently())
 }
 
 // neverReady explains why task t cannot satisfy a dependency condition until the job changes. It returns "" if t may
@@ -124,7 +135,8 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 		c.unsatisfiable = map[string]api.Reason{}
 	}
 	c.unsatisfiable[t.Name] = "" // Store a provisional result first, to prevent infinite recursion.
-	r := &request{task: t, waits: c.unmet(t).failed}
+	failed := c.unmet(t).failed
+	r := &request{task: t, waits: failed, waitFailed: failed}
 	for n, rows := range c.bySlot(t) {
 		switch s := c.slot(r, uint32(n), rows); {
 		case s.absent != nil: // the disconnected instance may reconnect
@@ -144,11 +156,8 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 // countReady returns the number of slots in which the current version of t meets the given dependency condition.
 func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
 	r := &request{task: t}
-	for _, rows := range c.bySlot(t) {
-		if len(rows) == 0 {
-			continue
-		}
-		if c.job.Type.Completes() && c.state.Completed(c.job.Name, t.Name, c.job.Version, rows[0].Slot) {
+	for slot, rows := range c.bySlot(t) {
+		if c.completed(t, uint32(slot)) {
 			n++ // A completed slot counts as ready, even if a later attempt failed.
 		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
 			return (row.Version == c.job.Version || c.unchanged(r, &row)) && !row.Disconnected &&

@@ -86,6 +86,7 @@ func (c *reconciler) task(t *api.Task) {
 	}
 	waits := c.unmet(t)
 	r.waits, r.before = waits.reason != "", c.previous(r)
+	r.waitFailed = waits.failed
 	slots := c.slots(r)
 	keepEmpty(slots, borrowers)
 	held := r.waits && slices.ContainsFunc(slots, func(s slot) bool {

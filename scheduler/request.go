@@ -34,10 +34,11 @@ type request struct {
 	// awaitsReload holds the outdated instances that the rolling update will reload rather than replace.
 	awaitsReload map[api.ID]bool
 	// before is the request for the previous version of the task. It is set only while the deployment is on hold.
-	before  *request
-	waits   bool        // the task has to wait for its dependencies
-	devices []deviceAsk // one per device request
-	chosen  []int       // scratch buffer for device indexes
+	before     *request
+	waits      bool        // the task has to wait for its dependencies
+	waitFailed bool        // see wait.failed
+	devices    []deviceAsk // one per device request
+	chosen     []int       // scratch buffer for device indexes
 
 	bound    bindings
 	narrowed bool // true if the request is tied to nodes; see forSlot and reconciler.request

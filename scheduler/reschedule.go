@@ -55,6 +55,9 @@ func (c *reconciler) scheduleRetry(t *api.Task, slots []slot) *api.Retry {
 
 // exhaustedReason returns the reason a failed instance will not be rescheduled.
 func (c *reconciler) exhaustedReason(t *api.Task) api.Reason {
+	if t.MayEnd() {
+		return ""
+	}
 	if t.Rescheduling(c.job.Type).Attempts == 0 || t.MaxRunDuration > 0 && t.Reschedule == (api.Reschedule{}) {
 		return reason.ReschedulingOff.New()
 	}

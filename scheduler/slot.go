@@ -24,7 +24,7 @@ const (
 	slotStopping   // the instance is stopping
 	slotFailed     // the instance failed and will not be rescheduled
 	slotRetry      // the instance failed and will be rescheduled later
-	slotDone       // completed (batch jobs only)
+	slotDone       // completed; see api.Job.MayComplete
 	// slotIgnored means no action is needed, either because the node is unavailable or because this plan filled the
 	// slot with the previous version.
 	slotIgnored
@@ -164,11 +164,16 @@ func (c *reconciler) holderState(row *model.AllocationRow) slotState {
 	return slotStarting
 }
 
+// completed reports whether the slot has done its work for the job's current version.
+func (c *reconciler) completed(t *api.Task, slot uint32) bool {
+	return c.job.MayComplete(t) && c.state.Completed(c.job.Name, t.Name, c.job.Version, slot)
+}
+
 // emptySlot classifies a slot that has no active instance.
 func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	s := slot{number: number}
 	switch {
-	case c.job.Type.Completes() && c.state.Completed(c.job.Name, r.task.Name, c.job.Version, number):
+	case c.completed(r.task, number):
 		return slot{number: number, state: slotDone, last: in.last()}
 	case in.stopping != nil:
 		return slot{number: number, state: slotStopping, last: in.stopping}

@@ -274,6 +274,9 @@ func (c *reconciler) previous(r *request) *request {
 // fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the
 // slot, the reschedule policy applies. Once the reschedule attempts are exhausted, the current version is used instead.
 func (c *reconciler) fillInPrevious(before *request, s *slot) {
+	if c.state.Completed(c.job.Name, before.task.Name, before.job.Version, s.number) {
+		return // That version has had its run.
+	}
 	if s.last != nil && c.endedState(s.last, before.job.Version) == slotFailed {
 		c.reschedule(before.task, s, slotPrevious)
 		return

@@ -23,6 +23,7 @@ const (
 	NodeMemory      = Plain("node-memory")          // killed below its limit, because the node ran out of memory
 	NodeMemoryChild = Plain("node-memory-child")    // the same for a child process
 	ServiceExit     = Plain("service-exit")         // a service exited with code 0, which counts as a failure
+	RoutedExit      = Plain("routed-exit")          // the same for a task that would complete if it had no visitors
 	Interrupted     = Plain("interrupted")          // The instance was stopped outside of Cube.
 	CauseUnseen     = Plain("cause-unseen")
 	// The instance exited while the agent was down.

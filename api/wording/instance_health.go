@@ -23,13 +23,17 @@ func ShowsHealth(s *api.JobStatus) bool {
 
 // InstanceGoal returns the word for a ready instance of the job.
 func InstanceGoal(s *api.JobStatus) string {
-	switch {
-	case s.Job.Type.Completes():
+	if s.Job.Type.Completes() {
 		return "complete"
-	case ShowsHealth(s):
-		return "healthy"
 	}
-	return "running"
+	goal := "running"
+	if ShowsHealth(s) {
+		goal = "healthy"
+	}
+	if s.Job.Type == api.JobService && s.Summary.Counts.Complete > 0 {
+		goal += " or complete"
+	}
+	return goal
 }
 
 // Leftovers returns a line for each kind of instance that is left from before a change.

@@ -10,6 +10,7 @@ import (
 // instanceTexts contains the text for each code in api/reason/instance.go.
 var instanceTexts = map[reason.Kind]string{
 	reason.ServiceExit:    "services are not expected to exit",
+	reason.RoutedExit:     "a task that serves visitors must keep running",
 	reason.Interrupted:    "stopped outside of Cube",
 	reason.ExitUnseen:     "exited while the agent was down; exit code unknown",
 	reason.InstanceGone:   "instance not found: it was removed outside of Cube",

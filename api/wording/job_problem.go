@@ -167,18 +167,25 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	if f.Status.ExitCode == 0 && reason.Has(f.Status.Message, reason.ServiceExit) {
 		hint = `If the program is meant to finish, set type = "batch". To see its output, run ` + logs + "."
 	}
+	if t.MayEnd() && f.Row.Phase == api.PhaseFailed {
+		hint += " To try again, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
+	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
 	return f.describe(severity, state, verb, cmp.Or(message, exit), hint)
 }
 
 func memoryHint(f *FailingInstances, t *api.Task) string {
-	if reason.NodeRanOut(f.Status.Message) {
+	if reason.NodeRanOut(f.Status.Message) || t.Resources.MemoryLimit() == 0 {
 		return fmt.Sprintf(
 			"The node ran out of memory, and task %s reserves %s. Set each task's memory to what it really uses.",
 			t.Name, api.FormatMiB(t.Resources.Memory))
 	}
-	return fmt.Sprintf("Task %s is limited to %s. Raise memory in its resources block and run the job again.", t.Name,
-		api.FormatMiB(t.Resources.MemoryLimit()))
+	key := "memory"
+	if r := t.Resources; r.MemoryMax != 0 && (r.Memory != api.DefaultMemory || r.MemoryMax != api.DefaultMemoryMax) {
+		key = "memory_max"
+	}
+	return fmt.Sprintf("Task %s is limited to %s. Raise %s in its resources block and run the job again.", t.Name,
+		api.FormatMiB(t.Resources.MemoryLimit()), key)
 }
 
 // UnhealthyProblem describes running instances whose checks fail. t is their task.

@@ -41,6 +41,13 @@ type TagResolver interface {
 	ImageCopies(ctx context.Context, use model.JobImage) ([]model.ImageCopy, error)
 }
 
+// ImageChecker is implemented by drivers whose images can have a health check.
+type ImageChecker interface {
+	// ImageCheck returns the command and the timing that the instance's image sets, or nil if it has no check. It fails
+	// if the instance is not running.
+	ImageCheck(ctx context.Context, h Handle) (*api.Check, error)
+}
+
 // DiskUser is implemented by drivers whose instances write files outside the client's data directory.
 type DiskUser interface {
 	// DataDir returns the directory on this machine that holds those files.

@@ -49,6 +49,9 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 			spread = startSpread
 		}
 		t.checks[i] = checkState{health: a.Status.Health, due: now.Add(probeJitter(a.ID, i, spread))}
+		if p.Checks[i].Type == api.CheckImage {
+			t.checks[i].due = a.inspectionTime(p)
+		}
 		t.checks[i].routingOnly = p.Checks[i].RoutingOnly
 		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby ||
 			a.Status.Health != api.HealthHealthy) {
@@ -75,14 +78,17 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	a.health = &t
 	check := &p.Checks[e.Check]
 	c := &t.checks[e.Check]
-	if a.Outage != OutageNone && check.Type == api.CheckExec { // The command needs the engine.
+	if a.Outage != OutageNone && check.Type.RunsCommand() { // The command needs the engine.
 		c.inFlight = false
 		c.began = now
 		c.due = now.Add(check.Interval)
 		return
 	}
 	starting := now.Before(time.UnixMilli(a.Status.StartedAt).Add(p.startPeriod(check, e.Failure)))
-	c.record(check, e.Failure, starting)
+	early := a.inFirstInterval(check, e.Began)
+	c.record(check, e.Failure, starting || early)
+	// Asking more often could release the dependents while a database only runs to set itself up.
+	starting = starting || early && !p.HealthAwaited
 	c.began = e.Began
 
 	failing := func(c checkState) bool { return c.health != api.HealthHealthy && !c.routingOnly }
@@ -96,6 +102,13 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureCheck })
 		a.replace(p, reason.CheckRestart.New(check.Name, c.failed, c.output), now)
 	}
+}
+
+// inFirstInterval reports whether a command ran before Docker would have run it. Those who write a check without a
+// start period rely on that time.
+func (a *State) inFirstInterval(check *api.Check, began time.Time) bool {
+	return check.Type == api.CheckExec && check.RestartAfter == 0 &&
+		began.Before(time.UnixMilli(a.Status.StartedAt).Add(check.Interval))
 }
 
 // record updates the check's state with a probe result. During the start period, failures are ignored until the check

@@ -25,13 +25,12 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 	}
 	a.Exit = nil
 	a.recordExit(x)
-	success := x.Code == 0 && x.Signal == 0 && !x.OOM
 	why := exitReason(x, p.Memory)
 	if cause := outsideCause(x); cause != "" && a.Part == "" {
 		a.recordKill(cause.New(), now)
 		why = reason.Without(why, cause)
 	}
-	if success && p.Batch && !x.Interrupted {
+	if succeeded(x) && (p.Batch || p.MayComplete) && !x.Interrupted {
 		a.finish(api.PhaseComplete, why)
 		return
 	}
@@ -40,8 +39,21 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		a.restartExcused(why, now.Add(excusedDelay))
 		return
 	}
-	if success {
-		if !x.Interrupted {
+	a.afterFailure(x, why, p, now)
+}
+
+func succeeded(x driver.Exit) bool { return x.Code == 0 && x.Signal == 0 && !x.OOM }
+
+// afterFailure restarts or fails the allocation after an exit that the machine has not caused.
+func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.Time) {
+	final := p.Restart.Condition == api.RestartNever && x.Code >= 0 // Without an exit code, the instance was lost.
+	if succeeded(x) {
+		switch {
+		case x.Interrupted:
+		case p.Restart.Condition != "":
+			final = true
+			why = reason.Join(why, reason.RoutedExit.New())
+		default:
 			why = reason.Join(why, reason.ServiceExit.New())
 		}
 		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureExit })
@@ -54,7 +66,18 @@ func (a *State) afterExit(x driver.Exit, p *Policy, now time.Time) {
 		why = reason.Join(why, a.DataNote)
 	}
 	a.DataNote = ""
+	if final && !a.mayHaveStartedTooEarly(p, uptime) {
+		a.finish(api.PhaseFailed, why)
+		return
+	}
 	a.restartOrFail(p, restartRequest{reason: why, uptime: uptime}, now)
+}
+
+// mayHaveStartedTooEarly reports whether a crash deserves another try, whatever the restart condition says. After a
+// reboot, a node starts all instances at once, without regard to their dependencies.
+func (a *State) mayHaveStartedTooEarly(p *Policy, uptime time.Duration) bool {
+	const maxTries = 7 // about two minutes with the default delays
+	return a.Resumed > 0 && a.Status.Restarts < a.Resumed+maxTries && p.HasDependencies && uptime < shortRun
 }
 
 // outsideCause returns what the machine has done to end the instance, or "".

@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/api/brief"
+	"cube/api/reason"
 	"cube/api/wording"
 	"cube/client/driver"
 )
@@ -40,5 +42,32 @@ func TestFormatDuration(t *testing.T) {
 		if got := brief.Duration(rounded(d)); got != want {
 			t.Errorf("brief(%d) = %s, want %s", d, got, want)
 		}
+	}
+}
+
+func TestNeverRestartsOnlyAppliesToTheProgram(t *testing.T) {
+	p := &Policy{Restart: api.DefaultRestart(), MayComplete: true, HasDependencies: true}
+	p.Restart.Condition = api.RestartNever
+	for x, want := range map[driver.Exit]api.Phase{
+		{}:                  api.PhaseComplete,
+		{Code: 1}:           api.PhaseFailed,
+		{Interrupted: true}: api.PhaseFailed,
+		{Interrupted: true, KilledBy: reason.EngineStopped}: api.PhasePending,
+		{Code: 255, KilledBy: reason.Rebooted}:              api.PhasePending,
+		goneExit(at(1)):                                     api.PhasePending,
+	} {
+		a := run(0)
+		if a = step(a, Exited{Key: a.Key(), Exit: x}, p, at(1)); a.Status.Phase != want {
+			t.Errorf("%+v: %s, want %s", x, a.Status.Phase, want)
+		}
+	}
+
+	a := step(run(0), ShuttingDown{}, p, at(1))
+	for i := 0; i < 100 && !a.Ended(); i++ {
+		a = step(a, Started{Handle: driver.Handle{Key: a.Key()}, At: at(2)}, p, at(2))
+		a = step(a, Exited{Key: a.Key(), Exit: driver.Exit{Code: 1}}, p, at(3))
+	}
+	if a.Status.Restarts != 8 {
+		t.Errorf("an instance that crashes after a reboot restarted %d times, want 8", a.Status.Restarts)
 	}
 }

@@ -143,6 +143,7 @@ func (a *State) restartExcused(reason api.Reason, due time.Time) {
 	a.retire()
 	a.Stage = StagePending
 	a.Due = due
+	a.Resumed = a.Status.Restarts + 1
 	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts++
 		s.Phase = api.PhasePending

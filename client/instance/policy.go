@@ -14,6 +14,9 @@ import (
 type Policy struct {
 	Restart          api.Restart
 	Batch            bool // If Batch is set, an instance that exits with code 0 is complete.
+	MayComplete      bool // the same for a task of a service
+	HasDependencies  bool
+	HealthAwaited    bool // other tasks start once this one is healthy
 	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
@@ -21,7 +24,7 @@ type Policy struct {
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
 	MinHealthy       time.Duration // see api.Update and api.Task.Move
-	Memory           int64         // memory limit in MiB
+	Memory           int64         // memory limit in MiB; 0 if there is none
 	ShutdownDelay    time.Duration
 	Drain            time.Duration  // see api.Task.DrainTimeout
 	MaxRun           time.Duration  // 0 means no limit
@@ -30,6 +33,7 @@ type Policy struct {
 
 	needsServer       reason.Plain // see State.NeedsServer
 	WithDefaultChecks *Policy      // the variant for instances with real sockets; nil if it would be the same
+	withoutImageCheck *Policy      // the variant for an image without a HEALTHCHECK; nil unless the task asks for that
 }
 
 // shutdownDelay returns how long an instance keeps running after a stop was requested.
@@ -54,11 +58,20 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
+	p.MayComplete = j.MayComplete(t)
+	p.HasDependencies = len(t.DependsOn) > 0
+	p.HealthAwaited = j.Awaited(t.Name, api.DependHealthy)
+	if t.HasImageCheck() {
+		p.Checks = nil
+	}
 	if checks := t.DefaultChecks(j.Type); len(checks) > 0 {
 		checked := *p
 		checked.Checks = checks
 		checked.DefaultChecks = true
 		p.WithDefaultChecks = &checked
+	}
+	if t.HasImageCheck() {
+		return p.withImageCheck(t.Checks)
 	}
 	return p
 }
@@ -67,7 +80,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 // replaced an instance while its machine was off, so a second copy must be harmless.
 func needsServer(j *api.Job, t *api.Task) reason.Plain {
 	switch {
-	case j.Type.Completes() || j.OneOff != nil:
+	case j.Type.Completes() || j.OneOff != nil || j.MustComplete(t):
 		return reason.OfflineBatch
 	case writesToVolume(t):
 		return reason.OfflineVolume
@@ -121,7 +134,9 @@ func (p *Policy) Hook(name string) *Policy {
 		switch {
 		case h.Name != name:
 		case h.Kind == api.KindSidecar:
-			return &Policy{Restart: p.Restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
+			restart := p.Restart
+			restart.Condition = "" // A sidecar runs for as long as the main container does.
+			return &Policy{Restart: restart, Batch: p.Batch, Memory: h.Resources.MemoryLimit()}
 		default:
 			return &Policy{RunsOnce: true, Batch: true, Memory: h.Resources.MemoryLimit(), MaxRun: h.Timeout}
 		}

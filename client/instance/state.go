@@ -68,6 +68,8 @@ type State struct {
 	// Replacing is true while a running instance is being restarted. The new instance does not start until all old
 	// instances have been removed.
 	Replacing bool
+	// Resumed is the number of the latest restart that was no failure, or 0. See mayHaveStartedTooEarly.
+	Resumed uint32 `json:",omitempty"`
 	// WasHealthy is set if the current instance has ever been healthy, and may therefore be receiving traffic.
 	WasHealthy bool `json:",omitempty"`
 
@@ -136,6 +138,7 @@ type transient struct {
 	Disconnected time.Time // when the node lost its connection to the servers; zero while it is connected
 	Data         DataState
 	reload       reloadState
+	image        ImageInspected // the latest answer
 }
 
 // NextCall returns the next driver call to make for m, which is either a itself or one of its hooks. If no call is due,

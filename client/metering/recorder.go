@@ -107,7 +107,8 @@ func (s *Service) measureInterval(ctx context.Context) (growing []recordedContai
 			p.Memory = p.MemoryPeak
 		}
 		r.add(container.key, p)
-		if !known || now.Memory-before.Memory > container.resources.MemoryLimit()<<20/50 {
+		scale := cmp.Or(container.resources.MemoryLimit(), api.DefaultMemoryMax)
+		if !known || now.Memory-before.Memory > scale<<20/50 {
 			growing = append(growing, container)
 		}
 	}

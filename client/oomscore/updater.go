@@ -97,7 +97,7 @@ func refresh(r *runner.Loop, known map[driver.Handle]*container) {
 			if part := t.Part(m.Part()); part != nil {
 				resources = part.Resources
 			}
-			if h := m.Instance(); m.HasInstance() && resources.MemoryLimit() > resources.Memory {
+			if h := m.Instance(); m.HasInstance() && resources.MemoryLimit() != resources.Memory {
 				current[h] = true
 				if known[h] == nil {
 					known[h] = &container{resources: resources, finder: finder, score: -1}

@@ -87,6 +87,10 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 		p.probes.Enqueue(job, q)
 		return
 	}
+	if c.Type == api.CheckImage {
+		p.inspectImage(r, a, q)
+		return
+	}
 	diagnose := p.portDiagnosis(r, a, c)
 	target := p.probeTarget(r, a, c)
 	if task.Confidential() {
@@ -108,6 +112,32 @@ func (p *Prober) probe(r *runner.Loop, a *instance.Allocation, check int) {
 			default:
 				r.StepIfChanged(a, instance.Probed{Key: q.key, Version: q.version, Check: q.check, Began: start,
 					Failure: failure})
+			}
+			p.startQueuedProbes(r)
+		})
+	})
+}
+
+// inspectImage is the probe of an image check. The caller has taken a place among the probes.
+func (p *Prober) inspectImage(r *runner.Loop, a *instance.Allocation, q probeRequest) {
+	checker, _ := r.Driver(a).(driver.ImageChecker)
+	job, handle := a.Job(), a.Instance()
+	running, pingEngine := r.Context(), r.EnginePing(a)
+	r.Go(func(r *runner.Handle) {
+		var found *api.Check
+		var err error
+		if checker != nil {
+			found, err = checker.ImageCheck(running, handle)
+		}
+		var event instance.Event = instance.ImageInspected{Key: q.key, Check: found}
+		if err != nil {
+			pingEngine(r)
+			event = instance.Probed{Key: q.key, Version: q.version, Began: time.Now(), Failure: err.Error()}
+		}
+		r.Post(func(r *runner.Loop) {
+			p.probes.Leave(job)
+			if a := r.Allocation(q.key.Allocation); a != nil {
+				r.Step(a, event)
 			}
 			p.startQueuedProbes(r)
 		})

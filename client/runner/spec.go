@@ -112,7 +112,7 @@ func (s *spec) policy(task string, moved bool) *instance.Policy {
 
 // Policy returns the settings of the allocation's lifecycle, or nil if its task is unknown.
 func (r *Loop) Policy(a *instance.Allocation) *instance.Policy {
-	p := r.spec(a).policy(a.Task(), a.Moved())
+	p := r.spec(a).policy(a.Task(), a.Moved()).ForImage(a)
 	if p == nil || p.WithDefaultChecks == nil {
 		return p
 	}

@@ -39,6 +39,8 @@ type Waits struct {
 	// Ahead returns the latest ProgressAt of an allocation and of those that start before it on its node. It may be
 	// nil.
 	Ahead func(api.ID) int64
+	// Completed is like scheduler.State.Completed. It is only called for tasks that may complete.
+	Completed func(job, task string, version uint64, slot uint32) bool
 }
 
 // Assess decides whether a deployment continues, succeeds or fails as of the given time. The caller must pass the job's
@@ -51,7 +53,7 @@ type Waits struct {
 // a task times out waiting for a dependency (depends_on), or if the deployment is not promoted or resumed within
 // api.MaxHold. Progress is one more healthy instance, a start that advances, or an old instance that is stopping. It
 // succeeds once every slot has one healthy instance of the target version and no other instance that should keep
-// running.
+// running. A completed slot counts as healthy, and nothing else does if other tasks wait for the completion.
 //
 // The deadlines don't run while only a node's outage holds the deployment up, for at most api.MaxHold.
 //
@@ -67,6 +69,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 			c.Canaries, c.Promoted = was.Canaries, was.Promoted
 			c.Release = was.Release
 		}
+		c.addCompleted(job, w)
 		j.tasks[t.Name] = c
 	}
 	for row := range rows {
@@ -119,6 +122,9 @@ type count struct {
 	running []bool // slots with a running instance of the target version
 	extra   []bool // slots with another instance that should keep running
 	kept    []bool // slots with a healthy but disconnected instance of the target version
+	done    []bool // slots that have completed
+	// mustComplete is api.Job.MustComplete.
+	mustComplete bool
 	// newest is the time of the most recent placement for the target version.
 	newest time.Time
 	// surplus is set if an old instance is still running in a slot beyond the task's count. Such an instance is about
@@ -136,28 +142,67 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 	excused := j.excuses(row)
 	j.outage = j.outage || excused
 	switch {
+	case c.done[row.Slot]:
+		c.extra[row.Slot] = c.extra[row.Slot] || wanted
 	case wanted && row.Disconnected:
 		// A disconnected instance only counts if it has not been replaced. See addDisconnected.
-		c.kept[row.Slot] = ours && row.Health == api.HealthHealthy
+		c.kept[row.Slot] = ours && row.Health == api.HealthHealthy && !c.mustComplete
 	case !ours:
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
 	case wanted:
-		c.Placed++
-		c.running[row.Slot] = c.running[row.Slot] || row.Phase == api.PhaseRunning
-		if row.Proven() {
-			c.Healthy++
-			c.extra[row.Slot] = c.extra[row.Slot] || c.healthy[row.Slot]
-			c.healthy[row.Slot] = true
-			return
-		}
-		c.extra[row.Slot] = true
-		if !excused {
-			j.checkStarting(c, row)
-		}
-	case row.FailedPermanently() && row.Desired == api.DesiredRun && j.isNew(row):
+		j.countWanted(c, row, excused)
+	case j.failsDeployment(c, row):
 		c.Unhealthy++
 		j.blame(row, reason.InstanceFailed.New)
 	}
+}
+
+// countWanted counts an instance of the target version that should run.
+func (j *assessment) countWanted(c *count, row *model.AllocationRow, excused bool) {
+	c.Placed++
+	c.running[row.Slot] = c.running[row.Slot] || row.Phase == api.PhaseRunning
+	if row.Proven() && !c.mustComplete {
+		c.Healthy++
+		c.extra[row.Slot] = c.extra[row.Slot] || c.healthy[row.Slot]
+		c.healthy[row.Slot] = true
+		return
+	}
+	c.extra[row.Slot] = true
+	if !excused {
+		j.checkStarting(c, row)
+	}
+}
+
+// failsDeployment judges an ended instance of the target version. An old one only matters if its slot stays empty.
+func (j *assessment) failsDeployment(c *count, row *model.AllocationRow) bool {
+	final := c.task.MayEnd() && !c.extra[row.Slot] && !c.healthy[row.Slot]
+	return row.FailedPermanently() && row.Desired == api.DesiredRun && (j.isNew(row) || final)
+}
+
+// addCompleted counts the completed slots. Their allocations may have an older version, or be gone.
+func (c *count) addCompleted(job *api.Job, w Waits) {
+	c.done = make([]bool, c.task.Count)
+	c.mustComplete = job.MustComplete(c.task)
+	for slot := range c.done {
+		if job.MayComplete(c.task) && w.Completed(job.Name, c.Task, job.Version, uint32(slot)) {
+			c.done[slot] = true
+			c.healthy[slot], c.running[slot] = true, true
+			c.Placed++
+			c.Healthy++
+		}
+	}
+}
+
+// allowance returns how long an instance may go on as it is, whatever the deadlines say.
+func (c *count) allowance(row *model.AllocationRow) time.Duration {
+	switch {
+	case row.Phase != api.PhaseRunning:
+	case c.mustComplete:
+		return api.MaxHold
+	case row.Health == api.HealthUnknown && row.Failure == model.FailureNone:
+		return c.task.CheckAllowance()
+	}
+	return 0
 }
 
 // checkStarting fails the deployment if an instance of the target version can't become healthy in time.
@@ -169,7 +214,11 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 		row.ProgressAt = max(row.ProgressAt, j.ahead(row.ID))
 	}
 	j.workedAt = max(j.workedAt, row.ProgressAt)
-	due := j.since(row).Add(c.task.Update.HealthyDeadline)
+	limit := max(c.task.Update.HealthyDeadline, c.allowance(row))
+	due := j.since(row).Add(limit)
+	if limit > c.task.Update.HealthyDeadline {
+		j.workedAt = max(j.workedAt, due.UnixNano())
+	}
 	switch {
 	case row.Failure == model.FailureImage && j.isNew(row):
 		c.Unhealthy++
@@ -177,7 +226,7 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 	case !due.After(j.now):
 		c.Unhealthy++
 		j.blame(row, func(instance string) api.Reason {
-			return reason.NotHealthyAfter.New(instance, c.task.Update.HealthyDeadline)
+			return reason.NotHealthyAfter.New(instance, limit)
 		})
 	default:
 		j.next = api.Earliest(j.next, due)

@@ -20,6 +20,12 @@ type future struct {
 	added       map[int][]*instance // new instances, by node ordinal
 	lastID      api.ID
 	deployments map[string]*model.Deployment
+	completed   map[slotOfJob]bool // in the submitted versions
+}
+
+type slotOfJob struct {
+	taskOf
+	slot uint32
 }
 
 // instance is an allocation with its ports and devices.
@@ -31,7 +37,7 @@ type instance struct {
 
 func newFuture(s State, now time.Time) *future {
 	return &future{draft: newDraft(s), now: now, instances: map[string][]*instance{}, byID: map[api.ID]*instance{},
-		added: map[int][]*instance{}, deployments: map[string]*model.Deployment{},
+		added: map[int][]*instance{}, deployments: map[string]*model.Deployment{}, completed: map[slotOfJob]bool{},
 		lastID: 1 << 63} // Start above all real IDs to avoid collisions.
 }
 
@@ -121,9 +127,20 @@ func (f *future) startAndStop(job string) (changed bool) {
 		case i.Phase != api.PhaseRunning:
 			i.Phase = api.PhaseRunning
 			changed = true
+		case i.Version == f.Job(job).Version && f.Job(job).MustComplete(f.Job(job).Task(i.Task)):
+			i.Phase = api.PhaseComplete
+			f.release(i.AllocationRow, i.ports, i.claims)
+			f.completed[slotOfJob{taskOf{job, i.Task}, i.Slot}] = true
+			changed = true
 		}
 	}
 	return changed
+}
+
+// Completed implements scheduler.State.
+func (f *future) Completed(job, task string, version uint64, slot uint32) bool {
+	return f.completed[slotOfJob{taskOf{job, task}, slot}] && version == f.Job(job).Version ||
+		f.draft.Completed(job, task, version, slot)
 }
 
 func (f *future) becomeHealthy(job string) (changed bool) {

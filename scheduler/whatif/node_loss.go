@@ -229,7 +229,7 @@ func newCensus(s State, nodes int) *census {
 		j := s.Job(job)
 		for _, t := range j.Tasks {
 			at := place(job, t.Name)
-			if m := &c.tasks[at]; j.Type.Completes() {
+			if m := &c.tasks[at]; j.MayComplete(t) {
 				for slot := range uint32(t.Count) {
 					if s.Completed(job, t.Name, j.Version, slot) {
 						m.done++

@@ -106,7 +106,8 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
 	if old != nil {
 		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
-		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) {
+		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) &&
+			!model.RetriesFailure(old, p.State.JobRows(j.Name)) {
 			f.Version, f.Changed = old.Version, false
 			return f
 		}

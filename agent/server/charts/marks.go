@@ -61,7 +61,7 @@ func (b *builder) markKills(u *usageSeries, events []api.ChartMark) {
 		if p.Kills > 1 {
 			text += fmt.Sprintf(" %.0f times", p.Kills)
 		}
-		if u.task != "" {
+		if u.task != "" && p.MemoryLimit > 0 {
 			text += fmt.Sprintf(" (limit %s)", api.FormatMiB(int64(p.MemoryLimit)))
 		}
 		if b.Step > 60 {

@@ -159,6 +159,7 @@ func evaluateDeployment(s *fsm.Snapshot, row *model.Deployment, now time.Time) (
 // Assess calls rollout.Assess for an active deployment.
 func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome {
 	w := rollout.Waits{Runs: s.OneOffs(d.Job), Outage: unplacedByOutage(s, d.Job), Ahead: s.ProgressAhead}
+	w.Completed = s.Completed
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
 		w.Outage = w.Outage || !run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name)

@@ -132,7 +132,7 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 			!v.AwaitsRelease(u.task.Name)
 		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
 			// A batch job would run again.
-			u.unchanged = !v.Stopped && (ran || v.Type.Completes() && !v.Launches()) && sameInstance(v, user, u.task)
+			u.unchanged = !v.Stopped && (ran || v.MayComplete(user) && !v.Launches()) && sameInstance(v, user, u.task)
 		}
 		if user != nil || v.Stable {
 			return

@@ -41,6 +41,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic)); err != nil {
 		return nil, err
 	}
+	limited := limitMemory(s.replica.Snapshot(), jobs)
 	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForSubmit)
 	if err != nil {
 		return nil, err
@@ -59,7 +60,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = warnings(before, jobs, pins)
+		out.Warnings = append(warnings(before, jobs, pins), limited...)
 	}
 	return out, explainRouteError(ctx, err, jobs...)
 }
@@ -185,7 +186,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 
 func (s *Service) readinessFacts(snapshot *fsm.Snapshot, job *api.Job) readiness.Facts {
 	f := readiness.Facts{Now: s.replica.Time(), NoNodes: true, Reverts: snapshot.RevertsOnFailure(job.Name),
-		Release: snapshot.ReleaseWait(job)}
+		Release: snapshot.ReleaseWait(job), Completed: snapshot.Completed}
 	for range snapshot.Nodes() {
 		f.NoNodes = false
 		break

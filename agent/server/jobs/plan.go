@@ -23,6 +23,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if err != nil {
 		return nil, err
 	}
+	limited := limitMemory(s.replica.Snapshot(), jobs)
 	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForPlan)
 	if err != nil {
 		return nil, err
@@ -52,7 +53,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
-			f.Warnings = warnings(snapshot, jobs, pins)
+			f.Warnings = append(warnings(snapshot, jobs, pins), limited...)
 			opened := newPublicDatabases(snapshot, jobs...)
 			f.Warnings = append(f.Warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
 			return f, nil
@@ -76,6 +77,7 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 			if steps[i].Run, err = s.parseAuthorized(ctx, *run, images.ForSimulate); err != nil {
 				return nil, meta, err
 			}
+			limitMemory(s.replica.Snapshot(), steps[i].Run)
 			if _, err = s.images.PinTags(ctx, steps[i].Run, api.PullNone, images.ForSimulate); err != nil {
 				return nil, meta, err
 			}

@@ -75,8 +75,8 @@ func (j *judge) count() {
 		switch {
 		case batch && a.Phase == api.PhaseComplete && (j.isCurrent(a) || j.evaluated()):
 			j.out.Ready++
-		case !j.isCurrent(a):
-		case batch && isHealthy(a):
+		case !j.isCurrent(a), j.isDone(j.Job.Task(a.Task), a.Slot):
+		case j.isWorking(a):
 			working++
 		case isHealthy(a):
 			j.out.Ready++
@@ -86,6 +86,9 @@ func (j *judge) count() {
 			j.starting++
 			j.noteSlowStart(a)
 		}
+	}
+	if j.Job.Type == api.JobService {
+		j.out.Ready += j.Summary.Counts.Complete
 	}
 	j.starting += working
 	j.failing += j.notPlaced()
@@ -98,6 +101,16 @@ func (j *judge) count() {
 		j.out.Ready += j.Summary.Counts.Queued - j.notPlaced()
 		j.out.Started = working > 0 && j.out.Ready+working >= j.out.Desired && len(j.surplus)+j.out.Retiring == 0
 	}
+}
+
+// isDone reports whether a slot of a service has completed.
+func (j *judge) isDone(t *api.Task, slot int) bool {
+	return t.MayEnd() && j.Completed(j.Job.Name, t.Name, j.Job.Version, uint32(slot))
+}
+
+// isWorking reports whether an instance is fine, but has to complete before it is ready.
+func (j *judge) isWorking(a *api.Allocation) bool {
+	return isHealthy(a) && (j.Job.Type.Completes() || j.Job.MustComplete(j.Job.Task(a.Task)))
 }
 
 func (j *judge) noteSlowStart(a *api.Allocation) {
@@ -121,6 +134,13 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 		if t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun &&
 			(isHealthy(a) || a.ReplacedBy == "" && j.isHopeless(a)) {
 			good[s] = good[s] || isHealthy(a)
+		}
+	}
+	for _, t := range j.Job.Tasks {
+		for n := range t.Count {
+			if j.isDone(t, n) {
+				good[slot{t.Name, n}] = true
+			}
 		}
 	}
 	healthy, failing = map[string]int{}, map[string]int{}
@@ -227,7 +247,7 @@ func (j *judge) messages(cause string) (out []string) {
 	seen := map[string]bool{"": true}
 	for _, a := range j.instances {
 		if j.isCurrent(a) && !isHealthy(a) && !seen[a.Message] && !strings.HasSuffix(cause, ": "+a.Message) &&
-			len(out) < maxMessages {
+			!j.isDone(j.Job.Task(a.Task), a.Slot) && len(out) < maxMessages {
 			out = append(out, a.Name+": "+a.Message)
 			seen[a.Message] = true
 		}

@@ -22,6 +22,8 @@ type Facts struct {
 	NoNodes bool
 	Reverts bool // a failed deployment will be reverted
 	Release model.ReleaseWait
+	// Completed is fsm.Snapshot.Completed. It is only called for the tasks of a service that may complete.
+	Completed func(job, task string, version uint64, slot uint32) bool
 }
 
 // judge holds the state of one call of Judge.
@@ -69,7 +71,7 @@ func (j *judge) version() (api.ReadinessState, string) {
 		return api.ReadinessWaiting, j.name() + " is " + wording.Reason(j.Release.Reason())
 	case j.Job.Launches():
 		return api.ReadinessReady, j.name() + " is registered"
-	case j.Summary.Status == api.JobComplete && j.evaluated():
+	case j.Summary.Status == api.JobComplete && j.evaluated() && !j.Deploying():
 		return api.ReadinessReady, j.name() + " is complete"
 	case j.Summary.Status == api.JobFailed:
 		return api.ReadinessFailed, fmt.Sprintf("job %q has failed", j.Job.Name)

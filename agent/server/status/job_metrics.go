@@ -80,7 +80,7 @@ func taskMetrics(s *fsm.Snapshot, j *api.Job) []TaskMetrics {
 	case j.Launches() || sum.Status == api.JobComplete || sum.Status == api.JobFailed:
 	case len(out) == 1:
 		out[0].Wanted = sum.Desired
-		if j.Type.Completes() {
+		if j.MayComplete(j.Tasks[0]) {
 			out[0].Wanted -= sum.Counts.Complete
 		}
 		out[0].Healthy = sum.Healthy
@@ -120,7 +120,7 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 			occupied = at
 			out[i].Wanted++
 		}
-		if j.Type.Completes() && row.Phase == api.PhaseComplete {
+		if j.MayComplete(j.Tasks[i]) && row.Phase == api.PhaseComplete {
 			out[i].Wanted--
 		}
 		if row.Health == api.HealthHealthy && at != healthy {

@@ -231,7 +231,8 @@ func (v *source) writtenElsewhere(s *fsm.Snapshot) bool {
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {
 	return v.check(s) == nil && (v.dump() || !v.empty(s)) &&
-		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy)
+		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy ||
+			s.Completed(v.job.Name, v.task.Name, v.job.Version, v.slot))
 }
 
 // onHost reports whether the volume's data is reserved for users with api.CapHost.

@@ -18,7 +18,7 @@ import (
 // versions of the SDK add.
 var allowedHostFields = [...]string{"CapDrop", "CPUShares", "DeviceRequests", "Devices", "ExtraHosts", "Init",
 	"LogConfig", "Memory", "MemorySwap", "Mounts", "NetworkMode", "OomScoreAdj", "PidsLimit", "PortBindings",
-	"ReadonlyRootfs", "RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits",
+	"ReadonlyRootfs", "RestartPolicy", "Runtime", "SecurityOpt", "ShmSize", "Sysctls", "Tmpfs", "Ulimits", "CPUQuota",
 	"Binds", "CapAdd", "CgroupnsMode", "CpusetCpus", "DNS", "DNSOptions", "DNSSearch", "GroupAdd", "IpcMode"}
 
 // checkHostConfig is the last check before a container is created. It returns an error if h grants more access to the

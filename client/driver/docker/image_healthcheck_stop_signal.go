@@ -2,8 +2,15 @@ package docker
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/client/driver"
 
 	"github.com/docker/docker/api/types/container"
+	dockerspec "github.com/moby/docker-image-spec/specs-go/v1"
 )
 
 // Images can define default container settings. Cube honors some of these and disables the rest:
@@ -11,12 +18,50 @@ import (
 //   - ENTRYPOINT, CMD, ENV, USER and WORKDIR apply unless the task overrides them.
 //   - STOPSIGNAL applies unless the task sets kill_signal.
 //   - HEALTHCHECK is disabled. The task's check blocks decide whether an instance is healthy, and a second health
-//     check would only start more processes.
+//     check would only start more processes. Cube runs the command itself if the task has an image check.
 //   - VOLUME creates an anonymous volume, which is deleted together with the container. Data that has to survive
 //     belongs in one of the task's volumes.
 
 // noHealthCheck disables the image's HEALTHCHECK.
 func noHealthCheck() *container.HealthConfig { return &container.HealthConfig{Test: []string{"NONE"}} }
+
+// ImageCheck implements driver.ImageChecker.
+func (d *Driver) ImageCheck(ctx context.Context, h driver.Handle) (*api.Check, error) {
+	c, err := d.inspect(ctx, h.Data)
+	if err != nil {
+		return nil, fmt.Errorf("failed to inspect the container: %s", d.errorText(err))
+	}
+	if !c.State.Running {
+		return nil, errors.New("the container is not running")
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	i, err := d.engine.ImageInspect(ctx, c.Image)
+	if err != nil {
+		return nil, fmt.Errorf("failed to inspect the image: %s", d.errorText(err))
+	}
+	return checkOf(i.Config), nil
+}
+
+// checkOf returns an image's HEALTHCHECK, or nil if Docker would run none.
+func checkOf(image *dockerspec.DockerOCIImageConfig) *api.Check {
+	if image == nil || image.Healthcheck == nil || len(image.Healthcheck.Test) < 2 {
+		return nil
+	}
+	h := image.Healthcheck
+	var shell []string
+	switch h.Test[0] {
+	case "CMD":
+	case "CMD-SHELL":
+		if shell = image.Shell; len(shell) == 0 {
+			shell = []string{"/bin/sh", "-c"}
+		}
+	default:
+		return nil
+	}
+	return &api.Check{Command: slices.Concat(shell, h.Test[1:]), Interval: h.Interval, Timeout: h.Timeout,
+		StartPeriod: h.StartPeriod, FailuresBeforeCritical: h.Retries}
+}
 
 // defaultStopSignal is Docker's default for images without STOPSIGNAL.
 const defaultStopSignal = "SIGTERM"

@@ -4,6 +4,7 @@ package docker
 
 import (
 	"context"
+	"reflect"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/docker/docker/client"
 
+	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/drivertest"
 )
@@ -43,6 +45,8 @@ func TestSettingsOfTheImage(t *testing.T) {
 	c.Image = s.changedImage(c, "cube-test/settings:1", container.Config{StopSignal: "SIGINT",
 		Healthcheck: &container.HealthConfig{Test: []string{"CMD", "/hello", "-exit-code", "1"},
 			Interval: time.Second}})
+	c.Resources.MemoryMax = api.Unlimited
+	c.Resources.CPUMax = 1500
 	h, _, err := s.Start(s.ctx, c, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +58,13 @@ func TestSettingsOfTheImage(t *testing.T) {
 	if i.State.Health != nil && i.State.Health.Status != "none" {
 		t.Errorf("the image's health check is on: %+v", i.State.Health)
 	}
+	want := &api.Check{Command: []string{"/hello", "-exit-code", "1"}, Interval: time.Second}
+	if got, err := s.ImageCheck(s.ctx, h); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the image's check is %+v, %v", got, err)
+	}
+	if r := i.HostConfig.Resources; r.Memory != 0 || r.CPUQuota != 150_000 {
+		t.Errorf("the limits are %d bytes and %d µs", r.Memory, r.CPUQuota)
+	}
 	if i.HostConfig.Init == nil || !*i.HostConfig.Init {
 		t.Error("the container has no init process")
 	}
@@ -63,6 +74,9 @@ func TestSettingsOfTheImage(t *testing.T) {
 	}
 	if i, err = s.inspect(s.ctx, h.Data); err != nil {
 		t.Fatal(err)
+	}
+	if _, err := s.ImageCheck(s.ctx, h); err == nil {
+		t.Error("a stopped container passes for a running one")
 	}
 	if i.State.ExitCode == 128+9 {
 		t.Error("the container was killed: it did not get the image's STOPSIGNAL")

@@ -44,6 +44,7 @@ func hostConfig(c *driver.Config, o *options, init bool) *container.HostConfig {
 		OomScoreAdj:    cgroup.StartScore(c.Resources),
 		Resources: container.Resources{
 			CPUShares:  cgroup.CPUShares(c.Resources),
+			CPUQuota:   c.Resources.CPUMax * 100, // microseconds in the default period, a tenth of a second
 			Memory:     memory,
 			MemorySwap: memory + c.Resources.Swap*mib, // Docker limits the sum of memory and swap
 			PidsLimit:  &pids,

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -157,4 +158,20 @@ func (w ReleaseWait) Reason() api.Reason {
 		return reason.NotReleased.New(w.Step)
 	}
 	return reason.AwaitRelease.New(w.Step)
+}
+
+// RetriesFailure reports whether submitting j again creates a new version, because nothing else would replace one of
+// its failed instances. rows yields the live allocations and the latest one of each slot.
+func RetriesFailure(j *api.Job, rows iter.Seq[AllocationRow]) bool {
+	if !slices.ContainsFunc(j.Tasks, (*api.Task).MayEnd) {
+		return false
+	}
+	for row := range rows {
+		if row.Version == j.Version && row.FailedPermanently() && row.Desired == api.DesiredRun {
+			if t := j.Task(row.Task); t.MayEnd() && int(row.Slot) < t.Count {
+				return true
+			}
+		}
+	}
+	return false
 }
