@@ -20,7 +20,7 @@ const (
 // NoNewPrivileges is the security option that a container has unless it sets allow_setuid.
 const NoNewPrivileges = "no-new-privileges"
 
-// NetworkModeOf returns ModeHost, ModeNone, or "" for a container with a network of its own.
+// NetworkModeOf returns ModeHost, ModeNone, "task:NAME", or "" for a container with a network of its own.
 func NetworkModeOf(config map[string]any) string {
 	mode, _ := config["network_mode"].(string)
 	return mode
@@ -69,7 +69,8 @@ func hasDockerForm(option, entry string) (form string, ok bool) {
 	}
 	switch option {
 	case "network_mode":
-		return oneOf(ModeHost, ModeNone)
+		task, shares := strings.CutPrefix(entry, modeTask)
+		return `"host", "none" or "task:NAME"`, entry == ModeHost || entry == ModeNone || shares && CheckName(task) == nil
 	case "pid_mode", "userns_mode", "uts_mode":
 		return oneOf(ModeHost)
 	case "cgroupns_mode":

@@ -64,7 +64,7 @@ var driverTypes = []driverType{
 			{"labels", OptionMap, "Labels for the container. The prefix \"cube.\" is reserved."},
 			{"log_max_files", OptionNumber, "Maximum number of log files to keep (1 to 100)."},
 			{"log_max_size", OptionSize, "Maximum size of a log file before it is rotated."},
-			{"network_mode", OptionString, "Use the node's network (host), or no network (none)."},
+			{"network_mode", OptionString, "Use the node's network (host), another task's (task:NAME), or none."},
 			{"pid_mode", OptionString, "Set to host to see the node's processes."},
 			{"pids_limit", OptionNumber, "Maximum number of processes and threads, or -1 for no limit. Default: 4096."},
 			{"privileged", OptionBool, "Give the container all capabilities and devices."},

@@ -66,7 +66,8 @@ func harmless(option, value string) bool {
 	case "cap_add":
 		return slices.Contains(defaultCapabilities[:], LinuxCapability(value))
 	case "cgroupns_mode", "ipc_mode", "network_mode":
-		return slices.Contains([]string{"", ModeNone, "private", "shareable"}, value)
+		return slices.Contains([]string{"", ModeNone, "private", "shareable"}, value) ||
+			strings.HasPrefix(value, modeTask)
 	case "host_paths":
 		return IsTimeZoneMount(value)
 	case "pids_limit":
@@ -89,7 +90,7 @@ func (t *Task) HostAccess() []string {
 	if t.Driver != DefaultDriver {
 		return nil
 	}
-	settings := HostSettings(t.Config)
+	settings := append(HostSettings(t.Config), NetworkHostSettings(t.Networks)...)
 	for i := range t.Parts {
 		p := &t.Parts[i]
 		for _, setting := range HostSettings(p.Config) {

@@ -39,7 +39,44 @@ func (n JobNetwork) Settings() JobNetwork {
 
 // JoinsNetworks reports whether the task's instances are on the networks of a job that runs together.
 func (t *Task) JoinsNetworks() bool {
-	return !TraitsOf(t.Driver).Program && t.Config["network_mode"] == nil
+	return !TraitsOf(t.Driver).Program && NetworkModeOf(t.Config) == ""
+}
+
+// modeTask begins a network_mode that names another task.
+const modeTask = "task:"
+
+// NetworkOwner returns the task whose network this one uses instead of its own, or "".
+func (t *Task) NetworkOwner() string {
+	_, owner, _ := strings.Cut(NetworkModeOf(t.Config), modeTask)
+	return owner
+}
+
+func (j *Job) validateNetworkOwner(t *Task) error {
+	refuse := func(format string, args ...any) error { return in("config", errorAt("network_mode", format, args...)) }
+	inPart := func(p TaskPart) bool { return strings.HasPrefix(NetworkModeOf(p.Config), modeTask) }
+	name := t.NetworkOwner()
+	switch owner := j.Task(name); {
+	case slices.ContainsFunc(t.Parts, inPart):
+		return errorAt("", "only the task's own network_mode can name another task, which also covers its hooks")
+	case name == "":
+		return nil
+	case !j.Together:
+		return refuse("using another task's network needs together = true in the job")
+	case owner == nil:
+		return refuse("the job has no task %.80q", name)
+	case !owner.JoinsNetworks() || owner.Count > 1 || owner.Scale != nil:
+		return refuse("task %q must be a single container without network_mode", name)
+	case slices.Contains(j.WithDependencies(name), t.Name):
+		return refuse("task %q must start first, so it cannot depend on this task", name)
+	case len(t.Ports) > 0:
+		return refuse("the network belongs to task %q: move the ports there", name)
+	}
+	for _, option := range []string{"dns", "dns_options", "dns_search", "domainname", "extra_hosts", "hostname"} {
+		if t.Config[option] != nil {
+			return refuse("the network belongs to task %q: move %s there", name, option)
+		}
+	}
+	return nil
 }
 
 // NamesOn returns the names of the task on one of its networks, in lower case.
@@ -52,14 +89,14 @@ func (t *Task) NamesOn(n JobNetwork) []string {
 	return slices.Compact(names)
 }
 
-// networkHostAccess lists the settings that let a task leave Cube's rules, or add a route of its choice to the node.
-func (t *Task) networkHostAccess() (list []string) {
-	for _, n := range t.Networks {
+// NetworkHostSettings lists the settings that let a task leave Cube's rules, or add a route of its choice to the node.
+func NetworkHostSettings(networks []JobNetwork) (list []string) {
+	for _, n := range networks {
 		if n.External != "" {
-			list = append(list, "the external network "+n.External)
+			list = append(list, "external network "+n.External)
 		}
 		for _, subnet := range n.Subnets {
-			list = append(list, "the subnet "+subnet)
+			list = append(list, "subnet "+subnet)
 		}
 	}
 	return list
@@ -114,8 +151,8 @@ func (j *Job) validateTogether() error {
 	}
 	seen := networkClaims{settings: map[string]JobNetwork{}, owners: map[string]string{}}
 	for _, t := range j.Tasks {
-		var err error
-		if j.Together {
+		err := j.validateNetworkOwner(t)
+		if err == nil && j.Together {
 			err = t.validateOnOneNode()
 		}
 		for i := 0; err == nil && i < len(t.Networks); i++ {

@@ -202,7 +202,7 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 		return reason.OrderNoReplace.New()
 	case TraitsOf(t.Driver).HostNetwork() && len(t.Ports) == 0:
 		return reason.OrderHostNetwork.New(t.Driver)
-	case NetworkModeOf(t.Config) == ModeHost && len(t.Ports) == 0:
+	case NetworkModeOf(t.Config) == ModeHost && len(t.Ports) == 0, t.NetworkOwner() != "":
 		return reason.OrderHostNetwork.New("network_mode")
 	}
 	return ""

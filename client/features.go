@@ -78,6 +78,7 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.imageVolumes.Feature(),
 		c.scores.Feature(),
 		c.shutdown.Feature(),
+		network.SharingFeature(),
 		{Retained: c.releaseArtifacts},
 	}
 }

@@ -78,6 +78,11 @@ func (c *Client) configureStart(r *launch.Request, t *api.Task, p launch.Placeme
 		cfg.ImageVolumesOf = r.Main.ImageVolumeOwner()
 	}
 	cfg.Volumes = append(cfg.Volumes, c.artifactMounts(cfg.Job, t)...)
+	if owner := t.NetworkOwner(); owner != "" {
+		if cfg.NetworkOf = r.NetworkOf; cfg.NetworkOf == "" {
+			return nil, fmt.Errorf("cannot join the network of task %s: it is not running", owner)
+		}
+	}
 	cfg.Previous = r.Predecessors
 	launch.ConfigureOneOff(cfg, r.Job, r.Console)
 	cfg.ImageSource = imageSource{c, r.Main.ID, r.Progress}

@@ -47,6 +47,8 @@ func TestInvalidNetworks(t *testing.T) {
 		{together, "count = 2\nport \"p\" { static = 8000 }", "one instance at a time"},
 		{together + `network "a" { subnets = ["169.254.0.0/16"] }`, "", "invalid subnet"},
 		{together + `network "a" { external = "host" }`, "", "docker network create"},
+		{together, `config { network_mode = "task:vpn" }`, "no task"},
+		{together, `config { network_mode = "task:web" }`, "single container"},
 		{subnet, `network "a" { addresses = ["10.1.0.255"] }`, "not a usable address"},
 		{subnet, `network "a" { addresses = ["10.1.0.1"] }`, "gateway"},
 		{subnet + `network "b" { subnets = ["10.1.0.0/16"] }`, "network \"a\" {}\nnetwork \"b\" {}", "overlap"},

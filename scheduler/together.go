@@ -126,7 +126,9 @@ func (w *wholeJob) creates(volume string) bool {
 }
 
 func (r *request) creates(volume string) bool {
-	return slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume && v.Creates() })
+	return slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
+		return v.Source == volume && v.Creates()
+	})
 }
 
 // best returns a node that fits the whole job, or -1. It prefers the job's previous node, and then its tasks' scores.

@@ -228,6 +228,11 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if _, ok := r.bound.foreign[home.ID]; ok {
 		return r.ownerAdvice()
 	}
+	return r.moveAdvice(name, volumes, home)
+}
+
+// moveAdvice suggests how to move the named instance away from the node that has its volumes.
+func (r *request) moveAdvice(name string, volumes []string, home *api.Node) api.Reason {
 	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}

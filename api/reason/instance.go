@@ -60,15 +60,16 @@ const (
 	NodeShutdown = Plain("node-shutdown")               // The instance was stopped before its machine went down.
 
 	// What a failure of the engine or the machine means for an instance.
-	EngineStopped  = Plain("engine-stopped")
-	NodeStopping   = Plain("node-stopping")
-	AwaitEngine    = Plain("await-engine")
-	StillAnswers   = Plain("still-answers")
-	Silent         = Plain("no-answer")
-	DiskStalled    = Plain("disk-stalled")
-	DiskShare      = Args2[string, int64]("disk-share") // namespace, MiB
-	EngineLost     = Args1[string]("engine-lost")       // node
-	AddressChanged = Args1[string]("address-changed")   // new address
+	EngineStopped   = Plain("engine-stopped")
+	NodeStopping    = Plain("node-stopping")
+	AwaitEngine     = Plain("await-engine")
+	StillAnswers    = Plain("still-answers")
+	Silent          = Plain("no-answer")
+	DiskStalled     = Plain("disk-stalled")
+	DiskShare       = Args2[string, int64]("disk-share") // namespace, MiB
+	EngineLost      = Args1[string]("engine-lost")       // node
+	NetworkReplaced = Args1[string]("network-replaced")  // task
+	AddressChanged  = Args1[string]("address-changed")   // new address
 
 	// What data in an image's VOLUME means for an instance; see ImageVolumeUse.
 	ImageData        = Plain("image-data")

@@ -54,6 +54,7 @@ var instanceTexts = map[reason.Kind]string{
 	reason.ImageDataExpires: "after {1}, it starts elsewhere without the files in its image's VOLUME; to start empty now, run 'cube task restart -instance {4} -accept-loss {2} {2}/{3}'",
 	reason.ImageDataLost:    "a replacement on another node starts without the files written to the image's VOLUME",
 	reason.EngineLost:       "Docker is not responding on node {1}",
+	reason.NetworkReplaced:  "restarting to join the new network of task {1}",
 	reason.AddressChanged:   "restarting because the node's address has changed to {1}",
 
 	reason.OfflineNew:        "it has not run on this node before",

@@ -109,7 +109,7 @@ func filterCount(e *api.Explanation, i int) string {
 			seen,
 		)
 	case api.FilterTogether:
-		return nodes + " can't take the whole job (" + seen + ")"
+		return "the whole job can't run on " + nodes + " (" + seen + ")"
 	case api.FilterVolumeData:
 		return nodes + are + "ruled out (" + seen + ")"
 	case api.FilterVolume:

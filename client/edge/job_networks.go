@@ -32,12 +32,8 @@ func (n *networkState) hides(caller netip.Addr, service *model.Service) bool {
 	return !slices.ContainsFunc(n.Members, func(o driver.Member) bool { return o.Service() == name && m.Meets(o) })
 }
 
-// jobNames implements dns.Config.JobNames.
-func (n *serviceNames) jobNames(client netip.Addr) (job string, names []string) {
-	if m := n.Network().jobMember(client); m != nil {
-		return m.NamesOf, m.JobNames
-	}
-	return "", nil
+func (n *serviceNames) jobMember(address netip.Addr) *driver.Member {
+	return n.Network().jobMember(address)
 }
 
 func (n *serviceNames) hides(caller netip.Addr, service *model.Service) bool {

@@ -53,8 +53,10 @@ func (n *serviceNames) lookups() *refusal.Lookups {
 				return m.NamesOf
 			}
 		}
-		job, _ := n.jobNames(address)
-		return job
+		if m := n.jobMember(address); m != nil {
+			return m.NamesOf
+		}
+		return ""
 	}
 	return &refusal.Lookups{Counter: n.Streams.Refusals(), Caller: n.Streams.Caller, NamesOf: namesOf}
 }

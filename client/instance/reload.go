@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/model"
 )
 
@@ -64,6 +65,13 @@ func (a *State) updateReload(p *Policy, now time.Time) {
 func (a *State) Settled() bool {
 	return a.Stage == StageRunning &&
 		!slices.ContainsFunc(a.Hooks, func(h State) bool { return h.Stage == StageStarting })
+}
+
+// NetworkReplaced means that the task whose network the instance uses has a new container.
+type NetworkReplaced struct{ Owner string }
+
+func (e NetworkReplaced) apply(a *State, _ *Policy, _ time.Time) {
+	a.restartRunning(reason.NetworkReplaced.New(e.Owner))
 }
 
 // restartRunning restarts a running instance. This is not a failure, so the restart policy doesn't apply.

@@ -27,6 +27,7 @@ type Request struct {
 	Inputs   Inputs // nil unless the task has secrets, sensitive values or templates
 	Progress driver.Progress
 
+	NetworkOf    string          // the running container of api.Task.NetworkOwner, if there is one
 	Predecessors []api.ID        // see driver.Config.Previous
 	Console      *driver.Console // nil unless the allocation is a console
 }

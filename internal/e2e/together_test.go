@@ -26,6 +26,11 @@ job "app" {
     network "default" { aliases = ["My_Web.local"] }
     network "back" {}
   }
+  task "guest" {
+    image = "cube/hello:1"
+    args  = ["-listen", ":81"]
+    config { network_mode = "task:proxy" }
+  }
   task "db" {
     image = "cube/hello:1"
     args  = ["-listen", ":80"]
@@ -96,6 +101,12 @@ func TestJobNetworks(t *testing.T) {
 			t.Errorf("%s is on another network, but resolves to %v", name, found)
 		}
 	}
+	// After a crash, a task keeps its address, and its guest follows it.
+	guest := strings.TrimSuffix(reach(web, "proxy."), "80") + "81"
+	answers := func() error { return knock(web, guest, dropWait) }
+	waittest.Eventually(t, "the guest answers", patience, answers)
+	m.sh(t, "docker rm -f $(docker ps -qf label=cube.task=proxy)")
+	waittest.Eventually(t, "the guest answers again", patience, answers)
 	a.says("task stop app", " stopped")
 	awaitText(t, "the number of the job's networks", "0", func() string {
 		return m.sh(t, "docker network ls -qf label=cube.job | wc -l")

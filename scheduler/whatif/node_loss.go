@@ -253,7 +253,7 @@ func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	var jobs []string
 	for _, at := range c.on[node] {
 		job := c.tasks[at].job.Name
-		if c.updating[job] || c.tasks[at].task.MovesData() {
+		if c.updating[job] || c.tasks[at].job.Together || c.tasks[at].task.MovesData() {
 			return false
 		}
 		if !slices.Contains(jobs, job) {

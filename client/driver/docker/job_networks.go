@@ -51,6 +51,11 @@ func (e *jobEndpoint) settings() *network.EndpointSettings {
 
 // joinJobNetworks is newEndpoint for a container on its job's networks. It also works on a node without a bridge.
 func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endpoint, err error) {
+	if asked := api.NetworkHostSettings(c.JobNetworks.Joined); len(asked) > 0 {
+		if err := checkHostAccess(c, asked); err != nil {
+			return nil, startFailed(true, err).err
+		}
+	}
 	e = &endpoint{}
 	if e.bridge, err = d.ownBridge(ctx); err != nil {
 		return nil, err

@@ -16,24 +16,26 @@ import (
 
 // searchedAnswer is like observedAnswer, but expands the short names of such containers.
 func (s *Server) searchedAnswer(client netip.Addr, query, reply *dns.Msg) int {
-	if s.config.JobNames == nil || len(query.Question) != 1 {
+	if s.config.JobMember == nil || len(query.Question) != 1 {
 		return s.observedAnswer(client, query, reply)
 	}
 	name := strings.ToLower(strings.TrimSuffix(query.Question[0].Name, "."))
-	job, own := s.config.JobNames(client)
+	m := s.config.JobMember(client)
 	switch {
-	case job == "" || dns.IsSubDomain(zone, name+"."):
+	case m != nil && m.Internal: // A query is a way out too. Without an answer, Docker would let the program wait.
+		return dns.RcodeNameError
+	case m == nil || dns.IsSubDomain(zone, name+"."):
 		return s.observedAnswer(client, query, reply)
-	case slices.Contains(own, name): // The task is down or on another network. No other job may answer in its place.
+	case slices.Contains(m.JobNames, name): // The task is down or on another network. No other job may answer for it.
 		return dns.RcodeNameError
 	case strings.Contains(name, "."):
 		rcode := s.observedAnswer(client, query, reply)
-		if rcode != dns.RcodeSuccess && s.search(client, job, name, reply) == dns.RcodeSuccess {
+		if rcode != dns.RcodeSuccess && s.search(client, m.NamesOf, name, reply) == dns.RcodeSuccess {
 			return dns.RcodeSuccess
 		}
 		return rcode
 	}
-	if rcode := s.search(client, job, name, reply); rcode != dns.RcodeNameError {
+	if rcode := s.search(client, m.NamesOf, name, reply); rcode != dns.RcodeNameError {
 		return rcode
 	}
 	return s.observedAnswer(client, query, reply)

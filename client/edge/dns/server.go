@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/internal/lib/model"
@@ -29,8 +30,8 @@ type Config struct {
 	Lookups    LookupObserver // optional
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
-	// JobNames returns the job and its api.NetworkNames if a container is on job networks. It is optional.
-	JobNames func(netip.Addr) (job string, names []string)
+	// JobMember returns the container that has an address on a job network, or nil. It is optional.
+	JobMember func(netip.Addr) *driver.Member
 }
 
 // Server answers DNS queries. It performs no access control.

@@ -65,7 +65,8 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 	}
 	service, err := s.lookup(client, name)
 	switch {
-	case errors.Is(err, table.ErrNotFound), err == nil && s.config.Hides != nil && s.config.Hides(client, service.Spec()):
+	case errors.Is(err, table.ErrNotFound),
+		err == nil && s.config.Hides != nil && s.config.Hides(client, service.Spec()):
 		return dns.RcodeNameError
 	case err != nil:
 		return dns.RcodeServerFailure

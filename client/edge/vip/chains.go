@@ -89,7 +89,8 @@ func (b *Block) chains(r Redirect) []chain {
 		// A container must get its refusal before the guard of another client drops the packet.
 		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules(r.LAN)),
-		hooked("confine", filter, nftables.ChainHookInput, filterPriority, b.internalRules()),
+		hooked("confine", filter, nftables.ChainHookInput, filterPriority, append(
+			[]rule{all.to(only(b.DNS())).protocol(unix.IPPROTO_UDP).port(r.DNS.UDP).accept()}, b.internalRules()...)),
 		hooked("transit", filter, nftables.ChainHookForward, filterPriority, b.transitRules(r)),
 		hooked("containers", nat, nftables.ChainHookPrerouting, natPriority,
 			slices.Concat(b.publishRules(), []rule{b.foreign().accept()}, b.redirectRules(r))),

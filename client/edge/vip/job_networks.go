@@ -12,7 +12,9 @@ import (
 func (b *Block) jobBridges() string { return driver.JobBridges(b.Bridge()) + "*" }
 
 func interfaceField(key expr.MetaKey) field {
-	return field{nftables.TypeIFName, func(register uint32) expr.Any { return &expr.Meta{Key: key, Register: register} }}
+	return field{nftables.TypeIFName, func(register uint32) expr.Any {
+		return &expr.Meta{Key: key, Register: register}
+	}}
 }
 
 // withinJobNetwork matches the packets that stay on a job's bridge.
