@@ -194,6 +194,13 @@ func NamespaceOfVolume(name string) string {
 	return DefaultNamespace
 }
 
+// OwnerOfVolume returns the full name of the job in a volume's name. Without one, only the namespace's prefix is left.
+func OwnerOfVolume(name string) string {
+	_, rest, _ := strings.Cut(name, "_")
+	job, _, _ := strings.Cut(rest, "_")
+	return QualifiedName(NamespaceOfVolume(name), job)
+}
+
 // PlainVolumeName returns a volume's name without its owner.
 func PlainVolumeName(name string) string {
 	plain, _, _ := strings.Cut(name, "_")

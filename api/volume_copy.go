@@ -72,4 +72,5 @@ const (
 	FromBackup RestoreSource = ""
 	FromTrash  RestoreSource = "trash"  // a TrashedCopy on the destination
 	FromVolume RestoreSource = "volume" // the destination's volume, as it is
+	FromUpload RestoreSource = "upload" // a user's files; see Volumes.ImportVolume
 )

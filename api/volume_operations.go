@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,12 @@ type Volumes interface {
 	// RecoverVolume starts a move that gives a volume's instances another copy of it. What they have now goes to the
 	// trash, which needs consent.
 	RecoverVolume(ctx context.Context, name string, r VolumeRecovery, w WriteMeta) (*VolumeMove, error)
+	// ImportVolume starts a move that fills a volume with the files from UploadVolume, which must follow within a
+	// minute. A volume with a job in its name need not exist. Existing data goes to the trash, which needs consent.
+	ImportVolume(ctx context.Context, name string, to VolumeLocation, w WriteMeta) (*VolumeMove, error)
+	// UploadVolume sends the files of an import, as a tar archive that begins with "." and is compressed with gzip. The
+	// move has the outcome.
+	UploadVolume(ctx context.Context, move string, archive io.Reader, w WriteMeta) error
 	// MoveVolume starts moving a volume and its data to another node. Instances using the volume are stopped. If the
 	// same move is already in progress, MoveVolume returns the existing move.
 	MoveVolume(ctx context.Context, name string, r VolumeMoveRequest, w WriteMeta) (*VolumeMove, error)
@@ -166,6 +173,9 @@ type VolumeMove struct {
 	// During MoveSwitched, the node puts the files in place.
 	Backup *VolumeRestore `json:",omitempty"`
 }
+
+// IsImport reports whether a user uploads the move's data.
+func (m *VolumeMove) IsImport() bool { return m.Backup != nil && m.Backup.Source == FromUpload }
 
 // Undecided reports whether the move can still fail or be canceled.
 func (m *VolumeMove) Undecided() bool {

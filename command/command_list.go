@@ -63,7 +63,7 @@ func (m *Meta) leafCommands() []*command {
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
 		newVolumeDelete(m), newVolumeRestore(m), newVolumeBackupNow(m), newVolumeBackupList(m), newVolumeBackupGet(m),
-		newVolumeRecover(m),
+		newVolumeRecover(m), newVolumeImport(m),
 		newVolumeBackupVerify(m), newVolumeBackupExpire(m), newVolumeBackupPassword(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
 		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),

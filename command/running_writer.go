@@ -16,6 +16,7 @@ const engineQueryTimeout = 2 * time.Minute
 // localContainer is a container of the local Docker engine, as 'docker inspect' describes it.
 type localContainer struct {
 	Name   string
+	Image  string
 	Config struct{ Labels map[string]string }
 	Mounts []localMount
 }
@@ -40,6 +41,9 @@ func listDocker(ctx context.Context, s *session, args ...string) ([]string, erro
 	switch {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("no answer from Docker on this computer: %w", ctx.Err())
+	case unreachable != nil && strings.Contains(unreachable.Error(), "permission denied"):
+		fmt.Fprintln(s.Stderr, "Warning: you may not use Docker on this computer, so Cube can't see its containers and volumes")
+		return nil, nil
 	case unreachable != nil:
 		return nil, nil
 	}

@@ -187,6 +187,9 @@ func printMoveResult(ctx context.Context, m *monitor, cluster api.Cluster, move 
 }
 
 func moveDirection(m *api.VolumeMove) string {
+	if m.IsImport() {
+		return "from an import to " + m.ToName
+	}
 	if m.Backup != nil && m.Backup.Source != api.FromBackup {
 		return fmt.Sprintf("from copy %.8s on %s", m.Backup.ID, m.ToName)
 	}
@@ -207,6 +210,8 @@ func volumeMoveText(m *api.VolumeMove) string {
 		return "copied, waiting for " + m.FromName + " to delete the original"
 	case m.Stage == api.MoveReverting:
 		return "failed (" + wording.Reason(m.Failure) + "), waiting for " + m.ToName + " to delete the copy"
+	case m.IsImport():
+		return "storing the imported files"
 	case m.Backup != nil && m.Backup.Source != api.FromBackup:
 		return "preparing the copy"
 	case m.Stage == api.MoveChecking && m.Total == 0:

@@ -86,19 +86,24 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster
 			return err
 		}
 		m.screen.log(true, printable(restoreResult(move)))
-		volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
-		for _, v := range volumes {
-			for _, t := range v.Trash {
-				if t.Move == move.ID {
-					m.screen.log(false, printable(undoHint(&t)))
-				}
-			}
-		}
+		logUndoHints(ctx, m, c, move)
 	}
 	if _, err := o.read.emit(s, move); err != nil || move.Failure == "" {
 		return err
 	}
 	return exitCode(exitNotPlaced)
+}
+
+// logUndoHints says how to get back the data that a move has replaced.
+func logUndoHints(ctx context.Context, m *monitor, c api.Cluster, move *api.VolumeMove) {
+	volumes, _, _ := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name}) // 'cube volume list' says the same.
+	for _, v := range volumes {
+		for _, t := range v.Trash {
+			if t.Move == move.ID {
+				m.screen.log(false, printable(undoHint(&t)))
+			}
+		}
+	}
 }
 
 func restoreResult(m *api.VolumeMove) string {

@@ -120,6 +120,10 @@ func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
 
 // checkSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.
 func (t *tables) checkSlotUnmoved(m *api.VolumeMove) error {
+	if m.IsImport() && m.Backup.Task == "" && len(t.volumes.nodesOf(m.Backup.Job, m.Volume.Name, false)) > 0 {
+		return api.Errorf(api.CodeConflict, "job %q has started with another volume: run the command again",
+			m.Backup.Job)
+	}
 	if b, ok := t.volumes.bySlot.Get(restoredSlot(m)); ok && t.volumes.unbound(m.From, b.Volume) {
 		return api.Errorf(api.CodeConflict, "%s has started with another volume on node %s: run the command again",
 			b.Instance(), b.NodeName)

@@ -57,6 +57,7 @@ var pathParameters = map[string]string{
 	"secrets":      "The secret's name, such as password, or shop:password in a namespace.",
 	"tokens":       "A token's ID, or the name of its holder.",
 	"uploads":      "The blob's digest.",
+	"volume-moves": "The move's ID.",
 	"volumes":      "The volume's name.",
 }
 

@@ -1,6 +1,12 @@
 package httpapi
 
-import "cube/api"
+import (
+	"context"
+	"net/http"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
 
 func (h *handler) volumeRoutes(service api.Volumes) []Route {
 	return []Route{{
@@ -24,6 +30,17 @@ func (h *handler) volumeRoutes(service api.Volumes) []Route {
 		Pattern: "POST /v1/volumes/{name}/recover", summary: "Bring back data that was deleted or replaced",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.recover",
 		handler: writeOptions("name", service.RecoverVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/import", summary: "Begin to import files into a volume",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.import",
+		handler: writeOptions("name", service.ImportVolume),
+	}, {
+		Pattern: "PUT /v1/volume-moves/{id}/data", summary: "Upload the files of an import",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.upload",
+		signature: service.UploadVolume, body: rawBody,
+		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, service.UploadVolume(ctx, httpio.Param(r, "id"), r.Body, m)
+		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/move", summary: "Move a volume to another node",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.move",

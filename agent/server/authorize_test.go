@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -240,6 +241,20 @@ func TestAttackHostAccess(t *testing.T) {
 		developer.Expect(400, "has no volume", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data_web")})
 		developer.Expect(200, "hidden-data_db_shop", "POST /v1/jobs", api.Submission{Job: usingVolume("hidden-data")})
 		developer.Expect(403, "host volume", "POST /v1/volumes/etc/release", "{}")
+	})
+}
+
+func TestAttackImports(t *testing.T) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		eve, ann := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("ann", api.RoleDeveloper, "shop")
+		eve.Expect(403, "", "POST /v1/volumes/rows_new_hidden/import", "{}")
+		eve.Expect(403, "host volume", "POST /v1/volumes/etc/import", "{}")
+		var move api.VolumeMove
+		answer := ann.Expect(200, "", "POST /v1/volumes/rows_new_shop/import", "{}")
+		if err := json.Unmarshal([]byte(answer), &move); err != nil {
+			t.Fatal(err)
+		}
+		eve.Expect(404, "you have no import", "PUT /v1/volume-moves/"+move.ID+"/data", "")
 	})
 }
 

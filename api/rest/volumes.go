@@ -2,6 +2,8 @@ package rest
 
 import (
 	"context"
+	"io"
+	"net/http"
 
 	"cube/api"
 )
@@ -49,4 +51,21 @@ func (c *Client) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volum
 func (c *Client) RecoverVolume(ctx context.Context, name string, r api.VolumeRecovery,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	return post[*api.VolumeMove](ctx, c, expand("/v1/volumes/{name}/recover", name), r, w)
+}
+
+// ImportVolume implements api.Volumes.
+func (c *Client) ImportVolume(ctx context.Context, name string, to api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	return post[*api.VolumeMove](ctx, c, expand("/v1/volumes/{name}/import", name), to, w)
+}
+
+// UploadVolume implements api.Volumes.
+func (c *Client) UploadVolume(ctx context.Context, move string, archive io.Reader, w api.WriteMeta) error {
+	header := http.Header{"Content-Type": {"application/octet-stream"}}
+	setMeta(header, w)
+	resp, err := c.send(ctx, http.MethodPut, expand("/v1/volume-moves/{id}/data", move), header, archive)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }

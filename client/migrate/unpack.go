@@ -45,10 +45,10 @@ var errInvalid = errors.New("invalid data directory archive")
 func Unpack(r io.Reader, dir, mountPath string, l Limits, progress func(done, all int64)) (Unpacked, error) {
 	u := &unpacker{tar: tar.NewReader(r), mountPath: mountPath, limits: l, progress: progress,
 		keepOwners: os.Geteuid() == 0}
-	return u.unpack(dir)
+	return u.unpack(dir, u.readAll)
 }
 
-func (u *unpacker) unpack(dir string) (Unpacked, error) {
+func (u *unpacker) unpack(dir string, readEntries func() error) (Unpacked, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return Unpacked{}, err
 	}
@@ -59,7 +59,7 @@ func (u *unpacker) unpack(dir string) (Unpacked, error) {
 	defer root.Close()
 	u.root = root
 	u.dirs = map[string]*tar.Header{".": nil}
-	if err := u.readAll(); err != nil {
+	if err := readEntries(); err != nil {
 		return u.Unpacked, err
 	}
 	return u.Unpacked, u.finish(dir)

@@ -55,7 +55,7 @@ func UnpackExact(r io.Reader, dir string, progress func(done, all int64)) error 
 	in, sum := bufio.NewReaderSize(r, bufferSize), crc32.NewIEEE()
 	u := &unpacker{tar: tar.NewReader(io.TeeReader(in, sum)), progress: progress, keepOwners: true, exact: true,
 		limits: Limits{Bytes: math.MaxInt64, Entries: math.MaxInt}}
-	if _, err := u.unpack(dir); err != nil {
+	if _, err := u.unpack(dir, u.readAll); err != nil {
 		return err
 	}
 	if _, err := u.tar.Next(); err != nil && err != io.EOF { // consume the end-of-archive marker

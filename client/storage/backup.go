@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/client/migrate"
 	"cube/client/runner"
 	"cube/client/volume"
 	"cube/internal/lib/model"
@@ -78,6 +80,33 @@ func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupR
 
 // RestoreVolume implements rpc.Worker.
 func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
+	return s.restore(ctx, o, func(dir string, progress func(int64)) error {
+		err := s.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
+		if ctx.Err() != nil {
+			return io.ErrUnexpectedEOF
+		}
+		return err
+	})
+}
+
+// importVolume restores a volume from a user's archive.
+func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, data io.Reader) error {
+	archive, err := migrate.OpenArchive(data)
+	if err != nil {
+		return api.Errorf(api.CodeConflict, "%w", err)
+	}
+	h := archive.Root
+	root := rpc.VolumeRoot{UID: uint32(h.Uid), GID: uint32(h.Gid), Mode: uint32(h.Mode & 0o7777), Modified: h.ModTime}
+	order := rpc.RestoreOrder{Change: change, Replace: change.Overwrite, Root: root}
+	return s.restore(ctx, order, func(dir string, _ func(int64)) error {
+		if err := os.Remove(dir); err != nil {
+			return err
+		}
+		return archive.Unpack(dir)
+	})
+}
+
+func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill func(string, func(int64)) error) error {
 	query := o.Change
 	query.Step = model.VolumeProgress
 	done, err := s.Volume(ctx, query)
@@ -90,11 +119,5 @@ func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, reposit
 	s.transfers.Add(1)
 	defer s.transfers.Add(-1)
 	defer s.registerVolumes()
-	return s.cfg.Volumes.Restore(o, func(dir string, progress func(int64)) error {
-		err := s.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
-		if ctx.Err() != nil {
-			return io.ErrUnexpectedEOF
-		}
-		return err
-	})
+	return s.cfg.Volumes.Restore(o, fill)
 }

@@ -66,6 +66,9 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 
 // ReceiveVolume implements rpc.Worker.
 func (s *Service) ReceiveVolume(ctx context.Context, change model.VolumeChange, data io.Reader) error {
+	if change.Import {
+		return s.importVolume(ctx, change, data)
+	}
 	if s.cfg.Volumes == nil {
 		return api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
 	}

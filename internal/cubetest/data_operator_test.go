@@ -219,9 +219,18 @@ func (o *operator) volumeCommands() []action {
 		{2, func(a *app) { o.try("volume release -node %s %s", o.machine(a).Name, a.volume) }},
 		{2, func(a *app) { o.try("volume delete -node %s %s", o.machine(a).Name, a.volume) }},
 		{3, o.recoverAnyCopy},
+		{2, o.importRows},
 		{3, o.destroyAndUndo},
 		{8, func(a *app) { o.follow(o.advice(a)) }},
 	}
+}
+
+// importRows imports an old copy of the app's data from the operator's computer.
+func (o *operator) importRows(a *app) {
+	dir := filepath.Join(o.dir, "import")
+	o.Servers[0].check(os.MkdirAll(dir, 0o700))
+	o.Servers[0].check(os.WriteFile(filepath.Join(dir, rowsFile), []byte("imported\n"), 0o600))
+	o.try("volume import %s %s %s", pick(o.r, "", "-node "+o.workingMachine().Name), a.volume, dir)
 }
 
 func (o *operator) recoverAnyCopy(a *app) {

@@ -32,6 +32,7 @@ type moveLoop struct {
 	loop.State
 	Worker  func(node string) (rpc.Worker, error)
 	Backups BackupSender
+	Uploads *uploads
 }
 
 // Run starts a goroutine for each move. It blocks until ctx is done and all of the goroutines have exited.
@@ -198,6 +199,9 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	if err != nil {
 		return err
 	}
+	if m.IsImport() {
+		return v.copyUpload(ctx, m, to)
+	}
 	if m.Backup != nil && m.Backup.Source == api.FromTrash {
 		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Replace: m.Backup.Replace,
 			Trashed: m.Backup.ID,
@@ -217,6 +221,26 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 	}
 	defer data.Close()
 	return to.ReceiveVolume(ctx, changeFor(m, model.VolumeMake), data)
+}
+
+// copyUpload passes a user's files on to the node. They only come once, so every error is final.
+func (v *moveLoop) copyUpload(ctx context.Context, m *api.VolumeMove, to rpc.Worker) error {
+	archive, err := v.Uploads.take(ctx, m.ID)
+	if err != nil {
+		return err
+	}
+	defer archive.Close()
+	defer context.AfterFunc(ctx, func() { archive.Close() })()
+	c := changeFor(m, model.VolumeMake)
+	c.Import = true
+	c.Overwrite = m.Backup.Replace
+	if err = to.ReceiveVolume(ctx, c, archive); err == nil {
+		return nil
+	}
+	if _, cause := v.progress(ctx, m); api.CodeOf(cause) == api.CodeConflict { // It says more than a broken stream.
+		return cause
+	}
+	return api.Errorf(api.CodeConflict, "%w", err)
 }
 
 // retire deletes the original of a moved volume, once the copy has recorded that it continues the data.

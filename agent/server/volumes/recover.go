@@ -174,15 +174,22 @@ func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *ap
 		}
 		return c
 	}
-	b := from.Bindings[0]
-	current, _ := snapshot.VolumeCopy(b.NodeID, b.Volume)
+	s.takePlaceOf(snapshot, c, from)
+	return c
+}
+
+// takePlaceOf makes a restore take over the instances and the backups of a copy.
+func (s *Service) takePlaceOf(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, from *api.VolumeView) {
+	current, _ := snapshot.VolumeCopy(from.NodeID, from.Name)
 	if row, ok := snapshot.BackedUpVolume(current); ok {
 		c.Backup.Lineage = row.Lineage
 	}
-	c.From = b.NodeID
-	c.Backup.Job, c.Backup.Task, c.Backup.Slot = b.Job, b.Task, b.Slot
+	c.From = from.NodeID
+	if len(from.Bindings) > 0 {
+		b := from.Bindings[0]
+		c.Backup.Job, c.Backup.Task, c.Backup.Slot = b.Job, b.Task, b.Slot
+	}
 	c.Backup.Off = !s.dispatcher.Reaches(snapshot.Node(c.From))
-	return c
 }
 
 // authorizeSpare checks that the caller may recover or erase a copy. That is as much as restoring a backup.

@@ -24,6 +24,7 @@ type Service struct {
 	dispatcher *dispatcher.Service
 	scheduling *scheduling.Service
 	dial       func(ctx context.Context, address string) (net.Conn, error)
+	uploads    uploads
 }
 
 // New returns the service.
@@ -43,7 +44,8 @@ type BackupSender interface {
 
 // Lead carries out the moves of volumes, and marks the copies that they leave behind.
 func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
-	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups}
+	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups,
+		Uploads: &s.uploads}
 	l.Go(moves.Run)
 	l.Go((&replacedLoop{State: moves.State, Worker: moves.Worker}).Run)
 }

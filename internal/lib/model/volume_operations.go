@@ -53,6 +53,9 @@ type VolumeChange struct {
 	Contents api.VolumeContents `json:",omitzero"` // for the new volume
 	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
+	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then
+	// allows the volume to have files.
+	Import, Overwrite bool `json:",omitempty"`
 }
 
 // VolumeDone is a node's response to a VolumeChange.

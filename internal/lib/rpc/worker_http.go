@@ -223,6 +223,7 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 		q := r.URL.Query()
 		c := model.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
 			Request: q.Get("move"), Namespaces: q["namespace"],
+			Import: q.Get("import") == "true", Overwrite: q.Get("overwrite") == "true",
 			Contents: api.VolumeContents{Filled: q.Get("filled") == "true", Drains: q.Get("drains") == "true"}}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
 			httpio.WriteError(w, err)
@@ -236,6 +237,7 @@ func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, err
 
 func (w worker) ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error {
 	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces,
+		"import": {fmt.Sprint(c.Import)}, "overwrite": {fmt.Sprint(c.Overwrite)},
 		"filled": {fmt.Sprint(c.Contents.Filled)}, "drains": {fmt.Sprint(c.Contents.Drains)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
 		io.NopCloser(data))

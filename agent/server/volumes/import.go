@@ -1,0 +1,206 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+)
+
+// ImportVolume implements api.Volumes. An import is a restore whose files come from UploadVolume.
+func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	if err := cmp.Or((&api.VolumeOrder{Name: name}).Check(), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
+	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
+	copies := s.currentCopies(p, snapshot, name)
+	if err := authorizeImport(p, snapshot, name, copies); err != nil {
+		return nil, err
+	}
+	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
+	if importWithID(snapshot, id) == nil { // Otherwise, this is a retry.
+		c, err := s.planImport(snapshot, name, to, copies)
+		if err != nil {
+			return nil, err
+		}
+		c.Backup.ID = id
+		c.Backup.Lineage = cmp.Or(c.Backup.Lineage, id)
+		c.Backup.Replace = w.Consent.CoversVolume(name)
+		w = auditlog.About(w, name, auditlog.Fields("node", snapshot.NodeName(c.To)))
+		if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+			return nil, err
+		}
+	}
+	if m := importWithID(s.replica.Snapshot(), id); m != nil {
+		return view.FilterMove(p, viewMove(m)), nil
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+func importWithID(s *fsm.Snapshot, id string) *api.VolumeMove {
+	for _, m := range s.VolumeMoves() {
+		if m.IsImport() && m.Backup.ID == id {
+			return m
+		}
+	}
+	return nil
+}
+
+func (s *Service) currentCopies(p *api.Permissions, snapshot *fsm.Snapshot, name string) []*api.VolumeView {
+	return slices.DeleteFunc(s.catalog().named(p, snapshot, name), (*api.VolumeView).Deleted)
+}
+
+// authorizeImport checks that the caller may give files to every job that has the volume or waits for it.
+func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []*api.VolumeView) (err error) {
+	namespace := api.NamespaceOfVolume(name)
+	if len(copies) == 0 {
+		err = p.Require(api.CapExec, namespace)
+	}
+	for _, v := range copies {
+		err = cmp.Or(err, authorizeSwap(p, s, v))
+	}
+	mounts := func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == name })
+	}
+	for j := range s.Jobs() {
+		if j.Namespace() == namespace && slices.ContainsFunc(j.Tasks, mounts) &&
+			slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
+			err = cmp.Or(err, p.RequireFor(api.CapHost, j.Name))
+		}
+	}
+	return err
+}
+
+func (s *Service) planImport(snapshot *fsm.Snapshot, name string, at api.VolumeLocation,
+	copies []*api.VolumeView) (*fsm.RestoreVolume, error) {
+	for _, m := range snapshot.VolumeMoves() {
+		if m.Volume.Name == name && m.Undecided() {
+			return nil, api.Errorf(api.CodeConflict, "volume %[1]s is already being moved, restored or imported. To stop that, run 'cube volume move -cancel %[1]s'", name)
+		}
+	}
+	old, err := replacedByImport(name, at, copies)
+	if err != nil {
+		return nil, err
+	}
+	c := &fsm.RestoreVolume{Backup: api.VolumeRestore{Source: api.FromUpload, Job: api.OwnerOfVolume(name)},
+		Volume: api.NodeVolume{Name: name, Made: &api.VolumeOrigin{},
+			Namespaces: api.NamespaceList{api.NamespaceOfVolume(name)}}}
+	if old != nil {
+		if !old.Gone {
+			c.Volume.Namespaces = snapshot.Node(old.NodeID).Volume(name).Namespaces
+			c.Volume.SingleWriter = old.SingleWriter
+		}
+		if len(old.Namespaces) > 0 && !api.HasOwnerInName(name) {
+			c.Backup.Job = api.QualifiedName(old.Namespaces[0], "")
+		}
+		s.takePlaceOf(snapshot, c, old)
+		if old.Gone {
+			c.Volume.Namespaces = api.NamespaceList{api.NamespaceOf(c.Backup.Job)}
+		}
+	}
+	to, err := s.nodeForImport(snapshot, c, at.Node)
+	if err != nil {
+		return nil, err
+	}
+	c.To = to.ID
+	return c, nil
+}
+
+// replacedByImport returns the copy whose place the files take, or nil if they make a new one.
+func replacedByImport(name string, at api.VolumeLocation, all []*api.VolumeView) (*api.VolumeView, error) {
+	copies := slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return len(v.Bindings) == 0 })
+	if len(copies) == 0 {
+		copies = slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return v.Replaced })
+	}
+	selected := slices.IndexFunc(copies, func(v *api.VolumeView) bool { return at.Matches(v.NodeID, v.NodeName) })
+	shared := func(v *api.VolumeView) bool {
+		return v.Shared || v.System || len(v.Bindings) > 0 && v.Bindings[0].Shared
+	}
+	switch {
+	case slices.ContainsFunc(all, shared):
+		return nil, api.Errorf(api.CodeInvalid, "volume %s is shared between nodes or a system path: stop its jobs, and copy the files to its directory", name)
+	case len(copies) == 0 && !api.HasOwnerInName(name):
+		return nil, api.Errorf(api.CodeNotFound, "volume %[1]s not found. For a job that has not run yet, add the job's name, as in %[1]s_myjob", api.PlainVolumeName(name))
+	case len(copies) == 0, selected < 0 && api.IsEveryNodeVolume(name):
+		return nil, nil
+	case len(copies) == 1:
+		return copies[0], nil
+	case at.Node != "" && selected >= 0:
+		return copies[selected], nil
+	}
+	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: select one, for example with -node %s",
+		len(copies), name, copies[0].NodeName)
+}
+
+// nodeForImport returns the named node, the one that has the job's data, or else the one with the most memory.
+func (s *Service) nodeForImport(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, name string) (*api.Node, error) {
+	if name = cmp.Or(name, c.From, homeOfJob(snapshot, c.Backup.Job)); name != "" {
+		n, err := s.dispatcher.FindNode(snapshot, name)
+		if err == nil && (n.Status != api.NodeReady || !s.dispatcher.Reaches(n)) {
+			err = api.Errorf(api.CodeConflict, "node %s is not ready: use -node to select another node", n.Name)
+		}
+		return n, err
+	}
+	ready := slices.DeleteFunc(snapshot.FindNodes(""), func(n *api.Node) bool {
+		return !n.Ready() || !s.dispatcher.Reaches(n)
+	})
+	if len(ready) == 0 {
+		return nil, api.Errorf(api.CodeConflict, "no node is ready to take the volume: see 'cube node status'")
+	}
+	byMemory := func(a, b *api.Node) int { return cmp.Compare(a.Resources.Memory, b.Resources.Memory) }
+	return slices.MaxFunc(ready, byMemory), nil
+}
+
+// homeOfJob returns the ID of a node that has or is getting one of the job's volumes, or runs the job. It may be "".
+func homeOfJob(s *fsm.Snapshot, job string) string {
+	for _, m := range s.VolumeMoves() {
+		if m.Undecided() && api.OwnerOfVolume(m.Volume.Name) == job {
+			return m.To
+		}
+	}
+	for _, b := range s.AllVolumeBindings() {
+		if b.Job == job && !b.Shared && s.Node(b.NodeID) != nil {
+			return b.NodeID
+		}
+	}
+	for n := range s.Nodes() {
+		for _, v := range n.Volumes {
+			if api.OwnerOfVolume(v.Name) == job && !slices.Contains(n.ReplacedVolumes, v.Name) {
+				return n.ID
+			}
+		}
+	}
+	for row := range s.JobRows(job) {
+		if row.Live() {
+			return row.Node
+		}
+	}
+	return ""
+}
+
+// UploadVolume implements api.Volumes.
+func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Reader, w api.WriteMeta) error {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return err
+	}
+	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
+	m := snapshot.VolumeMove(move)
+	if m == nil || !m.IsImport() || !m.Undecided() || m.By != w.Who {
+		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
+	}
+	if err := authorizeImport(p, snapshot, m.Volume.Name, s.currentCopies(p, snapshot, m.Volume.Name)); err != nil {
+		return err
+	}
+	return s.uploads.offer(m.ID, archive)
+}

@@ -1,0 +1,124 @@
+package command
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// entryVisitor gets the entries of a tree, parents first, starting with ".". Only regular files have content.
+type entryVisitor func(h *tar.Header, content io.Reader) error
+
+// importSource is a Docker volume or a directory on this computer.
+type importSource struct {
+	name         string
+	walk         func(context.Context, entryVisitor) error
+	refuseWriter func(context.Context) error
+}
+
+func openImportSource(ctx context.Context, s *session, name string) (*importSource, error) {
+	if strings.ContainsAny(name, `/\`) || strings.HasPrefix(name, ".") {
+		return openDirectory(ctx, s, name)
+	}
+	out, err := runDocker(ctx, s, "volume", "inspect", "--format={{json .}}", "--", name)
+	if err != nil {
+		return nil, fmt.Errorf("no such volume in 'docker volume ls' (for a directory, write ./%s): %w", name, err)
+	}
+	var v struct {
+		Name, Mountpoint string
+		Options          struct{ Device string } // a directory, if the volume is bound to one
+	}
+	if err := json.Unmarshal(out, &v); err != nil {
+		return nil, err
+	}
+	reaches := func(m localMount) bool {
+		return m.Name == v.Name || v.Mountpoint != "" && m.overlaps(v.Mountpoint) ||
+			filepath.IsAbs(v.Options.Device) && m.overlaps(v.Options.Device)
+	}
+	name = "Docker volume " + name
+	return &importSource{name: name,
+		walk:         func(ctx context.Context, visit entryVisitor) error { return walkDockerVolume(ctx, s, v.Name, visit) },
+		refuseWriter: func(ctx context.Context) error { return refuseWriterOf(ctx, s, name, reaches) },
+	}, nil
+}
+
+func openDirectory(ctx context.Context, s *session, name string) (*importSource, error) {
+	dir := physicalPath(name)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil, cmp.Or(err, errors.New("it is not a directory"))
+	}
+	source := &importSource{name: name,
+		walk:         func(ctx context.Context, visit entryVisitor) error { return walkDirectory(ctx, dir, visit) },
+		refuseWriter: func(ctx context.Context) error { return refuseRunningWriter(ctx, s, name) },
+	}
+	defer s.showWork(ctx, "reading "+printable(name))()
+	err := source.walk(ctx, func(*tar.Header, io.Reader) error { return nil })
+	if errors.Is(err, fs.ErrPermission) && engineIsLocal(ctx, s) { // A container has created the files.
+		source.walk = func(ctx context.Context, visit entryVisitor) error {
+			return walkDockerMount(ctx, s, `type=bind,"source=`+strings.ReplaceAll(dir, `"`, `""`)+`"`, visit)
+		}
+		return source, nil
+	}
+	return source, err
+}
+
+// walkDirectory follows no links. Package migrate has a similar walk, which only works on Linux.
+func walkDirectory(ctx context.Context, dir string, visit entryVisitor) error {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	firstNames := map[[2]uint64]string{}
+	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err = cmp.Or(err, ctx.Err()); err != nil || entry.Type()&fs.ModeSocket != 0 {
+			return err
+		}
+		info, err := root.Lstat(name)
+		target := ""
+		if err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			target, err = root.Readlink(name)
+		}
+		if err != nil {
+			return err
+		}
+		h, err := tar.FileInfoHeader(info, filepath.ToSlash(target))
+		if err != nil {
+			return err
+		}
+		if h.Name = name; h.Typeflag != tar.TypeReg {
+			return visit(h, nil)
+		}
+		if inode, linked := sharedInode(info); linked && firstNames[inode] != "" {
+			return visit(&tar.Header{Typeflag: tar.TypeLink, Name: name, Linkname: firstNames[inode]}, nil)
+		} else if linked {
+			firstNames[inode] = name
+		}
+		return visitFile(root, h, visit)
+	})
+}
+
+// visitFile also notices a writer that is no container, if it is caught in the act.
+func visitFile(root *os.Root, h *tar.Header, visit entryVisitor) error {
+	f, err := root.Open(h.Name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := visit(h, f); err != nil {
+		return err
+	}
+	after, err := f.Stat()
+	if err == nil && (after.Size() != h.Size || !after.ModTime().Equal(h.ModTime)) {
+		return fmt.Errorf("%s changed while it was read: stop the program that writes to it", h.Name)
+	}
+	return err
+}

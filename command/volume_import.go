@@ -1,0 +1,188 @@
+package command
+
+import (
+	"archive/tar"
+	"bufio"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+func newVolumeImport(m *Meta) *command {
+	var to api.VolumeLocation
+	return &command{
+		meta: m, name: "volume import", args: "<volume> <source>", min: 2, max: 2, predict: predictVolumes,
+		namespaced: true, mayLoseData: true, replacesCopy: true,
+		synopsis: "Copy a Docker volume or a directory into a volume",
+		description: `
+Copies data from this computer into a volume. The source is a Docker volume, or a directory if it has a slash. It is not
+changed, and no running container may write to it. If the job has not run yet, add its name to the volume's, as in
+db-data_shop.
+
+Owners, modes, links and times are kept. Sockets, devices, extended attributes, and the setuid and setgid bits of files
+are left out.
+
+Instances that use the volume restart with the new files. The data that they replace is kept for 5 days, and
+'cube volume recover' brings it back. If the copy fails or is interrupted, nothing is changed.`,
+		example: `
+$ cube volume import db-data_shop shop_db-data
+$ cube volume import -node n2 uploads_shop ./uploads`,
+		flags: func(f *flag.FlagSet) {
+			f.StringVar(&to.Node, "node", "", "`Node` to copy to. Default: the node of the volume or its job, or else the one with the most memory.")
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			name, err := importTarget(ctx, s, cluster, args[0])
+			if err != nil {
+				return err
+			}
+			source, err := openImportSource(ctx, s, args[1])
+			if err == nil {
+				err = (&volumeImport{s: s, cluster: cluster, source: source}).run(ctx, name, to)
+			}
+			if err != nil {
+				return failed(err, "importing %q", args[1])
+			}
+			return nil
+		},
+	}
+}
+
+// importTarget returns the full name of a volume that need not exist.
+func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg string) (string, error) {
+	names := []string{arg}
+	if err := s.resolveVolumes(ctx, cluster, "", names); api.CodeOf(err) != api.CodeNotFound {
+		return names[0], err
+	}
+	namespace, name, err := s.volumeName(arg)
+	return api.VolumeNameIn(namespace, name), cmp.Or(err, (&api.VolumeOrder{Name: name, Namespace: namespace}).Check())
+}
+
+const (
+	// importReportEvery is the time between two lines about the progress of an upload.
+	importReportEvery = 5 * time.Second
+	// cleanUpTimeout limits what a command still does after Ctrl-C.
+	cleanUpTimeout = 30 * time.Second
+)
+
+// volumeImport is one run of 'cube volume import'.
+type volumeImport struct {
+	s       *session
+	cluster api.Cluster
+	source  *importSource
+
+	entries  int
+	bytes    int64
+	reported time.Time
+}
+
+func (v *volumeImport) run(ctx context.Context, name string, to api.VolumeLocation) error {
+	if err := v.source.refuseWriter(ctx); err != nil {
+		return err
+	}
+	move, err := write(ctx, v.s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
+		return v.cluster.ImportVolume(ctx, name, to, w)
+	})
+	if err != nil {
+		return err
+	}
+	m := newMonitor(v.s, v.cluster, timeoutFlag{}, false)
+	m.screen.log(true, printable(fmt.Sprintf("Importing %s into volume %s on %s", v.source.name, name, move.ToName)))
+	if err := v.upload(ctx, move); err != nil {
+		v.abandon(ctx, m, move)
+		return fmt.Errorf("%w. Nothing was changed", err)
+	}
+	switch err := followVolumeMove(ctx, m, v.cluster, move); {
+	case err != nil:
+		return err
+	case move.Failure != "":
+		return fmt.Errorf("%s. Nothing was changed", move.Failure)
+	case !move.Ended():
+		m.screen.log(true, printable(restoreResult(move)))
+		return ctx.Err()
+	}
+	m.screen.log(true, printable(fmt.Sprintf("Imported %s into volume %s", wording.Size(v.bytes), name)))
+	logUndoHints(ctx, m, v.cluster, move)
+	return nil
+}
+
+// upload only fails if the archive is incomplete because of this computer. Otherwise, the move has the outcome.
+func (v *volumeImport) upload(ctx context.Context, move *api.VolumeMove) error {
+	in, out := io.Pipe()
+	sent := make(chan error, 1)
+	go func() {
+		sent <- v.cluster.UploadVolume(ctx, move.ID, in, v.s.writeMeta())
+		in.Close()
+	}()
+	err := v.pack(ctx, out)
+	out.CloseWithError(err)
+	switch failure := <-sent; {
+	case err != nil && (ctx.Err() != nil || !errors.Is(err, io.ErrClosedPipe)):
+		return cmp.Or(ctx.Err(), err)
+	case failure != nil && ctx.Err() == nil:
+		v.s.logStep(false, "%s", failure)
+	}
+	return nil
+}
+
+// abandon unlocks the volume for the next attempt. Without it, the servers would take up to a minute to give up.
+func (v *volumeImport) abandon(ctx context.Context, m *monitor, move *api.VolumeMove) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+	defer cancel()
+	_, _ = v.cluster.CancelVolumeMove(ctx, move.Volume.Name, api.VolumeLocation{Node: move.From}, v.s.writeMeta())
+	_ = followVolumeMove(ctx, m, v.cluster, move)
+}
+
+// pack writes the archive. It leaves out the end if anything fails, so that the node discards the rest.
+func (v *volumeImport) pack(ctx context.Context, w io.Writer) error {
+	buffer := bufio.NewWriterSize(w, 32<<10)
+	compressor, _ := gzip.NewWriterLevel(buffer, gzip.BestSpeed) // only fails for an invalid level
+	archive := tar.NewWriter(compressor)
+	v.reported = v.s.Now()
+	err := v.source.walk(ctx, func(h *tar.Header, content io.Reader) error {
+		if h.Typeflag == tar.TypeChar || h.Typeflag == tar.TypeBlock {
+			v.s.logStep(false, "leaving out the device %s", h.Name)
+			return nil
+		}
+		v.entries++
+		h.Format = tar.FormatPAX // The others round times to seconds.
+		if err := archive.WriteHeader(h); err != nil || h.Typeflag != tar.TypeReg {
+			return err
+		}
+		if _, err := io.CopyN(io.MultiWriter(archive, v), content, h.Size); err != nil {
+			return fmt.Errorf("failed to copy %s: %w", h.Name, err)
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case v.entries <= 1:
+		return errors.New("the source is empty")
+	}
+	if err := v.source.refuseWriter(ctx); err != nil { // One may have started in the meantime.
+		return err
+	}
+	return cmp.Or(archive.Close(), compressor.Close(), buffer.Flush())
+}
+
+// Write counts the content of the files, and shows the progress.
+func (v *volumeImport) Write(p []byte) (int, error) {
+	v.bytes += int64(len(p))
+	if now := v.s.Now(); now.Sub(v.reported) >= importReportEvery {
+		v.reported = now
+		v.s.logStep(false, "sent %s", wording.Size(v.bytes))
+	}
+	return len(p), nil
+}
