@@ -20,7 +20,7 @@ const (
 const ArtifactArchitecture = "unknown"
 
 const (
-	maxArtifacts      = 16
+	maxArtifacts      = 64
 	maxArtifactSource = 4096 // signed URLs are long
 )
 
@@ -30,6 +30,8 @@ type Artifact struct {
 	Source  string // required; an HTTP or HTTPS URL, or a path relative to the task file
 	SHA256  string `json:",omitempty"` // the checksum of a URL's content, in hexadecimal
 	Extract bool   `json:",omitempty"` // the source is an archive, which becomes a directory
+	// Destination is the path in the container. The default is in ArtifactsDirectory.
+	Destination string `json:",omitempty"`
 	// Digest identifies the image that holds a local source in the cluster's store. The servers set it from
 	// Submission.Built.
 	Digest string `json:",omitempty"`
@@ -39,7 +41,10 @@ type Artifact struct {
 func (a Artifact) IsLocal() bool { return !strings.Contains(a.Source, "://") }
 
 // Path returns where the artifact is mounted.
-func (a Artifact) Path() string { return ArtifactsDirectory + "/" + a.Name }
+func (a Artifact) Path() string { return cmp.Or(a.Destination, ArtifactsDirectory+"/"+a.Name) }
+
+// KeepsModes reports whether the task sees the source as through a bind mount: with its modes, links and secret files.
+func (a Artifact) KeepsModes() bool { return a.Destination != "" && a.IsLocal() && !a.Extract }
 
 // CacheKey identifies the content of a stored job's artifact. It has the form NAMESPACE/FILE. Namespaces share nothing,
 // or else knowing a checksum would be enough to read another team's file.
@@ -50,6 +55,9 @@ func (a Artifact) CacheKey(namespace string) string {
 	}
 	if a.Extract {
 		key += "-extracted"
+	}
+	if a.KeepsModes() {
+		key += "-modes"
 	}
 	return key
 }
@@ -87,7 +95,7 @@ func (t *Task) validateArtifacts() error {
 		return tooMany("", "artifacts", maxArtifacts, len(t.Artifacts))
 	}
 	for i, a := range t.Artifacts {
-		err := cmp.Or(a.Check(), t.checkArtifactsMount())
+		err := cmp.Or(a.Check(), t.checkArtifactMount(a))
 		if t.Artifact(a.Name) != &t.Artifacts[i] {
 			err = errorAt("", "the task has two artifacts with this name")
 		}
@@ -98,7 +106,7 @@ func (t *Task) validateArtifacts() error {
 	return nil
 }
 
-func (t *Task) checkArtifactsMount() error {
+func (t *Task) checkArtifactMount(a Artifact) error {
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
 		return errorAt("", "with the %s driver, only the agent's user can read artifacts: remove user, or use the exec driver", t.Driver)
 	}
@@ -113,6 +121,21 @@ func (t *Task) checkArtifactsMount() error {
 	}
 	if d := t.EphemeralDisk; d != nil {
 		mounts = append(mounts, d.Destination)
+	}
+	for _, o := range t.Artifacts {
+		if o.Name != a.Name {
+			mounts = append(mounts, o.Destination)
+		}
+	}
+	switch {
+	case a.Destination == "":
+	case TraitsOf(t.Driver).Program:
+		return errorAt("destination", "the %s driver does not support destination: the artifact is in ${%s}", t.Driver,
+			ArtifactsVariable)
+	case slices.Contains(mounts, a.Destination):
+		return errorAt("destination", "something else is already mounted at %.80q", a.Destination)
+	default:
+		return checkDestination(a.Destination)
 	}
 	for _, m := range mounts {
 		if pathsOverlap(m, ArtifactsDirectory) {

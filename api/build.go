@@ -42,10 +42,13 @@ func (j *Job) Builds() []Build {
 	return j.Source.Builds
 }
 
-// BuiltImage is the result of a build block, or a packed local artifact.
+// BuiltImage is the result of a build block, or a packed local artifact or seed.
 type BuiltImage struct {
 	Job, Task    string
 	Artifact     string `json:",omitempty"` // the artifact's name; "" for a build block
 	Digest       string
 	Architecture string
+	Seed         string       `json:",omitempty"` // for a seed, in place of Task: the volume's name without its owner
+	File         string       `json:",omitempty"` // see Seed.File
+	SecretFiles  []SecretFile `json:",omitempty"`
 }

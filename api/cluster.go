@@ -58,6 +58,8 @@ type Submission struct {
 	// Built holds the results of the file's build blocks. A task with no entry here keeps its current image, provided
 	// that its build block has not changed.
 	Built []BuiltImage `json:",omitempty"`
+	// OnlySeeds makes a plan return nothing but Forecast.Seeds, which is needed to pack the seeds for Built.
+	OnlySeeds bool `json:",omitempty"`
 	// Pull says which tasks follow a tag that has moved in its registry.
 	Pull PullPolicy `json:",omitempty"`
 	// AcceptPublic lists the well-known database ports, such as "5432", that the jobs may newly open to other machines.

@@ -207,6 +207,9 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 }
 
 func isSensitiveTemplate(v reflect.Value) bool {
+	if v.IsValid() && v.Type() == reflect.TypeFor[SecretFile]() {
+		return true
+	}
 	return v.IsValid() && v.Type() == reflect.TypeFor[Template]() && v.Interface().(Template).Sensitive
 }
 

@@ -6,8 +6,9 @@ type Forecast struct {
 	// CheckIndex can be passed as Submission.CheckIndex to make the submission fail if any of its jobs has changed
 	// since the forecast.
 	CheckIndex uint64
-	Index      uint64    // Raft index of the state that the forecast is based on
-	Warnings   []Problem `json:",omitempty"` // the same as Registered.Warnings
+	Index      uint64       // Raft index of the state that the forecast is based on
+	Warnings   []Problem    `json:",omitempty"` // the same as Registered.Warnings
+	Seeds      []SeedStatus `json:",omitempty"` // see Submission.OnlySeeds
 }
 
 // Changes reports whether the submission would change anything.

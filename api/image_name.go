@@ -131,7 +131,7 @@ func (t *Task) ClusterImages() iter.Seq[ImageField] {
 }
 
 // ImageDigests returns the digests of the task's images in the cluster's store. The digest is empty for images that
-// have not been pinned. Local artifacts count as images.
+// have not been pinned. Local artifacts and seeds count as images.
 func (t *Task) ImageDigests() (digests []string) {
 	for field := range t.ClusterImages() {
 		_, digest, _ := strings.Cut(*field.Image, "@")
@@ -140,6 +140,11 @@ func (t *Task) ImageDigests() (digests []string) {
 	for _, a := range t.Artifacts {
 		if a.IsLocal() {
 			digests = append(digests, a.Digest)
+		}
+	}
+	for _, v := range t.Volumes {
+		if v.SeedDigest() != "" {
+			digests = append(digests, v.Seed.Digest)
 		}
 	}
 	return digests

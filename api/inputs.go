@@ -16,15 +16,16 @@ type Inputs struct {
 	Templates []Template
 
 	SensitiveValues SensitiveValues
+	SecretFiles     []SecretFile // only for the main container
 }
 
 // Inputs returns the inputs of the main container. The maps and slices are shared with the task.
 func (t *Task) Inputs() Inputs {
-	return Inputs{t.Env, t.Sensitive, t.Secrets, t.Templates, t.SensitiveValues}
+	return Inputs{t.Env, t.Sensitive, t.Secrets, t.Templates, t.SensitiveValues, t.SecretFiles}
 }
 
 func (p *TaskPart) inputs() Inputs {
-	return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates, p.SensitiveValues}
+	return Inputs{p.Env, p.Sensitive, p.Secrets, p.Templates, p.SensitiveValues, nil}
 }
 
 // AllInputs yields the inputs of the main container under the name "", followed by those of the sidecars and hooks,
@@ -43,7 +44,7 @@ func (t *Task) AllInputs() iter.Seq2[string, Inputs] {
 
 // Confidential reports whether the inputs contain secrets or sensitive values.
 func (in Inputs) Confidential() bool {
-	return len(in.Sensitive)+len(in.Secrets)+len(in.SensitiveValues) > 0 ||
+	return len(in.Sensitive)+len(in.Secrets)+len(in.SensitiveValues)+len(in.SecretFiles) > 0 ||
 		slices.ContainsFunc(in.Templates, func(t Template) bool { return t.Sensitive || len(t.Secrets) > 0 })
 }
 
@@ -68,7 +69,7 @@ func (in Inputs) AllSecrets() SecretVersions {
 
 func (in Inputs) clone() Inputs {
 	out := Inputs{maps.Clone(in.Env), in.Sensitive, maps.Clone(in.Secrets), slices.Clone(in.Templates),
-		maps.Clone(in.SensitiveValues)}
+		maps.Clone(in.SensitiveValues), slices.Clone(in.SecretFiles)}
 	for i := range out.Templates {
 		out.Templates[i].Secrets = maps.Clone(out.Templates[i].Secrets)
 	}
@@ -92,6 +93,7 @@ func (j *Job) editInputs(edit func(task, part string, in Inputs)) *Job {
 		edit(t.Name, "", in)
 		t.Env, t.Secrets, t.Templates = in.Env, in.Secrets, in.Templates
 		t.SensitiveValues = in.SensitiveValues
+		t.SecretFiles = in.SecretFiles
 		t.Parts = slices.Clone(t.Parts)
 		for n := range t.Parts {
 			p := &t.Parts[n]

@@ -29,6 +29,9 @@ const (
 	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
+	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
+	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
+
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
 )

@@ -111,6 +111,7 @@ func (t *Task) oneOffTask() *Task {
 	c.Driver = t.Driver
 	c.Image = t.Image
 	c.Artifacts = t.Artifacts
+	c.SecretFiles = t.SecretFiles
 	c.Config = t.Config
 	c.SensitiveValues = t.SensitiveValues.ofConfig()
 	c.User = t.User
@@ -124,6 +125,9 @@ func (t *Task) oneOffTask() *Task {
 	c.KillSignal = t.KillSignal
 	c.KillTimeout = t.KillTimeout
 	c.Volumes = onlyMounts(t.Volumes)
+	for i, v := range t.Volumes { // A release step runs before any instance has created the volume.
+		c.Volumes[i].Bound = v.Bound
+	}
 	c.Constraints = slices.Clone(t.Constraints)
 	c.Affinities = t.Affinities
 	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))

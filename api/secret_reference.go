@@ -172,6 +172,9 @@ func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job
 				t.Data = replace(container+" template "+t.Destination, t.Data)
 			}
 		}
+		for i, f := range in.SecretFiles {
+			in.SecretFiles[i].Data = replace(container+" file "+f.Name, f.Data)
+		}
 	})
 }
 

@@ -61,6 +61,8 @@ type Task struct {
 	DispatchPayload *DispatchPayload `json:",omitempty"` // optional file for the dispatch payload
 
 	Artifacts []Artifact `json:",omitempty"` // sorted by name
+	// SecretFiles is sorted by name. The servers set it from Submission.Built.
+	SecretFiles []SecretFile `json:",omitempty"`
 
 	// Parts lists each instance's sidecars and hooks, ordered as in PartKinds.
 	Parts []TaskPart `json:",omitempty"`

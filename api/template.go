@@ -191,7 +191,7 @@ func (t *Task) checkFileMount(f Template) error {
 		switch {
 		case conflicts(v.Destination):
 			return fmt.Errorf("conflicts with volume %q, which is mounted at %s", v.Name, v.Destination)
-		case v.Reads() && pathsOverlap(f.Destination, v.Destination):
+		case v.Reads() && TraitsOf(t.Driver).Program && pathsOverlap(f.Destination, v.Destination):
 			return fmt.Errorf("cannot be created inside volume %q, which is read-only", v.Name)
 		}
 	}

@@ -57,7 +57,7 @@ func (j *Job) ValidateTasks() error {
 		}
 	}
 	if err == nil {
-		err = cmp.Or(j.validateDependencies(), j.validateRouting(), j.validateVolumeBackups())
+		err = cmp.Or(j.validateDependencies(), j.validateRouting(), j.validateVolumeBackups(), j.validateSeeds())
 	}
 	if err == nil {
 		return nil

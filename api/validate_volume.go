@@ -10,7 +10,7 @@ import (
 
 // Limits on the number of volumes.
 const (
-	MaxTaskVolumes = 16  // per task
+	MaxTaskVolumes = 64  // per task
 	MaxNodeVolumes = 256 // per node
 )
 
@@ -61,7 +61,7 @@ func (t *Task) validateVolumes() error {
 		if err := CheckName(v.Name); err != nil {
 			return errorAt(block, "volume name %.80q %w", v.Name, err)
 		}
-		if err := v.validate(t.Driver); err != nil {
+		if err := cmp.Or(v.validate(t.Driver), v.validateFiles(t.Driver)); err != nil {
 			return in(block, err)
 		}
 		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
@@ -76,8 +76,8 @@ func (t *Task) validateVolumes() error {
 			switch {
 			case o.Name == v.Name:
 				return errorAt(block, "volume %q is defined twice", v.Name)
-			case o.Source == v.Source:
-				return in(block, errorAt("source", "source %q is already used by volume %q", v.Source, o.Name))
+			case o.Source == v.Source && !v.agreesWith(o):
+				return in(block, errorAt("source", "volume %q also writes to %q, so access and replicated must be the same in both", o.Name, v.Source))
 			case o.Destination == v.Destination && v.Destination != "":
 				return in(block, errorAt("destination", "destination %.80q is already used by volume %q", v.Destination,
 					o.Name))
@@ -104,12 +104,29 @@ func (r *VolumeRequest) validate(driver string) error {
 		return errorAt("destination",
 			"destination is not supported by the %s driver: read the path from CUBE_VOLUME_%s",
 			driver, VolumeKey(r.Name))
-	case hostFiles:
+	case hostFiles, r.Destination == "/dev/shm" && !TraitsOf(driver).Program:
 		return nil
 	case r.Destination == "":
 		return errorAt("destination", "destination is required: specify a path in the container, such as /var/lib/data")
 	}
 	return checkDestination(r.Destination)
+}
+
+// agreesWith reports whether one task can have both mounts of a volume.
+func (r *VolumeRequest) agreesWith(o VolumeRequest) bool {
+	return r.Reads() || o.Reads() || r.Access == o.Access && r.Replicated == o.Replicated
+}
+
+func (r *VolumeRequest) validateFiles(driver string) error {
+	switch program := TraitsOf(driver).Program; {
+	case program && r.Seed != nil:
+		return errorAt("seed", "the %s driver does not support seed", driver)
+	case program && r.Subpath != "":
+		return errorAt("subpath", "the %s driver does not support subpath", driver)
+	case r.Subpath != "" && !isSubpath(r.Subpath):
+		return errorAt("subpath", `subpath must be a normalized relative path such as "a/b", got %.80q`, r.Subpath)
+	}
+	return r.Seed.Check()
 }
 
 // checkDestination checks the path of a directory inside a container.

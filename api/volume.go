@@ -64,6 +64,11 @@ type VolumeRequest struct {
 	Source      string // name of the volume on the node; defaults to Name
 	Destination string `json:",omitempty"` // path in the container; not used by raw_exec
 	Access      string // default: AccessSingleWriter
+	Subpath     string `json:",omitempty"` // the file or directory within the volume that is mounted
+	NoCopy      bool   `json:",omitempty"` // a new volume doesn't get the image's files
+	Seed        *Seed  `json:",omitempty"`
+	// Bound is set by the servers for a reader that can't wait for a writer. It creates the volume and stays with it.
+	Bound bool `json:",omitempty"`
 	// Replicated means that the program copies its data between its instances, so each may have a volume of its own.
 	Replicated bool `json:",omitempty"`
 	// Borrowed is set by the servers if the task writes to a volume that belongs to another job.
@@ -104,6 +109,25 @@ func AccessModes() []string {
 
 // Reads reports whether the request is read-only.
 func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
+
+func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
+
+// VolumeClaims returns one of a task's requests for each volume: the first that writes, or else the first.
+func VolumeClaims(requests []VolumeRequest) (claims []VolumeRequest) {
+	for _, r := range requests {
+		if i := slices.IndexFunc(claims, r.sameSource); i < 0 {
+			claims = append(claims, r)
+		} else if claims[i].Reads() && !r.Reads() {
+			claims[i] = r
+		}
+	}
+	return claims
+}
+
+// Writes reports whether the task has write access to the volume.
+func (t *Task) Writes(volume string) bool {
+	return slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool { return r.Source == volume && !r.Reads() })
+}
 
 // VolumeUsers counts the instances that are using a volume.
 type VolumeUsers struct {
@@ -230,19 +254,23 @@ func CheckVolumeName(name string) error {
 }
 
 // Creates reports whether a node that lacks the volume creates it when the instance starts.
-func (r *VolumeRequest) Creates() bool { return HasOwnerInName(r.Source) && !r.Reads() }
+func (r *VolumeRequest) Creates() bool { return HasOwnerInName(r.Source) && (!r.Reads() || r.Bound) }
 
 // NewVolume announces a volume that a task will get.
 type NewVolume struct {
 	Name        string
 	Task        string
-	PerInstance bool `json:",omitempty"`
-	Adopted     bool `json:",omitempty"` // the volume exists, and another job has released it
+	PerInstance bool   `json:",omitempty"`
+	Adopted     bool   `json:",omitempty"` // the volume exists, and another job has released it
+	Seed        string `json:",omitempty"` // the local path that fills it
 }
 
 func (v NewVolume) String() string {
 	if v.Adopted {
 		return fmt.Sprintf("Cube will give the released volume %s to %s", v.Name, v.Task)
+	}
+	if v.Seed != "" {
+		return fmt.Sprintf("Cube will create volume %s for %s from %s", v.Name, v.Task, v.Seed)
 	}
 	if v.PerInstance {
 		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s, one per node",

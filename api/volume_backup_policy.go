@@ -110,6 +110,7 @@ func onlyMounts(requests []VolumeRequest) []VolumeRequest {
 	for i := range requests {
 		requests[i].Backup = nil
 		requests[i].Replicated = false
+		requests[i].Bound = false
 	}
 	return requests
 }

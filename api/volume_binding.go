@@ -30,13 +30,14 @@ type VolumeBinding struct {
 // VolumeUse is how a job last used a volume. The next version is compared with it, even after a purge.
 type VolumeUse struct {
 	Path     string `json:",omitempty"` // see VolumeRequest.Destination
+	Subpath  string `json:",omitempty"` // see VolumeRequest.MountedPath
 	BackedUp bool   `json:",omitempty"`
 	Unused   bool   `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
 }
 
 // Use returns the use that the request makes of its volume.
 func (r *VolumeRequest) Use() VolumeUse {
-	return VolumeUse{Path: r.Destination, BackedUp: r.Backup != nil}
+	return VolumeUse{Path: r.Destination, Subpath: r.MountedPath(), BackedUp: r.Backup != nil}
 }
 
 // Instance returns the name of the slot, such as db[0].
@@ -85,13 +86,15 @@ func (b *VolumeBinding) Lost(n *Node) bool {
 func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 
 // BoundVolumes returns the names of the volumes that t writes to. Writing to a volume pins a slot to the node that
-// holds the data. Jobs that run on every node don't need bindings because their instances never move.
+// holds the data. Jobs that run on every node don't need bindings because their instances never move. See also
+// VolumeRequest.Bound.
 func (j *Job) BoundVolumes(t *Task) (names []string) {
 	if j.OneOff != nil && j.OneOff.NoBindings {
 		return nil
 	}
 	for i := range t.Volumes {
-		if v := &t.Volumes[i]; !v.Reads() && !j.Type.EveryNode() {
+		if v := &t.Volumes[i]; (!v.Reads() || v.Bound) && !j.Type.EveryNode() &&
+			!slices.Contains(names, v.Source) {
 			names = append(names, v.Source)
 		}
 	}

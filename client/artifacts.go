@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"cube/api"
 	"cube/client/artifact"
@@ -75,6 +76,9 @@ func (c *Client) artifactMounts(job string, t *api.Task) (mounts []driver.Volume
 		return nil
 	}
 	for _, a := range t.Artifacts {
+		if slices.ContainsFunc(t.SecretFiles, func(f api.SecretFile) bool { return f.Name == a.SecretPrefix() }) {
+			continue // Package inputs mounts it.
+		}
 		mounts = append(mounts,
 			driver.Volume{Name: a.Name, Path: c.artifacts.Path(job, a), Destination: a.Path(), ReadOnly: true})
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"path/filepath"
 	"sync"
 
 	"cube/client/console"
@@ -19,6 +20,7 @@ import (
 	"cube/client/runner"
 	"cube/client/shutdown"
 	"cube/client/storage"
+	"cube/client/volume"
 )
 
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
@@ -49,7 +51,7 @@ func (c *Client) buildFeatures() {
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.registerIfChanged,
-		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters})
+		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Seeder: c.newSeeder()})
 	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log,
 		PrivateNetwork: cfg.PrivateNetwork, YieldEdgePorts: cfg.YieldEdgePorts, EdgeChanged: c.FingerprintSoon})
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
@@ -62,6 +64,13 @@ func (c *Client) buildFeatures() {
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
 		Dir: c.dir, SpaceOf: diskpressure.SpaceOf})
 	c.scores = oomscore.New(c.runner)
+}
+
+func (c *Client) newSeeder() *volume.Seeder {
+	if c.dir == nil {
+		return nil
+	}
+	return &volume.Seeder{Dir: filepath.Join(c.dir.Path(), "seeds")}
 }
 
 // runnerFeatures returns the features that the runner calls, in the order in which it calls them.

@@ -39,6 +39,9 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.fetchArtifacts(ctx, r, t, dir); err != nil {
 		return nil, err
 	}
+	if err := c.storage.ApplySeeds(ctx, r, t, imageSource{c, r.Main.ID, r.Progress}); err != nil {
+		return nil, err
+	}
 	if r.Inputs == nil {
 		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
 		return c.configureStart(r, t, p)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"cube/api"
@@ -15,24 +16,64 @@ import (
 // even if there is an error.
 func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	jobs []*api.Job) (images builtImages, err error) {
-	digests := map[[2]string]string{} // by namespace and path, because tasks often share one program
-	err = eachLocalArtifact(files, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) error {
-		key := [2]string{j.Namespace(), source}
-		if digests[key] == "" {
-			archive, err := files.repository(j.Source.FileName).PackArtifact(ctx, source, func(name string) {
-				s.logStep(false, "leaving %s out of artifact %q", name, a.Name)
-			})
+	packed := map[string]api.BuiltImage{} // because tasks often share one program
+	err = eachLocalArtifact(files, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) (err error) {
+		inner := mountsInside(a, j, t, sub.Built)
+		key := fmt.Sprintln(j.Namespace(), source, a.KeepsModes(), inner)
+		b, done := packed[key]
+		if !done {
+			image := builtImage{namespace: j.Namespace(), task: t.Name, artifact: a.Name}
+			if root := files.repository(j.Source.FileName); a.KeepsModes() {
+				image.archive, b.SecretFiles, err = root.PackMount(ctx, source, inner)
+			} else {
+				image.archive, err = root.PackArtifact(ctx, source, func(name string) {
+					s.logStep(false, "leaving %s out of artifact %q", name, a.Name)
+				})
+			}
 			if err != nil {
 				return err
 			}
-			digests[key] = archive.Digest()
-			images = append(images,
-				builtImage{namespace: j.Namespace(), task: t.Name, artifact: a.Name, archive: archive})
+			b.Digest = image.archive.Digest()
+			packed[key] = b
+			images = append(images, image)
 		}
-		sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: t.Name, Artifact: a.Name, Digest: digests[key]})
+		sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: t.Name, Artifact: a.Name, Digest: b.Digest,
+			SecretFiles: prefixed(a.SecretPrefix(), b.SecretFiles)})
 		return nil
 	})
 	return images, err
+}
+
+// mountsInside returns the paths within an artifact at which the task mounts something else, and whether that is a
+// directory. built must have the job's seeds.
+func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.BuiltImage) map[string]bool {
+	inner := map[string]bool{}
+	add := func(destination string, isDir bool) {
+		if name, ok := strings.CutPrefix(destination, outer.Path()+"/"); ok {
+			inner[name] = isDir
+		}
+	}
+	isFile := func(source, name string) bool {
+		info, err := os.Stat(filepath.Join(resolvePath(filepath.Dir(j.Source.FileName), source), name))
+		return err == nil && !info.IsDir()
+	}
+	for _, a := range t.Artifacts {
+		add(a.Path(), a.Extract || a.IsLocal() && !isFile(a.Source, ""))
+	}
+	for _, v := range t.Volumes {
+		single := slices.ContainsFunc(built, func(b api.BuiltImage) bool {
+			return b.Job == j.Name && b.Seed == api.PlainVolumeName(v.Source) && b.File != ""
+		})
+		add(v.Destination, !single && (v.Seed == nil || !isFile(v.Seed.Source, v.Subpath)) &&
+			!isFile(outer.Source, strings.TrimPrefix(v.Destination, outer.Path())))
+	}
+	for _, f := range t.Templates {
+		add(f.Destination, false)
+	}
+	if d := t.EphemeralDisk; d != nil {
+		add(d.Destination, true)
+	}
+	return inner
 }
 
 // eachLocalArtifact calls visit with the real path of each local artifact. Errors point at the artifact's block.
@@ -72,6 +113,9 @@ func findArtifact(files *projectFiles, taskFile string, a api.Artifact) (string,
 
 // describe returns the image's name in the store, and what to call it in messages.
 func (i *builtImage) describe() (name, title string) {
+	if i.seed != "" {
+		return "seed/" + i.seed, "the files of volume " + i.seed
+	}
 	if i.artifact == "" {
 		return i.task, fmt.Sprintf("the image of %q", i.task)
 	}

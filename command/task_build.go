@@ -15,10 +15,11 @@ import (
 	"cube/jobspec"
 )
 
-// builtImage is the result of a task's build block, or a packed artifact.
+// builtImage is the result of a task's build block, or a packed artifact or seed.
 type builtImage struct {
 	namespace, task string
 	artifact        string // "" for a build block
+	seed            string // the volume, for a seed
 	archive         *ociarchive.Archive
 	stored          []api.Blob // layers that the servers already have, and that the archive may lack
 }
@@ -30,14 +31,19 @@ type builtImages []builtImage
 // the result, even if there is an error. Local artifacts become images too, but need no Docker.
 func buildImages(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	pushTo api.Cluster) (images builtImages, err error) {
-	if !strings.Contains(sub.Source, "build") && !strings.Contains(sub.Source, "artifact") {
+	if !strings.Contains(sub.Source, "build") && !strings.Contains(sub.Source, "artifact") &&
+		!strings.Contains(sub.Source, "seed") {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(*sub)
 	if err != nil {
 		return nil, nil // The servers will report this error when the file is submitted.
 	}
-	if images, err = packArtifacts(ctx, s, sub, files, file.Jobs); err != nil {
+	if images, err = packSeeds(ctx, s, sub, files, file.Jobs, pushTo != nil); err != nil {
+		return images, failed(err, "reading %q", sub.FileName)
+	}
+	artifacts, err := packArtifacts(ctx, s, sub, files, file.Jobs)
+	if images = append(images, artifacts...); err != nil {
 		return images, failed(err, "packing artifacts")
 	}
 	for _, j := range file.Jobs {

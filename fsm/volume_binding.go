@@ -175,7 +175,7 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 			b.Copy = v.ID
 			b.Pending = false
 		}
-		requests := job.Task(p.Task).Volumes
+		requests := api.VolumeClaims(job.Task(p.Task).Volumes)
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
 		b.Borrowed, b.Use = r.Borrowed, r.Use()
 		old, bound := s.volumes.of(job, p.Task, p.Slot, volume)

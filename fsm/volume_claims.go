@@ -14,9 +14,8 @@ func (t *tables) checkVolumes(n *api.Node, node uint32, j *api.Job, task *api.Ta
 		return ""
 	}
 	held := t.volumeUsers(node)
-	for i := range task.Volumes {
-		v := &task.Volumes[i]
-		if reason := n.LacksVolume(j, v); reason != "" {
+	for _, v := range api.VolumeClaims(task.Volumes) {
+		if reason := n.LacksVolume(j, &v); reason != "" {
 			return reason
 		}
 		if hold := held[v.Source]; !hold.Allows(v.Access) {
@@ -34,7 +33,7 @@ func (t *tables) volumeUsers(node uint32) map[string]api.VolumeUsers {
 		if !a.live() {
 			return true
 		}
-		for _, v := range t.volumesOf(&a) {
+		for _, v := range api.VolumeClaims(t.volumesOf(&a)) {
 			hold := held[v.Source]
 			hold.Add(v.Access)
 			held[v.Source] = hold

@@ -10,6 +10,7 @@ import (
 // mount is how a version of a job uses one copy of a volume.
 type mount struct {
 	paths     []string // where instances see the copy; empty if none does
+	subpaths  []string // what they see at each of the paths
 	requested bool     // a task has a block for it, though its count may leave the copy out
 	backedUp  bool
 	spare     bool // the count may leave the copy out: others have its data, or it is a directory of the node
@@ -19,24 +20,26 @@ type mount struct {
 // have been renamed, so any other counts.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 	for _, task := range j.Tasks {
-		i := slices.IndexFunc(task.Volumes, func(r api.VolumeRequest) bool { return r.Source == bound[0].Volume })
-		if i < 0 {
-			continue
+		for i := range task.Volumes {
+			r := &task.Volumes[i]
+			if r.Source != bound[0].Volume {
+				continue
+			}
+			m.backedUp = m.backedUp || r.Backup != nil
+			if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
+				continue
+			}
+			own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
+				o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
+				return ok && o.NodeID != b.NodeID && !b.Shared
+			})
+			m.requested = m.requested || len(own) > 0
+			if hasInstance(task, own) {
+				m.paths = append(m.paths, r.Destination)
+				m.subpaths = append(m.subpaths, r.MountedPath())
+			}
+			m.spare = m.spare || r.Replicated || r.Access == api.AccessMultiWriter && t.onHost(bound[0])
 		}
-		r := &task.Volumes[i]
-		m.backedUp = m.backedUp || r.Backup != nil
-		if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
-			continue
-		}
-		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
-			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
-			return ok && o.NodeID != b.NodeID && !b.Shared
-		})
-		m.requested = m.requested || len(own) > 0
-		if hasInstance(task, own) {
-			m.paths = append(m.paths, r.Destination)
-		}
-		m.spare = m.spare || r.Replicated || r.Access == api.AccessMultiWriter && t.onHost(bound[0])
 	}
 	return m
 }
@@ -50,11 +53,12 @@ func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 
 // loss compares the mount with the use that the bindings remember. It returns "" if nothing is lost.
 func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
-	var used, samePath, backedUp bool
+	var used, samePath, samePart, backedUp bool
 	for _, b := range bound {
 		if !b.Use.Unused {
 			used = true
 			samePath = samePath || b.Use.Path == "" || slices.Contains(m.paths, b.Use.Path)
+			samePart = samePart || m.subpaths != nil && m.subpaths[m.indexOf(b.Use)] == b.Use.Subpath
 			backedUp = backedUp || b.Use.BackedUp
 		}
 	}
@@ -67,6 +71,8 @@ func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
 		return api.LossScaledDown
 	case !samePath:
 		return api.LossRemounted
+	case !samePart:
+		return api.LossSubpath
 	case backedUp && !m.backedUp:
 		return api.LossBackups
 	}
@@ -76,11 +82,14 @@ func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
 // use returns what a binding must remember from now on.
 func (m mount) use(u api.VolumeUse) api.VolumeUse {
 	u.Unused, u.BackedUp = len(m.paths) == 0, m.backedUp
-	if !u.Unused && !slices.Contains(m.paths, u.Path) {
-		u.Path = m.paths[0]
+	if i := m.indexOf(u); !u.Unused {
+		u.Path, u.Subpath = m.paths[i], m.subpaths[i]
 	}
 	return u
 }
+
+// indexOf returns the position of the path that continues a use.
+func (m mount) indexOf(u api.VolumeUse) int { return max(0, slices.Index(m.paths, u.Path)) }
 
 // onHost reports whether a binding's volume comes from its node's configuration, as far as the state knows.
 func (t *tables) onHost(b api.VolumeBinding) bool {

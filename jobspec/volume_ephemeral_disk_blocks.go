@@ -21,6 +21,12 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 		r.text("destination", &v.Destination)
 		r.text("access", &v.Access)
 		r.boolean("replicated", &v.Replicated)
+		r.text("subpath", &v.Subpath)
+		r.boolean("no_copy", &v.NoCopy)
+		seed := ""
+		if r.text("seed", &seed); seed != "" {
+			v.Seed = &api.Seed{Source: seed}
+		}
 		readOnly := false
 		if r.boolean("read_only", &readOnly); readOnly {
 			if v.Access != "" && v.Access != api.AccessMultiReader {

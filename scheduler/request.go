@@ -81,8 +81,8 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	for i := range t.Devices {
 		r.requireDevice(&t.Devices[i])
 	}
-	for i := range t.Volumes {
-		r.requireVolume(t.Volumes[i])
+	for _, claim := range api.VolumeClaims(t.Volumes) {
+		r.requireVolume(claim)
 	}
 	r.loadBindings()
 	return r

@@ -59,7 +59,7 @@ func (r *request) loadBindings() {
 		if u := r.findUnclaimed(volume); u != nil {
 			r.bound.unclaimed = append(r.bound.unclaimed, u)
 		}
-		if !single && api.HasOwnerInName(volume) {
+		if (!single || r.hasBoundReader(volume)) && api.HasOwnerInName(volume) {
 			r.bound.common = append(r.bound.common, r.findCommonVolume(volume))
 		}
 		if len(r.bound.unclaimed)+len(r.bound.common) > 0 {
@@ -74,7 +74,7 @@ func (r *request) loadBindings() {
 func (r *request) loadOtherTasksVolumes(volume string) {
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
 		t := r.job.Task(b.Task)
-		if t != nil && t.Name != r.task.Name && !b.Shared && slices.Contains(r.job.BoundVolumes(t), volume) {
+		if t != nil && t.Name != r.task.Name && !b.Shared && t.Writes(volume) {
 			set(&r.bound.taken, b.NodeID, volume)
 		}
 	}

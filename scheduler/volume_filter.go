@@ -13,7 +13,8 @@ import (
 func (r *request) requireVolume(wanted api.VolumeRequest) {
 	job := r.job
 	r.addFixed(
-		fmt.Sprintf("volume %s %t %s %s", job.Namespace(), job.NoHostVolumes, wanted.Source, wanted.Access),
+		fmt.Sprintf("volume %s %t %s %s %t", job.Namespace(), job.NoHostVolumes, wanted.Source, wanted.Access,
+			wanted.Bound),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
 		func(n *api.Node) bool { return n.LacksVolume(job, &wanted) == "" },
 		func(n *api.Node) api.Reason { return n.LacksVolume(job, &wanted) },
@@ -34,6 +35,13 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 type commonVolume struct {
 	volume string
 	homes  map[string]bool // by node ID; empty until the first writer is placed
+}
+
+// hasBoundReader reports whether a reader may create the volume, so that even a single writer has to follow it.
+func (r *request) hasBoundReader(volume string) bool {
+	return slices.ContainsFunc(r.job.Tasks, func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume && v.Bound })
+	})
 }
 
 func (r *request) findCommonVolume(volume string) commonVolume {
@@ -71,6 +79,7 @@ func (v *view) volumes(node int) map[string]api.VolumeUsers {
 
 // useVolumes records that an instance is using the given volumes on the node.
 func (v *view) useVolumes(node int, wanted []api.VolumeRequest) {
+	wanted = api.VolumeClaims(wanted)
 	for i := range wanted {
 		held := v.volumes(node)
 		hold := held[wanted[i].Source]

@@ -51,6 +51,9 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 	agreed := onHost
 	for _, b := range bound {
 		if job := r.view.state.Job(b.Job); job != nil && job.Task(b.Task) != nil {
+			if t := job.Task(b.Task); !t.Writes(b.Volume) && slices.Contains(job.BoundVolumes(t), b.Volume) {
+				continue // A reader has no say.
+			}
 			if !shares(job.Task(b.Task)) {
 				return false
 			}

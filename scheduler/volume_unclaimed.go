@@ -23,11 +23,12 @@ type unclaimedVolumes struct {
 // nil if it finds nothing.
 func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	u := &unclaimedVolumes{volume: volume}
-	i := slices.IndexFunc(r.task.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
+	claims := api.VolumeClaims(r.task.Volumes)
+	i := slices.IndexFunc(claims, func(v api.VolumeRequest) bool { return v.Source == volume })
 	for node, n := range r.view.nodes {
 		switch v := n.Volume(volume); {
 		case v == nil || v.Shared || slices.Contains(n.ReplacedVolumes, volume):
-		case n.LacksVolume(r.job, &r.task.Volumes[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
+		case n.LacksVolume(r.job, &claims[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
 		case (n.Status == api.NodeDown || !r.allowed.has(node)) && (v.Empty || !api.HasOwnerInName(volume)):
 		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
 		case !v.Empty:
@@ -43,7 +44,7 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	// The directories of several hosts may have been filled alike. One that was moved or restored has a job's writes.
 	written := api.HasOwnerInName(volume) ||
 		slices.ContainsFunc(u.withData, func(n *api.Node) bool { return len(n.Volume(volume).Replaces) > 0 })
-	u.ambiguous = written && len(u.withData) > max(1, r.task.Count) && !r.task.Volumes[i].Replicated
+	u.ambiguous = written && len(u.withData) > max(1, r.task.Count) && !claims[i].Replicated
 	return u
 }
 

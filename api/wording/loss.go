@@ -23,6 +23,8 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep a volume block with source = %q", d.Job, volume, api.PlainVolumeName(d.Volume))
 	case api.LossRemounted:
 		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
+	case api.LossSubpath:
+		return fmt.Sprintf("job %q would find another part of %s at %.200q, and may start empty. To keep using its data, keep the subpath", d.Job, volume, l.Path)
 	case api.LossRetyped:
 		return fmt.Sprintf("job %q would no longer see its data in %s, because jobs that run on every node have volumes of their own. To keep using it, keep the job's type", d.Job, volume)
 	case api.LossScaledDown:
@@ -62,6 +64,11 @@ func Loss(l *api.Loss) string {
 		return secondWriter(l)
 	}
 	return discardedImageData(l)
+}
+
+// SeedConflict is the message of an api.LossSeedConflict.
+func SeedConflict(l *api.Loss) string {
+	return fmt.Sprintf("both you and the program have changed these files of volume %s: %s. To keep the program's, undo your change, or fetch them with 'cube task cp'. If you go ahead, they are renamed to NAME%s, which would corrupt a database", l.Data.Volume, l.Path, api.ReplacedSuffix)
 }
 
 // PasswordKept says that a revert leaves a secret as it is.

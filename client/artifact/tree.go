@@ -29,6 +29,7 @@ const (
 
 // tree writes a file or directory named top. Everyone can read and run its files, because the task's user is unknown
 // and many archives have no permissions. Unlike package filecopy, it has limits, and refuses what it can't reproduce.
+// For the exception, see api.Artifact.KeepsModes.
 type tree struct {
 	root    *os.Root
 	disk    *fetch
@@ -144,6 +145,9 @@ func (t *tree) add(dir string, h *tar.Header, content io.Reader) error {
 	if err == nil {
 		err = t.create(dir, name, h, content)
 	}
+	if err == nil && t.disk.KeepsModes() {
+		err = t.setPermissions(name, h)
+	}
 	if err != nil && !isRefusal(err) {
 		return refuse("cannot extract %.80q: %w", h.Name, cmp.Or(errors.Unwrap(err), err))
 	}
@@ -171,6 +175,21 @@ func (t *tree) create(dir, name string, h *tar.Header, content io.Reader) error 
 		return nil
 	}
 	return errors.New("it is not a file, a directory or a link")
+}
+
+// setPermissions only sets the owner if the agent is root. The agent must stay able to sync and remove the entry.
+func (t *tree) setPermissions(name string, h *tar.Header) (err error) {
+	mode := fs.FileMode(h.Mode)&0o755 | 0o400
+	switch h.Typeflag {
+	case tar.TypeSymlink:
+		return nil
+	case tar.TypeDir:
+		mode |= 0o700
+	}
+	if os.Geteuid() == 0 {
+		err = t.root.Lchown(name, h.Uid, h.Gid)
+	}
+	return cmp.Or(err, t.root.Chmod(name, mode))
 }
 
 func badLink(name string) error {
@@ -226,6 +245,9 @@ func (t *tree) finish() error {
 		if dir.Symlink(l.target, l.name) != nil {
 			return badLink(l.name)
 		}
+	}
+	if t.disk.KeepsModes() { // Only a container follows these links, within its own files.
+		return nil
 	}
 	for _, l := range t.links {
 		if _, err := dir.Stat(l.name); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -128,6 +128,11 @@ type Volume struct {
 	Source       string // the volume's name on the node; "" for the instance's own directories
 	Configured   bool   // Path comes from the node's configuration, rather than being managed by Cube.
 	NonRecursive bool   // exclude file systems mounted under Path
+
+	Subpath  string // the file or directory within Path that is mounted; tasks control all of its parts
+	NoCopy   bool   // a new volume doesn't get the image's files
+	Own      bool   // the job may change the volume, even if this mount is read-only
+	NoWriter bool   // no task writes to the volume, so a reader's image fills it
 }
 
 // File is a secret file or template that needs an owner. Drivers that run containers set the owner before the program

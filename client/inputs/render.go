@@ -61,6 +61,9 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 				driver.File{Path: out.dir.Path(f.Destination), Destination: f.Destination, Owner: f.Owner})
 		}
 	}
+	if err := s.mountSecretFiles(ctx, r, t, out, cfg); err != nil {
+		return nil, err
+	}
 	return cfg, out.writeForStart()
 }
 

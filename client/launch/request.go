@@ -37,6 +37,8 @@ type Inputs interface {
 	// Prepare renders them, and calls configure with the resulting placement. It then writes and mounts the files.
 	Prepare(ctx context.Context, r *Request, t *api.Task, dir string,
 		configure func(Placement) (*driver.Config, error)) (*driver.Config, error)
+	// SecretFiles returns the task's secret files, decrypted.
+	SecretFiles(ctx context.Context, r *Request) ([]api.SecretFile, error)
 	// RedactError removes the secrets from a driver's error.
 	RedactError(error) error
 }
@@ -182,8 +184,14 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 		if why != "" {
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
 		}
+		configured := n.Volume(v.Source).Made == nil
+		if configured && v.MountedPath() != "" { // It would go around the checks of the host's paths.
+			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)
+		}
+		written := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads(), Source: v.Source, Configured: n.Volume(v.Source).Made == nil})
+			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: v.MountedPath(),
+			NoCopy: !v.CopiesImage(), Own: !configured && (written || v.Bound), NoWriter: !written && v.Bound})
 	}
 	return out, nil
 }

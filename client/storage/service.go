@@ -15,6 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/client/fingerprint"
 	"cube/client/runner"
+	"cube/client/volume"
 	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
@@ -27,8 +28,9 @@ type Config struct {
 	Node      *fingerprint.Node
 	NodeName  string
 	Log       hclog.Logger
-	Volumes   Volumes   // optional
-	HostPaths HostPaths // optional
+	Volumes   Volumes        // optional
+	HostPaths HostPaths      // optional
+	Seeder    *volume.Seeder // optional
 	Restic    restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
@@ -83,6 +85,8 @@ type Volumes interface {
 	CheckStart(name string, backedUp bool) error
 	WatchWriters(running []string)
 	WatchStop(written []api.NodeVolume, stop func())
+	// Knows reports whether the node has a created volume, if only in its trash.
+	Knows(name string) bool
 	// SpoolPath returns the name of a temporary file for a volume's backup.
 	SpoolPath(volume string) string
 }

@@ -23,6 +23,8 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 		return nil, api.Errorf(api.CodeNotSupported, "node %s does not support creating volumes", s.cfg.NodeName)
 	}
 	switch change.Step {
+	case model.VolumeCheckSeed:
+		return s.checkSeed(ctx, change)
 	case model.VolumeMake, model.VolumeAccept:
 		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
@@ -37,6 +39,9 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	}
 	defer s.registerVolumes() // Re-register even on error, because the change may have been partly applied.
 	done, err := s.cfg.Volumes.Change(change)
+	if change.Step != model.VolumeProgress {
+		s.forgetSeeds()
+	}
 	if done != nil && done.NeedsStop {
 		done.NeedsStop = s.checkVolumeUnused(ctx, change.Name) != nil
 	}

@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/seed"
 	"cube/internal/lib/signal"
 )
 
@@ -118,7 +119,8 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 }
 
 func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
-	return restic.Pass{Exclude: []string{lostAndFound, restoreDir}, Progress: func(copied, total int64) {
+	exclude := []string{lostAndFound, restoreDir, seed.StagingDir}
+	return restic.Pass{Exclude: exclude, Progress: func(copied, total int64) {
 		b.Progress(api.VolumeBackupProgress{Stage: stage, Copied: copied, Total: total})
 	}}
 }

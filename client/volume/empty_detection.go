@@ -46,6 +46,6 @@ func isEmpty(dir string) bool {
 		return false
 	}
 	defer f.Close()
-	names, err := f.Readdirnames(3)
+	names, err := f.Readdirnames(4)
 	return errors.Is(err, io.EOF) || err == nil && !slices.ContainsFunc(names, isData)
 }

@@ -17,6 +17,7 @@ import (
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/seed"
 )
 
 const (
@@ -250,7 +251,9 @@ func ownEntries(dir string) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isData(e.Name()) }), err
 }
 
-func isData(name string) bool { return name != lostAndFound && name != restoreDir }
+func isData(name string) bool {
+	return name != lostAndFound && name != restoreDir && name != seed.StagingDir
+}
 
 // checkMovable returns an error if the agent may not move the entries of dir, or change its mode.
 func checkMovable(dir string) error {

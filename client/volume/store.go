@@ -157,6 +157,12 @@ func (s *Store) CreateOnce(c model.VolumeChange) error {
 	return err
 }
 
+// Knows reports whether the node has a created volume with this name, if only in its trash.
+func (s *Store) Knows(name string) bool {
+	return exists(s.path(name)+".json") ||
+		slices.ContainsFunc(s.Trash(), func(t api.TrashedCopy) bool { return t.Volume == name })
+}
+
 // Missing returns the names of the configured volumes that are not among those that Find returned.
 func (s *Store) Missing(found []api.NodeVolume) (names []string) {
 	s.mu.Lock()

@@ -141,7 +141,7 @@ func TestOnlyTheRunnerSteps(t *testing.T) {
 // TestProjectFiles keeps the command line from opening a project's files without the checks of package project.
 func TestProjectFiles(t *testing.T) {
 	opens := regexp.MustCompile(`^(os\.(Open.*|ReadFile|WriteFile|Create|DirFS|CopyFS|Link)|filepath\.Walk.*|` +
-		`ociarchive\.PackArtifact|filecopy\.OpenLocal|outbound\.Read.*|openFile|readKeyFile)$`)
+		`ociarchive\.(PackArtifact|WriteFile)|filecopy\.OpenLocal|outbound\.Read.*|openFile|readKeyFile)$`)
 	// These only open the system's files, the user's settings, and paths from the command line.
 	exempt := strings.Fields(`agent_reload.go certificate_set.go credential_precedence.go file_io.go login_file.go
 		open_browser.go operator_backup_restore.go restore_recovery_key_input.go task_cp.go

@@ -371,7 +371,7 @@ func (w *World) VolumesHeld(node int) map[string]api.VolumeUsers {
 				continue
 			}
 			if j := w.JobVersion(rows[i].Job, rows[i].Version); j != nil && j.Task(rows[i].Task) != nil {
-				for _, v := range j.Task(rows[i].Task).Volumes {
+				for _, v := range api.VolumeClaims(j.Task(rows[i].Task).Volumes) {
 					hold := held[v.Source]
 					hold.Add(v.Access)
 					held[v.Source] = hold

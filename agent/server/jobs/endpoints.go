@@ -52,6 +52,9 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		j.SubmittedBy = w.Who
 		j.NoRevertTo = check.ForbiddenVersions(j.Name)
 	}
+	if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, jobs...); err != nil {
+		return nil, err
+	}
 	if err := s.keyring.SealJobs(jobs); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,9 @@ import (
 
 // PlanJobs implements api.DryRuns.
 func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	if sub.OnlySeeds {
+		return s.planSeeds(ctx, sub)
+	}
 	jobs, err := s.parseAuthorized(ctx, sub, images.ForPlan)
 	if err != nil {
 		return nil, err
@@ -60,6 +63,21 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
 		s.volumes.WarnAboutLosses(ctx, f, jobs)
+	}
+	return f, err
+}
+
+func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	jobs, err := s.parseAuthorized(ctx, sub, images.ForSimulate) // Nothing has been built or packed yet.
+	if err != nil {
+		return nil, err
+	}
+	// A stale answer could take a volume with data for a new one.
+	f, err := scheduling.OnLeader(ctx, s.scheduling, func(*fsm.Snapshot, scheduler.Options) (*api.Forecast, error) {
+		return &api.Forecast{Jobs: []api.JobForecast{}}, nil
+	})
+	if err == nil {
+		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, jobs)
 	}
 	return f, err
 }

@@ -128,7 +128,11 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 			return nil, err
 		}
 	}
-	if err := s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs); err != nil {
+	if sub.OnlySeeds && p == images.ForSimulate {
+		return jobs, nil
+	}
+	if err := cmp.Or(s.addSecretFiles(jobs, sub.Built),
+		s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs)); err != nil {
 		return nil, err
 	}
 	return jobs, s.ingress.CheckCertificates(jobs)

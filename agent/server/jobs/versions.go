@@ -134,6 +134,9 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {
 			return nil, err
 		}
+		if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, target); err != nil {
+			return nil, err
+		}
 	}
 	// The target is only resolved when the command is applied, so the command has to carry the restriction.
 	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.ForbiddenVersions(name)}

@@ -22,6 +22,7 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
 			envFileWarnings(current, j),
+			lostSecretFiles(current, j),
 			outdatedSecrets(before, j),
 		)...)
 	}

@@ -146,7 +146,7 @@ func (c *catalog) ofNode(s *fsm.Snapshot, n *api.Node) iter.Seq[*api.VolumeView]
 			add(v, false)
 		}
 		for _, a := range c.allocations(s, n.ID) {
-			for _, r := range a.Volumes {
+			for _, r := range api.VolumeClaims(a.Volumes) {
 				if byName[r.Source] == nil {
 					add(api.NodeVolume{Name: r.Source}, true)
 				}

@@ -3,6 +3,7 @@ package volumes
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,6 +45,9 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 			r.Source = cmp.Or(names[r.Source], r.Source)
 			r.Borrowed = false
 		}
+		if err := namer.claimOwn(names); err != nil {
+			return err
+		}
 	}
 	for _, r := range references {
 		namer := namer{state, r.job, jobs}
@@ -66,6 +70,49 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 		}
 	}
 	return nil
+}
+
+// claimOwn sets VolumeRequest.Bound, and refuses what only the job's own volumes allow. names has those as its values.
+func (v namer) claimOwn(names map[string]string) error {
+	named := slices.Collect(maps.Values(names))
+	for _, t := range v.job.Tasks {
+		for i := range t.Volumes {
+			r := &t.Volumes[i]
+			own := slices.Contains(named, r.Source)
+			r.Bound = own && api.HasOwnerInName(r.Source) && !t.Writes(r.Source) && v.readsFirst(t, r.Source)
+			switch {
+			case (r.Seed != nil || r.Subpath != "") && v.onHost(r.Source):
+				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have a seed or a subpath", v.job.Name, r.Source)
+			case r.Seed != nil && !own:
+				return api.Errorf(api.CodeInvalid, "job %q: volume %s belongs to another job, so it can't have a seed",
+					v.job.Name, r.Source)
+			}
+		}
+	}
+	return nil
+}
+
+// readsFirst reports whether a task would wait in vain for a writer to create the volume.
+func (v namer) readsFirst(reader *api.Task, volume string) bool {
+	first := v.needsNoWriter(volume)
+	for _, t := range v.job.Tasks {
+		for _, r := range t.Volumes {
+			switch {
+			case r.Source != volume || r.Reads():
+			case r.Access == api.AccessSingleWriter && (t.Count > 1 || t.Scale != nil):
+				return false // There are several volumes with this name.
+			case slices.Contains(v.job.WithDependencies(t.Name), reader.Name):
+				first = true
+			}
+		}
+	}
+	return first
+}
+
+// needsNoWriter reports whether the volume is the job's own even if no task writes to it. Otherwise, a reader waits for
+// a volume that somebody else provides.
+func (v namer) needsNoWriter(source string) bool {
+	return v.job.Together || v.job.SeedOf(source).Source != ""
 }
 
 // CheckNotAdopted refuses a job that returns to its volume after the user has handed that volume to another job.
@@ -94,7 +141,7 @@ func checkSingleWriters(j *api.Job) error {
 	first := map[string]string{} // task by volume
 	for _, t := range j.Tasks {
 		for _, r := range t.Volumes {
-			if !r.Creates() {
+			if !r.Creates() || r.Reads() {
 				continue
 			}
 			if o := first[r.Source]; o != "" && o != t.Name &&
@@ -137,7 +184,7 @@ func (v namer) name(source string) (string, error) {
 		return own, nil
 	case v.onHost(source):
 		return source, v.checkLeftOnHost(source)
-	case len(writers(v.job, source)) == 0:
+	case len(writers(v.job, source)) == 0 && !v.needsNoWriter(source):
 		return v.unowned(source), v.checkReader(source)
 	}
 	withData, empty := v.adoptable(source)
@@ -400,7 +447,7 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
 					each = each || j.Type.EveryNode()
 					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each,
-						Adopted: adopted && len(have) > 0})
+						Adopted: adopted && len(have) > 0, Seed: j.SeedOf(r.Source).Source})
 				}
 			}
 		}

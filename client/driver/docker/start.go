@@ -125,6 +125,15 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	if err != nil {
 		return startResult{err: err}
 	}
+	c, unpin, err := d.pinSubpaths(c)
+	defer unpin()
+	if err == nil {
+		err = makeMountPoints(c.Volumes)
+	}
+	if err != nil {
+		unlockVolumes()
+		return startFailed(true, err)
+	}
 	r := d.create(ctx, c, o, e, progress)
 	unlockVolumes()
 	if r.err != nil || !r.fresh {

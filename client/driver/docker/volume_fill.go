@@ -40,15 +40,19 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 	// Lock in a fixed order, so that two instances can't wait for each other.
 	sorted := slices.Clone(c.Volumes)
 	slices.SortStableFunc(sorted, func(a, b driver.Volume) int { return strings.Compare(a.Path, b.Path) })
-	for _, v := range slices.CompactFunc(sorted, func(a, b driver.Volume) bool { return a.Path == b.Path }) {
+	locked := "" // A volume may be mounted several times.
+	for _, v := range sorted {
 		if !isNew(v) {
 			continue
 		}
-		release, err := d.fills.Lock(ctx, driver.Key{Part: v.Path})
-		if err == nil {
-			held = append(held, release)
+		if v.Path != locked {
+			var release func()
+			if release, err = d.fills.Lock(ctx, driver.Key{Part: v.Path}); err == nil {
+				held = append(held, release)
+				locked = v.Path
+			}
 		}
-		if err == nil && isNew(v) && !v.ReadOnly {
+		if err == nil && isNew(v) && !v.NoCopy && (!v.ReadOnly || v.NoWriter) && v.Destination != "/dev/shm" {
 			err = d.fillVolume(ctx, c, v, p)
 		}
 		if err != nil {

@@ -36,6 +36,8 @@ const (
 	VolumeRenew VolumeStep = "renew"
 	// VolumeErase deletes a copy from the trash.
 	VolumeErase VolumeStep = "erase"
+	// VolumeCheckSeed answers a SeedQuery. It changes no files.
+	VolumeCheckSeed VolumeStep = "check-seed"
 )
 
 // VolumeChange asks a node to perform a step.
@@ -56,6 +58,26 @@ type VolumeChange struct {
 	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then
 	// allows the volume to have files.
 	Import, Overwrite bool `json:",omitempty"`
+
+	Seed SeedQuery `json:",omitzero"`
+}
+
+// SeedQuery asks a node about a volume's seed. Listings have the format of package seed.
+type SeedQuery struct {
+	WantListing bool   `json:",omitempty"`
+	Next        []byte `json:",omitempty"` // the listing whose conflicts the node should find
+	Base        []byte `json:",omitempty"` // the listing of the volume's last seed, if the node lacks it
+	Accept      string `json:",omitempty"` // the digest of a seed that may be applied despite its conflicts
+}
+
+// SeedAnswer is the answer to a SeedQuery.
+type SeedAnswer struct {
+	Digest     string // of the seed that the volume last got
+	HasListing bool   // of that seed
+	Listing    []byte `json:",omitempty"`
+	Empty      bool
+	Foreign    bool   // the volume has files, and has never got a seed
+	Conflicts  string // the first few paths
 }
 
 // VolumeDone is a node's response to a VolumeChange.
@@ -71,4 +93,6 @@ type VolumeDone struct {
 	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
 	// NeedsStop, from VolumeProgress, means that a restore can't copy its files until the volume's users have stopped.
 	NeedsStop bool
+
+	Seed SeedAnswer `json:",omitzero"`
 }

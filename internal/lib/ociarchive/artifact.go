@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"cube/api"
 )
@@ -23,27 +24,39 @@ const ArtifactEntry = "artifact"
 // owners or permissions, so it is the same on every computer. Entries of a directory are left out if omit returns true
 // for their relative path. The caller must close the result.
 func PackArtifact(ctx context.Context, source string, omit func(name string) bool) (*Archive, error) {
+	return Pack(ctx, func(w io.Writer) error { return writeArtifact(w, source, omit) })
+}
+
+// Pack returns an image that isn't a container, with one layer from each function. The caller must close it.
+func Pack(ctx context.Context, layers ...func(io.Writer) error) (*Archive, error) {
 	a, err := newArchive(maxArchiveSize)
 	if err != nil {
 		return nil, err
 	}
-	r, w := io.Pipe()
-	defer r.Close()
-	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
-	go func() { w.CloseWithError(writeArtifact(w, source, omit)) }()
-	layer, err := a.addBlob(r)
+	a.Architecture = api.ArtifactArchitecture
+	for i := 0; i < len(layers) && err == nil; i++ {
+		err = a.addLayer(ctx, layers[i])
+	}
 	if err == nil {
-		a.Architecture = api.ArtifactArchitecture
-		a.layers = []string{layer.Digest}
 		a.Config, err = a.addBlob(bytes.NewReader(fmt.Appendf(nil,
-			`{"architecture":%q,"os":"linux","rootfs":{"type":"layers","diff_ids":[%q]}}`,
-			a.Architecture, layer.Digest)))
+			`{"architecture":%q,"os":"linux","rootfs":{"type":"layers","diff_ids":["%s"]}}`,
+			a.Architecture, strings.Join(a.layers, `","`))))
 	}
 	if err != nil {
 		a.Close()
 		return nil, err
 	}
 	return a, nil
+}
+
+func (a *Archive) addLayer(ctx context.Context, write func(io.Writer) error) error {
+	r, w := io.Pipe()
+	defer r.Close()
+	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
+	go func() { w.CloseWithError(write(w)) }()
+	layer, err := a.addBlob(r)
+	a.layers = append(a.layers, layer.Digest)
+	return err
 }
 
 func (a *Archive) addBlob(content io.Reader) (api.Blob, error) {
@@ -97,17 +110,22 @@ func writeArtifactEntry(archive *tar.Writer, file, name string, info fs.FileInfo
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file or a directory", file)
 	}
+	h.Typeflag = tar.TypeReg
+	h.Size = info.Size()
+	return WriteFile(archive, h, file, io.Discard)
+}
+
+// WriteFile adds a regular file to a layer, and also writes its content to tee.
+func WriteFile(archive *tar.Writer, h *tar.Header, file string, tee io.Writer) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	h.Typeflag = tar.TypeReg
-	h.Size = info.Size()
 	if err := archive.WriteHeader(h); err != nil {
 		return err
 	}
-	n, err := io.Copy(archive, f)
+	n, err := io.Copy(archive, io.TeeReader(f, tee))
 	if errors.Is(err, tar.ErrWriteTooLong) || err == nil && n < h.Size {
 		return fmt.Errorf("%s changed while it was read: try again", file)
 	}

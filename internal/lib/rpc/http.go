@@ -18,13 +18,17 @@ const maxInternalBody = 1 << 20
 
 // internalHandler wraps f in a handler for agent-to-agent JSON requests.
 func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
+	return limitedHandler(maxInternalBody, f)
+}
+
+// limitedHandler is like internalHandler, for requests of up to limit bytes.
+func limitedHandler[In, Out any](limit int64, f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxInternalBody))
+		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 		if err != nil {
 			var tooLarge *http.MaxBytesError
 			if errors.As(err, &tooLarge) {
-				err = api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path,
-					maxInternalBody)
+				err = api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path, limit)
 			}
 			httpio.WriteError(w, err)
 			return

@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/model"
+	"cube/internal/lib/seed"
 )
 
 const (
@@ -75,9 +76,10 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathEdgeMode, internalHandler(func(ctx context.Context, mode *api.EdgeMode) (*struct{}, error) {
 		return &struct{}{}, worker.SetEdgeMode(ctx, *mode)
 	}))
-	r.Post(pathVolume, internalHandler(func(ctx context.Context, c *model.VolumeChange) (*model.VolumeDone, error) {
-		return worker.Volume(ctx, *c)
-	}))
+	r.Post(pathVolume, limitedHandler(maxSeedBody,
+		func(ctx context.Context, c *model.VolumeChange) (*model.VolumeDone, error) {
+			return worker.Volume(ctx, *c)
+		}))
 	r.Get(pathLogs+"{id}", withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
 		httpio.ServeLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
 			return worker.Logs(ctx, id, req)
@@ -192,8 +194,15 @@ func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) 
 }
 
 func (w worker) Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
-	return askNode[model.VolumeDone](ctx, w, pathVolume, &c, maxInternalBody)
+	limit := int64(maxInternalBody)
+	if c.Seed.WantListing {
+		limit = maxSeedBody / 2
+	}
+	return askNode[model.VolumeDone](ctx, w, pathVolume, &c, limit)
 }
+
+// maxSeedBody has room for two listings in base64.
+const maxSeedBody = 3 * seed.MaxListingBytes
 
 func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
 	return fetch(ctx, w.http, pathEphemeralDisk+strconv.FormatUint(uint64(allocation), 10), "the node", copied)

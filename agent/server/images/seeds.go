@@ -1,0 +1,84 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/seed"
+)
+
+// pinSeeds sets the digests of a task's seeds.
+func (p pinner) pinSeeds(j *api.Job, t *api.Task) (err error) {
+	for i := range t.Volumes {
+		r := &t.Volumes[i]
+		if r.Seed == nil {
+			continue
+		}
+		if r.Seed, err = p.pinnedSeed(j, r); err != nil {
+			path := []string{fmt.Sprintf("task %q", t.Name), fmt.Sprintf("volume %q", r.Name), "seed"}
+			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: err})
+		}
+	}
+	return nil
+}
+
+// pinnedSeed follows the rule of resultOf: without an upload, an unchanged seed keeps its current content.
+func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) {
+	i := slices.IndexFunc(p.built, func(b api.BuiltImage) bool {
+		return b.Job == j.Name && b.Seed == api.PlainVolumeName(r.Source)
+	})
+	s := p.snapshot.Job(j.Name).SeedOf(r.Source)
+	if i >= 0 {
+		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest}
+	}
+	switch {
+	case s.Source != r.Seed.Source && p.purpose == ForSimulate:
+		return r.Seed, nil
+	case s.Source != r.Seed.Source:
+		return nil, fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it", r.Seed.Source)
+	case s.Digest != "" && p.purpose == ForSubmit && seedImage(p.snapshot, j.Namespace(), s.Digest) == nil:
+		return nil, fmt.Errorf("%.80q has not been uploaded: run 'cube task run' on the computer that has it", s.Source)
+	}
+	return &s, s.Check()
+}
+
+// seedImage returns nil unless the image exists, and has the form of a seed.
+func seedImage(snapshot *fsm.Snapshot, namespace, digest string) *api.Image {
+	image := snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: digest})
+	if image == nil || image.Architecture != api.ArtifactArchitecture || len(image.Layers) != 2 ||
+		image.Layers[0].Size > seed.MaxListingBytes {
+		return nil
+	}
+	return image
+}
+
+// SeedListing returns the encoded seed.Listing of a seed, or nil if the store doesn't have that seed.
+func (s *Service) SeedListing(ctx context.Context, namespace, digest string) ([]byte, error) {
+	image := seedImage(s.replica.Snapshot(), namespace, digest)
+	if image == nil {
+		return nil, nil
+	}
+	content, err := s.OpenLayer(ctx, Layer{namespace, image.Layers[0]})
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer content.Close()
+	return io.ReadAll(content)
+}
+
+// wasSeed reports whether any version of a job has had the image as the seed of one of t's volumes. A node compares a
+// new seed with the one that the volume last got.
+func wasSeed(snapshot *fsm.Snapshot, job *api.Job, t *api.Task, digest string) bool {
+	return job != nil && slices.ContainsFunc(snapshot.Versions(job.VolumeOwner()), func(version *api.Job) bool {
+		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
+			return r.Seed != nil && version.SeedOf(r.Source).Digest == digest
+		})
+	})
+}

@@ -1,0 +1,149 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/internal/lib/model"
+)
+
+// seedTimeout limits a question about a seed. The node may have to read all files that the seed changes.
+const seedTimeout = time.Minute
+
+// SeedStore has the seeds of the retained job versions.
+type SeedStore interface {
+	// SeedListing returns nil if the store doesn't have the seed.
+	SeedListing(ctx context.Context, namespace, digest string) ([]byte, error)
+}
+
+// copiesOf returns the nodes that have a usable copy of one of the job's volumes.
+func (s *Service) copiesOf(j *api.Job, volume string) (nodes []*api.Node) {
+	for n := range s.replica.Snapshot().Nodes() {
+		v := n.Volume(volume)
+		if v != nil && v.Made != nil && v.Namespaces.Allows(j.Namespace()) && !v.Replaced &&
+			!slices.Contains(n.ReplacedVolumes, volume) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
+	q model.SeedQuery) (model.SeedAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	var done *model.VolumeDone
+	w, err := s.dispatcher.WorkerOf(n.ID)
+	if err == nil {
+		done, err = w.Volume(ctx, model.VolumeChange{Step: model.VolumeCheckSeed, Name: volume, Seed: q})
+	}
+	if err != nil {
+		return model.SeedAnswer{}, fmt.Errorf("failed to compare volume %s on %s with its seed: %w", volume, n.Name, err)
+	}
+	return done.Seed, nil
+}
+
+// DescribeSeeds returns the status of each volume that has a seed.
+func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*api.Job) (all []api.SeedStatus, _ error) {
+	for _, j := range jobs {
+		for _, r := range j.SeededVolumes() {
+			status, err := s.describeSeed(ctx, store, j, r.Source)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, status)
+		}
+	}
+	return all, nil
+}
+
+func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
+	volume string) (status api.SeedStatus, err error) {
+	status = api.SeedStatus{Job: j.Name, Volume: volume, Current: s.replica.Snapshot().Job(j.Name).SeedOf(volume)}
+	if status.Listing, err = store.SeedListing(ctx, j.Namespace(), status.Current.Digest); err != nil {
+		return status, err
+	}
+	nodes := s.copiesOf(j, volume)
+	status.Foreign = len(nodes) > 0
+	for _, n := range nodes {
+		a, err := s.askAboutSeed(ctx, n, volume, model.SeedQuery{WantListing: status.Listing == nil})
+		if err != nil && status.Current.Source == "" {
+			return status, err // Without the last seed, every file that this computer lacks would count as deleted.
+		}
+		status.HasData = status.HasData || !a.Empty
+		status.Foreign = status.Foreign && (a.Foreign || err != nil && status.Listing == nil)
+		if a.Digest != "" && !a.HasListing {
+			if a.Listing, err = store.SeedListing(ctx, j.Namespace(), a.Digest); err != nil {
+				return status, err
+			}
+			status.Forgotten = a.Listing == nil && !a.Empty
+		}
+		if status.Listing == nil {
+			status.Listing = a.Listing
+		}
+	}
+	return status, nil
+}
+
+// CheckSeeds refuses jobs whose seeds would overwrite what a program has changed. With consent, it tells the nodes to
+// go ahead instead. A node checks again before it changes any file, but the old instances have stopped by then.
+func (s *Service) CheckSeeds(ctx context.Context, store SeedStore, c api.Consent, jobs ...*api.Job) error {
+	var refused []api.Loss
+	var accepted []func() error
+	for _, j := range jobs {
+		for _, r := range j.SeededVolumes() {
+			changed := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source).Digest != r.Seed.Digest
+			for _, n := range s.copiesOf(j, r.Source) {
+				a, err := s.findConflicts(ctx, store, j, r, n)
+				switch {
+				case err != nil && changed && n.Status != api.NodeDown:
+					return err
+				case a.Conflicts == "":
+				case c.CoversVolume(r.Source):
+					accepted = append(accepted, func() error {
+						_, err := s.askAboutSeed(ctx, n, r.Source, model.SeedQuery{Accept: r.Seed.Digest})
+						return err
+					})
+				default:
+					l := api.Loss{Kind: api.LossSeedConflict, Name: r.Source, Path: a.Conflicts,
+						Data: api.VolumeData{Job: j.Name, Volume: r.Source, NodeID: n.ID, NodeName: n.Name}}
+					l.Message = wording.SeedConflict(&l)
+					refused = append(refused, l)
+				}
+			}
+		}
+	}
+	if len(refused) > 0 {
+		return wording.LossError(refused)
+	}
+	for _, accept := range accepted {
+		if err := accept(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job, r api.VolumeRequest,
+	n *api.Node) (a model.SeedAnswer, err error) {
+	if r.Seed.Digest == "" {
+		return a, nil
+	}
+	var q model.SeedQuery
+	if a, err = s.askAboutSeed(ctx, n, r.Source, q); err != nil || a.Digest == "" || a.Digest == r.Seed.Digest {
+		return a, err
+	}
+	var baseErr error
+	if !a.HasListing {
+		q.Base, baseErr = store.SeedListing(ctx, j.Namespace(), a.Digest)
+	}
+	if q.Next, err = store.SeedListing(ctx, j.Namespace(), r.Seed.Digest); cmp.Or(err, baseErr) != nil {
+		return a, cmp.Or(err, baseErr)
+	}
+	return s.askAboutSeed(ctx, n, r.Source, q)
+}

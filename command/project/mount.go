@@ -1,0 +1,124 @@
+package project
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/internal/lib/ociarchive"
+)
+
+// walk visits the files, directories and links that the project may read at source, which must contain no links. It
+// skips the keys of covered.
+func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
+	visit func(file, name string, info fs.FileInfo) error) error {
+	return filepath.Walk(source, func(file string, info fs.FileInfo, err error) error {
+		name, _ := filepath.Rel(source, file) // Walk only visits what is below source.
+		name = filepath.ToSlash(name)
+		_, hidden := covered[name]
+		switch hidden = name != "." && info != nil && (hidden || r.hides(file)); {
+		case hidden && info.IsDir():
+			return filepath.SkipDir
+		case hidden:
+			return nil
+		case err != nil || ctx.Err() != nil:
+			return cmp.Or(err, ctx.Err())
+		case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) == 0:
+			return visit(file, name, info)
+		case name == ".":
+			return errors.New("it is not a regular file or a directory")
+		}
+		return nil // Programs leave sockets and pipes behind, and create them again.
+	})
+}
+
+// PackMount is like PackArtifact for an artifact with a destination. It keeps modes and all links. Secret files are
+// empty in the image, and are returned under their relative paths.
+//
+// inner has the relative paths at which something else is mounted, and whether that is a directory. The image gets a
+// mount point for each, because Docker can't create one in a read-only directory.
+func (r *Root) PackMount(ctx context.Context, source string,
+	inner map[string]bool) (*ociarchive.Archive, []api.SecretFile, error) {
+	source, err := r.Resolve(source)
+	if err != nil {
+		return nil, nil, err
+	}
+	p := &mountPacker{inner: inner}
+	archive, err := ociarchive.Pack(ctx, func(w io.Writer) error {
+		p.archive = tar.NewWriter(w)
+		return cmp.Or(r.walk(ctx, source, inner, p.add), p.addMountPoints(), p.archive.Close())
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return archive, p.secrets.files, nil
+}
+
+type mountPacker struct {
+	archive *tar.Writer
+	inner   map[string]bool
+	secrets secretFiles
+	size    int64
+}
+
+func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
+	// Who owns a file and may write to it differs between checkouts. It only matters if not everybody can read it.
+	mode, uid, gid := permissions(info)
+	h := &tar.Header{Typeflag: tar.TypeReg, Name: path.Join(ociarchive.ArtifactEntry, name), Mode: int64(mode & 0o755)}
+	if mode&0o004 == 0 {
+		h.Uid, h.Gid = uid, gid
+	}
+	switch {
+	case info.IsDir():
+		h.Typeflag = tar.TypeDir
+		return p.archive.WriteHeader(h)
+	case info.Mode()&fs.ModeSymlink != 0:
+		target, err := os.Readlink(file)
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname = filepath.ToSlash(target)
+		return cmp.Or(err, p.archive.WriteHeader(h))
+	}
+	switch secret, err := p.secrets.take(file, name, info); {
+	case err != nil:
+		return err
+	case secret != nil:
+		if mode&0o104 != 0o004 {
+			secret.Mode = fmt.Sprintf("%04o", h.Mode)
+			secret.Owner = fmt.Sprintf("%d:%d", h.Uid, h.Gid)
+		}
+		return p.archive.WriteHeader(h)
+	}
+	h.Size = info.Size()
+	if p.size += h.Size; p.size > api.MaxLayerSize {
+		return &TooLarge{api.FormatBytes(api.MaxLayerSize)}
+	}
+	return ociarchive.WriteFile(p.archive, h, file, io.Discard)
+}
+
+func (p *mountPacker) addMountPoints() error {
+	names := slices.Sorted(maps.Keys(p.inner))
+	for _, name := range names {
+		if slices.ContainsFunc(names, func(outer string) bool { return strings.HasPrefix(name, outer+"/") }) {
+			continue
+		}
+		h := &tar.Header{Typeflag: tar.TypeReg, Name: path.Join(ociarchive.ArtifactEntry, name), Mode: 0o755}
+		if p.inner[name] {
+			h.Typeflag = tar.TypeDir
+		}
+		if err := p.archive.WriteHeader(h); err != nil {
+			return err
+		}
+	}
+	return nil
+}

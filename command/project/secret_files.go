@@ -1,0 +1,60 @@
+package project
+
+import (
+	"encoding/base64"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// privateKey matches the start of a key, also within JSON or YAML, but not source code that only mentions one.
+var privateKey = regexp.MustCompile(
+	`PRIVATE KEY( BLOCK)?-----(\s|\\[nr])+([A-Za-z0-9+/]{40}|Proc-Type:|Version:|Comment:)`)
+
+// maxKeyFile is the size up to which a file is searched for a key. It allows for a chain of certificates.
+const maxKeyFile = 64 << 10
+
+// secretFiles collects the files that must stay out of the image store. Their names are relative.
+type secretFiles struct {
+	files []api.SecretFile
+	size  int64
+}
+
+// take adds a regular file if it is an env file or has a private key. It returns nil for other files.
+func (s *secretFiles) take(file, name string, info fs.FileInfo) (*api.SecretFile, error) {
+	if secret, err := isSecret(file, info.Size()); !secret {
+		return nil, err
+	}
+	if s.size += info.Size(); s.size > api.MaxSecretFileBytes || len(s.files) == api.MaxSecretFiles {
+		return nil, &TooLarge{fmt.Sprintf("%d env files and private keys, or %s of them", api.MaxSecretFiles,
+			api.FormatBytes(api.MaxSecretFileBytes))}
+	}
+	content, err := os.ReadFile(file)
+	s.files = append(s.files, api.SecretFile{Name: name, Data: base64.StdEncoding.EncodeToString(content)})
+	return &s.files[len(s.files)-1], err
+}
+
+func isSecret(file string, size int64) (bool, error) {
+	base, extension := filepath.Base(file), filepath.Ext(file)
+	example := slices.Contains([]string{".example", ".sample", ".dist", ".template"}, extension)
+	switch {
+	case strings.HasPrefix(base, ".env.") && !example, base == "acme.json",
+		slices.Contains([]string{".env", ".p12", ".pfx", ".jks", ".keystore"}, extension):
+		return true, nil
+	case size > maxKeyFile:
+		return false, nil
+	}
+	content, err := os.ReadFile(file)
+	return extension == ".key" || privateKey.Match(content), err
+}
+
+// TooLarge is the error for a directory that exceeds a limit.
+type TooLarge struct{ limit string }
+
+func (e *TooLarge) Error() string { return "it has more than " + e.limit }

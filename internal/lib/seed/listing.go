@@ -1,0 +1,148 @@
+// Package seed has the format of a volume's seed. A seed is an image with two layers: its Listing, and a tar archive
+// with the content of its files under their paths. Secret files are listed, but are not in the archive.
+package seed
+
+import (
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"cube/api"
+)
+
+// Limits of a seed. Each version has a copy in the image store, so anything larger is imported once instead.
+const (
+	MaxBytes        = 512 << 20
+	MaxEntries      = 100_000
+	MaxListingBytes = 32 << 20
+
+	maxPath = 1024
+)
+
+// StagingDir is the name in a volume under which new files wait during an update. No seed has it.
+const StagingDir = ".cube-seed"
+
+// Kind is the type of an Entry. The zero value means that there is none.
+type Kind string
+
+// The kinds of entries.
+const (
+	File Kind = "file"
+	Dir  Kind = "dir"
+	Link Kind = "link"
+)
+
+// Entry is a file, a directory or a symbolic link.
+type Entry struct {
+	Kind Kind
+	// Content is a file's checksum, or a link's target.
+	Content  string `json:",omitempty"`
+	Salt     string `json:",omitempty"` // only for secret files; see Sum
+	Size     int64  `json:",omitempty"`
+	Mode     fs.FileMode
+	UID, GID int   `json:",omitempty"`
+	Modified int64 `json:",omitempty"` // in Unix nanoseconds
+
+	Origin  string `json:",omitempty"` // see Listing; that of the first seed with this entry
+	Tracked bool   `json:",omitempty"` // by Git
+	Ignored bool   `json:",omitempty"` // by Git
+	// Absent means that the entry comes from an earlier seed, and that this one lacks its content. See Follow.
+	Absent bool `json:",omitempty"`
+}
+
+// SameContent ignores owners, modes and times.
+func (e Entry) SameContent(o Entry) bool { return e.Kind == o.Kind && e.Content == o.Content }
+
+// Same ignores times, which every checkout sets anew.
+func (e Entry) Same(o Entry) bool {
+	return e.SameContent(o) && e.Mode == o.Mode && e.UID == o.UID && e.GID == o.GID
+}
+
+// Sum returns the checksum of a file. With a salt, it is a password hash, so that a listing doesn't give away the
+// passwords in a secret file.
+func Sum(content io.Reader, salt string) (string, error) {
+	const rounds = 100_000 // about 20 ms, and a seed may have hundreds of such files
+	h := sha256.New()
+	_, err := io.Copy(h, content)
+	sum := h.Sum(nil)
+	if err == nil && salt != "" {
+		sum, err = pbkdf2.Key(sha256.New, string(sum), []byte(salt), rounds, sha256.Size)
+	}
+	return hex.EncodeToString(sum), err
+}
+
+// Listing describes the files of a seed. The zero value has none.
+type Listing struct {
+	Origin  string           `json:",omitempty"` // identifies the checkout that it was read from
+	File    string           `json:",omitempty"` // see api.Seed
+	Entries map[string]Entry // by relative path; "." is the volume's directory
+}
+
+// Parse decodes and validates a listing. Without any data, it returns the zero value.
+func Parse(data []byte) (l Listing, err error) {
+	if len(data) == 0 {
+		return l, nil
+	}
+	if json.Unmarshal(data, &l) != nil || len(l.Entries) > MaxEntries || l.Entries["."].Kind != Dir {
+		return l, errors.New("the list of the seed's files is invalid")
+	}
+	var size, secrets int64
+	for name, e := range l.Entries {
+		if e.Salt != "" {
+			secrets++
+		}
+		if !e.Absent {
+			size += min(e.Size, MaxBytes+1)
+		}
+		if !ValidName(name) || l.Entries[path.Dir(name)].Kind != Dir || e.Size < 0 ||
+			!slices.Contains([]Kind{File, Dir, Link}, e.Kind) || e.Mode != KeptMode(e.Kind, e.Mode) {
+			return l, fmt.Errorf("the seed's entry %.80q is invalid", name)
+		}
+	}
+	if size > MaxBytes || secrets > api.MaxSecretFiles {
+		return l, errors.New("the seed is too large")
+	}
+	return l, nil
+}
+
+// ValidName reports whether a seed can have an entry with this path.
+func ValidName(name string) bool {
+	return fs.ValidPath(name) && len(name) <= maxPath && name != StagingDir
+}
+
+// KeptMode returns the bits of a mode that a seed keeps. A setuid program would be open to the users of the node.
+func KeptMode(kind Kind, mode fs.FileMode) fs.FileMode {
+	switch kind {
+	case Dir:
+		return mode & (fs.ModePerm | fs.ModeSetgid | fs.ModeSticky)
+	case File:
+		return mode.Perm()
+	}
+	return 0
+}
+
+// Names returns the paths in order. Apart from ".", a directory comes before what is in it.
+func (l Listing) Names() []string { return slices.Sorted(maps.Keys(l.Entries)) }
+
+// Same reports whether an update from one listing to the other would change nothing.
+func (l Listing) Same(o Listing) bool {
+	return l.File == o.File && maps.EqualFunc(l.Entries, o.Entries, Entry.Same)
+}
+
+// Complete reports whether the seed can fill a new volume.
+func (l Listing) Complete() bool {
+	for _, e := range l.Entries {
+		if e.Absent {
+			return false
+		}
+	}
+	return true
+}
