@@ -12,6 +12,7 @@
 
   const launches = $derived(['waiting', 'last-run-failed', 'blocked'].includes(job.Status));
   const done = $derived(runsToCompletion(job) ? job.Counts.Complete : job.Healthy);
+  const wanted = $derived(job.Desired - (runsToCompletion(job) ? 0 : job.Counts.Complete));
   const url = $derived(job.Addresses?.[0].URL ?? '');
 </script>
 
@@ -45,7 +46,7 @@
       <div class="instances">
         <StateBar states={statesOf(job)} />
         <span class="nowrap">
-          {number(done)}/{number(job.Desired)}
+          {number(done)}/{number(wanted)}
           <span class="muted">{runsToCompletion(job) ? 'complete' : 'healthy'}</span>
         </span>
       </div>
