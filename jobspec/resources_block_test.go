@@ -55,7 +55,7 @@ func TestAttackLimitsInTaskFiles(t *testing.T) {
 		{`config { ulimits = { core = "unlimited:5" } }`, "above its hard limit"},
 		{`config { ulimits = { core = "many" } }`, "must set core to a number"},
 		{`config { sysctls = { "vm.max_map_count" = 1 } }`, "set it on the node"},
-		{`config { network_mode = "${meta.mode}" }`, `must be "host" or "none"`},
+		{`config { network_mode = "${meta.mode}" }`, `must be "host", "none" or`},
 		{`config { pid_mode = "container:db" }`, `must be "host"`},
 		{`config { host_paths = ["cube-volume:/data"] }`, "must be /path:/destination"},
 		{`config { devices = ["/dev/a:/dev/b:x"] }`, "must be /path"},
