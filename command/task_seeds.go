@@ -141,7 +141,7 @@ func (p *seedPacker) unreadable(source string, err error) error {
 	if source = filepath.ToSlash(source); !strings.Contains(source, "/") {
 		source = "./" + source // Otherwise, it would name a Docker volume.
 	}
-	command := "cube volume import " + api.QualifiedName(p.job.Namespace(), p.status.Volume) + " " + shellQuote(source)
+	command := "cube volume import " + api.QualifiedName(p.job.Namespace(), p.status.Volume)
 	switch {
 	case !errors.Is(err, fs.ErrPermission) && !errors.As(err, new(*project.TooLarge)):
 		return withAllowHint(err)
@@ -150,7 +150,11 @@ func (p *seedPacker) unreadable(source string, err error) error {
 			p.request.Seed.Source, err)
 		return nil
 	}
-	return fmt.Errorf("%w. To copy it once, run '%s'. To start empty, move it away", err, command)
+	if info, statErr := os.Stat(source); statErr == nil && !info.IsDir() {
+		return fmt.Errorf("%w. Copy it into an empty directory, and run '%s ./DIRECTORY'", err, command)
+	}
+	return fmt.Errorf("%w. To copy it once, run '%s %s'. To start empty, move it away", err, command,
+		shellQuote(source))
 }
 
 func (p *seedPacker) mountedPaths() (paths []string) {

@@ -114,6 +114,12 @@ func TestSeed(t *testing.T) {
 		mine.write("web.hcl", strings.Replace(seededTask, "seed ", "subpath = \"empty\"\nseed ", 1))
 		mine.run(1)
 		u.complains("keep the subpath")
+
+		u.types(0, "volume", "import", "-accept-loss", "data_web", "data_web", clone.dir+"/data")
+		clone.sh("echo 5 >data/conf")
+		clone.run(0)
+		u.shows("No changes")
+		volume.sh("grep 2 conf; test ! -e db")
 	})
 }
 
