@@ -45,7 +45,9 @@ func openImportSource(ctx context.Context, s *session, name string) (*importSour
 	}
 	name = "Docker volume " + name
 	return &importSource{name: name,
-		walk:         func(ctx context.Context, visit entryVisitor) error { return walkDockerVolume(ctx, s, v.Name, visit) },
+		walk: func(ctx context.Context, visit entryVisitor) error {
+			return walkDockerVolume(ctx, s, v.Name, visit)
+		},
 		refuseWriter: func(ctx context.Context) error { return refuseWriterOf(ctx, s, name, reaches) },
 	}, nil
 }

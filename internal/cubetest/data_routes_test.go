@@ -40,6 +40,10 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 		}
 		requests = o.requests.String()
 	})
+	replay(t, func(o *operator, db *app) { // The upload only follows if the operator consents.
+		o.importRows(db)
+		requests += o.requests.String()
+	})
 	irrelevant := map[string]bool{}
 	for _, paths := range irrelevantRoutes() {
 		for path := range strings.FieldsSeq(paths) {
