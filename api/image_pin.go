@@ -17,6 +17,19 @@ const (
 	PullNone    PullPolicy = "none" // only tags that are new to the job are looked up, and not by a plan
 )
 
+// Values of Task.Pull. A submission's PullAll or PullNone overrides them.
+const (
+	PullAlways  = "always"
+	PullMissing = "missing" // the tag is only looked up while it is new to the job, and first on the node
+)
+
+func checkPull(pull string) error {
+	if pull != "" && pull != PullAlways && pull != PullMissing {
+		return notOneOf("pull", pull, PullAlways, PullMissing)
+	}
+	return nil
+}
+
 // Check validates the policy.
 func (p PullPolicy) Check() error {
 	if p != PullDefault && p != PullAll && p != PullNone {

@@ -34,6 +34,10 @@ type Task struct {
 	Meta        map[string]string `json:",omitempty"`
 	Config      map[string]any    `json:",omitempty"` // driver-specific options (see DriverOptions)
 
+	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, or "" to follow it unless
+	// the task has data.
+	Pull string `json:",omitempty"`
+
 	// ShutdownDelay is the time between taking an instance out of rotation and sending it KillSignal.
 	ShutdownDelay time.Duration `json:",omitempty"`
 	// MaxRunDuration limits how long a batch instance may run. Zero means no limit. An instance that times out is
@@ -74,7 +78,7 @@ type Task struct {
 	Sensitive []string       `json:",omitempty"`
 	Secrets   SecretVersions `json:",omitempty"` // the secrets that Env refers to
 	Templates []Template     `json:",omitempty"` // sorted by destination
-	// SensitiveValues has those outside env and templates. They are encrypted and hidden in the same way.
+	// SensitiveValues has those outside env and templates. They are encrypted and redacted in the same way.
 	SensitiveValues SensitiveValues `json:",omitempty"`
 }
 

@@ -222,6 +222,7 @@ func SameLineage(a, b *Task) bool { return SameInstance(a, b) && sameJSON(a.Meta
 func (t *Task) instance() *Task {
 	c := *t
 	c.Count = 0
+	c.Pull = ""
 	c.Scale = nil
 	c.Constraints = nil
 	c.Affinities = nil

@@ -157,7 +157,7 @@ func (t *Task) validateProgram() error {
 		}
 	}
 	return cmp.Or(checkText("command", t.Command), checkText("user", t.User), checkText("work_dir", t.WorkDir),
-		t.SensitiveValues.validate())
+		t.SensitiveValues.validate(), checkPull(t.Pull))
 }
 
 func checkText(key, text string) error { return checkTextUpTo(maxText, key, text) }

@@ -16,6 +16,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	}
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
+	b.text("pull", &t.Pull)
 	p.readBuild(b, j, t)
 	b.hideIn(&t.SensitiveValues, "")
 	b.textWith("command", &t.Command, runtimeNames|hideSensitive)

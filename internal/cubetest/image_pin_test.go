@@ -62,6 +62,15 @@ func TestWhichSubmissionsFollowATag(t *testing.T) {
 			o.t.Errorf("a revert of the database: %+v", said)
 		}
 
+		// A task can choose for itself.
+		kept, eager := task("kept", "db:1", `pull = "missing"`), task("eager", "db:1", volume+"\n"+`pull = "always"`)
+		db = o.newest["db:1"]
+		submit(kept+eager, api.PullDefault, db, "")
+		o.push("db:1", flawless)
+		submit(kept, api.PullDefault, db, "")
+		submit(eager, api.PullDefault, o.newest["db:1"], "")
+		submit(kept, api.PullAll, o.newest["db:1"], "")
+
 		// A job without a digest gets one when its instances are replaced anyway, or when its tag moves.
 		for _, name := range []string{"edited", "moved"} {
 			o.registry.setDown(true)

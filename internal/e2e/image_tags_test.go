@@ -39,6 +39,7 @@ func TestImageTags(t *testing.T) {
 		{"a moved tag is a change", s.movedTag},
 		{"a broken image is reverted", s.brokenImage},
 		{"a database waits for -pull", s.database},
+		{"a task can start with the node's image", s.localImage},
 		{"the registry is down", s.registryDown},
 		{"another namespace learns nothing", s.privateImage},
 		{"a job without a digest is not restarted", s.unpinnedJob},
@@ -114,6 +115,20 @@ func (s *tagSite) onlyOn(node int, do func()) {
 	s.does("node", "eligibility", "-disable", other)
 	defer s.does("node", "eligibility", "-enable", other)
 	do()
+}
+
+func (s *tagSite) localImage() {
+	image := s.publish("local", "one")
+	for _, n := range s.clients {
+		n.host.sh(s.t, "docker pull -q %s", image)
+	}
+	s.publish("local", "two")
+	file := taskFile(s.t, "local", image, `pull = "missing"`)
+	s.does("run", file)
+	s.runs("local", "one")
+	s.says(0, "No changes", "run", file)
+	s.does("run", "-pull", file)
+	s.runs("local", "two")
 }
 
 func (s *tagSite) movedTag() {

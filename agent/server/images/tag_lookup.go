@@ -44,6 +44,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 	defer s.lookups.Release(u.job.Namespace(), 1)
 	q := u.query()
 	q.Pinned = slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
+	q.Local = !slices.ContainsFunc(uses, func(u *tagUse) bool { return !u.prefersLocal })
 	nodes := s.nodesToAsk(snapshot, q)
 	hosts := map[string]bool{} // Agents on one machine share its images.
 	for _, n := range nodes {

@@ -25,9 +25,15 @@ func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPol
 		return pins, err
 	}
 	tags := tagsOf(s.replica.Snapshot(), jobs)
+	for _, u := range slices.Concat(tags...) {
+		u.prefersLocal = u.task.Pull == api.PullMissing && pull != api.PullAll
+	}
 	// The web editor asks for a plan whenever its user pauses, and registries limit requests.
 	lookups, err := s.lookUpAll(ctx, tags, func(u *tagUse) bool {
-		return pull != api.PullNone || p == ForSubmit && u.pin == "" && !u.runsUnpinned
+		if u.pin == "" && !u.runsUnpinned {
+			return pull != api.PullNone || p == ForSubmit
+		}
+		return pull == api.PullAll || pull == api.PullDefault && u.task.Pull != api.PullMissing
 	})
 	if err != nil {
 		return pins, err
@@ -89,6 +95,7 @@ type tagUse struct {
 	pin          string // the digest that the job has for the tag so far
 	unreleased   bool   // the pin has never run, because it waits for the release step of another task
 	hasData      bool
+	prefersLocal bool // see model.TagQuery.Local
 	runsUnpinned bool // the task's current version has the tag without a digest
 	unchanged    bool // only set with runsUnpinned: nothing but a digest would replace the task's instances
 }
@@ -181,11 +188,11 @@ func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
 	switch {
 	case pull == api.PullAll || u.pin == "" && !u.runsUnpinned:
 		return false
-	case pull == api.PullNone || l.digest == "":
+	case pull == api.PullNone || u.task.Pull == api.PullMissing || l.digest == "":
 		return true
 	}
 	// If the instances already run the registry's image, a digest would restart them for nothing.
-	return u.hasData || u.unchanged && !l.outdated
+	return u.hasData && u.task.Pull != api.PullAlways || u.unchanged && !l.outdated
 }
 
 // choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or a worker

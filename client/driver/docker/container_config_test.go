@@ -23,7 +23,7 @@ func everything() *driver.Config {
 		User: "1000", WorkDir: "/srv", KillSignal: "SIGINT", KillTimeout: 1500 * time.Millisecond,
 		Network: driver.Network{Address: "127.0.0.2", Ports: []api.PortBinding{{Label: "http", Host: 20001, To: 8080},
 			{Label: "raw", Host: 20002}}},
-		Resources: api.Resources{CPU: 250, Memory: 32, MemoryMax: 64, Swap: 16},
+		Resources: api.Resources{CPU: 250, Memory: 32, MemoryMax: 64, Swap: 16, CPUMax: 500},
 		Devices: []driver.Device{
 			{DeviceClaim: api.DeviceClaim{Type: "fuse", ID: "/dev/fuse", Share: 1000}, Path: "/dev/fuse"},
 			{DeviceClaim: api.DeviceClaim{Type: "gpu", ID: "GPU-2", Share: 1000}, Vendor: "nvidia"},
@@ -60,7 +60,7 @@ func TestHostConfigIsAllowed(t *testing.T) {
 		"Resources.CpusetCpus": true,
 		"ShmSize":              true, "Sysctls": true, "Resources.Ulimits": true,
 		"Resources.CPUShares": true, "Resources.Memory": true, "Resources.MemorySwap": true,
-		"Resources.PidsLimit": true, "OomScoreAdj": true,
+		"Resources.PidsLimit": true, "Resources.CPUQuota": true, "OomScoreAdj": true,
 		"Init": true, "Mounts": true, "Resources.Devices": true, "Resources.DeviceRequests": true,
 	}
 	c := everything()

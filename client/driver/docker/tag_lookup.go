@@ -40,6 +40,9 @@ func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (
 			return "", nil
 		}
 	}
+	if onNode && q.Local { // Data that is moved into Cube must not meet a newer program on the way.
+		return digestsOf(local, q.Image)[0], nil
+	}
 	return d.registryDigest(ctx, q.Image, logIn)
 }
 

@@ -16,6 +16,8 @@ type TagQuery struct {
 	NoHost bool // see Job.NoHostVolumes
 	// Pinned means that the tag is known to be in a registry, so that an image built on the node doesn't count.
 	Pinned bool
+	// Local prefers the digest of the image that the node has under the tag. See api.PullMissing.
+	Local bool
 	// Copies asks for TagAnswer.Copies instead of the digest.
 	Copies bool
 }
