@@ -74,7 +74,11 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build) {
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
-	for _, name := range d.admitted(slices.DeleteFunc(secretFiles(j), func(p string) bool { return !isFile(p) })...) {
+	paths := secretFiles(j)
+	if s.compose != nil {
+		paths = append(paths, s.compose.project.SecretFiles...)
+	}
+	for _, name := range d.admitted(slices.DeleteFunc(paths, func(p string) bool { return !isFile(p) })...) {
 		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not secret. Add it to %s", name, d.path)))
 	}
 }

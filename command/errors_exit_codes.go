@@ -49,10 +49,10 @@ func (s *session) report(err error) int {
 		fmt.Fprintln(s.Stderr, "Interrupted")
 	case errors.As(err, &f) && api.CodeOf(f.err) == api.CodeNotFound:
 		// Not-found errors are self-explanatory, so omit the action.
-		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(f.err.Error()))
+		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(s.compose.relocate(f.err.Error())))
 	case errors.As(err, &f):
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),
-			strings.TrimRight(printableLines(f.err.Error()), "\n"))
+			strings.TrimRight(printableLines(s.compose.relocate(f.err.Error())), "\n"))
 		s.hint(f.err)
 	default:
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(err.Error()))

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/compose"
 	"cube/command/project"
 	"cube/jobspec"
 )
@@ -16,6 +18,7 @@ import (
 // projectFiles is the -allow-read flag. Package project decides what else a project may read.
 type projectFiles struct {
 	allowed stringList
+	secret  []string // the files that a Compose project names as env files or secrets
 }
 
 func (p *projectFiles) declare(f *flag.FlagSet) {
@@ -43,13 +46,23 @@ func (p *projectFiles) reader(fileName string) jobspec.ReadFunc {
 // repository returns the Git repository around a file. Builds and artifacts may read all of it, because task files are
 // often kept beside the code's directory.
 func (p *projectFiles) repository(fileName string) *project.Root {
-	return project.New(project.Repository(filepath.Dir(fileName)), p.allowed)
+	root := project.New(project.Repository(filepath.Dir(fileName)), p.allowed)
+	root.MarkSecret(p.secret)
+	return root
 }
 
 // sourceFile is a file that a command starts from, such as a task file or a Compose file.
 type sourceFile struct {
 	path  string
 	named bool // by the user; otherwise, the command found it in the project
+}
+
+// name returns the path, or that of the Compose file if it is a directory.
+func (f sourceFile) name() string {
+	if isDirectory(f.path) {
+		return cmp.Or(compose.Find(f.path), f.path)
+	}
+	return f.path
 }
 
 func namedFile(path string) sourceFile { return sourceFile{path: path, named: true} }

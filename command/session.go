@@ -12,7 +12,8 @@ type session struct {
 	*Meta
 	style     style
 	general   generalFlags
-	errorCode int // exit code to use on error
+	errorCode int           // exit code to use on error
+	compose   *composeInput // nil unless the command has read a Compose project
 }
 
 // generalFlags are the flags shared by all commands. Offline commands omit -address.

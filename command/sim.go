@@ -55,7 +55,7 @@ $ cube sim run web.hcl node-down n1`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			request, err := parseSimArgs(s, &variables, args)
+			request, err := parseSimArgs(ctx, s, &variables, args)
 			if err != nil {
 				return err
 			}
@@ -89,7 +89,8 @@ $ cube sim run web.hcl node-down n1`,
 func simChanges() []string { return []string{"node-down", "drain", "scale", "run"} }
 
 // parseSimArgs parses the arguments, which come in pairs.
-func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.SimulationRequest, err error) {
+func parseSimArgs(ctx context.Context, s *session, variables *variableFlags,
+	args []string) (r api.SimulationRequest, err error) {
 	errorf := func(format string, a ...any) error { return fmt.Errorf(format, a...) }
 	for i := 0; i < len(args); i += 2 {
 		word := args[i]
@@ -122,7 +123,7 @@ func parseSimArgs(s *session, variables *variableFlags, args []string) (r api.Si
 			}
 			what.Scale = &api.ScaleAssumption{Job: job, Task: task, Count: count}
 		case "run":
-			submission, err := variables.submission(s, namedFile(arg))
+			submission, err := variables.submission(ctx, s, namedFile(arg))
 			if err != nil {
 				return r, err
 			}

@@ -24,31 +24,32 @@ type converter struct {
 	out     string
 	force   bool
 	json    bool
-	name    string
 	coreMHz int
-	project projectFiles
+	variableFlags
 }
 
 func newTaskConvert(m *Meta) *command {
 	var o converter
 	return &command{
-		meta: m, name: "task convert", args: "<file>", min: 1, max: 1, offline: true, readsInput: true,
+		meta: m, name: "task convert", args: "[file]", max: 1, offline: true, readsInput: true,
 		predict: func(*Meta) complete.Predictor {
 			return complete.PredictOr(complete.PredictFiles("*.y*ml"), complete.PredictFiles("*.hcl"),
 				complete.PredictFiles("*.nomad"))
 		},
-		synopsis: "Convert a Compose file or a Nomad job",
+		synopsis: "Convert a Compose project or a Nomad job",
 		description: `
-Converts a Compose file or a Nomad job to a task file. The result is written to standard output, or to the file
-specified by -o. Settings that could not be converted are listed on standard error, with suggested alternatives.
-Comments in the task file mark the settings that you need to review. Use - to read from standard input.
+Converts a Compose project or a Nomad job to a task file. The result is written to standard output, or to the file
+specified by -o. The default is the Compose project in this directory. Use - to read from standard input.
+
+For a Compose project, the result is the job that 'cube run' submits. For a Nomad job, the settings that could not be
+converted are listed on standard error, and comments mark those that you need to review.
 
 Files ending in .yml or .yaml are read as Compose files, and files ending in .hcl or .nomad as Nomad jobs. To override
 this, use -from.
 
 Exit codes: 0 if a task file was created, even if some settings were not converted, and 1 otherwise.`,
 		example: `
-$ cube task convert -o shop.hcl compose.yml
+$ cube task convert -o cube.hcl
 $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.out, "o", "",
@@ -56,43 +57,28 @@ $ cube task convert -core-mhz 3200 web.nomad.hcl > web.hcl`,
 			f.BoolVar(&o.force, "force", false, "Overwrite the file specified by -o.")
 			f.StringVar(&o.from, "from", "",
 				"Input format: `compose or nomad`. Default: detected from the file extension.")
-			f.StringVar(&o.name, "name", "",
-				"`Name` of the job, if the Compose file does not set one. Default: the directory name.")
 			f.IntVar(&o.coreMHz, "core-mhz", convert.DefaultCoreMHz,
 				"Clock speed of one core in `MHz`, used to convert Nomad's CPU values.")
-			o.project.declare(f)
+			o.declare(f)
 			f.BoolVar(&o.json, "json", false, "Print the task file and the findings as JSON.")
 		},
-		run: func(_ context.Context, s *session, args []string) error {
+		run: func(ctx context.Context, s *session, args []string) error {
 			o.session = s
 			if o.coreMHz < 1 {
 				return fmt.Errorf("-core-mhz must be positive, got %d", o.coreMHz)
 			}
-			return o.convert(args[0])
+			return o.convert(ctx, append(args, ".")[0])
 		},
 	}
 }
 
-func (o *converter) convert(path string) error {
-	read, err := o.reader(path)
-	if err != nil {
-		return failed(err, "converting %q", path)
-	}
-	fileName, source, err := o.project.readSource(o.Stdin, namedFile(path))
+func (o *converter) convert(ctx context.Context, path string) error {
+	result, err := o.read(ctx, namedFile(path))
 	if err != nil {
 		return err
 	}
-	dir, err := o.sourceDir(fileName)
-	if err != nil {
-		return failed(plainPathError(err), "writing %q", o.out)
-	}
-	result, err := read(source, convert.Options{FileName: fileName, Name: o.jobName(path), CoreMHz: o.coreMHz,
-		ReadFile: o.project.reader(fileName), Dir: dir})
-	if err != nil {
-		return failed(err, "converting %q", path)
-	}
 	if o.out != "" {
-		if err := o.write(path, result.HCL); err != nil {
+		if err := o.write(namedFile(path).name(), result.HCL); err != nil {
 			return failed(err, "writing %q", o.out)
 		}
 	}
@@ -132,18 +118,56 @@ func (o *converter) sourceDir(fileName string) (string, error) {
 	return filepath.ToSlash(dir), err
 }
 
-// reader returns the conversion function for the file at path.
-func (o *converter) reader(path string) (func([]byte, convert.Options) (*convert.Result, error), error) {
-	kind := cmp.Or(o.from, fileFormat(path))
-	switch kind {
-	case formatCompose:
-		return convert.Compose, nil
-	case formatNomad:
-		return convert.Nomad, nil
-	case "":
-		return nil, errors.New("unknown file type. Use -from compose or -from nomad")
+func (o *converter) read(ctx context.Context, file sourceFile) (*convert.Result, error) {
+	kind := cmp.Or(o.from, fileFormat(file.path))
+	switch {
+	case kind == formatCompose, kind == "" && isDirectory(file.path):
+		return o.readCompose(ctx, file)
+	case kind == "":
+		return nil, failed(errors.New("unknown file type. Use -from compose or -from nomad"), "converting %q", file.path)
+	case kind != formatNomad:
+		return nil, fmt.Errorf("invalid -from %.40q: must be compose or nomad", kind)
+	case len(o.values)+len(o.files)+len(o.profiles) > 0:
+		return nil, errors.New("-var, -var-file and -profile are for Compose projects: a Nomad job keeps its variables")
 	}
-	return nil, fmt.Errorf("invalid -from %.40q: must be compose or nomad", kind)
+	name, source, err := o.project.readSource(o.Stdin, file)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := o.sourceDir(name)
+	if err != nil {
+		return nil, failed(plainPathError(err), "writing %q", o.out)
+	}
+	result, err := convert.Nomad(source, convert.Options{FileName: name, CoreMHz: o.coreMHz, Dir: dir})
+	if err != nil {
+		return nil, failed(err, "converting %q", file.path)
+	}
+	return result, nil
+}
+
+func (o *converter) readCompose(ctx context.Context, file sourceFile) (*convert.Result, error) {
+	p, err := o.loadCompose(ctx, o.session, file)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := o.sourceDir(p.MainFile)
+	if err != nil {
+		return nil, failed(plainPathError(err), "writing %q", o.out)
+	}
+	job, err := convert.Compose(&p.Project, convert.Options{FileName: p.MainFile, Dir: dir})
+	if err != nil {
+		return nil, failed(err, "converting %q", p.MainFile)
+	}
+	for _, name := range job.Unset {
+		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "variable " + name,
+			Why: "the task file cannot read its value from an env file", Instead: "set " + variablePrefix + name})
+	}
+	if len(job.Volumes) > 0 {
+		job.Findings = append(job.Findings, convert.Finding{File: p.MainFile, Line: 1, What: "volumes",
+			Why:     "a task file doesn't look for the data that Compose has left in Docker",
+			Instead: "if there is any, first run 'cube run " + shellQuote(file.path) + "'"})
+	}
+	return &job.Result, nil
 }
 
 // Valid values for -from.
@@ -161,18 +185,6 @@ func fileFormat(path string) string {
 		return formatNomad
 	}
 	return ""
-}
-
-// jobName returns the name for the job. Like a Compose project name, it defaults to the directory name.
-func (o *converter) jobName(path string) string {
-	if o.name != "" || path == "-" {
-		return o.name
-	}
-	absolute, err := filepath.Abs(path)
-	if err != nil {
-		return ""
-	}
-	return filepath.Base(filepath.Dir(absolute))
 }
 
 // write writes the task file. Overwriting an existing file requires -force. The source file is never overwritten.

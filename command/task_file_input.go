@@ -12,18 +12,26 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/command/compose"
 	"cube/jobspec"
 )
 
-// taskFileArgument returns the file that the user named, or else the working directory's task file.
+// taskFileArgument returns the file that the user named, or else the working directory's task file or Compose
+// project.
 func taskFileArgument(args []string) (sourceFile, error) {
 	if len(args) > 0 {
 		return namedFile(args[0]), nil
 	}
 	found, _ := filepath.Glob("[^.]*.hcl")
-	switch {
+	found = slices.DeleteFunc(found, func(name string) bool { return strings.HasPrefix(name, "docker-bake.") })
+	switch isProject := compose.Find(".") != ""; {
 	case slices.Contains(found, projectFile):
 		return sourceFile{path: projectFile}, nil
+	case isProject && len(found) == 0:
+		return sourceFile{path: "."}, nil
+	case isProject:
+		return sourceFile{}, fmt.Errorf("this directory has a Compose project and %s: name a file, or . for the project",
+			brief.List(found, 5))
 	case len(found) == 0:
 		return sourceFile{}, errors.New("no task file in this directory: name one, or create one with 'cube task init'")
 	case len(found) > 1:

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"cube/api"
+	"cube/command/compose"
 	"cube/jobspec"
 	"cube/jobspec/convert"
 )
@@ -28,8 +30,9 @@ func newTaskInit(m *Meta) *command {
 		meta: m, name: "task init", args: "[file]", max: 1, offline: true,
 		synopsis: "Create a task file for this directory",
 		description: `
-Creates cube.hcl from the Compose file or the Dockerfile in this directory, and adds .env to .dockerignore. If there is
-neither, creates an example named web.hcl. Does not overwrite an existing task file.`,
+Creates cube.hcl from the Dockerfile in this directory, and adds .env to .dockerignore. If there is none, creates an
+example named web.hcl. Does not overwrite an existing task file. A Compose project needs no task file, so there it only
+writes one that you name.`,
 		example: `
 $ cube task init
 $ cube run`,
@@ -39,12 +42,18 @@ $ cube run`,
 			if len(args) == 1 {
 				o.out = args[0]
 			}
-			sources := slices.DeleteFunc([]string{"compose.yaml", "compose.yml", "docker-compose.yaml",
-				"docker-compose.yml", "Dockerfile", "dockerfile", "Containerfile"},
+			dockerfiles := slices.DeleteFunc([]string{"Dockerfile", "dockerfile", "Containerfile"},
 				func(name string) bool { return !isFile(name) })
-			if len(sources) > 0 {
+			if name := compose.Find("."); name != "" && o.out == "" {
+				fmt.Fprintf(s.Stdout, "Cube reads %s, so you need no task file. To run the project: cube run\n", name)
+				if len(dockerfiles) > 0 {
+					fmt.Fprintf(s.Stdout, "To run only the %s instead: cube task init %s\n", dockerfiles[0], projectFile)
+				}
+				return nil
+			}
+			if len(dockerfiles) > 0 {
 				o.out = cmp.Or(o.out, projectFile)
-				return o.initProject(ctx, sources)
+				return o.initProject(ctx, dockerfiles[0])
 			}
 			path := cmp.Or(o.out, exampleFile)
 			if err := writeNew(path, jobspec.Sample()); err != nil {
@@ -61,9 +70,14 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// initProject writes the task file for the first of the sources.
-func (o *converter) initProject(ctx context.Context, sources []string) error {
-	name, source, err := o.project.readSource(o.Stdin, sourceFile{path: sources[0]})
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// initProject writes the task file for a Dockerfile.
+func (o *converter) initProject(ctx context.Context, dockerfile string) error {
+	name, source, err := o.project.readSource(o.Stdin, sourceFile{path: dockerfile})
 	if err != nil {
 		return err
 	}
@@ -71,16 +85,11 @@ func (o *converter) initProject(ctx context.Context, sources []string) error {
 	if err != nil {
 		return failed(plainPathError(err), "writing %q", o.out)
 	}
-	options := convert.Options{FileName: name, Name: o.jobName(name), ReadFile: o.project.reader(name), Dir: dir,
-		Routes: true}
-	var result *convert.Result
-	if fileFormat(name) == formatCompose {
-		result, err = convert.Compose(source, options)
-	} else {
-		result, err = convert.Dockerfile(source, options, func(image string) convert.Image {
-			return inspectBaseImage(ctx, o.session, image)
-		})
-	}
+	here, _ := os.Getwd() // Without it, the job gets a default name.
+	options := convert.Options{FileName: name, Name: filepath.Base(here), ReadFile: o.project.reader(name), Dir: dir}
+	result, err := convert.Dockerfile(source, options, func(image string) convert.Image {
+		return inspectBaseImage(ctx, o.session, image)
+	})
 	if err != nil {
 		return failed(err, "converting %q", name)
 	}
@@ -92,11 +101,6 @@ func (o *converter) initProject(ctx context.Context, sources []string) error {
 		fmt.Fprintln(o.Stderr, printable(f.String()))
 	}
 	jobs := jobspec.Outline(result.HCL, o.out, result.Variables)
-	if last := sources[len(sources)-1]; fileFormat(last) != formatCompose &&
-		!slices.ContainsFunc(jobs, func(j *api.Job) bool { return len(j.Builds()) > 0 }) {
-		fmt.Fprintf(o.Stderr, "Warning: no service in %s builds %s. To run it too, add a task with a build block\n",
-			name, last)
-	}
 	if err := extendIgnoreFiles(ctx, o.session, jobs); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, input)
+			submission, err := variables.submission(ctx, s, input)
 			if err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			submission.Pull = pullPolicy(pull)
 			forecast, err := cluster.PlanJobs(ctx, submission)
 			if err != nil {
-				return failed(err, "planning %q", input.path)
+				return failed(err, "planning %q", input.name())
 			}
 			s.printWarnings(forecast.Warnings)
 			done, err := read.emit(s, forecast)

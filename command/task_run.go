@@ -16,13 +16,14 @@ func newTaskRun(m *Meta) *command {
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		mayLoseData: true,
 		namespaced:  true,
-		synopsis:    "Run a task file",
+		synopsis:    "Run a task file or a Compose project",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
 file is invalid, nothing is submitted. Submitting an unchanged file does nothing. To run a finished batch job again,
 use 'cube task restart'.
 
-The default file is cube.hcl, or else the only .hcl file in this directory.
+The default is cube.hcl, or else the Compose project or the only .hcl file in this directory. You can also name a
+Compose project's directory, or one Compose file.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
 A tag that has moved in its registry counts as a change, except for tasks that have data. These wait for -pull.
@@ -47,7 +48,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			submission, err := o.variables.submission(s, input)
+			submission, err := o.variables.submission(ctx, s, input)
 			if err != nil {
 				return err
 			}
@@ -55,8 +56,11 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			submission.Commit = currentCommit(ctx, s, input.path)
-			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.path); err != nil {
+			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
+				return failed(err, "running %q", input.name())
+			}
+			submission.Commit = currentCommit(ctx, s, input.name())
+			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.name()); err != nil {
 				return err
 			}
 			submission.Pull = pullPolicy(pull)
@@ -66,7 +70,7 @@ $ cube task run -var version=1.28 web.hcl`,
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {
-				return failed(err, "running %q", input.path)
+				return failed(err, "running %q", input.name())
 			}
 			printNewVolumes(s, registered.NewVolumes)
 			s.printWarnings(registered.Warnings)

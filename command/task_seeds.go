@@ -122,9 +122,11 @@ func (p *seedPacker) packChanges(ctx context.Context, local *project.Seed, base 
 		return nil, nil
 	case p.status.HasData:
 		local.Listing = next
+		p.announceDeletions(base, next)
 	case !local.HasFiles("."):
 		p.s.logStep(false, "%s is missing or empty, so volume %s starts empty", source, volume)
-	case p.copies:
+	}
+	if p.copies && local.Dir != "" && local.HasFiles(".") {
 		if err := refuseRunningWriter(ctx, p.s, filepath.Join(local.Dir, local.File)); err != nil {
 			return nil, err
 		}
@@ -134,6 +136,16 @@ func (p *seedPacker) packChanges(ctx context.Context, local *project.Seed, base 
 			volume, source)
 	}
 	return local.Pack(ctx)
+}
+
+func (p *seedPacker) announceDeletions(base, next seed.Listing) {
+	gone := slices.DeleteFunc(base.Names(), func(name string) bool {
+		return base.Entries[name].Kind == seed.Dir || next.Entries[name].Kind != ""
+	})
+	if len(gone) > 0 {
+		p.s.logStep(false, "volume %s loses the files that you deleted from %s: %s. 'cube task revert %s' undoes that",
+			p.built.Seed, p.request.Seed.Source, brief.List(gone, 5), p.s.hintName(p.job.Name))
+	}
 }
 
 // unreadable returns nil if the job can run without the source. A volume must never start without its data.

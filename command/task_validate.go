@@ -26,7 +26,7 @@ prints the jobs in the file with defaults filled in.`,
 			variables.declare(f)
 			read.declareData(f)
 		},
-		run: func(_ context.Context, s *session, args []string) error {
+		run: func(ctx context.Context, s *session, args []string) error {
 			if err := read.check(); err != nil {
 				return err
 			}
@@ -34,19 +34,19 @@ prints the jobs in the file with defaults filled in.`,
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(s, input)
+			submission, err := variables.submission(ctx, s, input)
 			if err != nil {
 				return err
 			}
 			file, err := jobspec.ParseSubmission(submission)
 			if err != nil {
-				return failed(err, "validating %q", input.path)
+				return failed(err, "validating %q", input.name())
 			}
 			shown := make([]*api.Job, len(file.Jobs))
 			for i, j := range file.Jobs {
 				for _, f := range j.Source.EnvFiles {
 					if f.Missing && !f.Optional {
-						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current values, run 'cube task plan'", f.Path), "validating %q", input.path)
+						return failed(fmt.Errorf("cannot read %q: no such file or directory. To use the job's current values, run 'cube task plan'", f.Path), "validating %q", input.name())
 					}
 				}
 				shown[i] = j.Redacted()

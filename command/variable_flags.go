@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"cube/api"
+	"cube/command/compose"
 	"cube/jobspec"
 )
 
@@ -18,9 +20,10 @@ const variablePrefix = "CUBE_VAR_"
 
 // variableFlags are the flags that give a task file its inputs: variables and other files.
 type variableFlags struct {
-	values  keyValues
-	files   stringList
-	project projectFiles
+	values   keyValues
+	files    stringList
+	profiles stringList
+	project  projectFiles
 }
 
 func (v *variableFlags) declare(f *flag.FlagSet) {
@@ -28,27 +31,43 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 	f.Var(v.values, "var", "Set a variable, as `name=value`. Can be repeated. Overrides -var-file and the environment.")
 	f.Var(&v.files, "var-file",
 		"Read variables from a `file`, one name = value per line. Can be repeated. The last value wins.")
+	f.Var(&v.profiles, "profile", "Also run the services of the Compose profile with this `name`. Can be repeated.")
 	v.project.declare(f)
 }
 
-// submission reads a task file and the files that it names, and collects its variables.
-func (v *variableFlags) submission(s *session, file sourceFile) (api.Submission, error) {
+// submission reads a task file or a Compose project and the files that it names, and collects its variables.
+func (v *variableFlags) submission(ctx context.Context, s *session, file sourceFile) (sub api.Submission, err error) {
+	if file.isCompose() {
+		sub, err = v.composeSubmission(ctx, s, file)
+	} else {
+		sub, err = v.taskFileSubmission(s, file)
+	}
+	if err != nil {
+		return sub, err
+	}
+	s.warnAboutTokens(sub.FileName, []byte(sub.Source))
+	sub.Namespace = s.general.namespace
+	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
+		if sub.Files, err = jobspec.ReadFiles(sub, v.project.reader(sub.FileName)); err != nil {
+			return sub, failed(err, "reading %q", file.name())
+		}
+	}
+	return sub, s.checkFileNamespaces(sub)
+}
+
+func (v *variableFlags) taskFileSubmission(s *session, file sourceFile) (api.Submission, error) {
+	if len(v.profiles) > 0 {
+		return api.Submission{}, fmt.Errorf("-profile is for Compose projects, but %s is a task file", file.path)
+	}
+	if other := compose.Find("."); other != "" && !file.named {
+		fmt.Fprintf(s.Stderr, "Using %s. For %s, add a dot to the command\n", printable(file.path), other)
+	}
 	name, source, err := v.project.readTaskFile(s.Stdin, file)
 	if err != nil {
 		return api.Submission{}, err
 	}
-	s.warnAboutTokens(name, source)
 	values, err := v.collect(s.Meta, source)
-	if err != nil {
-		return api.Submission{}, err
-	}
-	sub := api.Submission{Source: string(source), FileName: name, Variables: values, Namespace: s.general.namespace}
-	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
-		if sub.Files, err = jobspec.ReadFiles(sub, v.project.reader(name)); err != nil {
-			return sub, failed(err, "reading %q", file.path)
-		}
-	}
-	return sub, s.checkFileNamespaces(sub)
+	return api.Submission{Source: string(source), FileName: name, Variables: values}, err
 }
 
 // collect returns the variable values for a task file. -var overrides -var-file, which overrides the environment.
@@ -90,6 +109,9 @@ func (v *variableFlags) repeatFlags(source string) string {
 	out.WriteString(v.project.repeatFlags())
 	for _, path := range v.files {
 		out.WriteString(" -var-file " + shellQuote(path))
+	}
+	for _, name := range v.profiles {
+		out.WriteString(" -profile " + shellQuote(name))
 	}
 	sensitive := map[string]bool{}
 	declared, _ := jobspec.Declared([]byte(source), "") // The server has already validated the file.

@@ -20,7 +20,7 @@ func (p *parser) bindFunctions() map[string]function.Function {
 			AllowDynamicType: true, AllowMarked: true}
 	}
 	bound := map[string]function.Function{"secret": secretFunction(), "file": p.fileFunction(),
-		"namespace": p.namespaceFunction()}
+		"namespace": p.namespaceFunction(), "sensitive": sensitiveFunction()}
 	for name, b := range functions() {
 		spec := &function.Spec{
 			Type: function.StaticReturnType(cty.DynamicPseudoType),

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/function"
 
 	"cube/api"
 )
@@ -31,6 +32,20 @@ func markSensitive(v cty.Value) cty.Value {
 		elements[k] = elements[k].Mark(sensitive{})
 	}
 	return cty.MapVal(elements)
+}
+
+// sensitiveFunction implements sensitive(text), which is for files that hold secrets.
+func sensitiveFunction() function.Function {
+	return function.New(&function.Spec{
+		Params: []function.Parameter{{Name: "text", Type: cty.DynamicPseudoType, AllowMarked: true}},
+		Type:   function.StaticReturnType(cty.String),
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
+			if args[0].Type() != cty.String {
+				return cty.NilVal, function.NewArgErrorf(0, "must be a string")
+			}
+			return args[0].Mark(sensitive{}), nil
+		},
+	})
 }
 
 // checkSensitiveAllowed rejects a sensitive value in a field that the API doesn't redact.

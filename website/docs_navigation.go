@@ -13,7 +13,8 @@ func navigation() []group {
 			{"install", "Install Cube", "Install a package, a container image or the CLI."},
 			{"comparison", "Is Cube right for you?",
 				"How Cube compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
-			{"converting", "From Compose, Nomad or Traefik", "Convert the files that you already have."},
+			{"compose", "Run a Compose project", "Run it unchanged, bring its data, and add HTTPS and backups."},
+			{"converting", "From Nomad or Traefik", "Convert the files that you already have."},
 		}},
 		{Title: "Guides", entries: []entry{
 			{"web-app", "Deploy a web app", "Run an app with a database, a password and a host name."},

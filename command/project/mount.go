@@ -54,7 +54,7 @@ func (r *Root) PackMount(ctx context.Context, source string,
 	if err != nil {
 		return nil, nil, err
 	}
-	p := &mountPacker{inner: inner}
+	p := &mountPacker{inner: inner, secrets: secretFiles{marked: r.secret}}
 	archive, err := ociarchive.Pack(ctx, func(w io.Writer) error {
 		p.archive = tar.NewWriter(w)
 		return cmp.Or(r.walk(ctx, source, inner, p.add), p.addMountPoints(), p.archive.Close())

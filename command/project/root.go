@@ -20,6 +20,7 @@ type Root struct {
 	dir     string
 	allowed []string
 	homes   homes
+	secret  []string // see MarkSecret
 }
 
 // New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory.

@@ -20,15 +20,25 @@ var privateKey = regexp.MustCompile(
 // maxKeyFile is the size up to which a file is searched for a key. It allows for a chain of certificates.
 const maxKeyFile = 64 << 10
 
+// MarkSecret makes mounts and seeds encrypt these files too, whatever they look like.
+func (r *Root) MarkSecret(paths []string) {
+	for _, path := range paths {
+		if path, err := RealPath(path); err == nil {
+			r.secret = append(r.secret, path)
+		}
+	}
+}
+
 // secretFiles collects the files that must stay out of the image store. Their names are relative.
 type secretFiles struct {
-	files []api.SecretFile
-	size  int64
+	marked []string // see Root.MarkSecret
+	files  []api.SecretFile
+	size   int64
 }
 
 // take adds a regular file if it is an env file or has a private key. It returns nil for other files.
 func (s *secretFiles) take(file, name string, info fs.FileInfo) (*api.SecretFile, error) {
-	if secret, err := isSecret(file, info.Size()); !secret {
+	if secret, err := isSecret(file, info.Size()); !secret && !slices.Contains(s.marked, file) {
 		return nil, err
 	}
 	if s.size += info.Size(); s.size > api.MaxSecretFileBytes || len(s.files) == api.MaxSecretFiles {

@@ -21,19 +21,20 @@ func TestSecretFilesStayOutOfImages(t *testing.T) {
 	dir, key := t.TempDir(), strings.Repeat("hidden", 10)
 	for name, content := range map[string]string{
 		".env": key, "db.env": key, ".env.local": key, "id_rsa": "-----BEGIN PRIVATE KEY-----\n" + key,
-		"account.json": `{"key": "-----BEGIN PRIVATE KEY-----\n` + key, ".git": key,
+		"account.json": `{"key": "-----BEGIN PRIVATE KEY-----\n` + key, ".git": key, "password.txt": key,
 		".env.example": "visible", "pem.php": `"-----BEGIN PRIVATE KEY-----\n" . $visible`,
 	} {
 		check(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
 	root := New(dir, nil)
+	root.MarkSecret([]string{filepath.Join(dir, "password.txt")})
 	mount, secrets, err := root.PackMount(t.Context(), dir, nil)
 	check(err)
 	local, err := root.ReadSeed(t.Context(), dir, seed.Listing{})
 	check(err)
 	packed, err := local.Pack(t.Context())
 	check(err)
-	if len(secrets) != 5 || len(local.Secrets) != 5 {
+	if len(secrets) != 6 || len(local.Secrets) != 6 {
 		t.Errorf("secret files: %v in the artifact, %v in the seed", secrets, local.Secrets)
 	}
 	for _, archive := range []*ociarchive.Archive{mount, packed} {

@@ -57,7 +57,7 @@ func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing) (
 		}
 		return nil
 	})
-	var secrets secretFiles
+	secrets := secretFiles{marked: r.secret}
 	for name, info := range found {
 		if err = cmp.Or(err, ctx.Err()); err == nil {
 			s.Entries[name], err = s.readEntry(name, info, &secrets, base.Entries[name].Salt)

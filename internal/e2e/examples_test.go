@@ -51,7 +51,7 @@ func examples() []*example {
 		write:  shopCurl + "/orders -d name=$ID",
 		read:   shopCurl + "/orders?shipped=1", // only the worker marks an order as shipped
 	}, {
-		job: "blog", file: "wordpress/blog.hcl",
+		job: "blog", file: "wordpress/compose.yaml",
 		images: map[string]string{"WORDPRESS_IMAGE": "wordpress", "MARIADB_IMAGE": "mariadb"},
 		prepare: func(c *trio) {
 			c.router.sh(c.t, "%s", blogCurl+" -m 200"+blogURL+"/wp-admin/install.php?step=2 -d weblog_title=Blog "+

@@ -6,32 +6,31 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"cube/internal/waittest"
 )
 
-const shopCompose = `
-name: shop
-services:
-  db:
-    image: cube/hello:1
-    command: ["-listen", ":15432"]
-  web:
-    image: cube/hello:1
-    command: ["-get", "http://db:15432/"]
-    depends_on: [db]
-`
+const shopJob = `job "shop" {
+  task "db" {
+    image = "cube/hello:1"
+    args  = ["-listen", ":15432"]
+    port "db" { to = 15432 }
+  }
+  task "web" {
+    image = "cube/hello:1"
+    args  = ["-get", "http://db:15432/"]
+    depends_on "db" { condition = "running" }
+  }
+}`
 
-// TestTasksReachEachOther runs a converted Compose file as it is, with -dev and on a node with a normal address.
+// TestTasksReachEachOther runs two tasks, with -dev and on a node with a normal address.
 func TestTasksReachEachOther(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	file := filepath.Join(t.TempDir(), "shop.hcl")
-	run(t, "", "task", "convert", "-o", file, write(t, "compose.yml", shopCompose))
+	file := write(t, "shop.hcl", shopJob)
 	check := func(f *fleet) {
 		f.does("task", "run", "-detach", file)
 		f.comesToSay(generous, "shop/db[0]", "task", "logs", "shop/web")

@@ -2,186 +2,158 @@ package convert
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"cube/api"
+	"cube/jobspec"
 )
 
-// compose converts one Compose file.
+// Project is a Compose project as compose-go has loaded it, with absolute paths and without env files.
+type Project struct {
+	*types.Project
+	// Hidden has the values that the project's texts refer to.
+	Hidden *HiddenValues
+	// Refused lists the project's keys that match RefusedKeys.
+	Refused []string
+	// HostPaths has the sources of the bind mounts that name a path on the machine, rather than in the project.
+	HostPaths map[string]bool
+	// Exists reports whether there is a file or directory at an absolute path.
+	Exists func(path string) bool
+	// Position finds a key such as services.web.ports in the project's files.
+	Position func(key string) (file string, line int)
+}
+
+// ComposeJob is the task file for a Compose project. Its Variables have the real values of the sensitive variables.
+type ComposeJob struct {
+	Result
+	Unset    []string          // the variables that the task file can't read from an env file
+	Tasks    map[string]string // by service
+	Volumes  map[string]string // the names that Compose gives the volumes in Docker, by their source in the task file
+	External map[string]bool   // the sources of the volumes that Compose would not create
+
+	project *Project
+	draft   *node
+}
+
+// Origin returns the file, line and key in the project that a line of the task file comes from.
+func (j *ComposeJob) Origin(line int) string {
+	key := "services"
+	for _, n := range j.draft.at(line) {
+		key = cmp.Or(n.what, key)
+	}
+	return j.project.locate(key)
+}
+
+func (p *Project) locate(key string) string {
+	file, line := p.Position(key)
+	return printable(fmt.Sprintf("%s:%d: %s", file, line, key))
+}
+
+// compose holds the state for translating a project.
 type compose struct {
 	conversion
-	variables   map[string]*composeVariable
-	order       []*composeVariable // in source order
-	dotEnv      map[string]string  // the values in .env
-	services    []*service
-	unlimited   []string          // tasks without a memory limit
-	mountCounts map[string]int    // number of mounts per volume, by its name in the task file
-	volumes     map[string]string // names in the task file by name in the Compose file
-	volumeNames nameSet
-	secrets     *tree // the top-level definitions
+	project   *Project
+	out       *ComposeJob
+	job       *node
+	services  []*service        // sorted by name
+	variables map[int]string    // the names of the hidden values that are in use
+	owners    map[string]string // see claim
+	refusals  []string
 }
 
-// service holds the state for converting a Compose service to a task.
-type service struct {
-	*compose
-	name      string
-	path      string // path in the source (services.NAME), for findings
-	body      *tree
-	job       string
-	task      *node
-	ports     []port
-	kind      api.JobType
-	fileEnv   map[string]string // the values in the service's env files
-	written   []string          // the named volumes that the service writes to
-	addressed bool              // true if the address of this service was found in another one
-}
-
-// Compose converts a Compose file. Its services become the tasks of one job, except for one-shot and global services,
-// which need a different job type and get their own jobs. Compose variables become task file variables, anchors and
-// merge keys are resolved, and extensions (x-) are ignored. If the file cannot be converted, the error has CodeInvalid.
-func Compose(src []byte, o Options) (*Result, error) {
-	root, second, err := readYAML(src, o.FileName)
-	if err != nil {
-		return nil, err
-	}
-	services := root.get("services")
-	if !root.isMap() || services == nil || !services.isMap() || len(services.entries) == 0 {
-		return nil, api.Errorf(api.CodeInvalid, "%s: not a Compose file: it defines no services", o.FileName)
-	}
-	c := &compose{conversion: newConversion(o), variables: map[string]*composeVariable{}, mountCounts: map[string]int{},
-		dotEnv: map[string]string{}, volumes: map[string]string{}, volumeNames: nameSet{}}
-	c.secrets = root.get("secrets")
-	c.readDotEnv()
-	c.warnAboutOverride()
-	services.scalars(func(t *tree) { c.collectDefaults(t.text, t.line, 0) })
-	c.readTopLevel(root)
-	if second > 0 {
-		c.drop(second, "document", "only the first document in the file is converted", useConfig)
-	}
-	c.readServices(root, services)
-	return c.finish(c.declare())
-}
-
-// Without these flags, Compose would copy the passwords from .env and the env files into its output.
-const useConfig = "convert the output of 'docker compose config --no-interpolate --no-env-resolution'"
-
-// readTopLevel reads everything except the services.
-func (c *compose) readTopLevel(root *tree) {
-	for _, e := range root.entries {
-		switch {
-		case slices.Contains([]string{"services", "name", "version"}, e.key) || strings.HasPrefix(e.key, "x-"):
-		case e.key == "include":
-			c.drop(e.line, "include", "external files are not read", useConfig)
-		case e.key == "secrets":
-			for _, secret := range e.value.entries {
-				c.adviseOnSecret(secret)
-			}
-		case e.key == "networks" || e.key == "configs":
-			why, advice := "Cube does not support networks", "all tasks can reach each other by name"
-			if e.key != "networks" {
-				why, advice = "", unsupported()[e.key]
-			}
-			for _, inner := range e.value.entries {
-				c.drop(inner.line, e.key+"."+short(inner.key), why, advice)
-			}
-		case e.key == "volumes":
-			for _, volume := range e.value.entries {
-				for _, o := range volume.value.entries {
-					local := o.key == "driver" && o.value.text == "local"
-					if o.key == "external" {
-						if !o.value.isDefault() {
-							c.drop(o.line, "volumes."+short(volume.key)+".external",
-								"the task starts without the data in Docker's volume", keepData)
-						}
-					} else if !local && o.key != "name" && o.key != "labels" && !strings.HasPrefix(o.key, "x-") {
-						c.drop(o.line, "volumes."+short(volume.key+"."+o.key), "Cube only supports node-local volumes",
-							"")
-					}
-				}
-			}
-		default:
-			c.drop(e.line, short(e.key), "unknown key", "")
-		}
-	}
-}
-
-func (c *compose) readServices(root, services *tree) {
-	jobName := cmp.Or(c.Name, "app")
-	if t := root.get("name"); t != nil {
-		if s, ok := c.constant(t, "name"); ok {
-			jobName = s
-		}
-	}
-	jobs, tasks := nameSet{}, nameSet{}
-	jobName = jobs.unique(projectName(jobName))
-	job := &node{key: "job", label: jobName, origin: root.line, isBlock: true, what: "name"}
-	finished := oneShotServices(services)
-	c.nameVolumes(root.get("volumes"))
-	c.countMounts(services)
-	for _, e := range services.entries {
-		path := "services." + short(e.key)
-		if !e.value.isMap() {
-			c.drop(e.line, path, "the service is empty", "")
-			continue
-		}
-		name := tasks.unique(dnsLabel(e.key, "task"))
-		if name != e.key {
-			c.warn(e.line, path, "renamed to "+name, validNames)
-		}
-		s := &service{compose: c, name: e.key, path: path, body: e.value, kind: jobType(e.value, finished[e.key]),
-			fileEnv: map[string]string{}}
-		s.task = &node{key: "task", label: name, origin: e.line, isBlock: true, what: path}
+// Compose writes the task file that means the same as the project. If there is none, the error has a line for each key
+// that is in the way. Findings only inform.
+func Compose(p *Project, o Options) (*ComposeJob, error) {
+	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true}}, project: p,
+		variables: map[int]string{}, owners: map[string]string{}}
+	c.out = &ComposeJob{Result: Result{Variables: map[string]string{}}, Tasks: map[string]string{},
+		Volumes: map[string]string{}, External: map[string]bool{}, project: p, draft: c.draft}
+	c.draft.note("Generated from the Compose project " + p.Name + ".")
+	c.job = &node{key: "job", label: dnsLabel(p.Name, "app"), isBlock: true}
+	c.job.attr("together", "true", 0)
+	c.refuseKeys()
+	for _, name := range sortedKeys(p.Services) {
+		s := &service{compose: c, spec: p.Services[name], key: "services." + name}
+		s.task = c.job.block("task", c.claim("task", name, name, s.key), 0).named(s.key)
+		c.out.Tasks[name] = s.task.label
 		c.services = append(c.services, s)
-		if s.kind == api.JobService {
-			s.job = jobName
-			job.children = append(job.children, s.task)
-			continue
+	}
+	for _, s := range c.services {
+		s.write()
+	}
+	c.writeMounts()
+	c.writeNetworks()
+	c.writeDependencies()
+	c.draft.children = append(c.draft.children, c.job)
+	return c.validate()
+}
+
+func (c *compose) validate() (_ *ComposeJob, err error) {
+	text := c.draft.render()
+	if len(c.refusals) == 0 {
+		for _, d := range jobspec.Diagnostics(text, c.FileName, c.out.Variables) {
+			c.refusals = append(c.refusals, c.out.Origin(d.Line)+": "+d.Message)
 		}
-		s.job = jobs.unique(dnsLabel(jobName+"-"+name, name))
-		own := c.draft.block("job", s.job, e.line).named(path)
-		own.attr("type", quote(string(s.kind)), e.line)
-		own.children = append(own.children, s.task)
-		if s.kind == api.JobSystem {
-			own.note("This service runs on every node, so it needs a separate job.")
-		} else {
-			own.note("This service runs to completion, so it needs a separate job.")
+	}
+	if len(c.refusals) > 0 {
+		return nil, api.Errorf(api.CodeInvalid, "%s", strings.Join(c.refusals[:min(len(c.refusals), 20)], "\n"))
+	}
+	for _, f := range c.findings {
+		f.File, f.Line = c.project.Position(f.What)
+		c.out.Findings = append(c.out.Findings, f)
+	}
+	c.out.Outside = c.outside
+	c.out.HCL, err = jobspec.Format(text, c.FileName)
+	return c.out, err
+}
+
+// refuse records that Cube can't honor a key.
+func (c *compose) refuse(key, format string, args ...any) {
+	text := c.project.locate(key) + ": " + printable(fmt.Sprintf(format, args...))
+	if !slices.Contains(c.refusals, text) {
+		c.refusals = append(c.refusals, text)
+	}
+}
+
+// claim turns name into a label. It refuses two owners with the same label. Numbering them instead would give one the
+// data of the other as soon as that is removed.
+func (c *compose) claim(kind, name, owner, key string) string {
+	label := dnsLabel(name, kind)
+	if len(name) > api.MaxNameLength || len([]rune(name)) < len(name) { // The label would lose letters.
+		label = label[:min(len(label), api.MaxNameLength-9)] + "-" + checksum(name)
+	}
+	if other, taken := c.owners[kind+" "+label]; taken && other != owner {
+		c.refuse(key, "%s and %s would both become the %s %s: rename one of them", other, owner, kind, label)
+	}
+	c.owners[kind+" "+label] = owner
+	return label
+}
+
+// relative returns the way from the project's directory to an absolute path.
+func (c *compose) relative(file string) string {
+	if rel, err := filepath.Rel(c.project.WorkingDir, file); err == nil {
+		file = rel
+	}
+	return filepath.ToSlash(file)
+}
+
+// localPath returns the expression by which the task file refers to an absolute path.
+func (c *compose) localPath(file string) string { return quote(path.Join(c.Dir, c.relative(file))) }
+
+func (c *compose) service(name string) *service {
+	for _, s := range c.services {
+		if s.spec.Name == name {
+			return s
 		}
 	}
-	if len(job.children) > 0 {
-		c.draft.children = append([]*node{job}, c.draft.children...)
-	}
-	for _, s := range c.services {
-		s.read()
-	}
-	for _, s := range c.services {
-		s.findHostNames() // This can add ports to other services, so it must run before writePorts.
-	}
-	if c.Routes {
-		c.routeWebPorts(jobName)
-	}
-	for _, s := range c.services {
-		s.ensureReachable()
-		s.writePorts()
-	}
-	c.shareVolumes()
-	if len(c.unlimited) > 0 {
-		c.warn(services.line, "services", "no memory limit for "+strings.Join(c.unlimited, ", ")+
-			": Cube's default is 512 MiB, and containers that exceed it are killed", "set resources { memory = ... }")
-	}
+	return nil
 }
 
-// warn records a finding for the given service key.
-func (s *service) warn(line int, key, why, advice string) {
-	s.compose.warn(line, s.path+"."+key, why, advice)
-}
-
-// drop records that a key was not converted.
-func (s *service) drop(line int, key, why, advice string) {
-	s.compose.drop(line, s.path+"."+key, why, advice)
-}
-
-// annotate records a finding that needs the user's attention and adds it to the task file as a comment.
-func (s *service) annotate(n *node, line int, key, why, advice string) {
-	s.compose.annotate(n, line, s.path+"."+key, why, advice)
-}
+func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }

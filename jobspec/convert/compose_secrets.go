@@ -2,42 +2,55 @@ package convert
 
 import (
 	"cmp"
+	"fmt"
 	"path"
-	"strings"
+	"slices"
 
-	"cube/api"
+	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// readSecrets mounts each secret where Compose would. The values are left to the user; see adviseOnSecret.
-func (s *service) readSecrets(e entry) {
-	for _, t := range e.value.items {
-		name := cmp.Or(t.get("source").scalar(), t.scalar())
-		file := cmp.Or(t.get("target").scalar(), name)
-		if _, err := api.CheckSecretName(name); err != nil || strings.Contains(name, ":") {
-			s.drop(t.line, "secrets", "Cube can't use "+short(name)+" as the name of a secret",
-				"use letters, digits, hyphens, underscores and dots")
+func (s *service) writeSecretsAndConfigs() {
+	for _, use := range s.spec.Secrets {
+		s.writeFile(types.FileReferenceConfig(use), types.FileObjectConfig(s.project.Secrets[use.Source]), "secrets")
+	}
+	for _, use := range s.spec.Configs {
+		source := types.FileObjectConfig(s.project.Configs[use.Source])
+		if source.File == "" {
+			s.writeFile(types.FileReferenceConfig(use), source, "configs")
 			continue
 		}
-		if !path.IsAbs(file) {
-			file = "/run/secrets/" + file
-		}
-		secret := s.task.block("secret", name, t.line).named(s.path + ".secrets")
-		secret.attr("file", s.expand(file, t.line, false, 0).String(), t.line)
-		for _, option := range t.entries {
-			if option.key != "source" && option.key != "target" && !strings.HasPrefix(option.key, "x-") {
-				s.drop(option.line, "secrets."+short(option.key), "every user can read the file",
-					"set owner or mode in the secret block")
-			}
-		}
+		s.spec.Volumes = append(slices.Clip(s.spec.Volumes), types.ServiceVolumeConfig{Type: types.VolumeTypeBind,
+			Source: source.File, Target: path.Join("/", cmp.Or(use.Target, use.Source)), ReadOnly: true})
 	}
 }
 
-// adviseOnSecret names the command that stores the value of a top-level secret.
-func (c *compose) adviseOnSecret(secret entry) {
-	command := "cube secret set " + short(secret.key)
-	if file := secret.value.get("file").scalar(); file != "" {
-		command += " <" + short(file)
+// writeFile writes a file that the node keeps in memory. from is "secrets" or "configs".
+func (s *service) writeFile(use types.FileReferenceConfig, source types.FileObjectConfig, from string) {
+	target := cmp.Or(use.Target, use.Source)
+	if from == "secrets" && !path.IsAbs(target) {
+		target = path.Join("/run/secrets", target)
 	}
-	c.warn(secret.line, "secrets."+short(secret.key), "the value is not part of the task file",
-		"store it with '"+command+"'")
+	b := s.add("template", "", from)
+	b.attr("destination", quote(path.Join("/", target)), 0)
+	switch {
+	case bool(source.External):
+		b.attr("data", "secret("+quote(source.Name)+")", 0)
+	case source.File != "":
+		b.attr("data", "sensitive(file("+s.localPath(source.File)+"))", 0).named(from + "." + use.Source)
+		s.noteIfOutside(s.relative(source.File))
+	case source.Environment != "" && source.Content == "":
+		if _, set := s.project.Environment[source.Environment]; !set {
+			s.refuse(from+"."+use.Source, "the variable %s is not set: add it to .env", short(source.Environment))
+		}
+		fallthrough
+	default:
+		b.attr("data", s.expression(source.Content), 0)
+	}
+	if use.UID+use.GID != "" {
+		b.attr("owner", quote(cmp.Or(use.UID, "0")+":"+cmp.Or(use.GID, "0")), 0)
+		b.attr("mode", `"0444"`, 0)
+	}
+	if use.Mode != nil {
+		b.attr("mode", fmt.Sprintf(`"%04o"`, int64(*use.Mode)), 0)
+	}
 }

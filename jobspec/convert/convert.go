@@ -13,16 +13,14 @@ import (
 // Options configures a conversion.
 type Options struct {
 	FileName string // used in findings and in the header comment
-	// Name is the job name to use if the Compose file does not set one. Compose itself defaults to the directory name.
+	// Name is the name of the job for a Dockerfile.
 	Name string
-	// ReadFile reads .env and the env files of a Compose project. If it is nil, the project has no other files.
+	// ReadFile reads the files beside a Dockerfile. If it is nil, there are none.
 	ReadFile jobspec.ReadFunc
-	// Dir is the Compose file's directory, relative to the task file's. It is empty if they are the same.
+	// Dir is the source's directory, relative to the task file's. It is empty if they are the same.
 	Dir string
 	// CoreMHz is the clock speed used to convert Nomad's MHz to cores. It defaults to DefaultCoreMHz.
 	CoreMHz int
-	// Routes serves the web ports that a Compose file publishes through routes, instead of static ports.
-	Routes bool
 }
 
 // Result holds the generated task file and findings for anything that could not be converted.
@@ -35,12 +33,8 @@ type Result struct {
 	Variables map[string]string `json:"-"`
 }
 
-// These limits apply in addition to the task file limits in package jobspec.
-const (
-	maxRounds = 200    // maxRounds limits the number of validation passes in renderValid.
-	maxNodes  = 50_000 // maxNodes limits the number of values in a Compose file, after expanding aliases.
-	maxDepth  = 64     // nesting depth
-)
+// maxRounds limits the number of validation passes in renderValid.
+const maxRounds = 200
 
 // conversion holds the state for converting a single file.
 type conversion struct {

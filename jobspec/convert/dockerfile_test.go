@@ -10,10 +10,10 @@ import (
 	"cube/jobspec"
 )
 
-// initJob converts the project's compose.yml or Dockerfile as 'cube task init' does, and parses the result.
+// initJob converts the project's Dockerfile as 'cube task init' does, and parses the result.
 func initJob(t *testing.T, name, namespace string, files map[string]string) *api.Job {
 	t.Helper()
-	o := Options{FileName: "Dockerfile", Name: name, Routes: true, ReadFile: func(path string) (string, error) {
+	o := Options{FileName: "Dockerfile", Name: name, ReadFile: func(path string) (string, error) {
 		if text, ok := files[path]; ok {
 			return text, nil
 		}
@@ -21,9 +21,6 @@ func initJob(t *testing.T, name, namespace string, files map[string]string) *api
 	}}
 	bases := map[string]Image{"nginx": {Ports: []string{"443/tcp", "80/tcp"}, Volumes: []string{"/data"}}}
 	result, err := Dockerfile([]byte(files["Dockerfile"]), o, func(image string) Image { return bases[image] })
-	if text, ok := files["compose.yml"]; ok {
-		result, err = Compose([]byte(text), o)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,23 +83,5 @@ func TestDockerfileOfDjango(t *testing.T) {
 		len(task.Checks) != 2 || !build.SSH || build.Secrets[0].Env != "pip_token" ||
 		strings.Contains(j.Source.HCL, "hush") {
 		t.Errorf("got %+v from\n%s", task, j.Source.HCL)
-	}
-}
-
-func TestComposeWithRoutes(t *testing.T) {
-	j := initJob(t, "shop", "staging", map[string]string{".env": "ALLOWED_HOSTS=web", "compose.yml": `
-services:
-  admin: {image: adminer, ports: ["8080:8080"]}
-  hidden: {image: adminer, ports: ["127.0.0.1:8081:8080"]}
-  db: {image: postgres, ports: ["5432:5432"]}
-  web: {build: {secrets: [npm]}, env_file: .env, ports: ["4321:4321"]}
-secrets:
-  npm: {file: .npmrc}`})
-	web, db := j.Task("web"), j.Task("db").Ports[0]
-	if web.Routes[0].Host != "staging.shop.localhost" || web.Ports[0].Static != 0 ||
-		web.Env["ALLOWED_HOSTS"] != "staging.shop.localhost,web" || db.Static != 0 || db.Public != nil ||
-		j.Task("admin").Routes[0].Host != "admin.staging.shop.localhost" || len(j.Task("hidden").Routes) != 0 ||
-		j.Builds()[0].Secrets[0].File != ".npmrc" {
-		t.Errorf("got\n%s", j.Source.HCL)
 	}
 }

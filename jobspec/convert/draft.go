@@ -58,6 +58,15 @@ func (n *node) find(key string) *node {
 	return nil
 }
 
+// freeLabel returns wanted, with a number if a block of that kind already has the label.
+func (n *node) freeLabel(kind, wanted string) string {
+	taken := nameSet{}
+	for _, c := range n.children {
+		taken[c.label] = taken[c.label] || c.key == kind
+	}
+	return taken.unique(wanted)
+}
+
 // text returns the unquoted value of the named attribute, or "" if it is not set.
 func (n *node) text(key string) string {
 	if a := n.find(key); a != nil {
@@ -233,7 +242,7 @@ func keyOrder() []string {
 	return strings.Fields(`
 		type description default datacenters priority
 		crons time_zone prohibit_overlap payload meta_required meta_optional file
-		driver image count command context dockerfile target platform args user work_dir env_file sensitive
+		driver image pull count command context dockerfile target platform args user work_dir env_file sensitive
 		max_run_duration shutdown_delay kill_signal kill_timeout
 		host static to public port
 		route path method headers body attempts interval timeout start_period success_before_passing
@@ -241,6 +250,6 @@ func keyOrder() []string {
 		max_parallel order min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert
 		source destination access read_only sticky move
 		attribute operator value weight cpu memory disk device
-		build artifact env resources volume ephemeral_disk dispatch_payload restart reschedule update migrate check
+		build artifact env network resources volume ephemeral_disk dispatch_payload restart reschedule update migrate check
 		depends_on constraint affinity spread config periodic parameterized meta task`)
 }

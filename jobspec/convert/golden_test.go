@@ -2,70 +2,37 @@ package convert
 
 import (
 	"flag"
-	"io/fs"
 	"os"
-	"path"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/rogpeppe/go-internal/txtar"
 
-	"cube/api"
 	"cube/jobspec"
 )
 
 var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
-// converters returns the conversion function for each directory of examples.
-func converters() map[string]func([]byte, Options) (*Result, error) {
-	return map[string]func([]byte, Options) (*Result, error){"compose": Compose, "nomad": Nomad}
-}
-
-// TestGolden compares the result for each file in testdata with the task file and the findings next to it.
+// TestGolden compares the result for each Nomad job with the task file and the findings next to it. Compose projects
+// have to be loaded first, so their tests are in command/compose.
 func TestGolden(t *testing.T) {
-	for kind, convert := range converters() {
-		files, err := filepath.Glob("testdata/" + kind + "/*.in")
-		if err != nil || len(files) < 10 {
-			t.Errorf("only %d files of %s: %v", len(files), kind, err)
-		}
-		for _, file := range files {
-			name := strings.TrimSuffix(filepath.Base(file), ".in")
-			t.Run(kind+"/"+name, func(t *testing.T) {
-				src, err := os.ReadFile(file)
-				if err != nil {
-					t.Fatal(err)
-				}
-				read := projectOf(strings.TrimSuffix(file, ".in") + ".txtar")
-				result, err := convert(src, Options{FileName: name, Name: "shop", ReadFile: read})
-				if err != nil {
-					compare(t, strings.TrimSuffix(file, ".in")+".err", err.Error()+"\n")
-					return
-				}
-				checkResult(t, result, read)
-				var findings strings.Builder
-				for _, f := range result.Findings {
-					findings.WriteString(f.String() + "\n")
-				}
-				compare(t, strings.TrimSuffix(file, ".in")+".hcl", string(result.HCL))
-				compare(t, strings.TrimSuffix(file, ".in")+".findings", findings.String())
-			})
-		}
-	}
-}
-
-// projectOf returns a function that reads the files in an archive, which need not exist.
-func projectOf(archive string) jobspec.ReadFunc {
-	text, _ := os.ReadFile(archive)
-	return func(name string) (string, error) {
-		for _, f := range txtar.Parse(text).Files {
-			if f.Name == path.Clean(name) {
-				return string(f.Data), nil
+	for name, src := range examples(t) {
+		t.Run(name, func(t *testing.T) {
+			stem := "testdata/nomad/" + name
+			result, err := Nomad([]byte(src), Options{FileName: name})
+			if err != nil {
+				compare(t, stem+".err", err.Error()+"\n")
+				return
 			}
-		}
-		return "", fs.ErrNotExist
+			checkResult(t, result)
+			var findings strings.Builder
+			for _, f := range result.Findings {
+				findings.WriteString(f.String() + "\n")
+			}
+			compare(t, stem+".hcl", string(result.HCL))
+			compare(t, stem+".findings", findings.String())
+		})
 	}
 }
 
@@ -93,14 +60,10 @@ type fataler interface {
 }
 
 // checkResult checks that a result is a valid and formatted task file, and that all findings are complete.
-func checkResult(t fataler, r *Result, read jobspec.ReadFunc) {
+func checkResult(t fataler, r *Result) {
 	t.Helper()
-	orEmpty := func(name string) (string, error) {
-		text, _ := read(name)
-		return text, nil
-	}
-	if _, err := parse(r.HCL, needed(t, r.HCL), orEmpty); err != nil {
-		t.Fatalf("Cube does not take it: %v\n%s", err, r.HCL)
+	if found := jobspec.Diagnostics(r.HCL, "f.hcl", needed(t, r.HCL)); len(found) > 0 {
+		t.Fatalf("Cube does not take it: %v\n%s", found, r.HCL)
 	}
 	formatted, err := jobspec.Format(r.HCL, "f.hcl")
 	if err != nil || string(formatted) != string(r.HCL) {
@@ -111,14 +74,6 @@ func checkResult(t fataler, r *Result, read jobspec.ReadFunc) {
 			t.Fatalf("a finding does not say where and what: %#v", f)
 		}
 	}
-}
-
-func parse(src []byte, vars map[string]string, read jobspec.ReadFunc) (_ *jobspec.File, err error) {
-	sub := api.Submission{Source: string(src), FileName: "f.hcl", Variables: vars}
-	if sub.Files, err = jobspec.ReadFiles(sub, read); err != nil {
-		return nil, err
-	}
-	return jobspec.ParseSubmission(sub)
 }
 
 // needed returns a value for each variable without a default.

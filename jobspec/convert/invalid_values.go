@@ -65,7 +65,7 @@ func nodeToRemove(path []*node) *node {
 	return path[len(path)-1]
 }
 
-// toggleQuotes adds or removes the quotes around a number or boolean, because Compose and Nomad convert types
+// toggleQuotes adds or removes the quotes around a number or boolean, because Nomad converts types
 // implicitly and task files don't. It returns false if the value has any other type or has already been toggled.
 func (n *node) toggleQuotes(rejected string) bool {
 	inner := strings.Trim(n.value, `"`)

@@ -155,3 +155,12 @@ func (t *nomadTask) portOf(port string, line int) string {
 	t.out.block("port", label, line).attr("to", port, line)
 	return label
 }
+
+// warnIfEdgePort records a finding for a TCP port block whose static port is one that edge nodes use.
+func (c *conversion) warnIfEdgePort(port *node, static int) {
+	if static == 80 || static == 443 {
+		c.annotate(port, port.origin, port.what, "edge nodes use port "+strconv.Itoa(static)+
+			" themselves, so the task can't run on them",
+			`to serve HTTP through the edge, remove "static" and add a route`)
+	}
+}

@@ -1,6 +1,11 @@
 package convert
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/docker/go-units"
+)
 
 // defaultMemory is Nomad's default memory limit, in MiB. Cube's default is lower.
 const defaultMemory = "300"
@@ -55,4 +60,38 @@ func (t *nomadTask) readDevice(r *reader, name string, out *node) {
 		c.attr("attribute", `"device.model"`, r.line)
 		c.attr("value", quote(parts[2]), r.line)
 	}
+}
+
+// swapSize derives the swap size from the combined memory and swap limit used by Docker and Podman. It returns "" if
+// there is no swap. ok is false if total is less than memory or either is not a valid size.
+func swapSize(total, memory string) (swap string, ok bool) {
+	both, err := units.RAMInBytes(total)
+	if err != nil {
+		return "", false
+	}
+	own, err := units.RAMInBytes(memory)
+	if err != nil || both < own {
+		return "", false
+	}
+	if both == own {
+		return "", true
+	}
+	return fmt.Sprintf("%dMiB", (both-own+1<<20-1)>>20), true
+}
+
+// binarySize converts a size to Cube's notation. In Docker, all units are powers of 1024.
+func binarySize(v string) string {
+	n, err := units.RAMInBytes(strings.TrimSpace(v))
+	if err != nil {
+		return v // Pass the invalid size through so that jobspec reports it.
+	}
+	for _, unit := range []struct {
+		bytes int64
+		name  string
+	}{{units.GiB, "GiB"}, {units.MiB, "MiB"}} {
+		if n >= unit.bytes && n%unit.bytes == 0 {
+			return fmt.Sprintf("%d%s", n/unit.bytes, unit.name)
+		}
+	}
+	return fmt.Sprintf("%dKiB", n/units.KiB)
 }

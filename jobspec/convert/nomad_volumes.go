@@ -134,3 +134,39 @@ func (r *reader) readDisk(g *group) {
 		g.disk.attr("move", `"never"`, r.line)
 	}
 }
+
+// mount is an entry in the docker driver's volumes or mounts.
+type mount struct {
+	source, target string
+	readOnly       bool
+}
+
+// shortMount parses the short mount syntax: source:target:options or a bare target.
+func shortMount(text string) mount {
+	parts := fields(text)
+	if len(parts) == 1 {
+		return mount{target: parts[0]}
+	}
+	modes := strings.Split(strings.Join(parts[2:], ":"), ",")
+	return mount{source: parts[0], target: parts[1], readOnly: slices.Contains(modes, "ro")}
+}
+
+// fields splits s on colons, ignoring any inside ${} or [].
+func fields(s string) []string {
+	var out []string
+	from, depth := 0, 0
+	for i := range len(s) {
+		switch s[i] {
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		case ':':
+			if depth == 0 {
+				out = append(out, s[from:i])
+				from = i + 1
+			}
+		}
+	}
+	return append(out, s[from:])
+}

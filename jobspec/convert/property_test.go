@@ -1,8 +1,10 @@
 package convert
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,22 +15,20 @@ import (
 	"cube/jobspec"
 )
 
-// examples returns the sources in testdata, by kind.
-func examples(t testing.TB) map[string][]string {
+// examples returns the Nomad jobs in testdata, by name.
+func examples(t testing.TB) map[string]string {
 	t.Helper()
-	out := map[string][]string{}
-	for kind := range converters() {
-		files, err := filepath.Glob("testdata/" + kind + "/*.in")
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no sources of %s: %v", kind, err)
+	files, err := filepath.Glob("testdata/nomad/*.in")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no sources: %v", err)
+	}
+	out := map[string]string{}
+	for _, file := range files {
+		src, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, file := range files {
-			src, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			out[kind] = append(out[kind], string(src))
-		}
+		out[strings.TrimSuffix(filepath.Base(file), ".in")] = string(src)
 	}
 	return out
 }
@@ -36,62 +36,54 @@ func examples(t testing.TB) map[string][]string {
 // TestRandomSources cuts, repeats and mixes the examples at random. The result must be a valid task file, or a single
 // error with a position.
 func TestRandomSources(t *testing.T) {
-	sources := examples(t)
-	for kind, convert := range converters() {
-		lines := strings.SplitAfter(strings.Join(sources[kind], ""), "\n")
-		whole := rapid.SampledFrom(sources[kind])
-		t.Run(kind, func(t *testing.T) {
-			rapid.Check(t, func(t *rapid.T) {
-				src := strings.SplitAfter(whole.Draw(t, "source"), "\n")
-				for range rapid.IntRange(0, 6).Draw(t, "changes") {
-					at := rapid.IntRange(0, len(src)-1).Draw(t, "line")
-					switch rapid.IntRange(0, 3).Draw(t, "change") {
-					case 0:
-						src[at] = ""
-					case 1:
-						src[at] = rapid.SampledFrom(lines).Draw(t, "another")
-					case 2:
-						src[at] += src[at]
-					case 3:
-						value := rapid.SampledFrom([]string{"-1", "99999999999", `"${X}"`, `""`, "null", "[]", "{}",
-							`"\x00"`, "yes", "&a [*a]", "${", "0x1f", "!!binary aGk=", "1e999", "'$$'"}).Draw(t,
-							"value")
-						if i := strings.IndexAny(src[at], ":="); i >= 0 {
-							src[at] = src[at][:i+1] + " " + value + "\n"
-						}
-					}
+	sources := slices.Sorted(maps.Values(examples(t)))
+	lines := strings.SplitAfter(strings.Join(sources, ""), "\n")
+	whole := rapid.SampledFrom(sources)
+	rapid.Check(t, func(t *rapid.T) {
+		src := strings.SplitAfter(whole.Draw(t, "source"), "\n")
+		for range rapid.IntRange(0, 6).Draw(t, "changes") {
+			at := rapid.IntRange(0, len(src)-1).Draw(t, "line")
+			switch rapid.IntRange(0, 3).Draw(t, "change") {
+			case 0:
+				src[at] = ""
+			case 1:
+				src[at] = rapid.SampledFrom(lines).Draw(t, "another")
+			case 2:
+				src[at] += src[at]
+			case 3:
+				value := rapid.SampledFrom([]string{"-1", "99999999999", `"${X}"`, `""`, "null", "[]", "{}",
+					`"\x00"`, "yes", "&a [*a]", "${", "0x1f", "!!binary aGk=", "1e999", "'$$'"}).Draw(t,
+					"value")
+				if i := strings.IndexAny(src[at], ":="); i >= 0 {
+					src[at] = src[at][:i+1] + " " + value + "\n"
 				}
-				check(t, convert, strings.Join(src, ""))
-			})
-		})
-	}
+			}
+		}
+		check(t, strings.Join(src, ""))
+	})
 }
 
-func check(t fataler, convert func([]byte, Options) (*Result, error), src string) {
+func check(t fataler, src string) {
 	t.Helper()
-	result, err := convert([]byte(src), Options{FileName: "source", Name: "shop"})
+	result, err := Nomad([]byte(src), Options{FileName: "source", Name: "shop"})
 	if err != nil {
 		if api.CodeOf(err) != api.CodeInvalid {
 			t.Fatalf("%v has code %s", err, api.CodeOf(err))
 		}
 		return
 	}
-	checkResult(t, result, projectOf(""))
-	again, err := convert([]byte(src), Options{FileName: "source", Name: "shop"})
+	checkResult(t, result)
+	again, err := Nomad([]byte(src), Options{FileName: "source", Name: "shop"})
 	if err != nil || string(again.HCL) != string(result.HCL) || len(again.Findings) != len(result.Findings) {
 		t.Fatalf("another time it is something else: %v", err)
 	}
 }
 
-func FuzzCompose(f *testing.F) { fuzz(f, "compose") }
-
-func FuzzNomad(f *testing.F) { fuzz(f, "nomad") }
-
-func fuzz(f *testing.F, kind string) {
-	for _, src := range examples(f)[kind] {
+func FuzzNomad(f *testing.F) {
+	for _, src := range examples(f) {
 		f.Add(src)
 	}
-	f.Fuzz(func(t *testing.T, src string) { check(t, converters()[kind], src) })
+	f.Fuzz(func(t *testing.T, src string) { check(t, src) })
 }
 
 // TestTextsAreEscaped checks that any string, with or without references, survives being written as an expression and
@@ -120,32 +112,6 @@ func TestTextsAreEscaped(t *testing.T) {
 
 // TestLimits checks that input is rejected if it would take too much time or memory.
 func TestLimits(t *testing.T) {
-	laughs := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
-	for i := range 9 {
-		n := string(rune('0' + i))
-		m := string(rune('1' + i))
-		laughs += "a" + m + ": &a" + m + " [" + strings.TrimSuffix(strings.Repeat("*a"+n+", ", 10), ", ") + "]\n"
-	}
-	for name, src := range map[string]string{
-		"laughs": laughs + "services: {a: {image: x, command: *a9}}\n",
-		"deep":   "services: {a: " + strings.Repeat("[", 5000) + strings.Repeat("]", 5000) + "}\n",
-		"large":  "services:\n" + strings.Repeat("  # x\n", 200_000),
-		"cycle":  "services: &s {a: *s}\n",
-	} {
-		if _, err := Compose([]byte(src), Options{FileName: name}); err == nil {
-			t.Errorf("%s is taken", name)
-		} else {
-			t.Log(err)
-		}
-	}
-	many := "services:\n"
-	for i := range 400 {
-		many += "  s" + strings.Repeat("x", i%50) + string(rune('a'+i%26)) + strings.Repeat("y", i/26) +
-			": {image: 'not an image', unknown: 1, command: \"a${B:-${C:-${D:-${E:-x}}}}\"}\n"
-	}
-	if r, err := Compose([]byte(many), Options{FileName: "many"}); err == nil {
-		t.Errorf("it has no task that can run, but became\n%.400s", r.HCL)
-	}
 	if _, err := Nomad([]byte("job \"x\" {\n a = "+strings.Repeat("(", 5000)+"\n}\n"),
 		Options{FileName: "deep"}); err == nil {
 		t.Error("5000 brackets are taken")

@@ -6,7 +6,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -20,69 +19,6 @@ func (c *conversion) declareHost(name string) {
 	locals.attr("host", `namespace() == "default" ? local.domain : "${namespace()}.${local.domain}"`, 1).
 		note("'cube run -namespace staging' runs a separate copy at staging.DOMAIN.")
 	c.draft.children = slices.Insert(c.draft.children, 0, locals)
-}
-
-// routeWebPorts replaces published web ports with routes, and makes those of databases private. A static port would
-// rule out rolling updates and a second copy on the same node, and open a laptop's database to the network.
-func (c *compose) routeWebPorts(job string) {
-	if slices.ContainsFunc(c.services, func(s *service) bool { return s.task.find("route") != nil }) {
-		return
-	}
-	hosts := map[*service]string{}
-	// The project's own code gets the plain host name, rather than a tool such as a database browser.
-	services := slices.Clone(c.services)
-	slices.SortStableFunc(services, func(a, b *service) int { return b.siteRank() - a.siteRank() })
-	for _, s := range services {
-		for i := range s.ports {
-			p := &s.ports[i]
-			switch {
-			case !p.public || p.udp:
-				continue
-			case p.to == s.defaultPort():
-				c.warn(p.line, p.what, "port "+strconv.Itoa(p.to)+" stays private to the cluster",
-					"to open it, set static and public = true")
-			case hosts[s] == "" && s.servesHTTP(*p):
-				hosts[s] = "${local.host}"
-				if len(hosts) > 1 {
-					hosts[s] = s.task.label + ".${local.host}"
-				}
-				route := s.task.block("route", "main", p.line)
-				route.attr("host", `"`+hosts[s]+`"`, p.line)
-				route.attr("port", strconv.Itoa(i), p.line)
-			default:
-				continue
-			}
-			*p = port{label: p.label, to: p.to, line: p.line, what: p.what}
-		}
-	}
-	if len(hosts) == 0 {
-		return
-	}
-	c.declareHost(job)
-	for _, s := range c.services {
-		dir := ""
-		if build := s.body.get("build"); build != nil {
-			dir = cmp.Or(build.text, build.get("context").scalar(), ".")
-		}
-		c.allowHost(s.task, cmp.Or(hosts[s], "${local.host}"), dir, s.fileEnv)
-	}
-}
-
-// siteRank says how likely the service is the project's front page.
-func (s *service) siteRank() int {
-	switch {
-	case slices.ContainsFunc(s.ports, func(p port) bool { return p.published == 80 }):
-		return 2
-	case s.builder() != nil:
-		return 1
-	}
-	return 0
-}
-
-// servesHTTP guesses from the port's numbers. The only port of the project's own code counts unless it is well known.
-func (s *service) servesHTTP(p port) bool {
-	return portLabel("", p.to) == "http" || portLabel("", p.published) == "http" ||
-		s.builder() != nil && len(s.ports) == 1 && strings.HasPrefix(portLabel("", p.to), "port-")
 }
 
 // allowHost adds host, which is the inside of an HCL string, to Django's ALLOWED_HOSTS. Django would otherwise answer

@@ -46,6 +46,7 @@ job "ferry" {
       type     = "tcp"
       port     = "1"
       interval = "5s"
+      timeout  = "30s"
     }
 
     check "ferry-http" {

@@ -1,0 +1,240 @@
+// Package compose loads Compose projects with compose-go, the library behind Docker Compose. It adds two things: a
+// project only reads the files that it may, and the values of its variables stay recognizable, so that they can be
+// encrypted. Package convert turns the result into a job.
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/interpolation"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/tree"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+
+	"cube/jobspec/convert"
+)
+
+// Options says which project to load.
+type Options struct {
+	Dir string // the project's directory
+	// File is the only file to start from, as with Compose's -f. If it is nil, the directory's default files are used.
+	File      *File
+	Shell     map[string]string // the environment, which overrides .env
+	Variables map[string]string // these override Shell
+	Namespace string            // .env.NAMESPACE overrides .env
+	Profiles  []string          // if empty, COMPOSE_PROFILES applies
+	// ReadCompose and ReadEnv read the two kinds of files, given their absolute paths. They decide what the project may
+	// read. Their errors must not include the path.
+	ReadCompose, ReadEnv func(path string) (string, error)
+}
+
+// File is a Compose file.
+type File struct{ Name, Text string }
+
+// Project is a loaded project.
+type Project struct {
+	convert.Project
+	MainFile    string   // the first file's name, in Options.Dir
+	SecretFiles []string // the absolute paths of the env files and the files of secrets
+	FromShell   []string // the variables that the project took from Options.Shell
+	Unset       []string // the variables that are empty because nothing sets them
+}
+
+// Find returns the path of the file that Compose would start from in dir, or "".
+func Find(dir string) string {
+	return firstIn(dir, "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+}
+
+func firstIn(dir string, names ...string) string {
+	for _, name := range names {
+		if path := filepath.Join(dir, name); exists(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func absolute(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
+}
+
+// load holds the state for loading one project.
+type load struct {
+	Options
+	dir       string // absolute
+	files     *files
+	variables *variables
+	hostPaths map[string]bool
+	refused   []loader.UnsupportedAttribute
+}
+
+// Load reads a project as 'docker compose' does.
+func Load(ctx context.Context, o Options) (_ *Project, err error) {
+	logrus.SetOutput(io.Discard) // compose-go would print warnings in its own format.
+	l := &load{Options: o, hostPaths: map[string]bool{}}
+	if l.dir, err = filepath.Abs(o.Dir); err != nil {
+		return nil, err
+	}
+	if l.files, err = newFiles(o); err != nil {
+		return nil, err
+	}
+	if l.variables, err = newVariables(o, l.files, l.dir); err != nil {
+		return nil, err
+	}
+	start, err := l.startFiles()
+	if err != nil {
+		return nil, err
+	}
+	p, err := l.run(ctx, start)
+	if err != nil {
+		return nil, cmp.Or(l.files.refusal, l.files.plainError(err))
+	}
+	if len(p.Services) == 0 {
+		return nil, errors.New("the project has no services to run: add one, or choose a profile with -profile")
+	}
+	if err := l.variables.resolve(p); err != nil {
+		return nil, err
+	}
+	p.WorkingDir = l.dir
+	secretFiles := l.secretFiles(p)
+	p = p.WithoutUnnecessaryResources()
+	return &Project{
+		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Refused: l.refusedIn(p),
+			HostPaths: l.hostPaths, Exists: exists, Position: l.files.position},
+		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
+		SecretFiles: secretFiles,
+		FromShell:   slices.Sorted(maps.Keys(l.variables.fromShell)),
+		Unset:       slices.Sorted(maps.Keys(l.variables.unset)),
+	}, nil
+}
+
+// secretFiles includes those of the services whose profile is off, because another may mount their directory.
+func (l *load) secretFiles(p *types.Project) []string {
+	paths := slices.Collect(maps.Keys(l.files.env))
+	for _, s := range p.DisabledServices {
+		for _, f := range s.EnvFiles {
+			paths = append(paths, f.Path)
+		}
+	}
+	for _, secret := range p.Secrets {
+		if secret.File != "" {
+			paths = append(paths, secret.File)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+func (l *load) startFiles() (start []types.ConfigFile, err error) {
+	if f := l.File; f != nil {
+		path := filepath.Join(l.dir, filepath.Base(f.Name))
+		return []types.ConfigFile{{Filename: path, Content: []byte(f.Text)}}, l.files.add(path, f.Text)
+	}
+	names := []string{cmp.Or(Find(l.dir), "compose.yaml"), firstIn(l.dir, "compose.override.yml",
+		"compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")}
+	if list := l.variables.setting(consts.ComposeFilePath); list != "" {
+		separator := cmp.Or(l.variables.setting(consts.ComposePathSeparator), string(os.PathListSeparator))
+		names = strings.Split(list, separator)
+	}
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
+		path := absolute(l.dir, name)
+		text, err := l.files.readCompose(path)
+		if err != nil {
+			return nil, err
+		}
+		start = append(start, types.ConfigFile{Filename: path, Content: []byte(text)})
+	}
+	if len(start) == 0 {
+		return nil, errors.New("COMPOSE_FILE names no file")
+	}
+	return start, nil
+}
+
+func (l *load) run(ctx context.Context, start []types.ConfigFile) (_ *types.Project, err error) {
+	defer func() { // compose-go uses some values before it has checked their types.
+		if problem := recover(); problem != nil {
+			err = fmt.Errorf("a value has the wrong type (%v)", problem)
+		}
+	}()
+	dir := filepath.Dir(start[0].Filename)
+	l.files.bases[dir] = true
+	var patterns []loader.UnsupportedAttributePattern
+	for key := range convert.RefusedKeys() {
+		patterns = append(patterns, loader.UnsupportedAttributePattern{Path: key})
+	}
+	details := types.ConfigDetails{WorkingDir: dir, ConfigFiles: start, Environment: maps.Clone(l.variables.values)}
+	report := func(found []loader.UnsupportedAttribute) { l.refused = found }
+	return loader.LoadWithContext(ctx, details, loader.WithUnsupportedAttributesCheck(patterns, report),
+		func(o *loader.Options) {
+			name := l.variables.setting(consts.ComposeProjectName)
+			o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(dir))), name != "")
+			if o.Profiles = l.Profiles; len(o.Profiles) == 0 {
+				o.Profiles = strings.Fields(strings.ReplaceAll(l.variables.setting(consts.ComposeProfiles), ",", " "))
+			}
+			o.SkipResolveEnvironment = true
+			o.SkipResolveLabels = true
+			o.Interpolate.Substitute = l.variables.substitute
+			h := hooks(maps.Clone(o.Interpolate.TypeCastMapping))
+			l.variables.addHooks(h)
+			l.files.addHooks(h)
+			h.add(l.noteHostPath, "services.*.volumes.[] services.*.volumes.[].source")
+			o.Interpolate.TypeCastMapping = h
+		})
+}
+
+// hooks are the functions that compose-go calls with a key's text, right after it has substituted the variables. They
+// run for every file, before anything is merged or included, and their result replaces the text.
+type hooks map[tree.Path]interpolation.Cast
+
+func (h hooks) add(hook interpolation.Cast, keys string) {
+	for key := range strings.FieldsSeq(keys) {
+		h[tree.Path(key)] = hook
+	}
+}
+
+// noteHostPath records an absolute path outside the project, before compose-go makes all paths absolute.
+func (l *load) noteHostPath(mount string) (any, error) {
+	source, _, _ := strings.Cut(mount, ":")
+	source = paths.ExpandUser(source)
+	if strings.HasPrefix(source, "/") && !strings.HasPrefix(filepath.Clean(source)+"/", l.dir+"/") {
+		l.hostPaths[source] = true
+		l.hostPaths[filepath.Clean(source)] = true
+	}
+	return mount, nil
+}
+
+// refusedIn leaves out the keys that have no value, or whose service is in a profile that is off.
+func (l *load) refusedIn(p *types.Project) (keys []string) {
+	for _, a := range l.refused {
+		parts := append(a.Path.Parts(), "")
+		_, off := p.DisabledServices[tree.Path(parts[1]).String()]
+		// These two keys default to something other than zero.
+		zeroCounts := a.Path.Last() == "use_service_name_alias" || a.Path.Last() == "umask"
+		if a.Value != nil && (zeroCounts || !reflect.ValueOf(a.Value).IsZero()) && !(off && parts[0] == "services") {
+			keys = append(keys, string(a.Path))
+		}
+	}
+	return keys
+}

@@ -1,0 +1,283 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"cube/jobspec"
+	"cube/jobspec/convert"
+	"cube/jobspec/shell"
+)
+
+const dotEnv = ".env"
+
+// variables substitutes a project's variables. Where a job can keep a value encrypted, it leaves a marker instead.
+type variables struct {
+	options Options
+	files   *files
+	values  map[string]string
+	origins map[string]string // the env files that set the values
+	hidden  convert.HiddenValues
+
+	marked           string          // the text of the last substitution, with markers
+	written          map[string]bool // the values that the hooks have seen, so that they need no further hiding
+	fromShell, unset map[string]bool
+}
+
+func newVariables(o Options, f *files, dir string) (*variables, error) {
+	v := &variables{options: o, files: f, values: map[string]string{}, origins: map[string]string{},
+		written: map[string]bool{}, fromShell: map[string]bool{}, unset: map[string]bool{}}
+	maps.Copy(v.values, o.Shell)
+	maps.Copy(v.values, o.Variables)
+	named := v.setting("COMPOSE_ENV_FILES")
+	found := map[string]convert.HiddenValue{}
+	for name := range strings.SplitSeq(cmp.Or(named, dotEnv), ",") {
+		if err := v.readFile(types.EnvFile{Path: absolute(dir, name), Required: named != ""}, found, nil); err != nil {
+			return nil, err
+		}
+	}
+	for name, value := range found {
+		if _, set := v.values[name]; !set {
+			v.values[name] = value.Value
+			v.origins[name] = value.File
+		}
+	}
+	return v, nil
+}
+
+// setting returns one of Compose's own variables.
+func (v *variables) setting(name string) string {
+	v.noteUse(name)
+	return v.values[name]
+}
+
+func (v *variables) noteUse(name string) {
+	if _, given := v.options.Variables[name]; !given && v.options.Shell[name] != "" {
+		v.fromShell[name] = true
+	}
+}
+
+func (v *variables) hide(name, value string) string {
+	h := convert.HiddenValue{Name: name, Value: value}
+	if v.values[name] == value { // Otherwise, it belongs to an included project.
+		h.File = v.origins[name]
+		v.noteUse(name)
+	}
+	return v.hidden.Hide(h)
+}
+
+func (v *variables) substitute(text string, lookup template.Mapping) (string, error) {
+	if v.marked = text; !strings.Contains(text, "$") {
+		return text, nil
+	}
+	plain, err := template.Substitute(text, lookup)
+	if err != nil {
+		return "", err
+	}
+	v.marked, err = template.Substitute(text, func(name string) (string, bool) {
+		value, set := lookup(name)
+		if !set && !regexp.MustCompile(`\{`+regexp.QuoteMeta(name)+`:?[-+]`).MatchString(text) {
+			v.unset[name] = true
+		}
+		return v.hide(name, value), set
+	})
+	return plain, err
+}
+
+func (v *variables) addHooks(h hooks) {
+	h.add(v.hideText, `services.*.environment.* services.*.labels.* services.*.build.args.* configs.*.content
+		services.*.command.[] services.*.entrypoint.[] services.*.healthcheck.test services.*.healthcheck.test.[]
+		services.*.x-cube.backups.*.command.[] services.*.x-cube.routes.[].request_headers.*`)
+	h.add(v.hideCommand, "services.*.command services.*.entrypoint")
+}
+
+func (v *variables) hideText(plain string) (any, error) {
+	marked := v.marked
+	if v.hidden.Reveal(marked) != plain { // The text has something that looks like a marker.
+		marked = v.hide("text", plain)
+	}
+	_, value, _ := strings.Cut(marked, "=") // A hook can't tell a map's value from an item such as NAME=value.
+	v.written[marked] = true
+	v.written[value] = true
+	return marked, nil
+}
+
+// hideCommand splits a command line, because Compose also splits at the spaces within values.
+func (v *variables) hideCommand(line string) (any, error) {
+	var plain, marked types.ShellCommand
+	if err := plain.DecodeMapstructure(line); err != nil {
+		return nil, err
+	}
+	_ = marked.DecodeMapstructure(v.marked) // Without it, all words are hidden.
+	words := make([]any, len(plain))
+	for i, word := range plain {
+		same := slices.IndexFunc(marked, func(m string) bool { return v.hidden.Reveal(m) == word })
+		switch {
+		case i < len(marked) && v.hidden.Reveal(marked[i]) == word:
+			words[i] = marked[i]
+		case same >= 0:
+			words[i] = marked[same]
+		default:
+			words[i] = v.hide("argument", word)
+		}
+	}
+	return words, nil
+}
+
+// resolve reads the services' env files and label files, and hides the values that compose-go has taken straight from
+// the environment.
+func (v *variables) resolve(p *types.Project) error {
+	maps.Copy(v.values, p.Environment) // The project's name has been added.
+	for _, name := range p.ServiceNames() {
+		s := p.Services[name]
+		s.Environment = v.settle(s.Environment)
+		if s.Build != nil {
+			s.Build.Args = v.settle(s.Build.Args)
+		}
+		var labelFiles []types.EnvFile
+		for _, path := range s.LabelFiles {
+			labelFiles = append(labelFiles, types.EnvFile{Path: path, Required: true})
+		}
+		env, err := v.readFiles(s.EnvFiles, s.Environment.ToMapping(), "services."+name+".env_file")
+		if err != nil {
+			return err
+		}
+		labels, err := v.readFiles(labelFiles, nil, "services."+name+".label_file")
+		if err != nil {
+			return err
+		}
+		maps.Copy(labels, v.settle(s.Labels.ToMappingWithEquals()).ToMapping())
+		s.Labels = types.Labels(labels)
+		s.Environment = env.ToMappingWithEquals().OverrideBy(s.Environment)
+		p.Services[name] = s
+	}
+	for name, secret := range p.Secrets {
+		secret.Content = v.hide(secret.Environment, secret.Content)
+		p.Secrets[name] = secret
+	}
+	for name, config := range p.Configs {
+		if config.Environment != "" {
+			config.Content = v.hide(config.Environment, config.Content)
+			p.Configs[name] = config
+		}
+	}
+	return nil
+}
+
+// settle returns the entries with visible names. It hides the values of those that only name a variable.
+func (v *variables) settle(entries types.MappingWithEquals) types.MappingWithEquals {
+	scalar := regexp.MustCompile(`^(\d{1,5}|true|false)$`) // YAML's numbers and booleans pass no hook.
+	out := types.MappingWithEquals{}
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		value := entries[key]
+		name, rest, assigns := strings.Cut(v.hidden.Reveal(key), "=")
+		_, fromFile := v.origins[name]
+		switch known, set := v.values[name]; {
+		case assigns: // A variable has brought the equals sign.
+			if value != nil && *value != "" {
+				rest += "=" + v.hidden.Reveal(*value)
+			}
+			value = new(v.hide(name, rest))
+		case value == nil && set:
+			value = new(v.hide(name, known))
+		case value == nil:
+		case fromFile && known == *value, !v.written[*value] && !scalar.MatchString(*value):
+			value = new(v.hide(name, *value))
+		}
+		out[name] = value
+	}
+	return out
+}
+
+// readFiles returns the hidden values of the files at a key. The files can refer to the service's own environment.
+func (v *variables) readFiles(list []types.EnvFile, own types.Mapping, key string) (types.Mapping, error) {
+	found := map[string]convert.HiddenValue{}
+	for _, f := range list {
+		if err := v.readFile(f, found, own); err != nil {
+			file, line := v.files.position(key)
+			return nil, fmt.Errorf("%s:%d: %s: %w", file, line, key, err)
+		}
+	}
+	out := types.Mapping{}
+	for name, value := range found {
+		out[name] = v.hidden.Hide(value)
+	}
+	return out, nil
+}
+
+// readFile adds the values of an env file, and of its counterpart for the namespace, to found.
+func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenValue, own types.Mapping) error {
+	lookup := func(name string) (string, bool) {
+		if _, set := v.values[name]; set {
+			return v.setting(name), true
+		}
+		value, set := own[name]
+		return v.hidden.Reveal(value), set
+	}
+	for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), v.options.Namespace) {
+		if (i > 0 || !bool(f.Required)) && !isFile(path) {
+			continue
+		}
+		text, err := v.files.readEnv(filepath.FromSlash(path))
+		if err != nil {
+			return err
+		}
+		values := map[string]string{}
+		for name, earlier := range found {
+			values[name] = earlier.Value
+		}
+		if err := parseEnvFile(text, f.Format, values, lookup); err != nil {
+			return fmt.Errorf("%s: %w", v.files.shorten(path), err)
+		}
+		// A task file reads the file by itself, and can only name it for the values that then stay the same.
+		alone := map[string]string{}
+		_, aloneErr := shell.ParseEnvFile(text, alone, func(string) (string, bool) { return "", false })
+		for name, value := range values {
+			origin := ""
+			if aloneErr == nil && alone[name] == value {
+				origin = f.Path
+			}
+			if earlier, set := found[name]; !set || earlier.Value != value {
+				found[name] = convert.HiddenValue{Name: name, Value: value, File: origin}
+			}
+		}
+	}
+	return nil
+}
+
+func parseEnvFile(text, format string, values map[string]string, lookup dotenv.LookupFn) error {
+	switch format {
+	case "":
+		err := dotenv.ParseWithFormat(strings.NewReader(text), "", values, lookup, "")
+		if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+			return missing
+		}
+		if err != nil { // The message would quote the value.
+			where := cmp.Or(regexp.MustCompile(`line \d+`).FindString(err.Error()), "a line")
+			return fmt.Errorf("%s is invalid: write NAME=value, and put a value with a $ in single quotes", where)
+		}
+	case "raw": // This is the format of 'docker run --env-file'.
+		for line := range strings.Lines(text) {
+			name, value, set := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
+			if !set {
+				value, set = lookup(name)
+			}
+			if set && !strings.HasPrefix(name, "#") {
+				values[name] = value
+			}
+		}
+	default:
+		return fmt.Errorf("unknown format %.40q: use raw, or remove it", format)
+	}
+	return nil
+}

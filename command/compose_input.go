@@ -1,0 +1,115 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/command/compose"
+	"cube/command/project"
+	"cube/jobspec/convert"
+)
+
+// composeInput is a Compose project, and the task file that stands for it.
+type composeInput struct {
+	project *compose.Project
+	job     *convert.ComposeJob
+}
+
+// isCompose reports whether the file is a Compose file, or the directory of a Compose project.
+func (f sourceFile) isCompose() bool {
+	return fileFormat(f.path) == formatCompose || isDirectory(f.path) && compose.Find(f.path) != ""
+}
+
+// loadCompose reads a Compose project. Like Compose's -f, naming a file leaves out the override file.
+func (v *variableFlags) loadCompose(ctx context.Context, s *session, file sourceFile) (*compose.Project, error) {
+	o := compose.Options{Dir: file.path, Shell: map[string]string{}, Variables: map[string]string{},
+		Namespace: s.general.namespace, Profiles: v.profiles}
+	if !isDirectory(file.path) {
+		name, source, err := v.project.readSource(s.Stdin, file)
+		if err != nil {
+			return nil, err
+		}
+		o.Dir = filepath.Dir(name)
+		o.File = &compose.File{Name: name, Text: string(source)}
+	}
+	if err := project.CheckNamed(o.Dir, v.project.allowed...); err != nil {
+		return nil, failed(withAllowHint(err), "reading %q", file.path)
+	}
+	inside := filepath.Join(o.Dir, projectFile)
+	repository := v.project.repository(inside)
+	o.ReadEnv = v.project.reader(inside)
+	o.ReadCompose = func(path string) (string, error) { return readProjectFile(repository, path, api.MaxSourceBytes) }
+	for _, entry := range s.Environ() {
+		name, value, _ := strings.Cut(entry, "=")
+		if variable, ok := strings.CutPrefix(name, variablePrefix); ok {
+			o.Variables[variable] = value
+		} else if !strings.HasPrefix(name, "CUBE_") { // A project can come from anyone, and must not get the token.
+			o.Shell[name] = value
+		}
+	}
+	given, err := v.collect(s.Meta, nil)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(o.Variables, given)
+	p, err := compose.Load(ctx, o)
+	if err != nil {
+		return nil, failed(err, "reading the Compose project")
+	}
+	if len(p.FromShell) > 0 {
+		fmt.Fprintf(s.Stderr, "Using %s from your shell's environment\n", printable(strings.Join(p.FromShell, ", ")))
+	}
+	if len(p.Unset) > 0 {
+		fmt.Fprintf(s.Stderr, "Warning: not set, and so empty: %s\n", printable(brief.List(p.Unset, 10)))
+	}
+	return p, nil
+}
+
+// composeSubmission generates the task file for a Compose project, and records the project in the session.
+func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file sourceFile) (api.Submission, error) {
+	p, err := v.loadCompose(ctx, s, file)
+	if err != nil {
+		return api.Submission{}, err
+	}
+	job, err := convert.Compose(&p.Project, convert.Options{FileName: p.MainFile})
+	if err != nil {
+		return api.Submission{}, failed(err, "reading the Compose project")
+	}
+	for _, f := range job.Findings {
+		fmt.Fprintln(s.Stderr, printable(f.String()))
+	}
+	v.project.secret = p.SecretFiles
+	s.compose = &composeInput{p, job}
+	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil
+}
+
+// checkData refuses to start empty where Compose has left data. c may be nil.
+func (c *composeInput) checkData(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
+	if c == nil {
+		return nil
+	}
+	return checkExistingData(ctx, s, cluster, sub,
+		formerProject{name: c.project.Name, volumes: c.job.Volumes, external: c.job.External, tasks: c.job.Tasks})
+}
+
+// relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.
+// c may be nil.
+func (c *composeInput) relocate(message string) string {
+	if c == nil {
+		return message
+	}
+	// The parser's errors quote the line, indented.
+	position := regexp.MustCompile(regexp.QuoteMeta(c.project.MainFile) + `:(\d+)(?::\d+)?(: .*)(?:\n[ \t].*)*`)
+	return position.ReplaceAllStringFunc(message, func(found string) string {
+		m := position.FindStringSubmatch(found)
+		line, _ := strconv.Atoi(m[1])
+		return c.job.Origin(line) + m[2]
+	})
+}

@@ -1,0 +1,109 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+)
+
+// extensionKey holds what a service can have in Cube, but not in Compose.
+const extensionKey = "x-cube"
+
+func (s *service) writeExtension() {
+	extension, found := s.spec.Extensions[extensionKey]
+	settings, isMap := extension.(map[string]any)
+	if found && !isMap {
+		s.refuse(s.key+"."+extensionKey, "must be a map with routes or backups")
+	}
+	for _, name := range sortedKeys(settings) {
+		switch key := s.key + "." + extensionKey + "." + name; name {
+		case "routes":
+			routes, isList := settings[name].([]any)
+			if !isList {
+				routes = []any{settings[name]}
+			}
+			for _, route := range routes {
+				s.writeRoute(route, key)
+			}
+		case "backups":
+			s.readBackups(settings[name], key)
+		default:
+			s.refuse(key, "unknown key: use routes or backups")
+		}
+	}
+}
+
+func (s *service) writeRoute(route any, key string) {
+	settings, isMap := route.(map[string]any)
+	if !isMap {
+		settings = map[string]any{"host": route}
+	}
+	settings = maps.Clone(settings)
+	take := func(name string) string {
+		defer delete(settings, name)
+		return fmt.Sprint(cmp.Or(settings[name], ""))
+	}
+	if host, _ := settings["host"].(string); host == "" {
+		s.refuse(key, "a route needs a host, as in {host: example.com, port: 80}")
+	}
+	b := s.task.block("route", take("host")+take("path"), 0).named(key)
+	if port := take("port"); settings["redirect"] == nil {
+		b.attr("port", s.routePort(port, key, "write it as in {host: example.com, port: 80}"), 0)
+	}
+	if _, found := settings["password_secret"]; found {
+		b.attr("password", "secret("+quote(take("password_secret"))+")", 0)
+	}
+	if _, found := settings["password"]; found {
+		s.refuse(key, "store the password with 'cube secret set NAME', and use password_secret: NAME")
+	}
+	s.copySettings(b, settings)
+}
+
+func (s *service) readBackups(value any, key string) {
+	const form = "must map paths in the container to settings, as in {/data: {every: 1h}}"
+	paths, isMap := value.(map[string]any)
+	if !isMap {
+		s.refuse(key, form)
+	}
+	s.backups = map[string]map[string]any{}
+	for _, target := range sortedKeys(paths) {
+		settings, isMap := paths[target].(map[string]any)
+		if !isMap && paths[target] != nil {
+			s.refuse(key, form)
+		}
+		s.backups[path.Clean(target)] = settings
+	}
+}
+
+// copySettings makes attributes of YAML values. The task file's parser judges their names and types.
+func (c *compose) copySettings(block *node, settings map[string]any) {
+	for _, name := range sortedKeys(settings) {
+		if !hclsyntax.ValidIdentifier(name) {
+			c.refuse(block.what, "unknown key %q", short(name))
+		}
+		block.attr(name, c.value(settings[name]), 0)
+	}
+}
+
+func (c *compose) value(v any) string {
+	var items []string
+	switch v := v.(type) {
+	case bool, int, float64:
+		return fmt.Sprint(v)
+	case []any:
+		for _, item := range v {
+			items = append(items, c.value(item))
+		}
+		return list(items)
+	case map[string]any:
+		for _, name := range sortedKeys(v) {
+			items = append(items, quote(name)+" = "+c.value(v[name]))
+		}
+		return "{" + strings.Join(items, ", ") + "}"
+	}
+	return c.expression(fmt.Sprint(cmp.Or(v, "")))
+}

@@ -1,0 +1,95 @@
+package convert
+
+import (
+	"cmp"
+	"path/filepath"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"cube/api"
+)
+
+func (s *service) writeImage() {
+	s.writePlatform()
+	if builder := s.builder(); builder != nil {
+		builder.writeBuild(s.task)
+		return
+	}
+	s.set(s.task, "image", quote(s.spec.Image), "image")
+	switch policy := cmp.Or(s.spec.PullPolicy, types.PullPolicyMissing); policy {
+	case types.PullPolicyMissing, types.PullPolicyAlways:
+		s.set(s.task, "pull", quote(policy), "pull_policy")
+	default:
+		s.refuse(s.key+".pull_policy", "must be missing or always, got %s. For a local image, use 'cube image push'",
+			short(policy))
+	}
+}
+
+func (s *service) writePlatform() {
+	system, rest, _ := strings.Cut(s.spec.Platform, "/")
+	architecture, _, _ := strings.Cut(rest, "/")
+	if system != "" && system != "linux" {
+		s.refuse(s.key+".platform", "must be a Linux platform, such as linux/amd64")
+	} else if architecture != "" {
+		aliases := map[string]string{"x86_64": "amd64", "aarch64": "arm64"}
+		b := s.add("constraint", "", "platform")
+		b.attr("attribute", `"attr.cpu.arch"`, 0)
+		b.attr("value", quote(cmp.Or(aliases[architecture], architecture)), 0)
+	}
+}
+
+// builder returns the service that builds the image of s, or nil. A worker often names the image that another service
+// builds, and no registry has that image.
+func (s *service) builder() *service {
+	tag, _ := api.SplitPin(s.spec.Image)
+	for _, o := range append([]*service{s}, s.services...) {
+		if built, _ := api.SplitPin(o.spec.Image); o.builds() && (o == s || tag != "" && built == tag) {
+			return o
+		}
+	}
+	return nil
+}
+
+// builds is false for a published file that has both image and build, and was downloaded without the source.
+func (s *service) builds() bool {
+	b := s.spec.Build
+	if b == nil || s.spec.Image == "" || s.spec.PullPolicy == types.PullPolicyBuild {
+		return b != nil
+	}
+	return s.spec.PullPolicy != types.PullPolicyAlways &&
+		(filepath.IsAbs(b.Dockerfile) || s.project.Exists(filepath.Join(b.Context, b.Dockerfile)))
+}
+
+func (s *service) writeBuild(task *node) {
+	b := s.spec.Build
+	block := task.block("build", "", 0).named(s.key + ".build")
+	if !filepath.IsAbs(b.Context) {
+		s.refuse(block.what, "Cube only builds local directories: clone the repository, and use its path")
+	}
+	s.set(block, "context", s.localPath(b.Context), "build.context")
+	if b.Dockerfile != "Dockerfile" {
+		s.set(block, "dockerfile", quote(filepath.ToSlash(b.Dockerfile)), "build.dockerfile")
+	}
+	s.set(block, "target", quote(b.Target), "build.target")
+	if len(b.Platforms) == 1 { // Of several platforms, Compose also builds only the local one.
+		s.set(block, "platform", quote(b.Platforms[0]), "build.platforms")
+	}
+	s.set(block, "platform", quote(s.spec.Platform), "platform")
+	s.setMap(block, "args", b.Args.ToMapping(), "build.args")
+	for _, key := range b.SSH {
+		if key.ID != "default" || key.Path != "" {
+			s.refuse(block.what+".ssh", "only default is supported: add the key to your SSH agent")
+		}
+		s.set(block, "ssh", "true", "build.ssh")
+	}
+	for _, use := range b.Secrets {
+		source := s.project.Secrets[use.Source]
+		secret := block.block("secret", cmp.Or(use.Target, use.Source), 0).named(block.what + ".secrets")
+		if source.File != "" {
+			secret.attr("file", s.localPath(source.File), 0)
+		} else {
+			secret.attr("env", quote(source.Environment), 0)
+		}
+	}
+}

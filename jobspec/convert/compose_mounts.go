@@ -1,0 +1,240 @@
+package convert
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"cube/api"
+)
+
+// serviceMount is an entry in a service's volumes.
+type serviceMount struct {
+	types.ServiceVolumeConfig
+	user  *service
+	owner *service // differs from user with volumes_from
+}
+
+func (m serviceMount) inProject() bool {
+	return m.Type == types.VolumeTypeBind && !m.user.project.HostPaths[m.Source]
+}
+
+// writeMounts looks at all services at once, because they share what they mount from the same place.
+func (c *compose) writeMounts() {
+	var all []serviceMount
+	inherited := map[*service][]serviceMount{}
+	for _, s := range c.services {
+		all = append(all, s.mounts(inherited)...)
+	}
+	for _, m := range all {
+		switch s := m.user; {
+		case m.inProject():
+			s.writeProjectMount(m, all)
+		case m.Type == types.VolumeTypeBind:
+			s.writeHostPath(m)
+		case m.Type == types.VolumeTypeVolume:
+			s.writeDockerVolume(m)
+		case m.Type == types.VolumeTypeTmpfs:
+			s.writeTmpfs(m)
+		default:
+			c.refuse(s.key+".volumes", "type %s is not supported: use bind, volume or tmpfs", m.Type)
+		}
+	}
+	c.writeAccessModes()
+	for _, s := range c.services {
+		for _, target := range sortedKeys(s.backups) {
+			c.refuse(s.key+"."+extensionKey+".backups",
+				"%s is not the target of a volume or a writable project directory: add it to volumes", short(target))
+		}
+	}
+}
+
+// mounts includes those from volumes_from. compose-go has ruled out cycles.
+func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
+	out, done := known[s]
+	if done {
+		return out
+	}
+	for _, v := range s.spec.Volumes {
+		out = append(out, serviceMount{v, s, s})
+	}
+	for _, from := range s.spec.VolumesFrom {
+		name, mode, _ := strings.Cut(from, ":")
+		other := s.service(name)
+		if other == nil || len(other.mounts(known)) == 0 {
+			s.refuse(s.key+".volumes_from", "%s must be a service that lists its volumes", short(from))
+			continue
+		}
+		for _, m := range other.mounts(known) {
+			m.user = s
+			m.ReadOnly = m.ReadOnly || mode == "ro"
+			taken := slices.ContainsFunc(out, func(o serviceMount) bool { return o.Target == m.Target })
+			if !taken && m.Type != types.VolumeTypeTmpfs {
+				out = append(out, m)
+			}
+		}
+	}
+	known[s] = out
+	return out
+}
+
+// writeProjectMount makes a volume of each outermost path that a service writes to. Other files become artifacts.
+func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
+	exists := s.project.Exists(m.Source)
+	if !exists && (m.Bind == nil || !bool(m.Bind.CreateHostPath)) && m.ReadOnly {
+		s.refuse(s.key+".volumes", "%s does not exist", s.relative(m.Source))
+	}
+	if m.Bind != nil && !slices.Contains([]string{"", "private", "rprivate"}, m.Bind.Propagation) {
+		s.refuse(s.key+".volumes", "propagation only works with an absolute path outside the project")
+	}
+	if root := writtenRoot(m.Source, all); root != "" {
+		s.addProjectVolume(m, root)
+		return
+	}
+	if nested := s.addInnerVolumes(m, all); exists {
+		b := s.add("artifact", s.task.freeLabel("artifact", dnsLabel(s.relative(m.Source), "project")), "volumes")
+		b.attr("source", s.localPath(m.Source), 0)
+		b.attr("destination", quote(m.Target), 0)
+	} else if !nested {
+		s.addProjectVolume(m, m.Source)
+	}
+}
+
+// writtenRoot returns the outermost writable mount's source that contains a file, or "".
+func writtenRoot(file string, all []serviceMount) (root string) {
+	for _, m := range all {
+		if m.inProject() && !m.ReadOnly && below(m.Source, cmp.Or(root, file)) != "" {
+			root = m.Source
+		}
+	}
+	return root
+}
+
+// addInnerVolumes lets a read-only mount show what services write below it. It reports whether there is any such path.
+func (s *service) addInnerVolumes(outer serviceMount, all []serviceMount) bool {
+	seen := map[string]bool{}
+	for _, m := range all {
+		way := below(outer.Source, m.Source)
+		if way == "" || seen[way] || writtenRoot(m.Source, all) != m.Source {
+			continue
+		}
+		seen[way] = true
+		inner := outer
+		inner.Source, inner.Target = m.Source, path.Join(outer.Target, way)
+		if !slices.ContainsFunc(all, func(o serviceMount) bool {
+			return o.user == s && len(o.Target) > len(outer.Target) && below(o.Target, inner.Target) != ""
+		}) {
+			s.addProjectVolume(inner, inner.Source)
+		}
+	}
+	return len(seen) > 0
+}
+
+func (s *service) addProjectVolume(m serviceMount, root string) {
+	name := "project-" + strings.ReplaceAll(s.relative(root), "..", "up")
+	b := s.addVolume(m, s.claim("volume", name, "./"+s.relative(root), s.key+".volumes"))
+	b.attr("seed", s.localPath(root), 0)
+	if subpath := below(root, m.Source); subpath != "." {
+		b.attr("subpath", quote(subpath), 0)
+	}
+}
+
+// below returns the way from dir to file, or "" if dir doesn't contain it.
+func below(dir, file string) string {
+	if rel, err := filepath.Rel(dir, file); err == nil && filepath.IsLocal(rel) {
+		return filepath.ToSlash(rel)
+	}
+	return ""
+}
+
+func (s *service) writeHostPath(m serviceMount) {
+	var options []string
+	if m.ReadOnly {
+		options = append(options, "ro")
+	}
+	if m.Bind != nil {
+		options = append(options, strings.Fields(m.Bind.SELinux+" "+m.Bind.Propagation)...)
+	}
+	bind := strings.TrimSuffix(path.Clean(m.Source)+":"+m.Target+":"+strings.Join(options, ","), ":")
+	s.config().item("host_paths", quote(bind), 0).named(s.key + ".volumes")
+}
+
+func (s *service) writeTmpfs(m serviceMount) {
+	var options []string
+	if m.ReadOnly {
+		options = append(options, "ro")
+	}
+	if m.Tmpfs != nil && m.Tmpfs.Size > 0 {
+		options = append(options, fmt.Sprintf("size=%d", m.Tmpfs.Size))
+	}
+	if m.Tmpfs != nil && m.Tmpfs.Mode > 0 {
+		options = append(options, fmt.Sprintf("mode=%o", m.Tmpfs.Mode))
+	}
+	s.config().item("tmpfs", quote(strings.TrimSuffix(m.Target+":"+strings.Join(options, ","), ":")), 0)
+}
+
+func (s *service) writeDockerVolume(m serviceMount) {
+	var source string
+	switch v, key := s.project.Volumes[m.Source], "volumes."+m.Source; {
+	case m.Source == "" && m.owner.spec.GetScale() > 1:
+		s.refuse(s.key+".volumes", "replicas can't each have an anonymous volume: name %s, or use tmpfs", m.Target)
+	case m.Source == "":
+		source = s.claim("volume", m.owner.task.label+m.Target, m.owner.spec.Name+":"+m.Target, s.key+".volumes")
+	case cmp.Or(v.Driver, "local") != "local":
+		s.refuse(key+".driver", "volume plugins are not supported: mount the storage on the node, and use its path")
+	case len(v.DriverOpts) > 0:
+		s.refuse(key+".driver_opts", "not supported: mount the storage on the node, and use its path in the service")
+	default:
+		source = s.claim("volume", strings.TrimPrefix(v.Name, s.project.Name+"_"), v.Name, key)
+		s.out.Volumes[source] = v.Name
+		s.out.External[source] = bool(v.External)
+	}
+	b := s.addVolume(m, source)
+	if m.Volume != nil {
+		s.set(b, "subpath", quote(m.Volume.Subpath), "volumes")
+		if m.Volume.NoCopy {
+			b.attr("no_copy", "true", 0)
+		}
+	}
+}
+
+func (s *service) addVolume(m serviceMount, source string) *node {
+	b := s.add("volume", s.task.freeLabel("volume", source), "volumes")
+	if b.label != source {
+		b.attr("source", quote(source), 0)
+	}
+	b.attr("destination", quote(m.Target), 0)
+	if m.ReadOnly {
+		b.attr("read_only", "true", 0)
+	}
+	if settings, found := s.backups[m.Target]; found {
+		s.copySettings(b.block("backup", "", 0).named(s.key+"."+extensionKey+".backups"), settings)
+		delete(s.backups, m.Target)
+	}
+	return b
+}
+
+// writeAccessModes lifts the limit of one writer from the volumes that have several.
+func (c *compose) writeAccessModes() {
+	blocks, writers := map[string][]*node{}, map[string]int{}
+	for _, s := range c.services {
+		for _, b := range s.task.children {
+			if source := cmp.Or(b.text("source"), b.label); b.key == "volume" && b.find("read_only") == nil {
+				blocks[source] = append(blocks[source], b)
+				writers[source] += max(1, s.spec.GetScale())
+			}
+		}
+	}
+	for _, source := range sortedKeys(blocks) {
+		for _, b := range blocks[source] {
+			if writers[source] > 1 {
+				b.attr("access", quote(api.AccessMultiWriter), 0)
+			}
+		}
+	}
+}
