@@ -13,6 +13,7 @@ PKGS ?= $$($(GO) list ./... | grep -v ^cube/internal/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
 TEST := $(GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
@@ -34,6 +35,7 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 		$(MAKE) --no-print-directory integration || status=1; \
 		$(MAKE) --no-print-directory browser || status=1; \
 		.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"; \
+		$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."; \
 		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
 
 .PHONY: test-long
@@ -76,13 +78,13 @@ test-race: ## run the concurrent tests of 'make test' under the race detector; n
 .PHONY: tools integration browser
 tools:
 	@.ci/install debootstrap:debootstrap runc:runc javac:default-jdk-headless qemu-system-x86_64:qemu-system-x86 \
-		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps $(TOOLS)
+		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps busybox:busybox-static $(TOOLS)
 	@.ci/example-images
 	@.ci/guest-disk
 
 integration:
-	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone) -count=1 -timeout 60m \
-		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
+	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
+		-count=1 -timeout 60m $(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
 
 browser: build $(UI_PACKAGES)
 	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec tests/*.test.mjs
@@ -124,9 +126,9 @@ $(UI_PACKAGES): website/ui/package-lock.json
 .PHONY: check
 check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet -tags integration,rclone,long ./...
-	for tags in integration integration,rclone integration,long; do $(GO) vet -tags $$tags ./internal/e2e; done
-	$(GO) run $(STATICCHECK) -tags integration,rclone,long ./...
+	$(GO) vet -tags integration,rclone,compose,long ./...
+	for tags in integration integration,rclone,compose integration,long; do $(GO) vet -tags $$tags ./internal/e2e; done
+	$(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
 
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
@@ -138,7 +140,7 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
-	containers
+	containers compose
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/performance.md (40 minutes; needs Docker), or some: SCENARIOS="c1m idle"

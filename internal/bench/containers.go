@@ -30,3 +30,22 @@ func measureContainers(ctx context.Context, args []string) error {
 	}
 	return o.publish(r)
 }
+
+// measureCompose compares Cube with Docker Compose.
+func measureCompose(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("compose", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress(), Instances: 10}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.DurationVar(&cfg.Timeout, "timeout", 10*time.Minute, "maximum duration before the run fails")
+	compose := f.String("compose", ".ci/compose", "program that runs Docker Compose")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	r, err := containers.Compose(ctx, cfg, *compose)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}

@@ -130,17 +130,24 @@ func (t *trial) startAgents(ctx context.Context) error {
 }
 
 func (t *trial) measureStart(ctx context.Context) error {
+	took, err := t.timeStart(ctx, t.submit)
+	if err == nil {
+		t.add("start all instances", took.Seconds(), "s")
+	}
+	return err
+}
+
+// timeStart runs a script on machine 1, and returns how long it took until all instances ran.
+func (t *trial) timeStart(ctx context.Context, script string) (time.Duration, error) {
 	began := time.Now()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		_, _, err := t.machines[0].Sh(ctx, t.submit)
+		_, _, err := t.machines[0].Sh(ctx, script)
 		return err
 	})
 	err := awaitRunning(ctx, t.cfg.Instances, t.machines)
-	if err == nil {
-		t.add("start all instances", time.Since(began).Seconds(), "s")
-	}
-	return errors.Join(g.Wait(), err)
+	took := time.Since(began)
+	return took, errors.Join(g.Wait(), err)
 }
 
 func (t *trial) measureMemory(ctx context.Context) error {
