@@ -306,7 +306,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask("volume \"a\" {\n destination = \"/d\"\n}\nvolume \"a\" {\n destination = \"/e\"\n}"),
 			`6:8: volume "a" is already defined at f.hcl:3:10`},
 		{inTask("destination = \"/d\""),
-			`3:3: unknown key "destination"; it belongs in ephemeral_disk, volume or template`},
+			`3:3: unknown key "destination"; it belongs in ephemeral_disk, volume, template or artifact`},
 		{inTask("update { order = \"start-first\" }\nvolume \"a\" {\n destination = \"/d\"\n}"),
 			`3:20: order = "start-first" is not allowed with the single-writer volume "a", because both instances`},
 		// Ephemeral disks

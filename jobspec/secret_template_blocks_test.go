@@ -34,7 +34,9 @@ func TestAttackSecretsInTaskFiles(t *testing.T) {
 		{"driver = \"raw_exec\"\ncommand = \"x\"\nsecret \"a\" { mode = \"0440\" }", `other users of the node`},
 		{"driver = \"raw_exec\"\ncommand = \"x\"\nsecret \"a\" { owner = \"0\" }", `does not support owner`},
 		{"volume \"v\" { destination = \"/x/v\" }\n" + templateBlock("/x", `""`, ""), `conflicts with volume "v"`},
-		{"volume \"v\" {\ndestination = \"/v\"\nread_only = true\n}\n" + templateBlock("/v/x", `""`, ""), `read-only`},
+		{"driver = \"exec\"\ncommand = \"x\"\n" +
+			"volume \"v\" {\ndestination = \"/v\"\nread_only = true\n}\n" +
+			templateBlock("/v/x", `""`, ""), `read-only`},
 		{`secret "db" { file = "/secrets/../x" }`, `f.hcl:4:22: invalid path "/secrets/../x"`},
 		{`secret "db" { file = "/secrets/" }`, `invalid path`},
 		{`secret "db" { file = "/secrets/a\u0000" }`, `control characters`},

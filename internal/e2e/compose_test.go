@@ -23,7 +23,8 @@ const (
 	underCube = `up() { "$CUBE" run >&2; }
 		inside() { "$CUBE" task exec "${PWD##*/}/${1//_/-}" -- sh -c "$2"; }
 	`
-	importBusybox = `mkdir bin tmp; chmod 755 .; cp "$(command -v busybox)" bin; bin/busybox --install bin
+	importBusybox = `mkdir bin tmp; chmod 755 .; chmod 1777 tmp
+		cp "$(command -v busybox)" bin; bin/busybox --install bin
 		for library in $(ldd bin/busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done
 		tar -c . | docker import - cube/busybox:1`
 )
