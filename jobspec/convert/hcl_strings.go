@@ -80,14 +80,6 @@ func escape(s string) string {
 // list formats expressions as an HCL list.
 func list(items []string) string { return "[" + strings.Join(items, ", ") + "]" }
 
-func expressions(texts []text) []string {
-	out := make([]string, len(texts))
-	for i, t := range texts {
-		out[i] = t.String()
-	}
-	return out
-}
-
 // pair is a map entry.
 type pair struct {
 	key   string
