@@ -144,6 +144,7 @@ SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart f
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/performance.md (40 minutes; needs Docker), or some: SCENARIOS="c1m idle"
+	$(if $(filter compose,$(SCENARIOS)),$(HAS_COMPOSE) || .ci/install)
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
 	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)
