@@ -41,7 +41,7 @@ func (d *Driver) checkDestinations(ctx context.Context, c *driver.Config, id str
 		}
 	}
 	for _, entry := range passedOptions(c.Options).list("host_paths") {
-		if !api.IsTimeZoneMount(entry) { // Whoever may mount the node's paths has no need to escape.
+		if !api.IsTimeZoneMount(entry) { // A task that may mount the node's paths has no need to escape.
 			delete(sources, hostPathDestination(entry))
 		}
 	}
