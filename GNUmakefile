@@ -14,6 +14,8 @@ PKGS ?= $$($(GO) list ./... | grep -v ^cube/internal/bench)
 TEST := $(GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
+# The end-to-end tests that only test-long runs, although they share their files with faster ones.
+SLOW := TestShipCode|TestImageGC|TestScaleOnRealUsage|TestRouting(UnderAttack|AfterRestore|AcrossRenames|BesideNodeSoftware)
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
@@ -55,7 +57,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestShipCode|TestRollingUpgrade|TestExamples)$$'
+		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestExamples|TestRoutingDuringUpdates|$(SLOW))$$'
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
 		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill)$$'
 
@@ -84,7 +86,8 @@ tools:
 
 integration:
 	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
-		-count=1 -timeout 60m $(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
+		-count=1 -timeout 60m -skip '^($(SLOW))$$' \
+		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
 
 browser: build $(UI_PACKAGES)
 	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec tests/*.test.mjs

@@ -303,11 +303,16 @@ func (g guest) memory(t *testing.T) int {
 	return kib
 }
 
-// measured logs a measurement. Since the machine may be busy, the test only fails if the value is ten times the goal.
+// measured logs a measurement, and fails the test if it is ten times the goal. Only the full edition has the machine to
+// itself. Beside other tests, a process may not run for seconds, so there a time only shows whether something hangs.
 func measured[T int | time.Duration](t *testing.T, what string, got, goal T) {
 	t.Helper()
 	t.Logf("%s: %v (goal: %v)", what, got, goal)
-	if got > 10*goal {
-		t.Errorf("%s is more than ten times the goal", what)
+	limit := 10 * goal
+	if _, isTime := any(got).(time.Duration); isTime {
+		limit = max(limit, T(edition(30*time.Second, 0)))
+	}
+	if got > limit {
+		t.Errorf("%s is over its limit of %v", what, limit)
 	}
 }

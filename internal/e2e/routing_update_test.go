@@ -51,8 +51,12 @@ func rollOut(w workload, delay string) func(*routing, *testing.T) {
 // singleInstance checks that requests don't wait for the replacement, because the old instance serves until then.
 func (r *routing) singleInstance(t *testing.T) {
 	w := workload{name: "single", args: abrupt}
-	r.deploy(w)
+	old := r.deploy(w)[0]
 	answers := r.withoutLoss(r.outside(w, loadPath), func(*load) { r.replace(&w) })
+	started := r.of(w.name)[0].StartedAt
+	if !slices.ContainsFunc(answers, func(a *answer) bool { return a.ended.After(started) && a.Instance == old.ID }) {
+		t.Error("the old instance didn't serve until the new one had started")
+	}
 	measured(t, "p99", p99WithoutStalls(t, answers), 200*time.Millisecond)
 }
 
