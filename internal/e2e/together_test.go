@@ -19,6 +19,11 @@ job "app" {
   task "proxy" {
     image = "cube/hello:1"
     args  = ["-listen", ":80"]
+    port "local" {
+      address = "127.0.0.2"
+      static  = 8001
+      to      = 80
+    }
   }
   task "web" {
     image = "cube/hello:1"
@@ -44,6 +49,14 @@ task "other" {
   image = "cube/hello:1"
   args  = ["-listen", ":80"]
   port "http" { to = 80 }
+}
+job "stranger" {
+  namespace = "team"
+  together  = true
+  task "stranger" {
+    image = "cube/hello:1"
+    args  = ["-listen", ":80"]
+  }
 }`
 
 func TestJobNetworks(t *testing.T) {
@@ -80,6 +93,14 @@ func TestJobNetworks(t *testing.T) {
 	}
 	reach(db, "web.")
 	reach(other, strings.TrimSuffix(reach(web, "db.app.cube.internal."), ":80"))
+	stranger := inside("stranger")
+	reach(stranger, publicNet+"1")
+	const local = "127.0.0.2:8001" // The agent's own address has further rules.
+	waittest.Eventually(t, local+" answers", patience, func() error { return knock(m.network, local, patience) })
+	neighbor := router.attach(t, "neighbor", 2)
+	neighbor.sh(t, `ip address del 127.0.0.1/8 dev lo
+		echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet
+		ip route add 127.0.0.2 via %s`, m.ip)
 	for _, closed := range []struct {
 		what    string
 		from    network
@@ -90,6 +111,9 @@ func TestJobNetworks(t *testing.T) {
 		{"another job's network", other, reach(proxy, "MY_web.local.")},
 		{"a service from an internal network", db, reach(proxy, "other.")},
 		{"the Internet from an internal network", db, reach(web, publicNet+"1")},
+		{"another namespace's network", stranger, reach(proxy, "web.")},
+		{"another namespace's service", stranger, reach(proxy, "other.")},
+		{"a loopback port from the LAN", neighbor.network, local},
 		{"the metadata service", web, reach(m.network, metadataIP)},
 	} {
 		if knock(closed.from, closed.address, dropWait) == nil {
@@ -109,6 +133,6 @@ func TestJobNetworks(t *testing.T) {
 	waittest.Eventually(t, "the guest answers again", patience, answers)
 	a.says("task stop app", " stopped")
 	awaitText(t, "the number of the job's networks", "0", func() string {
-		return m.sh(t, "docker network ls -qf label=cube.job | wc -l")
+		return m.sh(t, "docker network ls -qf label=cube.job=app | wc -l")
 	})
 }
