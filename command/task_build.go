@@ -18,10 +18,11 @@ import (
 // builtImage is the result of a task's build block, or a packed artifact or seed.
 type builtImage struct {
 	namespace, task string
-	artifact        string // "" for a build block
-	seed            string // the volume, for a seed
-	archive         *ociarchive.Archive
-	stored          []api.Blob // layers that the servers already have, and that the archive may lack
+	artifact        string              // "" for a build block
+	seed            string              // the volume, for a seed
+	localID         string              // of a built image, in Docker
+	archive         *ociarchive.Archive // shared by the images with the same localID
+	stored          []api.Blob          // layers that the servers already have, and that the archive may lack
 }
 
 type builtImages []builtImage
@@ -51,7 +52,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 			i := builtImage{namespace: j.Namespace(), task: b.Task}
 			tag, err := buildImage(ctx, s, files, j, b)
 			if err == nil {
-				err = i.export(ctx, s, tag, pushTo)
+				err = i.export(ctx, s, tag, pushTo, images)
 			}
 			if err != nil {
 				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
@@ -130,7 +131,20 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 	return tag, nil
 }
 
-func (i *builtImage) export(ctx context.Context, s *session, tag string, pushTo api.Cluster) (err error) {
+// export reads the image from Docker, unless an earlier build has had the same result, as with an app and its worker.
+func (i *builtImage) export(ctx context.Context, s *session, tag string, pushTo api.Cluster,
+	earlier builtImages) error {
+	image, err := inspectImage(ctx, s, tag)
+	if err != nil {
+		return err
+	}
+	i.localID = image.ID
+	for _, o := range earlier {
+		if o.localID == i.localID && o.namespace == i.namespace {
+			i.archive, i.stored = o.archive, o.stored
+			return nil
+		}
+	}
 	needed := func(string) bool { return false }
 	if pushTo != nil {
 		i.stored = storedLayers(ctx, pushTo, i.namespace)
