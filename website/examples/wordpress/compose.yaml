@@ -3,6 +3,7 @@ name: blog
 services:
   db:
     image: ${MARIADB_IMAGE:-mariadb:11}
+    restart: unless-stopped
     environment:
       MARIADB_DATABASE: wordpress
       MARIADB_USER: wordpress
@@ -13,6 +14,7 @@ services:
 
   wordpress:
     image: ${WORDPRESS_IMAGE:-wordpress:6}
+    restart: unless-stopped
     depends_on: [db]
     environment:
       WORDPRESS_DB_HOST: db
