@@ -48,6 +48,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestSlowMachines$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessTogether$$' -seeds 100
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
 	$(MAKE) --no-print-directory test-kernel
 	.ci/package-machine

@@ -19,6 +19,10 @@ type Dependency struct {
 	// Timeout limits how long the task waits (see Deadline). Zero means no limit. If the timeout expires, the
 	// deployment fails and the condition isn't rechecked until something else triggers an evaluation of the job.
 	Timeout time.Duration `json:",omitempty"`
+	// Optional ends the wait for an instance that fails, crashes or is unhealthy.
+	Optional bool `json:",omitempty"`
+	// Restart replaces the task's instances whenever a new version replaces those of the other task.
+	Restart bool `json:",omitempty"`
 }
 
 // Values of Dependency.Condition. A completed instance satisfies all of them.
@@ -79,6 +83,10 @@ func (j *Job) validateDependency(t *Task, d Dependency) error {
 	case d.Timeout != 0 && d.Timeout < time.Second:
 		return errorAt("timeout", "timeout must be at least 1s, got %s; remove it to wait indefinitely",
 			brief.Duration(d.Timeout))
+	case d.Optional && d.Timeout != 0:
+		return errorAt("timeout", "a timeout fails the deployment, so it can't be combined with required = false")
+	case d.Restart && j.Type != JobService:
+		return errorAt("restart", "restart is only allowed in service jobs, not in %s jobs", j.Type)
 	case d.Condition == DependComplete && !j.MayComplete(j.Task(d.Task)):
 		return errorAt("condition", `task %q never completes: it needs the restart condition "never" or "on-failure", and no route or expose block`, d.Task)
 	}

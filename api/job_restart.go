@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -54,6 +55,23 @@ func (j *Job) RenewsWithData(task string, slot uint32, version uint64) bool {
 	})
 }
 
+// BeginsRenewal reports whether this version has added a renewal of the task, rather than carried it over.
+func (j *Job) BeginsRenewal(task string) bool {
+	return j.Restarted != nil && slices.ContainsFunc(j.Restarted.Renewals, func(r Renewal) bool {
+		return r.Task == task && r.Before == j.Version
+	})
+}
+
+// With returns r, which may be nil, with further renewals. It doesn't change r.
+func (r *Restarted) With(renewals ...Renewal) *Restarted {
+	if len(renewals) == 0 {
+		return r
+	}
+	next := *cmp.Or(r, &Restarted{})
+	next.Renewals = slices.Concat(next.Renewals, renewals)
+	return &next
+}
+
 // Covers reports whether the renewal applies to the given instance. See Job.Renews.
 func (r Renewal) Covers(task string, slot uint32, version uint64) bool {
 	if r.Task != task || version >= r.Before {
@@ -70,15 +88,20 @@ func (r Renewal) Covers(task string, slot uint32, version uint64) bool {
 // previous version.
 func (j *Job) IsRestart() bool { return j.Restarted != nil && j.Restarted.Of > 0 }
 
+// SubmittedVersion returns the number of this version, or of the one that it restarts.
+func (j *Job) SubmittedVersion() uint64 {
+	if j.IsRestart() {
+		return j.Restarted.Of
+	}
+	return j.Version
+}
+
 // Restart returns the values of the Restarted and Origin fields for the new version created by restarting j. The slots
 // must be sorted. If none are given, all instances are restarted. The tasks in keepData get Renewal.KeepData.
 func (j *Job) Restart(task string, slots []int, version uint64, keepData ...string) (*Restarted, Reason) {
-	next := &Restarted{Of: j.Version}
+	next := &Restarted{Of: j.SubmittedVersion()}
 	if j.Restarted != nil {
 		next.Renewals = slices.Clone(j.Restarted.Renewals)
-		if j.IsRestart() {
-			next.Of = j.Restarted.Of
-		}
 	}
 	for _, t := range j.Tasks {
 		if task != "" && t.Name != task {

@@ -59,9 +59,23 @@ func (v *variableFlags) loadCompose(ctx context.Context, s *session, file source
 		return nil, err
 	}
 	maps.Copy(o.Variables, given)
+	if v.forCluster {
+		o.Deployed = func(project string) (*api.JobStatus, error) {
+			cluster, err := s.cluster()
+			if err != nil {
+				return nil, err
+			}
+			return jobIfAny(ctx, cluster, composeJobName(o.Namespace, project))
+		}
+	}
 	p, err := compose.Load(ctx, o)
 	if err != nil {
 		return nil, failed(err, "reading the Compose project")
+	}
+	for _, service := range p.Kept {
+		task := s.hintName(composeJobName(o.Namespace, p.Name)) + "/" + convert.TaskName(service)
+		fmt.Fprintf(s.Stderr, "Service %s keeps running, although its profile is off. To stop it: cube task scale %s 0\n",
+			printable(service), task)
 	}
 	if len(p.FromShell) > 0 {
 		fmt.Fprintf(s.Stderr, "Using %s from your shell's environment\n", printable(strings.Join(p.FromShell, ", ")))
@@ -88,6 +102,51 @@ func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file 
 	v.project.secret = p.SecretFiles
 	s.compose = &composeInput{p, job}
 	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil
+}
+
+// checkJobs refuses a project that would replace another's job, or that expects to share something with it. c may be
+// nil.
+func (c *composeInput) checkJobs(ctx context.Context, cluster api.Cluster, namespace string) error {
+	if c == nil {
+		return nil
+	}
+	name := composeJobName(namespace, c.project.Name)
+	current, err := jobIfAny(ctx, cluster, name)
+	if current != nil {
+		err = c.job.CheckCurrent(current.Job)
+	}
+	if err != nil || !c.job.MayShare() {
+		return err
+	}
+	jobs, _, err := cluster.ListJobs(ctx, api.Query{})
+	for _, j := range jobs {
+		if j.Name == name || j.Stopped || j.Type != api.JobService || api.NamespaceOf(j.Name) != api.NamespaceOf(name) {
+			continue
+		}
+		other, err := jobIfAny(ctx, cluster, j.Name)
+		if other != nil {
+			err = c.job.CheckNeighbor(other.Job)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func composeJobName(namespace, project string) string {
+	return api.ResolveName(namespace, convert.JobName(project))
+}
+
+// jobIfAny returns nil if there is no such job.
+func jobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobStatus, error) {
+	switch status, _, err := cluster.Job(ctx, name, api.Query{}); {
+	case err == nil:
+		return status, nil
+	case api.CodeOf(err) != api.CodeNotFound:
+		return nil, err
+	}
+	return nil, nil
 }
 
 // checkData refuses to start empty where Compose has left data. c may be nil.

@@ -46,8 +46,8 @@ func (p *plainScreen) show(lines []instanceLine) {
 			continue
 		}
 		p.last[l.name] = printedLine{l, now}
-		if !known && l.id == "" {
-			continue // not placed yet
+		if l.id == "" && (!known || l.phase == notPlaced) {
+			continue // The slot waits for its next instance. If none comes, the outcome says why.
 		}
 		text := l.name
 		if l.id != "" {

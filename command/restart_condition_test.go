@@ -41,13 +41,14 @@ func (u user) appIs(status string) {
 
 func TestRestartCondition(t *testing.T) {
 	withScenarios(t, 1, migrationRunsOnce, slowMigrationIsNotDead, failedMigrationBlocks, crashedServiceWaitsForARun,
-		routedTaskNeverCompletes, completedSlotsRestartSingly, planLooksPastTheMigration, memoryQuotaSetsLimits)
+		routedTaskNeverCompletes, completedSlotsRestartSingly, planLooksPastTheMigration, memoryQuotaSetsLimits,
+		eachRunStartsWhatHasEnded, failedSetupHoldsNothingBack, optionalDependencies, dependentsRestart)
 }
 
 func migrationRunsOnce(u user) {
 	u.takes(6, 8, func() { u.runs(0, migratedApp("", neverRestarts, succeeds)) })
 	u.shows("3 of 3 instances healthy or complete")
-	u.runs(0, migratedApp(`env = { A = "b" }`, neverRestarts, succeeds))
+	u.types(0, "task", "restart", "app/web")
 	u.types(0, "task", "restart", "app/db")
 	u.hasRun("migrate", 1)
 	u.appIs(api.JobRunning)
@@ -57,11 +58,86 @@ func migrationRunsOnce(u user) {
 	if u.hasRun("web", 3).CreateIndex < u.hasRun("migrate", 2).ModifyIndex {
 		u.t.Error("web did not wait for the second run")
 	}
-	u.runs(0, migratedApp(`env = { A = "b" }`, neverRestarts, `config { run_for = "20s" }`))
+	u.runs(0, migratedApp("", neverRestarts, `config { run_for = "20s" }`))
 	if a := u.hasRun("migrate", 3); a.Phase != api.PhaseComplete {
 		u.t.Errorf("the run ended while the migration was %s", a.Phase)
 	}
 	u.hasRun("web", 3)
+}
+
+func eachRunStartsWhatHasEnded(u user) {
+	u.runs(0, migratedApp("", neverRestarts, succeeds))
+	dir := seedDir{u, u.t.TempDir()}
+	dir.write("web.hcl", migratedApp(`env = { A = "b" }`, neverRestarts, succeeds))
+	dir.run(0)
+	if u.hasRun("web", 2).CreateIndex < u.hasRun("migrate", 2).ModifyIndex {
+		u.t.Error("web did not wait for the second run")
+	}
+	u.types(exitChanges, "task", "plan", filepath.Join(dir.dir, "web.hcl"))
+	u.shows("starts what has ended", "migrate: 1 new")
+	dir.run(0)
+	u.hasRun("migrate", 3)
+	u.hasRun("web", 2)
+	u.types(0, "task", "revert", "app")
+	u.hasRun("migrate", 3)
+	if env := u.job("app").Job.Task("web").Env; len(env) > 0 {
+		u.t.Errorf("the revert has only undone the unchanged run: %v", env)
+	}
+}
+
+func failedSetupHoldsNothingBack(u user) {
+	file := func(setup, env string) string {
+		return hclBlock(`job "app"`, fakeTask("setup", neverRestarts, setup),
+			fakeTask("db", env, `update { min_healthy_time = "20s" }`),
+			fakeTask("web", env, `depends_on "db" {}`, `depends_on "setup" { condition = "running" }`))
+	}
+	u.runs(0, file(succeeds, ""))
+	u.runs(2, file(exits3, `env = { A = "b" }`))
+	u.shows("app/setup[0]", "exit code 3")
+	u.waits(time.Minute)
+	if a := u.hasRun("web", 2); a.Phase != api.PhaseRunning {
+		u.t.Errorf("the new web is %s", a.Phase)
+	}
+	if d := u.job("app").Deployment; d.Status != api.DeploymentFailed {
+		u.t.Errorf("the deployment is %s", d.Status)
+	}
+}
+
+func optionalDependencies(u user) {
+	u.failChecks(anyInstance)
+	const check = `check "up" {
+		type    = "exec"
+		command = ["echo"]
+	}`
+	u.runs(0, hclBlock(`job "app"`, fakeTask("fails", neverRestarts, exits3), fakeTask("sick", check),
+		fakeTask("crashes", exits3, check), fakeTask("slow", neverRestarts, `config { run_for = "5s" }`),
+		fakeTask("needs", `depends_on "fails" { condition = "complete" }`),
+		fakeTask("web", `depends_on "sick" { required = false }`, `depends_on "crashes" { required = false }`,
+			`depends_on "needs" { required = false }`,
+			hclBlock(`depends_on "fails"`, `condition = "complete"`, "required = false"),
+			hclBlock(`depends_on "slow"`, `condition = "complete"`, "required = false"))), "-detach")
+	u.waits(3 * time.Minute)
+	u.hasRun("needs", 0)
+	if u.hasRun("web", 1).CreateIndex < u.hasRun("slow", 1).ModifyIndex {
+		u.t.Error("web did not wait for the task that works")
+	}
+}
+
+func dependentsRestart(u user) {
+	file := func(line string) string {
+		return hclBlock(`job "app"`, fakeTask("db", line), fakeTask("web", `depends_on "db" { restart = true }`),
+			fakeTask("other", `depends_on "db" {}`))
+	}
+	u.runs(0, file(""))
+	u.runs(0, file(`meta = { in = "place" }`))
+	u.hasRun("web", 1)
+	u.runs(0, file(`env = { A = "b" }`))
+	if u.hasRun("web", 2).CreatedAt.Before(u.hasRun("db", 2).StartedAt) {
+		u.t.Error("web did not wait for the new db")
+	}
+	u.types(0, "task", "restart", "app/db")
+	u.hasRun("web", 3)
+	u.hasRun("other", 1)
 }
 
 func planLooksPastTheMigration(u user) {
@@ -104,7 +180,7 @@ func crashedServiceWaitsForARun(u user) {
 	u.appIs(api.JobUnhealthy)
 	u.runs(0, file)
 	u.hasRun("web", 3)
-	u.hasRun("migrate", 1)
+	u.hasRun("migrate", 2)
 }
 
 func routedTaskNeverCompletes(u user) {

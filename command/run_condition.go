@@ -184,6 +184,9 @@ func (c *runCondition) timedOut() outcome {
 	return c.outcome(api.ReadinessFailed, r.Summary)
 }
 
+// notPlaced is the phase of a slot without an instance.
+const notPlaced = "not placed"
+
 func (c *runCondition) lines() []instanceLine {
 	if c.status == nil || c.status.Job.Version != c.version {
 		return nil
@@ -204,7 +207,7 @@ func (c *runCondition) lines() []instanceLine {
 		for n := range task.Count {
 			name := api.InstanceName(c.name, task.Name, uint32(n))
 			if !placed[name] {
-				out = append(out, instanceLine{name: name, phase: "not placed"})
+				out = append(out, instanceLine{name: name, phase: notPlaced})
 			}
 		}
 	}

@@ -16,7 +16,7 @@ const (
 )
 
 func newTaskPlan(m *Meta) *command {
-	var variables variableFlags
+	variables := variableFlags{forCluster: true}
 	var read readFlags
 	var pull bool
 	return &command{
@@ -53,6 +53,12 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			cluster, err := s.cluster()
 			if err != nil {
 				return err
+			}
+			if err := s.compose.checkJobs(ctx, cluster, submission.Namespace); err != nil {
+				return err
+			}
+			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
+				fmt.Fprintf(s.Stderr, "Warning: %s\n", printableLines(err.Error()))
 			}
 			images, err := buildImages(ctx, s, &submission, &variables.project, nil)
 			images.close()

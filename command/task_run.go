@@ -9,7 +9,7 @@ import (
 )
 
 func newTaskRun(m *Meta) *command {
-	o := runFlags{showAddresses: true}
+	o := runFlags{showAddresses: true, variables: variableFlags{forCluster: true}}
 	var pull bool
 	var acceptPublic []string
 	return &command{
@@ -19,8 +19,8 @@ func newTaskRun(m *Meta) *command {
 		synopsis:    "Run a task file or a Compose project",
 		description: `
 Submits a task file: starts new jobs and updates existing ones. Use - to read from standard input. If any job in the
-file is invalid, nothing is submitted. Submitting an unchanged file does nothing. To run a finished batch job again,
-use 'cube task restart'.
+file is invalid, nothing is submitted. An unchanged file only starts the services that have ended. To run a finished
+batch job again, use 'cube task restart'.
 
 The default is cube.hcl, or else the Compose project or the only .hcl file in this directory. You can also name a
 Compose project's directory, or one Compose file.
@@ -54,6 +54,9 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			cluster, err := s.cluster()
 			if err != nil {
+				return err
+			}
+			if err := s.compose.checkJobs(ctx, cluster, submission.Namespace); err != nil {
 				return err
 			}
 			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {

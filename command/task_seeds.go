@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,6 +37,7 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 	if err != nil {
 		return nil, err
 	}
+	room := api.MaxSourceBytes / 2 // for the listings, in a plan's request
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			p := seedPacker{s: s, job: j, request: r, root: files.repository(j.Source.FileName), copies: copies,
@@ -53,6 +55,11 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 				p.built.Digest = archive.Digest()
 				images = append(images, builtImage{namespace: j.Namespace(), seed: p.built.Seed, archive: archive})
 			}
+			if len(p.built.Listing) > room {
+				p.built.Listing = nil
+				s.logStep(false, "%s has too many files to plan, so only 'cube run' checks it for conflicts", r.Seed.Source)
+			}
+			room -= len(p.built.Listing)
 			sub.Built = append(sub.Built, p.built)
 		}
 	}
@@ -134,6 +141,9 @@ func (p *seedPacker) packChanges(ctx context.Context, local *project.Seed, base 
 	if p.status.Forgotten {
 		p.s.logStep(false, "Cube no longer knows what volume %s was filled with, so only later changes to %s reach it",
 			volume, source)
+	}
+	if !p.copies && p.status.HasData {
+		p.built.Listing, _ = json.Marshal(local.Listing) // Pack reports the error.
 	}
 	return local.Pack(ctx)
 }

@@ -91,6 +91,9 @@ func TestSeed(t *testing.T) {
 		u.types(1, "task", "plan", filepath.Join(mine.dir, "web.hcl"))
 		u.shows("seed/data/.env", "<sensitive>")
 		volume.write("conf", "the program's")
+		u.neverShows("-accept-loss")
+		u.types(1, "task", "plan", filepath.Join(mine.dir, "web.hcl"))
+		u.shows("Needs -accept-loss data_web", ": conf.")
 		mine.run(1)
 		u.complains(": conf.", "-accept-loss data_web")
 		if version := u.job("web").Job.Version; version != 3 {
@@ -120,6 +123,24 @@ func TestSeed(t *testing.T) {
 		clone.run(0)
 		u.shows("No changes")
 		volume.sh("grep 2 conf; test ! -e db")
+	})
+}
+
+func TestUntouchedSeedIsNoData(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine := seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		mine.write("data/conf", "1")
+		mine.run(0)
+		volume := u.onlyVolume()
+		mine.write("web.hcl", fakeTask("web"))
+		for _, change := range []string{"printf 2 >conf", "printf 1 >conf; echo >upload"} {
+			volume.sh(change)
+			mine.run(1)
+			u.complains("-accept-loss data_web")
+		}
+		volume.sh("rm upload")
+		mine.run(0)
 	})
 }
 

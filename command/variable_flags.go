@@ -24,6 +24,8 @@ type variableFlags struct {
 	files    stringList
 	profiles stringList
 	project  projectFiles
+
+	forCluster bool // the result is run or planned, so it may depend on what runs now
 }
 
 func (v *variableFlags) declare(f *flag.FlagSet) {

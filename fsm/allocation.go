@@ -196,7 +196,7 @@ func (s *state) change(j *job, old, a allocation) {
 		t.degraded = s.index
 	}
 	if ended || a.phase == api.PhaseRunning && old.phase != api.PhaseRunning || a.health == api.HealthHealthy &&
-		!old.proven() {
+		!old.proven() || s.endsOptionalWait(j, &old, &a) {
 		t.progress = s.index
 		s.jobProgressed(t.open)
 	}
@@ -211,6 +211,15 @@ func (s *state) change(j *job, old, a allocation) {
 		s.resourcesFreed()
 	}
 	s.touchAllocation(a)
+}
+
+// endsOptionalWait reports whether a change may let an optional dependent start; see model.AllocationRow.EndsWait.
+func (s *state) endsOptionalWait(j *job, old, a *allocation) bool {
+	troubled := old.restarts == 0 && a.restarts > 0 || a.health != old.health && a.health == api.HealthUnhealthy
+	optional := func(d api.Dependency) bool { return d.Optional && d.Task == s.names[a.task] }
+	return troubled && slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool {
+		return slices.ContainsFunc(t.DependsOn, optional)
+	})
 }
 
 // deleteAllocation deletes a terminal allocation.

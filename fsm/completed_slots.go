@@ -56,15 +56,15 @@ func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 		task != nil && j.current().MayComplete(task) && reason.Has(message, reason.Exit)
 }
 
-// reopenRestarted makes the completed slots that a service's restart selects run again. The restart is j's current
+// reopenRestarted makes the completed slots that a service's new renewals select run again. They are in j's current
 // version, which must not have been stored yet.
 func (s *state) reopenRestarted(j *job) {
-	v, before := &j.versions[0], j.versions[1].job.Version
+	v := &j.versions[0]
 	for i, t := range v.job.Tasks {
-		selects := func(r api.Renewal) bool { return r.Task == t.Name && r.Before == v.job.Version }
-		if !t.MayEnd() || !slices.ContainsFunc(v.job.Restarted.Renewals, selects) {
+		if !t.MayEnd() || !v.job.BeginsRenewal(t.Name) || v.lineages[i] == v.job.Version {
 			continue
 		}
+		before := j.versions[1].job.Version
 		v.lineages[i] = v.job.Version
 		for slot := range uint32(t.Count) {
 			if !v.job.Renews(t.Name, slot, before) && s.completed(j, before, v.handles[i], slot) {
@@ -109,15 +109,15 @@ func (s *state) dropCompleted(j *job) {
 
 // Completed reports whether a slot has completed, either in this version of the job or in an earlier version with
 // the same task.
-func (s *Snapshot) Completed(name, task string, number uint64, slot uint32) bool {
-	j := s.jobs.get(name)
+func (t *tables) Completed(name, task string, number uint64, slot uint32) bool {
+	j := t.jobs.get(name)
 	v := j.version(number)
 	if v == nil {
 		return false
 	}
-	for i, t := range v.job.Tasks {
-		if t.Name == task {
-			return s.completed(j, number, v.handles[i], slot)
+	for i, o := range v.job.Tasks {
+		if o.Name == task {
+			return t.completed(j, number, v.handles[i], slot)
 		}
 	}
 	return false

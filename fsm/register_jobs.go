@@ -9,8 +9,8 @@ import (
 	"cube/internal/lib/model"
 )
 
-// RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped,
-// in which case it restarts with a new version.
+// RegisterJobs registers validated jobs atomically. Resubmitting an unchanged job is a no-op unless the job is stopped
+// or has service instances that have ended. It then gets a new version.
 type RegisterJobs struct {
 	Jobs []*api.Job
 	// CheckIndex, if non-nil, must match the highest modify index among the submitted jobs, or be 0 if none of them
@@ -101,7 +101,7 @@ type registration struct {
 func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	row := s.jobs.get(spec.Name)
 	old := row.current()
-	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retries(old, spec) {
+	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retries(old, spec, r.cause) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
 	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}
@@ -123,19 +123,14 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
 	}
-	if !r.restart {
-		accepted.Restarted = s.pendingRestarts(row)
-	}
-	s.keepFailedData(old, &accepted)
+	s.addRenewals(row, &accepted, r)
 	next.next++
 	before := row
 	if r.rerun {
 		before = nil // Every task starts a new lineage.
 	}
 	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
-	if r.restart {
-		s.reopenRestarted(next)
-	}
+	s.reopenRestarted(next)
 	s.dropVersions(next)
 	s.putJob(next)
 	s.recount(next)
@@ -148,8 +143,9 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 }
 
 // retries reports whether submitting next creates a new version although it has the same content as old.
-func (t *tables) retries(old, next *api.Job) bool {
-	return t.retriesRelease(old, next) || model.RetriesFailure(old, t.JobRows(old.Name))
+func (t *tables) retries(old, next *api.Job, cause string) bool {
+	return t.retriesRelease(old, next) || model.RetriesFailure(old, t.JobRows(old.Name)) ||
+		len(t.reruns(old, next, cause)) > 0
 }
 
 // checkIndex returns an error if any of the jobs has been modified since the user ran the plan. Modify indexes are

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/reason"
 	"cube/internal/lib/model"
 )
@@ -144,21 +145,48 @@ func (s *state) pendingRestarts(j *job) *api.Restarted {
 	})
 }
 
+// addRenewals selects the instances that a new version starts again although their task has not changed.
+func (s *state) addRenewals(row *job, next *api.Job, r registration) {
+	old := row.current()
+	if !r.restart {
+		next.Restarted = s.pendingRestarts(row)
+	}
+	next.Restarted = next.Restarted.With(model.DependentRestarts(old, next, s.JobRows(next.Name))...)
+	if reruns := s.reruns(old, next, r.cause); len(reruns) > 0 {
+		next.Restarted = next.Restarted.With(reruns...)
+		if api.SpecEqual(old, next) { // As a restart, it pushes nothing out of the history, and a revert skips it.
+			var tasks []string
+			for _, r := range reruns {
+				tasks = append(tasks, r.Task)
+			}
+			next.Restarted.Of = old.SubmittedVersion()
+			next.Origin = reason.RestartOf.New(next.Restarted.Of, brief.List(tasks, 3))
+		}
+	}
+	s.keepFailedData(old, next)
+}
+
+// reruns is model.Reruns for a submission. A revert or a new secret leaves completed instances alone.
+func (t *tables) reruns(old, next *api.Job, cause string) []api.Renewal {
+	if cause != api.CauseRegister {
+		return nil
+	}
+	return model.Reruns(old, next, t.deployments.Newest(next.Name), t.Completed)
+}
+
 // keepFailedData lets the failed instances that a new version tries again go on with the data in their image's VOLUME,
 // as they would after a restart on their node.
 func (s *state) keepFailedData(old, next *api.Job) {
 	if old == nil || !slices.ContainsFunc(old.Tasks, (*api.Task).MayEnd) {
 		return
 	}
-	restarted := *cmp.Or(next.Restarted, &api.Restarted{})
 	s.eachByTask(next.Name, func(a allocation) bool {
 		was, is := s.taskOf(&a), next.Task(s.names[a.task])
 		if a.imageVolumes != model.ImageVolumesNone && s.latestFailure(s.jobs.get(next.Name), &a) &&
 			s.allocations.representative(a).id == a.id && was != nil && is != nil && was.MayEnd() &&
 			api.SameInstance(was, is) && !next.Renews(is.Name, a.slot, uint64(a.version)) {
-			restarted.Renewals = append(slices.Clip(restarted.Renewals),
+			next.Restarted = next.Restarted.With(
 				api.Renewal{Task: is.Name, Slots: []int{int(a.slot)}, Before: next.Version, KeepData: true})
-			next.Restarted = &restarted
 		}
 		return true
 	})

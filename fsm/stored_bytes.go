@@ -108,7 +108,7 @@ func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 	added := map[string]int64{}
 	for _, j := range jobs {
 		old := t.currentJob(j.Name)
-		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retries(old, j) {
+		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retries(old, j, api.CauseRegister) {
 			continue
 		}
 		added[j.Namespace()] += rowBytes(j)

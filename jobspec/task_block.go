@@ -68,6 +68,10 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		d := api.Dependency{Task: r.block.Labels[0]}
 		r.text("condition", &d.Condition)
 		r.positiveDuration("timeout", &d.Timeout, "wait indefinitely")
+		r.boolean("restart", &d.Restart)
+		required := true
+		r.boolean("required", &required)
+		d.Optional = !required
 		t.DependsOn = append(t.DependsOn, d)
 	})
 	b.singleBlock("config", func(c *body) { readConfig(c, t, &t.SensitiveValues) })

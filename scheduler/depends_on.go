@@ -59,11 +59,13 @@ func (c *reconciler) unmet(t *api.Task) wait {
 			return w
 		}
 		on := c.job.Task(d.Task)
-		n := c.countReady(on, d.Condition)
+		n := c.countReady(on, d)
 		if n >= on.Count {
 			continue
 		}
-		if why := c.neverReady(on); why != "" {
+		if why := c.neverReady(on); why != "" && d.Optional {
+			continue
+		} else if why != "" {
 			return wait{failed: true, reason: reason.DependencyFailed.New(on.Name, d.Condition, why)}
 		}
 		timeout := model.DependencyDeadline(d, c.job, c.state.Deployment(c.job.Name))
@@ -153,17 +155,18 @@ func (c *reconciler) neverReady(t *api.Task) (why api.Reason) {
 	return why
 }
 
-// countReady returns the number of slots in which the current version of t meets the given dependency condition.
-func (c *reconciler) countReady(t *api.Task, condition string) (n int) {
+// countReady returns the number of slots in which the current version of t satisfies a dependency on it.
+func (c *reconciler) countReady(t *api.Task, d api.Dependency) (n int) {
 	r := &request{task: t}
 	for slot, rows := range c.bySlot(t) {
 		if c.completed(t, uint32(slot)) {
 			n++ // A completed slot counts as ready, even if a later attempt failed.
 		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
-			return (row.Version == c.job.Version || c.unchanged(r, &row)) && !row.Disconnected &&
-				row.Phase == api.PhaseRunning &&
-				row.Desired == api.DesiredRun &&
-				(condition == api.DependRunning || condition == api.DependHealthy && row.Health == api.HealthHealthy)
+			current := row.Version == c.job.Version || row.Live() && c.unchanged(r, &row)
+			running := !row.Disconnected && row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun
+			healthy := running && row.Health == api.HealthHealthy
+			return current && (d.Condition == api.DependRunning && running ||
+				d.Condition == api.DependHealthy && healthy || row.EndsWait(d, t))
 		}) {
 			n++
 		}

@@ -279,10 +279,17 @@ func (c *reconciler) reserveSlots(t *api.Task, slots, node int) {
 	}
 }
 
-// togetherAdvice suggests the command that moves all of the job's data off a node.
+// togetherAdvice suggests the command that moves all of the job's data off a node. If the data is on two nodes,
+// the user has begun to take it away from the one where the job last ran.
 func (r *request) togetherAdvice(from *api.Node) api.Reason {
 	var volumes []string
 	to := "<node>"
+	var latest model.AllocationRow
+	for row := range r.view.state.JobRows(r.job.Name) {
+		if row.ID > latest.ID {
+			latest = row
+		}
+	}
 	for _, t := range r.job.Tasks {
 		for _, volume := range r.job.BoundVolumes(t) {
 			for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
@@ -290,7 +297,7 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 				case b.Shared:
 				case n == from:
 					volumes = append(volumes, volume)
-				case n == nil || !n.Ready():
+				case n == nil || !n.Ready() || n.ID == latest.Node:
 					return "" // That volume has to come here, which its own task says.
 				default:
 					to = n.Name

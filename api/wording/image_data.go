@@ -16,7 +16,7 @@ func discardedImageData(l *api.Loss) string {
 		instance = "sidecar " + l.Part + " of " + instance
 		mount = ", list it in the sidecar's volumes"
 	}
-	return fmt.Sprintf("this would discard the files that %s wrote to %.200q on node %s, which is a VOLUME of its image. To keep them, add a new volume to the task%s and run the file: volume \"files\" { destination = %.200q }", instance, l.Path, l.Data.NodeName, mount, l.Path)
+	return fmt.Sprintf("this would discard the files that %s wrote to %.200q on node %s, which is a VOLUME of its image. To keep them, mount a new volume at that path%s and run the file. In a task file: volume \"files\" { destination = %.200q }", instance, l.Path, l.Data.NodeName, mount, l.Path)
 }
 
 // ImageDataProblem describes an instance that has written to a VOLUME of its image.

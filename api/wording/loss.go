@@ -20,9 +20,9 @@ func Loss(l *api.Loss) string {
 	}
 	switch l.Kind {
 	case api.LossUnmounted:
-		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep a volume block with source = %q", d.Job, volume, api.PlainVolumeName(d.Volume))
+		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep mounting the volume with source %q", d.Job, volume, api.PlainVolumeName(d.Volume))
 	case api.LossRemounted:
-		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep destination = %.200[3]q", d.Job, volume, l.Path)
+		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep mounting it there", d.Job, volume, l.Path)
 	case api.LossSubpath:
 		return fmt.Sprintf("job %q would find another part of %s at %.200q, and may start empty. To keep using its data, keep the subpath", d.Job, volume, l.Path)
 	case api.LossRetyped:
@@ -42,7 +42,7 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf(`with job %q, several instances would write to the files in shared volume %s, which corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
 			d.Job, d.Volume)
 	case api.LossBackups:
-		return "the backups of " + volume + " would end. To keep them, run a task file that has its backup block"
+		return "the backups of " + volume + " would end. To keep them, run a file that has its backup settings"
 	case api.LossDeleted:
 		return "this would delete data of " + volume + ". " + undo(l)
 	case api.LossReplaced:

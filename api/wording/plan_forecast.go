@@ -41,6 +41,8 @@ func versionSummary(j *api.JobForecast) string {
 		return "new"
 	case j.Starts:
 		return fmt.Sprintf("currently stopped, starts as version %d", j.Version)
+	case j.Diff.Kind == api.DiffNone:
+		return fmt.Sprintf("no changes, but version %d starts what has ended", j.Version)
 	}
 	return fmt.Sprintf("version %d", j.Version)
 }

@@ -195,6 +195,25 @@ func (u *seedUpdate) holds(name string, entries ...seed.Entry) (bool, error) {
 	return false, nil
 }
 
+// holdsOnly reports whether everything in dir is known to be as the listing says.
+func holdsOnly(ctx context.Context, dir string, l seed.Listing) bool {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return false
+	}
+	defer root.Close()
+	u := &seedUpdate{root: root, found: map[string]seed.Entry{}}
+	err = fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, walkErr error) error {
+		_, lookErr := u.look(name)
+		same, err := u.holds(name, l.Entries[name])
+		if !same {
+			err = errors.New("the entry differs")
+		}
+		return cmp.Or(walkErr, lookErr, err, ctx.Err())
+	})
+	return err == nil && len(u.found) == len(l.Entries)
+}
+
 // stage writes the new files and links to the staging directory. Whatever is likely to fail, fails here.
 func (u *seedUpdate) stage(ctx context.Context, digest string, source SeedSource) error {
 	if len(u.create) == 0 {

@@ -190,6 +190,10 @@ func (s *Seeder) Check(ctx context.Context, v *api.NodeVolume, q model.SeedQuery
 	switch {
 	case q.WantListing:
 		a.Listing = saved
+	case q.Compare:
+		l, err := seed.Parse(saved)
+		// A directory that starts empty is meant for data, which may arrive at any moment.
+		a.Untouched = err == nil && l.HasFiles(".") && l.Complete() && holdsOnly(ctx, v.Path, l)
 	case q.Accept != "":
 		r.Accepted = q.Accept
 		return a, r.write(v.Path)

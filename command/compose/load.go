@@ -25,6 +25,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 
+	"cube/api"
 	"cube/jobspec/convert"
 )
 
@@ -40,6 +41,8 @@ type Options struct {
 	// ReadCompose and ReadEnv read the two kinds of files, given their absolute paths. They decide what the project may
 	// read. Their errors must not include the path.
 	ReadCompose, ReadEnv func(path string) (string, error)
+	// Deployed returns the project's job, or nil if there is none. Without it, only the profiles choose the services.
+	Deployed func(project string) (*api.JobStatus, error)
 }
 
 // File is a Compose file.
@@ -51,6 +54,7 @@ type Project struct {
 	MainFile    string   // the first file's name, in Options.Dir
 	SecretFiles []string // the absolute paths of the env files and the files of secrets
 	FromShell   []string // the variables that the project took from Options.Shell
+	Kept        []string // the services that are only included because they are running
 	Unset       []string // the variables that are empty because nothing sets them
 }
 
@@ -111,6 +115,10 @@ func Load(ctx context.Context, o Options) (_ *Project, err error) {
 	if err != nil {
 		return nil, cmp.Or(l.files.refusal, l.files.plainError(err))
 	}
+	kept, err := l.keepDeployed(p)
+	if err != nil {
+		return nil, err
+	}
 	if len(p.Services) == 0 {
 		return nil, errors.New("the project has no services to run: add one, or choose a profile with -profile")
 	}
@@ -125,6 +133,7 @@ func Load(ctx context.Context, o Options) (_ *Project, err error) {
 			HostPaths: l.hostPaths, Exists: exists, Position: l.files.position},
 		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
 		SecretFiles: secretFiles,
+		Kept:        kept,
 		FromShell:   slices.Sorted(maps.Keys(l.variables.fromShell)),
 		Unset:       slices.Sorted(maps.Keys(l.variables.unset)),
 	}, nil

@@ -25,6 +25,7 @@ type operator struct {
 	saved    snapshotFacts
 	setting
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
+	together    bool // the apps run together with a second task, like Compose projects
 	sticky      bool // the apps have sticky disks instead of volumes
 
 	consents bool     // its mood in this step
@@ -61,6 +62,7 @@ type app struct {
 	volume      string // the full name of its latest volume
 	settled     bool   // it runs as its file says, and nothing is under way
 	sticky      bool
+	together    bool
 }
 
 // taskFile is what the operator varies in an app's file.
@@ -86,6 +88,10 @@ func (a *app) render(f taskFile) string {
 	if f.destination == "" {
 		volume = ""
 	}
+	companion := ""
+	if a.together {
+		companion = fmt.Sprintf("together = true\ntask \"worker\" {\ndriver = \"fake\"\ndepends_on %q { restart = true }\n}", f.task)
+	}
 	return fmt.Sprintf(`job %q {
 		task %q {
 			driver = "fake"
@@ -94,7 +100,8 @@ func (a *app) render(f taskFile) string {
 			update { min_healthy_time = "2s" }
 			%[7]s
 		}
-	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, volume)
+		%[8]s
+	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, volume, companion)
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -163,8 +170,8 @@ func (o *operator) jobCommands() []action {
 		{2, harmless(func(f *taskFile) { f.backup = true })},
 		{1, risky(func(f *taskFile) { f.count = 3 - f.count })},
 		{3, func(a *app) { o.try("task revert %s %s", a.job, pick(o.r, "", "previous", "1", "2")) }},
-		{2, func(a *app) { o.try("task scale %s %d", a.job, 3-a.count) }},
-		{1, func(a *app) { o.harmless(a, "task scale %s 0", a.job) }},
+		{2, func(a *app) { o.try("task scale %s/%s %d", a.job, a.task, 3-a.count) }},
+		{1, func(a *app) { o.harmless(a, "task scale %s/%s 0", a.job, a.task) }},
 		{2, func(a *app) { o.harmless(a, "stop %s", a.job) }},
 		{2, func(a *app) { o.harmless(a, "stop -purge %s", a.job) }},
 		{1, o.renameJob},

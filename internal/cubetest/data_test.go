@@ -38,6 +38,13 @@ func TestCarelessOperator(t *testing.T) {
 	search(t, 8, func(t *testing.T, seed uint64) { withOperator(t, seed, (*operator).history) })
 }
 
+// TestCarelessTogether is like TestCarelessOperator for jobs that only move as a whole.
+func TestCarelessTogether(t *testing.T) {
+	search(t, 2, func(t *testing.T, seed uint64) {
+		withOperator(t, seed, (*operator).history, func(o *operator) { o.together = true })
+	})
+}
+
 // search runs a history for each of the first count seeds, or for those that the flags ask for.
 func search(t *testing.T, count uint64, history func(t *testing.T, seed uint64)) {
 	name := t.Name()
@@ -107,6 +114,7 @@ func (o *operator) setUp() {
 	for _, a := range o.apps {
 		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
 			backup: o.r.IntN(4) > 0, count: 1, edit: "v"}
+		a.together = o.together
 		if o.sticky {
 			a.useStickyDisk()
 		}
@@ -219,12 +227,14 @@ func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 	}
 	running := map[string]bool{}
 	for _, in := range status.Allocations {
-		if in.Phase == api.PhaseRunning && in.Desired == api.DesiredRun && in.JobVersion == status.Job.Version {
+		if in.Task == a.task && in.Phase == api.PhaseRunning && in.Desired == api.DesiredRun &&
+			in.JobVersion == status.Job.Version {
 			running[in.ID] = true
 		}
 	}
 	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && p.dataset.path == "/data" })
-	return len(running) == a.count && len(writers) == a.count && status.Summary.Desired == a.count &&
+	return len(running) == a.count && len(writers) == a.count && status.Job.Tasks[0].Count == a.count &&
+		!status.Job.Stopped &&
 		!slices.ContainsFunc(writers, func(p *program) bool {
 			return !running[p.id] || o.faults[o.named(p.place.machine)] != ""
 		})
@@ -253,7 +263,7 @@ func (o *operator) bringBack(a *app) {
 				o.insist("volume delete -node " + o.workingMachine().Name + " " + a.volume)
 			}
 			if strings.Contains(status.out, "lower the count") {
-				o.insist("task scale " + a.job + " 1")
+				o.insist("task scale " + a.job + "/" + a.task + " 1")
 			}
 			if o.consents && strings.Contains(status.out, "to create the volume") {
 				o.insist("volume create -node " + o.workingMachine().Name + " " + a.volume)

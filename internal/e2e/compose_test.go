@@ -18,7 +18,7 @@ const (
 	`
 	underCompose = `up() { "$COMPOSE" up -d >&2; }
 		inside() { "$COMPOSE" exec -T "$1" sh -c "$2"; }
-		trap '"$COMPOSE" down -v >&2' EXIT
+		trap '"$COMPOSE" --profile "*" down -v >&2' EXIT
 	`
 	underCube = `up() { "$CUBE" run >&2; }
 		inside() { "$CUBE" task exec "${PWD##*/}/${1//_/-}" -- sh -c "$2"; }
@@ -50,7 +50,7 @@ func TestSameAsCompose(t *testing.T) {
 		return string(out)
 	}
 	sh(t, t.TempDir(), importBusybox)
-	for _, name := range []string{"process", "network", "life"} {
+	for _, name := range []string{"process", "network", "life", "again"} {
 		project, err := txtar.ParseFile("testdata/compose/" + name + ".txtar")
 		if err != nil {
 			t.Fatal(err)

@@ -76,7 +76,7 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 	c.out = &ComposeJob{Result: Result{Variables: map[string]string{}}, Tasks: map[string]string{},
 		Volumes: map[string]string{}, External: map[string]bool{}, project: p, draft: c.draft}
 	c.draft.note("Generated from the Compose project " + p.Name + ".")
-	c.job = &node{key: "job", label: dnsLabel(p.Name, "app"), isBlock: true}
+	c.job = &node{key: "job", label: JobName(p.Name), isBlock: true}
 	c.job.attr("together", "true", 0)
 	c.refuseKeys()
 	for _, name := range sortedKeys(p.Services) {
@@ -86,11 +86,12 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 		c.services = append(c.services, s)
 	}
 	for _, s := range c.services {
+		s.resolveContainerName()
 		s.write()
 	}
 	c.writeMounts()
 	c.writeNetworks()
-	c.writeDependencies()
+	c.writeMeta()
 	c.draft.children = append(c.draft.children, c.job)
 	return c.validate()
 }
@@ -125,16 +126,27 @@ func (c *compose) refuse(key, format string, args ...any) {
 // claim turns name into a label. It refuses two owners with the same label. Numbering them instead would give one the
 // data of the other as soon as that is removed.
 func (c *compose) claim(kind, name, owner, key string) string {
-	label := dnsLabel(name, kind)
-	if len(name) > api.MaxNameLength || len([]rune(name)) < len(name) { // The label would lose letters.
-		label = label[:min(len(label), api.MaxNameLength-9)] + "-" + checksum(name)
-	}
+	label := labelOf(kind, name)
 	if other, taken := c.owners[kind+" "+label]; taken && other != owner {
 		c.refuse(key, "%s and %s would both become the %s %s: rename one of them", other, owner, kind, label)
 	}
 	c.owners[kind+" "+label] = owner
 	return label
 }
+
+func labelOf(kind, name string) string {
+	label := dnsLabel(name, kind)
+	if len(name) > api.MaxNameLength || len([]rune(name)) < len(name) { // The label would lose letters.
+		label = label[:min(len(label), api.MaxNameLength-9)] + "-" + checksum(name)
+	}
+	return label
+}
+
+// JobName returns the name of a project's job, without a namespace.
+func JobName(project string) string { return dnsLabel(project, "app") }
+
+// TaskName returns the name of a service's task.
+func TaskName(service string) string { return labelOf("task", service) }
 
 // relative returns the way from the project's directory to an absolute path.
 func (c *compose) relative(file string) string {

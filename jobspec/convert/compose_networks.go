@@ -79,6 +79,15 @@ func (c *compose) linkAliases() map[string][]string {
 	return aliases
 }
 
+// resolveContainerName turns a network_mode that names one of the project's containers into one for its service.
+func (s *service) resolveContainerName() {
+	for _, o := range s.services {
+		if o.spec.ContainerName != "" && s.spec.NetworkMode == types.ContainerPrefix+o.spec.ContainerName {
+			s.spec.NetworkMode = types.ServicePrefix + o.spec.Name
+		}
+	}
+}
+
 func (s *service) writeNetworkMode() {
 	mode := s.spec.NetworkMode
 	switch other, shared := strings.CutPrefix(mode, types.ServicePrefix); {
@@ -87,6 +96,8 @@ func (s *service) writeNetworkMode() {
 		s.set(s.config(), "network_mode", quote(mode), "network_mode")
 	case mode == "bridge", mode == "default":
 		s.add("network", s.claim("network", "docker-bridge", "network_mode", s.key), "network_mode")
+	case shared && s.task.find("route") != nil:
+		s.refuse(s.key+".network_mode", "the network belongs to service %s: move the routes or Traefik labels there", short(other))
 	case shared:
 		s.set(s.config(), "network_mode", quote("task:"+s.out.Tasks[other]), "network_mode")
 	default:

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,11 +44,16 @@ func (s *service) write() {
 	s.writeRestart()
 	s.writeCheck()
 	s.writeOptions()
+	s.setMap(s.config(), "labels", s.spec.Labels, "labels")
 	s.writeSecretsAndConfigs()
+	s.writeDependencies()
 
 	update := s.task.block("update", "", 0)
 	update.attr("min_healthy_time", `"1s"`, 0)
-	if s.task.find("route") == nil { // Nothing says that two versions of the program can run side by side.
+	// Only a route says that two versions of the program can run side by side. The new one then gets another address,
+	// which a dependent such as nginx would never look up.
+	dependent := func(o *service) bool { return o.spec.DependsOn[s.spec.Name].Condition != "" }
+	if s.task.find("route") == nil || slices.ContainsFunc(s.services, dependent) {
 		update.attr("order", quote(api.OrderStopFirst), 0)
 	}
 }
@@ -140,30 +145,39 @@ func (s *service) writeCheck() {
 	}
 }
 
-// writeDependencies must run last, because it takes the checksums of the tasks.
-func (c *compose) writeDependencies() {
-	sums := map[*service]string{}
-	for _, s := range c.services {
-		sums[s] = checksum(string(s.task.render()))
-	}
+func (s *service) writeDependencies() {
 	conditions := map[string]string{types.ServiceConditionStarted: api.DependRunning,
 		types.ServiceConditionHealthy:               api.DependHealthy,
 		types.ServiceConditionCompletedSuccessfully: api.DependComplete}
-	for _, s := range c.services {
-		labels := types.Labels{}
-		maps.Copy(labels, s.spec.Labels)
-		for _, name := range sortedKeys(s.spec.DependsOn) {
-			d, other := s.spec.DependsOn[name], c.service(name)
-			if other == nil { // The dependency is optional, and its profile is off.
-				continue
-			}
-			s.add("depends_on", other.task.label, "depends_on").attr("condition", quote(conditions[d.Condition]), 0)
-			if d.Restart {
-				labels["restarts-with."+other.task.label] = sums[other]
-			}
+	for _, name := range sortedKeys(s.spec.DependsOn) {
+		d, other := s.spec.DependsOn[name], s.service(name)
+		if other == nil { // Its profile is off.
+			continue
 		}
-		s.setMap(s.config(), "labels", labels, "labels")
+		b := s.add("depends_on", other.task.label, "depends_on")
+		b.attr("condition", quote(conditions[d.Condition]), 0)
+		if !d.Required {
+			b.attr("required", "false", 0)
+		}
+		if d.Restart {
+			b.attr("restart", "true", 0)
+		}
 	}
 }
 
 func checksum(text string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(text))) }
+
+// Idle returns a service that has the volumes and backups of s, but no instance. It claims no port, address or route,
+// because the service of another profile may need them.
+func Idle(s types.ServiceConfig) types.ServiceConfig {
+	idle := types.ServiceConfig{Name: s.Name}
+	idle.Image, idle.Build = s.Image, s.Build
+	idle.Volumes = s.Volumes
+	idle.Environment, idle.EnvFiles = s.Environment, s.EnvFiles // The guard compares its passwords.
+	idle.NetworkMode = "none"
+	idle.SetScale(0)
+	if settings, _ := s.Extensions[extensionKey].(map[string]any); settings["backups"] != nil {
+		idle.Extensions = types.Extensions{extensionKey: map[string]any{"backups": settings["backups"]}}
+	}
+	return idle
+}

@@ -27,7 +27,8 @@ type Outcome struct {
 	Next     time.Time
 	Deadline time.Time // Deadline is the time at which the deployment will fail unless it makes progress.
 	// AwaitsDependent is set if a task hasn't been placed even though its dependency is ready. The task's depends_on
-	// timeout still applies, so any change to the dependency's instances can fail the deployment.
+	// timeout still applies, so any change to the dependency's instances can fail the deployment. It is also set
+	// while a failure waits for the updates of other tasks.
 	AwaitsDependent bool
 }
 
@@ -87,6 +88,7 @@ func Assess(d *model.Deployment, job *api.Job, rows iter.Seq[model.AllocationRow
 		j.tasks[t.Name].addDisconnected()
 	}
 	j.checkDependencies()
+	j.checkEnded()
 	j.checkReleases(w.Runs)
 	j.checkOtherRelease(w.Release)
 	return j.outcome()
@@ -131,6 +133,10 @@ type count struct {
 	// to be stopped, but it can't be ignored yet. If the task is scaled back up in the meantime, the instance will need
 	// to be updated.
 	surplus bool
+
+	outdated bool                  // an instance of another version should keep running
+	troubled []model.AllocationRow // instances of the target version that have failed, restarted or are unhealthy
+	ended    *model.AllocationRow  // a failed instance, if the task may end
 }
 
 func (j *assessment) count(c *count, row *model.AllocationRow) {
@@ -141,6 +147,7 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 	}
 	excused := j.excuses(row)
 	j.outage = j.outage || excused
+	c.note(row, ours)
 	switch {
 	case c.done[row.Slot]:
 		c.extra[row.Slot] = c.extra[row.Slot] || wanted
@@ -153,7 +160,19 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 		j.countWanted(c, row, excused)
 	case j.failsDeployment(c, row):
 		c.Unhealthy++
-		j.blame(row, reason.InstanceFailed.New)
+		if c.task.MayEnd() {
+			c.ended = new(*row)
+		} else {
+			j.blame(row, reason.InstanceFailed.New)
+		}
+	}
+}
+
+// note records what the tasks that depend on this one need to know about an instance.
+func (c *count) note(row *model.AllocationRow, ours bool) {
+	c.outdated = c.outdated || !ours && row.Wanted()
+	if ours && (row.FailedPermanently() || row.Restarts > 0 || row.Health == api.HealthUnhealthy) {
+		c.troubled = append(c.troubled, *row)
 	}
 }
 
@@ -321,40 +340,6 @@ func (j *assessment) blame(row *model.AllocationRow, why func(instance string) a
 	if j.cause == "" {
 		j.cause, j.culprit = why(api.InstanceName(row.Job, row.Task, row.Slot)), row.ID
 	}
-}
-
-// checkDependencies fails the deployment if a task has timed out waiting for a dependency.
-func (j *assessment) checkDependencies() {
-	for _, t := range j.job.Tasks {
-		c := j.tasks[t.Name]
-		if c.Placed >= c.Desired {
-			continue
-		}
-		for _, d := range t.DependsOn {
-			due, met := model.DependencyDeadline(d, j.job, j.d), j.tasks[d.Task].meets(d)
-			switch {
-			case due.IsZero():
-			case !c.newest.Before(due.Add(-d.Timeout)):
-				// The task has started, so the condition must already have been met.
-			case due.After(j.now) && slices.Contains(met, false):
-				j.next = api.Earliest(j.next, due)
-			case !slices.Contains(met, false):
-				j.awaitsDependent = true
-			case j.cause == "":
-				j.cause = reason.About.New(reason.FromText(t.Name), reason.DependencyTimeout.New(d.Task,
-					d.Condition, countTrue(met), len(met), d.Timeout))
-			}
-		}
-	}
-}
-
-func countTrue(list []bool) (n int) {
-	for _, is := range list {
-		if is {
-			n++
-		}
-	}
-	return n
 }
 
 // resized reports whether any task's count differs from the count stored in the deployment. If so, the deployment must

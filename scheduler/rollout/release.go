@@ -84,14 +84,6 @@ func (j *assessment) dependenciesMet(task string) bool {
 	})
 }
 
-// meets returns which of the task's slots meet the condition of a dependency on it.
-func (c *count) meets(d api.Dependency) []bool {
-	if d.Condition == api.DependRunning {
-		return c.running
-	}
-	return c.healthy
-}
-
 // awaitRelease fills in the outcome for a deployment that starts a release step or waits for one.
 func (j *assessment) awaitRelease(v *Outcome, progressDeadline time.Duration) {
 	v.Reason, v.Deadline = j.release.reason, j.d.ProgressAt.Add(progressDeadline)

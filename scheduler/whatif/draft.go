@@ -223,7 +223,7 @@ func (d *draft) Completed(job, task string, version uint64, slot uint32) bool {
 		return d.State.Completed(job, task, version, slot)
 	}
 	old := d.State.Job(job)
-	if old == nil || old.Stopped {
+	if old == nil || old.Stopped || assumed.Renews(task, slot, old.Version) {
 		return false
 	}
 	a, b := old.Task(task), assumed.Task(task)

@@ -104,19 +104,20 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 	old := p.State.Job(j.Name)
 	j = j.KeepCounts(old)
 	f := api.JobForecast{Name: j.Name, Version: p.NextVersion(j.Name), Changed: true, Diff: api.DiffJobs(old, j)}
-	if old != nil {
-		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
-		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) &&
-			!model.RetriesFailure(old, p.State.JobRows(j.Name)) {
-			f.Version, f.Changed = old.Version, false
-			return f
-		}
-	}
 	assumed := *j
 	assumed.Holds = nil // The forecast is for the time after the release steps.
 	assumed.Version, assumed.ModifyIndex = f.Version, p.Index()
+	reruns := model.Reruns(old, &assumed, p.State.Deployment(j.Name), p.State.Completed)
 	if old != nil {
-		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true })
+		f.ModifyIndex, f.Starts = old.ModifyIndex, old.Stopped
+		if f.Diff.Kind == api.DiffNone && !old.Stopped && !model.RetriesRelease(old, j, p.State.Deployment(j.Name)) &&
+			!model.RetriesFailure(old, p.State.JobRows(j.Name)) && len(reruns) == 0 {
+			f.Version, f.Changed = old.Version, false
+			return f
+		}
+		dependents := model.DependentRestarts(old, &assumed, p.State.JobRows(j.Name))
+		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true }).
+			With(dependents...).With(reruns...)
 	}
 	p.jobs[j.Name] = withoutDependencies(&assumed)
 	p.submitted[j.Name] = j

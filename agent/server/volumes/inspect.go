@@ -32,8 +32,11 @@ func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (l
 		l := &suspected[i]
 		l.Message = wording.Loss(l)
 		l.Data.Backups = nil // Not every caller may see the stores.
-		if l.Kind == api.LossSecondWriter {
+		switch l.Kind {
+		case api.LossSecondWriter:
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
+		case api.LossUnmounted, api.LossRemounted, api.LossSubpath:
+			probes.Go(func() { disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) })
 		}
 	}
 	probes.Wait()

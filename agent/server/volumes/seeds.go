@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/fsm"
 	"cube/internal/lib/model"
 )
 
@@ -46,6 +47,16 @@ func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
 		return model.SeedAnswer{}, fmt.Errorf("failed to compare volume %s on %s with its seed: %w", volume, n.Name, err)
 	}
 	return done.Seed, nil
+}
+
+// onlyHasSeed reports whether a volume is a mere copy of project files, such as a config file that is mounted writable.
+func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
+	n, digest := snapshot.Node(d.NodeID), snapshot.Job(d.Job).SeedOf(d.Volume).Digest
+	if n == nil || digest == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.
+		return false
+	}
+	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{Compare: true})
+	return err == nil && a.Untouched
 }
 
 // DescribeSeeds returns the status of each volume that has a seed.
@@ -110,10 +121,7 @@ func (s *Service) CheckSeeds(ctx context.Context, store SeedStore, c api.Consent
 						return err
 					})
 				default:
-					l := api.Loss{Kind: api.LossSeedConflict, Name: r.Source, Path: a.Conflicts,
-						Data: api.VolumeData{Job: j.Name, Volume: r.Source, NodeID: n.ID, NodeName: n.Name}}
-					l.Message = wording.SeedConflict(&l)
-					refused = append(refused, l)
+					refused = append(refused, seedConflict(j, r.Source, n, a.Conflicts))
 				}
 			}
 		}
@@ -127,6 +135,41 @@ func (s *Service) CheckSeeds(ctx context.Context, store SeedStore, c api.Consent
 		}
 	}
 	return nil
+}
+
+func seedConflict(j *api.Job, volume string, n *api.Node, paths string) api.Loss {
+	l := api.Loss{Kind: api.LossSeedConflict, Name: volume, Path: paths,
+		Data: api.VolumeData{Job: j.Name, Volume: volume, NodeID: n.ID, NodeName: n.Name}}
+	l.Message = wording.SeedConflict(&l)
+	return l
+}
+
+// plannedSeeds adds the seeds that a plan has packed, but not uploaded.
+type plannedSeeds struct {
+	SeedStore
+	built []api.BuiltImage
+}
+
+func (p plannedSeeds) SeedListing(ctx context.Context, namespace, digest string) ([]byte, error) {
+	for _, b := range p.built {
+		if b.Digest == digest && b.Listing != nil {
+			return b.Listing, nil
+		}
+	}
+	return p.SeedStore.SeedListing(ctx, namespace, digest)
+}
+
+// WarnAboutSeeds adds to a forecast what CheckSeeds would refuse.
+func (s *Service) WarnAboutSeeds(ctx context.Context, store SeedStore, built []api.BuiltImage, f *api.Forecast,
+	jobs []*api.Job) {
+	for i, j := range jobs {
+		err := s.CheckSeeds(ctx, plannedSeeds{store, built}, api.Consent{}, j)
+		if losses := api.LossesOf(err); losses != nil {
+			f.Jobs[i].Losses = append(f.Jobs[i].Losses, losses...)
+		} else if err != nil {
+			f.Warnings = append(f.Warnings, wording.JobWarning(j.Name, err.Error(), "Check the node."))
+		}
+	}
 }
 
 func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job, r api.VolumeRequest,

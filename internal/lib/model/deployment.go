@@ -128,24 +128,6 @@ func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
 	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == api.DeploymentFailed
 }
 
-// DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The
-// timer resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
-// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
-// may be nil.
-func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) time.Time {
-	if d.Timeout == 0 {
-		return time.Time{}
-	}
-	since := j.SubmittedAt
-	if j.Scaled != nil && j.Scaled.At.After(since) {
-		since = j.Scaled.At
-	}
-	if deployment != nil && deployment.Version == j.Version && deployment.Since.After(since) {
-		since = deployment.Since
-	}
-	return since.Add(d.Timeout)
-}
-
 // ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.
 type ReleaseWait struct {
 	Job, Step string
@@ -174,4 +156,31 @@ func RetriesFailure(j *api.Job, rows iter.Seq[AllocationRow]) bool {
 		}
 	}
 	return false
+}
+
+// Reruns returns the renewals by which submitting next runs the completed instances of a service again. If there are
+// any, even an unchanged job gets a new version. old is the current version and d its deployment; both may be nil.
+func Reruns(old, next *api.Job, d *Deployment,
+	completed func(job, task string, version uint64, slot uint32) bool) (renewals []api.Renewal) {
+	if old == nil || old.Stopped {
+		return nil
+	}
+	for _, t := range next.Tasks {
+		if was := old.Task(t.Name); !t.MayEnd() || was == nil || !api.SameLineage(was, t) {
+			continue
+		}
+		r := api.Renewal{Task: t.Name, Before: next.Version}
+		for slot := range t.Count {
+			if completed(old.Name, t.Name, old.Version, uint32(slot)) {
+				r.Slots = append(r.Slots, slot)
+			}
+		}
+		if len(r.Slots) > 0 {
+			renewals = append(renewals, r)
+		}
+	}
+	if len(renewals) > 0 && d != nil && d.Status != api.DeploymentSuccessful && api.SpecEqual(old, next) {
+		return nil // The user goes on with the deployment in which they have just run.
+	}
+	return renewals
 }

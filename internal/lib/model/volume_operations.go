@@ -65,6 +65,7 @@ type VolumeChange struct {
 // SeedQuery asks a node about a volume's seed. Listings have the format of package seed.
 type SeedQuery struct {
 	WantListing bool   `json:",omitempty"`
+	Compare     bool   `json:",omitempty"` // asks for SeedAnswer.Untouched
 	Next        []byte `json:",omitempty"` // the listing whose conflicts the node should find
 	Base        []byte `json:",omitempty"` // the listing of the volume's last seed, if the node lacks it
 	Accept      string `json:",omitempty"` // the digest of a seed that may be applied despite its conflicts
@@ -77,6 +78,7 @@ type SeedAnswer struct {
 	Listing    []byte `json:",omitempty"`
 	Empty      bool
 	Foreign    bool   // the volume has files, and has never got a seed
+	Untouched  bool   // the volume has the files of its seed, and nothing else
 	Conflicts  string // the first few paths
 }
 

@@ -1,0 +1,47 @@
+package compose
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"cube/api"
+	"cube/jobspec/convert"
+)
+
+// keepDeployed adds the services whose profile is off, but was on in an earlier run, because Compose leaves those
+// alone. It returns the ones that are running. Any other stays without an instance if it has to hold on to volumes.
+func (l *load) keepDeployed(p *types.Project) (running []string, _ error) {
+	if l.Deployed == nil || len(p.DisabledServices) == 0 {
+		return nil, nil
+	}
+	status, err := l.Deployed(p.Name)
+	if status == nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.DisabledServices)) {
+		s, t := p.DisabledServices[name], status.Job.Task(convert.TaskName(name))
+		switch {
+		case t == nil:
+			continue
+		case shouldRun(status, t):
+			running = append(running, name)
+		case len(t.Volumes) > 0:
+			s = convert.Idle(s)
+		default:
+			continue
+		}
+		p.Services[name] = s
+		delete(p.DisabledServices, name)
+	}
+	return running, nil
+}
+
+// shouldRun reports whether a task has neither been stopped nor ended by itself.
+func shouldRun(status *api.JobStatus, t *api.Task) bool {
+	unfinished := func(a *api.Allocation) bool {
+		return a.Task == t.Name && (!a.Phase.Terminal() || a.Phase == api.PhaseLost)
+	}
+	return !status.Job.Stopped && t.Count > 0 && (!t.MayEnd() || slices.ContainsFunc(status.Instances(), unfinished))
+}

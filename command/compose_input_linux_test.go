@@ -1,0 +1,29 @@
+package command
+
+import "testing"
+
+func TestComposeProjectsStayApart(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		run := func(code int, name, volume, network string) {
+			u.t.Helper()
+			d := seedDir{u, u.t.TempDir()}
+			d.write("compose.yaml", "{name: "+name+", services: {a: {image: a, volumes: ['db:/db']}}, "+
+				"volumes: {db: {"+volume+"}}, networks: {default: {"+network+"}}}")
+			u.types(code, "run", "-detach", d.dir)
+		}
+		run(0, "my_app", "", "name: proxy")
+		run(0, "my_app", "", "name: proxy")
+		run(1, "my-app", "", "")
+		u.complains("belongs to the Compose project my_app")
+		run(1, "other", "name: my_app_db, external: true", "")
+		u.complains(`compose.yaml:1: volumes.db: job "my-app" also has the volume my_app_db`)
+		run(1, "other", "", "name: proxy")
+		u.complains("networks.default", "docker network create proxy")
+		run(0, "other", "name: db", "name: private")
+
+		u.runs(0, fakeTask("web"), "-detach")
+		run(1, "web", "", "")
+		u.follows("first run")
+		run(0, "web", "", "")
+	})
+}

@@ -1,0 +1,65 @@
+package model
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"cube/api"
+)
+
+// DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The
+// timer resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
+// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
+// may be nil.
+func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) time.Time {
+	if d.Timeout == 0 {
+		return time.Time{}
+	}
+	since := j.SubmittedAt
+	if j.Scaled != nil && j.Scaled.At.After(since) {
+		since = j.Scaled.At
+	}
+	if deployment != nil && deployment.Version == j.Version && deployment.Since.After(since) {
+		since = deployment.Since
+	}
+	return since.Add(d.Timeout)
+}
+
+// EndsWait reports whether nobody has to wait for an instance of the task on, although it doesn't meet d's condition.
+func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
+	switch {
+	case r.Desired != api.DesiredRun:
+		return false
+	case r.FailedPermanently():
+		// A program that may end has been running, even if that was too short for the scheduler to see.
+		return d.Optional || d.Condition == api.DependRunning && on.MayEnd() && r.Failure == FailureExit
+	}
+	return d.Optional && d.Condition != api.DependComplete && r.Live() &&
+		(r.Restarts > 0 || r.Health == api.HealthUnhealthy)
+}
+
+// DependentRestarts returns the renewals that api.Dependency.Restart asks for when next, which has its version number,
+// follows old. old may be nil. rows yields the job's allocations.
+func DependentRestarts(old, next *api.Job, rows iter.Seq[AllocationRow]) (renewals []api.Renewal) {
+	if old == nil || old.Stopped {
+		return nil
+	}
+	changed := func(t *api.Task) bool { return old.Task(t.Name) == nil || !api.SameInstance(old.Task(t.Name), t) }
+	follows := func(d api.Dependency) bool {
+		return d.Restart && (changed(next.Task(d.Task)) || next.BeginsRenewal(d.Task))
+	}
+	for _, t := range next.Tasks {
+		if !slices.ContainsFunc(t.DependsOn, follows) || changed(t) || next.BeginsRenewal(t.Name) {
+			continue
+		}
+		r := api.Renewal{Task: t.Name, Before: next.Version}
+		for row := range rows {
+			if row.Task == t.Name && row.ImageVolumes != ImageVolumesNone {
+				r.KeepData = t.Update.Order != api.OrderStartFirst && t.Update.Canary == 0
+			}
+		}
+		renewals = append(renewals, r)
+	}
+	return renewals
+}

@@ -1,0 +1,75 @@
+package convert
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// A job's meta says which names its project would have in Docker. There, projects share whatever has the same name.
+// Jobs don't, so CheckNeighbor has to notice when two projects rely on that.
+const (
+	metaProject  = "compose_project"
+	metaVolumes  = "compose_volumes"
+	metaNetworks = "compose_networks" // without the external ones, which are Docker's and so can be shared
+)
+
+func (c *compose) writeMeta() {
+	meta := c.job.ensure("meta", 0)
+	meta.attr(metaProject, quote(c.project.Name), 0)
+	var networks []string
+	for _, name := range sortedKeys(c.project.Networks) {
+		if n := c.project.Networks[name]; !n.External {
+			networks = append(networks, n.Name)
+		}
+	}
+	lists := map[string][]string{metaVolumes: slices.Sorted(maps.Values(c.out.Volumes)), metaNetworks: networks}
+	for _, key := range sortedKeys(lists) {
+		if len(lists[key]) > 0 {
+			meta.attr(key, quote(strings.Join(lists[key], " ")), 0)
+		}
+	}
+}
+
+// CheckCurrent refuses to replace a job that only has the same name as the project's.
+func (j *ComposeJob) CheckCurrent(current *api.Job) error {
+	switch from := current.Meta[metaProject]; {
+	case from == j.project.Name, from == "" && current.Stopped:
+		return nil
+	case from == "":
+		return api.Errorf(api.CodeConflict, "job %q doesn't come from this Compose project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
+	default:
+		return api.Errorf(api.CodeConflict, "job %q belongs to the Compose project %[2]s, but this is %[3]s. To update it, set 'name: %[2]s' at the top of the Compose file. To run both, set another name there", current.Name, short(from), j.project.Name)
+	}
+}
+
+// MayShare reports whether the project names a volume or network that isn't evidently its own.
+func (j *ComposeJob) MayShare() bool {
+	names := slices.Collect(maps.Values(j.Volumes))
+	for _, name := range sortedKeys(j.project.Networks) {
+		names = append(names, j.project.Networks[name].Name)
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return !strings.HasPrefix(name, j.project.Name+"_") })
+}
+
+// CheckNeighbor refuses a project that would share a volume or a network with another job under Compose.
+func (j *ComposeJob) CheckNeighbor(other *api.Job) error {
+	p := j.project
+	for _, name := range sortedKeys(p.Volumes) {
+		if v := p.Volumes[name]; slices.Contains(strings.Fields(other.Meta[metaVolumes]), v.Name) {
+			return api.Errorf(api.CodeConflict, "%s: job %q also has the volume %s, but projects can't share one. Make them one project with include, mount an absolute path in both, or choose another name", p.locate("volumes."+name), other.Name, short(v.Name))
+		}
+	}
+	for _, name := range sortedKeys(p.Networks) {
+		n := p.Networks[name]
+		joins := slices.ContainsFunc(other.Tasks, func(t *api.Task) bool {
+			return slices.ContainsFunc(t.Networks, func(o api.JobNetwork) bool { return o.External == n.Name })
+		})
+		if joins && !bool(n.External) || slices.Contains(strings.Fields(other.Meta[metaNetworks]), n.Name) {
+			return api.Errorf(api.CodeConflict, "%s: job %q also has the network %s. To share it, run 'docker network create %[3]s' on the node, and set external: true in both projects", p.locate("networks."+name), other.Name, short(n.Name))
+		}
+	}
+	return nil
+}
