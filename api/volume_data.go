@@ -16,6 +16,8 @@ type VolumeData struct {
 	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume
 	Size    int64                `json:",omitempty"` // bytes; see NodeVolume.Size
 	Backups []VolumeBackupStatus `json:",omitempty"`
+	// Seed is the Source of the seed that would fill a new copy, if there is one.
+	Seed string `json:",omitempty"`
 	// Summary says what would be lost with the node. It is only set in a Simulation.
 	Summary string `json:",omitempty"`
 }

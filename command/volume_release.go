@@ -17,8 +17,8 @@ func newVolumeRelease(m *Meta) *command {
 		synopsis:   "Release a volume from the job that owns it",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
-permanently lost, release the volume. The instance then starts with a new, empty volume. To restore a backup instead,
-use 'cube volume restore'.
+permanently lost, release the volume. The instance then starts with a new volume, which is empty unless it has a seed.
+To restore a backup instead, use 'cube volume restore'.
 
 To give a stopped job's data to another job, release the volume and run that job.
 

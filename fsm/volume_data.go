@@ -42,6 +42,9 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		d.Job = b.Job
 		d.Instance = b.Instance()
 		pending = b.Pending
+		if seed := t.currentJob(b.Job).SeedOf(volume); seed.Digest != "" {
+			d.Seed = seed.Source
+		}
 		t.volumes.bySlot.Ascend(api.VolumeBinding{Volume: volume, Job: b.Job}, func(o api.VolumeBinding) bool {
 			same := o.Volume == volume && o.Job == b.Job
 			d.Several = same && o.NodeID != node

@@ -48,7 +48,7 @@ func Loss(l *api.Loss) string {
 	case api.LossReplaced:
 		return replacedData(l, volume)
 	case api.LossReleased:
-		return d.Instance + " would start without its data in " + volume + "." + rescue(d)
+		return releasedData(d, volume)
 	case api.LossNodeRemoved:
 		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
 	case api.LossStickyDisk:
@@ -107,6 +107,14 @@ func undo(l *api.Loss) string {
 		return "That can't be undone"
 	}
 	return "It can be recovered for " + backupAge(api.TrashRetention)
+}
+
+func releasedData(d *api.VolumeData, volume string) string {
+	if d.Seed != "" {
+		return fmt.Sprintf("%s would get the project's %s again, without anything that it has changed in %s.%s",
+			d.Instance, d.Seed, volume, rescue(d))
+	}
+	return d.Instance + " would start without its data in " + volume + "." + rescue(d)
 }
 
 func replacedData(l *api.Loss, volume string) string {

@@ -156,7 +156,11 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 		return p
 	}
 	p.Reason += " The volume has no good backup."
-	p.Hint = fmt.Sprintf("If the machine is lost, start empty with 'cube volume release -node %.8s %s'.", d.NodeID,
+	start := "start empty"
+	if d.Seed != "" {
+		start = "start over from the project's " + d.Seed
+	}
+	p.Hint = fmt.Sprintf("If the machine is lost, %s with 'cube volume release -node %.8s %s'.", start, d.NodeID,
 		d.Volume)
 	if len(d.Backups) > 0 {
 		p.Hint = "An incomplete backup may help: see 'cube volume backup list " + d.Volume + "'. " + p.Hint

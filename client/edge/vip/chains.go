@@ -211,7 +211,7 @@ func (b *Block) guardRules(lan netip.Addr) []rule {
 		foreign.from(b.Prefix()).drop(),
 		foreign.from(IPv6Prefix(b.Prefix())).drop(),
 		all.natReply().accept(),
-		all.to(loopback()).drop(),                  // Before version 28, Docker forwards these to the ports that it publishes there.
+		all.to(loopback()).drop(),                  // Before version 28, Docker forwards these to its published ports.
 		all.from(nodes).to(nodes).negated().drop(), // Other nodes must not use this one as a router.
 		all.to(nodes).in(tunnels).negated().drop(),
 		foreign.to(b.Prefix()).drop(),
