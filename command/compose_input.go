@@ -6,6 +6,7 @@ import (
 	"maps"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -147,6 +148,25 @@ func jobIfAny(ctx context.Context, cluster api.Cluster, name string) (*api.JobSt
 		return nil, err
 	}
 	return nil, nil
+}
+
+// checkKept refuses to change a service whose profile is off. It may have been started with variables that are no
+// longer set. c may be nil.
+func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub api.Submission) error {
+	if c == nil || len(c.project.Kept) == 0 {
+		return nil
+	}
+	f, err := cluster.PlanJobs(ctx, sub)
+	if err != nil {
+		return err
+	}
+	for _, service := range c.project.Kept {
+		replaced := func(t api.TaskForecast) bool { return t.Task == c.job.Tasks[service] && t.Replace > 0 }
+		if slices.ContainsFunc(f.Jobs[0].Tasks, replaced) {
+			return api.Errorf(api.CodeConflict, "this would update service %s, whose profile is off. Stop it, or add -profile %s", service, c.project.Services[service].Profiles[0])
+		}
+	}
+	return nil
 }
 
 // checkData refuses to start empty where Compose has left data. c may be nil.

@@ -21,6 +21,11 @@ func TestComposeProjectsStayApart(t *testing.T) {
 		u.complains("networks.default", "docker network create proxy")
 		run(0, "other", "name: db", "name: private")
 
+		stranger := seedDir{u, u.t.TempDir()}
+		stranger.write("compose.yaml", "{name: other, services: {wiki: {image: wiki}}}")
+		u.types(1, "run", stranger.dir)
+		u.complains("no service in common")
+
 		u.runs(0, fakeTask("web"), "-detach")
 		run(1, "web", "", "")
 		u.follows("first run")

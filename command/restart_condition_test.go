@@ -42,7 +42,8 @@ func (u user) appIs(status string) {
 func TestRestartCondition(t *testing.T) {
 	withScenarios(t, 1, migrationRunsOnce, slowMigrationIsNotDead, failedMigrationBlocks, crashedServiceWaitsForARun,
 		routedTaskNeverCompletes, completedSlotsRestartSingly, planLooksPastTheMigration, memoryQuotaSetsLimits,
-		eachRunStartsWhatHasEnded, failedSetupHoldsNothingBack, optionalDependencies, dependentsRestart)
+		eachRunStartsWhatHasEnded, failedSetupHoldsNothingBack, optionalDependencies, dependentsRestart,
+		revertRepeatsNoRemovedTask, runAfterFailedDeployment)
 }
 
 func migrationRunsOnce(u user) {
@@ -101,6 +102,23 @@ func failedSetupHoldsNothingBack(u user) {
 	if d := u.job("app").Deployment; d.Status != api.DeploymentFailed {
 		u.t.Errorf("the deployment is %s", d.Status)
 	}
+}
+
+func revertRepeatsNoRemovedTask(u user) {
+	u.runs(0, hclBlock(`job "app"`, fakeTask("reset", neverRestarts, succeeds), fakeTask("web")))
+	u.waits(time.Minute)
+	u.runs(0, hclBlock(`job "app"`, fakeTask("web", `env = { A = "b" }`)))
+	u.types(0, "task", "revert", "app")
+	u.hasRun("reset", 1)
+	u.hasRun("web", 3)
+}
+
+func runAfterFailedDeployment(u user) {
+	file := hclBlock(`job "app"`, fakeTask("setup", neverRestarts, exits3), fakeTask("db", neverRestarts, succeeds))
+	u.runs(2, file)
+	u.waits(time.Minute)
+	u.runs(2, file)
+	u.hasRun("db", 2)
 }
 
 func optionalDependencies(u user) {

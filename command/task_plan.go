@@ -70,6 +70,9 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return failed(err, "planning %q", input.name())
 			}
+			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
+				return failed(err, "planning %q", input.name())
+			}
 			s.printWarnings(forecast.Warnings)
 			done, err := read.emit(s, forecast)
 			if err != nil {

@@ -69,6 +69,9 @@ $ cube task run -var version=1.28 web.hcl`,
 			submission.Pull = pullPolicy(pull)
 			submission.CheckIndex = o.check.index
 			submission.AcceptPublic = acceptPublic
+			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
+				return failed(err, "running %q", input.name())
+			}
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
 				return cluster.RegisterJobs(ctx, submission, w)
 			})

@@ -129,7 +129,7 @@ func TestSeed(t *testing.T) {
 func TestUntouchedSeedIsNoData(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		mine := seedDir{u, u.t.TempDir()}
-		mine.write("web.hcl", seededTask)
+		mine.write("web.hcl", strings.Replace(seededTask, "./data", "./data/conf", 1))
 		mine.write("data/conf", "1")
 		mine.run(0)
 		volume := u.onlyVolume()

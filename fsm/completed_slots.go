@@ -74,6 +74,17 @@ func (s *state) reopenRestarted(j *job) {
 	}
 }
 
+// keepCompletionsOf keeps a revert to the given version from repeating a one-shot task that has since been taken out,
+// such as one that resets a database. The revert is j's current version, which must not have been stored yet.
+func (j *job) keepCompletionsOf(target uint64) {
+	v, from := &j.versions[0], j.version(target)
+	for i, t := range v.job.Tasks {
+		if t.MayEnd() && j.versions[1].count(v.handles[i]) == 0 {
+			v.lineages[i] = from.lineages[from.task(v.handles[i])]
+		}
+	}
+}
+
 func (t *tables) completed(j *job, number uint64, task uint32, slot uint32) bool {
 	v := j.version(number)
 	if v == nil {

@@ -74,13 +74,20 @@ func (c *comparison) mayHaveData(a *allocation) bool {
 	if node := c.before.names[a.node]; c.statedOff(node) {
 		return false // The command only records that the machine is off.
 	}
-	if a.imageVolumes != model.ImageVolumesWritten {
-		return a.wanted() && !c.automatic
-	}
 	j := c.before.jobs.get(c.before.names[a.job])
+	inUse := a.wanted() || c.before.awaitsRerun(j, a)
+	if a.imageVolumes != model.ImageVolumesWritten {
+		return inUse && !c.automatic
+	}
 	awaitsRetry := a.desired == api.DesiredRun && c.before.latestFailure(j, a) &&
 		uint64(a.version) == j.current().Version
-	return a.wanted() || awaitsRetry
+	return inUse || awaitsRetry
+}
+
+// awaitsRerun reports whether the next submission would go on where a completed instance has left off.
+func (t *tables) awaitsRerun(j *job, a *allocation) bool {
+	return a.phase == api.PhaseComplete && a.desired == api.DesiredRun && a.slot < j.count(a.task) &&
+		t.completed(j, j.current().Version, a.task, a.slot) && t.allocations.newest(a.job, a.task, a.slot) == a.id
 }
 
 func (c *comparison) statedOff(node string) bool {

@@ -130,6 +130,9 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 		before = nil // Every task starts a new lineage.
 	}
 	next.versions = append([]version{s.newVersion(&accepted, before)}, next.versions...)
+	if r.cause == api.CauseRevert {
+		next.keepCompletionsOf(spec.Version)
+	}
 	s.reopenRestarted(next)
 	s.dropVersions(next)
 	s.putJob(next)

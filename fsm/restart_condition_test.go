@@ -30,3 +30,21 @@ func TestEndsOfAServiceThatNeverRestarts(t *testing.T) {
 	equal(t, "complete instances", s.Summary("web").Counts.Complete, 1)
 	equal(t, "the next try keeps the data", s.Job("web").RenewsWithData(task, 2, 1), true)
 }
+
+func TestCompletedServiceKeepsItsImageData(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	version := func(image string) *api.Job {
+		job := testJob("web", api.JobService, 1)
+		job.Tasks[0].Restart.Condition = api.RestartNever
+		job.Tasks[0].Image = image
+		return job
+	}
+	c.register(version("db:1"))
+	c.report(c.run("web", 1, "n1")[0], api.PhaseComplete, func(s *model.AllocationStatus) {
+		s.Message = reason.Exit.New(0, 0)
+		s.ImageVolumes = model.ImageVolumesWritten
+	})
+	equal(t, "the same version needs consent", c.m.Snapshot().SubmissionLosses(version("db:1")) != nil, false)
+	equal(t, "an update needs consent", c.m.Snapshot().SubmissionLosses(version("db:2")) != nil, true)
+}

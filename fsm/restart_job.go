@@ -154,7 +154,8 @@ func (s *state) addRenewals(row *job, next *api.Job, r registration) {
 	next.Restarted = next.Restarted.With(model.DependentRestarts(old, next, s.JobRows(next.Name))...)
 	if reruns := s.reruns(old, next, r.cause); len(reruns) > 0 {
 		next.Restarted = next.Restarted.With(reruns...)
-		if api.SpecEqual(old, next) { // As a restart, it pushes nothing out of the history, and a revert skips it.
+		// As a restart, it pushes nothing out of the history, and a revert skips it. But its traffic isn't judged.
+		if (old.Stable || old.IsRestart()) && api.SpecEqual(old, next) {
 			var tasks []string
 			for _, r := range reruns {
 				tasks = append(tasks, r.Task)

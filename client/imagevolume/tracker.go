@@ -116,7 +116,9 @@ func expiredVolumes(r *runner.Loop, owners []api.ID, before map[api.ID]time.Time
 	for a := range r.Allocations() {
 		awaitsRetry := a.Status().Phase == api.PhaseFailed && a.Status().ImageVolumes == model.ImageVolumesWritten &&
 			now.Sub(time.UnixMilli(a.Status().FinishedAt)) < failedDataRetention
-		if !a.Ended() || awaitsRetry {
+		p := r.Policy(a)
+		awaitsRun := p != nil && p.MayComplete && !p.Batch && a.StopReason() == "" // The next submission starts it.
+		if !a.Ended() || awaitsRetry || awaitsRun {
 			used[a.ImageVolumeOwner()] = true
 		}
 	}

@@ -192,8 +192,8 @@ func (s *Seeder) Check(ctx context.Context, v *api.NodeVolume, q model.SeedQuery
 		a.Listing = saved
 	case q.Compare:
 		l, err := seed.Parse(saved)
-		// A directory that starts empty is meant for data, which may arrive at any moment.
-		a.Untouched = err == nil && l.HasFiles(".") && l.Complete() && holdsOnly(ctx, v.Path, l)
+		// A directory may be meant for data that the program only writes when it stops.
+		a.Untouched = err == nil && l.Entries[l.File].Size > 0 && l.Complete() && holdsOnly(ctx, v.Path, l)
 	case q.Accept != "":
 		r.Accepted = q.Accept
 		return a, r.write(v.Path)

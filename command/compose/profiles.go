@@ -28,7 +28,7 @@ func (l *load) keepDeployed(p *types.Project) (running []string, _ error) {
 		case shouldRun(status, t):
 			running = append(running, name)
 		case len(t.Volumes) > 0:
-			s = convert.Idle(s)
+			s = convert.Idle(s, t.Image)
 		default:
 			continue
 		}

@@ -36,13 +36,26 @@ func (c *compose) writeMeta() {
 // CheckCurrent refuses to replace a job that only has the same name as the project's.
 func (j *ComposeJob) CheckCurrent(current *api.Job) error {
 	switch from := current.Meta[metaProject]; {
-	case from == j.project.Name, from == "" && current.Stopped:
+	case from == j.project.Name && (current.Stopped || j.resembles(current)), from == "" && current.Stopped:
 		return nil
+	case from == j.project.Name: // Many directories have a name such as docker.
+		return api.Errorf(api.CodeConflict, "job %q has no service in common with this project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
 	case from == "":
 		return api.Errorf(api.CodeConflict, "job %q doesn't come from this Compose project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
 	default:
 		return api.Errorf(api.CodeConflict, "job %q belongs to the Compose project %[2]s, but this is %[3]s. To update it, set 'name: %[2]s' at the top of the Compose file. To run both, set another name there", current.Name, short(from), j.project.Name)
 	}
+}
+
+// resembles reports whether one of the job's tasks has the name or the image of a service, in any profile.
+func (j *ComposeJob) resembles(job *api.Job) bool {
+	services := j.project.AllServices()
+	return slices.ContainsFunc(sortedKeys(services), func(name string) bool {
+		return slices.ContainsFunc(job.Tasks, func(t *api.Task) bool {
+			image, _ := api.SplitPin(t.Image)
+			return t.Name == TaskName(name) || image == services[name].Image
+		})
+	})
 }
 
 // MayShare reports whether the project names a volume or network that isn't evidently its own.

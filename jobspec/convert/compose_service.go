@@ -167,13 +167,14 @@ func (s *service) writeDependencies() {
 
 func checksum(text string) string { return fmt.Sprintf("%.4x", sha256.Sum256([]byte(text))) }
 
-// Idle returns a service that has the volumes and backups of s, but no instance. It claims no port, address or route,
-// because the service of another profile may need them.
-func Idle(s types.ServiceConfig) types.ServiceConfig {
+// Idle returns a service that only holds on to the volumes and backups of s, given the image that it last ran. It needs
+// no build or env file, and claims no port or route, which the service of another profile may need.
+func Idle(s types.ServiceConfig, image string) types.ServiceConfig {
 	idle := types.ServiceConfig{Name: s.Name}
-	idle.Image, idle.Build = s.Image, s.Build
-	idle.Volumes = s.Volumes
-	idle.Environment, idle.EnvFiles = s.Environment, s.EnvFiles // The guard compares its passwords.
+	idle.Image = image
+	idle.Volumes, idle.VolumesFrom = s.Volumes, s.VolumesFrom
+	// If somebody scales it up, nothing may run on the data without its settings. Docker's error quotes this.
+	idle.Entrypoint = []string{"/the profile of this service is off: start it with cube run -profile"}
 	idle.NetworkMode = "none"
 	idle.SetScale(0)
 	if settings, _ := s.Extensions[extensionKey].(map[string]any); settings["backups"] != nil {

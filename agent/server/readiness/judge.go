@@ -133,6 +133,7 @@ func (j *judge) byInstances() (api.ReadinessState, string) {
 		return api.ReadinessReady, fmt.Sprintf("%s: %d of %d instances %s", j.name(), ready, desired, j.goal)
 	case j.out.NoNodes:
 		failure = "the cluster has no clients"
+	case len(j.surplus) > 0 && j.Deploying() && j.notPlaced() == j.failing: // They may hold what the others need.
 	case j.failing > 0 && j.starting == 0 && j.out.Retiring == 0:
 		which := "instances"
 		if j.outdated > 0 {

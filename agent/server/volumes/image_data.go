@@ -40,7 +40,8 @@ func (s *Service) KeptByRestart(ctx context.Context, name string, r api.RestartR
 	rows := slices.DeleteFunc(slices.Collect(snapshot.JobRows(name)), func(row model.AllocationRow) bool {
 		selected := j.Task(row.Task) != nil && (r.Task == "" || r.Task == row.Task) &&
 			(len(r.Instances) == 0 || slices.Contains(r.Instances, int(row.Slot)))
-		return !selected || row.ImageVolumes == model.ImageVolumesNone || !row.Wanted() && !row.LeftImageData()
+		inUse := row.Wanted() || row.LeftImageData() || snapshot.Completed(name, row.Task, j.Version, row.Slot)
+		return !selected || row.ImageVolumes == model.ImageVolumesNone || !inUse
 	})
 	lost := map[string]bool{} // by task
 	for _, d := range s.askForImageData(ctx, snapshot, rows) {

@@ -49,7 +49,7 @@ func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
 	return done.Seed, nil
 }
 
-// onlyHasSeed reports whether a volume is a mere copy of project files, such as a config file that is mounted writable.
+// onlyHasSeed reports whether a volume is a mere copy of a file, such as a config file that is mounted writable.
 func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
 	n, digest := snapshot.Node(d.NodeID), snapshot.Job(d.Job).SeedOf(d.Volume).Digest
 	if n == nil || digest == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.

@@ -169,7 +169,7 @@ func Reruns(old, next *api.Job, d *Deployment,
 		if was := old.Task(t.Name); !t.MayEnd() || was == nil || !api.SameLineage(was, t) {
 			continue
 		}
-		r := api.Renewal{Task: t.Name, Before: next.Version}
+		r := api.Renewal{Task: t.Name, Before: next.Version, KeepData: true}
 		for slot := range t.Count {
 			if completed(old.Name, t.Name, old.Version, uint32(slot)) {
 				r.Slots = append(r.Slots, slot)
@@ -179,8 +179,11 @@ func Reruns(old, next *api.Job, d *Deployment,
 			renewals = append(renewals, r)
 		}
 	}
-	if len(renewals) > 0 && d != nil && d.Status != api.DeploymentSuccessful && api.SpecEqual(old, next) {
-		return nil // The user goes on with the deployment in which they have just run.
+	if len(renewals) == 0 || d == nil || !api.SpecEqual(old, next) {
+		return renewals
+	}
+	if d.Status.Active() || d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors) {
+		return nil // They have just run, or a new version would roll out what has failed too many requests.
 	}
 	return renewals
 }

@@ -78,7 +78,7 @@ type SeedAnswer struct {
 	Listing    []byte `json:",omitempty"`
 	Empty      bool
 	Foreign    bool   // the volume has files, and has never got a seed
-	Untouched  bool   // the volume has the files of its seed, and nothing else
+	Untouched  bool   // the seed is a single file, and the volume has exactly that
 	Conflicts  string // the first few paths
 }
 
