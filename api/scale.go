@@ -253,13 +253,24 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 		return 0, Errorf(CodeInvalid, "job %.80q cannot be scaled: a %s job runs one instance on every node", j.Name,
 			j.Type)
 	case task == "" && len(names) == 1:
-		return 0, nil
+		index = 0
 	case task == "":
 		return 0, Errorf(CodeInvalid,
 			"job %.80q has %d tasks: specify a task, such as %s/%s", j.Name, len(names), j.Name, names[0])
 	case index < 0:
 		return 0, Errorf(CodeNotFound, "job %.80q has no task %.80q. Available: %s", j.Name, task, strings.Join(names,
 			", "))
+	}
+	if !j.Together || count <= j.Tasks[index].Count {
+		return index, nil
+	}
+	scaled := *j.Tasks[index]
+	scaled.Count = count
+	next := *j
+	next.Tasks = slices.Clone(j.Tasks)
+	next.Tasks[index] = &scaled
+	if err := next.validateTogether(); err != nil {
+		return 0, Errorf(CodeInvalid, "%w", err)
 	}
 	return index, nil
 }
