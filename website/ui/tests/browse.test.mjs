@@ -121,7 +121,8 @@ test('the palette works with the keyboard alone', async (t) => {
   const page = await open(t, cluster, '/ui/routes');
   const field = page.getByRole('combobox', { name: 'Search' });
   const search = async (text) => {
-    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    // A closed dialog loses its role at once, but the page only learns of that in a later event.
+    await page.locator('dialog[aria-label=Search]').waitFor({ state: 'detached' });
     await page.keyboard.press('/');
     await field.and(page.locator(':focus')).waitFor();
     await page.keyboard.type(text);
