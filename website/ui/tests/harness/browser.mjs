@@ -7,7 +7,7 @@ import { gunzipSync } from 'node:zlib';
 import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { patience } from './cluster.mjs';
-import { repository } from './programs.mjs';
+import { program, repository } from './programs.mjs';
 
 const desktop = { width: 1280, height: 800 };
 const phone = { width: 360, height: 740 };
@@ -25,18 +25,30 @@ function findChromium() {
   return found;
 }
 
+async function launch() {
+  return chromium.launch({
+    executablePath: await program('./internal/nonetlink'),
+    env: { ...process.env, PROGRAM: findChromium() },
+    args: ['--disable-gpu', '--disable-quic'],
+  });
+}
+
 /**
  * Returns a browser profile that is closed when the test t ends. Uncaught exceptions and violations of the content
  * security policy in any of its tabs fail the test.
  */
 export async function newContext(t, options = {}) {
-  browser ??= chromium.launch({ executablePath: findChromium(), args: ['--disable-gpu', '--disable-quic'] });
+  browser ??= launch();
   const context = await (await browser).newContext({ viewport: desktop, reducedMotion: 'reduce', ...options });
   context.setDefaultTimeout(patience);
   const problems = [];
   context.on('weberror', (error) => problems.push(error.error().stack));
   context.on('console', (message) => {
     if (/Content Security Policy|Trusted ?(Type|HTML|Script)/i.test(message.text())) problems.push(message.text());
+  });
+  context.on('requestfailed', (request) => {
+    const why = request.failure().errorText; // Otherwise, a page that lacks a script only shows as a timeout.
+    if (request.url().includes('/ui/assets/') && !why.includes('ABORTED')) t.diagnostic(`${request.url()}: ${why}`);
   });
   if (process.env.UI_TEST_DIST) {
     await context.route('**/ui/assets/*', (route) => {
