@@ -91,6 +91,7 @@ integration:
 		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
 
 browser: build $(UI_PACKAGES)
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./internal/nonetlink
 	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec tests/*.test.mjs
 
 .PHONY: build
@@ -144,11 +145,12 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
-	containers compose
+	containers compose postgres
 
 .PHONY: bench
-bench: build ## run the benchmarks of website/docs/performance.md (40 minutes; needs Docker), or some: SCENARIOS="c1m idle"
+bench: build ## run the benchmarks of website/docs/performance.md (an hour; needs Docker), or some: SCENARIOS="c1m idle"
 	$(if $(filter compose,$(SCENARIOS)),$(HAS_COMPOSE) || .ci/install)
+	$(if $(filter postgres,$(SCENARIOS)),$(MAKE) --no-print-directory tools)
 	$(if $(filter edge,$(SCENARIOS)),./.ci/bench-tools)
 	$(if $(filter network,$(SCENARIOS)),command -v wg >/dev/null || .ci/install wg:wireguard-tools)
 	$(if $(filter network,$(SCENARIOS)),$(GO) build -o bin/wireguard-go golang.zx2c4.com/wireguard)

@@ -1,13 +1,19 @@
 package agent
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
 	"cube/agent/server/replica"
+	"cube/agent/server/volumebackup"
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/seal"
 )
 
 // Recover reconfigures the server whose state is in dataDir as the cluster's only voter and returns a message for the
@@ -24,4 +30,18 @@ func Recover(dataDir string) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("Server %s is now the only voter. Start it first. On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
+}
+
+// ReadBackup writes a path of a volume's backup to w, from the stores in an agent's configuration. It needs no cluster.
+// See volumebackup.ReadOffline.
+func ReadBackup(ctx context.Context, configPath string, key *seal.Key, volume string, of rest.BackupDownload,
+	w io.Writer) (*api.VolumeBackup, error) {
+	var c config.Config
+	if err := c.LoadConfig(configPath); err != nil {
+		return nil, err
+	}
+	if len(c.Server.Backups) == 0 {
+		return nil, fmt.Errorf("%s has no backup block: copy it from the server block of a server", configPath)
+	}
+	return volumebackup.ReadOffline(ctx, c.Server.Backups, key, volume, of.VolumeBackupSelector, of.Path, w)
 }

@@ -42,12 +42,17 @@ type VolumeBackupPolicy struct {
 	NoPause bool `json:",omitempty"`
 	// MaxPause is how long writers may be paused before the backup fails.
 	MaxPause time.Duration `json:",omitempty"`
+	// Continuous is "postgres" to also store the database's write-ahead log, every few seconds.
+	Continuous string `json:",omitempty"`
 }
 
 // VolumeBackupSelector narrows down the backups of a volume name. Empty fields select everything.
 type VolumeBackupSelector struct {
 	Instance string `json:",omitempty"` // such as db[1], if several instances have a volume with the name
 	Backup   string `json:",omitempty"` // an ID, a unique prefix of one, or "latest"
+	// At is the moment to restore or download, if the backups are continuous. Without it, "latest" includes the whole
+	// log, and an ID none of it.
+	At time.Time `json:",omitzero"`
 }
 
 // VolumeBackupExpiry is a request to let backups expire early. Backup is required, and can also be "all".
@@ -80,6 +85,9 @@ type VolumeBackup struct {
 	Missed string `json:",omitempty"`
 	// Damaged means that the backup's repository has failed a check. The backup itself may still be readable.
 	Damaged bool `json:",omitempty"`
+
+	// With the database's log, the backup can restore any moment from LogSince to LogUntil. Only listings have them.
+	LogSince, LogUntil time.Time `json:",omitzero"`
 }
 
 // VolumeBackupList holds the backups from all stores, along with an error for each store that failed.
@@ -121,6 +129,25 @@ type VolumeBackupStatus struct {
 	ReadBack time.Time `json:",omitzero"`  // when a part of the stored data was last read back
 	Error    string    `json:",omitempty"` // why the latest attempt failed
 	Damage   string    `json:",omitempty"` // what reading back has found; LastGood can't be trusted then
+
+	Log *LogBackupStatus `json:",omitempty"` // nil unless the backups are continuous
+}
+
+// MaxLogLag is how far the stored log of a database may be behind, and still count as current.
+const MaxLogLag = 10 * time.Second
+
+// LogBackupStatus describes the write-ahead log of a database in one store.
+type LogBackupStatus struct {
+	// Since is the start of the latest period in which any moment can be restored. It is zero until the log has a
+	// backup to start from.
+	Since time.Time `json:",omitzero"`
+	// Until is the end of that period. It is zero while the log is at most ten seconds behind.
+	Until time.Time `json:",omitzero"`
+	// Gap is when the log last broke off.
+	Gap time.Time `json:",omitzero"`
+	// Starting means that the database has not accepted a connection yet. After a restore, it replays the log first.
+	Starting bool   `json:",omitempty"`
+	Error    string `json:",omitempty"` // why the log can't be stored, or is more than a minute behind
 }
 
 // VolumeRestoreRequest is a request to restore a volume's files from a backup.
@@ -137,7 +164,8 @@ type VolumeRestoreRequest struct {
 type VolumeRestore struct {
 	Source    RestoreSource `json:",omitempty"`
 	ID        string
-	Time      time.Time `json:",omitzero"` // only set for a backup
+	Time      time.Time `json:",omitzero"` // the moment that the data is from; only set for a backup
+	Replay    LogReplay `json:",omitempty"`
 	Lineage   string    // names the data in the backup
 	AfterStop bool      `json:",omitempty"` // see VolumeBackup
 	// The slot that was backed up. It gets the volume, unless other slots are bound to the one that is replaced.
@@ -148,6 +176,15 @@ type VolumeRestore struct {
 	NoUndo    bool `json:",omitempty"` // see VolumeRestoreRequest
 	Off       bool `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody has to stop its instances
 }
+
+// LogReplay says how much of a database's log a restore adds to its backup. It is empty for none.
+type LogReplay string
+
+// The extents of a replay.
+const (
+	ReplayAll    LogReplay = "all"
+	ReplayToTime LogReplay = "to-time" // up to VolumeRestore.Time
+)
 
 // VolumeRepository is a restic repository.
 type VolumeRepository struct {

@@ -101,7 +101,23 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 		return errorAt("command", "command needs a running instance, but a %s job ends: remove it to back up the files",
 			kind)
 	}
-	return r.Backup.validate()
+	return cmp.Or(r.Backup.validate(), r.validateContinuous(kind))
+}
+
+func (r *VolumeRequest) validateContinuous(kind JobType) error {
+	switch p := r.Backup; {
+	case p.Continuous == "":
+	case p.Continuous != "postgres":
+		return errorAt("continuous", `continuous must be "postgres", got %.40q: for other programs, remove it`,
+			p.Continuous)
+	case len(p.Command) > 0 || p.NoPause:
+		return errorAt("continuous", "continuous needs a consistent copy of the files: remove command and pause")
+	case kind.Completes():
+		return errorAt("continuous", "continuous needs a running database, but a %s job ends: use a service", kind)
+	case r.Replicated:
+		return errorAt("continuous", "continuous can't follow a database that fails over: remove it, or replicated")
+	}
+	return nil
 }
 
 // onlyMounts returns a copy of the requests without the settings that an instance doesn't notice.

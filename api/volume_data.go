@@ -51,6 +51,25 @@ func LastGoodBackup(stores []VolumeBackupStatus) (best *VolumeBackupStatus) {
 	return best
 }
 
+// RestorePoint returns the latest moment that is known to be in a good backup or its log, or zero if there is none. If
+// current is set, a log goes further than that: it is at most MaxLogLag behind.
+func RestorePoint(stores []VolumeBackupStatus) (at time.Time, current bool) {
+	for _, s := range stores {
+		if s.Damage != "" {
+			continue
+		}
+		if s.LastGood.After(at) {
+			at = s.LastGood
+		}
+		if l := s.Log; l != nil && !l.Since.IsZero() {
+			if current = current || l.Until.IsZero(); l.Until.After(at) {
+				at = l.Until
+			}
+		}
+	}
+	return at, current
+}
+
 // BackupFault is what is wrong with a volume's backups in a store.
 type BackupFault string
 
@@ -59,10 +78,13 @@ const (
 	BackupDamaged BackupFault = "damaged"
 	BackupFailed  BackupFault = "failed"
 	BackupOverdue BackupFault = "overdue"
+	BackupBehind  BackupFault = "behind" // see LogBackupStatus.Error
 )
 
 // BackupFaults lists all faults, worst first.
-func BackupFaults() []BackupFault { return []BackupFault{BackupDamaged, BackupFailed, BackupOverdue} }
+func BackupFaults() []BackupFault {
+	return []BackupFault{BackupDamaged, BackupFailed, BackupOverdue, BackupBehind}
+}
 
 // Has reports whether the backups have the fault. They are overdue after two intervals without a success.
 func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
@@ -71,6 +93,8 @@ func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 		return s.Damage != ""
 	case BackupFailed:
 		return s.Every > 0 && s.Error != ""
+	case BackupBehind:
+		return s.Every > 0 && s.Log != nil && s.Log.Error != ""
 	}
 	return s.Every > 0 && min(now.Sub(s.LastGood), now.Sub(s.Since)) > 2*s.Every
 }

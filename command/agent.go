@@ -26,6 +26,7 @@ func (m *Meta) addAgentCommands() {
 	m.Edge = newEdgeCommand
 	m.Uninstall = newUninstallCommand
 	m.Recover = agent.Recover
+	m.ReadBackup = agent.ReadBackup
 }
 
 func newAgentCommand(m *Meta) runner {

@@ -12,6 +12,8 @@ import (
 	"golang.org/x/term"
 
 	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/seal"
 )
 
 // Meta holds the external dependencies of all commands, so that tests can replace them.
@@ -31,6 +33,9 @@ type Meta struct {
 	Connect func(address string) (api.Cluster, error)
 	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
+	// ReadBackup reads a volume's backup without a cluster. It is nil except on Linux.
+	ReadBackup func(ctx context.Context, config string, key *seal.Key, volume string, of rest.BackupDownload,
+		w io.Writer) (*api.VolumeBackup, error)
 	// These factories create the commands that only run on Linux. A command is not registered if its factory is nil.
 	Agent, Supervise, Edge, Uninstall func(*Meta) runner
 	// Version is the version of this binary.

@@ -16,11 +16,22 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/rest"
 	"cube/api/wording"
+	"cube/internal/lib/seal"
 )
 
 func declareBackupInstance(f *flag.FlagSet, of *api.VolumeBackupSelector) {
 	f.StringVar(&of.Instance, "instance", "", "`Instance`, such as db[1], if several have a volume with this name.")
+}
+
+// declareBackupMoment declares -at.
+func declareBackupMoment(f *flag.FlagSet, m *Meta, of *api.VolumeBackupSelector) {
+	f.Func("at", "`Time` to take a continuous backup to, such as 14:03, \"2027-01-04 14:03:20\" or 10m for 10 minutes ago.",
+		func(text string) (err error) {
+			of.At, err = parseTimeFlag("-at", text, m.Now())
+			return err
+		})
 }
 
 // backupVolumeName adds the selected namespace to a volume argument. The leader resolves short names, because the
@@ -215,6 +226,26 @@ func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
 			wording.Size(b.Size), wording.Size(b.Added), b.To)
 	}
 	s.printTable(f, t)
+	printLogPeriods(s, f, list.Backups)
+}
+
+// printLogPeriods lists the periods in which -at works. Anything between them is a gap.
+func printLogPeriods(s *session, f format, backups []api.VolumeBackup) {
+	t := newTable("Volume", "Instance", "From", "To", "Store")
+	t.noTruncate = []string{"Volume", "Instance", "From", "To"}
+	local := func(t time.Time) string { return t.In(f.now.Location()).Format(time.DateTime) }
+	for i, b := range backups {
+		if !b.LogUntil.IsZero() && !b.Foreign && !slices.ContainsFunc(backups[i+1:], func(o api.VolumeBackup) bool {
+			return o.Volume == b.Volume && o.Instance == b.Instance && o.To == b.To && o.LogUntil.Equal(b.LogUntil)
+		}) {
+			t.add(b.Volume, b.Instance, local(api.Earliest(b.LogSince.Add(time.Second), b.LogUntil)), local(b.LogUntil),
+				b.To)
+		}
+	}
+	if len(t.rows) > 0 {
+		s.section("Restorable to Any Moment")
+		s.printTable(f, t)
+	}
 }
 
 func backupExpiry(f format, b api.VolumeBackup) string {
@@ -224,39 +255,91 @@ func backupExpiry(f format, b api.VolumeBackup) string {
 	return "in " + duration(b.Expires.Sub(f.now))
 }
 
+// backupGetFlags holds the flags for 'cube volume backup get'.
+type backupGetFlags struct {
+	rest.BackupDownload
+	config string
+	key    restoreFlags
+}
+
 func newVolumeBackupGet(m *Meta) *command {
-	var of api.VolumeBackupSelector
+	var o backupGetFlags
 	return &command{
 		meta: m, name: "volume backup get", args: "<volume> <backup> [path]", min: 2, max: 3, predict: predictVolumes,
 		namespaced: true,
-		synopsis:   "Download a dump or a file from a backup",
+		synopsis:   "Download a volume, a dump or a file from a backup",
 		description: `
 Writes a file from a backup to standard output, or a directory as a tar archive. The path is relative to the volume.
 Without a path, it writes the dump, or the whole volume. The backup is an ID from 'cube volume backup list', or
 "latest".
 
-Exits with code 1 if the output is incomplete. Check that before you load a dump.`,
+With "latest" or -at, the whole volume of a continuous backup has its log segments in pg_wal. PostgreSQL replays them
+when it starts. With -config and the recovery key, the command reads the store itself, and needs no cluster.
+
+Exits with code 1 if the output is incomplete. Check that before you use it.`,
 		example: `
 $ cube volume backup get db-data latest > dump.sql
-$ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png`,
-		flags: func(f *flag.FlagSet) { declareBackupInstance(f, &of) },
-		run: onVolumeBackups(&readFlags{}, "reading the backup of volume",
-			func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
-				if s.isTerminal() && len(rest) == 1 {
-					return errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
-				}
-				of.Backup = rest[0]
-				d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
-				d.open = func() (io.ReadCloser, error) {
-					return retry(ctx, s, func(err error, try int) bool {
-						return shouldRetryWrite(err, try) || d.size > 0 && serversAway(err, try)
-					}, func() (io.ReadCloser, error) {
-						return c.ReadVolumeBackup(ctx, name, of, strings.Join(rest[1:], ""))
-					})
-				}
-				return d.copyTo(s.Stdout)
-			}),
+$ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png
+$ cube volume backup get -config backup.hcl -recovery-key key.txt db-data latest > db.tar`,
+		flags: func(f *flag.FlagSet) {
+			declareBackupInstance(f, &o.VolumeBackupSelector)
+			declareBackupMoment(f, m, &o.VolumeBackupSelector)
+			f.StringVar(&o.config, "config", "", "`Path` of a server's configuration, whose backup block names the store.")
+			f.StringVar(&o.key.keyFile, "recovery-key", "",
+				"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+		},
+		run: func(ctx context.Context, s *session, args []string) error {
+			const action = "reading the backup of volume"
+			o.Backup, o.Path = args[1], strings.Join(args[2:], "")
+			var err error
+			switch {
+			case s.isTerminal() && len(args) == 2:
+				err = errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
+			case o.config+o.key.keyFile == "":
+				return onVolumeBackups(&readFlags{}, action, o.download)(ctx, s, args)
+			default:
+				err = o.readStore(ctx, s, args[0])
+			}
+			if err != nil {
+				return failed(err, "%s %q", action, args[0])
+			}
+			return nil
+		},
 	}
+}
+
+func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
+	d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
+	d.open = func() (io.ReadCloser, error) {
+		return retry(ctx, s, func(err error, try int) bool {
+			return shouldRetryWrite(err, try) || d.size > 0 && serversAway(err, try)
+		}, func() (io.ReadCloser, error) { return c.ReadVolumeBackup(ctx, name, o.VolumeBackupSelector, o.Path) })
+	}
+	return d.copyTo(s.Stdout)
+}
+
+func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume string) error {
+	name, err := s.backupVolumeName(volume)
+	if err = cmp.Or(err, o.key.readKey(s)); err != nil {
+		return err
+	}
+	key, err := seal.ParseRecoveryKey(o.key.options.RecoveryKey)
+	switch {
+	case s.ReadBackup == nil:
+		return errors.New("reading a store without a cluster only works on Linux")
+	case err != nil || o.config == "":
+		return errors.New("without a cluster, use both -config and -recovery-key")
+	}
+	stop := s.showWork(ctx, "reading the store")
+	b, err := s.ReadBackup(ctx, o.config, key, name, o.BackupDownload, s.Stdout)
+	if stop(); err == nil && o.Path == "" {
+		fmt.Fprintf(s.Stderr, "Wrote the data of %s, from backup %.8s\n", localMoment(s, b.Time), b.ID)
+	}
+	return err
+}
+
+func localMoment(s *session, t time.Time) string {
+	return t.In(s.Now().Location()).Format("2006-01-02 15:04:05 MST")
 }
 
 // backupDownload shows the progress of a download, resumes it after a change of leader, and explains a read that fails.

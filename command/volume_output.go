@@ -92,8 +92,10 @@ func volumeSize(v *api.VolumeView) string {
 // lastBackup returns the age of the volume's last good backup, and what is wrong with its backups.
 func lastBackup(f format, v *api.VolumeView) string {
 	text := "none"
-	if good := api.LastGoodBackup(v.Backups); good != nil {
-		text = f.ago(good.LastGood)
+	if at, current := api.RestorePoint(v.Backups); current {
+		text = "continuous"
+	} else if !at.IsZero() {
+		text = f.ago(at)
 	}
 	switch v.BackupFault {
 	case "":

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"strings"
+	"time"
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/internal/lib/signal"
 )
 
 // restoreWaitFlags holds the flags that 'cube volume restore' shares with 'cube volume recover'.
@@ -30,7 +33,7 @@ type volumeRestoreFlags struct {
 func newVolumeRestore(m *Meta) *command {
 	var o volumeRestoreFlags
 	return &command{
-		meta: m, name: "volume restore", args: "<volume> <backup>", min: 2, max: 2, predict: predictVolumes,
+		meta: m, name: "volume restore", args: "<volume> [backup]", min: 1, max: 2, predict: predictVolumes,
 		mayLoseData: true, replacesCopy: true,
 		namespaced: true,
 		synopsis:   "Restore a volume from a backup",
@@ -39,17 +42,21 @@ Restores a volume's files from a backup, and starts its instances with them. The
 'cube volume backup list', or "latest". This works even if the volume, its node or its job is gone. To get a dump, use
 'cube volume backup get' instead.
 
+With continuous backups, "latest" includes the database's log, and -at restores an earlier moment.
+
 The data that the backup replaces is kept for 5 days, and 'cube volume recover' brings it back. If the restore fails,
 nothing is changed, and the exit code is 2.
 
 If you press Ctrl-C, the command detaches and the restore continues. To cancel it, run 'cube volume move -cancel'.`,
 		example: `
 $ cube volume restore -to n2 db-data latest
-$ cube volume restore -accept-loss db-data_db db-data 4f2a91c0`,
+$ cube volume restore -accept-loss db-data_db db-data 4f2a91c0
+$ cube volume restore -at "2026-12-28 14:03" db-data`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&o.To, "to", "", "`Node` to restore to. Default: the volume's node, or the only ready node.")
 			noUndoVar(f, &o.NoUndo)
 			declareBackupInstance(f, &o.VolumeBackupSelector)
+			declareBackupMoment(f, m, &o.VolumeBackupSelector)
 			o.declare(f)
 		},
 		run: onVolumeBackups(&o.read, "restoring volume", o.restore),
@@ -57,8 +64,8 @@ $ cube volume restore -accept-loss db-data_db db-data 4f2a91c0`,
 }
 
 func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
-	if o.Backup = rest[0]; o.Backup == "" {
-		return errors.New(`the backup is empty: specify an ID or "latest"`)
+	if o.Backup = strings.Join(rest, ""); o.Backup == "" && o.At.IsZero() {
+		return errors.New(`the backup is missing: specify an ID, "latest" or -at`)
 	}
 	move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 		return c.RestoreVolume(ctx, name, o.VolumeRestoreRequest, w)
@@ -69,6 +76,9 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 	from := fmt.Sprintf("backup %.8s, taken %s", move.Backup.ID, o.read.format(s).ago(move.Backup.Time))
 	if move.Backup.AfterStop {
 		from += ", after its job had stopped"
+	}
+	if move.Backup.Replay != "" {
+		from = fmt.Sprintf("backup %.8s, with the log up to %s", move.Backup.ID, localMoment(s, move.Backup.Time))
 	}
 	return o.follow(ctx, s, c, move, from)
 }
@@ -87,11 +97,61 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster
 		}
 		m.screen.log(true, printable(restoreResult(move)))
 		logUndoHints(ctx, m, c, move)
+		if err := awaitReplay(ctx, s, m, c, move); err != nil {
+			return err
+		}
 	}
 	if _, err := o.read.emit(s, move); err != nil || move.Failure == "" {
 		return err
 	}
 	return exitCode(exitNotPlaced)
+}
+
+// awaitReplay waits until a restored database accepts connections. That may take long, but only while it runs.
+func awaitReplay(ctx context.Context, s *session, m *monitor, c api.Cluster, move *api.VolumeMove) error {
+	const interval, patience = 500 * time.Millisecond, time.Minute
+	if move.Backup.Replay == "" || move.Failure != "" || !move.Ended() {
+		return nil
+	}
+	defer s.showWork(ctx, "waiting for PostgreSQL to start and replay its log")()
+	for down := time.Duration(0); down < patience; {
+		volumes, _, err := c.ListVolumes(ctx, api.Query{Prefix: move.Volume.Name})
+		v, log := restoredLog(volumes, move)
+		switch {
+		case err != nil:
+			down += interval
+		case log == nil:
+			m.screen.log(true, "PostgreSQL replays the log when it starts")
+			return nil
+		case !log.Starting:
+			m.screen.log(true, "PostgreSQL has replayed the log, and accepts connections")
+			return nil
+		case log.Error != "":
+			return errors.New("the files are restored, but Cube can't connect to the database: " + log.Error)
+		case len(v.Claims) == 0 || v.Claims[0].Phase != api.PhaseRunning:
+			down += interval
+		}
+		if !signal.Pause(ctx, interval) {
+			return nil
+		}
+	}
+	m.screen.log(true, printable("The database is not running yet. See 'cube task status "+move.Backup.Job+"'"))
+	return nil
+}
+
+// restoredLog returns nil unless a running job asks for continuous backups of the volume.
+func restoredLog(volumes []*api.VolumeView, move *api.VolumeMove) (_ *api.VolumeView, log *api.LogBackupStatus) {
+	for _, v := range volumes {
+		if v.Name == move.Volume.Name && v.NodeID == move.To {
+			for _, store := range v.Backups {
+				if store.Every > 0 && store.Stopped.IsZero() && (log == nil || log.Starting) {
+					log = store.Log
+				}
+			}
+			return v, log
+		}
+	}
+	return nil, nil
 }
 
 // logUndoHints says how to get back the data that a move has replaced.

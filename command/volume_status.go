@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/api/brief"
@@ -118,7 +119,29 @@ func printBackupStatus(s *session, f format, store api.VolumeBackupStatus) {
 		b.add("Latest", "%s, %s", f.ago(store.LastGood), wording.Size(store.Size))
 		b.add("Read Back", "%s", f.ago(store.ReadBack))
 	}
+	if l := store.Log; l != nil {
+		b.add("Log", "%s", logPeriod(s, l))
+		if !l.Gap.IsZero() {
+			b.add("Last Gap", "began at %s", localMoment(s, l.Gap))
+		}
+		b.addIf("Log Error", printable(l.Error))
+	}
 	b.addIf("Error", printable(store.Error))
 	b.addIf("Damage", printable(store.Damage))
 	s.print(b.render(s.style))
+}
+
+func logPeriod(s *session, l *api.LogBackupStatus) string {
+	since := localMoment(s, l.Since.Add(time.Second))
+	switch {
+	case l.Starting:
+		return "waiting for PostgreSQL to accept connections"
+	case l.Since.IsZero():
+		return "waiting for a backup to start from"
+	case l.Until.IsZero():
+		return "any moment since " + since + ", at most " + brief.Duration(api.MaxLogLag) + " behind"
+	case l.Until.Before(l.Since.Add(time.Second)):
+		return "nothing is known to be stored after the backup"
+	}
+	return "any moment from " + since + " to " + localMoment(s, l.Until)
 }

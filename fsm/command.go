@@ -91,6 +91,7 @@ var commandTypes = [...]commandType{
 	58: command[SetNetwork]("set-network"),
 	64: command[ScheduleVolumeBackups]("schedule-volume-backups"),
 	65: command[RecordVolumeBackup]("record-volume-backup"),
+	90: command[RecordVolumeLog]("record-volume-log"),
 	66: command[RecordOverdueBackup]("record-overdue-backup"),
 	67: command[RestoreVolume]("restore-volume"),
 	68: command[RecordVolumeSizes]("record-volume-sizes"),

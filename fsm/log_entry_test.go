@@ -185,6 +185,7 @@ func everyCommand() []*Command {
 		&IssueToken{Token: tokenKey("a"), Invitation: "b"}, &RevokeTokens{Subject: "user:ada"}, &RenewLogin{ID: "a"},
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
 		&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: 1}, &RecordVolumeBackup{To: "/backups"},
+		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},
 		&RecordOverdueBackup{To: "/backups"}, &RestoreVolume{From: "n1", To: "n2"},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},
 		&RegisterJobs{Jobs: []*api.Job{signed}, CheckIndex: &nine},

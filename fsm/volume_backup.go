@@ -63,6 +63,7 @@ type VolumeStore struct {
 	Overdue bool          `json:",omitempty"` // the receivers of notifications know that a backup is overdue
 	// Stopped is when the writer stopped, while its last backup is outstanding. Every applies until that has succeeded.
 	Stopped time.Time `json:",omitzero"`
+	Log     VolumeLog `json:",omitzero"`
 	VolumeBackupResults
 }
 
@@ -76,6 +77,7 @@ type VolumeBackupResults struct {
 	LastGood time.Time `json:",omitzero"`
 	Size     int64     `json:",omitempty"`
 	Dump     bool      `json:",omitempty"`
+	Bases    LogBases  `json:",omitzero"`
 
 	Failures int       `json:",omitempty"` // consecutive failed attempts
 	FailedAt time.Time `json:",omitzero"`
@@ -98,7 +100,8 @@ func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
 // Status returns the entry as the API shows it.
 func (s VolumeStore) Status() api.VolumeBackupStatus {
 	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
-		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped}
+		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped,
+		Log: s.logStatus()}
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
@@ -305,6 +308,9 @@ func (s *state) doubtBackups(recent []BackedUpVolume) {
 		s.changeStores(v, func(store *VolumeStore) {
 			store.Since = s.time()
 			store.Synced = false
+			if store.Log.On && store.Log.Until.IsZero() {
+				store.Log.Until = store.LastGood
+			}
 			store.Repository = ""
 			store.Failures, store.Error = 0, ""
 		})
@@ -314,7 +320,8 @@ func (s *state) doubtBackups(recent []BackedUpVolume) {
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
 		s.changeStores(v, func(store *VolumeStore) {
-			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped)
+			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped,
+				&store.Log.Until, &store.Log.Gap, &store.Bases.Since)
 		})
 	}
 }

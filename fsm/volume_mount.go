@@ -127,6 +127,7 @@ func writtenVolumes(j *api.Job) iter.Seq2[*api.Task, *api.VolumeRequest] {
 }
 
 // withBackupsOf returns the tasks of j, with the backup blocks that only the other version has for the same volumes.
+// A continuous one also takes the place of one that is not.
 func withBackupsOf(j, other *api.Job) []*api.Task {
 	missing := map[string]*api.VolumeBackupPolicy{}
 	for _, r := range writtenVolumes(other) {
@@ -135,7 +136,8 @@ func withBackupsOf(j, other *api.Job) []*api.Task {
 		}
 	}
 	for _, r := range writtenVolumes(j) {
-		if r.Backup != nil {
+		if kept := missing[r.Source]; kept != nil && r.Backup != nil &&
+			(kept.Continuous == "" || r.Backup.Continuous != "") {
 			delete(missing, r.Source)
 		}
 	}

@@ -172,7 +172,8 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 	}
 	var stores []VolumeStore
 	for _, old := range v.Stores {
-		store := VolumeStore{To: old.To, Every: old.Every, Since: s.time()}
+		store := VolumeStore{To: old.To, Every: old.Every, Since: s.time(),
+			Log: VolumeLog{On: old.Log.On, Starting: old.Log.On, Slot: old.Log.Slot}}
 		if backup != "" && !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
 			store.VolumeBackupResults = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total,
 				LastGood: api.Earliest(m.Backup.Time, s.time())}

@@ -45,6 +45,7 @@ func (p *parser) readBackup(r *body) *api.VolumeBackupPolicy {
 	r.positiveDuration("every", &policy.Every, "back up every "+brief.Duration(api.DefaultVolumeBackupEvery))
 	r.integer("keep", &policy.Keep, 1, api.MaxVolumeBackupKeep)
 	r.positiveDuration("max_pause", &policy.MaxPause, "allow "+brief.Duration(api.DefaultMaxPause))
+	r.text("continuous", &policy.Continuous)
 	r.stringList("command", &policy.Command, 0)
 	if a := r.attr("command"); a != nil && len(policy.Command) == 0 && !r.hasErrors() {
 		p.addf(a.Expr.Range(), "command must not be empty; remove it to back up the volume's files")

@@ -30,6 +30,10 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		if !store.LastGood.IsZero() && !store.Has(api.BackupOverdue, now) {
 			p.Severity = api.SeverityWarning
 		}
+	case api.BackupBehind:
+		p.Summary = "Continuous backup is behind"
+		p.Reason = fmt.Sprintf("The latest writes to %s are not in %s: %s", what, store.To, store.Log.Error)
+		p.Hint = "Cube keeps retrying. To check a fix, run " + backUp + "."
 	default:
 		p.Summary = "Backup is overdue"
 		p.Reason = fmt.Sprintf("A backup of %s to %s is due every %s", what, store.To, brief.Duration(store.Every))
@@ -41,11 +45,22 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		p.Reason += ". The volume has no good backup."
 		return p, true
 	}
-	p.Reason += ". The last good backup is from " + good.LastGood.UTC().Format("2006-01-02 15:04 MST") + "."
+	p.Reason += ". The last good backup is from " + good.LastGood.UTC().Format("2006-01-02 15:04 MST") + logEnd(d)
 	if d.Lost {
 		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
 	}
 	return p, true
+}
+
+// logEnd ends a sentence about the last good backup.
+func logEnd(d *api.VolumeData) string {
+	switch at, current := api.RestorePoint(d.Backups); {
+	case current:
+		return ", and the database's log since then is stored too."
+	case at.After(api.LastGoodBackup(d.Backups).LastGood):
+		return ", and the database's log reaches " + moment(at) + "."
+	}
+	return "."
 }
 
 // DataLoss says in one line how much of a volume's data would be lost with its node.
@@ -58,9 +73,11 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	if d.Size > 0 {
 		all, size = "all "+Size(d.Size), " ("+Size(d.Size)+")"
 	}
-	if good := api.LastGoodBackup(d.Backups); good != nil {
+	if at, current := api.RestorePoint(d.Backups); current {
+		return fmt.Sprintf("%s%s would lose at most %s of writes", what, size, backupAge(api.MaxLogLag))
+	} else if !at.IsZero() {
 		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,
-			backupAge(now.Sub(good.LastGood)))
+			backupAge(now.Sub(at)))
 	}
 	if fault, _ := api.WorstBackupFault(d.Backups, now); fault == api.BackupDamaged {
 		return what + " could lose " + all + ": its backup is damaged"
@@ -151,7 +168,7 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
 			d.NodeName)}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
-		p.Reason += " The last good backup is from " + moment(good.LastGood) + "."
+		p.Reason += " The last good backup is from " + moment(good.LastGood) + logEnd(d)
 		p.Hint = "If the machine is lost, run '" + d.RestoreCommand() + "'."
 		return p
 	}

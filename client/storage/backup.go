@@ -82,6 +82,11 @@ func (s *Service) backUpDump(ctx context.Context, b volume.Backup) (*rpc.BackupR
 func (s *Service) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
 	return s.restore(ctx, o, func(dir string, progress func(int64)) error {
 		err := s.repository(repository, o.Password).Restore(ctx, o.Snapshot, dir, progress)
+		if err == nil && o.Log != nil {
+			log := rpc.OpenLog(ctx, repository)
+			defer log.Close()
+			err = o.Log.AddToDirectory(dir, log)
+		}
 		if ctx.Err() != nil {
 			return io.ErrUnexpectedEOF
 		}

@@ -49,3 +49,23 @@ func measureCompose(ctx context.Context, args []string) error {
 	}
 	return o.publish(r)
 }
+
+// measurePostgres measures the cost of continuous backups.
+func measurePostgres(ctx context.Context, args []string) error {
+	f := flag.NewFlagSet("postgres", flag.ContinueOnError)
+	var o options
+	cfg := containers.Config{Progress: progress()}
+	f.StringVar(&o.json, "json", "", "also write the result to this file")
+	f.StringVar(&cfg.Cube, "cube", "bin/cube", "binary to measure")
+	f.IntVar(&cfg.Instances, "databases", 20, "databases for the leader's figures")
+	f.DurationVar(&cfg.Timeout, "timeout", 40*time.Minute, "maximum duration before the run fails")
+	image := f.String("image", "cube/postgres:1", "image of PostgreSQL")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	r, err := containers.Postgres(ctx, cfg, *image)
+	if err != nil {
+		return err
+	}
+	return o.publish(r)
+}

@@ -39,18 +39,9 @@ func TestVolumeBackups(t *testing.T) {
 		f.directoryFillsUp()
 	})
 	t.Run("databases", func(t *testing.T) {
-		archive := filepath.Join(filepath.Dir(binary), "postgres.tar")
-		if !isCopy() {
-			defer os.Remove(archive)
-			save := exec.Command("docker", "save", "-o", archive, "cube/postgres:1")
-			if out, err := save.CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s\nTo build the image, run: make tools", err, out)
-			}
-		}
-		if onOwnMachine(t) {
+		if onMachineWithPostgres(t, "cube/postgres:1") {
 			return
 		}
-		docker(t, "load", "-i", archive)
 		f := newBackupFleet(t, 1)
 		f.failsWith(1, "has no store for backups", "run", f.sqliteFile(longPause))
 		f.says(1, "not found", "task", "status", "lite")
@@ -64,6 +55,7 @@ func TestVolumeBackups(t *testing.T) {
 		f.nodeAttacksStore()
 		f.databasesLoseTheirNode()
 		f.purgeLeavesLastBackup()
+		f.undoDrops()
 	})
 }
 

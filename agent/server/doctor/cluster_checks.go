@@ -148,9 +148,11 @@ func checkDataLoss(f *Facts, found *findings) {
 	for _, d := range f.Data {
 		i := warning("Volume has no good backup", "If the node's disk fails, the data is lost.",
 			"Add backup {} to the volume block in the task file, and run the job again.")
-		switch {
+		switch _, current := api.RestorePoint(d.Backups); {
 		case d.Job == "":
 			continue
+		case current:
+			i = boundInstance("For automatic failover, have the database replicate its data.")
 		case api.LastGoodBackup(d.Backups) != nil:
 			i = boundInstance("To lose less, back up more often, or have the program replicate its data.")
 		case len(d.Backups) > 0:

@@ -53,6 +53,9 @@ func FilterVolumeBackups(p *api.Permissions, stores []api.VolumeBackupStatus) []
 		if s.Error != "" {
 			s.Error = "for details, start a backup or ask an operator"
 		}
+		if s.Log != nil && s.Log.Error != "" {
+			s.Log.Error = "for details, start a backup or ask an operator"
+		}
 		if s.Damage != "" {
 			s.Damage = "ask an operator for details"
 		}

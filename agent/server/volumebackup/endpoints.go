@@ -122,6 +122,9 @@ func (s *Service) ListVolumeBackups(ctx context.Context, name string,
 	if err == nil && of.Backup != "" {
 		f.backups, err = f.selected(of.Backup)
 	}
+	if p := api.PermissionsFrom(ctx); err == nil {
+		err = errorFor(p, inPool(ctx, &s.listings, p.Who, func() error { return measureLogs(ctx, f.backups) }))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -212,8 +215,7 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 	if err != nil {
 		return nil, err
 	}
-	of.Backup = cmp.Or(of.Backup, "latest")
-	f, err := s.findFor(ctx, stores, api.CapExec, name, of)
+	m, err := s.findData(ctx, stores, name, of)
 	if err != nil {
 		end()
 		return nil, err
@@ -222,7 +224,7 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 	d := &download{Reader: bufio.NewReader(from), cancel: end, done: make(chan struct{})}
 	go func() {
 		defer close(d.done)
-		to.CloseWithError(s.dump(ctx, f.backups[0], path, to))
+		to.CloseWithError(s.dump(ctx, m, path, to))
 	}()
 	if _, err := d.Peek(1); err != nil && err != io.EOF { // Report a wrong path before the response begins.
 		defer d.Close()
@@ -234,15 +236,29 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 func (s *Service) dump(ctx context.Context, m *manifest, path string, to *io.PipeWriter) error {
 	err := inPool(ctx, &s.downloads, m.namespace(), func() error {
 		return s.read(ctx, m, func() error {
-			return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
-				return p.Dump(ctx, m.ID, m.pathOf(path), interruptibleWriter{ctx, to})
-			})
+			return m.dump(ctx, path, func(ctx context.Context) io.Writer { return interruptibleWriter{ctx, to} })
 		})
 	})
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "%v", errorFor(api.PermissionsFrom(ctx), err))
 	}
 	return nil
+}
+
+// dump writes a path of a backup. Only the whole volume gets the database's log.
+func (m *manifest) dump(ctx context.Context, path string, to func(context.Context) io.Writer) (err error) {
+	var log *replayLog
+	if m.pathOf(path) == "/" {
+		log, err = m.openLog(ctx)
+	} else if m.replay == api.ReplayToTime {
+		err = failure("only the whole volume can be taken to a moment: leave out the path or -at")
+	}
+	if err != nil {
+		return err
+	}
+	return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+		return log.addTo(ctx, to(ctx), func(w io.Writer) error { return p.Dump(ctx, m.ID, m.pathOf(path), w) })
+	})
 }
 
 // interruptibleWriter keeps a caller who has stopped reading from holding a place in the pool.

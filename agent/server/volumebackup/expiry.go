@@ -116,7 +116,13 @@ func (r *run) deleteExpired(ctx context.Context, repo repository) error {
 		return nil
 	}
 	return r.readers.unlessRead(repo.name, func() error {
-		return repo.retain(ctx, backups, retained(backups, max(backups[0].Keep, 1), r.now()))
+		staying := retained(backups, max(backups[0].Keep, 1), r.now())
+		if err := repo.retain(ctx, backups, staying); err != nil {
+			return err
+		}
+		r.backups = where(r.backups, func(m *manifest) bool { return !repo.holds(m) || slices.Contains(staying, m) })
+		r.status.Bases = r.logBases()
+		return r.trimLogs(ctx, repo, backups)
 	})
 }
 

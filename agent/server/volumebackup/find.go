@@ -207,8 +207,7 @@ func (f found) checkLatest(backups []*manifest) error {
 	}
 	for _, m := range backups {
 		if m.Instance != newest.Instance {
-			return api.Errorf(api.CodeAmbiguous, "volume %s has backups of %s and %s: use -instance to select one",
-				f.name, newest.Instance, m.Instance)
+			return f.severalInstances(newest, m)
 		}
 	}
 	if newest.Missed != "" {
@@ -227,6 +226,11 @@ func (f found) checkLatest(backups []*manifest) error {
 		return api.Errorf(api.CodeAmbiguous, "volume %s was released or recreated, so give an ID instead of latest: %s has the earlier data, and %s has the new data", f.name, backups[i], newest)
 	}
 	return nil
+}
+
+func (f found) severalInstances(a, b *manifest) error {
+	return api.Errorf(api.CodeAmbiguous, "volume %s has backups of %s and %s: use -instance to select one", f.name,
+		a.Instance, b.Instance)
 }
 
 func (m *manifest) String() string {

@@ -17,7 +17,6 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
-	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 )
 
@@ -31,13 +30,13 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	defer end()
 	r.Backup = cmp.Or(r.Backup, "latest")
 	// Anyone who can restore a backup can run a job that reads it.
-	f, err := s.findFor(ctx, stores, api.CapExec, name, r.VolumeBackupSelector)
+	m, err := s.findData(ctx, stores, name, r.VolumeBackupSelector)
 	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := s.replica.Snapshot()
-	m := forPresentOwner(state, f.backups[0])
+	m = forPresentOwner(state, m)
 	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
 		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
 		return move, nil
@@ -105,7 +104,8 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 
 func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	for _, move := range slices.Backward(state.VolumeMoves()) {
-		if move.Backup != nil && move.Backup.ID == m.ID {
+		if move.Backup != nil && move.Backup.ID == m.ID && move.Backup.Replay == m.replay &&
+			(m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)) {
 			return move
 		}
 	}
@@ -128,7 +128,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
 		Time: m.Time, Lineage: m.Lineage, Job: m.Job, Task: m.Task, Slot: m.Slot, Bind: !m.EveryNode,
-		AfterStop: m.AfterStop, NoUndo: r.NoUndo}}
+		AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	if m.EveryNode { // Each node keeps its own data.
 		c.From = to.ID
@@ -279,11 +279,12 @@ func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.W
 	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
 		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
 			Snapshot: m.ID, Size: m.Size, Root: m.Root}
-		_, err := m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler) error {
-			if err := to.RestoreVolume(ctx, order, h); err != nil {
-				return public{err}
-			}
-			return nil
+		log, err := m.openLog(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler) error {
+			return log.send(ctx, to, order, h)
 		})
 		return err
 	})
@@ -292,9 +293,7 @@ func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.W
 // CheckBackup reads the whole backup of a restore.
 func (s *Service) CheckBackup(ctx context.Context, move *api.VolumeMove) error {
 	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
-		return m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
-			return p.Dump(ctx, m.ID, "/", io.Discard)
-		})
+		return m.dump(ctx, "/", func(context.Context) io.Writer { return io.Discard })
 	})
 }
 
@@ -311,7 +310,7 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 		if err != nil {
 			return err
 		}
-		return s.read(ctx, m, func() error { return read(ctx, m) })
+		return s.read(ctx, m, func() error { return read(ctx, m.replayed(move.Backup.Replay, move.Backup.Time)) })
 	})
 	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
 		return err

@@ -31,6 +31,9 @@ type run struct {
 	readers *readers
 	now     func() time.Time
 	apply   func(fsm.Body) error
+
+	follower func() *follower // of the volume's log in this store, or nil
+	logError error            // why the latest backup is not a base for that log
 }
 
 // withRun calls work when it is the volume's turn, and stores the results.
@@ -61,6 +64,7 @@ func errVolumeChanged() error { return failure("the volume or its job has change
 func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 	status, _ := v.Store(to.to)
 	return &run{store: to, volume: v, status: status, readers: &s.readers, now: s.replica.Time,
+		follower: func() *follower { return s.follower(logKeyOf(v, to.to)) },
 		apply: func(c fsm.Body) error {
 			_, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup"))
 			return err
@@ -69,27 +73,25 @@ func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
 
 // runDue does the work that is due. It only returns the errors for which the row has no time to try again.
 func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error {
-	ctx, stores, end, err := s.begin(ctx)
+	ctx, store, end, err := s.beginIn(ctx, to)
 	if err != nil {
 		return err
 	}
 	defer end()
-	i := slices.IndexFunc(stores, func(s store) bool { return s.to == to })
-	if i < 0 {
-		return nil
-	}
 	namespace := ""
 	if from != nil {
 		namespace = from.job.Namespace()
 	}
-	return s.withRun(ctx, v, namespace, stores[i], func(r *run) error {
+	return s.withRun(ctx, v, namespace, store, func(r *run) error {
 		if err := r.sync(ctx, namespace); err != nil {
 			return err
 		}
 		if readBackDue(r.status, r.now()) {
 			err = r.readBack(ctx)
 		}
-		if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
+		if from != nil && s.baseDue(r.volume, r.status) {
+			s.countBase(r.volume, r.status)
+		} else if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
 			return err
 		}
 		s.dispatcher.AwaitNode(ctx, from.node)
@@ -136,6 +138,12 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	}
 	if m != nil {
 		s.logger.Info("backed up a volume", "volume", m.Volume, "to", r.store.to, "id", m.ID[:8], "bytes", m.Size)
+	}
+	if err == nil && r.logError != nil {
+		err = fmt.Errorf("backup %.8s is good, but not continuous: %w", m.ID, r.logError)
+		if r.status.Log.Archive != "" && r.status.Log.Until.IsZero() { // Otherwise, the log reports its own problem.
+			r.status.Error = err.Error()
+		}
 	}
 	return m, err
 }
@@ -194,6 +202,7 @@ func (r *run) last() *manifest {
 }
 
 func (r *run) setLast(m *manifest) {
+	r.status.Bases = r.logBases()
 	if m.ID == r.status.LastID {
 		return
 	}
@@ -246,7 +255,11 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 
 // readBack reads the next part of the repository that has the latest backup.
 func (r *run) readBack(ctx context.Context) error {
-	err := r.check(ctx, r.last().repository, fmt.Sprintf("%d/%d", r.status.PartsRead%readBackParts+1, readBackParts))
+	part := r.status.PartsRead%readBackParts + 1
+	err := r.check(ctx, r.last().repository, fmt.Sprintf("%d/%d", part, readBackParts))
+	if err == nil {
+		err = r.checkLog(ctx, r.currentArchive(), part, readBackParts)
+	}
 	switch {
 	case err == nil:
 		r.status.PartsRead++
@@ -267,7 +280,14 @@ func (r *run) verify(ctx context.Context, repo repository) error {
 		r.status.Damage = ""
 	}
 	if slices.ContainsFunc(r.backups, func(m *manifest) bool { return repo.holds(m) && m.Damaged }) {
-		return repo.delete(ctx, repo.record(damageFile))
+		if err := repo.delete(ctx, repo.record(damageFile)); err != nil {
+			return err
+		}
+	}
+	for _, name := range archivesOf(where(r.backups, repo.holds)) {
+		if err := r.checkLog(ctx, name, 1, 1); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -377,6 +397,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		order.Parent = parent.ID
 		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
 	}
+	finishBase := r.beginBase(ctx, from)
 	var result *rpc.BackupResult
 	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler) (err error) {
 		var last api.VolumeBackupProgress
@@ -411,6 +432,7 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 	if err := r.checkNew(ctx, m, earlier); err != nil {
 		return nil, err
 	}
+	finishBase(m)
 	return m.encode()
 }
 

@@ -83,7 +83,9 @@ type scheduleLoop struct {
 	loop.State
 	stores func() []string
 	// work does what is due for a volume in a store. The source is nil if no job asks for backups anymore.
-	work func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
+	work       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
+	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
+	baseDue    func(fsm.BackedUpVolume, fsm.VolumeStore) bool
 
 	running sync.WaitGroup
 	busy    sync.Map // by workKey
@@ -107,6 +109,7 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 		state = l.Machine.Snapshot()
 		volumes := state.BackedUpVolumes()
 		for _, v := range volumes {
+			l.followLogs(ctx, &l.running, v, found[v.VolumeKey])
 			for _, s := range v.Stores {
 				l.advance(ctx, state, v, found[v.VolumeKey], s)
 			}
@@ -125,7 +128,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 		_ = l.Apply(&fsm.RecordOverdueBackup{VolumeCopy: v.VolumeCopy, To: s.To,
 			Message: "it is overdue: no good backup for two intervals"}) // The next pass tries again.
 	}
-	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) {
+	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) && !l.baseDue(v, s) {
 		return
 	}
 	key := workKey{v.VolumeKey, s.To}

@@ -40,6 +40,7 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 		var backups atomic.Int32
 		var stuck atomic.Bool
 		l := &scheduleLoop{stores: func() []string { return []string{"/backups"} },
+			followLogs: new(Service).followLogs, baseDue: new(Service).baseDue,
 			State: loop.State{Machine: c.Machine, Now: time.Now,
 				Apply: func(b fsm.Body) error { return c.Write(b, "") }}}
 		l.work = func(_ context.Context, v fsm.BackedUpVolume, from *source, to string) error {

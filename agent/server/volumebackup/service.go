@@ -9,12 +9,17 @@
 //
 // Nodes and jobs can't destroy backups. A node's indexes only enter a repository once the leader has compared them
 // with the data, and a job's policy never shortens the expiry that is signed into a manifest.
+//
+// The files log_*.go add continuous backups. A follower copies a database's log to an archive, an ordinary backup
+// becomes a base by noting its place in that archive, and a restore adds the log to the base's files.
 package volumebackup
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -53,6 +58,9 @@ type Service struct {
 	suspects chan *manifest // backups that a reader has found damaged
 	// These are shared among namespaces. They are separate so that a restore never waits for anything else.
 	transfers, restores, downloads, listings share.Pool
+
+	followers sync.Map // *follower by logKey; only on the leader
+	logPools  sync.Map // *share.Pool by store
 }
 
 // New returns the service.
@@ -64,7 +72,8 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 
 // Lead runs the backups and checks when they are due.
 func (s *Service) Lead(l *replica.Leadership) {
-	l.Go((&scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue}).Run)
+	l.Go((&scheduleLoop{State: s.replica.LoopState("volume-backup"), stores: s.addresses, work: s.runDue,
+		followLogs: s.followLogs, baseDue: s.baseDue}).Run)
 	l.Go(s.verifySuspects)
 }
 
@@ -121,6 +130,19 @@ func (s *Service) begin(ctx context.Context) (_ context.Context, stores []store,
 	}
 	ctx, end = l.Bind(ctx)
 	return ctx, stores, end, nil
+}
+
+// beginIn is like begin for one store.
+func (s *Service) beginIn(ctx context.Context, to string) (_ context.Context, _ store, end func(), _ error) {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return nil, store{}, nil, err
+	}
+	if i := slices.IndexFunc(stores, func(s store) bool { return s.to == to }); i >= 0 {
+		return ctx, stores[i], end, nil
+	}
+	end()
+	return nil, store{}, nil, failure("the store is no longer configured")
 }
 
 // orLeaderChange returns the error of work in the stores, unless this server no longer leads. The work may notice that

@@ -34,6 +34,7 @@ const (
 //	volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION/            a repository
 //	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/ID.json  one of its backups
 //	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/damaged  present if it has failed a check
+//	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE/                  a database's log; see walarchive.Archive
 //
 // The manifests have their own tree so that listing them doesn't list all data. CLUSTER is derived from the recovery
 // key, so that key is all it takes to find the backups.
@@ -68,10 +69,13 @@ type manifest struct {
 	Flushed          time.Time `json:",omitzero"`
 	Finished         time.Time `json:",omitzero"`
 	Root             rpc.VolumeRoot
+	Log              *logBase `json:",omitempty"`
 
 	repository repository
 	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
 	whileRunning *manifest
+	replay       api.LogReplay // see replayed
+	hole         error         // see measureLogs
 }
 
 // signed is the content of a manifest's file.

@@ -45,6 +45,7 @@ func fails(t *testing.T, err error, text string) {
 func testRun(t *testing.T) *run {
 	dir := t.TempDir()
 	r := &run{readers: &readers{}, now: time.Now, apply: func(fsm.Body) error { return nil },
+		follower: func() *follower { return nil },
 		store: store{Store: backup.NewDirectory(dir), to: dir, alias: "store 1", key: seal.NewKey(),
 			leads: context.Context.Err, leadership: t.Context()}}
 	r.volume.Volume = "data_db"

@@ -5,6 +5,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/model"
+	"cube/internal/lib/pgwal"
 )
 
 // BackupOrder asks a node to back up a volume to a repository that exists.
@@ -47,4 +48,6 @@ type RestoreOrder struct {
 	Snapshot string
 	Size     int64 // see BackupResult
 	Root     VolumeRoot
+	// Log is what the node adds to a PostgreSQL database in the snapshot. It gets the bytes with OpenLog.
+	Log *pgwal.Span `json:",omitempty"`
 }

@@ -12,7 +12,7 @@
   import Status from '../components/Status.svelte';
   import Time from '../components/Time.svelte';
   import { segment, slowRequest, withQuery } from '../lib/api';
-  import { bytes, duration, plural, sentence } from '../lib/format';
+  import { bytes, dateAndTime, duration, plural, sentence } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import type { BackupUpdate, VolumeView } from '../lib/schema';
   import { argumentsFor, fullName, isDeleted, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
@@ -90,8 +90,16 @@
               <dd class="stack tight">
                 {#if volume.BackupFault}<Status tone="error" status={volume.BackupFault} />{/if}
                 {#each volume.Backups ?? [] as store}
-                  {const problem = $derived(store.Damage ?? store.Error)}
+                  {const problem = $derived(store.Damage ?? store.Error ?? store.Log?.Error)}
                   <p>{store.Every ? `Every ${duration(store.Every / 1e6)}` : 'Only on request,'} to {store.To}</p>
+                  {#if store.Log?.Since}
+                    <p>
+                      The database's log covers {dateAndTime(store.Log.Since)} to
+                      {store.Log.Until ? dateAndTime(store.Log.Until) : 'the last seconds'}
+                    </p>
+                  {:else if store.Log}
+                    <p>The database's log is not protected yet</p>
+                  {/if}
                   {#if problem}<Notice tone="error"><Prose text={sentence(problem)} /></Notice>{/if}
                 {:else}
                   Off

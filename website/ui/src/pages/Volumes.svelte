@@ -10,7 +10,7 @@
   import { watch } from '../lib/live.svelte';
   import { nodeURL, volumeURL } from '../lib/router.svelte';
   import type { VolumeView } from '../lib/schema';
-  import { fullName, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
+  import { fullName, isContinuous, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
 
   const volumes = watch<VolumeView[]>(() => '/v1/volumes');
 </script>
@@ -40,7 +40,7 @@
           <td data-label="Used by"><JobLinks jobs={jobsOf(volume)} /></td>
           <td class="nowrap" data-label="Size">{sizeOf(volume)}</td>
           <td data-label="Last backup">
-            <Time at={lastGoodBackup(volume)} />
+            {#if isContinuous(volume)}Continuous{:else}<Time at={lastGoodBackup(volume)} />{/if}
             {#if volume.BackupFault}<Status pill tone="error" status={volume.BackupFault} />{/if}
           </td>
         {/snippet}

@@ -57,6 +57,11 @@
             <HowTo label="Restore" look="small" command="cube volume backup get {which} > dump">
               Download the dump in a terminal, then load it with your database's own tool:
             </HowTo>
+          {:else if backup.LogUntil}
+            <HowTo label="Restore" look="small" command="cube volume restore -at {backup.LogUntil} {which}">
+              Run this in a terminal. The time is the end of the database's log. You can change it to any moment since
+              {dateAndTime(backup.LogSince!)}.
+            </HowTo>
           {:else}
             <HowTo label="Restore" look="small" command="cube volume restore {which}">
               Run this in a terminal. If the volume has data, the command says what would be lost, and how to accept

@@ -44,3 +44,7 @@ export const lastGoodBackup = ({ Backups = [] }: VolumeView): string | undefined
   Backups.flatMap((store) => (store.LastGood && !store.Damage ? [store.LastGood] : [])).sort(
     (a, b) => Date.parse(b) - Date.parse(a),
   )[0];
+
+/** Reports whether a store has the database's log up to the last seconds. */
+export const isContinuous = ({ Backups = [] }: VolumeView) =>
+  Backups.some(({ Log, Damage }) => Log?.Since && !Log.Until && !Damage);

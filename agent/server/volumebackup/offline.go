@@ -1,0 +1,46 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"cube/agent/server/backup"
+	"cube/api"
+	"cube/internal/lib/seal"
+)
+
+// ReadOffline is like Service.ReadVolumeBackup, but needs no cluster: only the stores, the recovery key and restic. It
+// never writes to a store. It returns the moment that the data is from in the backup's Time.
+func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, name string,
+	of api.VolumeBackupSelector, path string, w io.Writer) (*api.VolumeBackup, error) {
+	var stores []store
+	for _, t := range targets {
+		stores = append(stores, store{Store: t.Store, to: t.To, key: key, leadership: ctx,
+			leads: func(context.Context) error { return failure("the store is read-only") }})
+	}
+	ctx = api.WithPermissions(ctx, &api.Permissions{Owner: true})
+	f, err := new(Service).find(ctx, stores, name, of.Instance)
+	if err == nil && len(f.backups) == 0 {
+		err = cmp.Or(f.storeError(),
+			fmt.Errorf("%s has no backups of it for this recovery key: check the key and the name", stores[0].to))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range f.backups { // Nothing says which of several clusters was production.
+		newest := f.backups[0]
+		if !m.Ancestry.Equal(newest.Ancestry) && of.Backup == "latest" {
+			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest, and -at for its log: %s is from node %s of one cluster, and %s from node %s of another",
+				newest, newest.NodeName, m, m.NodeName)
+		}
+		m.Foreign = false
+		m.repository.ancestry = m.Ancestry
+	}
+	m, err := f.data(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	return &m.VolumeBackup, m.dump(ctx, path, func(context.Context) io.Writer { return w })
+}

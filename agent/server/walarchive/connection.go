@@ -1,0 +1,203 @@
+package walarchive
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"cube/api"
+	"cube/api/attach"
+	"cube/api/brief"
+	"cube/internal/lib/model"
+)
+
+// maxAnswer is how many bytes a database may send for one command, or in one message. It belongs to a tenant.
+const maxAnswer = 1 << 20
+
+// Instance is rpc.Worker.Exec for the allocation that runs a database.
+type Instance func(context.Context, api.ExecRequest) (io.ReadWriteCloser, error)
+
+// RefusedError is a reason that waiting won't change. It says what to do.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
+func refused(format string, args ...any) error { return RefusedError(fmt.Sprintf(format, args...)) }
+
+// ErrStarting means that PostgreSQL runs, but doesn't accept connections yet.
+var ErrStarting = errors.New("PostgreSQL is starting or replaying its log")
+
+// describeScript prints a description. Only the instance knows the variables that come from its image or from files.
+const describeScript = `printf '%s\0' "${POSTGRES_USER:-$(cat "$POSTGRES_USER_FILE")}" \
+	"${POSTGRES_PASSWORD:-$(cat "$POSTGRES_PASSWORD_FILE")}" \
+	"$(sed -n 4p "$PGDATA/postmaster.pid" || echo "$PGPORT")" \
+	"$(df -Pk "$PGDATA" | { read -r _; read -r _ _ _ free _; echo "$free"; })" \
+	"$(readlink "$PGDATA/pg_wal")" "$PGDATA$(command -v postgres)$(command -v psql)"`
+
+// description is what an instance says about its database.
+type description struct {
+	user, password string
+	port           uint16
+	free           int64 // KiB on the data's disk; 0 if unknown
+	linkedLog      bool  // pg_wal is a symbolic link
+	installed      bool  // the image has signs of PostgreSQL
+}
+
+// describe returns PostgreSQL's defaults if the image has no shell.
+func (i Instance) describe(ctx context.Context) (description, error) {
+	session, err := i(ctx, api.ExecRequest{Command: []string{"sh", "-c", describeScript}})
+	if err != nil {
+		return description{}, err
+	}
+	var text bytes.Buffer
+	out := &limitedWriter{to: &text}
+	out.remaining.Store(maxAnswer)
+	code, err := (&attach.Client{Stdout: out, Stderr: io.Discard}).Run(ctx, session)
+	if code != 126 && code != 127 && (err != nil || code != 0) {
+		return description{}, cmp.Or(err, fmt.Errorf("the instance's shell exited with code %d", code))
+	}
+	f := strings.SplitN(text.String(), "\x00", 7)
+	if len(f) != 7 {
+		f = make([]string, 7)
+	}
+	port, _ := strconv.ParseUint(f[2], 10, 16)
+	free, _ := strconv.ParseInt(f[3], 10, 64)
+	return description{cmp.Or(f[0], "postgres"), f[1], cmp.Or(uint16(port), 5432), free, f[4] != "", f[5] != ""}, nil
+}
+
+type limitedWriter struct {
+	to        io.Writer
+	remaining atomic.Int64
+}
+
+func (w *limitedWriter) Write(p []byte) (int, error) {
+	if w.remaining.Add(-int64(len(p))) < 0 {
+		return 0, errors.New("the answer is too long")
+	}
+	return w.to.Write(p)
+}
+
+// connection is a session with PostgreSQL. It goes through a port forward, so it comes from the instance's own loopback
+// interface, which the official image trusts.
+type connection struct {
+	*pgconn.PgConn
+	input limitedWriter
+	close func() error // returns why the forward has failed, if it has
+}
+
+// connect opens a session with a database, or for replication if its name is empty. The session outlives ctx.
+func (i Instance) connect(ctx context.Context, d description, database string) (*connection, error) {
+	config, err := pgconn.ParseConfig("host=127.0.0.1 user=cube password=none sslmode=disable")
+	if err != nil {
+		return nil, err
+	}
+	config.User, config.Password = d.user, d.password
+	config.Database = database
+	config.MaxProtocolMessageBodyLen = maxAnswer
+	config.RuntimeParams = map[string]string{"application_name": "cube_backup", "search_path": "pg_catalog",
+		"replication": strconv.FormatBool(database == "")}
+
+	near, far := net.Pipe()
+	c := &connection{input: limitedWriter{to: far}}
+	c.input.remaining.Store(maxAnswer)
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	go func() {
+		defer far.Close()
+		defer close(ended)
+		session, err := i(lifetime, api.ExecRequest{Port: d.port})
+		if err == nil {
+			_, err = (&attach.Client{Stdin: far, Stdout: &c.input, Stderr: io.Discard}).Run(lifetime, session)
+		}
+		if lifetime.Err() == nil && !errors.Is(err, io.ErrClosedPipe) {
+			ended <- err
+		}
+	}()
+	c.close = func() error {
+		cancel()
+		near.Close()
+		return <-ended
+	}
+	var dialed atomic.Bool // After an error, pgconn dials again to cancel the command.
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+		if dialed.Swap(true) {
+			return nil, net.ErrClosed
+		}
+		return near, nil
+	}
+	if c.PgConn, err = pgconn.ConnectConfig(ctx, config); err != nil {
+		return nil, connectError(d, err, cmp.Or(c.close(), context.Cause(ctx)))
+	}
+	return c, nil
+}
+
+func connectError(d description, err, forward error) error {
+	switch code := codeOf(err); {
+	case code == "57P03":
+		return ErrStarting
+	case strings.HasPrefix(code, "28"), code == "42501":
+		return refused("%v: POSTGRES_USER must be a superuser, whom pg_hba.conf allows to connect and to replicate from 127.0.0.1", plain(err))
+	case code != "":
+		return plain(err)
+	case !d.installed && (forward == nil || api.CodeOf(forward) == api.CodeConflict):
+		return refused("no PostgreSQL answers on port %d of the instance: set PGPORT, or remove continuous from the backup block", d.port)
+	}
+	return cmp.Or(forward, fmt.Errorf("PostgreSQL does not answer on port %d", d.port))
+}
+
+// serverError is a message from PostgreSQL, made fit for the screen.
+type serverError struct{ cause *pgconn.PgError }
+
+func (e serverError) Unwrap() error { return e.cause }
+func (e serverError) Error() string {
+	return "PostgreSQL says: " + brief.Text(model.SanitizeText(e.cause.Message), 200)
+}
+
+func plain(err error) error {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return serverError{e}
+	} else if err != nil {
+		return errors.New("the connection to PostgreSQL was lost")
+	}
+	return nil
+}
+
+// codeOf returns an error's SQLSTATE, or "".
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+var errProtocol = errors.New("the database sent an unexpected answer")
+
+// query runs a command, and stores the first columns of its first row. The targets are strings, numbers or booleans.
+func (c *connection) query(ctx context.Context, command string, targets ...any) error {
+	c.input.remaining.Store(maxAnswer)
+	results, err := c.Exec(ctx, command).ReadAll()
+	switch {
+	case err != nil:
+		return cmp.Or(context.Cause(ctx), plain(err))
+	case len(targets) > 0 && (len(results) == 0 || len(results[0].Rows) == 0 || len(results[0].Rows[0]) < len(targets)):
+		return errProtocol
+	}
+	for i, target := range targets {
+		value := string(results[0].Rows[0][i])
+		if text, ok := target.(*string); ok {
+			*text = value
+		} else if _, err := fmt.Sscan(value, target); err != nil {
+			return errProtocol
+		}
+	}
+	return nil
+}

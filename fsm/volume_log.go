@@ -1,0 +1,67 @@
+package fsm
+
+import (
+	"time"
+
+	"cube/api"
+	"cube/api/brief"
+)
+
+// VolumeLog is the health of a continuous backup in one store. It doesn't change while the log is current, because the
+// store knows the position. See api.LogBackupStatus for the fields without a comment.
+type VolumeLog struct {
+	On   bool `json:",omitempty"` // the volume's job asks for continuous backups
+	Slot bool `json:",omitempty"` // the database may have a replication slot of ours
+	// Archive names the unbroken piece of history that new writes belong to. It is empty before the start and in a gap.
+	Archive string `json:",omitempty"`
+
+	Until, Gap time.Time `json:",omitzero"`
+	Starting   bool      `json:",omitempty"`
+	Error      string    `json:",omitempty"`
+}
+
+// LogBases sums up the backups from which a log can be replayed.
+type LogBases struct {
+	Archive string    // of the newest one
+	Since   time.Time // when the oldest one of that archive was complete
+	Latest  bool      `json:",omitempty"` // the volume's latest backup is one of them
+}
+
+func (s VolumeStore) logStatus() *api.LogBackupStatus {
+	if !s.Log.On {
+		return nil
+	}
+	status := &api.LogBackupStatus{Until: s.Log.Until, Gap: s.Log.Gap, Starting: s.Log.Starting, Error: s.Log.Error}
+	if s.Bases.Archive == s.Log.Archive {
+		status.Since = s.Bases.Since
+	}
+	return status
+}
+
+// RecordVolumeLog stores the health of a continuous backup, and queues a notification if it has turned bad or has a new
+// gap. It fails if the volume has been moved, released or replaced in the meantime.
+type RecordVolumeLog struct {
+	VolumeCopy
+	Lineage, Restore string
+	To               string
+	Log              VolumeLog
+}
+
+func (c *RecordVolumeLog) apply(s *state, _ string) Result {
+	v, _ := s.backedUp(c.VolumeCopy)
+	old, ok := v.Store(c.To)
+	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
+		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
+	}
+	l := c.Log
+	l.Error = brief.Text(l.Error, maxBackupError)
+	if l.Error != "" && (old.Log.Error == "" || l.Gap.After(old.Log.Gap)) {
+		s.notifyVolumeBackup(c.VolumeKey, c.To, l.Error)
+	}
+	s.changeStores(v, func(store *VolumeStore) {
+		if store.To == c.To {
+			store.Log = l
+		}
+	})
+	return s.done()
+}

@@ -1,0 +1,74 @@
+package rpc
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	pathLog   = "/log"
+	logWindow = 1 << 20 // bytes
+)
+
+// WithLog adds the bytes of RestoreOrder.Log to the repository of a restore. If write fails, the node only learns that
+// the log is too short, so the caller should keep the error.
+func WithLog(repository http.Handler, write func(context.Context, io.Writer)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != pathLog {
+			repository.ServeHTTP(w, r)
+			return
+		}
+		out, _ := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+			zstd.WithWindowSize(logWindow)) // The options are valid.
+		defer out.Close()
+		write(r.Context(), out)
+	})
+}
+
+// OpenLog is the node's side of WithLog. The caller knows the length, so every end is an io.ErrUnexpectedEOF.
+func OpenLog(ctx context.Context, repository http.Handler) io.ReadCloser {
+	// If the context came from an HTTP server, the proxy would report a broken response with a panic.
+	call, cancel := context.WithCancel(context.Background())
+	request, _ := http.NewRequestWithContext(call, http.MethodGet, pathLog, nil) // The path is valid.
+	body, response := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer response.Close()
+		defer context.AfterFunc(ctx, cancel)()
+		repository.ServeHTTP(onlyBody{response}, request)
+	}()
+	in, _ := zstd.NewReader(body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(logWindow))
+	return logReader{in, func() {
+		cancel()
+		body.Close()
+		in.Close()
+		<-done
+	}}
+}
+
+type onlyBody struct{ io.Writer }
+
+func (onlyBody) Header() http.Header { return http.Header{} }
+func (onlyBody) WriteHeader(int)     {}
+
+type logReader struct {
+	in   io.Reader
+	stop func()
+}
+
+func (r logReader) Read(p []byte) (int, error) {
+	n, err := r.in.Read(p)
+	if n == 0 && err != nil {
+		return 0, io.ErrUnexpectedEOF
+	}
+	return n, nil
+}
+
+func (r logReader) Close() error {
+	r.stop()
+	return nil
+}
