@@ -52,10 +52,10 @@ func TestContinuousBackups(t *testing.T) {
 
 const (
 	createOrders = "CREATE TABLE orders (n int PRIMARY KEY, at float)"
+	placeOrder   = "INSERT INTO orders SELECT coalesce(max(n), 0) + 1, extract(epoch FROM clock_timestamp()) FROM orders RETURNING at"
 	// placeOrders prints the time of each order once that is committed.
 	placeOrders = `pgbench -n -R 100 -T 900 >/dev/null 2>&1 &
-printf '%s\n' 'INSERT INTO orders SELECT coalesce(max(n), 0) + 1, extract(epoch FROM clock_timestamp()) FROM orders
-	RETURNING at \watch 0.05' | psql -Atq`
+printf '%s\n' '` + placeOrder + ` \watch 0.05' | psql -Atq`
 	lastOrder = "SELECT max(at) FROM orders HAVING count(*) = max(n)"
 )
 
@@ -213,6 +213,7 @@ func (f *backupFleet) logIsTrimmed() {
 }
 
 func (f *backupFleet) logIsDamaged() {
+	f.backUp("ledger") // The previous one has expired.
 	f.storedMoment()
 	f.storedMoment()
 	files, _ := f.pieces()

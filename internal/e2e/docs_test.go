@@ -187,7 +187,12 @@ func (p *reader) soon(got, want, command string) string {
 // run runs a command in a shell. The exit code only matters if the transcript prints it (echo $?).
 func (p *reader) run(command string) string {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
+	return p.runWithin(2*time.Minute, command)
+}
+
+func (p *reader) runWithin(limit time.Duration, command string) string {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), limit)
 	defer cancel()
 	cmd := p.command("bash", "-c", command)
 	p.place(cmd)

@@ -11,6 +11,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/miekg/dns"
 
 	"cube/agent/server/backup/s3test"
 	"cube/internal/hello/helloimage"
@@ -21,7 +24,10 @@ import (
 // withoutSystemd stands in for the commands that need systemd or a package mirror. The tests of internal/release
 // install the real packages under the real systemd.
 const withoutSystemd = `set -eo pipefail
-apt-get() { mkdir -p /etc/docker; install -D -t /etc/cube "$PACKAGE/cube.hcl"; }
+apt-get() {
+	mkdir -p /etc/docker; install -D -t /etc/cube "$PACKAGE/cube.hcl"
+	echo "edge { public_addresses = [\"$ADDRESS\"] }" >/etc/cube/edge.hcl # because it is a private one
+}
 journalctl() { timeout 60 tail -f -n +1 ~/log; } 2>/dev/null
 systemctl() {
 	[ "$*" != "reload docker" ] || { kill -HUP $(cat /run/docker.pid); return; }
@@ -31,59 +37,99 @@ systemctl() {
 }
 `
 
-// TestProductionPath runs the commands of production.md on three machines and a laptop. The hello program plays the app
-// and the database; TestRecoveryDrill has real ones.
+// TestProductionPath follows production.md. The hello program plays the app and the database;
+// TestProductionLosesAMachine has real ones.
 func TestProductionPath(t *testing.T) {
 	t.Parallel()
-	router, store := newRouter(t), s3test.Start(t)
-	names := []string{"m1", "m2", "m3", "computer"}
-	machines := map[string]*reader{}
-	for i, name := range names {
-		machines[name] = rentForProduction(t, router.attach(t, name, i+1), store)
+	g := newGuide(t)
+	for _, name := range guideServers {
+		p := g.machines[name]
+		p.file("# Dockerfile\nFROM " + helloimage.Tag + "\nCOPY Dockerfile /var/lib/postgresql/\n" +
+			`CMD ["-listen", ":5432"]`)
+		p.host.sh(t, "docker build -t postgres:18 %s", p.dir)
+	}
+	g.machines["computer"].file("# Dockerfile\nFROM " + helloimage.Tag + "\nCOPY shop.hcl /\n")
+	g.own = append(g.own, continuousLine, "")
+	g.follow()
+}
+
+var guideServers = []string{"m1", "m2", "m3"}
+
+// guide has what a reader of production.md needs: three machines, a laptop, a bucket and a DNS provider.
+type guide struct {
+	*dnsSite
+	machines map[string]*reader
+	prelude  string
+	own      []string // pairs of the page's values and the reader's
+}
+
+func newGuide(t *testing.T) *guide {
+	g, store := &guide{dnsSite: newDNSSite(t, "", "", ""), machines: map[string]*reader{}}, s3test.Start(t)
+	for i, name := range append(guideServers, "computer") {
+		g.machines[name] = rentForProduction(t, g.router.attach(t, name, i+1), store)
 	}
 	files, err := filepath.Abs("../release/package")
 	if err != nil {
 		t.Fatal(err)
 	}
-	prelude := fmt.Sprintf("export PACKAGE=%q SSL_CERT_FILE=%q\n%s", files, store.CAFile, withoutSystemd)
-	own := []string{"203.0.113.1", "10.77.0.1", "YOUR-KEY-ID", s3test.KeyID, "YOUR-SECRET-KEY", s3test.Secret,
+	g.prelude = fmt.Sprintf("export PACKAGE=%q SSL_CERT_FILE=%q\n%s", files, store.CAFile, withoutSystemd)
+	g.own = []string{"203.0.113.1", "10.77.0.1", "YOUR-KEY-ID", s3test.KeyID, "YOUR-SECRET-KEY", s3test.Secret,
 		"s3://s3.eu-west-1.amazonaws.com/acme-backups", store.Address,
+		"shop.example.com", "shop.test", "YOUR-DNS-TOKEN", rightEdgeKey,
+		`"cloudflare"`, fmt.Sprintf("%q\nserver = %q", "rfc2136", routerIP),
+		"acme {", fmt.Sprintf("acme {\nenabled = false\nresolvers = [%q]", routerIP),
 		"cube operator doctor", "grep -F '[node-loss]' <(cube operator doctor)"}
-	laptop := machines["computer"]
-	laptop.file("# Dockerfile\nFROM " + helloimage.Tag + "\nCOPY shop.hcl /\n")
-	for _, b := range blocks(readRepositoryFile(t, "website/docs/production.md")) {
+	return g
+}
+
+// follow runs the page's blocks until the site is up, and returns the last one, which is for a lost machine.
+func (g *guide) follow() (recovery string) {
+	all := blocks(readRepositoryFile(g.t, "website/docs/production.md"))
+	for _, b := range all[:len(all)-1] {
 		if b.language == "hcl" {
-			laptop.file(b.text)
+			g.machines["computer"].file(strings.NewReplacer(g.own...).Replace(b.text))
 			continue
 		}
 		where, _, _ := strings.Cut(b.text, "\n")
-		targets := regexp.MustCompile(strings.Join(names, "|")).FindAllString(where, -1)
+		targets := regexp.MustCompile(`m\d|computer`).FindAllString(where, -1)
 		if len(targets) == 0 {
-			t.Fatalf("this block doesn't say where it runs:\n%s", b.text)
+			g.t.Fatalf("this block doesn't say where it runs:\n%s", b.text)
 		}
 		for _, name := range targets {
-			script := strings.NewReplacer(own...).Replace(b.text)
-			out, ok := strings.CutSuffix(machines[name].run(prelude+script+"printf succeeded"), "succeeded")
-			if t.Logf("%s$ %s\n%s", name, script, out); !ok {
-				t.Fatalf("the commands failed. The log of m1:\n%s", machines["m1"].run("tail -n 40 ~/log"))
-			}
-			if m := regexp.MustCompile(`cube server accept ([\w-]+)`).FindStringSubmatch(out); m != nil {
-				own = append(own, "CODE-OF-"+strings.ToUpper(name), m[1])
-			}
-			if m := regexp.MustCompile(`cube1-\S+`).FindString(out); m != "" {
-				own = append(own, "INVITATION", m)
-			}
+			g.run(name, b.text)
 		}
 	}
-	for _, name := range names[:3] {
-		waittest.Eventually(t, name+" serves the site", generous, func() error {
-			_, err := router.try("curl -fsS -m 10 -H Host:shop.example.com %s", machines[name].host.ip)
+	addresses := []string{"10.77.0.1", "10.77.0.2", "10.77.0.3"}
+	g.awaitAnswer("shop.test", dns.TypeA, time.Minute, addresses...)
+	for _, address := range addresses {
+		waittest.Eventually(g.t, address+" serves the site", generous, func() error {
+			_, err := g.router.try("curl -fsS -m 10 -H Host:shop.test %s", address)
 			return err
 		})
 	}
+	return all[len(all)-1].text
 }
 
-// rentForProduction gives a machine its own /etc, Docker with a database image, and a way to the store.
+func (g *guide) run(name, script string) {
+	p, script := g.machines[name], strings.NewReplacer(g.own...).Replace(script)
+	out := p.runWithin(2*generous, "ADDRESS="+p.host.ip+"\n"+g.prelude+script+"printf succeeded")
+	out, ok := strings.CutSuffix(out, "succeeded")
+	if g.t.Logf("%s$ %s\n%s", name, script, out); !ok {
+		for _, name := range guideServers {
+			log, _ := os.ReadFile(filepath.Join(g.machines[name].home, "log"))
+			g.t.Logf("the log of %s:\n%s", name, tail(string(log), 30))
+		}
+		g.t.Fatal("the commands failed")
+	}
+	if m := regexp.MustCompile(`cube server accept ([\w-]+)`).FindStringSubmatch(out); m != nil {
+		g.own = append(g.own, "CODE-OF-"+strings.ToUpper(name), m[1])
+	}
+	if m := regexp.MustCompile(`cube1-\S+`).FindString(out); m != "" {
+		g.own = append(g.own, "INVITATION", m)
+	}
+}
+
+// rentForProduction gives a machine its own /etc, Docker, and a way to the store.
 func rentForProduction(t *testing.T, m *machine, store *s3test.Server) *reader {
 	t.Helper()
 	p := &reader{t: t, host: m, dir: t.TempDir(), home: homeFor(t, 0)}
@@ -92,9 +138,6 @@ func rentForProduction(t *testing.T, m *machine, store *s3test.Server) *reader {
 	}
 	m.sh(t, "cp -a /etc /run/etc; rm -rf /run/etc/cube; mount --bind /run/etc /etc")
 	m.withDocker(t)
-	p.file("# Dockerfile\nFROM " + helloimage.Tag + "\nCOPY Dockerfile /var/lib/postgresql/\n" +
-		`CMD ["-listen", ":5432"]`)
-	m.sh(t, "docker build -t postgres:18 %s", p.dir)
 
 	address, err := url.Parse(store.Address)
 	if err != nil {

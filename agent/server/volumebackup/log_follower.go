@@ -352,11 +352,15 @@ func (f *follower) archive() string {
 
 // endArchive records a gap. The next round starts another archive, which then needs a backup.
 func (f *follower) endArchive(name string, why error) {
+	v, _, _ := f.find()
+	row, _ := v.Store(f.key.to)
 	_ = f.change(func(l *fsm.VolumeLog) { // The next report tries again.
 		if name == "" || l.Archive != name {
 			return
 		}
-		l.Archive = ""
+		if l.Archive = ""; !l.Gap.IsZero() && row.Bases.Archive != name {
+			return // The previous gap is still open.
+		}
 		l.Gap = cmp.Or(f.stored, f.began)
 		if broken, ok := errors.AsType[*walarchive.BrokenError](why); ok && !broken.Until.IsZero() {
 			l.Gap = broken.Until

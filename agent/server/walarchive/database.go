@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/bits"
 	"strings"
@@ -172,6 +173,17 @@ func DropSlots(ctx context.Context, i Instance) error {
 		return err
 	}
 	return d.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name)"+ourSlots)
+}
+
+// Ping returns nil if PostgreSQL has finished its recovery, even if it doesn't let Cube in. Its port is open earlier.
+func Ping(ctx context.Context, i Instance) error {
+	d := &Database{}
+	defer d.Close()
+	_, err := d.connectSQL(ctx, i)
+	if _, refused := errors.AsType[RefusedError](err); refused {
+		return nil
+	}
+	return err
 }
 
 // Flushed returns the end of the log on the database's disk.
