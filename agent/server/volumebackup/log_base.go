@@ -129,10 +129,10 @@ func (c *controlFile) Write(p []byte) (int, error) {
 
 // baseDue reports whether a log that works needs a backup before the schedule brings one. Each pauses the database, so
 // a log that keeps breaking gets them less and less often.
-func (s *Service) baseDue(v fsm.BackedUpVolume, row fsm.VolumeStore) bool {
+func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
 	f := s.follower(logKeyOf(v, row.To))
-	if f == nil || row.Every == 0 || !row.Stopped.IsZero() || row.Log.Archive == "" || !row.Log.Until.IsZero() ||
-		row.Bases.Archive == row.Log.Archive && row.Bases.Latest {
+	if f == nil || from == nil || !from.active || row.Log.Archive == "" || !row.Log.Until.IsZero() ||
+		row.Bases.Archive == row.Log.Archive && row.Bases.Latest || from.check(s.replica.Snapshot()) != nil {
 		return false
 	}
 	f.mu.Lock()

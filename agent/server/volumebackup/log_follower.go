@@ -462,7 +462,10 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 
 func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
+	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
 	switch {
+	case !f.log.Gap.Equal(row.Log.Gap): // The notification gets this text.
+		return gap
 	case isRefusal(err):
 		return oneLine(err)
 	case now.Sub(later(f.stored, f.began)) > logPatience && (row.Log.Error == "" || now.Sub(f.reported) > logPatience):
@@ -470,7 +473,7 @@ func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	case now.Sub(later(f.stored, f.began)) > logPatience: // The text of an error may differ with each attempt.
 		return row.Log.Error
 	case !f.log.Gap.IsZero() && (f.log.Archive == "" || row.Bases.Archive != f.log.Archive):
-		return "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
+		return gap
 	case behind && !errors.Is(err, errNotRunning): // A new leader must not notify again.
 		return row.Log.Error
 	}

@@ -89,7 +89,7 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		if readBackDue(r.status, r.now()) {
 			err = r.readBack(ctx)
 		}
-		if from != nil && s.baseDue(r.volume, r.status) {
+		if s.baseDue(r.volume, from, r.status) {
 			s.countBase(r.volume, r.status)
 		} else if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
 			return err

@@ -85,7 +85,7 @@ type scheduleLoop struct {
 	// work does what is due for a volume in a store. The source is nil if no job asks for backups anymore.
 	work       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
 	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
-	baseDue    func(fsm.BackedUpVolume, fsm.VolumeStore) bool
+	baseDue    func(fsm.BackedUpVolume, *source, fsm.VolumeStore) bool
 
 	running sync.WaitGroup
 	busy    sync.Map // by workKey
@@ -128,7 +128,8 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 		_ = l.Apply(&fsm.RecordOverdueBackup{VolumeCopy: v.VolumeCopy, To: s.To,
 			Message: "it is overdue: no good backup for two intervals"}) // The next pass tries again.
 	}
-	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) && !l.baseDue(v, s) {
+	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) &&
+		!l.baseDue(v, from, s) {
 		return
 	}
 	key := workKey{v.VolumeKey, s.To}
