@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"cube/agent/server/certificates"
+	"cube/agent/server/dnszone"
 )
 
 // acmeFile is the HCL form of certificates.Authority.
@@ -32,18 +33,20 @@ type acmeFile struct {
 	DNS []dnsFile `hcl:"dns,block"`
 }
 
-// dnsFile is the HCL form of certificates.DNSProvider.
+// dnsFile is the HCL form of dnszone.Provider.
 type dnsFile struct {
 	Domain          string `hcl:"domain,label"`
 	Provider        string `hcl:"provider"`
 	CredentialsFile string `hcl:"credentials_file"`
 	Server          string `hcl:"server,optional"`
 	Alias           string `hcl:"alias,optional"`
+
+	EdgeNames []string `hcl:"edge_names,optional"`
 }
 
 func (f *dnsFile) apply(a *certificates.Authority) error {
 	canonical := func(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
-	p := certificates.DNSProvider{Domain: canonical(f.Domain), Name: f.Provider, CredentialsFile: f.CredentialsFile,
+	p := dnszone.Provider{Domain: canonical(f.Domain), Name: f.Provider, CredentialsFile: f.CredentialsFile,
 		Server: f.Server, Alias: canonical(f.Alias)}
 	if _, _, err := net.SplitHostPort(p.Server); err != nil && p.Server != "" {
 		p.Server = net.JoinHostPort(p.Server, "53")
@@ -54,8 +57,20 @@ func (f *dnsFile) apply(a *certificates.Authority) error {
 		return errors.New(`the label must be a domain such as "example.com", which includes all names below it`)
 	case p.Alias != "" && !isName(p.Alias):
 		return fmt.Errorf("alias must be a DNS name, got %.80q", f.Alias)
-	case slices.ContainsFunc(a.DNS, func(other certificates.DNSProvider) bool { return other.Domain == p.Domain }):
+	case slices.ContainsFunc(a.DNS, func(other dnszone.Provider) bool { return other.Domain == p.Domain }):
 		return errors.New("the domain already has a dns block")
+	}
+	for _, text := range f.EdgeNames {
+		name := canonical(text)
+		lists := func(other dnszone.Provider) bool { return slices.Contains(other.EdgeNames, name) }
+		switch {
+		case !isName(name) || !dnszone.InDomain(name, p.Domain):
+			return fmt.Errorf("edge_names must be full names in the domain, without wildcards, such as %q, got %.80q",
+				"edges."+p.Domain, text)
+		case lists(p) || slices.ContainsFunc(a.DNS, lists):
+			return fmt.Errorf("edge_names lists %s twice", name)
+		}
+		p.EdgeNames = append(p.EdgeNames, name)
 	}
 	a.DNS = append(a.DNS, p)
 	return p.Validate()

@@ -13,6 +13,9 @@ func TestInvalidACMEBlock(t *testing.T) {
 	dns := func(domain, provider string) string {
 		return fmt.Sprintf("dns %q {\nprovider = %q\ncredentials_file = \"key\"\n}\n", domain, provider)
 	}
+	names := func(list string) string {
+		return strings.Replace(dns("a", "cloudflare"), "}", "edge_names = "+list+"\n}", 1)
+	}
 	for body, want := range map[string]string{
 		`directory = "http://ca.test"`: `"directory" must be an https:// URL`,
 		`email = "ops"`:                "email must be an address",
@@ -26,6 +29,10 @@ func TestInvalidACMEBlock(t *testing.T) {
 		dns("a", "bind"):                                 `dns "a": provider must be`,
 		dns("a", "rfc2136"):                              `dns "a": set "server"`,
 		dns("a", "cloudflare") + dns("A.", "cloudflare"): `dns "A.": the domain already has`,
+
+		names(`["edges"]`):   `dns "a": edge_names must be full names in the domain`,
+		names(`["*.a"]`):     `dns "a": edge_names must be full names in the domain`,
+		names(`["a", "A."]`): `dns "a": edge_names lists a twice`,
 	} {
 		if err := os.WriteFile(path, []byte("server {\nacme {\n"+body+"\n}\n}\n"), 0o600); err != nil {
 			t.Fatal(err)

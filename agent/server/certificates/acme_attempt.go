@@ -7,6 +7,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"cube/agent/server/dnszone"
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"
@@ -24,8 +25,8 @@ type attempt struct {
 	clusterKey  *seal.Key
 	job         string
 	row         fsm.ACMEHost
-	dns         *DNSProvider // nil unless the host uses DNS-01
-	onlyCleanUp bool         // delete the DNS record instead of obtaining a certificate
+	dns         *dnszone.Provider // nil unless the host uses DNS-01
+	onlyCleanUp bool              // delete the DNS record instead of obtaining a certificate
 
 	client   *acme.Client
 	observed observer

@@ -7,6 +7,8 @@ package certificates
 import (
 	"cmp"
 	"crypto/x509"
+
+	"cube/agent/server/dnszone"
 )
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
@@ -24,7 +26,7 @@ type Authority struct {
 
 	SkipHostCheck bool
 	Resolvers     []string // ip:port of the DNS servers for all lookups; nil uses the system resolver
-	DNS           []DNSProvider
+	DNS           []dnszone.Provider
 }
 
 func (a *Authority) directory() string { return cmp.Or(a.Directory, letsEncrypt) }

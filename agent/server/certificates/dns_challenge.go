@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/libdns/libdns"
 	"github.com/mholt/acmez/v3/acme"
 
+	"cube/agent/server/dnszone"
 	"cube/api/reason"
 	"cube/fsm"
 	"cube/internal/lib/backoff"
@@ -37,30 +37,31 @@ func (a *attempt) startDNSChallenge(ctx context.Context, offered []acme.Challeng
 		return nil
 	}
 	name := cmp.Or(a.dns.Alias, "_acme-challenge."+strings.TrimPrefix(a.row.Host, "*."))
-	client, clientErr := a.dns.open()
-	zone, zoneErr := findZone(ctx, a.loop.Authority.Resolvers, name)
+	client, clientErr := a.dns.Open()
+	zone, zoneErr := dnszone.Find(ctx, a.loop.Authority.Resolvers, name)
 	err := cmp.Or(clientErr, zoneErr)
 	if err == nil {
-		err = a.createRecord(ctx, client, fsm.DNSRecord{Zone: zone.name, Name: name, Value: c.DNS01KeyAuthorization()})
+		err = a.createRecord(ctx, client, fsm.DNSRecord{Zone: zone.Name, Name: name, Value: c.DNS01KeyAuthorization()})
 	}
 	if err != nil {
 		return a.checkLater(reason.DNSUpdateFailed.New(name, err))
 	}
-	if err := a.awaitRecord(ctx, zone); err != nil {
+	if err := a.awaitRecord(ctx, zone, txtRecord(client, a.row.Record)); err != nil {
 		return err
 	}
-	if !signal.Pause(ctx, client.settle) {
+	if !signal.Pause(ctx, client.Settle) {
 		return ctx.Err()
 	}
 	_, err = a.client.InitiateChallenge(ctx, a.account, c)
 	return err
 }
 
-func (c *dnsClient) records(r fsm.DNSRecord) []libdns.Record {
-	return []libdns.Record{libdns.TXT{Name: libdns.RelativeName(r.Name+".", r.Zone), Text: r.Value, TTL: c.ttl}}
+// txtRecord has the shortest TTL that the provider allows, since a cached answer would hide the next challenge.
+func txtRecord(c *dnszone.Client, r fsm.DNSRecord) dnszone.Record {
+	return dnszone.Record{Name: r.Name, Type: "TXT", Value: r.Value, TTL: c.MinTTL}
 }
 
-func (a *attempt) createRecord(ctx context.Context, client *dnsClient, record fsm.DNSRecord) error {
+func (a *attempt) createRecord(ctx context.Context, client *dnszone.Client, record fsm.DNSRecord) error {
 	old := a.row.Record
 	if old.Name == record.Name && old.Value == record.Value && !old.Created.IsZero() {
 		return nil
@@ -76,7 +77,7 @@ func (a *attempt) createRecord(ctx context.Context, client *dnsClient, record fs
 	if err := a.save(fsm.UpdateACME{}); err != nil {
 		return err
 	}
-	if _, err := client.AppendRecords(ctx, record.Zone, client.records(record)); err != nil {
+	if err := client.Add(ctx, record.Zone, txtRecord(client, record)); err != nil {
 		return err
 	}
 	a.row.Record.Created = a.now()
@@ -84,9 +85,9 @@ func (a *attempt) createRecord(ctx context.Context, client *dnsClient, record fs
 	return a.save(fsm.UpdateACME{})
 }
 
-func (a *attempt) awaitRecord(ctx context.Context, zone *dnsZone) error {
+func (a *attempt) awaitRecord(ctx context.Context, zone *dnszone.Zone, record dnszone.Record) error {
 	for {
-		behind, seen := zone.check(ctx, a.row.Record)
+		behind, seen := zone.Check(ctx, record)
 		late := a.now().Sub(a.row.Record.Created) > usualPropagation
 		switch {
 		case behind == "" && (seen || late):
@@ -104,9 +105,9 @@ func (a *attempt) deleteRecord(ctx context.Context) error {
 	if provider == nil {
 		return errors.New("this server has no dns block for the domain")
 	}
-	client, err := provider.open()
+	client, err := provider.Open()
 	if err == nil {
-		_, err = client.DeleteRecords(ctx, a.row.Record.Zone, client.records(a.row.Record))
+		err = client.Delete(ctx, a.row.Record.Zone, txtRecord(client, a.row.Record))
 	}
 	return err
 }

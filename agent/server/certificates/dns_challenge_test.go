@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"cube/agent/server/dnszone"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/seal"
@@ -15,7 +16,7 @@ import (
 
 func TestWhoMayUseADNSProvider(t *testing.T) {
 	l := loopWithCertificate(t, seal.NewKey())
-	l.Authority.DNS = []DNSProvider{{Domain: "eu.a.test"}, {Domain: "a.test"}}
+	l.Authority.DNS = []dnszone.Provider{{Domain: "eu.a.test"}, {Domain: "a.test"}}
 	if err := l.Apply(&fsm.SetQuota{Namespace: "eu", Change: api.Quota{Hosts: &[]string{"*.eu.a.test"}}}); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"cube/agent/server/dnszone"
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
@@ -12,7 +13,7 @@ import (
 // Ineligible returns why a host can't get an automatic certificate, or "" if it can.
 func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason {
 	switch host := h.Host; {
-	case !api.IsWildcardHost(host), inDomain(host, "localhost"):
+	case !api.IsWildcardHost(host), dnszone.InDomain(host, "localhost"):
 	case a.providerOf(host) == nil:
 		return reason.WildcardHost.New()
 	case a.allowedProvider(snapshot, h) == nil:
@@ -24,7 +25,7 @@ func (a *Authority) Ineligible(snapshot *fsm.Snapshot, h fsm.TLSHost) api.Reason
 // ineligibleName is like Ineligible, but assumes that the cluster can prove its control of the host.
 func (a *Authority) ineligibleName(host string) api.Reason {
 	switch _, notIP := netip.ParseAddr(host); {
-	case notIP == nil, inDomain(host, "localhost"):
+	case notIP == nil, dnszone.InDomain(host, "localhost"):
 		return reason.HostNotPublic.New()
 	case a.Dev:
 		return reason.ACMEDev.New()
@@ -39,16 +40,7 @@ func (a *Authority) ineligibleName(host string) api.Reason {
 // publicName reports whether a host name is public. It excludes reserved names (RFC 2606, 6761, 6762, 8375) and those
 // that are common in private networks.
 func publicName(host string) bool {
-	return strings.Contains(host, ".") && !inDomain(host, "example", "example.com", "example.net", "example.org",
-		"test", "invalid", "internal", "local", "localdomain", "arpa", "onion", "alt", "lan", "home", "corp",
-		"intranet", "private")
-}
-
-func inDomain(host string, domains ...string) bool {
-	for _, d := range domains {
-		if host == d || strings.HasSuffix(host, "."+d) {
-			return true
-		}
-	}
-	return false
+	return strings.Contains(host, ".") && !dnszone.InDomain(host, "example", "example.com", "example.net",
+		"example.org", "test", "invalid", "internal", "local", "localdomain", "arpa", "onion", "alt", "lan", "home",
+		"corp", "intranet", "private")
 }

@@ -24,15 +24,13 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"cube/agent/server/dnszone"
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/model"
 )
 
-const (
-	lookupTimeout = 10 * time.Second
-	maxAddresses  = 8
-)
+const maxAddresses = 8
 
 // checkHost postpones the order unless the host points to one of the cluster's edges, because failed validations count
 // toward the CA's rate limits. Renewals skip the check, so that a failed check can never cause a certificate to expire.
@@ -40,7 +38,7 @@ func (a *attempt) checkHost(ctx context.Context) error {
 	if a.dns != nil || a.loop.Authority.SkipHostCheck || valid(&a.row, a.now()) {
 		return nil
 	}
-	addresses, err := resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
+	addresses, err := dnszone.Resolve(ctx, a.loop.Authority.Resolvers, a.row.Host)
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 		return a.checkLater(reason.HostUnknown.New())
 	} else if err != nil {
@@ -77,28 +75,6 @@ func (a *attempt) checkLater(why api.Reason) error {
 func addressOf(n *api.Node) netip.Addr {
 	address, _ := netip.ParseAddr(n.Address) // the zero value matches nothing
 	return address
-}
-
-// resolve queries each DNS server in turn until one returns an address. Without servers, it uses the system's resolver.
-func resolve(ctx context.Context, servers []string, host string) (addresses []netip.Addr, err error) {
-	for i := range max(1, len(servers)) {
-		resolver := &net.Resolver{PreferGo: true}
-		if len(servers) > 0 {
-			resolver.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
-				return new(net.Dialer).DialContext(ctx, network, servers[i])
-			}
-		}
-		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-		addresses, err = resolver.LookupNetIP(ctx, "ip", host+".")
-		cancel()
-		if err == nil {
-			break
-		}
-	}
-	for i := range addresses {
-		addresses[i] = addresses[i].Unmap()
-	}
-	return addresses, err
 }
 
 const (
