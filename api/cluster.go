@@ -19,6 +19,7 @@ type Cluster interface {
 	Dispatches
 	Namespaces
 	Routing
+	EdgeDNS
 	Backups
 	Notifier
 	Nodes

@@ -92,6 +92,7 @@ type DrainStatus struct {
 	Drain    *Drain             // nil if the node was never drained or the drain was canceled
 	Left     []DrainingInstance // instances yet to be drained, sorted by name; never nil
 	Volumes  []*VolumeMove      `json:",omitempty"` // volumes that are being copied from the node
+	Records  []EdgeRecord       `json:",omitempty"` // DNS records that may still send visitors to the node
 	// Stopped names the instances that have not moved but stopped, because their data is on the node.
 	Stopped []string `json:",omitempty"`
 }
@@ -134,6 +135,9 @@ func (s *DrainStatus) Lines() []string {
 	}
 	for _, m := range s.Volumes {
 		lines = append(lines, "volume "+m.Volume.Name+" is moving to "+m.ToName)
+	}
+	for _, r := range s.Records {
+		lines = append(lines, r.Waits())
 	}
 	return lines
 }

@@ -67,6 +67,8 @@ type Node struct {
 	// ReplacedVolumes lists the volumes whose instances have gone on without them, even if the node has yet to set
 	// CopyRecord.Replaced. They may have writes that exist nowhere else, so they stay until a user decides.
 	ReplacedVolumes []string `json:",omitempty"`
+	// EdgeRecords lists the DNS records that the leader manages for the node.
+	EdgeRecords []EdgeRecord `json:",omitempty"`
 	// Restored means that the servers only know the node from a snapshot. It may have other volumes or writers by now.
 	Restored bool `json:",omitempty"`
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked

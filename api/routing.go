@@ -50,8 +50,9 @@ type EdgeView struct {
 	Name    string
 	Address string
 	EdgeInfo
-	Status string
-	Denied bool `json:",omitempty"` // the node is not allowed to receive certificates; see MemberKey.Edge
+	Status  string
+	Denied  bool         `json:",omitempty"` // the node is not allowed to receive certificates; see MemberKey.Edge
+	Records []EdgeRecord `json:",omitempty"` // the DNS records that the leader manages for the node
 }
 
 // Values for EdgeView.Status.

@@ -19,7 +19,8 @@ type MemberKey struct {
 	AcceptedAt time.Time
 	// Edge allows a client to receive the private keys for HTTPS. Unlike Node.Edge, this field cannot be set by the
 	// node.
-	Edge bool `json:",omitempty"`
+	Edge          bool          `json:",omitempty"`
+	EdgeAddresses EdgeAddresses `json:",omitzero"`
 	// Leaving marks a server that is being removed from Raft. The server's key is not revoked until the removal is
 	// complete, because the removal may need the server's vote.
 	Leaving bool `json:",omitempty"`

@@ -18,6 +18,7 @@ func certificateStory(t failer) *cluster {
 		Job:   "web", Event: reason.CertificateIssued.New("a.test")})
 	c.ok(&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}})
 	c.ok(&SetRouteFailures{Job: "web"})
+	publishAndRemoveEdge(c)
 
 	set := func(name, chain string, ifIndex uint64) uint64 {
 		row := CustomCertificate{Name: name, KeyPair: KeyPair{Chain: []byte(chain)}}

@@ -89,6 +89,7 @@ var commandTypes = [...]commandType{
 	56: command[EnginesLost]("engines-lost"),
 	57: command[RenameNode]("rename-node"),
 	58: command[SetNetwork]("set-network"),
+	59: command[SetEdgeRecords]("set-edge-records"),
 	64: command[ScheduleVolumeBackups]("schedule-volume-backups"),
 	65: command[RecordVolumeBackup]("record-volume-backup"),
 	90: command[RecordVolumeLog]("record-volume-log"),

@@ -122,14 +122,14 @@ func (s *Snapshot) DrainDue(n *api.Node, now int64) bool {
 
 // nextDrainStage advances the drain to its next stage and returns the updated node, or nil if the stage is unchanged.
 // Once the deadline passes, all instances are stopped. System jobs are stopped after all other jobs have been drained.
-// The drain completes when no instances remain.
+// The drain completes when no instances remain. Until the deadline, it also waits for an edge to leave DNS.
 func nextDrainStage(n *api.Node, left remaining, now time.Time) *api.Node {
 	if !n.Drain.Active() {
 		return nil
 	}
 	d := *n.Drain
 	switch {
-	case left.toDrain(&d) == 0:
+	case left.toDrain(&d) == 0 && (len(n.AwaitedRecords()) == 0 || !now.Before(d.Deadline)):
 		d.Stage, d.EndedAt = api.DrainComplete, now
 	case d.Stage != api.DrainForced && !now.Before(d.Deadline):
 		d.Stage = api.DrainForced

@@ -165,6 +165,7 @@ func everyCommand() []*Command {
 		&SetMaintenance{"web", api.MaintenanceRequest{Host: "a.test", On: true, Page: "<p>"}},
 		&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}},
 		&RecordRefusedUpload{"shop", "web"},
+		&SetEdgeRecords{"n1", "a.test", []api.EdgeRecord{{Name: "a.test", State: api.EdgeRecordAdding}}},
 		&SetUIHost{api.UIHost{Host: "cube.test"}},
 		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},

@@ -63,7 +63,7 @@ func (s *state) revokeMember(b *RevokeMember) Result {
 	return s.done()
 }
 
-// SetEdgePermission sets api.MemberKey.Edge.
+// SetEdgePermission sets api.MemberKey.Edge. Giving the permission also accepts the node's public addresses.
 type SetEdgePermission struct {
 	Node    string
 	Allowed bool
@@ -76,7 +76,11 @@ func (b *SetEdgePermission) apply(s *state, _ string) Result {
 	}
 	m := *old
 	m.Edge = b.Allowed
+	m.EdgeAddresses.Recorded = false
 	s.trust.setMember(&m)
+	if row, ok := s.nodes.get(b.Node); ok {
+		s.recordEdgeAddresses(row.node)
+	}
 	s.touch(WatchKey{Table: TableTrust})
 	s.touch(WatchKey{Table: TableCertificates})
 	return s.done()

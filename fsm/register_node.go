@@ -61,6 +61,8 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
 	node.Restored = false
+	node.EdgeRecords = nil
+	s.recordEdgeAddresses(&node)
 	node.MovingVolumes = s.volumes.locked(node.ID)
 	s.noteReplaced(&node)
 	status, event := api.NodeInitializing, model.Event{Type: model.EventRegistered, Node: node.ID}
@@ -71,6 +73,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		node.Ineligible = old.Ineligible
 		node.EligibilityAt = old.EligibilityAt
 		node.Drain = old.Drain
+		node.EdgeRecords = old.EdgeRecords
 		node.EligibilityBy, node.EligibilityReason = old.EligibilityBy, old.EligibilityReason
 		node.Status = old.Status
 		node.StatusAt = old.StatusAt

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+
+	"cube/api"
 )
 
 // edgeFile is the HCL form of edge.IngressSettings.
@@ -15,6 +17,8 @@ type edgeFile struct {
 	HTTPSPort      *int     `hcl:"https_port"`
 	TrustedProxies []string `hcl:"trusted_proxies,optional"`
 	ProxyProtocol  *bool    `hcl:"proxy_protocol"`
+
+	PublicAddresses []string `hcl:"public_addresses,optional"`
 }
 
 func (f *edgeFile) apply(agent *Config) error {
@@ -40,6 +44,16 @@ func (f *edgeFile) apply(agent *Config) error {
 			return fmt.Errorf("edge.trusted_proxies must contain IP addresses or networks such as 10.0.0.0/8, got %.80q", text)
 		}
 		c.TrustedProxies = append(c.TrustedProxies, network.Masked())
+	}
+	for _, text := range f.PublicAddresses {
+		address, _ := netip.ParseAddr(text)
+		if !address.IsGlobalUnicast() || address.Zone() != "" {
+			return fmt.Errorf("edge.public_addresses must contain IP addresses that other machines can reach, got %.80q", text)
+		}
+		c.PublicAddresses = append(c.PublicAddresses, address.String())
+	}
+	if len(c.PublicAddresses) > api.MaxPublicAddresses {
+		return fmt.Errorf("edge.public_addresses must contain at most %d addresses", api.MaxPublicAddresses)
 	}
 	return cmp.Or(checkPort("edge.http_port", f.HTTPPort), checkPort("edge.https_port", f.HTTPSPort))
 }

@@ -10,8 +10,8 @@ import (
 
 func TestEdgeBlock(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                         "{false  0 0 [] false}",
-		`edge {}`:                  "{true  0 0 [] false}",
+		``:                         "{false  0 0 [] false []}",
+		`edge {}`:                  "{true  0 0 [] false []}",
 		`edge { enabled = false }`: "{false ",
 
 		"bind = \"10.0.0.4\"\nedge {}":                "{true 10.0.0.4 0",
@@ -25,6 +25,8 @@ func TestEdgeBlock(t *testing.T) {
 
 		`edge { trusted_proxies = ["10.1.2.3/8", "::1"] }`: "[10.0.0.0/8 ::1/128]",
 		`edge { trusted_proxies = ["lb"] }`:                `got "lb"`,
+		`edge { public_addresses = ["192.0.2.1"] }`:        "[192.0.2.1]",
+		`edge { public_addresses = ["::1"] }`:              "that other machines can reach",
 	} {
 		path := filepath.Join(t.TempDir(), "agent.hcl")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

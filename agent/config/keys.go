@@ -85,6 +85,7 @@ func restartKeys() []restartKey {
 		{"edge.http_port", same(func(c *Config) any { return c.Edge.HTTPPort })},
 		{"edge.https_port", same(func(c *Config) any { return c.Edge.HTTPSPort })},
 		{"edge.trusted_proxies", same(func(c *Config) any { return c.Edge.TrustedProxies })},
+		{"edge.public_addresses", same(func(c *Config) any { return c.Edge.PublicAddresses })},
 		{"edge.proxy_protocol", same(func(c *Config) any { return c.Edge.ProxyProtocol })},
 	}
 }

@@ -113,6 +113,8 @@ const (
 	RouteFailing   = Args4[string, string, int, string]("route-failing") // route, RequestOutcome, percent, edge
 	RouteRecovered = Args1[string]("route-recovered")                    // route
 	StillFailing   = Args2[string, uint64]("still-failing")              // task, the stable version
+	InDNS          = Args2[string, string]("in-dns")                     // name, address
+	OutOfDNS       = Args2[string, string]("out-of-dns")                 // name, address
 	// task, failed, requests, the old version's percent
 	MoreErrors    = Args4[string, int, int, int]("more-errors")
 	AwaitRequests = Plain("await-requests")

@@ -36,3 +36,8 @@ func (c *Client) AccessLog(ctx context.Context, job string, q api.AccessLogQuery
 	log, _, err := get[*api.AccessLog](ctx, c, path, api.Query{})
 	return log, err
 }
+
+// AdoptEdgeName implements api.EdgeDNS.
+func (c *Client) AdoptEdgeName(ctx context.Context, n api.EdgeName, w api.WriteMeta) (*api.EdgeName, error) {
+	return post[*api.EdgeName](ctx, c, "/v1/routes/adopt", n, w)
+}

@@ -13,6 +13,8 @@ import (
 // clusterTexts contains the text for each code in api/reason/cluster.go.
 var clusterTexts = map[reason.Kind]string{
 	reason.RouteRecovered: "{1} has stopped failing",
+	reason.InDNS:          "{1} points to {2}",
+	reason.OutOfDNS:       "{1} no longer points to {2}",
 	reason.AwaitRequests:  "checking how the new version answers requests",
 	reason.StillFailing:   "not marked as stable, because {1} fails more requests than version {2} did",
 	reason.MoreErrors:     "the new version of {1} failed {2} of {3} requests, while the old one failed {4}%",

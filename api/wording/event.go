@@ -94,6 +94,8 @@ var nodeVerbs = map[model.EventType]string{
 	model.EventDraining:     "is draining",
 	model.EventDrained:      "is drained",
 	model.EventChanged:      "changed",
+	model.EventDNSAdded:     "is in DNS",
+	model.EventDNSRemoved:   "was taken out of DNS",
 }
 
 // describeInstances is like describe, but for instance events.

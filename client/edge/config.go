@@ -50,4 +50,6 @@ type IngressSettings struct {
 	HTTPSPort      int    // like HTTPPort, but defaults to 443
 	TrustedProxies []netip.Prefix
 	ProxyProtocol  bool // connections from TrustedProxies start with a PROXY protocol header
+
+	PublicAddresses []string // where visitors reach the edge; nil means that they are detected
 }

@@ -117,6 +117,9 @@ func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 func (s *Supervisor) describeEdge(n *api.Node, in IngressSettings) {
 	if in.Enabled {
 		n.Edge = &api.EdgeInfo{HTTPPort: in.HTTPPort, HTTPSPort: in.HTTPSPort, Local: s.mode == api.EdgeModeLocal}
+		if addresses := s.publicAddresses(n, in); len(addresses) > 0 && n.PublicEdge() {
+			n.Attributes[api.AttributePublicAddresses] = strings.Join(addresses, " ")
+		}
 		if len(s.yielded) > 0 {
 			n.Attributes[api.AttributeEdgeYielded] = formatPorts(s.yielded)
 		}

@@ -17,6 +17,7 @@ import (
 func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	out := &api.DrainStatus{Node: n.ID, NodeName: n.Name, Drain: n.Drain, Left: []api.DrainingInstance{}}
 	out.Stopped = view.StoppedByDrain(s, n)
+	out.Records = n.AwaitedRecords()
 	if !n.Drain.Active() {
 		return out
 	}

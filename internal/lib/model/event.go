@@ -49,6 +49,8 @@ const (
 	EventRouteFailing
 	EventRouteRecovered
 	EventRecovered
+	EventDNSAdded
+	EventDNSRemoved
 	eventTypeCount
 )
 
@@ -103,6 +105,9 @@ var eventTypes = [eventTypeCount]eventType{
 
 	EventRouteFailing:   {"route-failing", api.TopicJob, true},
 	EventRouteRecovered: {"route-recovered", api.TopicJob, true},
+
+	EventDNSAdded:   {"dns-added", api.TopicNode, false},
+	EventDNSRemoved: {"dns-removed", api.TopicNode, false},
 }
 
 // EventTypes returns all event types.
