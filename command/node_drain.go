@@ -90,6 +90,8 @@ The node stays ineligible until you run 'cube node eligibility -enable'.
 Before a reboot, use -reboot. Services that are bound to the node's volumes then keep running until the machine shuts
 down, and start again when it is back. The node becomes eligible by itself.
 
+If Cube manages an edge's DNS records, the drain also waits until they are deleted and their TTL has passed.
+
 Waits until the drain is complete. If you press Ctrl-C, the command detaches and the drain continues. To cancel the
 drain, use -cancel.`,
 		example: `
@@ -182,7 +184,7 @@ func followDrain(ctx context.Context, s *session, cluster api.Cluster, node *api
 func drainAdvice(ctx context.Context, cluster api.Cluster, node *api.Node, status *api.DrainStatus) string {
 	moving := slices.ContainsFunc(status.Left, func(i api.DrainingInstance) bool { return !i.Stuck })
 	switch {
-	case status.Drain.Reboot && len(status.Left) > 0 && !moving && len(status.Volumes) == 0:
+	case status.Drain.Reboot && len(status.Left) > 0 && !moving && len(status.Volumes)+len(status.Records) == 0:
 		return "If these instances may be down until the machine is back, you can reboot it now. That ends the drain"
 	case !status.Drain.Reboot && waitsForVolume(ctx, cluster, node, status):
 		return "If the machine will be back soon, press Ctrl-C and run: cube node drain -reboot " + printable(node.Name)
@@ -235,6 +237,9 @@ func showDrain(out screen, status *api.DrainStatus, now time.Time, printed map[s
 	for _, move := range status.Volumes {
 		log(move.ID, "volume "+move.Volume.Name+" is moving to "+move.ToName)
 	}
+	for _, r := range status.Records {
+		log(r.Name+" "+r.Address.String(), r.Waits())
+	}
 	if redraws {
 		out.show(drainLines(status))
 	}
@@ -268,6 +273,9 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 	if len(status.Stopped) > 0 {
 		m.screen.log(true, printable("Stopped and not moved, because the data is on this node: "+
 			brief.List(status.Stopped, 10)+". See 'cube status'"))
+	}
+	for _, r := range status.Records {
+		m.screen.log(true, printable("Visitors may still arrive: "+r.Waits()))
 	}
 	if d.Reboot {
 		m.screen.log(true, "You can reboot the machine now. The node becomes eligible when it is back")

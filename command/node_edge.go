@@ -20,7 +20,10 @@ func newNodeEdge(m *Meta) *command {
 Makes a running client an edge node. It opens ports 80 and 443, serves all routes and exposed ports, and receives the
 private keys of all namespaces' certificates. Its instances keep running, and it stays an edge after a restart.
 
-An agent's own -edge flag or edge block takes precedence. For such a node, -allow and -deny decide about the keys.`,
+An agent's own -edge flag or edge block takes precedence. For such a node, -allow and -deny decide about the keys.
+
+Without -off or -deny, the command also accepts the node's current public addresses for the DNS records that Cube
+manages.`,
 		example: `
 $ cube node edge n2
 $ cube node edge -off n2`,

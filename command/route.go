@@ -107,6 +107,27 @@ func printRoutes(s *session, f format, routes []*api.RouteView) {
 	}
 	s.printTable(f, t)
 	problems.print(s)
+	printEdgeRecords(s, f, routes[0].Edges)
+}
+
+// printEdgeRecords lists the DNS records that the leader manages, if there are any.
+func printEdgeRecords(s *session, f format, edges []api.EdgeView) {
+	var rows [][]string
+	for _, e := range edges {
+		for _, r := range e.Records {
+			rows = append(rows, []string{r.Name, e.Name, r.Address.String(), string(r.State)})
+		}
+	}
+	if len(rows) == 0 {
+		return
+	}
+	slices.SortFunc(rows, slices.Compare)
+	s.section("DNS records")
+	t := newTable("Name", "Edge", "Address", "Status")
+	for _, row := range rows {
+		t.add(row...)
+	}
+	s.printTable(f, t)
 }
 
 // edgeCount says how many edges are ready. One that the leader can't ask probably still serves its visitors.
@@ -153,6 +174,7 @@ func printRouteDetails(s *session, f format, routes []*api.RouteView, unchecked 
 			t.add(e.Name, e.Address, strconv.Itoa(e.HTTPPort), strconv.Itoa(e.HTTPSPort), e.Status)
 		}
 		s.printTable(f, t)
+		printEdgeRecords(s, f, edges)
 	}
 }
 

@@ -110,7 +110,8 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 	}
 	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume, api.ProblemNamespace}
 	for _, p := range status.Problems {
-		if slices.Contains(kinds, p.Kind) && !slices.ContainsFunc(problems, p.Same) {
+		shown := slices.Contains(kinds, p.Kind) || p.Check == api.EdgeDNSCheck
+		if shown && !slices.ContainsFunc(problems, p.Same) {
 			problems = append(problems, p)
 		}
 	}

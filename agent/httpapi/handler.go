@@ -64,6 +64,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.chartRoutes(s.Charts),
 		h.namespaceRoutes(s.Namespaces),
 		h.routingRoutes(s.Ingress),
+		h.edgeDNSRoutes(s.EdgeDNS),
 		h.secretRoutes(s.Secrets),
 		h.certificateRoutes(s.Ingress),
 		h.imageRoutes(s.Images),

@@ -39,6 +39,14 @@ func (h *handler) routingRoutes(service api.Routing) []Route {
 	}}
 }
 
+func (h *handler) edgeDNSRoutes(service api.EdgeDNS) []Route {
+	return []Route{{
+		Pattern: "POST /v1/routes/adopt", summary: "Take over a DNS name from another cluster",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "route.adopt",
+		handler: writeBody("", withoutID(service.AdoptEdgeName)),
+	}}
+}
+
 func accessLog(service api.Routing) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.AccessLog, error) {

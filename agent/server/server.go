@@ -24,6 +24,7 @@ import (
 	"cube/agent/server/clock"
 	"cube/agent/server/deployments"
 	"cube/agent/server/dispatcher"
+	"cube/agent/server/edgedns"
 	"cube/agent/server/events"
 	"cube/agent/server/images"
 	"cube/agent/server/imagestore"
@@ -88,6 +89,7 @@ type Server struct {
 	Namespaces    *namespaces.Service
 	Refusals      *refusals.Service
 	RouteHealth   *routehealth.Service
+	EdgeDNS       *edgedns.Service
 	Charts        *charts.Service
 	Jobs          *jobs.Service
 	Status        *status.Service
@@ -165,14 +167,16 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Namespaces = namespaces.New(s.Replica)
 	s.Refusals = refusals.New(s.Replica, s.Peers, s.Dispatcher)
 	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher)
+	s.EdgeDNS = edgedns.New(s.Replica, s.Audit, edgedns.Config{Providers: c.ACME.DNS, Resolvers: c.ACME.Resolvers,
+		Dial: c.Dial})
 	s.Charts = charts.New(s.Replica, s.Dispatcher)
 	s.Jobs = jobs.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Scheduling,
 		s.Ingress, s.Access, s.Volumes, s.Secrets, s.Autoscale, s.Refusals,
 		s.VolumeBackups, s.Images)
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
-			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership},
-			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance},
+			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
+			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance, s.EdgeDNS},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 

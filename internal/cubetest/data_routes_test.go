@@ -19,7 +19,7 @@ func irrelevantRoutes() map[string]string {
 		"it only decides which machines may join": `/trust/accept /trust/invitations /trust/invitations/{id}/revoke
 			/trust/rotate`,
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete
-			/certificates/{name}/renew /nodes/{id}/edge /operator/network`,
+			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt /operator/network`,
 		"it only affects the images in the store": `/images /images/uploads /images/uploads/{digest} /images/delete`,
 		"it only affects which servers vote":      `/operator/leave /operator/restart-lock`,
 		// TestRemovingAServerGuardsItsData in package command checks this.
