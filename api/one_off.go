@@ -25,6 +25,8 @@ type OneOff struct {
 	NoBindings bool `json:",omitempty"`
 	// Claimed is what the parent's tasks have on its networks.
 	Claimed NetworkNames `json:",omitzero"`
+	// Rehearsal is set for a console that runs the task's own program on a backup.
+	Rehearsal *RehearsalVolumes `json:",omitempty"`
 }
 
 // IsConsole reports whether j is the one-off job of a console. j may be nil.

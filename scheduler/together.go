@@ -53,6 +53,9 @@ func (c *reconciler) findWholeJob() *wholeJob {
 	}
 	family := []string{c.job.Name}
 	for _, run := range c.state.OneOffs(c.job.Name) {
+		if run.Job.Rehearsal() != nil { // It runs apart from the job.
+			continue
+		}
 		family = append(family, run.Job.Name)
 		for row := range c.state.JobRows(run.Job.Name) {
 			w.add(&row)
@@ -175,10 +178,14 @@ func (w *wholeJob) lacks(node int) api.Reason {
 			}
 		}
 	}
-	free := w.c.view.free[node].Add(held)
-	for _, f := range []refusal{amountRefusal(0, api.FilterCPU, w.total.CPU, free.CPU),
-		amountRefusal(0, api.FilterMemory, w.total.Memory, free.Memory),
-		amountRefusal(0, api.FilterDisk, w.total.Disk, free.Disk)} {
+	return lacksRoom(n, w.total, w.c.view.free[node].Add(held))
+}
+
+// lacksRoom returns which of the resources a node has too little of, or "".
+func lacksRoom(n *api.Node, total, free api.Resources) api.Reason {
+	for _, f := range []refusal{amountRefusal(0, api.FilterCPU, total.CPU, free.CPU),
+		amountRefusal(0, api.FilterMemory, total.Memory, free.Memory),
+		amountRefusal(0, api.FilterDisk, total.Disk, free.Disk)} {
 		if f.ask > f.free {
 			return new(f.failure(n)).Reason()
 		}
@@ -268,7 +275,7 @@ func (c *reconciler) reserveWaiting() {
 const maxReservedSlots = api.MaxJobTasks
 
 func (c *reconciler) reserveSlots(t *api.Task, slots, node int) {
-	active := func(run model.OneOffRun) bool { return run.Active }
+	active := func(run model.OneOffRun) bool { return run.Active && run.Job.Rehearsal() == nil }
 	if c.job.Held() || slices.ContainsFunc(c.state.OneOffs(c.job.Name), active) {
 		return // A reservation would keep the job's own release step from its volumes.
 	}

@@ -1,0 +1,130 @@
+package api
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"cube/api/reason"
+)
+
+// DefaultRehearsalTimeout leaves a database time to replay its log.
+const DefaultRehearsalTimeout = 10 * time.Minute
+
+// RehearsalRequest asks to try a task on a backup of its volume. Its other volumes get their latest backups.
+type RehearsalRequest struct {
+	VolumeBackupSelector
+	Node string `json:",omitempty"` // name or ID; by default, the scheduler chooses
+	// Command takes the place of the task's checks. It runs in the container, again and again until it succeeds.
+	Command []string `json:",omitempty"`
+	// Timeout is how long the program may run without passing. The default is 10 minutes.
+	Timeout time.Duration `json:",omitempty"`
+}
+
+// Check validates the request without consulting the cluster state.
+func (r *RehearsalRequest) Check() error {
+	if r.Timeout < 0 {
+		return Errorf(CodeInvalid, "the timeout must be positive, such as 30m")
+	}
+	if len(r.Command) == 0 {
+		return nil
+	}
+	return (&ExecRequest{Command: r.Command}).Check()
+}
+
+// RehearsalRecord is what the cluster remembers of a volume's last rehearsal.
+type RehearsalRecord struct {
+	Time   time.Time     // when it ended
+	Took   time.Duration // from the start of the restore to the result
+	Passed bool
+}
+
+// Rehearsal is the result of a rehearsal.
+type Rehearsal struct {
+	RehearsalRecord
+	Instance, NodeName string
+	Backups            []VolumeBackup // one for each volume that has any
+	Restoring          time.Duration  // the part of Took that went into copying them
+	Notes              []string       `json:",omitempty"` // how it differed from production
+	Failure            string         `json:",omitempty"`
+	Output             string         `json:",omitempty"` // the end of the command's last output
+	Log                string         `json:",omitempty"` // the end of the program's output, after a failure
+}
+
+// RehearsalOrder says which one-off job a rehearsal needs.
+type RehearsalOrder struct {
+	Version  uint64 // of the parent
+	Task     string
+	Slot     uint32   `json:",omitempty"`
+	NodeID   string   `json:",omitempty"`
+	Restored []string // the volumes that get a backup
+}
+
+// RehearsalVolumes has the mounts of a rehearsal. Its task has none, so nothing that places, binds, mounts or backs up
+// volumes can take them for those of production. The node keeps them apart, and deletes them with the container.
+type RehearsalVolumes struct {
+	Mounts   []VolumeRequest
+	Restored []string // the container waits for these; the others start empty, or with their seed
+}
+
+// Rehearsal returns nil unless j is the one-off job of a rehearsal. j may be nil.
+func (j *Job) Rehearsal() *RehearsalVolumes {
+	if j == nil || j.OneOff == nil {
+		return nil
+	}
+	return j.OneOff.Rehearsal
+}
+
+// HasSeed reports whether one of the mounts has the seed with this digest. v may be nil.
+func (v *RehearsalVolumes) HasSeed(digest string) bool {
+	return v != nil && slices.ContainsFunc(v.Mounts, func(r VolumeRequest) bool { return r.SeedDigest() == digest })
+}
+
+// RehearsalJob returns the one-off job that runs t's own program and checks, cut off from everything else. It is a
+// console, so it only lives while the leader is attached to it.
+func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
+	c := t.oneOffTask()
+	c.Command, c.Args = t.Command, t.Args
+	c.SensitiveValues = t.SensitiveValues
+	c.Config = isolatedConfig(t)
+	c.Volumes = nil
+	c.Networks = nil
+	c.Metadata = false
+	c.KillSignal = "SIGKILL" // Its data is of no further use.
+	c.Update.MinHealthyTime = t.Update.MinHealthyTime
+	if c.Checks = slices.Clone(t.Checks); len(c.Checks) == 0 {
+		c.Checks = t.DefaultChecks(j.Type)
+	}
+	for i := range c.Checks {
+		c.Checks[i].RestartAfter = 0
+	}
+	for i := range c.Ports { // They only give the checks and the environment their numbers.
+		c.Ports[i].To = cmp.Or(t.Ports[i].To, t.Ports[i].Static)
+	}
+	c.Constraints = append(c.Constraints, Constraint{Attribute: "attr." + AttrRestic, Operator: OpIsSet})
+	if o.NodeID != "" {
+		c.Constraints = append(c.Constraints, Constraint{Attribute: "node.id", Operator: OpEqual, Value: o.NodeID})
+	}
+	out := j.oneOffJob(c, reason.RehearsalOf.New(j.Name, j.Version))
+	out.Priority = MinPriority // It must not preempt anything.
+	out.Together = false
+	out.OneOff = &OneOff{Console: true, Version: j.Version, Slot: o.Slot,
+		Rehearsal: &RehearsalVolumes{Mounts: onlyMounts(t.Volumes), Restored: o.Restored}}
+	return out
+}
+
+// isolatedConfig returns a task's options without those that connect its container to the node or to other containers.
+// That includes labels, by which proxies and backup tools find containers.
+func isolatedConfig(t *Task) map[string]any {
+	if t.Driver != DefaultDriver {
+		return t.Config
+	}
+	config := map[string]any{}
+	maps.Copy(config, t.Config)
+	maps.DeleteFunc(config, func(option string, value any) bool {
+		return option == "labels" || option == "ipc_mode" || len(HostSettings(map[string]any{option: value})) > 0
+	})
+	config["network_mode"] = ModeNone
+	return config
+}
