@@ -51,7 +51,8 @@ func (c *Client) buildFeatures() {
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.registerIfChanged,
-		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Seeder: c.newSeeder()})
+		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Seeder: c.newSeeder(),
+		Rehearsals: c.rehearsalsDir()})
 	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log,
 		PrivateNetwork: cfg.PrivateNetwork, YieldEdgePorts: cfg.YieldEdgePorts, EdgeChanged: c.FingerprintSoon})
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
@@ -71,6 +72,13 @@ func (c *Client) newSeeder() *volume.Seeder {
 		return nil
 	}
 	return &volume.Seeder{Dir: filepath.Join(c.dir.Path(), "seeds")}
+}
+
+func (c *Client) rehearsalsDir() string {
+	if c.dir == nil {
+		return ""
+	}
+	return filepath.Join(c.dir.Path(), "rehearsals")
 }
 
 // runnerFeatures returns the features that the runner calls, in the order in which it calls them.
@@ -116,6 +124,7 @@ func (c *Client) upkeep(ctx context.Context) {
 	c.network.SyncPrograms(ctx)
 	c.network.SyncWebPorts(ctx)
 	c.storage.WatchWriters(ctx)
+	c.storage.SweepRehearsals(ctx)
 }
 
 // nodeChanged runs when the node's description has changed.

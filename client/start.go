@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -42,6 +43,9 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.storage.ApplySeeds(ctx, r, t, imageSource{c, r.Main.ID, r.Progress}); err != nil {
 		return nil, err
 	}
+	if err := c.storage.PrepareRehearsal(ctx, r, imageSource{c, r.Main.ID, r.Progress}); err != nil {
+		return nil, err
+	}
 	if r.Inputs == nil {
 		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
 		return c.configureStart(r, t, p)
@@ -77,10 +81,10 @@ func (c *Client) configureStart(r *launch.Request, t *api.Task, p launch.Placeme
 	if err != nil {
 		return nil, launch.PermanentFailure(err)
 	}
-	if r.Instance.Part == "" || r.Instance.Kind == api.KindSidecar {
+	if r.Job.Rehearsal() == nil && (r.Instance.Part == "" || r.Instance.Kind == api.KindSidecar) {
 		cfg.ImageVolumesOf = r.Main.ImageVolumeOwner()
 	}
-	cfg.Volumes = append(cfg.Volumes, c.artifactMounts(cfg.Job, t)...)
+	cfg.Volumes = slices.Concat(cfg.Volumes, c.artifactMounts(cfg.Job, t), c.storage.RehearsalMounts(r))
 	if owner := t.NetworkOwner(); owner != "" {
 		if cfg.NetworkOf = r.NetworkOf; cfg.NetworkOf == "" {
 			return nil, fmt.Errorf("cannot join the network of task %s: it is not running", owner)

@@ -21,9 +21,18 @@ import (
 type Target struct {
 	Address string // host:port to probe; "" if the instance has no such port
 	Exec    Exec   // nil if the instance cannot run commands
+	// Dial, if set, takes the place of a connection to Address.
+	Dial func(context.Context) (net.Conn, error)
 	// Redact, if set, filters messages that may contain the instance's output. It is called before the messages are
 	// reformatted and shortened.
 	Redact func(string) string
+}
+
+func (t Target) dial(ctx context.Context) (net.Conn, error) {
+	if t.Dial != nil {
+		return t.Dial(ctx)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", t.Address)
 }
 
 // Exec runs a command in the instance, copies its output to the given writer and returns its exit code. The command is
@@ -60,11 +69,11 @@ func (p *Prober) Probe(ctx context.Context, c *api.Check, t Target) string {
 	case t.Address == "":
 		err = fmt.Errorf("the instance has no port %q", c.Port)
 	case c.Type == api.CheckHTTP, c.Type == api.CheckHTTPS:
-		err = probeHTTP(ctx, c, t.Address)
+		err = probeHTTP(ctx, c, t)
 	case c.Type == api.CheckTCP:
-		err = probeTCP(ctx, t.Address)
+		err = probeTCP(ctx, t)
 	case c.Type == api.CheckGRPC:
-		err = p.probeGRPC(ctx, t.Address)
+		err = p.probeGRPC(ctx, t)
 	default:
 		err = fmt.Errorf("this version of Cube does not support %q checks", c.Type)
 	}

@@ -28,8 +28,8 @@ var errNoGRPC = errors.New("connected, but received no gRPC response: the port m
 
 func servingNames() []string { return []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"} }
 
-func (p *Prober) probeGRPC(ctx context.Context, address string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+grpcMethod,
+func (p *Prober) probeGRPC(ctx context.Context, t Target) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+t.Address+grpcMethod,
 		bytes.NewReader(make([]byte, grpcPrefix)))
 	if err != nil {
 		return err
@@ -37,7 +37,12 @@ func (p *Prober) probeGRPC(ctx context.Context, address string) error {
 	request.Header.Set("Content-Type", "application/grpc")
 	request.Header.Set("Te", "trailers")
 	request.Header.Set("User-Agent", "cube-check")
-	resp, err := p.grpc.RoundTrip(request)
+	transport := p.grpc
+	if t.Dial != nil {
+		transport = transport.Clone()
+		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return t.Dial(ctx) }
+	}
+	resp, err := transport.RoundTrip(request)
 	if err != nil {
 		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 			return err

@@ -21,8 +21,8 @@ const (
 	maxBody   = 1 << 10
 )
 
-func probeHTTP(ctx context.Context, c *api.Check, address string) error {
-	request, err := http.NewRequestWithContext(ctx, c.Method, "http://"+address+c.Path, strings.NewReader(c.Body))
+func probeHTTP(ctx context.Context, c *api.Check, t Target) error {
+	request, err := http.NewRequestWithContext(ctx, c.Method, "http://"+t.Address+c.Path, strings.NewReader(c.Body))
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func probeHTTP(ctx context.Context, c *api.Check, address string) error {
 		}
 		request.Header.Set(name, value)
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := t.dial(ctx)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"syscall"
 	"time"
@@ -14,9 +13,8 @@ import (
 // every published port, but closes them immediately if nothing is listening in the container.
 const proxyDelay = 100 * time.Millisecond
 
-func probeTCP(ctx context.Context, address string) error {
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", address)
+func probeTCP(ctx context.Context, t Target) error {
+	conn, err := t.dial(ctx)
 	if err != nil {
 		return err
 	}

@@ -29,9 +29,10 @@ type console struct {
 
 // consoleExit says how a console's allocation has ended.
 type consoleExit struct {
-	status  model.AllocationStatus
-	stopped bool
-	memory  int64 // the limit, in MiB
+	status    model.AllocationStatus
+	stopped   bool
+	memory    int64 // the limit, in MiB
+	rehearsal bool  // the session doesn't have the program's streams
 }
 
 // advanceConsole stops a console that has no session, and tells the session when its console has ended. It does
@@ -43,7 +44,7 @@ func (s *Service) advanceConsole(r *runner.Loop, a *instance.Allocation, _ *inst
 	c := s.consoles[a.ID()]
 	if a.Ended() {
 		if c != nil {
-			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.Policy(a).Memory}
+			c.ended <- consoleExit{a.Status(), a.StopReason() != "", r.Policy(a).Memory, r.Job(a).Rehearsal() != nil}
 			delete(s.consoles, a.ID())
 		}
 		return
@@ -131,6 +132,11 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
 	case exit.status.StartedAt == 0 || exit.status.ExitCode < 0:
 		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
+	case exit.rehearsal:
+		if exit.status.Failure == model.FailureOOM {
+			fmt.Fprint(request.Stderr, wording.Reason(exit.status.Message))
+		}
+		return int(exit.status.ExitCode), nil
 	}
 	select {
 	case <-session.Drained:

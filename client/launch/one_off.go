@@ -14,6 +14,10 @@ func ConfigureOneOff(c *driver.Config, j *api.Job, session *driver.Console) {
 	if j.OneOff == nil {
 		return
 	}
+	if j.Rehearsal() != nil { // It runs its own program, and publishes nothing.
+		c.Network = driver.Network{Address: c.Address}
+		return
+	}
 	c.NamesOf = j.Parent
 	if session != nil {
 		c.Console = session
@@ -29,6 +33,12 @@ func oneOffEnv(j *api.Job) map[string]string {
 	if j == nil || j.OneOff == nil {
 		return nil
 	}
-	return map[string]string{"CUBE_JOB_NAME": api.ShortName(j.Parent),
+	env := map[string]string{"CUBE_JOB_NAME": api.ShortName(j.Parent),
 		"CUBE_ALLOC_INDEX": strconv.FormatUint(uint64(j.OneOff.Slot), 10)}
+	if r := j.Rehearsal(); r != nil {
+		for _, v := range r.Mounts {
+			env["CUBE_VOLUME_"+api.VolumeKey(v.Name)] = v.Destination
+		}
+	}
+	return env
 }

@@ -206,9 +206,22 @@ func (p *Prober) probeTarget(r *runner.Loop, a *instance.Allocation, c *api.Chec
 	for _, b := range a.Ports() {
 		if b.Label == c.Port {
 			t.Address = net.JoinHostPort(p.cfg.Node.Describe().PortAddress(), strconv.Itoa(b.Host))
+			t.Dial = loopbackDialer(r, a, b)
 		}
 	}
 	return t
+}
+
+// loopbackDialer connects from within a rehearsal's container, which has no other interface. It is nil for others.
+func loopbackDialer(r *runner.Loop, a *instance.Allocation, b api.PortBinding) func(context.Context) (net.Conn, error) {
+	d, ok := r.Driver(a).(driver.PortDialer)
+	if !ok || r.Job(a).Rehearsal() == nil {
+		return nil
+	}
+	handle := a.Instance()
+	return func(ctx context.Context) (net.Conn, error) {
+		return d.DialPort(ctx, handle, uint16(cmp.Or(b.To, b.Host)))
+	}
 }
 
 const (

@@ -112,6 +112,9 @@ func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, d
 }
 
 func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill func(string, func(int64)) error) error {
+	if o.Change.Rehearsal != 0 {
+		return s.restoreRehearsal(ctx, o, fill)
+	}
 	query := o.Change
 	query.Step = model.VolumeProgress
 	done, err := s.Volume(ctx, query)

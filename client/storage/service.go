@@ -24,14 +24,15 @@ import (
 
 // Config holds what a Service needs.
 type Config struct {
-	Runner    *runner.Handle
-	Node      *fingerprint.Node
-	NodeName  string
-	Log       hclog.Logger
-	Volumes   Volumes        // optional
-	HostPaths HostPaths      // optional
-	Seeder    *volume.Seeder // optional
-	Restic    restic.Twin
+	Runner     *runner.Handle
+	Node       *fingerprint.Node
+	NodeName   string
+	Log        hclog.Logger
+	Volumes    Volumes        // optional
+	HostPaths  HostPaths      // optional
+	Seeder     *volume.Seeder // optional
+	Rehearsals string         // the directory for the volumes of rehearsals; optional
+	Restic     restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
 	Register func(*api.Node)
@@ -48,17 +49,21 @@ type Service struct {
 	sends     share.Pool     // outgoing transfers, by namespace
 	backups   share.Pool     // by volume
 	transfers atomic.Int32   // data transfers in either direction
-	running   sync.WaitGroup // tracks the goroutines of outgoing transfers
+	running   sync.WaitGroup // tracks the goroutines of outgoing transfers and of the sweep
+
+	sweeping  sync.Mutex          // held while the volumes of rehearsals are deleted
+	rehearsed map[api.ID][]string // the backups that have arrived; only used with the runner.Loop
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg}
+	return &Service{cfg: cfg, rehearsed: map[api.ID][]string{}}
 }
 
-// Feature watches what a stopping instance does to its volumes.
+// Feature watches what a stopping instance does to its volumes, and lets a rehearsal wait for its backups.
 func (s *Service) Feature() *runner.Feature {
-	return &runner.Feature{Stopping: s.watchStop}
+	return &runner.Feature{Stopping: s.watchStop, MayStart: s.hasBackups,
+		Forgotten: func(_ *runner.Loop, id api.ID) { delete(s.rehearsed, id) }}
 }
 
 // Active reports whether any transfer is in progress.

@@ -58,6 +58,8 @@ type VolumeChange struct {
 	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then
 	// allows the volume to have files.
 	Import, Overwrite bool `json:",omitempty"`
+	// Rehearsal is the allocation that gets a restored backup, in place of the node's volume.
+	Rehearsal api.ID `json:",omitempty"`
 
 	Seed SeedQuery `json:",omitzero"`
 }

@@ -1,0 +1,142 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/client/instance"
+	"cube/client/launch"
+	"cube/client/runner"
+	"cube/client/volume"
+	"cube/internal/lib/dirtree"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+// A rehearsal's volumes are in Config.Rehearsals, in a directory for each allocation. See api.RehearsalVolumes.
+
+func (s *Service) rehearsalDir(id api.ID) string {
+	return filepath.Join(s.cfg.Rehearsals, strconv.FormatUint(uint64(id), 10))
+}
+
+// restoreRehearsal gives a rehearsal one of its backups.
+func (s *Service) restoreRehearsal(ctx context.Context, o rpc.RestoreOrder, fill volume.FillFunc) error {
+	id := o.Change.Rehearsal
+	if s.cfg.Rehearsals == "" {
+		return api.Errorf(api.CodeNotSupported, "node %s has no data directory", s.cfg.NodeName)
+	}
+	if err := s.awaitRehearsal(ctx, id); err != nil {
+		return err
+	}
+	if err := volume.RestoreScratch(s.rehearsalDir(id), o, fill); err != nil {
+		return err
+	}
+	return s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		if a := r.Allocation(id); a != nil {
+			s.rehearsed[id] = append(s.rehearsed[id], o.Change.Name)
+			r.MarkDirty(a)
+		}
+	})
+}
+
+// awaitRehearsal waits for the allocation, because the leader may be faster than the node's assignments. The leader
+// gives up if its session finds none.
+func (s *Service) awaitRehearsal(ctx context.Context, id api.ID) error {
+	for {
+		var changed <-chan struct{}
+		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+			if r.Allocation(id) == nil {
+				changed = r.Watch(id)
+			}
+		})
+		if err != nil || changed == nil {
+			return err
+		}
+		if !signal.Wait(ctx, changed, time.Time{}) {
+			return ctx.Err()
+		}
+	}
+}
+
+// hasBackups reports false while a rehearsal waits for a backup.
+func (s *Service) hasBackups(r *runner.Loop, a *instance.Allocation) bool {
+	v := r.Job(a).Rehearsal()
+	return v == nil || !slices.ContainsFunc(v.Restored, func(name string) bool {
+		return !slices.Contains(s.rehearsed[a.ID()], name)
+	})
+}
+
+// PrepareRehearsal creates the volumes of a rehearsal that have no backup, and applies their seeds.
+func (s *Service) PrepareRehearsal(ctx context.Context, r *launch.Request, images driver.ImageSource) error {
+	volumes := r.Job.Rehearsal()
+	if volumes == nil {
+		return nil
+	}
+	dir := s.rehearsalDir(r.Main.ID)
+	seeder := &volume.Seeder{Dir: filepath.Join(dir, ".seeds")}
+	for _, request := range api.VolumeClaims(volumes.Mounts) {
+		v := &api.NodeVolume{Name: request.Source, Path: filepath.Join(dir, request.Source), Made: &api.VolumeOrigin{}}
+		var err error
+		if !slices.Contains(volumes.Restored, v.Name) {
+			err = cmp.Or(os.MkdirAll(v.Path, 0o711), os.Chmod(v.Path, 0o777)) // Containers can run as any user.
+		}
+		if err == nil && request.SeedDigest() != "" {
+			err = seeder.Apply(ctx, v, r.Job, request.Seed.Digest, seedSource{r, request, images})
+		}
+		if err != nil {
+			return fmt.Errorf("volume %s: %w", v.Name, err)
+		}
+	}
+	return nil
+}
+
+// RehearsalMounts returns the mounts of a rehearsal, and nil for any other instance.
+func (s *Service) RehearsalMounts(r *launch.Request) (mounts []driver.Volume) {
+	if r.Job.Rehearsal() == nil {
+		return nil
+	}
+	for _, v := range r.Job.Rehearsal().Mounts {
+		mounts = append(mounts, driver.Volume{Name: v.Name, Path: filepath.Join(s.rehearsalDir(r.Main.ID), v.Source),
+			Destination: v.Destination, ReadOnly: v.Reads(), Source: v.Source, Subpath: v.MountedPath(),
+			NoCopy: !v.CopiesImage(), Own: true})
+	}
+	return mounts
+}
+
+// SweepRehearsals begins to delete the volumes of the rehearsals that have ended. It goes by what is on the disk, so it
+// also finds those from before a crash.
+func (s *Service) SweepRehearsals(ctx context.Context) {
+	entries, _ := os.ReadDir(s.cfg.Rehearsals) // It comes with the first rehearsal.
+	if len(entries) == 0 || !s.sweeping.TryLock() {
+		return
+	}
+	s.running.Go(func() {
+		defer s.sweeping.Unlock()
+		for _, e := range entries {
+			id, err := strconv.ParseUint(e.Name(), 10, 64)
+			if err != nil || !s.hasEnded(ctx, api.ID(id)) {
+				continue
+			}
+			if err := dirtree.Remove(s.rehearsalDir(api.ID(id))); err != nil {
+				s.cfg.Log.Warn("failed to delete the volumes of a rehearsal, will retry", "error", err)
+			}
+		}
+	})
+}
+
+func (s *Service) hasEnded(ctx context.Context, id api.ID) bool {
+	ended := false
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		a := r.Allocation(id)
+		ended = a == nil || a.Ended()
+	})
+	return err == nil && ended
+}

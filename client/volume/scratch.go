@@ -1,0 +1,25 @@
+package volume
+
+import (
+	"cmp"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"cube/api"
+	"cube/internal/lib/rpc"
+)
+
+// RestoreScratch restores a backup into a directory of dir that is named after the volume. The node doesn't know it as
+// a volume. It is refused if it would take the room that the real ones need.
+func RestoreScratch(dir string, o rpc.RestoreOrder, fill FillFunc) error {
+	var disk unix.Statfs_t
+	if err := cmp.Or(os.MkdirAll(dir, 0o711), unix.Statfs(dir, &disk)); err != nil {
+		return api.Errorf(api.CodeInternal, "%w", err)
+	}
+	free, total := int64(disk.Bavail)*int64(disk.Bsize), int64(disk.Blocks)*int64(disk.Bsize)
+	if crowds(o.Size, free-o.Size, total) {
+		return api.Errorf(api.CodeTooLarge, "a copy of volume %s (%s) would leave less than 10%% of the disk free: choose another node with -node", o.Change.Name, api.FormatBytes(o.Size))
+	}
+	return New(dir, nil, nil).Restore(o, fill)
+}
