@@ -25,6 +25,13 @@ type VolumeBackups interface {
 	// RestoreVolume starts a move whose source is a backup. See Volumes.ListVolumeMoves for its progress. It returns
 	// CodeDataLoss if the restore would take the place of data without consent.
 	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
+	// PlanNodeRecovery says how the cluster can go on without a lost node, given by name or ID. It changes nothing, and
+	// needs no store. It returns CodeConflict if the node is connected.
+	PlanNodeRecovery(ctx context.Context, node string) (*NodeRecovery, error)
+	// RehearseVolumeBackup runs a task on a copy of its backups, and blocks until that has passed or failed. An error
+	// means that there is no result. Calls to progress don't overlap.
+	RehearseVolumeBackup(ctx context.Context, name string, r RehearsalRequest, progress func(VolumeBackupProgress),
+		w WriteMeta) (*Rehearsal, error)
 	// ReadVolumeBackup streams a file from a backup, or a directory as a tar archive. An empty path selects the dump,
 	// or the whole volume. If the data is damaged or incomplete, Read returns an error other than io.EOF.
 	ReadVolumeBackup(ctx context.Context, name string, of VolumeBackupSelector, path string) (io.ReadCloser, error)
@@ -112,7 +119,8 @@ const (
 type VolumeBackupProgress struct {
 	Instance, To  string
 	Stage         VolumeBackupStage
-	Copied, Total int64 // bytes; Total is 0 if it is unknown
+	Copied, Total int64  // bytes; Total is 0 if it is unknown
+	Message       string `json:",omitempty"` // only for a rehearsal: what it is doing
 }
 
 // VolumeBackupStatus is what the cluster knows about the backups of one node's volume in one store.
@@ -156,6 +164,9 @@ type VolumeRestoreRequest struct {
 	// To is the node (see VolumeOrder.Node). It defaults to the volume's node if that is ready, or else to the only
 	// ready node.
 	To string `json:",omitempty"`
+	// LostNode is the ID of a node. If it is set, the restore is refused unless the data that it replaces is on that
+	// node, and out of reach.
+	LostNode string `json:",omitempty"`
 	// NoUndo deletes the data that is replaced, instead of keeping it in the node's trash.
 	NoUndo bool `json:",omitempty"`
 }

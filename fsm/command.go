@@ -98,6 +98,7 @@ var commandTypes = [...]commandType{
 	68: command[RecordVolumeSizes]("record-volume-sizes"),
 	72: command[SetMaintenance]("set-maintenance"),
 	73: command[DeleteVolume]("delete-volume"),
+	77: command[RecordRehearsal]("record-rehearsal"),
 	80: command[SetRouteFailures]("set-route-failures"),
 	81: command[RecordRefusedUpload]("record-refused-upload"),
 }

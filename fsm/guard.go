@@ -142,6 +142,14 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 	return diff.Without(nil)
 }
 
+// RemovalLosses returns the volumes and sticky disks that the guard would name if the node were removed.
+func (s *Snapshot) RemovalLosses(n *api.Node) []api.Loss {
+	diff := comparison{before: &s.tables, after: &s.tables}
+	diff.removal(n)
+	diff.stickyRemoval(n.ID)
+	return diff.Losses
+}
+
 // comparison collects the losses between two states.
 type comparison struct {
 	Refusal

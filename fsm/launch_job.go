@@ -22,6 +22,9 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	if b.Console != nil {
 		return s.openConsole(parent, b.Console, who)
 	}
+	if b.Rehearsal != nil {
+		return s.openRehearsal(parent, b.Rehearsal, who)
+	}
 	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
 	jobs.Released = row.launchedVersion()
 	if b.Dispatch != nil {

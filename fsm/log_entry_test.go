@@ -188,6 +188,7 @@ func everyCommand() []*Command {
 		&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},
 		&RecordOverdueBackup{To: "/backups"}, &RestoreVolume{From: "n1", To: "n2"},
+		&RecordRehearsal{Lineages: map[string]string{"data": "1"}},
 		&AdvanceVolumeMove{ID: "1", Stage: api.MoveCopying, Copied: 1, Total: 2},
 		&RegisterJobs{Jobs: []*api.Job{signed}, CheckIndex: &nine},
 		&TagVersion{Name: "web", Version: "3", Tag: "stable"},

@@ -44,6 +44,8 @@ type BackedUpVolume struct {
 	Writer VolumeWriter `json:",omitzero"`
 	// Wanted is set if the volume had a backup block when it was last released. Its next job should have one too.
 	Wanted bool `json:",omitempty"`
+
+	Rehearsal api.RehearsalRecord `json:",omitzero"` // the last one
 }
 
 // VolumeWriter is the slot that asks for a volume's backups.
@@ -319,6 +321,7 @@ func (s *state) doubtBackups(recent []BackedUpVolume) {
 
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
+		r.past(&v.Rehearsal.Time)
 		s.changeStores(v, func(store *VolumeStore) {
 			r.past(&store.Since, &store.LastGood, &store.FailedAt, &store.ReadBack, &store.Stopped,
 				&store.Log.Until, &store.Log.Gap, &store.Bases.Since)

@@ -73,3 +73,12 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 	}
 	return out
 }
+
+// HasBoundVolumes reports whether any slot is bound to a volume on the node.
+func (s *Snapshot) HasBoundVolumes(node string) (found bool) {
+	s.volumes.byNode.Ascend(api.VolumeBinding{NodeID: node}, func(b api.VolumeBinding) bool {
+		found = b.NodeID == node
+		return false
+	})
+	return found
+}

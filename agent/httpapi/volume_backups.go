@@ -24,6 +24,7 @@ const (
 func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 	updates := func(context.Context, string, api.VolumeBackupSelector) (u rest.BackupUpdate) { return u }
 	expiry := func(context.Context, string, api.VolumeBackupExpiry) (u rest.BackupUpdate) { return u }
+	rehearsal := func(context.Context, string, api.RehearsalRequest) (u rest.BackupUpdate) { return u }
 	download := func(context.Context, string, rest.BackupDownload) (data string) { return data }
 	return []Route{{
 		Pattern: "GET /v1/volume-backups", summary: "List the backups of volumes",
@@ -57,6 +58,24 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 			return service.ExpireVolumeBackups(ctx, name, r, m)
 		}),
 	}, {
+		Pattern: "POST /v1/volumes/{name}/backups/rehearse", summary: "Try a task on a copy of its backup",
+		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.rehearse",
+		signature: rehearsal, body: requiredBody, media: mediaLines,
+		handler: updatesCall[api.RehearsalRequest](func(ctx context.Context, name string, r api.RehearsalRequest,
+			progress func(api.VolumeBackupProgress), m api.WriteMeta) (last rest.BackupUpdate, err error) {
+			last.Rehearsal, err = service.RehearseVolumeBackup(ctx, name, r, progress, m)
+			return last, err
+		}),
+	}, {
+		Pattern: "GET /v1/nodes/{id}/recovery", summary: "Plan the recovery of a lost node's volumes",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.recover.plan",
+		signature: returns[*api.NodeRecovery],
+		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			h.unindexedRead(func(ctx context.Context) (any, error) {
+				return service.PlanNodeRecovery(ctx, httpio.Param(r, "id"))
+			})(w, r)
+		}),
+	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.get",
 		signature: download, body: requiredBody, media: mediaBinary,
@@ -88,6 +107,18 @@ type backupCall[In any] func(ctx context.Context, name string, in In,
 	progress func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error)
 
 func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	updatesCall[In](func(ctx context.Context, name string, in In, progress func(api.VolumeBackupProgress),
+		m api.WriteMeta) (last rest.BackupUpdate, err error) {
+		last.Backups, err = call(ctx, name, in, progress, m)
+		return last, err
+	}).ServeHTTP(w, r)
+}
+
+// updatesCall is like backupCall, with any result that fits into the last line.
+type updatesCall[In any] func(ctx context.Context, name string, in In,
+	progress func(api.VolumeBackupProgress), m api.WriteMeta) (rest.BackupUpdate, error)
+
+func (call updatesCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var in In
 	m, err := writeMeta(r)
 	if err == nil {
@@ -98,8 +129,9 @@ func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := &backupStream{w: w, progress: make(chan api.VolumeBackupProgress, 16)}
-	last := rest.BackupUpdate{Done: true}
-	out.during(func() { last.Backups, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
+	var last rest.BackupUpdate
+	out.during(func() { last, err = call(r.Context(), httpio.Param(r, "name"), in, out.report, m) })
+	last.Done = true
 	err = orShutdown(r, err)
 	if err != nil && !out.started && len(last.Backups) == 0 {
 		httpio.WriteError(w, err)

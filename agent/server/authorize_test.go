@@ -39,7 +39,7 @@ func requestFor(w cubetest.Tenants, r httpapi.Route, namespace string) (request 
 		return request, api.Submission{Job: cubetest.TenantJob(namespace+":new", 0)}, true
 	case "volume.create":
 		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
-	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.restore":
+	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.backup.rehearse", "volume.restore":
 		request = strings.Replace(request, "volumes/", "volumes/"+namespace+":", 1) // Backups belong to a namespace.
 	case "volume.move":
 		body = api.VolumeMoveRequest{To: "node-1", From: "node-1"}

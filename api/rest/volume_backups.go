@@ -15,10 +15,11 @@ import (
 // BackupUpdate is a line in the response to a request that works on a volume's backups. Empty objects keep the
 // connection alive. A response that ends before a line with Done was cut off.
 type BackupUpdate struct {
-	Progress *api.VolumeBackupProgress `json:",omitempty"`
-	Done     bool                      `json:",omitempty"`
-	Backups  []api.VolumeBackup        `json:",omitempty"`
-	Error    *api.Error                `json:",omitempty"`
+	Progress  *api.VolumeBackupProgress `json:",omitempty"`
+	Done      bool                      `json:",omitempty"`
+	Backups   []api.VolumeBackup        `json:",omitempty"`
+	Rehearsal *api.Rehearsal            `json:",omitempty"`
+	Error     *api.Error                `json:",omitempty"`
 }
 
 // BackupDownload is a request for a part of a backup. See api.VolumeBackups.
@@ -48,24 +49,43 @@ func (c *Client) ExpireVolumeBackups(ctx context.Context, name string, r api.Vol
 
 func (c *Client) followBackup(ctx context.Context, path string, request any,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
+	last, err := c.lastUpdate(ctx, path, request, progress, w)
+	return last.Backups, err
+}
+
+// RehearseVolumeBackup implements api.VolumeBackups.
+func (c *Client) RehearseVolumeBackup(ctx context.Context, name string, r api.RehearsalRequest,
+	progress func(api.VolumeBackupProgress), w api.WriteMeta) (*api.Rehearsal, error) {
+	last, err := c.lastUpdate(ctx, expand("/v1/volumes/{name}/backups/rehearse", name), r, progress, w)
+	return last.Rehearsal, err
+}
+
+// PlanNodeRecovery implements api.VolumeBackups.
+func (c *Client) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRecovery, error) {
+	v, _, err := get[*api.NodeRecovery](ctx, c, expand("/v1/nodes/{id}/recovery", node), api.Query{})
+	return v, err
+}
+
+func (c *Client) lastUpdate(ctx context.Context, path string, request any,
+	progress func(api.VolumeBackupProgress), w api.WriteMeta) (BackupUpdate, error) {
 	body, _ := json.Marshal(request) // strings and numbers can always be encoded
 	header := http.Header{"Content-Type": {"application/json"}}
 	setMeta(header, w)
 	resp, err := c.send(ctx, http.MethodPost, path, header, bytes.NewReader(body))
 	if err != nil {
-		return nil, err
+		return BackupUpdate{}, err
 	}
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {
 		var u BackupUpdate
 		switch err := lines.Decode(&u); {
 		case err != nil:
-			return nil, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnknown,
+			return u, cmp.Or[error](ctx.Err(), api.Errorf(api.CodeUnknown,
 				"the connection to the leader was lost before it had finished"))
 		case u.Error != nil:
-			return u.Backups, u.Error
+			return u, u.Error
 		case u.Done:
-			return u.Backups, nil
+			return u, nil
 		case u.Progress != nil && progress != nil:
 			progress(*u.Progress)
 		}

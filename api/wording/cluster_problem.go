@@ -14,15 +14,19 @@ import (
 )
 
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
-func NodeDownProblem(n *api.Node, sharesName bool) api.Problem {
+func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
+	verb := "remove"
+	if hasVolumes {
+		verb = "recover"
+	}
 	node := n.Name
 	if sharesName {
 		node = fmt.Sprintf("%.8s", n.ID)
 	}
 	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
-		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.",
-			node)}
+		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node %s %s'.",
+			verb, node)}
 	if n.Drain != nil && !n.Drain.Active() {
 		p.Severity = api.SeverityWarning // The node was drained first, so this is probably maintenance.
 	}

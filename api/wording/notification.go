@@ -70,6 +70,11 @@ func AffectedJobs(jobs []*api.Job) string {
 	return "\nAffected: " + brief.List(append(sites, others...), 10) + "."
 }
 
+// RecoveryAdvice is the line that a notification adds for a node that is down and has volumes.
+func RecoveryAdvice(n *api.Node) string {
+	return fmt.Sprintf("\n%s has volumes. If the machine is gone for good, run 'cube node recover %.8s'.", n.Name, n.ID)
+}
+
 // NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended
 // to the last message sent before the limit takes effect.
 func NotifyLimitReached(n *model.Notification, limit int, until time.Time) string {

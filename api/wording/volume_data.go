@@ -169,7 +169,11 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 			d.NodeName)}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
 		p.Reason += " The last good backup is from " + moment(good.LastGood) + logEnd(d)
-		p.Hint = "If the machine is lost, run '" + d.RestoreCommand() + "'."
+		p.Hint = fmt.Sprintf("If the machine is lost, run 'cube node recover %.8s'. For this volume alone, run '%s'.",
+			d.NodeID, d.RestoreCommand())
+		if good.Dump {
+			p.Hint = "If the machine is lost, run '" + d.RestoreCommand() + "'."
+		}
 		return p
 	}
 	p.Reason += " The volume has no good backup."

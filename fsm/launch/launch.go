@@ -19,6 +19,8 @@ type Request struct {
 	Full     bool                 `json:",omitempty"` // skip the launch because too many runs are unfinished
 	Dispatch *api.DispatchRequest `json:",omitempty"`
 	Console  *api.ConsoleRequest  `json:",omitempty"` // launch a console, which any job can have
+
+	Rehearsal *api.RehearsalOrder `json:",omitempty"`
 }
 
 // rareLaunch is the interval from which a single skipped launch is a problem. Frequent jobs may overlap now and then,

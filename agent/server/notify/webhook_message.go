@@ -78,17 +78,23 @@ func eventMessage(s *fsm.Snapshot, n *model.Notification) *message {
 	return m
 }
 
-// unreachableData returns a line for each volume that the nodes have taken down with them.
+// unreachableData returns a line for each volume that the nodes have taken down with them, and the command that
+// recovers them.
 func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
 	const maxLines = 5 // Chat services limit the size of a message.
 	elsewhere := func(b api.VolumeBinding) bool { return !slices.Contains(nodes, b.NodeID) }
 	bindings := slices.DeleteFunc(s.AllVolumeBindings(), elsewhere)
 	problems := view.OutageProblems(&api.Permissions{Owner: true}, s, bindings)
 	for _, p := range problems[:min(len(problems), maxLines)] {
-		text += "\n" + p.Summary + ": " + p.Reason + " " + p.Hint
+		text += "\n" + p.Summary + ": " + p.Reason
 	}
 	if len(problems) > maxLines {
 		text += "\nFor the other volumes, run 'cube status'."
+	}
+	for _, id := range nodes {
+		if n := s.Node(id); n != nil && n.Status == api.NodeDown && s.HasBoundVolumes(id) {
+			text += wording.RecoveryAdvice(n)
+		}
 	}
 	return text
 }

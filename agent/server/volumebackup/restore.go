@@ -43,7 +43,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	c, err := s.planRestore(state, m, r)
 	if err == nil {
-		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
+		err = cmp.Or(authorizeRestore(api.PermissionsFrom(ctx), state, c), checkStillLost(c, r.LostNode))
 	}
 	if err == nil && r.Backup == "latest" && !c.Backup.Off {
 		err = checkChangesData(state, m, c.From)
@@ -53,7 +53,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	w = auditlog.About(w, m.fullName(),
 		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
-	c.Backup.Replace = w.Consent.CoversVolume(m.Volume)
+	c.Backup.Replace = w.Consent.CoversVolume(m.Volume) && r.LostNode == ""
 	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
@@ -305,7 +305,7 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 	}
 	defer end()
 	namespace := api.NamespaceOf(move.Backup.Job)
-	err = inPool(ctx, &s.restores, namespace, func() error {
+	err = inPool(ctx, s.poolFor(move), namespace, func() error {
 		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
 		if err != nil {
 			return err

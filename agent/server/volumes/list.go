@@ -55,6 +55,7 @@ func (s *Service) ListVolumes(ctx context.Context, q api.Query) ([]*api.VolumeVi
 				if !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !p.Sees(b.Job) }) {
 					v.Backups = view.FilterVolumeBackups(p, snapshot.VolumeBackups(v.NodeID, v.Name))
 					v.BackupFault, _ = api.WorstBackupFault(v.Backups, s.replica.Time())
+					v.Rehearsal = snapshot.LastRehearsal(v.NodeID, v.Name)
 				}
 			}
 			return filterVolumes(p, all), nil

@@ -1,0 +1,268 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/fsm"
+)
+
+// pingTimeout tells a node that works from one whose connection has yet to time out.
+const pingTimeout = 3 * time.Second
+
+// nodeRecovery plans how to go on without a node. The plan follows from the state and the stores, and is carried out
+// with ordinary restores and releases. So there is nothing to resume: the next plan has what is left.
+type nodeRecovery struct {
+	*Service
+	state *fsm.Snapshot
+	node  *api.Node // nil if it was removed
+	plan  api.NodeRecovery
+}
+
+// PlanNodeRecovery implements api.VolumeBackups.
+func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRecovery, error) {
+	l, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
+	r := &nodeRecovery{Service: s, state: s.replica.Snapshot()}
+	if err := r.findNode(node); err != nil {
+		return nil, err
+	}
+	if err := r.checkLost(ctx); err != nil {
+		return nil, err
+	}
+	seen := map[string]bool{}
+	for _, b := range r.state.AllVolumeBindings() {
+		if b.NodeID == r.plan.NodeID && !seen[b.Volume] && (!b.Shared || r.awaitsWriter(b)) {
+			seen[b.Volume] = true
+			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
+		}
+	}
+	r.addUnbound(seen)
+	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
+	// A restore marks the node as down, but a release has to wait for that.
+	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
+	if r.node != nil && r.node.Status != api.NodeDown && !restores {
+		return nil, r.notDownYet()
+	}
+	return &r.plan, s.replica.VerifyLeadership(ctx, l)
+}
+
+// findNode also finds a removed node that slots are still bound to. A name means the lost machine, not its successor.
+func (r *nodeRecovery) findNode(text string) error {
+	names := map[string]string{}
+	for _, b := range r.state.AllVolumeBindings() {
+		names[b.NodeID] = b.NodeName
+	}
+	for n := range r.state.Nodes() {
+		names[n.ID] = n.Name
+	}
+	found := slices.DeleteFunc(slices.Sorted(maps.Keys(names)), func(id string) bool {
+		return text == "" || !api.VolumeLocation{Node: text}.Matches(id, names[id])
+	})
+	if lost := slices.DeleteFunc(slices.Clone(found), r.connected); len(lost) > 0 {
+		found = lost
+	}
+	switch len(found) {
+	case 0:
+		return api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one: see 'cube node status'", text)
+	case 1:
+		r.node = r.state.Node(found[0])
+		r.plan = api.NodeRecovery{NodeID: found[0], NodeName: names[found[0]], Removed: r.node == nil,
+			Steps: []api.RecoveryStep{}}
+		return nil
+	}
+	return api.Errorf(api.CodeAmbiguous, "%q matches %d nodes. Use an ID: %s", text, len(found), brief.List(found, 10))
+}
+
+func (r *nodeRecovery) connected(node string) bool {
+	_, ok := r.dispatcher.SessionServer(node)
+	return ok
+}
+
+func (r *nodeRecovery) checkLost(ctx context.Context) error {
+	if r.node == nil || !r.connected(r.node.ID) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	if worker, err := r.dispatcher.WorkerOf(r.node.ID); err != nil || worker.Ping(ctx) != nil {
+		return r.notDownYet()
+	}
+	return api.Errorf(api.CodeConflict, "node %[1]s is connected, so it isn't lost: see 'cube node status %[1]s'",
+		r.node.Name)
+}
+
+func (r *nodeRecovery) notDownYet() error {
+	return api.Errorf(api.CodeBusy, "node %s doesn't answer, but doesn't count as down yet", r.node.Name)
+}
+
+// checkStillLost refuses a restore whose plan is out of date. The consent that came with it was for other data.
+func checkStillLost(c *fsm.RestoreVolume, node string) error {
+	if node != "" && (c.From != node || !c.Backup.Off) {
+		return api.Errorf(api.CodeConflict, "volume %[1]s is no longer lost: see 'cube volume status %[1]s'",
+			c.Volume.Name)
+	}
+	return nil
+}
+
+// awaitsWriter reports whether a slot can't use its shared volume elsewhere while the node may be writing to it.
+func (r *nodeRecovery) awaitsWriter(b api.VolumeBinding) bool {
+	j := r.state.Job(b.Job)
+	t := writerOf(j, b.Task, b.Volume)
+	return t != nil && j.WritesAlone(t, b.Volume)
+}
+
+func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.RecoveryStep {
+	d := r.state.VolumeData(b.NodeID, b.Volume)
+	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed}
+	if b.Shared {
+		step.Action = api.RecoverShared
+		return step
+	}
+	name := api.QualifiedName(api.NamespaceOf(d.Job), b.Volume)
+	if n := r.spareCopy(b); n != nil {
+		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",
+			n.Name, name)
+	}
+	wanted := slices.ContainsFunc(r.state.VolumeBindingsOn(b.NodeID, b.Volume),
+		func(b api.VolumeBinding) bool { return b.Use.BackedUp })
+	var m *manifest
+	var err error
+	if wanted || len(d.Backups) > 0 {
+		m, err = r.latestBackup(ctx, &d)
+	}
+	switch {
+	case err != nil:
+		return blocked(step, "%v. See 'cube volume backup list %s', and use 'cube volume restore'", err, name)
+	case m != nil && m.Dump:
+		return blocked(step, "%v", dumpAdvice(r.state, m, homeOf(r.state, m), false))
+	case m != nil:
+		return r.restoreStep(ctx, step, m)
+	case d.Seed != "" && !wanted:
+		step.Action = api.RecoverSeed
+	case r.wasEmpty(b) && api.LastGoodBackup(d.Backups) == nil:
+		step.Action = api.RecoverEmpty
+	default:
+		return blocked(step, "it has no backup. To go on without its data, run 'cube volume release -node %.8s %s'",
+			b.NodeID, name)
+	}
+	return step
+}
+
+func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep {
+	step.Action = api.RecoverBlocked
+	step.Problem = fmt.Sprintf(format, args...)
+	return step
+}
+
+func (r *nodeRecovery) restoreStep(ctx context.Context, step api.RecoveryStep, m *manifest) api.RecoveryStep {
+	step.Action = api.RecoverRestore
+	step.Instance = m.Instance
+	step.Size = m.Size
+	step.Until = r.restoredUntil(ctx, m)
+	for _, move := range r.state.VolumeMoves() {
+		if move.Volume.Name == step.Volume && move.From == r.plan.NodeID && move.Backup != nil && move.Undecided() {
+			step.Move = move
+			step.To, step.ToName = move.To, move.ToName
+		}
+	}
+	if step.Move != nil && step.Move.Backup.ID != m.ID { // Somebody has chosen another backup.
+		step.Until = step.Move.Backup.Time
+	}
+	end := r.replica.Time()
+	if r.node != nil && r.node.Status == api.NodeDown {
+		end = r.node.StatusAt
+	}
+	step.Lost = max(0, end.Sub(step.Until))
+	return step
+}
+
+// restoredUntil returns the moment up to which a restore of "latest" brings back the writes. m is that backup.
+func (s *Service) restoredUntil(_ context.Context, m *manifest) time.Time { return m.Time }
+
+// latestBackup returns what "latest" means for the data, or nil if it has no backup.
+func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*manifest, error) {
+	ctx, stores, end, err := r.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	f, err := r.find(ctx, stores, api.NamespaceOf(d.Job)+":"+d.Volume, "")
+	replacesIt := func(m *manifest) bool {
+		return m.Volume == d.Volume && homeOf(r.state, forPresentOwner(r.state, m)).NodeID == d.NodeID
+	}
+	i := slices.IndexFunc(f.backups, replacesIt)
+	if err != nil || i < 0 {
+		return nil, cmp.Or(err, f.storeError())
+	}
+	f.backups = ofInstance(f.backups, f.backups[i].Instance)
+	current, _ := r.state.VolumeCopy(d.NodeID, d.Volume)
+	row, _ := r.state.BackedUpVolume(current)
+	switch latest, err := f.selected("latest"); {
+	case err != nil:
+		return nil, err
+	case !replacesIt(latest[0]) || latest[0].Lineage != row.Lineage:
+		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", latest[0])
+	case latest[0].Damaged:
+		return nil, fmt.Errorf("the latest backup %s may be damaged", latest[0])
+	default:
+		return latest[0], authorize(api.PermissionsFrom(ctx), api.CapExec, latest)
+	}
+}
+
+// spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.
+func (r *nodeRecovery) spareCopy(b api.VolumeBinding) *api.Node {
+	for n := range r.state.Nodes() {
+		v := n.Volume(b.Volume)
+		if v == nil || v.Empty || slices.Contains(n.ReplacedVolumes, v.Name) ||
+			slices.Contains(n.MovingVolumes, v.Name) || len(r.state.VolumeBindingsOn(n.ID, v.Name)) > 0 {
+			continue
+		}
+		if row, _ := r.state.BackedUpVolume(fsm.CopyOf(n.ID, v)); api.HasOwnerInName(v.Name) || row.Wanted {
+			return n
+		}
+	}
+	return nil
+}
+
+// wasEmpty reports whether the volume had no files when its node last looked, and another node would create it again.
+func (r *nodeRecovery) wasEmpty(b api.VolumeBinding) bool {
+	if r.node == nil || r.node.Restored || !api.HasOwnerInName(b.Volume) {
+		return false
+	}
+	v := r.node.Volume(b.Volume)
+	return b.Pending || v != nil && v.Empty && b.Allows(r.node)
+}
+
+// addUnbound adds the rest of the data that would leave with the node.
+func (r *nodeRecovery) addUnbound(bound map[string]bool) {
+	if r.node == nil {
+		return
+	}
+	for _, l := range r.state.RemovalLosses(r.node) {
+		d := l.Data
+		step := api.RecoveryStep{Action: api.RecoverDrop, Volume: d.Volume, Job: d.Job, Instance: d.Instance,
+			Size: d.Size}
+		const giveUp = "To give up its data, run 'cube node remove %.8s'"
+		switch {
+		case bound[d.Volume]:
+			continue
+		case api.IsEveryNodeVolume(d.Volume):
+			step.Job = api.OwnerOfVolume(d.Volume)
+		case api.LastGoodBackup(d.Backups) != nil:
+			step = blocked(step, "no instance uses it, and its backups stay in the store. "+giveUp, r.node.ID)
+		default:
+			step = blocked(step, "it has no backup. "+giveUp, r.node.ID)
+		}
+		r.plan.Steps = append(r.plan.Steps, step)
+	}
+}

@@ -1,0 +1,181 @@
+package volumebackup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/api/wording"
+	"cube/scheduler"
+)
+
+// volumeGroup has the volumes of a lost node that must get the same new node: those of one instance, those of a job
+// that runs together, and those of everybody who shares one of them.
+type volumeGroup struct {
+	scheduler.VolumeSet
+	restores []*api.RecoveryStep
+	homes    []string // the nodes that already have some of the group's data, or are getting it
+}
+
+// chooseNodes gives each restore its node, or blocks it.
+func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
+	var groups []*volumeGroup
+	var sets []*scheduler.VolumeSet
+	for i := range r.plan.Steps {
+		step := &r.plan.Steps[i]
+		grouped := slices.ContainsFunc(groups, func(g *volumeGroup) bool { return slices.Contains(g.restores, step) })
+		if step.Action != api.RecoverRestore || grouped {
+			continue
+		}
+		g := r.groupOf(step.Volume)
+		g.RulesOut = func(n *api.Node) api.Reason {
+			if why := cmp.Or(r.rulesOut(g, n), g.lacksDisk(n, loads[n.ID], groups)); why != "" {
+				return reason.FromText(why)
+			}
+			return ""
+		}
+		groups = append(groups, g)
+		sets = append(sets, &g.VolumeSet)
+	}
+	scheduler.PlaceVolumes(r.state, sets)
+	for _, g := range groups {
+		for _, step := range g.restores {
+			switch {
+			case step.Move != nil:
+			case g.Node != nil:
+				step.To, step.ToName = g.Node.ID, g.Node.Name
+			default:
+				*step = blocked(*step, "no node can take it (%s). Add a machine, or make room on one", g.refusals())
+			}
+		}
+	}
+}
+
+func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
+	g := &volumeGroup{}
+	bindings := r.tiedTo(volume)
+	counted := map[string]bool{}
+	for _, b := range bindings {
+		g.Volumes = append(g.Volumes, b.Volume)
+		if n := r.state.Node(b.NodeID); n != nil && n != r.node && n.Status != api.NodeDown {
+			g.homes = append(g.homes, n.ID)
+		}
+		if key, instances := r.unitOf(b); !counted[key] {
+			counted[key] = true
+			g.Instances = append(g.Instances, instances...)
+		}
+	}
+	for i := range r.plan.Steps {
+		step := &r.plan.Steps[i]
+		if step.Action != api.RecoverRestore || !slices.ContainsFunc(bindings, func(b api.VolumeBinding) bool {
+			return b.NodeID == r.plan.NodeID && b.Volume == step.Volume
+		}) {
+			continue
+		}
+		if g.restores = append(g.restores, step); step.Move != nil {
+			g.homes = append(g.homes, step.To)
+		}
+	}
+	return g
+}
+
+// tiedTo returns the bindings of the group that a volume of the lost node belongs to.
+func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
+	byUnit := map[string][]api.VolumeBinding{}
+	for _, b := range r.state.AllVolumeBindings() {
+		if key, _ := r.unitOf(b); key != "" && !b.Shared {
+			byUnit[key] = append(byUnit[key], b)
+		}
+	}
+	tied := r.state.VolumeBindingsOn(r.plan.NodeID, volume)
+	for i := 0; i < len(tied); i++ {
+		key, _ := r.unitOf(tied[i])
+		next := byUnit[key]
+		if tied[i].NodeID == r.plan.NodeID {
+			next = slices.Concat(next, r.state.VolumeBindingsOn(r.plan.NodeID, tied[i].Volume))
+		}
+		for _, b := range next {
+			if !slices.Contains(tied, b) {
+				tied = append(tied, b)
+			}
+		}
+	}
+	return tied
+}
+
+// unitOf names what a binding ties to its node, and returns the instances of that. The key is "" if it ties nothing.
+func (r *nodeRecovery) unitOf(b api.VolumeBinding) (key string, instances []scheduler.TaskOfJob) {
+	j := r.state.Job(b.Job)
+	if j == nil { // It was purged, and may have run together.
+		return fmt.Sprint(b.Job, " ", b.Slot), nil
+	}
+	t := j.Task(b.Task)
+	if t == nil || !slices.Contains(j.BoundVolumes(t), b.Volume) {
+		t = writerOf(j, b.Task, b.Volume)
+	}
+	switch {
+	case t == nil:
+		return "", nil
+	case !j.Together:
+		return api.InstanceName(j.Name, t.Name, b.Slot), []scheduler.TaskOfJob{{Job: j, Task: t}}
+	}
+	for _, t := range j.Tasks {
+		instances = append(instances, slices.Repeat([]scheduler.TaskOfJob{{Job: j, Task: t}}, t.Count)...)
+	}
+	return j.Name, instances
+}
+
+// rulesOut returns why the group's volumes can't be restored to a node, or "". A recovery never replaces data.
+func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
+	switch {
+	case len(g.homes) > 0 && !slices.Contains(g.homes, n.ID):
+		return "the job's other volumes are on " + r.state.NodeName(g.homes[0])
+	case !n.Ready() || !r.dispatcher.Reaches(n):
+		return "not ready, or not eligible"
+	case !hasRestic(n):
+		return "restic is not installed"
+	}
+	for _, step := range r.plan.Steps {
+		if step.Move != nil || !slices.Contains(g.Volumes, step.Volume) {
+			continue
+		}
+		v := n.Volume(step.Volume)
+		if len(r.state.VolumeBindingsOn(n.ID, step.Volume)) > 0 || slices.Contains(n.MovingVolumes, step.Volume) ||
+			v != nil && (!v.Empty || v.ReadOnly || !v.Namespaces.Allows(api.NamespaceOf(step.Job))) {
+			return "it already has a volume " + step.Volume
+		}
+	}
+	return ""
+}
+
+// lacksDisk says if a node's disk is too small for g along with the groups that it already gets, or returns "".
+func (g *volumeGroup) lacksDisk(n *api.Node, load api.NodeLoad, all []*volumeGroup) string {
+	var needed int64
+	for _, o := range all {
+		for _, step := range o.restores {
+			if (o == g || o.Node == n) && step.Move == nil {
+				needed += step.Size
+			}
+		}
+	}
+	if free := (load.DiskTotal - load.Disk) << 20; load.DiskTotal > 0 && needed > free {
+		return fmt.Sprintf("it needs %s of disk space, and has %s", wording.Size(needed), wording.Size(free))
+	}
+	return ""
+}
+
+func (g *volumeGroup) refusals() string {
+	const listed = 4
+	var texts []string
+	for _, f := range g.Refusals {
+		texts = append(texts, f.Node+": "+wording.Reason(f.Why))
+	}
+	slices.Sort(texts)
+	if len(texts) > listed {
+		texts = append(texts[:listed], fmt.Sprint(len(texts)-listed, " more"))
+	}
+	return cmp.Or(strings.Join(texts, "; "), "none is up")
+}

@@ -1,0 +1,46 @@
+package api
+
+import "time"
+
+// NodeRecovery is a plan for the data of a lost machine. It only lists what is still to do.
+type NodeRecovery struct {
+	NodeID, NodeName string
+	Removed          bool           `json:",omitempty"` // the node is no longer in the cluster
+	Steps            []RecoveryStep // never nil
+}
+
+// RecoveryAction is what a recovery does about one volume.
+type RecoveryAction string
+
+// The actions.
+const (
+	RecoverRestore RecoveryAction = "restore" // restore its latest backup
+	RecoverSeed    RecoveryAction = "seed"    // start over from the project's files
+	RecoverEmpty   RecoveryAction = "empty"   // start empty, because the node has never reported a file in it
+	RecoverShared  RecoveryAction = "shared"  // let its only writer start on another node that shares it
+	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because its job has one on every node
+	RecoverBlocked RecoveryAction = "blocked" // nothing: the user has to decide, and the machine stays until then
+)
+
+// RecoveryStep is the plan for one volume or sticky disk of a lost machine.
+type RecoveryStep struct {
+	Action   RecoveryAction
+	Volume   string `json:",omitempty"` // empty for a sticky disk
+	Job      string `json:",omitempty"`
+	Instance string `json:",omitempty"` // for a restore, the one that selects the backup
+	Size     int64  `json:",omitempty"` // bytes
+	Seed     string `json:",omitempty"` // see VolumeData
+	// To and ToName are the node that gets a restored volume.
+	To, ToName string `json:",omitempty"`
+	// Until is the moment up to which a restore brings back the writes.
+	Until time.Time `json:",omitzero"`
+	// Lost is the time from Until to when the node was found to be down, or to now if that isn't known.
+	Lost    time.Duration `json:",omitempty"`
+	Move    *VolumeMove   `json:",omitempty"` // the restore, if it has already begun
+	Problem string        `json:",omitempty"` // for RecoverBlocked: why, and what to do
+}
+
+// Releases reports whether the step is carried out with Volumes.ReleaseVolume.
+func (s *RecoveryStep) Releases() bool {
+	return s.Action == RecoverSeed || s.Action == RecoverEmpty || s.Action == RecoverShared
+}
