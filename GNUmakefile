@@ -62,7 +62,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
 		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill)$$'
 	$(GO) test -tags integration,rclone,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestContinuousBackups|TestProductionLosesAMachine)$$'
+		-run '^(TestContinuousBackups|TestRehearseAndRecoverPostgres|TestProductionLosesAMachine)$$'
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an emulated machine; needs root, installs packages

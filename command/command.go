@@ -91,7 +91,7 @@ func (c *command) flagSet(g *generalFlags) *flag.FlagSet {
 func (c *command) parse(g *generalFlags, args []string) ([]string, error) {
 	f := c.flagSet(g)
 	flags, positional, err := reorder(f, args)
-	if err != nil && len(positional) > 1 && strings.Contains(c.args, " -- ") {
+	if err != nil && len(positional) > 1 && strings.Contains(c.args, "-- ") {
 		return nil, fmt.Errorf("put -- before a command that has flags, as in '%s -- %s'", positional[0],
 			positional[1])
 	}

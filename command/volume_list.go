@@ -46,5 +46,13 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		t.add(v.Name, volumeNode(v), volumeOwners(v), accessText(v), volumeSize(v), lastBackup(f, v), usedBy(v),
 			volumeSource(v), v.Path, namespaces)
 	}
+	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Rehearsal != nil }) {
+		at := slices.Index(t.header, "Backup") + 1
+		t.header = slices.Insert(t.header, at, "Rehearsal")
+		t.noTruncate = append(t.noTruncate, "Rehearsal")
+		for i, v := range all {
+			t.rows[i] = slices.Insert(t.rows[i], at, lastRehearsal(f, v))
+		}
+	}
 	s.printTable(f, t)
 }

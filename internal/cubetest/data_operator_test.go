@@ -213,6 +213,7 @@ func (o *operator) volumeCommands() []action {
 		{2, func(a *app) { o.try("volume backup now %s", a.volume) }},
 		{1, func(a *app) { o.try("volume backup verify %s", a.volume) }},
 		{1, func(a *app) { o.try("volume backup expire %s all", a.volume) }},
+		{2, func(a *app) { o.enter("volume backup rehearse " + a.volume + " -- " + pick(o.r, "echo", "sleep 1h")) }},
 		{4, o.moveVolume},
 		{1, func(a *app) {
 			o.try("volume move -detach -to %s %s", o.workingMachine().Name, a.volume)
@@ -317,6 +318,7 @@ func (o *operator) clusterCommands() []action {
 		{1, func(*app) { o.try("operator backup restore %s", o.snapshotFile()) }},
 		{1, func(*app) { o.try("operator backup restore latest") }},
 		{2, o.removeNode},
+		{3, o.recoverNode},
 	}
 }
 
@@ -344,6 +346,18 @@ func (o *operator) removeNode(a *app) {
 	m := o.machine(a)
 	if !o.try("node remove %s %.8s", pick(o.r, "", "-force"), m.nodeID()).refused() && o.faults[m] == "" {
 		o.faults[m] = removed
+	}
+}
+
+// recoverNode sometimes loses the machine first, because the command refuses one that works.
+func (o *operator) recoverNode(a *app) {
+	m := o.machine(a)
+	if len(o.faults) == 0 && o.r.IntN(3) > 0 {
+		o.strike(m, poweredOff)
+		o.pause(pick(o.r, 0, 60))
+	}
+	if s := o.try("node recover %s", m.Name); s.code == 2 {
+		o.follow(s.suggestions())
 	}
 }
 

@@ -126,6 +126,9 @@ type programDriver struct {
 func (d programDriver) Start(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (driver.Handle, time.Time, error) {
 	h, started, err := d.Driver.Start(ctx, c, progress)
+	if err == nil && strings.Contains(c.Job, rehearsalInfix) {
+		return h, started, d.rehearse(c)
+	}
 	for path := range strings.FieldsSeq(c.Env["PATHS"]) {
 		p := &program{dataset: datasetKey{c.Env["APP"], path, int(c.Slot)}, driver: d, handle: h, id: c.ID,
 			job: c.Job}

@@ -37,7 +37,8 @@ func TestNotificationsNameTheData(t *testing.T) {
 		rows, n1 := c.runDatabase(), c.Clients[0]
 		n1.Crash()
 		got := chat.accepts("ops", 3*time.Minute, "Node n1 is down")[0].Text
-		if !strings.Contains(got, "Data of job db is unreachable: db[0] has its data in volume data_db on n1") {
+		if !strings.Contains(got, "Data of job db is unreachable: db[0] has its data in volume data_db on n1") ||
+			!strings.Contains(got, "cube node recover "+n1.nodeID()[:8]) {
 			t.Errorf("got %q", got)
 		}
 		time.Sleep(10 * time.Minute)

@@ -189,7 +189,7 @@ func (o *operator) jobOf(a *app) (found *api.JobStatus) {
 	jobs, _, _ := o.Up().ListJobs(o.t.Context(), api.Query{Prefix: o.qualified(a.name)}) // There may be no leader.
 	for _, j := range jobs {
 		status, _, err := o.Up().Job(o.t.Context(), j.Name, api.Query{})
-		if err == nil && (j.Name == o.qualified(a.job) && found == nil || !status.Job.Stopped) {
+		if err == nil && !j.OneOff && (j.Name == o.qualified(a.job) && found == nil || !status.Job.Stopped) {
 			found = status
 		}
 	}

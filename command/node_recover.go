@@ -1,0 +1,369 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+// machineRecovery is a run of 'cube node recover'. It only uses restores, releases and a removal, which the guard
+// judges like any others.
+type machineRecovery struct {
+	read     readFlags
+	onlyPlan bool
+
+	s       *session
+	cluster api.Cluster
+	monitor *monitor
+	plan    *api.NodeRecovery // is updated with the outcome
+	machine machine           // has no role if it was removed earlier
+}
+
+func newNodeRecover(m *Meta) *command {
+	var r machineRecovery
+	return &command{
+		meta: m, name: "node recover", args: "<machine>", min: 1, max: 1, predict: predictMachines,
+		mayLoseData: true, replacesCopy: true,
+		readsInput: true,
+		synopsis:   "Recover from a lost machine",
+		description: `
+Shows where each volume of a lost machine goes and how much of it is lost, and asks once. It then restores the latest
+backups to nodes that can run their tasks, and removes the machine, also if it was a server. Make sure that the machine
+is switched off.
+
+A volume that has a seed and no backup starts over from the project's files. If other data has no usable backup, the
+rest is still restored, but the machine stays, and the exit code is 2.
+
+If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
+-accept-loss for each volume.`,
+		example: `
+$ cube node recover m2
+$ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
+		flags: func(f *flag.FlagSet) {
+			f.BoolVar(&r.onlyPlan, "plan", false, "Only show the plan.")
+			r.read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, args []string) (err error) {
+			if err := r.read.check(); err != nil {
+				return err
+			}
+			r.s = s
+			if r.cluster, err = s.cluster(); err != nil {
+				return err
+			}
+			if err := r.run(ctx, args[0]); err != nil {
+				return failed(err, "recovering %q", args[0])
+			}
+			return nil
+		},
+	}
+}
+
+func (r *machineRecovery) printsData() bool { return r.read.json || r.read.template != "" }
+
+func (r *machineRecovery) run(ctx context.Context, name string) error {
+	if err := r.find(ctx, name); err != nil {
+		return err
+	}
+	if !r.printsData() {
+		r.printPlan()
+	}
+	if !r.onlyPlan && (len(r.plan.Steps) == 0 || len(r.blocked()) < len(r.plan.Steps)) {
+		if err := r.ask(); err != nil {
+			return err
+		}
+		ctx, stop := r.s.Interrupt(ctx)
+		defer stop()
+		if err := r.carryOut(ctx); ctx.Err() != nil {
+			return fmt.Errorf("interrupted, but restores that have begun continue. To finish, run %s", r.again())
+		} else if err != nil {
+			return err
+		}
+	}
+	done, err := r.read.emit(r.s, r.plan)
+	if err != nil || len(r.blocked()) == 0 {
+		return err
+	}
+	if !done {
+		r.printBlocked()
+	}
+	return exitCode(exitNotPlaced)
+}
+
+func (r *machineRecovery) again() string {
+	return fmt.Sprintf("'cube node recover %.8s'", r.plan.NodeID)
+}
+
+func (r *machineRecovery) blocked() []api.RecoveryStep {
+	return slices.DeleteFunc(slices.Clone(r.plan.Steps), func(s api.RecoveryStep) bool {
+		return s.Action != api.RecoverBlocked
+	})
+}
+
+func (r *machineRecovery) fetchPlan(ctx context.Context, node string) (*api.NodeRecovery, error) {
+	return retry(ctx, r.s, shouldRetryWrite, func() (*api.NodeRecovery, error) {
+		return r.cluster.PlanNodeRecovery(ctx, node)
+	})
+}
+
+// find gets the plan and the machine's roles. A machine that is only a server has an empty plan.
+func (r *machineRecovery) find(ctx context.Context, name string) error {
+	plan, noPlan := r.fetchPlan(ctx, name)
+	if code := api.CodeOf(noPlan); noPlan != nil && code != api.CodeNotFound && code != api.CodeConflict {
+		return noPlan
+	}
+	all, err := retry(ctx, r.s, serversAway, func() ([]machine, error) { return listMachines(ctx, r.cluster, false) })
+	if err != nil {
+		return err
+	}
+	if noPlan == nil {
+		r.plan = plan
+		if i := slices.IndexFunc(all, func(m machine) bool { return slices.Contains(m.ids(), plan.NodeID) }); i >= 0 {
+			r.machine = all[i]
+		}
+		return nil
+	}
+	switch r.machine, err = chooseMachine(all, name, false); {
+	case err != nil || r.machine.Server == nil:
+		return cmp.Or(err, noPlan)
+	case r.machine.NodeView != nil: // The user has named its server.
+		r.plan, err = r.fetchPlan(ctx, r.machine.ID)
+		return err
+	case r.machine.running():
+		return errors.New(r.machine.describe() + " is running, so it isn't lost")
+	}
+	r.plan = &api.NodeRecovery{NodeID: r.machine.Server.ID, NodeName: r.machine.Server.Name,
+		Steps: []api.RecoveryStep{}}
+	return nil
+}
+
+func (r *machineRecovery) printPlan() {
+	t := newTable("Volume", "Instance", "Size", "Plan", "Lost")
+	t.noTruncate = []string{"Volume", "Plan", "Lost"}
+	for _, step := range r.plan.Steps {
+		size := "unknown"
+		if step.Size > 0 {
+			size = wording.Size(step.Size)
+		}
+		action, lost := recoveryTexts(&step)
+		t.add(cmp.Or(step.Volume, "(sticky disk)"), cmp.Or(step.Instance, step.Job), size, action, lost)
+	}
+	if len(t.rows) == 0 {
+		r.s.print(printable("No data is left to recover from "+r.plan.NodeName) + "\n")
+		return
+	}
+	r.s.printTable(r.read.format(r.s), t)
+	r.s.print("\n")
+}
+
+func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
+	switch step.Action {
+	case api.RecoverRestore:
+		return "restore to " + step.ToName, fmt.Sprintf("writes since %s (%s)",
+			step.Until.UTC().Format("Jan 2 15:04:05 MST"), duration(step.Lost))
+	case api.RecoverSeed:
+		return "start from " + step.Seed, "all that the program has changed"
+	case api.RecoverEmpty:
+		return "start empty", "it was empty when last seen"
+	case api.RecoverShared:
+		return "use from another node", "nothing, because it is shared"
+	case api.RecoverDrop:
+		return "leave behind", "this node's copy; each node has its own"
+	}
+	return "needs your decision", ""
+}
+
+func (r *machineRecovery) printBlocked() {
+	for _, step := range r.blocked() {
+		what := "Volume " + step.Volume
+		if step.Volume == "" {
+			what = "The sticky disk of " + step.Instance
+		}
+		r.s.print(printable(what+" is not recovered: "+strings.ReplaceAll(step.Problem, "\n", " ")) + "\n")
+	}
+	if !r.plan.Removed {
+		r.s.print(printable(r.plan.NodeName) + " stays in the cluster. ")
+	}
+	r.s.print("To go on after that, run " + r.again() + "\n")
+}
+
+// ask gets the consent for all steps, from the flags or with one question.
+func (r *machineRecovery) ask() error {
+	consent := &r.s.general.consent
+	var flags []string
+	if !consent.SaysOff(r.plan.NodeID, r.plan.NodeName) {
+		flags = append(flags, "-machine-is-off "+r.plan.NodeName)
+	}
+	var losses []string
+	for _, step := range r.plan.Steps {
+		if step.Action != api.RecoverBlocked && step.Action != api.RecoverShared && !consent.CoversVolume(step.Volume) {
+			flags = append(flags, "-accept-loss "+step.Volume)
+			losses = append(losses, step.Volume)
+		}
+	}
+	if len(flags) == 0 {
+		return nil
+	}
+	if !r.s.isTerminal() || r.printsData() {
+		return fmt.Errorf("this needs your consent, so nothing was changed. To go ahead, add %s",
+			strings.Join(flags, " "))
+	}
+	question := "Is " + r.plan.NodeName + " switched off, and do you want to go ahead?"
+	if len(r.blocked()) == 0 && !r.plan.Removed {
+		question = "Cube will also remove " + r.machine.describe() + ". " + question
+	}
+	if err := r.s.confirm(false, printable(question)); err != nil {
+		return err
+	}
+	consent.Off = append(consent.Off, r.plan.NodeID)
+	consent.Loss = append(consent.Loss, losses...)
+	return nil
+}
+
+func (r *machineRecovery) carryOut(ctx context.Context) error {
+	r.monitor = newMonitor(r.s, r.cluster, timeoutFlag{}, false)
+	if r.printsData() {
+		r.monitor.screen = &plainScreen{out: r.s.Stderr, now: r.s.Now}
+	}
+	failures := r.forEachStep(ctx, r.startRestore)
+	if err := r.refusedOutright(failures); err != nil {
+		return err
+	}
+	for i := range r.plan.Steps {
+		if move := r.plan.Steps[i].Move; move != nil {
+			failures[i] = r.follow(ctx, move)
+		}
+	}
+	// The releases come last, so that their instances follow the restored volumes.
+	for i, err := range r.forEachStep(ctx, r.release) {
+		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
+			r.monitor.screen.log(true, printable("Released volume "+step.Volume))
+		}
+		failures[i] = cmp.Or(failures[i], err)
+	}
+	if err := r.noteRemaining(ctx, failures); err != nil || len(r.blocked()) > 0 || r.plan.Removed {
+		return err
+	}
+	return r.remove(ctx)
+}
+
+// refusedOutright returns the guard's refusal if no restore has begun. The machine may have shown a sign of life.
+func (r *machineRecovery) refusedOutright(failures []error) error {
+	i := slices.IndexFunc(failures, func(err error) bool { return api.CodeOf(err) == api.CodeDataLoss })
+	if i < 0 || slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Move != nil }) {
+		return nil
+	}
+	return failures[i]
+}
+
+// forEachStep makes its first attempts at the same time, because for each one, the leader listens for seconds whether
+// the machine answers.
+func (r *machineRecovery) forEachStep(ctx context.Context,
+	do func(context.Context, *api.RecoveryStep, api.WriteMeta) error) []error {
+	const atOnce = 16
+	steps := r.plan.Steps
+	errs, metas := make([]error, len(steps)), make([]api.WriteMeta, len(steps))
+	var running sync.WaitGroup
+	for i := range steps {
+		metas[i] = r.s.writeMeta()
+		running.Go(func() { errs[i] = do(ctx, &steps[i], metas[i]) })
+		if (i+1)%atOnce == 0 {
+			running.Wait()
+		}
+	}
+	running.Wait()
+	for i, err := range errs {
+		if err != nil && serversAway(err, 0) {
+			_, errs[i] = retry(ctx, r.s, serversAway, func() (any, error) { return nil, do(ctx, &steps[i], metas[i]) })
+		}
+	}
+	return errs
+}
+
+func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
+	if step.Action == api.RecoverRestore && step.Move == nil {
+		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID,
+			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.Instance, Backup: "latest"}}
+		step.Move, err = r.cluster.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, w)
+	}
+	return err
+}
+
+func (r *machineRecovery) follow(ctx context.Context, move *api.VolumeMove) error {
+	if err := cmp.Or(followVolumeMove(ctx, r.monitor, r.cluster, move), ctx.Err()); err != nil {
+		return err
+	}
+	if move.Failure != "" {
+		return fmt.Errorf("the restore failed: %s", move.Failure)
+	}
+	r.monitor.screen.log(true, printable("Restored volume "+move.Volume.Name+" to "+move.ToName))
+	return nil
+}
+
+func (r *machineRecovery) release(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
+	if step.Releases() {
+		_, err = r.cluster.ReleaseVolume(ctx, step.Volume, api.VolumeLocation{Node: r.plan.NodeID}, w)
+	}
+	return err
+}
+
+// noteRemaining blocks the steps that a new plan still has. That also proves that the machine hasn't come back.
+func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) error {
+	next, err := r.fetchPlan(ctx, r.plan.NodeID)
+	if api.CodeOf(err) == api.CodeNotFound {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, step := range next.Steps {
+		if step.Action == api.RecoverDrop {
+			continue
+		}
+		step.Action = api.RecoverBlocked
+		step.Problem = cmp.Or(step.Problem, "its plan has changed")
+		i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
+			return s.Volume == step.Volume && (s.Volume != "" || s.Instance == step.Instance)
+		})
+		if i < 0 {
+			r.plan.Steps = append(r.plan.Steps, step)
+			continue
+		}
+		if failures[i] != nil {
+			step.Problem = failures[i].Error()
+		}
+		r.plan.Steps[i] = step
+	}
+	return nil
+}
+
+func (r *machineRecovery) remove(ctx context.Context) (err error) {
+	removal := machineRemoval{force: true, yes: true} // The user has stated that the machine is off.
+	if r.machine.Server == nil {
+		_, err = removal.removeClient(ctx, r.s, r.cluster, r.plan.NodeID)
+	} else if err = r.checkServerLost(ctx); err == nil {
+		err = removal.removeServer(ctx, r.s, r.cluster, r.machine)
+	}
+	if err != nil {
+		return fmt.Errorf("its volumes are recovered, but the machine was not removed: %w", err)
+	}
+	if r.plan.Removed = true; !r.printsData() {
+		removal.print(r.s, format{}, r.machine)
+	}
+	return nil
+}
+
+func (r *machineRecovery) checkServerLost(ctx context.Context) error {
+	peers, err := retry(ctx, r.s, serversAway, func() ([]api.RaftPeer, error) { return r.cluster.RaftPeers(ctx) })
+	if slices.ContainsFunc(peers, func(p api.RaftPeer) bool { return p.ID == r.machine.Server.ID && p.Alive }) {
+		return errors.New("its server is still running")
+	}
+	return err
+}

@@ -1,0 +1,118 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+const rehearsalInfix = "-rehearsal-"
+
+// rehearse ruins the rows in a rehearsal's volumes. The model notices if they are anybody else's.
+func (d programDriver) rehearse(c *driver.Config) error {
+	found := false
+	for _, v := range c.Volumes {
+		if len(rowsBelow(v.Path)) == 0 {
+			continue
+		}
+		found = true
+		if err := os.WriteFile(filepath.Join(v.Path, rowsFile), []byte("rehearsed\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	if !found || len(c.Ports) > 0 {
+		d.programs.dataModel.fail("a rehearsal starts without its data, or with ports: %+v", c)
+	}
+	return nil
+}
+
+func (o *operator) awaitNoRehearsal() {
+	o.t.Helper()
+	o.Eventually("the rehearsal is cleaned up", 5*time.Minute, func(ctx context.Context) error {
+		left, _ := filepath.Glob(filepath.Join(o.disks(), "*", "client", "rehearsals", "*"))
+		jobs, _, err := o.Up().ListJobs(ctx, api.Query{})
+		for _, j := range jobs {
+			if j.OneOff {
+				left = append(left, j.Name)
+			}
+		}
+		if len(left) > 0 {
+			return fmt.Errorf("left over: %q", left)
+		}
+		return err
+	})
+}
+
+func TestRehearsal(t *testing.T) {
+	withBackups(t, 1, func(o *operator, db *app) {
+		const rehearse = "volume backup rehearse "
+		o.expect(1, rehearse+"db-data", "has no checks")
+		o.expect(1, rehearse+"-backup nothing db-data -- echo", "has no backup")
+		o.expect(1, rehearse+"db-data -- typo", "typo not found")
+		o.expect(0, rehearse+"-node "+o.dataOf(db).machine+" db-data -- echo 42 rows", "42 rows", "passed in")
+		o.expect(0, "volume list", " Rehearsal ", "passed")
+		o.expect(2, rehearse+"-timeout 5s db-data -- exit 3", "within 5s", "code 3")
+		o.expect(0, "volume list", "failed")
+		o.eligible(o.Clients[0], false)
+		o.expect(1, rehearse+"-node n1 db-data -- echo", "no node can run")
+
+		o.runOn(o.Clients[0], "shop", writingTask("checked", backedUp, `
+			volume "cache" { destination = "/cache" }
+			check "ready" {
+				type    = "exec"
+				command = ["echo"]
+			}`))
+		o.expect(0, rehearse+"-json shop:checked", `"Passed": true`, "cache_checked_shop has no backup")
+		_, err := o.ViewerOf("shop").RehearseVolumeBackup(o.t.Context(), "shop:checked", api.RehearsalRequest{}, nil,
+			api.WriteMeta{})
+		if api.CodeOf(err) != api.CodeForbidden {
+			o.t.Errorf("a viewer's rehearsal: %v", err)
+		}
+		o.awaitNoRehearsal()
+		o.observe()
+		o.checkBackups(db)
+	})
+}
+
+func TestRehearsalEndsWithWhoeverDies(t *testing.T) {
+	withBackups(t, 3, func(o *operator, _ *app) {
+		m := o.named(machineAfter(o.machineOf("db").Name))
+		for _, stage := range []string{"restoring", "running the command"} {
+			for _, victim := range []string{"caller", "leader", "agent"} {
+				o.tell("the %s dies while %s", victim, stage)
+				ctx, cancel := context.WithCancel(o.t.Context())
+				request := api.RehearsalRequest{Node: m.Name, Command: []string{"sleep", "1h"}}
+				_, err := o.Up().RehearseVolumeBackup(ctx, "db-data", request, func(p api.VolumeBackupProgress) {
+					if !strings.HasPrefix(p.Message, stage) {
+						return
+					}
+					synctest.Wait() // The step gets under way.
+					switch victim {
+					case "caller":
+						cancel()
+					case "leader":
+						o.crashLeader()
+					case "agent":
+						o.strike(m, crashed)
+						o.repair(m)
+					}
+				}, api.WriteMeta{})
+				if cancel(); err == nil {
+					o.t.Errorf("the rehearsal has a result, although the %s died while %s", victim, stage)
+				}
+				o.awaitNoRehearsal()
+			}
+		}
+		if list := o.cube("volume list").out; strings.Contains(list, " Rehearsal ") {
+			o.t.Errorf("an interrupted rehearsal was recorded:\n%s", list)
+		}
+	})
+}
