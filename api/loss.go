@@ -19,6 +19,7 @@ const (
 	LossScattered   LossKind = "scattered"    // the instances want to share a volume that has several copies
 	LossWriters     LossKind = "writers"      // single writers on several nodes would write to one shared volume
 	LossBackups     LossKind = "backups"      // the volume's backups end
+	LossContinuous  LossKind = "continuous"   // its backups go on, but without the database's log
 	LossDeleted     LossKind = "deleted"      // the volume goes to the trash
 	LossReplaced    LossKind = "replaced"     // a backup or another copy takes the place of the data
 	LossReleased    LossKind = "released"     // the instance may start without its data

@@ -39,7 +39,7 @@ Shows where each volume of a lost machine goes and how much of it is lost, and a
 backups to nodes that can run their tasks, and removes the machine, also if it was a server. Make sure that the machine
 is switched off.
 
-A volume that has a seed and no backup starts over from the project's files. If other data has no usable backup, the
+A single file from the project starts over if it has no backup. If other data has no usable backup, the
 rest is still restored, but the machine stays, and the exit code is 2.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
@@ -87,6 +87,9 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 		} else if err != nil {
 			return err
 		}
+		if err := r.awaitDatabases(ctx); err != nil {
+			return err
+		}
 	}
 	done, err := r.read.emit(r.s, r.plan)
 	if err != nil || len(r.blocked()) == 0 {
@@ -96,6 +99,16 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 		r.printBlocked()
 	}
 	return exitCode(exitNotPlaced)
+}
+
+// awaitDatabases only waits if no instance can be held up by a volume that is still missing.
+func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
+	for _, step := range r.plan.Steps {
+		if step.Move != nil && len(r.blocked()) == 0 {
+			err = cmp.Or(err, awaitReplay(ctx, r.s, r.monitor, r.cluster, step.Move))
+		}
+	}
+	return err
 }
 
 func (r *machineRecovery) again() string {

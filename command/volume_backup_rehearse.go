@@ -41,6 +41,7 @@ $ cube volume backup rehearse data -- psql -U postgres -c 'TABLE orders'`,
 			f.DurationVar(&o.Timeout, "timeout", api.DefaultRehearsalTimeout,
 				"How long the program may run without passing, as a `duration`.")
 			declareBackupInstance(f, &o.VolumeBackupSelector)
+			declareBackupMoment(f, m, &o.VolumeBackupSelector)
 			o.read.declareData(f)
 		},
 		run: onVolumeBackups(&o.read, "rehearsing the backup of volume", o.rehearse),

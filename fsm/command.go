@@ -92,7 +92,6 @@ var commandTypes = [...]commandType{
 	59: command[SetEdgeRecords]("set-edge-records"),
 	64: command[ScheduleVolumeBackups]("schedule-volume-backups"),
 	65: command[RecordVolumeBackup]("record-volume-backup"),
-	90: command[RecordVolumeLog]("record-volume-log"),
 	66: command[RecordOverdueBackup]("record-overdue-backup"),
 	67: command[RestoreVolume]("restore-volume"),
 	68: command[RecordVolumeSizes]("record-volume-sizes"),
@@ -101,6 +100,7 @@ var commandTypes = [...]commandType{
 	77: command[RecordRehearsal]("record-rehearsal"),
 	80: command[SetRouteFailures]("set-route-failures"),
 	81: command[RecordRefusedUpload]("record-refused-upload"),
+	82: command[RecordVolumeLog]("record-volume-log"),
 }
 
 // commandType describes an implementation of Body.

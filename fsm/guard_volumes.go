@@ -157,6 +157,7 @@ func (c *comparison) newMounts(old, next *api.Job) {
 	known, written := map[string]bool{}, map[string]bool{}
 	for task, r := range writtenVolumes(old) {
 		known[r.Source] = true
+		c.endedLogs(r, next)
 		written[r.Source] = written[r.Source] || task.Count > 0 && !old.Stopped
 	}
 	for task, r := range writtenVolumes(next) {
@@ -168,6 +169,25 @@ func (c *comparison) newMounts(old, next *api.Job) {
 			c.before.nodesSharing(r.Source) != nil && c.after.hasSoleWriter(r.Source, next) {
 			c.Losses = append(c.Losses,
 				api.Loss{Kind: api.LossWriters, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
+		}
+	}
+}
+
+// endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
+func (c *comparison) endedLogs(old *api.VolumeRequest, next *api.Job) {
+	if old.Backup == nil || old.Backup.Continuous == "" {
+		return
+	}
+	for _, r := range writtenVolumes(next) {
+		if r.Source != old.Source || r.Backup == nil || r.Backup.Continuous != "" {
+			continue
+		}
+		for _, node := range c.before.volumes.nodesOf(next.Name, r.Source, false) {
+			current, _ := c.before.currentCopy(node, r.Source)
+			row, _ := c.before.backedUp(current)
+			if slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot }) {
+				c.lose(api.LossContinuous, node, r.Source)
+			}
 		}
 	}
 }

@@ -128,3 +128,17 @@ func TestRestoreBindsAJobThatIsNotThereYet(t *testing.T) {
 		reason.VolumeElsewhere.New("data", c.m.Snapshot().NodeName("n1")))
 	equal(t, "with the data", c.try("db", 0, "n1"), "")
 }
+
+func TestEndingAWorkingLogNeedsConsent(t *testing.T) {
+	c := backedUpCluster(t)
+	continuous := func(t *api.Task) { t.Volumes[0].Backup.Continuous = "postgres" }
+	c.ok(dbWith(withBackup, continuous))
+	c.losing(dbWith(withBackup)) // It may not have been PostgreSQL.
+	ordinary := c.m.Snapshot().Job("db")
+	c.ok(dbWith(withBackup, continuous))
+	reverted := withBackupsOf(ordinary, c.m.Snapshot().Job("db"))
+	equal(t, "after an automatic revert", reverted[0].Volumes[0].Backup.Continuous, "postgres")
+	c.ok(&RecordVolumeLog{VolumeCopy: dataOn("n1"), Lineage: dataOn("n1").ID, To: "/backups",
+		Log: VolumeLog{On: true, Slot: true}})
+	c.losing(dbWith(withBackup), api.LossContinuous)
+}

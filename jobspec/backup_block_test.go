@@ -42,6 +42,8 @@ func TestBackupBlocksThatCannotWork(t *testing.T) {
 		"pause = true is not":    block("command = [\"d\"]\npause = true"),
 		"with command":           block("command = [\"d\"]\nmax_pause = \"1s\""),
 		"with pause = false":     block("pause = false\nmax_pause = \"1s\""),
+		`must be "postgres"`:     block(`continuous = "mysql"`),
+		"a consistent copy":      block("continuous = \"postgres\"\npause = false"),
 		"read-only":              inVolume("read_only = true\nbackup {}"),
 		"in a system job":        "type = \"system\"\n" + block(""),
 		"a batch job ends":       "type = \"batch\"\n" + block(`command = ["d"]`),

@@ -41,8 +41,8 @@ func Loss(l *api.Loss) string {
 	case api.LossWriters:
 		return fmt.Sprintf(`with job %q, several instances would write to the files in shared volume %s, which corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
 			d.Job, d.Volume)
-	case api.LossBackups:
-		return "the backups of " + volume + " would end. To keep them, run a file that has its backup settings"
+	case api.LossBackups, api.LossContinuous:
+		return endedBackups(l, volume)
 	case api.LossDeleted:
 		return "this would delete data of " + volume + ". " + undo(l)
 	case api.LossReplaced:
@@ -97,6 +97,13 @@ func MachineAlive(d *api.VolumeData, n *api.Node, sign string) string {
 		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be writing to volume %s. If these servers replace the old ones, reconnect the machine or switch it off. If they are only a rehearsal, run 'cube node remove -force %[1]s' on them", d.NodeName, sign, d.Volume)
 	}
 	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent and its network, or switch the machine off", d.NodeName, sign, d.Volume)
+}
+
+func endedBackups(l *api.Loss, volume string) string {
+	if l.Kind == api.LossContinuous {
+		return "the backups of " + volume + " would no longer be continuous, so all writes since the latest one would be at risk. To keep them as they are, run a file that has its backup settings"
+	}
+	return "the backups of " + volume + " would end. To keep them, run a file that has its backup settings"
 }
 
 func undo(l *api.Loss) string {

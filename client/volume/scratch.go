@@ -18,8 +18,12 @@ func RestoreScratch(dir string, o rpc.RestoreOrder, fill FillFunc) error {
 		return api.Errorf(api.CodeInternal, "%w", err)
 	}
 	free, total := int64(disk.Bavail)*int64(disk.Bsize), int64(disk.Blocks)*int64(disk.Bsize)
-	if crowds(o.Size, free-o.Size, total) {
-		return api.Errorf(api.CodeTooLarge, "a copy of volume %s (%s) would leave less than 10%% of the disk free: choose another node with -node", o.Change.Name, api.FormatBytes(o.Size))
+	size := o.Size
+	if o.Log != nil {
+		size += int64(o.Log.End - o.Log.Start)
+	}
+	if crowds(size, free-size, total) {
+		return api.Errorf(api.CodeTooLarge, "a copy of volume %s (%s) would leave less than 10%% of the disk free: choose another node with -node", o.Change.Name, api.FormatBytes(size))
 	}
 	return New(dir, nil, nil).Restore(o, fill)
 }

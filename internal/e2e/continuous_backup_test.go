@@ -97,7 +97,7 @@ func (f *backupFleet) undoDrops() string {
 	f.awaitContinuous()
 	f.sql("CREATE DATABASE archive", "SELECT pg_switch_wal()",
 		"CREATE TABLE precious AS SELECT generate_series(1, 50000) n")
-	before := f.storedMoment("DROP DATABASE archive", "DROP TABLE precious")
+	before := f.storedMoment("DROP DATABASE archive", "DROP TABLE precious", "CREATE TABLE early ()")
 	after := f.storedMoment("CREATE TABLE late ()")
 
 	f.failsWith(1, "the log starts later", restoreLedger("-at", "24h", "ledger")...)

@@ -32,7 +32,11 @@ func TestContinuousBackups(t *testing.T) {
 	f := newBackupFleet(t, 3)
 	f.configureStore()
 	f.join("n2", "127.0.0.12")
-	f.does(restoreLedger("-at", f.undoDrops(), "ledger")...)
+	afterDrops := f.undoDrops()
+	f.says(0, "dropped: true", "volume", "backup", "rehearse", "-at", afterDrops, "ledger", "--", "psql", "-c",
+		"SELECT 'dropped: ' || (to_regclass('precious') IS NULL), count(*) FROM early")
+	f.does(restoreLedger("-at", afterDrops, "ledger")...)
+	f.sql("TABLE early")
 	if got := f.sql("SELECT to_regclass('precious'), to_regclass('late'), version()"); !strings.HasPrefix(got, "||") {
 		t.Errorf("the second restore has %s", got)
 	} else {
@@ -291,7 +295,9 @@ func (f *backupFleet) logIsTurnedOff() {
 	slots := inLedger("psql", "-Atc", "SELECT 'slots: ' || count(*) FROM pg_replication_slots")
 	f.says(0, "slots: 1", slots...)
 	container := f.ledgerContainer()
-	f.does("run", write(f.t, "ledger.hcl", strings.Replace(ledgerTask, continuousLine, "", 1)))
+	ordinary := write(f.t, "ledger.hcl", strings.Replace(ledgerTask, continuousLine, "", 1))
+	f.says(1, "no longer be continuous", "run", ordinary)
+	f.does("run", "-accept-loss", "ledger_ledger", ordinary)
 	f.comesToSay(generous, "slots: 0", slots...)
 	f.does("run", write(f.t, "ledger.hcl", ledgerTask))
 	f.awaitContinuous()

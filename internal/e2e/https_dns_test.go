@@ -104,11 +104,7 @@ _acme-challenge.other CNAME alias
 controls {};
 zone "test" { type primary; file "zone"; update-policy { grant cube zonesub TXT; }; };
 `, filepath.Dir(zone), bindAddress, port))
-	program := "../../bin/bind/usr/sbin/named"
-	if _, err := os.Stat(program); err != nil {
-		program = "/usr/sbin/named"
-	}
-	cmd := exec.Command(program, "-g", "-n1", "-c", config)
+	cmd := exec.Command(bindProgram(), "-g", "-n1", "-c", config)
 	log := &lockedBuffer{}
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
@@ -120,6 +116,14 @@ zone "test" { type primary; file "zone"; update-policy { grant cube zonesub TXT;
 			t.Log(log.String())
 		}
 	})
+}
+
+func bindProgram() string {
+	program, _ := filepath.Abs("../../bin/bind/usr/sbin/named")
+	if _, err := os.Stat(program); err != nil {
+		return "/usr/sbin/named"
+	}
+	return program
 }
 
 // slowSecondary is a name server that lacks all records until current is set.

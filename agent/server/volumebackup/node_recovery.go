@@ -146,8 +146,8 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	case m != nil && m.Dump:
 		return blocked(step, "%v", dumpAdvice(r.state, m, homeOf(r.state, m), false))
 	case m != nil:
-		return r.restoreStep(ctx, step, m)
-	case d.Seed != "" && !wanted:
+		return r.restoreStep(step, m)
+	case d.Seed != "" && !wanted && r.seedsOneFile(b):
 		step.Action = api.RecoverSeed
 	case r.wasEmpty(b) && api.LastGoodBackup(d.Backups) == nil:
 		step.Action = api.RecoverEmpty
@@ -158,24 +158,30 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	return step
 }
 
+// seedsOneFile tells a configuration file from a project's directory, which may well have uploads or a database.
+func (r *nodeRecovery) seedsOneFile(b api.VolumeBinding) bool {
+	j := r.state.Job(b.Job)
+	return j != nil && j.SeedOf(b.Volume).File != ""
+}
+
 func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep {
 	step.Action = api.RecoverBlocked
 	step.Problem = fmt.Sprintf(format, args...)
 	return step
 }
 
-func (r *nodeRecovery) restoreStep(ctx context.Context, step api.RecoveryStep, m *manifest) api.RecoveryStep {
+func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.RecoveryStep {
 	step.Action = api.RecoverRestore
 	step.Instance = m.Instance
 	step.Size = m.Size
-	step.Until = r.restoredUntil(ctx, m)
+	step.Until = m.Time
 	for _, move := range r.state.VolumeMoves() {
 		if move.Volume.Name == step.Volume && move.From == r.plan.NodeID && move.Backup != nil && move.Undecided() {
 			step.Move = move
 			step.To, step.ToName = move.To, move.ToName
 		}
 	}
-	if step.Move != nil && step.Move.Backup.ID != m.ID { // Somebody has chosen another backup.
+	if step.Move != nil { // Somebody may have chosen another backup or moment.
 		step.Until = step.Move.Backup.Time
 	}
 	end := r.replica.Time()
@@ -185,9 +191,6 @@ func (r *nodeRecovery) restoreStep(ctx context.Context, step api.RecoveryStep, m
 	step.Lost = max(0, end.Sub(step.Until))
 	return step
 }
-
-// restoredUntil returns the moment up to which a restore of "latest" brings back the writes. m is that backup.
-func (s *Service) restoredUntil(_ context.Context, m *manifest) time.Time { return m.Time }
 
 // latestBackup returns what "latest" means for the data, or nil if it has no backup.
 func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*manifest, error) {
@@ -207,15 +210,15 @@ func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*ma
 	f.backups = ofInstance(f.backups, f.backups[i].Instance)
 	current, _ := r.state.VolumeCopy(d.NodeID, d.Volume)
 	row, _ := r.state.BackedUpVolume(current)
-	switch latest, err := f.selected("latest"); {
+	switch latest, err := f.data(ctx, api.VolumeBackupSelector{}); {
 	case err != nil:
 		return nil, err
-	case !replacesIt(latest[0]) || latest[0].Lineage != row.Lineage:
-		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", latest[0])
-	case latest[0].Damaged:
-		return nil, fmt.Errorf("the latest backup %s may be damaged", latest[0])
+	case !replacesIt(latest) || latest.Lineage != row.Lineage:
+		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
+	case latest.Damaged:
+		return nil, fmt.Errorf("the latest backup %s may be damaged", latest)
 	default:
-		return latest[0], authorize(api.PermissionsFrom(ctx), api.CapExec, latest)
+		return latest, nil
 	}
 }
 

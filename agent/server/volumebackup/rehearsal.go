@@ -13,6 +13,7 @@ import (
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
+	"cube/agent/server/walarchive"
 	"cube/api"
 	"cube/api/attach"
 	"cube/api/brief"
@@ -78,13 +79,13 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 
 // plan finds the task and its backups, and checks the caller's rights to them.
 func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error {
-	f, err := r.findFor(ctx, stores, api.CapExec, name, r.request.VolumeBackupSelector)
+	m, err := r.findData(ctx, stores, name, r.request.VolumeBackupSelector)
 	if err != nil {
 		return err
 	}
 	r.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := r.replica.Snapshot()
-	m := forPresentOwner(state, f.backups[0])
+	m = forPresentOwner(state, m)
 	j := state.Job(m.Job)
 	t := writerOf(j, m.Task, m.Volume)
 	if t == nil {
@@ -169,9 +170,9 @@ func (r *rehearsal) addVolume(ctx context.Context, stores []store, j *api.Job, v
 		if v.Access == api.AccessSingleWriter {
 			of.Instance = r.result.Instance
 		}
-		f, err := r.findFor(ctx, stores, api.CapExec, j.Namespace()+":"+v.Source, of)
+		m, err := r.findData(ctx, stores, j.Namespace()+":"+v.Source, of)
 		if err == nil {
-			return r.addBackup(f.backups[0])
+			return r.addBackup(m)
 		}
 		if api.CodeOf(err) != api.CodeNotFound {
 			return fmt.Errorf("the task also needs volume %s: %w", v.Source, err)
@@ -358,6 +359,9 @@ func (r *rehearsal) test(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.request.Timeout)
 	defer cancel()
+	if err := r.awaitReplay(ctx); err != nil {
+		return err
+	}
 	if len(r.request.Command) > 0 {
 		return r.repeatCommand(ctx)
 	}
@@ -366,6 +370,20 @@ func (r *rehearsal) test(ctx context.Context) error {
 		return nil
 	}
 	return r.timedOut()
+}
+
+// awaitReplay is needed because PostgreSQL passes a check of its port long before it knows that its log is sound.
+func (r *rehearsal) awaitReplay(ctx context.Context) error {
+	if !slices.ContainsFunc(r.backups, func(m *manifest) bool { return m.Log != nil }) {
+		return nil
+	}
+	r.say("waiting for PostgreSQL to replay its log")
+	for walarchive.Ping(ctx, r.instance(r.row)) != nil {
+		if !signal.Pause(ctx, commandInterval) {
+			return r.timedOut()
+		}
+	}
+	return nil
 }
 
 func (r *rehearsal) timedOut() error {
