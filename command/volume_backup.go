@@ -309,6 +309,9 @@ $ cube volume backup get -config backup.hcl -recovery-key key.txt db-data latest
 }
 
 func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster, name string, _ []string) error {
+	if o.Path == "" {
+		noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)
+	}
 	d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
 	d.open = func() (io.ReadCloser, error) {
 		return retry(ctx, s, func(err error, try int) bool {
@@ -334,8 +337,26 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 	b, err := s.ReadBackup(ctx, o.config, key, name, o.BackupDownload, s.Stdout)
 	if stop(); err == nil && o.Path == "" {
 		fmt.Fprintf(s.Stderr, "Wrote the data of %s, from backup %.8s\n", localMoment(s, b.Time), b.ID)
+		printUnusedLog(s, o.VolumeBackupSelector, b)
 	}
 	return err
+}
+
+// noteUnusedLog tells a user who names a backup that its log has more. Several refusals of "latest" ask for an ID.
+func noteUnusedLog(ctx context.Context, s *session, c api.Cluster, name string, of api.VolumeBackupSelector) {
+	if of.Backup == "latest" || !of.At.IsZero() {
+		return
+	}
+	if list, err := c.ListVolumeBackups(ctx, name, of); err == nil && len(list.Backups) == 1 {
+		printUnusedLog(s, of, &list.Backups[0])
+	}
+}
+
+func printUnusedLog(s *session, of api.VolumeBackupSelector, b *api.VolumeBackup) {
+	if of.Backup != "latest" && of.At.IsZero() && !b.LogUntil.IsZero() {
+		fmt.Fprintf(s.Stderr, "Warning: this leaves out the database's log since backup %.8s. To get all of it, add -at %s\n",
+			printable(b.ID), b.LogUntil.UTC().Format(time.RFC3339Nano))
+	}
 }
 
 func localMoment(s *session, t time.Time) string {

@@ -67,6 +67,7 @@ func (o *volumeRestoreFlags) restore(ctx context.Context, s *session, c api.Clus
 	if o.Backup = strings.Join(rest, ""); o.Backup == "" && o.At.IsZero() {
 		return errors.New(`the backup is missing: specify an ID, "latest" or -at`)
 	}
+	noteUnusedLog(ctx, s, c, name, o.VolumeBackupSelector)
 	move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
 		return c.RestoreVolume(ctx, name, o.VolumeRestoreRequest, w)
 	})

@@ -247,10 +247,20 @@ func (f *backupFleet) logIsRefused() {
 	f.showsProblem("pg_hba.conf rejects replication")
 	f.failsWith(1, "is good, but not continuous", "volume", "backup", "now", "ledger")
 	editRules("/replication/s/reject/scram-sha-256/")
+	f.says(1, "leaves out the database's log", "volume", "restore", "ledger", f.backUp("ledger").ID)
+
+	f.sql("ALTER SYSTEM SET max_slot_wal_keep_size = -1", "SELECT pg_reload_conf()")
+	f.showsProblem("set max_slot_wal_keep_size")
+	f.says(0, "(0 rows)", inLedger("psql", "-c", "TABLE pg_replication_slots")...)
+	f.sql("ALTER SYSTEM RESET ALL", "SELECT pg_reload_conf()", "SET allow_in_place_tablespaces = on",
+		"CREATE TABLESPACE extra LOCATION ''")
+	f.showsProblem("don't support tablespaces")
+	f.sql("DROP TABLESPACE extra")
 	f.backUp("ledger")
+	f.awaitContinuous()
 
 	f.does("run", write(f.t, "files.hcl", strings.Replace(filesTask, "pause = false", continuousLine, 1)))
-	f.showsProblem("no PostgreSQL answers on port 5432")
+	f.showsProblem("no PostgreSQL answers in the instance")
 	f.does("task", "stop", "files")
 }
 

@@ -71,15 +71,13 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 		round := f.last
 		f.mu.Unlock()
 		if !round.started.Before(asked) {
-			if last = round.err; last == nil || isRefusal(last) || errors.Is(last, errNotRunning) {
+			if last = round.err; last == nil || walarchive.IsRefusal(last) || errors.Is(last, errNotRunning) {
 				return round.base, last
 			}
 		}
 		if !woken {
-			select {
-			case f.wake <- struct{}{}:
-			default:
-			}
+			f.checkAsked.Store(true)
+			f.hurry()
 			woken = true
 		}
 		signal.Wait(ctx, finished, time.Now().Add(passInterval))

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cube/agent/server/replica"
@@ -67,14 +69,16 @@ func (s *Service) follower(key logKey) *follower {
 
 // follower copies a database's log to one store, wherever the database runs, and records how that goes.
 type follower struct {
-	service *Service
-	key     logKey
-	wake    chan struct{} // asks for a round before its time
-	rounds  signal.Broadcast
+	service    *Service
+	key        logKey
+	wake       chan struct{} // asks for a round before its time
+	rounds     signal.Broadcast
+	checkAsked atomic.Bool // a backup wants the next round to check the settings
 
 	// Only run uses these.
 	database *walarchive.Database
 	slots    []string // of all stores, when database was connected
+	checkDue time.Time
 	writer   *walarchive.Writer
 
 	mu       sync.Mutex    // guards the fields below
@@ -153,7 +157,7 @@ func (f *follower) run(ctx context.Context) {
 		start := time.Now()
 		r, delay := f.copyOnce(ctx), logInterval
 		switch {
-		case isRefusal(r.err):
+		case walarchive.IsRefusal(r.err):
 			delay = refusalRetry
 		case errors.Is(r.err, errNotRunning):
 			failures, delay = -1, time.Second
@@ -166,11 +170,6 @@ func (f *follower) run(ctx context.Context) {
 		}
 		signal.Wait(ctx, f.wake, start.Add(delay))
 	}
-}
-
-func isRefusal(err error) bool {
-	_, ok := errors.AsType[walarchive.RefusedError](err)
-	return ok
 }
 
 func (f *follower) copyOnce(ctx context.Context) round {
@@ -277,18 +276,42 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 	case from.row.ID == 0 || !f.service.dispatcher.Reaches(f.service.replica.Snapshot().Node(from.node)):
 		return errNotRunning
 	case f.database != nil && slices.Equal(slots, f.slots):
-		return nil
+		return f.checkAgain(ctx)
 	}
 	f.disconnect()
 	f.slots = slots
-	locate := locator(f.service.replica.Snapshot(), from)
-	if f.database, err = walarchive.Connect(ctx, f.service.instance(from.row), locate); err != nil {
+	f.checkDue = time.Now().Add(logPatience)
+	f.database, err = walarchive.Connect(ctx, walarchive.Config{Instance: f.service.instance(from.row),
+		Locate: locator(f.service.replica.Snapshot(), from), Slot: to.slotFor(to.to), AllSlots: slots,
+		Accepted: func(ctx context.Context) error {
+			return cmp.Or(to.leads(ctx), f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false }))
+		}})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == walarchive.ErrNotPostgreSQL && f.log.Slot { // It has answered before, so it is probably crashing.
+		return fmt.Errorf("PostgreSQL does not answer: see 'cube task logs %s'", from.job.Name)
+	}
+	return err
+}
+
+// checkAgain only returns a refusal. A database that has no connection to spare must keep its log going.
+func (f *follower) checkAgain(ctx context.Context) error {
+	if asked := f.checkAsked.Swap(false); !asked && time.Now().Before(f.checkDue) {
+		return nil
+	}
+	f.checkDue = time.Now().Add(logPatience)
+	if err := f.database.Prepare(ctx); walarchive.IsRefusal(err) {
 		return err
 	}
-	if err := cmp.Or(to.leads(ctx), f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false })); err != nil {
-		return err
+	return nil
+}
+
+// hurry starts the next round at once.
+func (f *follower) hurry() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
 	}
-	return f.database.Reserve(ctx, to.slotFor(to.to), slots)
 }
 
 func (s *Service) instance(row model.AllocationRow) walarchive.Instance {
@@ -416,6 +439,9 @@ func (f *follower) report() bool {
 	_ = f.change(func(*fsm.VolumeLog) {}) // The next call tries again.
 	v, from, _ := f.find()
 	row, _ := v.Store(f.key.to)
+	if from != nil && from.row.ID != 0 && !from.row.Wanted() { // These are the last chances before it stops.
+		f.hurry()
+	}
 	return from != nil && (from.active || from.row.ID != 0 || row.Log.Until.IsZero())
 }
 
@@ -466,7 +492,7 @@ func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	switch {
 	case !f.log.Gap.Equal(row.Log.Gap): // The notification gets this text.
 		return gap
-	case isRefusal(err):
+	case walarchive.IsRefusal(err):
 		return oneLine(err)
 	case now.Sub(later(f.stored, f.began)) > logPatience && (row.Log.Error == "" || now.Sub(f.reported) > logPatience):
 		return oneLine(cmp.Or(err, errors.New("the log is more than a minute behind: the store or the database is slow")))

@@ -131,7 +131,10 @@ func (f found) at(ctx context.Context, backups []*manifest, at time.Time) (*mani
 	if best != nil {
 		return best.replayed(api.ReplayToTime, at), nil
 	}
-	return nil, public{cmp.Or(f.storeError(), outOfRange(at, before, after))}
+	if err := f.storeError(); err != nil {
+		return nil, failure("%v. Without that store, %v", err, outOfRange(at, before, after))
+	}
+	return nil, public{outOfRange(at, before, after)}
 }
 
 func outOfRange(at time.Time, before, after *manifest) error {

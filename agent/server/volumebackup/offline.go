@@ -32,7 +32,7 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 	for _, m := range f.backups { // Nothing says which of several clusters was production.
 		newest := f.backups[0]
 		if !m.Ancestry.Equal(newest.Ancestry) && of.Backup == "latest" {
-			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest, and -at for its log: %s is from node %s of one cluster, and %s from node %s of another",
+			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest: %s is from node %s of one cluster, and %s from node %s of another",
 				newest, newest.NodeName, m, m.NodeName)
 		}
 		m.Foreign = false
@@ -41,6 +41,9 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 	m, err := f.data(ctx, of)
 	if err != nil {
 		return nil, err
+	}
+	if m.replay == "" {
+		_ = measureLogs(ctx, []*manifest{m}) // That is only for the caller's information.
 	}
 	return &m.VolumeBackup, m.dump(ctx, path, func(context.Context) io.Writer { return w })
 }

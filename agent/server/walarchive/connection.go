@@ -8,16 +8,19 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"cube/api"
 	"cube/api/attach"
 	"cube/api/brief"
 	"cube/internal/lib/model"
+	"cube/internal/lib/stall"
 )
 
 // maxAnswer is how many bytes a database may send for one command, or in one message. It belongs to a tenant.
@@ -32,6 +35,19 @@ type RefusedError string
 func (e RefusedError) Error() string { return string(e) }
 
 func refused(format string, args ...any) error { return RefusedError(fmt.Sprintf(format, args...)) }
+
+// IsRefusal reports whether err wraps a RefusedError.
+func IsRefusal(err error) bool {
+	_, ok := errors.AsType[RefusedError](err)
+	return ok
+}
+
+// These refusals need special care.
+const (
+	ErrNotPostgreSQL = RefusedError("no PostgreSQL answers in the instance: if its port is not 5432, set PGPORT, or else remove continuous from the backup block")
+	// The replay of CREATE TABLESPACE needs a directory that an earlier backup lacks.
+	errTablespace = RefusedError("continuous backups don't support tablespaces: drop them or remove continuous, and make a new backup")
+)
 
 // ErrStarting means that PostgreSQL runs, but doesn't accept connections yet.
 var ErrStarting = errors.New("PostgreSQL is starting or replaying its log")
@@ -89,7 +105,9 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 // connection is a session with PostgreSQL. It goes through a port forward, so it comes from the instance's own loopback
 // interface, which the official image trusts.
 type connection struct {
-	*pgconn.PgConn
+	// PgConn only signs in. It would remember any number of parameters that the server reports later.
+	wire  *pgproto3.Frontend
+	conn  net.Conn
 	input limitedWriter
 	close func() error // returns why the forward has failed, if it has
 }
@@ -107,8 +125,9 @@ func (i Instance) connect(ctx context.Context, d description, database string) (
 		"replication": strconv.FormatBool(database == "")}
 
 	near, far := net.Pipe()
-	c := &connection{input: limitedWriter{to: far}}
-	c.input.remaining.Store(maxAnswer)
+	greeting := &greetingFilter{to: far}
+	c := &connection{conn: near, input: limitedWriter{to: greeting}}
+	c.input.remaining.Store(maxGreeting)
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	ended := make(chan error, 1)
 	go func() {
@@ -134,10 +153,35 @@ func (i Instance) connect(ctx context.Context, d description, database string) (
 		}
 		return near, nil
 	}
-	if c.PgConn, err = pgconn.ConnectConfig(ctx, config); err != nil {
+	session, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
 		return nil, connectError(d, err, cmp.Or(c.close(), context.Cause(ctx)))
 	}
+	greeting.over.Store(true)
+	c.wire = session.Frontend()
 	return c, nil
+}
+
+const maxGreeting = 8 << 10 // bytes
+
+// costlyHash matches a request for 100,000 or more rounds of SCRAM. The default is 4,096, and ten million would keep the
+// leader busy for seconds.
+var costlyHash = regexp.MustCompile(`,i=\+?\d{6}`)
+
+// greetingFilter checks what a server sends until the session is open.
+type greetingFilter struct {
+	to   io.Writer
+	seen []byte
+	over atomic.Bool
+}
+
+func (g *greetingFilter) Write(p []byte) (int, error) {
+	if !g.over.Load() {
+		if g.seen = append(g.seen, p...); costlyHash.Match(g.seen) {
+			return 0, refused("the database's password takes too long to hash: set scram_iterations below 100000")
+		}
+	}
+	return g.to.Write(p)
 }
 
 func connectError(d description, err, forward error) error {
@@ -149,7 +193,7 @@ func connectError(d description, err, forward error) error {
 	case code != "":
 		return plain(err)
 	case !d.installed && (forward == nil || api.CodeOf(forward) == api.CodeConflict):
-		return refused("no PostgreSQL answers on port %d of the instance: set PGPORT, or remove continuous from the backup block", d.port)
+		return ErrNotPostgreSQL
 	}
 	return cmp.Or(forward, fmt.Errorf("PostgreSQL does not answer on port %d", d.port))
 }
@@ -181,23 +225,41 @@ func codeOf(err error) string {
 
 var errProtocol = errors.New("the database sent an unexpected answer")
 
-// query runs a command, and stores the first columns of its first row. The targets are strings, numbers or booleans.
+// run sends a command, and passes the messages of its answer, of at most limit bytes, to handle. That may send more.
+func (c *connection) run(ctx context.Context, command string, limit int64, handle func(pgproto3.BackendMessage)) error {
+	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
+	c.input.remaining.Store(limit)
+	for c.wire.Send(&pgproto3.Query{String: command}); ; stall.Progress(ctx) {
+		_ = c.wire.Flush() // Receiving reports the failure.
+		message, err := c.wire.Receive()
+		if err != nil {
+			return cmp.Or(context.Cause(ctx), plain(err))
+		}
+		switch m := message.(type) {
+		case *pgproto3.ErrorResponse:
+			return plain(pgconn.ErrorResponseToPgError(m))
+		case *pgproto3.ReadyForQuery:
+			return nil
+		}
+		handle(message)
+	}
+}
+
+// query runs a command, and stores the first columns of its row. The targets are strings, numbers or booleans.
 func (c *connection) query(ctx context.Context, command string, targets ...any) error {
-	c.input.remaining.Store(maxAnswer)
-	results, err := c.Exec(ctx, command).ReadAll()
-	switch {
-	case err != nil:
-		return cmp.Or(context.Cause(ctx), plain(err))
-	case len(targets) > 0 && (len(results) == 0 || len(results[0].Rows) == 0 || len(results[0].Rows[0]) < len(targets)):
+	stored := 0
+	err := c.run(ctx, command, maxAnswer, func(m pgproto3.BackendMessage) {
+		for row, ok := m.(*pgproto3.DataRow); ok && stored < min(len(targets), len(row.Values)); stored++ {
+			value := string(row.Values[stored])
+			if text, ok := targets[stored].(*string); ok {
+				*text = value
+			} else if _, err := fmt.Sscan(value, targets[stored]); err != nil {
+				return
+			}
+		}
+	})
+	if err == nil && stored < len(targets) {
 		return errProtocol
 	}
-	for i, target := range targets {
-		value := string(results[0].Rows[0][i])
-		if text, ok := target.(*string); ok {
-			*text = value
-		} else if _, err := fmt.Sscan(value, target); err != nil {
-			return errProtocol
-		}
-	}
-	return nil
+	return err
 }

@@ -4,16 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"math"
 	"math/bits"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"cube/internal/lib/pgwal"
-	"cube/internal/lib/stall"
 )
 
 // While the store is down, the log that waits for it may take one of backlogParts of the free disk space, within these
@@ -32,27 +30,29 @@ type Database struct {
 	pgwal.Layout
 	System uint64 // the identifier from initdb
 
-	sql, replication *connection
-	backlog          int64 // MiB; 0 if max_slot_wal_keep_size is set
-	slot             string
+	config      Config
+	about       description
+	replication *connection
 }
 
-// Connect checks that a database can be backed up continuously, and changes nothing. locate returns where the volume
-// has a directory of the instance, or "" if any of it is outside. Errors include RefusedError and ErrStarting.
-func Connect(ctx context.Context, i Instance, locate func(directory string) string) (*Database, error) {
-	d := &Database{}
-	about, err := d.connectSQL(ctx, i)
-	if err == nil {
-		err = d.checkSettings(ctx, about)
-	}
-	if err == nil {
-		err = d.checkFiles(ctx, about, locate)
-	}
-	if err == nil {
-		d.replication, err = i.connect(ctx, about, "")
-	}
-	if err == nil {
-		_, err = d.Flushed(ctx)
+// Config says which database to read.
+type Config struct {
+	Instance Instance
+	// Locate returns where the volume has a directory of the instance, or "" if any of it is outside.
+	Locate func(directory string) string
+	// Slot makes the database keep its log, up to a limit, until Read has passed it. Cube's slots that are not among
+	// AllSlots are dropped. The names must start with pgwal.SlotPrefix, and need no quoting.
+	Slot     string
+	AllSlots []string
+	// Accepted is called once the database has passed its checks, and before it is changed.
+	Accepted func(context.Context) error
+}
+
+// Connect calls Prepare on a new Database.
+func Connect(ctx context.Context, c Config) (_ *Database, err error) {
+	d := &Database{config: c}
+	if d.about, err = c.Instance.describe(ctx); err == nil {
+		err = d.Prepare(ctx)
 	}
 	if err != nil {
 		d.Close()
@@ -61,31 +61,56 @@ func Connect(ctx context.Context, i Instance, locate func(directory string) stri
 	return d, nil
 }
 
-func (d *Database) connectSQL(ctx context.Context, i Instance) (description, error) {
-	about, err := i.describe(ctx)
+// Prepare checks that the database can be backed up continuously, and then gives it its slot. Repeat it now and then,
+// because users change settings. Errors include RefusedError and ErrStarting. They leave the Database usable.
+func (d *Database) Prepare(ctx context.Context) error {
+	sql, err := d.config.Instance.connectSQL(ctx, d.about)
+	if err != nil {
+		return err
+	}
+	defer sql.close() // An open session would hold up DROP DATABASE and a smart shutdown.
+	unlimited, err := checkSettings(ctx, sql)
 	if err == nil {
-		d.sql, err = i.connect(ctx, about, "postgres")
+		err = d.checkFiles(ctx, sql)
 	}
-	if codeOf(err) == "3D000" { // The user has dropped that database.
-		d.sql, err = i.connect(ctx, about, "template1")
-	}
-	return about, err
-}
-
-// Close ends the sessions.
-func (d *Database) Close() {
-	for _, c := range []*connection{d.sql, d.replication} {
-		if c != nil {
-			_ = c.close() // The last command has reported any failure.
+	if err == nil && d.replication == nil {
+		if d.replication, err = d.config.Instance.connect(ctx, d.about, ""); err == nil {
+			_, err = d.Flushed(ctx)
 		}
 	}
+	if err == nil {
+		return d.reserve(ctx, sql, unlimited)
+	}
+	if unlimited && IsRefusal(err) { // A slot that nobody reads would fill the disk.
+		_ = sql.query(ctx, dropSlots) // The next call tries again.
+	}
+	return err
 }
 
-const ourSlots = " FROM pg_replication_slots WHERE starts_with(slot_name, '" + pgwal.SlotPrefix + "')"
+func (i Instance) connectSQL(ctx context.Context, about description) (*connection, error) {
+	sql, err := i.connect(ctx, about, "postgres")
+	if codeOf(err) == "3D000" { // The user has dropped that database.
+		return i.connect(ctx, about, "template1")
+	}
+	return sql, err
+}
 
-func (d *Database) checkSettings(ctx context.Context, about description) error {
-	var old, superuser, standby, replicates, waits, unlimited, chosen, otherSlots bool
-	err := d.sql.query(ctx, `SELECT current_setting('server_version_num')::int < 130000,
+// Close ends the session.
+func (d *Database) Close() {
+	if d.replication != nil {
+		_ = d.replication.close() // The last command has reported any failure.
+	}
+}
+
+const (
+	ourSlots  = " FROM pg_replication_slots WHERE starts_with(slot_name, '" + pgwal.SlotPrefix + "')"
+	dropSlots = "SELECT pg_drop_replication_slot(slot_name)" + ourSlots
+)
+
+// checkSettings also reports whether slots can keep any amount of log.
+func checkSettings(ctx context.Context, sql *connection) (unlimited bool, _ error) {
+	var old, superuser, standby, replicates, waits, chosen, otherSlots bool
+	err := sql.query(ctx, `SELECT current_setting('server_version_num')::int < 130000,
 		current_setting('is_superuser')::bool, pg_is_in_recovery(),
 		current_setting('max_wal_senders') <> '0' AND current_setting('max_replication_slots') <> '0',
 		strpos(current_setting('synchronous_standby_names'), '*') > 0,
@@ -95,92 +120,87 @@ func (d *Database) checkSettings(ctx context.Context, about description) error {
 		&old, &superuser, &standby, &replicates, &waits, &unlimited, &chosen, &otherSlots)
 	switch {
 	case err != nil:
-		return err
 	case old:
-		return refused("continuous backups need PostgreSQL 13 or later: upgrade it, or remove continuous")
+		err = refused("continuous backups need PostgreSQL 13 or later: upgrade it, or remove continuous")
 	case !superuser:
-		return refused("the database's user is not a superuser: set POSTGRES_USER to one that is")
+		err = refused("the database's user is not a superuser: set POSTGRES_USER to one that is")
 	case standby:
-		return refused("the database is a standby: back up its primary instead")
+		err = refused("the database is a standby: back up its primary instead")
 	case !replicates:
-		return refused("the database refuses replication: remove its settings for wal_level, max_wal_senders and max_replication_slots")
+		err = refused("the database refuses replication: remove its settings for wal_level, max_wal_senders and max_replication_slots")
 	case waits:
-		return refused("the database would take Cube for a synchronous standby: replace * in synchronous_standby_names with your standbys' names")
+		err = refused("the database would take Cube for a synchronous standby: replace * in synchronous_standby_names with your standbys' names")
 	case unlimited && (chosen || otherSlots):
-		return refused("the log could fill the disk while the store is down: set max_slot_wal_keep_size, which limits all replication slots, for example to 4GB")
-	case unlimited && about.free == 0:
-		d.backlog = maxBacklog / backlogParts
-	case unlimited:
-		d.backlog = min(max(about.free>>10/backlogParts, minBacklog), maxBacklog)
+		err = refused("the log could fill the disk while the store is down: set max_slot_wal_keep_size, which limits all replication slots, for example to 4GB")
 	}
-	return nil
+	return unlimited, err
 }
 
-func (d *Database) checkFiles(ctx context.Context, about description, locate func(string) string) error {
-	var directory, tablespaces string
-	var usual bool
-	err := d.sql.query(ctx, `SELECT current_setting('data_directory'), bytes_per_wal_segment,
-		wal_block_size = 8192 AND max_data_alignment = 8,
-		(SELECT string_agg(l, chr(10)) FROM pg_tablespace, pg_tablespace_location(oid) l WHERE l LIKE '/%')
-		FROM pg_control_init()`, &directory, &d.SegmentSize, &usual, &tablespaces)
-	switch size := uint64(d.SegmentSize); {
+func (d *Database) checkFiles(ctx context.Context, sql *connection) error {
+	var directory string
+	var size uint64
+	var usual, tablespaces bool
+	err := sql.query(ctx, `SELECT current_setting('data_directory'), bytes_per_wal_segment,
+		wal_block_size = 8192 AND max_data_alignment = 8, (SELECT count(*) > 2 FROM pg_tablespace)
+		FROM pg_control_init()`, &directory, &size, &usual, &tablespaces)
+	switch {
 	case err != nil:
 		return err
 	case !usual || size < 1<<20 || size > 1<<30 || bits.OnesCount64(size) != 1 || len(directory) > 1024:
 		return refused("this build of PostgreSQL has an unusual log format: use an official 64-bit image")
-	case about.linkedLog:
+	case d.about.linkedLog:
 		return refused("pg_wal is a symbolic link: move the log into the data directory")
+	case tablespaces:
+		return errTablespace
+	case d.config.Locate(directory) == "":
+		return refused("the volume doesn't hold all of %.200q: keep the whole database in the volume with the backup block", directory)
 	}
-	for line := range strings.Lines(directory + "\n" + tablespaces) {
-		if line = strings.TrimSuffix(line, "\n"); locate(line) == "" {
-			return refused("the volume doesn't hold all of %.200q: keep the whole database in the volume with the backup block", line)
-		}
-	}
-	d.Directory = locate(directory)
+	d.Directory = d.config.Locate(directory)
+	d.SegmentSize = pgwal.LSN(size)
 	return nil
 }
 
-// Reserve makes the database keep its log in a slot, up to a limit, until Read has passed it. It drops Cube's slots
-// that are not among all. The names must start with pgwal.SlotPrefix, and need no quoting. Call it once.
-func (d *Database) Reserve(ctx context.Context, slot string, all []string) error {
-	defer d.sql.close() // An open session would hold up DROP DATABASE and a smart shutdown.
+func (d *Database) reserve(ctx context.Context, sql *connection, unlimited bool) error {
 	var commands []string
-	if d.backlog > 0 {
-		commands = append(commands, fmt.Sprintf("ALTER SYSTEM SET max_slot_wal_keep_size = '%dMB'", d.backlog),
+	if unlimited {
+		backlog := min(max(cmp.Or(d.about.free, maxBacklog<<10)>>10/backlogParts, minBacklog), maxBacklog)
+		commands = append(commands, fmt.Sprintf("ALTER SYSTEM SET max_slot_wal_keep_size = '%dMB'", backlog),
 			"SELECT pg_reload_conf()")
 	}
-	own := "slot_name = '" + slot + "'"
+	own := "slot_name = '" + d.config.Slot + "'"
 	commands = append(commands,
 		"SELECT pg_terminate_backend(active_pid)"+ourSlots+" AND "+own, // of a leader that has died
-		fmt.Sprintf("SELECT pg_drop_replication_slot(slot_name)%s AND NOT active AND (slot_name <> ALL ('{%s}') OR %s AND wal_status = 'lost')",
-			ourSlots, strings.Join(all, ","), own),
+		fmt.Sprintf("%s AND NOT active AND (slot_name <> ALL ('{%s}') OR %s AND wal_status = 'lost')", dropSlots,
+			strings.Join(d.config.AllSlots, ","), own),
 		fmt.Sprintf("SELECT pg_create_physical_replication_slot('%s', true) WHERE NOT EXISTS (SELECT%s AND %s)",
-			slot, ourSlots, own))
-	for _, command := range commands {
-		if err := d.sql.query(ctx, command); err != nil {
-			return err
-		}
+			d.config.Slot, ourSlots, own))
+	err := d.config.Accepted(ctx)
+	for i := 0; i < len(commands) && err == nil; i++ {
+		err = sql.query(ctx, commands[i])
 	}
-	d.slot = slot
-	return nil
+	return err
 }
 
-// DropSlots undoes Reserve. The limit stays, because a restored copy may bring a slot back.
-func DropSlots(ctx context.Context, i Instance) error {
-	d := &Database{}
-	defer d.Close()
-	if _, err := d.connectSQL(ctx, i); err != nil {
+func (i Instance) runSQL(ctx context.Context, command string) error {
+	about, err := i.describe(ctx)
+	if err != nil {
 		return err
 	}
-	return d.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name)"+ourSlots)
+	sql, err := i.connectSQL(ctx, about)
+	if err != nil {
+		return err
+	}
+	defer sql.close()
+	return sql.query(ctx, command)
 }
+
+// DropSlots undoes Prepare. The limit stays, because a restored copy may bring a slot back.
+func DropSlots(ctx context.Context, i Instance) error { return i.runSQL(ctx, dropSlots) }
 
 // Ping returns nil if PostgreSQL has finished its recovery, even if it doesn't let Cube in. Its port is open earlier.
 func Ping(ctx context.Context, i Instance) error {
-	d := &Database{}
-	defer d.Close()
-	_, err := d.connectSQL(ctx, i)
-	if _, refused := errors.AsType[RefusedError](err); refused {
+	err := i.runSQL(ctx, "SELECT")
+	if IsRefusal(err) && err != ErrNotPostgreSQL {
 		return nil
 	}
 	return err
@@ -192,47 +212,43 @@ func (d *Database) Flushed(ctx context.Context) (pgwal.LSN, error) {
 	if err := d.replication.query(ctx, "IDENTIFY_SYSTEM", &d.System, &d.Timeline, &position); err != nil {
 		return 0, err
 	}
-	return pgwal.ParseLSN(position)
+	flushed, err := pgwal.ParseLSN(position)
+	if err != nil || flushed > math.MaxInt64 { // Positions must not wrap around.
+		return 0, errProtocol
+	}
+	return flushed, nil
 }
 
 // Read returns the log from a position on, and lets the database delete what is before that. It returns several MiB, or
 // else all up to a result of Flushed, and possibly more. If the log is gone, the error is a GapError.
 func (d *Database) Read(ctx context.Context, from, to pgwal.LSN) ([]byte, error) {
 	c, wanted := d.replication, int(min(to-from, maxPiece/2))
-	defer context.AfterFunc(ctx, func() { c.Conn().Close() })() // Sending has no context.
-	c.input.remaining.Store(8 * maxPiece)                       // More is on its way when the stream is told to stop.
-	out := c.Frontend()
-	out.Send(&pgproto3.Query{String: fmt.Sprintf("START_REPLICATION SLOT %s PHYSICAL %s", d.slot, from)})
+	const limit = 8 * maxPiece // More is on its way when the stream is told to stop.
 	data := make([]byte, 0, wanted+wanted/8)
-	for streaming, stopped := false, false; ; stall.Progress(ctx) {
-		if streaming && !stopped && len(data) >= wanted {
-			out.Send(&pgproto3.CopyDone{})
-			stopped = true
-		}
-		_ = out.Flush() // Receiving reports the failure.
-		message, err := c.ReceiveMessage(ctx)
+	var streaming, stopped bool
+	command := fmt.Sprintf("START_REPLICATION SLOT %s PHYSICAL %s", d.config.Slot, from)
+	err := c.run(ctx, command, limit, func(message pgproto3.BackendMessage) {
 		switch m := message.(type) {
 		case *pgproto3.CopyBothResponse:
-			out.Send(standbyStatus(from))
+			c.wire.Send(standbyStatus(from))
 			streaming = true
 		case *pgproto3.CopyData:
 			if data = appendLog(data, from, m.Data); !stopped && len(m.Data) > 0 && m.Data[0] == 'k' {
-				out.Send(standbyStatus(from))
+				c.wire.Send(standbyStatus(from))
 			}
-		case *pgproto3.ErrorResponse:
-			err = pgconn.ErrorResponseToPgError(m)
-		case *pgproto3.ReadyForQuery:
-			if !stopped {
-				return nil, errProtocol
-			}
-			return data, nil
 		}
-		if codeOf(err) == "58P01" {
-			return nil, GapError("PostgreSQL deleted its log before Cube could store it, so that the disk would not fill up")
-		} else if err != nil {
-			return nil, cmp.Or(context.Cause(ctx), plain(err))
+		if streaming && !stopped && len(data) >= wanted {
+			c.wire.Send(&pgproto3.CopyDone{})
+			stopped = true
 		}
+	})
+	switch {
+	case codeOf(err) == "58P01":
+		return nil, GapError("PostgreSQL deleted its log before Cube could store it, so that the disk would not fill up")
+	case err != nil || !stopped:
+		return nil, cmp.Or(err, errProtocol)
 	}
+	return data, nil
 }
 
 // standbyStatus confirms the log before a position. The messages are described in the chapter "Streaming Replication

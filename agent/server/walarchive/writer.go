@@ -87,9 +87,9 @@ func (w *Writer) Copy(ctx context.Context, read ReadFunc, flushed pgwal.LSN, at 
 	return done, nil
 }
 
-// EndsArchive reports whether err is a GapError or a *BrokenError.
+// EndsArchive reports whether the log after err would be useless without a new backup.
 func EndsArchive(err error) bool {
 	_, gap := errors.AsType[GapError](err)
 	_, broken := errors.AsType[*BrokenError](err)
-	return gap || broken
+	return gap || broken || errors.Is(err, errTablespace)
 }
