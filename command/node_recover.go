@@ -180,7 +180,7 @@ func (r *machineRecovery) printPlan() {
 func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	switch step.Action {
 	case api.RecoverRestore:
-		return "restore to " + step.ToName, fmt.Sprintf("writes since %s (%s)",
+		return "restore to " + step.ToName, fmt.Sprintf("writes since %s (up to %s)",
 			step.Until.UTC().Format("Jan 2 15:04:05 MST"), duration(step.Lost))
 	case api.RecoverSeed:
 		return "start from " + step.Seed, "all that the program has changed"

@@ -13,6 +13,8 @@ import (
 	"cube/internal/lib/model"
 )
 
+const nodeDown = "Node is down"
+
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
 func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 	verb := "remove"
@@ -23,7 +25,7 @@ func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 	if sharesName {
 		node = fmt.Sprintf("%.8s", n.ID)
 	}
-	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
+	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: nodeDown,
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
 		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node %s %s'.",
 			verb, node)}
@@ -105,6 +107,11 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 			Summary: "Server is unhealthy",
 			Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
 			Hint:    fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.", s.Name)}
+		for _, node := range c.Problems { // One machine gets one advice, which depends on its volumes.
+			if node.Name == s.Name && node.Summary == nodeDown {
+				p.Hint = node.Hint
+			}
+		}
 		if s.Voter && c.Spare == 0 {
 			p.Reason += " If another server fails, the cluster will stop accepting changes."
 		}

@@ -164,8 +164,8 @@ func (i Instance) connect(ctx context.Context, d description, database string) (
 
 const maxGreeting = 8 << 10 // bytes
 
-// costlyHash matches a request for 100,000 or more rounds of SCRAM. The default is 4,096, and ten million would keep the
-// leader busy for seconds.
+// costlyHash matches a request for 100,000 or more rounds of SCRAM. The default is 4,096, and ten million would keep
+// the leader busy for seconds.
 var costlyHash = regexp.MustCompile(`,i=\+?\d{6}`)
 
 // greetingFilter checks what a server sends until the session is open.

@@ -27,7 +27,7 @@ const databaseScripts = `
 				destination = "/var/lib/postgresql"
 				backup { continuous = "'$2'" }
 			}
-		}' | "$PROGRAM" run - >&2; done
+		}' | "$PROGRAM" run -accept-loss data_db$i - >&2; done
 		shown=${2:+continuous}
 		until [ $("$PROGRAM" volume list | grep -c "${shown:-ago}") = $1 ]; do sleep 1; done
 	}
