@@ -40,7 +40,7 @@ backups to nodes that can run their tasks, and removes the machine, also if it w
 is switched off.
 
 A single file from the project starts over if it has no backup. If other data has no usable backup, the
-rest is still restored, but the machine stays, and the exit code is 2.
+other instances' volumes are still restored, but the machine stays, and the exit code is 2.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,
@@ -101,10 +101,9 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 	return exitCode(exitNotPlaced)
 }
 
-// awaitDatabases only waits if no instance can be held up by a volume that is still missing.
 func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 	for _, step := range r.plan.Steps {
-		if step.Move != nil && len(r.blocked()) == 0 {
+		if step.Move != nil {
 			err = cmp.Or(err, awaitReplay(ctx, r.s, r.monitor, r.cluster, step.Move))
 		}
 	}
@@ -191,10 +190,10 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	case api.RecoverDrop:
 		return "leave behind", "this node's copy; each node has its own"
 	}
-	return "needs your decision", ""
+	return "needs your decision", "nothing is restored yet"
 }
 
-func (r *machineRecovery) printBlocked() {
+func (r *machineRecovery) printReasons() {
 	for _, step := range r.blocked() {
 		what := "Volume " + step.Volume
 		if step.Volume == "" {
@@ -202,6 +201,10 @@ func (r *machineRecovery) printBlocked() {
 		}
 		r.s.print(printable(what+" is not recovered: "+strings.ReplaceAll(step.Problem, "\n", " ")) + "\n")
 	}
+}
+
+func (r *machineRecovery) printBlocked() {
+	r.printReasons()
 	if !r.plan.Removed {
 		r.s.print(printable(r.plan.NodeName) + " stays in the cluster. ")
 	}
@@ -233,6 +236,7 @@ func (r *machineRecovery) ask() error {
 	if len(r.blocked()) == 0 && !r.plan.Removed {
 		question = "Cube will also remove " + r.machine.describe() + ". " + question
 	}
+	r.printReasons()
 	if err := r.s.confirm(false, printable(question)); err != nil {
 		return err
 	}
@@ -334,7 +338,12 @@ func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) e
 	if api.CodeOf(err) == api.CodeNotFound {
 		return nil
 	} else if err != nil {
-		return err
+		for i, failure := range failures {
+			if failure != nil {
+				r.monitor.screen.log(true, printable("Volume "+r.plan.Steps[i].Volume+": "+failure.Error()))
+			}
+		}
+		return fmt.Errorf("%w. The volumes that were restored stay in use: see 'cube status'", err)
 	}
 	for _, step := range next.Steps {
 		if step.Action == api.RecoverDrop {

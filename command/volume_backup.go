@@ -280,7 +280,7 @@ Exits with code 1 if the output is incomplete. Check that before you use it.`,
 		example: `
 $ cube volume backup get db-data latest > dump.sql
 $ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png
-$ cube volume backup get -config backup.hcl -recovery-key key.txt db-data latest > db.tar`,
+$ cube volume backup get -config s.hcl -recovery-key key db latest >db.tar`,
 		flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)

@@ -130,6 +130,9 @@ func (s *Service) runConsole(ctx context.Context, id api.ID, request *driver.Exe
 	switch {
 	case exit.stopped:
 		return -1, api.Errorf(api.CodeConflict, "the container was stopped: %s", wording.Reason(exit.status.Message))
+	case exit.rehearsal && exit.status.StartedAt == 0: // The backup may be the cause. The code is Docker's.
+		fmt.Fprint(request.Stderr, wording.Reason(exit.status.Message))
+		return 125, nil
 	case exit.status.StartedAt == 0 || exit.status.ExitCode < 0:
 		return -1, api.Errorf(api.CodeUnavailable, "%s", wording.Reason(exit.status.Message))
 	case exit.rehearsal:

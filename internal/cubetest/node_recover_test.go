@@ -234,3 +234,21 @@ func TestRecoveryRefusesMachineThatAnswers(t *testing.T) {
 		o.Runs("db", 1, time.Minute)
 	})
 }
+
+func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
+	withBackups(t, 1, func(o *operator, _ *app) {
+		m := o.machineOf("db")
+		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
+			writingTask("b", "", "")+"}\n"+writingTask("undone", "backup {}", ""))
+		var list api.VolumeBackupList
+		m.check(json.Unmarshal([]byte(o.expect(0, "volume backup list -json undone").out), &list))
+		o.expect(0, "volume backup now undone")
+		o.expect(0, "volume restore undone "+list.Backups[0].ID)
+		o.expect(0, "volume backup rehearse undone -- echo", "is not recorded")
+		o.lose(m)
+		o.expect(2, "node recover "+m.Name, "must stay with volume b_site", "a restore has replaced")
+		o.expect(0, "volume release -node "+m.Name+" b_site")
+		o.expect(2, "node recover "+m.Name, "Restored volume a_site")
+		o.Runs("site", 2, time.Minute)
+	})
+}

@@ -73,7 +73,7 @@ func (r *nodeRecovery) findNode(text string) error {
 	}
 	switch len(found) {
 	case 0:
-		return api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one: see 'cube node status'", text)
+		return api.Errorf(api.CodeNotFound, "no node matches %.80q, and no instance waits for one. It may have been recovered already: see 'cube node status'", text)
 	case 1:
 		r.node = r.state.Node(found[0])
 		r.plan = api.NodeRecovery{NodeID: found[0], NodeName: names[found[0]], Removed: r.node == nil,
@@ -215,11 +215,21 @@ func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*ma
 		return nil, err
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
 		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
+	case !latest.isPastOf(row):
+		return nil, fmt.Errorf("the latest backup %s may have data that a restore has replaced since", latest)
 	case latest.Damaged:
 		return nil, fmt.Errorf("the latest backup %s may be damaged", latest)
 	default:
 		return latest, nil
 	}
+}
+
+// isPastOf reports whether a volume's present data descends from the data of m. Until the first backup after a restore,
+// the latest one can be of just what the user wanted to undo.
+func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
+	restoredAll := slices.ContainsFunc(v.Stores, func(s fsm.VolumeStore) bool { return !s.LastGood.Before(m.Time) })
+	return m.Volume == v.Volume && m.Lineage == v.Lineage &&
+		(m.Restore == v.Restore || m.ID == v.RestoredFrom && (m.replay == "" || restoredAll))
 }
 
 // spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.
@@ -262,7 +272,7 @@ func (r *nodeRecovery) addUnbound(bound map[string]bool) {
 		case api.IsEveryNodeVolume(d.Volume):
 			step.Job = api.OwnerOfVolume(d.Volume)
 		case api.LastGoodBackup(d.Backups) != nil:
-			step = blocked(step, "no instance uses it, and its backups stay in the store. "+giveUp, r.node.ID)
+			step = blocked(step, "no instance uses it, and its backups stay in the store for a later restore. "+giveUp, r.node.ID)
 		default:
 			step = blocked(step, "it has no backup. "+giveUp, r.node.ID)
 		}

@@ -221,8 +221,13 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 	r.result.Passed = err == nil
 	r.result.Time = r.replica.Time()
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
-	for _, m := range r.backups {
-		record.Lineages[m.Volume] = m.Lineage
+	latest := r.request.Backup == "latest" && r.request.At.IsZero()
+	for _, m := range r.backups { // Other data says nothing about what a recovery would get.
+		if latest && slices.ContainsFunc(r.replica.Snapshot().BackedUpVolumes(), m.isPastOf) {
+			record.Lineages[m.Volume] = m.Lineage
+		} else {
+			r.note("The result is not recorded for volume %s, because this was not its present data", m.Volume)
+		}
 	}
 	_, err = r.replica.Apply(record, origin)
 	return err

@@ -31,6 +31,9 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			continue
 		}
 		g := r.groupOf(step.Volume)
+		if r.holdBack(g) {
+			continue
+		}
 		g.RulesOut = func(n *api.Node) api.Reason {
 			if why := cmp.Or(r.rulesOut(g, n), g.lacksDisk(n, loads[n.ID], groups)); why != "" {
 				return reason.FromText(why)
@@ -52,6 +55,20 @@ func (r *nodeRecovery) chooseNodes(loads map[string]api.NodeLoad) {
 			}
 		}
 	}
+}
+
+// holdBack blocks a group's restores if one of its volumes needs a decision. They would start nothing, and if the
+// machine returned, the group's data would be on two nodes.
+func (r *nodeRecovery) holdBack(g *volumeGroup) (held bool) {
+	i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
+		return s.Action == api.RecoverBlocked && slices.Contains(g.Volumes, s.Volume)
+	})
+	for _, step := range g.restores {
+		if i >= 0 && step.Move == nil {
+			*step = blocked(*step, "it has a backup, but must stay with volume %s", r.plan.Steps[i].Volume)
+		}
+	}
+	return i >= 0
 }
 
 func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
