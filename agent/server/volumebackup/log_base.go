@@ -62,7 +62,9 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 	last := failure("the database does not respond")
 	for woken := false; ctx.Err() == nil && time.Now().Before(deadline); {
 		f := r.follower()
-		if f == nil {
+		if f == nil && r.now().Sub(asked) > 3*passInterval { // The loop would have started one by now.
+			return logBase{}, errVolumeChanged()
+		} else if f == nil {
 			signal.Pause(ctx, passInterval/4)
 			continue
 		}

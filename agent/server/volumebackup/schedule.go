@@ -93,7 +93,8 @@ type scheduleLoop struct {
 
 type workKey struct {
 	fsm.VolumeKey
-	to string
+	restore string // Restored data must not wait for the retry of a backup that the restore has spoiled.
+	to      string
 }
 
 // Run blocks until ctx is done and all work has ended.
@@ -132,7 +133,7 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 		!l.baseDue(v, from, s) {
 		return
 	}
-	key := workKey{v.VolumeKey, s.To}
+	key := workKey{v.VolumeKey, v.Restore, s.To}
 	if _, busy := l.busy.LoadOrStore(key, true); busy {
 		return
 	}
