@@ -247,7 +247,9 @@ func (f *backupFleet) logIsRefused() {
 	f.showsProblem("pg_hba.conf rejects replication")
 	f.failsWith(1, "is good, but not continuous", "volume", "backup", "now", "ledger")
 	editRules("/replication/s/reject/scram-sha-256/")
-	f.says(1, "leaves out the database's log", "volume", "restore", "ledger", f.backUp("ledger").ID)
+	base := f.backUp("ledger")
+	f.storedMoment()
+	f.says(1, "leaves out the database's log", "volume", "restore", "ledger", base.ID)
 
 	f.sql("ALTER SYSTEM SET max_slot_wal_keep_size = -1", "SELECT pg_reload_conf()")
 	f.showsProblem("set max_slot_wal_keep_size")
