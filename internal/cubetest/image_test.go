@@ -243,6 +243,7 @@ func TestImagePinningAndCleanup(t *testing.T) {
 		c.expect(c.push("default", "latest", v2), "")
 		c.expect(c.submit(tagged), "")
 		c.source("web", v2)
+		time.Sleep(10 * time.Millisecond) // Only an image that is newer than the last submission waits for a job.
 		c.expect(c.push("default", "", unused), "")
 
 		foreign := archivetest.NewFor(t, "s390x", strings.Repeat("y", 100<<10))
