@@ -79,7 +79,7 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 		}
 		if !woken {
 			f.checkAsked.Store(true)
-			f.hurry()
+			f.triggerRound()
 			woken = true
 		}
 		signal.Wait(ctx, finished, time.Now().Add(passInterval))

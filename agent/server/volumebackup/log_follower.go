@@ -306,8 +306,8 @@ func (f *follower) checkAgain(ctx context.Context) error {
 	return nil
 }
 
-// hurry starts the next round at once.
-func (f *follower) hurry() {
+// triggerRound starts the next round at once.
+func (f *follower) triggerRound() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -440,7 +440,7 @@ func (f *follower) report() bool {
 	v, from, _ := f.find()
 	row, _ := v.Store(f.key.to)
 	if from != nil && from.row.ID != 0 && !from.row.Wanted() { // These are the last chances before it stops.
-		f.hurry()
+		f.triggerRound()
 	}
 	return from != nil && (from.active || from.row.ID != 0 || row.Log.Until.IsZero())
 }
