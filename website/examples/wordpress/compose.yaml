@@ -11,11 +11,15 @@ services:
       MARIADB_RANDOM_ROOT_PASSWORD: "yes"
     secrets: [blog-password]
     volumes: [db-data:/var/lib/mysql]
+    healthcheck:
+      test: [CMD, mariadb-admin, ping, --host=127.0.0.1] # The first start takes a while.
+      start_period: 5m
 
   wordpress:
     image: ${WORDPRESS_IMAGE:-wordpress:6}
     restart: unless-stopped
-    depends_on: [db]
+    depends_on:
+      db: {condition: service_healthy}
     environment:
       WORDPRESS_DB_HOST: db
       WORDPRESS_DB_NAME: wordpress
