@@ -61,7 +61,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestExamples|TestRoutingDuringUpdates|$(SLOW))$$'
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
-		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill)$$'
+		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill|TestPreviews)$$'
 	$(GO) test -tags integration,rclone,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestContinuousBackups|TestRehearseAndRecoverPostgres|TestProductionLosesAMachine)$$'
 

@@ -24,6 +24,7 @@ func (l AllowList) Allows(owner string, caller SlotName) bool {
 	return slices.ContainsFunc(l, func(entry string) bool {
 		job, task := ResolveAllowEntry(owner, entry)
 		return entry == "*" || job == QualifiedName(callers, "*") ||
+			job == QualifiedName(RootNamespace(callers), "*") ||
 			job == caller.Job && (task == "" || task == caller.Task)
 	})
 }

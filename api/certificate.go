@@ -89,7 +89,7 @@ type CertificateStatus struct {
 // CheckCertificateName validates the name of a certificate and returns it without a "default:" prefix.
 func CheckCertificateName(name string) (string, error) {
 	namespace, rest := SplitName(name)
-	if err := CheckNamespace(namespace); err != nil {
+	if err := CheckRootNamespace(namespace); err != nil {
 		return "", err
 	}
 	if err := CheckName(rest); err != nil {

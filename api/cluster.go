@@ -18,6 +18,7 @@ type Cluster interface {
 	DryRuns
 	Dispatches
 	Namespaces
+	Previews
 	Routing
 	EdgeDNS
 	Backups
@@ -54,6 +55,13 @@ type Submission struct {
 	// Files holds the contents of the files that Source reads with file() and env_file, by path. Servers read no other
 	// files, and don't store these.
 	Files map[string]string `json:",omitempty"`
+	// More holds further task files. All are submitted together with Source, or none is.
+	More []SubmittedFile `json:",omitempty"`
+	// Set names the directory that the files come from. The jobs become its members; see Job.Set.
+	Set string `json:",omitempty"`
+	// From is the namespace to promote from. Each task gets the images and uploaded programs that it has there, in a
+	// job of the same name. The caller needs CapRun there too.
+	From string `json:",omitempty"`
 	// Namespace applies to jobs that don't specify a namespace themselves.
 	Namespace string `json:",omitempty"`
 	// Built holds the results of the file's build blocks. A task with no entry here keeps its current image, provided
@@ -100,6 +108,10 @@ type Registered struct {
 	Index uint64          // Raft index of the write
 	// Warnings describes settings that are valid, but probably mistakes.
 	Warnings []Problem `json:",omitempty"`
+	// Orphans lists the running members of Submission.Set that are in none of the files.
+	Orphans []string `json:",omitempty"`
+	// PreviewChanges says how a preview differs from its files.
+	PreviewChanges []string `json:",omitempty"`
 	// NewVolumes lists the volumes that Cube will create.
 	NewVolumes []NewVolume `json:",omitempty"`
 }
@@ -256,4 +268,17 @@ type WriteMeta struct {
 	RequestID string
 	Who       string // the caller's name, recorded with the change; set by the server
 	Consent   Consent
+}
+
+// SubmittedFile is a further task file of a submission. See Submission for the fields.
+type SubmittedFile struct {
+	Source    string            // required
+	FileName  string            // required
+	Variables map[string]string `json:",omitempty"`
+	Files     map[string]string `json:",omitempty"`
+}
+
+// TaskFiles returns Source and the files in More.
+func (s *Submission) TaskFiles() []SubmittedFile {
+	return append([]SubmittedFile{{s.Source, s.FileName, s.Variables, s.Files}}, s.More...)
 }

@@ -9,6 +9,10 @@ type Forecast struct {
 	Index      uint64       // Raft index of the state that the forecast is based on
 	Warnings   []Problem    `json:",omitempty"` // the same as Registered.Warnings
 	Seeds      []SeedStatus `json:",omitempty"` // see Submission.OnlySeeds
+	// Orphans lists the running members of Submission.Set that are in none of the files.
+	Orphans []string `json:",omitempty"`
+	// PreviewChanges says how a preview differs from its files.
+	PreviewChanges []string `json:",omitempty"`
 }
 
 // Changes reports whether the submission would change anything.

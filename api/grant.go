@@ -32,7 +32,8 @@ func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now
 
 // Allows reports whether the grant includes capability c in the given namespace, which may be AllNamespaces.
 func (g *Grant) Allows(c Capability, namespace string) bool {
-	return g.Role.Has(c) && (g.Namespace == AllNamespaces || g.Namespace == namespace && !c.ClusterWide())
+	return g.Role.Has(c) &&
+		(g.Namespace == AllNamespaces || g.Namespace == RootNamespace(namespace) && !c.ClusterWide())
 }
 
 // Summary returns a phrase such as "viewer in namespace shop".
@@ -89,7 +90,7 @@ func checkGrantNamespace(namespace string) error {
 	if namespace == AllNamespaces {
 		return nil
 	}
-	return checkName("namespace", namespace)
+	return CheckRootNamespace(namespace)
 }
 
 // RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection. A person

@@ -79,7 +79,7 @@ type ImagePush struct {
 
 // Check validates the names and the manifest.
 func (p ImagePush) Check() error {
-	if err := CheckNamespace(p.Namespace); err != nil {
+	if err := CheckRootNamespace(p.Namespace); err != nil {
 		return err
 	}
 	if err := (ImageRef{Name: p.Name, Tag: p.Tag}).Check(); err != nil {

@@ -69,6 +69,9 @@ type Job struct {
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
 	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
+	// Set is the Submission.Set that the job was last submitted with, qualified by that submission's namespace.
+	// Reverts and restarts keep it.
+	Set string `json:",omitempty"`
 	// Unreleased lists the tasks whose release step has yet to succeed for this version.
 	Unreleased []string `json:",omitempty"`
 	// Holds lists the tasks that wait for the release step of another task.

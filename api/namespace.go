@@ -26,6 +26,8 @@ type Namespace struct {
 	StoredBytes int64 `json:",omitempty"`
 	QuotaStatus
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
+	// Preview is set if the namespace is one. Its jobs also count in its parent.
+	Preview *PreviewStatus `json:",omitempty"`
 }
 
 // SplitName splits a name such as "shop:web" into its namespace and unqualified name. It does not validate the name.

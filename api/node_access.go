@@ -23,6 +23,11 @@ func (l NamespaceList) Allows(namespace string) bool {
 	return slices.Contains(l, namespace) || slices.Contains(l, "*")
 }
 
+// Reaches reports whether the list includes the namespace or one of its previews.
+func (l NamespaceList) Reaches(root string) bool {
+	return l.Allows(root) || slices.ContainsFunc(l, func(n string) bool { return RootNamespace(n) == root })
+}
+
 func (l NamespaceList) String() string { return cmp.Or(strings.Join(l, ", "), DefaultNamespace) }
 
 // Check validates the list.
@@ -97,7 +102,7 @@ func (a *NodeAccess) Equal(o *NodeAccess) bool {
 // AllowsDriver reports whether the namespace may use the driver.
 func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 	if TraitsOf(driver).Sandboxed {
-		return a.Sandbox.Allows(namespace)
+		return a.Sandbox.Allows(RootNamespace(namespace))
 	}
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
@@ -145,7 +150,7 @@ type RegistryAccess struct {
 // answers. Tenants therefore only pull from the well-known registries, and from those that the node lists for them.
 func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bool {
 	r := a.registryOf(image)
-	if r.Prefix != "" && !r.Namespaces.Allows(namespace) {
+	if r.Prefix != "" && !r.Namespaces.Allows(RootNamespace(namespace)) {
 		return false
 	}
 	if !noHost || IsClusterImage(image) {
@@ -172,7 +177,7 @@ func isPublicRegistry(host string) bool {
 
 // AllowsLogin reports whether the namespace may use the node's registry credentials for the image.
 func (a *NodeAccess) AllowsLogin(namespace, image string) bool {
-	return a.registryOf(image).Namespaces.Allows(namespace)
+	return a.registryOf(image).Namespaces.Allows(RootNamespace(namespace))
 }
 
 // registryOf returns the most specific entry for an image, or the zero value if there is none.
@@ -213,7 +218,7 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	hasDriver := func(n *Node) bool { _, ok := n.Drivers[t.Driver]; return ok }
 	if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsDriver(namespace, t.Driver) }) {
-		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's configuration", namespace, t.Driver, driverSetting(t.Driver))
+		return errorAt("driver", "namespace %s may not use driver %s: add the namespace to %s in a node's configuration", j.RootNamespace(), t.Driver, driverSetting(t.Driver))
 	}
 	allowsHost := func(n *Node) bool { return n.Access.AllowsHost(namespace) }
 	if settings := t.HostAccess(); len(settings) > 0 && denied(hasDriver, allowsHost) {
@@ -229,7 +234,7 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 	}
 	checkImage := func(image string) error {
 		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHostVolumes, image) }) {
-			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a node's configuration", namespace, image)
+			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a node's configuration", j.RootNamespace(), image)
 		}
 		return nil
 	}

@@ -76,6 +76,7 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if p.Allows(c, namespace) {
 		return nil
 	}
+	namespace = RootNamespace(namespace)
 	flag := " -namespace " + namespace
 	if namespace == AllNamespaces || c.ClusterWide() {
 		namespace = AllNamespaces

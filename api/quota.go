@@ -20,6 +20,11 @@ type Quota struct {
 	// Hosts lists the hosts that new routes may use. "*.example.com" allows all subdomains of example.com, at any
 	// depth.
 	Hosts *[]string `json:",omitempty"`
+	// Previews is the number of previews that the namespace may have. Unlike the other limits, nil allows none. A
+	// namespace that allows previews can't have jobs of its own, because every branch can read its secrets.
+	Previews *int64 `json:",omitempty"`
+	// PreviewDomain is the domain below which the previews get their hosts. It is set if Previews is.
+	PreviewDomain string `json:",omitempty"`
 }
 
 // Unlimited can be passed to SetQuota to remove a limit. It is also a value of Resources.MemoryMax.
@@ -28,14 +33,14 @@ const Unlimited = -1
 // CheckChange validates the argument to SetQuota.
 func (q Quota) CheckChange() error {
 	if q == (Quota{}) {
-		return Errorf(CodeInvalid, "a quota must set at least one of CPU, Memory, Instances, Stored or Hosts")
+		return Errorf(CodeInvalid, "a quota must set at least one of CPU, Memory, Instances, Stored, Hosts or Previews")
 	}
-	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances, q.Stored} {
+	for _, limit := range []*int64{q.CPU, q.Memory, q.Instances, q.Stored, q.Previews} {
 		if limit != nil && *limit < Unlimited {
 			return Errorf(CodeInvalid, "quota limits must be non-negative, or -1 for no limit, got %d", *limit)
 		}
 	}
-	return checkHostLimit(q.Hosts)
+	return cmp.Or(checkHostLimit(q.Hosts), q.checkPreviews())
 }
 
 // With returns the result of applying a change to q.
@@ -50,8 +55,12 @@ func (q Quota) With(change Quota) Quota {
 	if removesHostLimit(hosts) {
 		hosts = nil
 	}
+	previews, domain := pick(q.Previews, change.Previews), change.PreviewDomain
+	if previews != nil {
+		domain = cmp.Or(domain, q.PreviewDomain)
+	}
 	return Quota{pick(q.CPU, change.CPU), pick(q.Memory, change.Memory), pick(q.Instances, change.Instances),
-		pick(q.Stored, change.Stored), hosts}
+		pick(q.Stored, change.Stored), hosts, previews, domain}
 }
 
 // StoredLimit returns how many bytes the namespace with this quota may store.
@@ -157,6 +166,6 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 			return nil
 		}
 	}
-	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with 'cube namespace set %[1]s -hosts'", NamespaceOf(c.Job), c.Host,
+	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with 'cube namespace set %[1]s -hosts'", RootNamespaceOf(c.Job), c.Host,
 		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
 }

@@ -70,7 +70,7 @@ type SecretChange struct {
 // CheckSecretName validates the name of a secret and returns it in canonical form, which has no "default:" prefix.
 func CheckSecretName(name string) (string, error) {
 	namespace, rest := SplitName(name)
-	if err := CheckNamespace(namespace); err != nil {
+	if err := CheckRootNamespace(namespace); err != nil {
 		return "", err
 	}
 	if err := checkBareSecretName(rest); err != nil {

@@ -21,10 +21,10 @@ func JobDomain(job string) string {
 	return name + "." + namespace + ".ns"
 }
 
-// ServiceNamespace returns the namespace of a name that ServiceName has returned.
+// ServiceNamespace returns the RootNamespace of a name that ServiceName has returned.
 func ServiceNamespace(name string) string {
 	if rest, ok := strings.CutSuffix(name, ".ns"); ok {
-		return rest[strings.LastIndexByte(rest, '.')+1:]
+		return RootNamespace(rest[strings.LastIndexByte(rest, '.')+1:])
 	}
 	return DefaultNamespace
 }

@@ -24,7 +24,7 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.checkEdgePorts(t, r.Instance.Ports); err != nil {
 		return nil, err
 	}
-	if err := c.disks.CheckShare(r.Job.Namespace()); err != nil {
+	if err := c.disks.CheckShare(r.Job.RootNamespace()); err != nil {
 		return nil, err
 	}
 	if err := c.storage.CreateVolumes(r.Job, t, r.Main); err != nil {

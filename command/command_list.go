@@ -66,7 +66,7 @@ func (m *Meta) leafCommands() []*command {
 		newVolumeRecover(m), newVolumeImport(m),
 		newVolumeBackupVerify(m), newVolumeBackupRehearse(m), newVolumeBackupExpire(m), newVolumeBackupPassword(m),
 		newNodeAccept(m), newInvite(m, api.RoleClient), newServerAccept(m), newInvite(m, api.RoleServer),
-		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m),
+		newNamespaceList(m), newNamespaceStatus(m), newNamespaceSet(m), newNamespaceDelete(m),
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
 		newImagePush(m), newImageList(m), newImageDelete(m),
 		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
@@ -171,7 +171,7 @@ a grant, only root and the user who started a server have access.`,
 			example: `
 $ cube access grant unix:bob developer -namespace shop
 $ cube access why unix:bob exec shop:web`},
-		{meta: m, name: "namespace", synopsis: "List namespaces and set quotas",
+		{meta: m, name: "namespace", synopsis: "List namespaces, set quotas and delete previews",
 			description: `
 A namespace groups the jobs of a team or environment. For example, shop:web is the job web in the namespace shop. You
 don't have to create a namespace before you use it.`,

@@ -171,7 +171,7 @@ func (c *composeInput) checkKept(ctx context.Context, cluster api.Cluster, sub a
 
 // checkData refuses to start empty where Compose has left data. c may be nil.
 func (c *composeInput) checkData(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
-	if c == nil {
+	if c == nil || api.IsPreview(sub.Namespace) {
 		return nil
 	}
 	return checkExistingData(ctx, s, cluster, sub,

@@ -43,9 +43,11 @@ func queryList[T any](ctx context.Context, s *session, read *readFlags, c api.Cl
 	return query(ctx, s, read, list)
 }
 
-// jobsInNamespace filters out the jobs that are not in the selected namespace.
+// jobsInNamespace filters out the jobs that are not in the selected namespace or its previews.
 func (s *session) jobsInNamespace(jobs []*api.JobSummary) []*api.JobSummary {
-	return slices.DeleteFunc(jobs, func(j *api.JobSummary) bool { return !s.inNamespace(j.Name) })
+	return slices.DeleteFunc(jobs, func(j *api.JobSummary) bool {
+		return !s.inNamespace(j.Name) && api.RootNamespaceOf(j.Name) != s.general.namespace
+	})
 }
 
 // hintName returns the name to use for a job in a suggested command. If CUBE_NAMESPACE selects another namespace, even

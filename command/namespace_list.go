@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"cube/api"
@@ -23,10 +24,18 @@ func newNamespaceList(m *Meta) *command {
 }
 
 func printNamespaces(s *session, f format, all []*api.Namespace) {
-	t := newTable("Name", "Jobs", "Instances", "CPU", "Memory")
+	columns := []string{"Name", "Jobs", "Instances", "CPU", "Memory"}
+	if slices.ContainsFunc(all, func(n *api.Namespace) bool { return n.Preview != nil }) {
+		columns = append(columns, "Preview")
+	}
+	t := newTable(columns...)
 	for _, n := range all {
 		instances, cpu, memory := quotaUsage(n, "")
-		t.add(n.Name, strconv.Itoa(n.Jobs), instances, cpu, memory)
+		preview := "no"
+		if n.Preview != nil {
+			preview = describePreview(s, n.Preview)
+		}
+		t.add([]string{n.Name, strconv.Itoa(n.Jobs), instances, cpu, memory, preview}[:len(columns)]...)
 	}
 	s.printTable(f, t)
 }

@@ -56,7 +56,7 @@ func (s *session) checkNamespaceFlag(name string) error {
 
 // checkFileNamespaces returns an error if any job in the file has a namespace that conflicts with -namespace.
 func (s *session) checkFileNamespaces(sub api.Submission) error {
-	if !s.general.explicitNamespace {
+	if !s.general.explicitNamespace || api.IsPreview(sub.Namespace) { // The servers confine a preview.
 		return nil
 	}
 	file, err := jobspec.ParseSubmission(sub)

@@ -28,10 +28,14 @@ Limits that you don't specify stay the same. To remove a limit, set it to 'none'
 default, and 1GiB for the default namespace.
 
 -hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use
-'any' to remove this limit, or 'none' to allow no routes. Running jobs keep the routes that they already have.`,
+'any' to remove this limit, or 'none' to allow no routes. Running jobs keep the routes that they already have.
+
+-previews reserves the namespace for 'cube task run -preview'. Its previews share its grants, secrets and quota. Point
+all names below the -preview-domain at the cluster.`,
 		example: `
 $ cube namespace set shop -cpu 20 -memory 64GiB -instances 200
 $ cube namespace set shop -cpu none
+$ cube namespace set review -previews 10 -preview-domain pr.example.com
 $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 		flags: func(f *flag.FlagSet) {
 			f.Func("cpu", "Maximum number of `cores`, or 'none'.",
@@ -43,12 +47,17 @@ $ cube namespace set shop -hosts 'shop.example.com,*.shop.example.com'`,
 			f.Func("stored", "Maximum `size` of the stored jobs and secrets, or 'default'.", storedFlag(&change.Stored))
 			f.Func("hosts", "Comma-separated host `names` that routes can use, 'any' or 'none'.",
 				hostsFlag(&change.Hosts))
+			f.Func("previews", "Maximum `number` of previews, or 'none' to allow jobs instead.",
+				limitFlag(&change.Previews, parseInstanceLimit, "a whole number such as 10"))
+			f.Func("preview-domain", "The `domain` below which previews get their hosts.", func(text string) error {
+				return nonEmpty(&change.PreviewDomain)(api.CanonicalHost(text))
+			})
 			read.declareData(f)
 		},
 		run: readAndShow(&read, "setting the quota for %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Namespace, error) {
 				if change == (api.Quota{}) {
-					return nil, errors.New("at least one of -cpu, -memory, -instances, -stored or -hosts is required")
+					return nil, errors.New("at least one of -cpu, -memory, -instances, -stored, -hosts or -previews is required")
 				}
 				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Namespace, error) {
 					return c.SetQuota(ctx, args[0], change, w)

@@ -28,15 +28,26 @@ func newNamespaceStatus(m *Meta) *command {
 }
 
 func printNamespace(s *session, _ format, n *api.Namespace) {
-	instances, cpu, memory := quotaUsage(n, " (no limit)")
+	unlimited := " (no limit)"
+	if n.Preview != nil {
+		unlimited = " (counts in " + api.RootNamespace(n.Name) + ")"
+	}
+	instances, cpu, memory := quotaUsage(n, unlimited)
 	var b block
 	b.add("Name", "%s", n.Name)
 	b.add("Jobs", "%d", n.Jobs)
 	b.add("Instances", "%s", instances)
 	b.add("CPU", "%s", cpu)
 	b.add("Memory", "%s", memory)
-	b.add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
-		api.FormatMiB(n.Quota.StoredLimit(n.Name)>>20))
+	if n.Preview != nil {
+		b.add("Preview", "%s", describePreview(s, n.Preview))
+	} else {
+		b.add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
+			api.FormatMiB(n.Quota.StoredLimit(n.Name)>>20))
+	}
+	if limit := n.Quota.Previews; limit != nil {
+		b.add("Previews", "up to %d, at *.%s", *limit, n.Quota.PreviewDomain)
+	}
 	if hosts := n.Quota.Hosts; hosts != nil {
 		b.add("Hosts", "%s", cmp.Or(strings.Join(*hosts, ", "), "none"))
 	}

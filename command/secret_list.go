@@ -21,7 +21,10 @@ func newSecretList(m *Meta) *command {
 		run: readAndShow(&read, "listing secrets",
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.Secret, error) {
 				all, err := queryList(ctx, s, &read, c, api.CapSecretUse, c.ListSecrets)
-				return slices.DeleteFunc(all, func(c *api.Secret) bool { return !s.inNamespace(c.Name) }), err
+				return slices.DeleteFunc(all, func(c *api.Secret) bool {
+					return s.general.namespace != "" &&
+						api.NamespaceOf(c.Name) != api.RootNamespace(s.general.namespace)
+				}), err
 			}, printSecrets),
 	}
 }

@@ -17,12 +17,12 @@ import (
 func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	jobs []*api.Job) (images builtImages, err error) {
 	packed := map[string]api.BuiltImage{} // because tasks often share one program
-	err = eachLocalArtifact(files, jobs, func(j *api.Job, t *api.Task, a api.Artifact, source string) (err error) {
+	err = eachLocalArtifact(files, jobs, sub, func(j *api.Job, t *api.Task, a api.Artifact, source string) (err error) {
 		inner := mountsInside(a, j, t, sub.Built)
-		key := fmt.Sprintln(j.Namespace(), source, a.KeepsModes(), inner)
+		key := fmt.Sprintln(j.RootNamespace(), source, a.KeepsModes(), inner)
 		b, done := packed[key]
 		if !done {
-			image := builtImage{namespace: j.Namespace(), task: t.Name, artifact: a.Name}
+			image := builtImage{namespace: j.RootNamespace(), task: t.Name, artifact: a.Name}
 			if root := files.repository(j.Source.FileName); a.KeepsModes() {
 				image.archive, b.SecretFiles, err = root.PackMount(ctx, source, inner)
 			} else {
@@ -77,12 +77,12 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 }
 
 // eachLocalArtifact calls visit with the real path of each local artifact. Errors point at the artifact's block.
-func eachLocalArtifact(files *projectFiles, jobs []*api.Job,
+func eachLocalArtifact(files *projectFiles, jobs []*api.Job, sub *api.Submission,
 	visit func(j *api.Job, t *api.Task, a api.Artifact, source string) error) error {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for _, a := range t.Artifacts {
-				if !a.IsLocal() {
+				if promoted := sub.From != "" && !a.KeepsModes(); promoted || !a.IsLocal() {
 					continue
 				}
 				source, err := findArtifact(files, j.Source.FileName, a)

@@ -32,8 +32,10 @@ type builtImages []builtImage
 // the result, even if there is an error. Local artifacts become images too, but need no Docker.
 func buildImages(ctx context.Context, s *session, sub *api.Submission, files *projectFiles,
 	pushTo api.Cluster) (images builtImages, err error) {
-	if !strings.Contains(sub.Source, "build") && !strings.Contains(sub.Source, "artifact") &&
-		!strings.Contains(sub.Source, "seed") {
+	if !slices.ContainsFunc(sub.TaskFiles(), func(f api.SubmittedFile) bool {
+		return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
+			strings.Contains(f.Source, "seed")
+	}) {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
 	file, err := jobspec.ParseSubmission(*sub)
@@ -47,9 +49,12 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 	if images = append(images, artifacts...); err != nil {
 		return images, failed(err, "packing artifacts")
 	}
+	if sub.From != "" {
+		return images, nil
+	}
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
-			i := builtImage{namespace: j.Namespace(), task: b.Task}
+			i := builtImage{namespace: j.RootNamespace(), task: b.Task}
 			tag, err := buildImage(ctx, s, files, j, b)
 			if err == nil {
 				err = i.export(ctx, s, tag, pushTo, images)
@@ -91,8 +96,8 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 	}
 	options := buildOptions(b, dir, dockerfile)
 	// The tag keeps the image in Docker's build cache. It is derived from the build options, so that concurrent builds
-	// of different projects don't export each other's images.
-	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%q", options)))
+	// of different projects or branches don't export each other's images.
+	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%s %q", j.Name, options)))
 	args := []string{"build", "--tag=" + tag}
 	if s.Getenv("BUILDX_BUILDER") != "" {
 		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
@@ -203,10 +208,12 @@ func locatedError(j *api.Job, field *api.FieldError) error {
 // push uploads the images. It validates the file with the servers first, to avoid uploading images for a job that would
 // be rejected.
 func (images builtImages) push(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
-	if len(images) == 0 {
+	if len(images) == 0 && sub.From == "" {
 		return nil
 	}
-	sub.Pull = api.PullNone // The submission itself asks the registries.
+	if sub.From == "" {
+		sub.Pull = api.PullNone // The submission itself asks the registries.
+	}
 	if _, err := cluster.PlanJobs(ctx, sub); err != nil {
 		return err
 	}

@@ -22,8 +22,7 @@ func taskFileArgument(args []string) (sourceFile, error) {
 	if len(args) > 0 {
 		return namedFile(args[0]), nil
 	}
-	found, _ := filepath.Glob("[^.]*.hcl")
-	found = slices.DeleteFunc(found, func(name string) bool { return strings.HasPrefix(name, "docker-bake.") })
+	found, _ := taskFilesIn(".")
 	switch isProject := compose.Find(".") != ""; {
 	case slices.Contains(found, projectFile):
 		return sourceFile{path: projectFile}, nil
@@ -35,7 +34,7 @@ func taskFileArgument(args []string) (sourceFile, error) {
 	case len(found) == 0:
 		return sourceFile{}, errors.New("no task file in this directory: name one, or create one with 'cube task init'")
 	case len(found) > 1:
-		return sourceFile{}, fmt.Errorf("several task files in this directory: name one of %s", brief.List(found, 5))
+		return sourceFile{}, fmt.Errorf("several task files in this directory: name one of %s, or . for all", brief.List(found, 5))
 	}
 	return sourceFile{path: found[0]}, nil
 }

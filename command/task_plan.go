@@ -19,6 +19,7 @@ func newTaskPlan(m *Meta) *command {
 	variables := variableFlags{forCluster: true}
 	var read readFlags
 	var pull bool
+	var target targetFlags
 	return &command{
 		meta: m, name: "task plan", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		errorCode:  exitPlanError,
@@ -27,7 +28,8 @@ func newTaskPlan(m *Meta) *command {
 		description: `
 Shows what 'cube task run' would change, without changing anything: the differences from the current version (+ added,
 - removed, ~ changed), which instances would be replaced, how they would be updated, where new ones would run, and
-what would not fit. Use - to read from standard input. Images in build blocks are built, but not uploaded.
+what would not fit. Use - to read from standard input. Images in build blocks are built, but not uploaded. For a
+directory, it also shows the jobs that are no longer in any file.
 
 The last line is a command that runs the file only if nothing has changed since the plan.
 
@@ -36,6 +38,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 		flags: func(f *flag.FlagSet) {
 			variables.declare(f)
 			pullVar(f, &pull)
+			target.declare(f)
 			read.declareData(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -46,7 +49,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			submission, err := variables.submission(ctx, s, input)
+			submission, err := target.submission(ctx, s, &variables, input)
 			if err != nil {
 				return err
 			}
@@ -60,12 +63,12 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
 				fmt.Fprintf(s.Stderr, "Warning: %s\n", printableLines(err.Error()))
 			}
+			submission.Pull = pullPolicy(pull)
 			images, err := buildImages(ctx, s, &submission, &variables.project, nil)
 			images.close()
 			if err != nil {
 				return err
 			}
-			submission.Pull = pullPolicy(pull)
 			forecast, err := cluster.PlanJobs(ctx, submission)
 			if err != nil {
 				return failed(err, "planning %q", input.name())
@@ -79,13 +82,13 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 				return err
 			}
 			if !done {
-				flags := s.repeatNamespace() + variables.repeatFlags(submission.Source)
+				flags := target.repeatFlags(s) + variables.repeatFlags(submission)
 				if pull {
 					flags += " -pull"
 				}
 				printForecast(s, forecast, flags+" "+shellQuote(input.path))
 			}
-			if forecast.Changes() {
+			if forecast.Changes() || len(forecast.Orphans) > 0 {
 				return exitCode(exitChanges)
 			}
 			return exitCode(exitUnchanged)
@@ -96,6 +99,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 // printForecast prints the planned changes. The "what" string is appended to the suggested `cube task run` command and
 // includes a leading space.
 func printForecast(s *session, f *api.Forecast, what string) {
+	printPreview(s, f.PreviewChanges)
 	for i := range f.Jobs {
 		j := &f.Jobs[i]
 		if i > 0 {
@@ -116,7 +120,14 @@ func printForecast(s *session, f *api.Forecast, what string) {
 			s.print("\n" + s.style.paint(yellow, printable(warning)) + "\n")
 		}
 	}
-	if f.Changes() {
+	for i, name := range f.Orphans {
+		line := fmt.Sprintf("- job %q (no longer in any file: -prune stops it, and its data stays)", name)
+		s.print("\n" + s.style.paint(red, line) + "\n")
+		if i == 0 {
+			what = " -prune" + what
+		}
+	}
+	if f.Changes() || len(f.Orphans) > 0 {
 		s.print(fmt.Sprintf("\nTo apply exactly this plan:\n\n    cube task run -check-index %d%s\n", f.CheckIndex,
 			what))
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 
@@ -11,6 +12,8 @@ import (
 func newTaskRun(m *Meta) *command {
 	o := runFlags{showAddresses: true, variables: variableFlags{forCluster: true}}
 	var pull bool
+	var target targetFlags
+	var prunes bool
 	var acceptPublic []string
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
@@ -23,7 +26,7 @@ file is invalid, nothing is submitted. An unchanged file only starts the service
 batch job again, use 'cube task restart'.
 
 The default is cube.hcl, or else the Compose project or the only .hcl file in this directory. You can also name a
-Compose project's directory, or one Compose file.
+Compose project's directory, one Compose file, or a directory whose .hcl files are all submitted together.
 
 If a task has a build block, its image is first built with Docker on this computer and uploaded to the cluster.
 A tag that has moved in its registry counts as a change, except for tasks that have data. These wait for -pull.
@@ -36,11 +39,16 @@ in time. In that case, the command prints the reasons and the last log lines of 
 		example: `
 $ cube task run
 $ cube task run -namespace staging
+$ cube task run -from staging
+$ cube task run -namespace review -preview 42
+$ cube task run -prune deploy/
 $ cube task run -var version=1.28 web.hcl`,
 		flags: func(f *flag.FlagSet) {
 			o.variables.declare(f)
 			pullVar(f, &pull)
 			acceptPublicVar(f, &acceptPublic)
+			target.declare(f)
+			f.BoolVar(&prunes, "prune", false, "Stop the jobs that the directory no longer has, once the rest is healthy. Their data stays.")
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -48,7 +56,10 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			submission, err := o.variables.submission(ctx, s, input)
+			if prunes && (o.detach || !input.isTaskDirectory()) {
+				return errors.New("-prune needs a directory of task files, and cannot be combined with -detach")
+			}
+			submission, err := target.submission(ctx, s, &o.variables, input)
 			if err != nil {
 				return err
 			}
@@ -62,33 +73,55 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {
 				return failed(err, "running %q", input.name())
 			}
-			submission.Commit = currentCommit(ctx, s, input.name())
+			submission.Commit = currentCommit(ctx, s, submission.FileName)
+			submission.Pull = pullPolicy(pull)
 			if err := buildAndPush(ctx, s, cluster, &submission, &o.variables.project, input.name()); err != nil {
 				return err
 			}
-			submission.Pull = pullPolicy(pull)
 			submission.CheckIndex = o.check.index
 			submission.AcceptPublic = acceptPublic
 			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
 				return failed(err, "running %q", input.name())
 			}
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+				if target.from != "" {
+					defer s.showWork(ctx, "copying the images from "+target.from)()
+				}
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {
 				return failed(err, "running %q", input.name())
 			}
-			printNewVolumes(s, registered.NewVolumes)
-			s.printWarnings(registered.Warnings)
-			if o.detach {
-				printEvaluations(s, registered)
-				printRerunHints(ctx, s, cluster, registered)
-				return nil
-			}
-			o.awaitsBatch = true
-			return waitForRun(ctx, s, cluster, &o, registered)
+			return followRun(ctx, s, cluster, &o, registered, prunes)
 		},
 	}
+}
+
+// followRun reports on a submission, and waits for it unless -detach is set.
+func followRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlags, r *api.Registered,
+	prunes bool) error {
+	printPreview(s, r.PreviewChanges)
+	printNewVolumes(s, r.NewVolumes)
+	s.printWarnings(r.Warnings)
+	if !prunes {
+		printOrphans(s, r.Orphans)
+	}
+	if o.detach {
+		printEvaluations(s, r)
+		printRerunHints(ctx, s, cluster, r)
+		return nil
+	}
+	o.awaitsBatch = true
+	if !prunes || len(r.Orphans) == 0 {
+		return waitForRun(ctx, s, cluster, o, r)
+	}
+	ctx, stop := s.Interrupt(ctx)
+	defer stop()
+	if err := waitForRun(ctx, s, cluster, o, r); err != nil || ctx.Err() != nil {
+		fmt.Fprintln(s.Stderr, "Nothing was pruned")
+		return err
+	}
+	return prune(ctx, s, cluster, o, r)
 }
 
 // printRerunHints names the unchanged batch jobs that have finished, since submitting them did not run them.

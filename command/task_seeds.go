@@ -53,7 +53,7 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 			}
 			if archive != nil {
 				p.built.Digest = archive.Digest()
-				images = append(images, builtImage{namespace: j.Namespace(), seed: p.built.Seed, archive: archive})
+				images = append(images, builtImage{namespace: j.RootNamespace(), seed: p.built.Seed, archive: archive})
 			}
 			if len(p.built.Listing) > room {
 				p.built.Listing = nil
@@ -94,7 +94,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 			p.request.Seed.Source)
 		return nil, nil
 	}
-	local, err := p.root.ReadSeed(ctx, source, base)
+	local, err := p.read(ctx, source, base)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
 	}
@@ -109,6 +109,36 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	p.built.File = local.File
 	p.built.SecretFiles = prefixed(p.request.SecretPrefix(), local.Secrets)
 	return p.packChanges(ctx, local, base, usable)
+}
+
+// read lists the source. A preview only gets what a fresh clone would have, because the rest may be real data.
+func (p *seedPacker) read(ctx context.Context, source string, base seed.Listing) (*project.Seed, error) {
+	if entries, err := os.ReadDir(source); !api.IsPreview(p.job.Namespace()) || errors.Is(err, fs.ErrNotExist) ||
+		err == nil && len(entries) == 0 {
+		return p.root.ReadSeed(ctx, source, base, nil)
+	}
+	absolute, err := p.root.Resolve(source)
+	if err != nil {
+		return nil, err
+	}
+	leftOut := map[string]bool{}
+	tracked, err := runGit(ctx, p.s, filepath.Dir(p.job.Source.FileName), "--literal-pathspecs", "ls-files", absolute)
+	others := ""
+	if tracked == "" {
+		others = "."
+	} else if isDirectory(source) {
+		others, err = runGit(ctx, p.s, source, "ls-files", "-z", "--others", "--directory")
+	}
+	if err != nil {
+		return nil, errors.New("a preview only gets the files that Git tracks, because others may be real data: run it in a Git repository")
+	}
+	for name := range strings.FieldsFuncSeq(others, func(r rune) bool { return r == 0 }) {
+		leftOut[path.Clean(name)] = true
+	}
+	if len(leftOut) > 0 {
+		p.s.logStep(false, "the preview doesn't get the files in %s that Git doesn't track", p.request.Seed.Source)
+	}
+	return p.root.ReadSeed(ctx, source, base, leftOut)
 }
 
 // packChanges packs the local files, unless they add nothing to a usable base.
@@ -133,7 +163,7 @@ func (p *seedPacker) packChanges(ctx context.Context, local *project.Seed, base 
 	case !local.HasFiles("."):
 		p.s.logStep(false, "%s is missing or empty, so volume %s starts empty", source, volume)
 	}
-	if p.copies && local.Dir != "" && local.HasFiles(".") {
+	if p.copies && !api.IsPreview(p.job.Namespace()) && local.Dir != "" && local.HasFiles(".") {
 		if err := refuseRunningWriter(ctx, p.s, filepath.Join(local.Dir, local.File)); err != nil {
 			return nil, err
 		}

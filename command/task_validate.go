@@ -55,7 +55,9 @@ prints the jobs in the file with defaults filled in.`,
 			if done, err := read.emit(s, shown); done {
 				return err
 			}
-			fmt.Fprintf(s.Stdout, "%s is valid\n", printable(submission.FileName))
+			for _, f := range submission.TaskFiles() {
+				fmt.Fprintf(s.Stdout, "%s is valid\n", printable(f.FileName))
+			}
 			for _, j := range file.Jobs {
 				instances := 0
 				for _, t := range j.Tasks {

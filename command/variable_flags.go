@@ -37,32 +37,41 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 	v.project.declare(f)
 }
 
-// submission reads a task file or a Compose project and the files that it names, and collects its variables.
+// submission reads a task file, a directory of them or a Compose project, with the files that it names and its
+// variables.
 func (v *variableFlags) submission(ctx context.Context, s *session, file sourceFile) (sub api.Submission, err error) {
-	if file.isCompose() {
+	switch {
+	case file.isCompose():
 		sub, err = v.composeSubmission(ctx, s, file)
-	} else {
+	case file.isTaskDirectory():
+		return v.directorySubmission(ctx, s, file.path)
+	default:
+		if other := compose.Find("."); other != "" && !file.named {
+			fmt.Fprintf(s.Stderr, "Using %s. For %s, add a dot to the command\n", printable(file.path), other)
+		}
 		sub, err = v.taskFileSubmission(s, file)
 	}
-	if err != nil {
-		return sub, err
+	if err == nil {
+		err = v.complete(s, &sub, file.name())
 	}
+	return sub, err
+}
+
+// complete adds the namespace, and the files that the named task file refers to.
+func (v *variableFlags) complete(s *session, sub *api.Submission, name string) (err error) {
 	s.warnAboutTokens(sub.FileName, []byte(sub.Source))
 	sub.Namespace = s.general.namespace
 	if strings.Contains(sub.Source, "file") { // Otherwise skip parsing, which is slow for large files.
-		if sub.Files, err = jobspec.ReadFiles(sub, v.project.reader(sub.FileName)); err != nil {
-			return sub, failed(err, "reading %q", file.name())
+		if sub.Files, err = jobspec.ReadFiles(*sub, v.project.reader(sub.FileName)); err != nil {
+			return failed(err, "reading %q", name)
 		}
 	}
-	return sub, s.checkFileNamespaces(sub)
+	return s.checkFileNamespaces(*sub)
 }
 
 func (v *variableFlags) taskFileSubmission(s *session, file sourceFile) (api.Submission, error) {
 	if len(v.profiles) > 0 {
 		return api.Submission{}, fmt.Errorf("-profile is for Compose projects, but %s is a task file", file.path)
-	}
-	if other := compose.Find("."); other != "" && !file.named {
-		fmt.Fprintf(s.Stderr, "Using %s. For %s, add a dot to the command\n", printable(file.path), other)
 	}
 	name, source, err := v.project.readTaskFile(s.Stdin, file)
 	if err != nil {
@@ -106,7 +115,7 @@ func (v *variableFlags) collect(m *Meta, source []byte) (map[string]string, erro
 
 // repeatFlags reconstructs the flags for a suggested command, with a leading space. Sensitive
 // variables are omitted, so the user has to add them back.
-func (v *variableFlags) repeatFlags(source string) string {
+func (v *variableFlags) repeatFlags(sub api.Submission) string {
 	var out strings.Builder
 	out.WriteString(v.project.repeatFlags())
 	for _, path := range v.files {
@@ -116,9 +125,11 @@ func (v *variableFlags) repeatFlags(source string) string {
 		out.WriteString(" -profile " + shellQuote(name))
 	}
 	sensitive := map[string]bool{}
-	declared, _ := jobspec.Declared([]byte(source), "") // The server has already validated the file.
-	for _, variable := range declared {
-		sensitive[variable.Name] = variable.Sensitive
+	for _, f := range sub.TaskFiles() {
+		declared, _ := jobspec.Declared([]byte(f.Source), "") // The server has already validated the file.
+		for _, variable := range declared {
+			sensitive[variable.Name] = sensitive[variable.Name] || variable.Sensitive
+		}
 	}
 	for _, name := range sortedKeys(v.values) {
 		if !sensitive[name] {

@@ -154,7 +154,7 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.bindPorts(a, ports)
 	s.addToNode(a)
 	s.chargeQuota(j, a.held, 1)
-	s.stored.add(api.NamespaceOf(j.name), allocationBytes)
+	s.stored.add(api.RootNamespaceOf(j.name), allocationBytes)
 	s.claimDevices(a, devices)
 	s.touchAllocation(a)
 }
@@ -234,7 +234,7 @@ func (s *state) deleteAllocation(a allocation) {
 	s.allocations.trackers.Delete(tracker{id: a.id})
 	s.unbindPorts(a.id)
 	s.deleteClaims(a.id)
-	s.stored.add(api.NamespaceOf(j.name), -allocationBytes)
+	s.stored.add(api.RootNamespaceOf(j.name), -allocationBytes)
 	s.countSlot(&t, j, s.allocations.representativeOf(a.position), 1)
 	t.allocations = s.index
 	s.jobs.counters.Set(t)

@@ -332,7 +332,7 @@ func (s *Snapshot) CheckRoomForAutomatic(namespace string) error {
 		total += h.Current.size()
 	}
 	for _, h := range s.TLSHosts() {
-		if api.NamespaceOf(h.Job) == namespace {
+		if api.RootNamespaceOf(h.Job) == namespace {
 			own += s.ACMEHost(h.Host).Current.size()
 		}
 	}

@@ -63,6 +63,8 @@ func unguarded(b Body) bool {
 		return true // It carries out what guarded commands have asked for, and checks each placement's bindings.
 	case *Reap:
 		return !b.Purge // It deletes the rows of what has ended. Bindings outlive them.
+	case *DeletePreview:
+		return true // Creating a preview is consent to its deletion, and no other namespace can use its volumes.
 	case *RaiseEpoch:
 		return true // It runs on the restored state. RestoreLosses compares that with the present one.
 	}

@@ -55,7 +55,7 @@ func dataOfTask(j *api.Job, t *api.Task) api.VolumeData {
 
 // lockedBy returns a task whose data may depend on the value of a secret, or nil. The job may be nil.
 func lockedBy(j *api.Job, secret string) *api.Task {
-	if j == nil || j.Type.Completes() || j.Namespace() != api.NamespaceOf(secret) {
+	if j == nil || j.Type.Completes() || j.RootNamespace() != api.RootNamespaceOf(secret) {
 		return nil
 	}
 	for _, t := range j.Tasks {

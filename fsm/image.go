@@ -87,7 +87,7 @@ func (t *tables) findImage(r api.ImageRemoval) (image *api.Image, tag string, er
 func imagesOf(j *api.Job) (keys []ImageKey) {
 	for _, t := range j.Tasks {
 		for _, digest := range t.ImageDigests() {
-			keys = append(keys, ImageKey{j.Namespace(), digest})
+			keys = append(keys, ImageKey{j.RootNamespace(), digest})
 		}
 	}
 	return keys

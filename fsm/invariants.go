@@ -80,6 +80,10 @@ func (c *checker) quotas() {
 	c.s.allocations.rows.Scan(func(a allocation) bool {
 		if name := api.NamespaceOf(c.s.names[a.job]); a.live() {
 			want[name] = want[name].AddInstances(1, a.held)
+			if parent := api.RootNamespace(name); parent != name {
+				want[parent] = want[parent].AddInstances(1, a.held)
+				c.that(c.s.Preview(name) != nil, "namespace %s has instances, but is no preview", name)
+			}
 		}
 		return true
 	})

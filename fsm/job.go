@@ -94,7 +94,7 @@ func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).curr
 
 func (s *state) putJob(j *job) {
 	j.dropIntendedFailures()
-	s.stored.add(api.NamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
+	s.stored.add(api.RootNamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
 	if changesTasks(s.currentJob(j.name), j.current()) {
 		s.noteMounts(j.current())
 	}

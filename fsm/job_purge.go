@@ -46,18 +46,27 @@ func (t *tables) removable(name string) bool {
 // removeChild deletes a launched job completely. Unlike a purge, it leaves no row behind, because the name is never
 // reused. If the job has more than maxReaped allocations, this takes several log entries.
 func (s *state) removeChild(name string) {
-	j := s.jobs.get(name)
+	if j := s.jobs.get(name); s.deleteAllocationsOf(j) {
+		s.deleteJob(j)
+		s.forgetJob(j)
+	}
+}
+
+// deleteAllocationsOf deletes up to maxReaped allocations of a removable job, and reports whether those were all.
+func (s *state) deleteAllocationsOf(j *job) bool {
 	var ended []allocation
 	s.eachOfJob(j.handle, func(a allocation) bool { ended = append(ended, a); return len(ended) <= maxReaped })
 	for _, a := range ended[:min(len(ended), maxReaped)] {
 		s.deleteAllocation(a)
 	}
-	if len(ended) <= maxReaped {
-		s.deleteJob(j)
-		s.timeline.Delete(name) // Deleting a child job also deletes its timeline.
-		s.jobs.rows.Delete(j)
-		s.stored.add(api.NamespaceOf(name), -nameBytes)
-	}
+	return len(ended) <= maxReaped
+}
+
+// forgetJob deletes the row and the timeline of a purged job.
+func (s *state) forgetJob(j *job) {
+	s.timeline.Delete(j.name)
+	s.jobs.rows.Delete(j)
+	s.stored.add(api.RootNamespaceOf(j.name), -nameBytes)
 }
 
 // childGarbage adds expired child jobs to r.

@@ -134,7 +134,7 @@ func (s *Snapshot) NextVersion(name string) uint64 {
 	if j := s.jobs.get(name); j != nil {
 		return j.next
 	}
-	return 1
+	return s.firstVersion(name)
 }
 
 // FindVersion looks up a version by number, tag or keyword. See RevertJob.To for the format.

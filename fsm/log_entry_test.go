@@ -178,6 +178,7 @@ func everyCommand() []*Command {
 		&AdvanceNotifyCursor{NotifyCursor{Receiver: "notify/ops", Position: 3,
 			Suppressed: map[api.NotifyEvent]int{api.NotifyNodeDown: 2}}},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
+		&DeletePreview{Namespace: "review--1", IfExpired: true},
 		&RaiseFSMVersion{Version: 1}, &RaiseEpoch{Above: 1}, &RemoveNode{Node: "n1", Force: true},
 		&SetTrust{Trust: model.Trust{Version: 2}}, &AcceptMember{Invitation: "i"}, &RevokeMember{ID: "n1"},
 		&InviteMachines{Invitation: api.NodeInvitation{ID: "i"}}, &RevokeNodeInvitation{ID: "i"},

@@ -62,7 +62,7 @@ func (t *tables) checkPageSize(changed *job) error {
 		}
 		for _, m := range j.maintenance {
 			total += len(m.Page)
-			if api.NamespaceOf(j.name) == api.NamespaceOf(changed.name) {
+			if api.RootNamespaceOf(j.name) == api.RootNamespaceOf(changed.name) {
 				own += len(m.Page)
 			}
 		}

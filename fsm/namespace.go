@@ -8,7 +8,8 @@ import (
 	"cube/internal/lib/model"
 )
 
-// Namespaces returns the sorted names of the default namespace and of all namespaces that have a job or a quota.
+// Namespaces returns the sorted names of the default namespace and of all namespaces that have a job or a quota, or
+// are a preview.
 func (s *Snapshot) Namespaces() []string {
 	names := []string{api.DefaultNamespace}
 	for j := range s.Jobs() {
@@ -18,6 +19,9 @@ func (s *Snapshot) Namespaces() []string {
 	}
 	for _, row := range s.quotas.all() {
 		names = append(names, row.Namespace)
+	}
+	for _, p := range s.Previews() {
+		names = append(names, p.Namespace)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -32,9 +36,14 @@ func (t *tables) namespace(name string) *api.Namespace {
 	if row, ok := t.quotas.get(name); ok {
 		n.Quota = row.Quota
 	}
-	prefix := api.QualifiedName(name, "")
+	if p := t.Preview(name); p != nil {
+		if n.Preview = (&api.PreviewStatus{Preview: *p}); p.Deleting {
+			n.Preview.WaitsFor = t.PreviewRemains(name).WaitsFor
+		}
+	}
+	prefix := jobPrefix(name)
 	t.jobs.rows.Ascend(prefix, func(j *job) bool {
-		if j.current() == nil || api.NamespaceOf(j.name) != name {
+		if j.current() == nil || api.NamespaceOf(j.name) != name && api.RootNamespaceOf(j.name) != name {
 			return strings.HasPrefix(j.name, prefix)
 		}
 		sum := t.counters(j.handle)
@@ -49,12 +58,17 @@ func (t *tables) namespace(name string) *api.Namespace {
 	return n
 }
 
-// Reserved returns what a namespace's instances hold. It only scans the allocations of jobs that use devices.
+// jobPrefix returns how the names of the jobs in a namespace and its previews begin. Other names may begin so too.
+func jobPrefix(namespace string) string {
+	return strings.TrimSuffix(api.QualifiedName(namespace, ""), ":")
+}
+
+// Reserved returns what a root namespace's instances hold. It only scans the allocations of jobs that use devices.
 func (s *Snapshot) Reserved(namespace string) model.Reserved {
 	r := model.Reserved{Devices: map[string]int64{}}
-	prefix := api.QualifiedName(namespace, "")
+	prefix := jobPrefix(namespace)
 	s.jobs.rows.Ascend(prefix, func(j *job) bool {
-		if api.NamespaceOf(j.name) != namespace {
+		if api.RootNamespaceOf(j.name) != namespace {
 			return strings.HasPrefix(j.name, prefix)
 		}
 		sum := s.counters(j.handle)

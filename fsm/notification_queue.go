@@ -198,13 +198,13 @@ func (q *notificationQueue) evict() {
 	counts := map[string]int{}
 	most := 0
 	for _, n := range q.Pending {
-		if namespace := n.Namespace(); expendable(n) {
+		if namespace := api.RootNamespace(n.Namespace()); expendable(n) {
 			counts[namespace]++
 			most = max(most, counts[namespace])
 		}
 	}
 	i := slices.IndexFunc(q.Pending, func(n *model.Notification) bool {
-		return expendable(n) && counts[n.Namespace()] == most
+		return expendable(n) && counts[api.RootNamespace(n.Namespace())] == most
 	})
 	q.Pending = slices.Concat(q.Pending[:i], q.Pending[i+1:])
 }

@@ -56,11 +56,14 @@ type SetQuota struct {
 }
 
 func (b *SetQuota) apply(s *state, _ string) Result {
-	if err := cmp.Or(api.CheckNamespace(b.Namespace), b.Change.CheckChange()); err != nil {
+	if err := cmp.Or(api.CheckRootNamespace(b.Namespace), b.Change.CheckChange()); err != nil {
 		return refused(s.index, err)
 	}
 	status := s.namespace(b.Namespace).QuotaStatus
 	status.Quota = status.Quota.With(b.Change)
+	if err := s.checkParent(b.Namespace, status.Quota); err != nil {
+		return refused(s.index, err)
+	}
 	s.quotas.put(quotaRow{b.Namespace, status})
 	s.touch(WatchKey{Table: TableQuotas})
 	s.resourcesFreed()
@@ -69,7 +72,7 @@ func (b *SetQuota) apply(s *state, _ string) Result {
 
 // chargeQuota adds an allocation to its namespace's usage (by = 1) or removes it (by = -1).
 func (s *state) chargeQuota(j *job, held api.Resources, by int64) {
-	if row, ok := s.quotas.get(api.NamespaceOf(j.name)); ok {
+	if row, ok := s.quotas.get(api.RootNamespaceOf(j.name)); ok {
 		row.Used = row.Used.AddInstances(by, held)
 		s.quotas.put(row)
 	}
@@ -77,7 +80,7 @@ func (s *state) chargeQuota(j *job, held api.Resources, by int64) {
 
 // checkQuota returns a rejection reason if the placement exceeds its namespace's quota.
 func (s *state) checkQuota(j *job, p *model.Placement) api.Reason {
-	row, ok := s.quotas.get(api.NamespaceOf(j.name))
+	row, ok := s.quotas.get(api.RootNamespaceOf(j.name))
 	if !ok || row.Fits(p.Held) {
 		return ""
 	}
@@ -90,9 +93,9 @@ func (s *state) checkQuota(j *job, p *model.Placement) api.Reason {
 	return row.Shortfall(p.Held)
 }
 
-// Quota returns a namespace's limits and usage, or the zero value if it has no limits.
+// Quota returns the limits and usage that apply to a namespace, or the zero value if there are no limits.
 func (s *Snapshot) Quota(namespace string) api.QuotaStatus {
-	row, _ := s.quotas.get(namespace)
+	row, _ := s.quotas.get(api.RootNamespace(namespace))
 	return row.QuotaStatus
 }
 

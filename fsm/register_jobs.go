@@ -13,6 +13,7 @@ import (
 // or has service instances that have ended. It then gets a new version.
 type RegisterJobs struct {
 	Jobs []*api.Job
+	Set  string `json:",omitempty"` // see api.Job.Set
 	// CheckIndex, if non-nil, must match the highest modify index among the submitted jobs, or be 0 if none of them
 	// exist yet.
 	CheckIndex *uint64 `json:",omitempty"`
@@ -45,7 +46,7 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	for _, j := range b.Jobs {
-		if err := cmp.Or(s.checkType(j), s.checkImages(j)); err != nil {
+		if err := cmp.Or(s.checkType(j), s.checkImages(j), s.CheckPreviews(j.Namespace())); err != nil {
 			return refused(s.index, err)
 		}
 	}
@@ -66,8 +67,19 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 	r := s.done()
 	for _, j := range pinned {
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
+		s.joinSet(j.Name, b.Set)
+		s.renewPreview(j.Namespace())
 	}
 	return r
+}
+
+// joinSet records a job's set, or that it has none. That is no change to the job, so it needs no new version.
+func (s *state) joinSet(name, set string) {
+	if row := s.jobs.get(name); row.current().Set != set {
+		member := *row.current()
+		member.Set = set
+		s.replaceVersion(row, 0, &member)
+	}
 }
 
 // checkRegistered only checks what the state machine relies on, because the server has already validated the job.
@@ -104,7 +116,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if old != nil && !old.Stopped && !r.restart && api.SpecEqual(old, spec) && !s.retries(old, spec, r.cause) {
 		return RegisteredJob{Name: old.Name, Version: old.Version, Evaluation: s.counters(row.handle).open}
 	}
-	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: 1}
+	next := &job{name: spec.Name, handle: s.intern(spec.Name), next: s.firstVersion(spec.Name)}
 	if row != nil {
 		*next = *row
 	}
@@ -122,6 +134,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	accepted.Launched = launch.FirstLaunch(old, &accepted, accepted.SubmittedAt)
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
+		accepted.Set = old.Set
 	}
 	s.addRenewals(row, &accepted, r)
 	next.next++

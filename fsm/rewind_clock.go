@@ -64,6 +64,7 @@ func (b *RewindClock) apply(s *state, _ string) Result {
 	s.rewindACME(r)
 	s.rewindVolumeBackups(r)
 	s.rewindNotifications(r)
+	s.rewindPreviews()
 	return s.done()
 }
 

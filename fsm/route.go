@@ -171,7 +171,7 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 // that tightening the restriction never blocks an update or a rollback.
 func (t *tables) checkAllowedHosts(claims, held []api.RouteClaim) error {
 	for _, c := range claims {
-		limits, _ := t.quotas.get(api.NamespaceOf(c.Job))
+		limits, _ := t.quotas.get(api.RootNamespaceOf(c.Job))
 		err := limits.Quota.CheckClaim(c)
 		if err != nil && !slices.ContainsFunc(held, func(h api.RouteClaim) bool { return h.Name == c.Name }) {
 			return err
@@ -204,7 +204,7 @@ func (t *tables) checkRouteSize(jobs []*api.Job) error {
 	total, byNamespace := 0, map[string]int{}
 	add := func(job string, bytes int) {
 		total += bytes
-		byNamespace[api.NamespaceOf(job)] += bytes
+		byNamespace[api.RootNamespaceOf(job)] += bytes
 	}
 	for _, j := range jobs {
 		held, _ := t.routes.Get(routeRow{job: j.Name})
@@ -221,7 +221,7 @@ func (t *tables) checkRouteSize(jobs []*api.Job) error {
 		return true
 	})
 	for _, j := range grown {
-		if total > maxRouteBytes || byNamespace[api.NamespaceOf(j.Name)] > maxNamespaceRouteBytes {
+		if total > maxRouteBytes || byNamespace[api.RootNamespaceOf(j.Name)] > maxNamespaceRouteBytes {
 			return j.RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB per namespace, %d MiB in total). Remove unused routes or long headers", maxNamespaceRouteBytes>>20, maxRouteBytes>>20)
 		}
 	}

@@ -87,7 +87,7 @@ func (s *Snapshot) VersionsHoldingOtherSecrets(name string) (out []*api.Job) {
 
 func (s *state) putSecret(c *Secret) {
 	old, _ := s.secrets.Set(c)
-	s.stored.add(api.NamespaceOf(c.Name), c.bytes()-old.bytes())
+	s.stored.add(api.RootNamespaceOf(c.Name), c.bytes()-old.bytes())
 	s.touch(WatchKey{Table: TableSecrets})
 }
 
@@ -217,9 +217,9 @@ func (b *DeleteSecret) apply(s *state, _ string) Result {
 // scans all jobs, because secrets rarely change and an index would have to be updated on every submission.
 func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) {
 	pinned = map[uint64]bool{}
-	namespace := api.NamespaceOf(name)
+	namespace := api.RootNamespaceOf(name)
 	s.jobs.rows.Scan(func(j *job) bool {
-		if api.NamespaceOf(j.name) != namespace {
+		if api.RootNamespaceOf(j.name) != namespace {
 			return true
 		}
 		uses := false

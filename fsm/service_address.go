@@ -56,7 +56,7 @@ func newAddressTables() addressTables {
 				cmp.Compare(a.Slot, b.Slot)) < 0
 		}),
 		freed: rowtree.New(func(a, b *addressRow) bool {
-			return cmp.Or(cmp.Compare(api.NamespaceOf(a.Job), api.NamespaceOf(b.Job)),
+			return cmp.Or(cmp.Compare(api.RootNamespaceOf(a.Job), api.RootNamespaceOf(b.Job)),
 				cmp.Compare(a.FreedAt, b.FreedAt), cmp.Compare(a.Offset, b.Offset)) < 0
 		}),
 		usage: rowtree.New(func(a, b *addressUsage) bool { return a.namespace < b.namespace }),
@@ -87,7 +87,7 @@ func (t *addressTables) delete(offset uint32) {
 }
 
 func (t *addressTables) count(row addressRow, by int) {
-	u := t.usageOf(api.NamespaceOf(row.Job))
+	u := t.usageOf(api.RootNamespaceOf(row.Job))
 	if row.FreedAt == 0 {
 		u.live += by
 	} else {
@@ -137,7 +137,7 @@ func (t *addressTables) liveRows(job string) iter.Seq[addressRow] {
 func (t *addressTables) oldestFreed(namespace string) (oldest addressRow, ok bool) {
 	first := addressRow{ServiceTarget: ServiceTarget{Job: api.QualifiedName(namespace, "any")}}
 	t.freed.Ascend(first, func(row addressRow) bool {
-		oldest, ok = row, api.NamespaceOf(row.Job) == namespace
+		oldest, ok = row, api.RootNamespaceOf(row.Job) == namespace
 		return false
 	})
 	return oldest, ok
@@ -187,11 +187,11 @@ func (t *tables) checkAddresses(jobs ...*api.Job) error {
 	total, needed := 0, map[string]int{}
 	for _, j := range jobs {
 		n := t.missingAddresses(j)
-		needed[j.Namespace()] += n
+		needed[j.RootNamespace()] += n
 		total += n
 	}
 	for _, j := range jobs {
-		u, n := t.addresses.usageOf(j.Namespace()), needed[j.Namespace()]
+		u, n := t.addresses.usageOf(j.RootNamespace()), needed[j.RootNamespace()]
 		if left := addressShare(u, t.unusedAddresses()-(total-n)) - u.live; n > left {
 			return api.Errorf(api.CodeConflict, "not enough service addresses in namespace %q (%d needed, %d left). Purge stopped jobs, run fewer instances with stable_address or CUBE_IP, or set a larger range with 'cube operator network set'", u.namespace, n, left)
 		}
@@ -276,7 +276,7 @@ func newTaskName(old, j *api.Job, task string) string {
 // share.
 func (s *state) assignAddresses(job, task string, end, percent int) {
 	for slot := s.addresses.next(job, task); slot < end; slot++ {
-		u := s.addresses.usageOf(api.NamespaceOf(job))
+		u := s.addresses.usageOf(api.RootNamespaceOf(job))
 		share := addressShare(u, s.unusedAddresses())
 		if u.live >= share*percent/100 {
 			return

@@ -35,7 +35,7 @@ func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	}
 	total, byNamespace := 0, map[string]int{}
 	for _, row := range stopped {
-		size, namespace := routeBytes(s.Job(row.job))-row.bytes, api.NamespaceOf(row.job)
+		size, namespace := routeBytes(s.Job(row.job))-row.bytes, api.RootNamespaceOf(row.job)
 		if total+size > maxStoppedRouteBytes || byNamespace[namespace]+size > maxNamespaceStoppedRouteBytes {
 			continue
 		}

@@ -80,7 +80,7 @@ func (t *tables) checkStored(namespace string, n int64) error {
 // checkStoredCopy is like checkStored, for a command that copies a version of the named job. Copies may exceed the
 // limit by a quarter, so that a full namespace can still roll back, restart and launch its jobs.
 func (t *tables) checkStoredCopy(job string, n int64) error {
-	namespace := api.NamespaceOf(job)
+	namespace := api.RootNamespaceOf(job)
 	return t.checkStoredWithin(namespace, n, t.storedLimit(namespace)/4*5)
 }
 
@@ -111,8 +111,8 @@ func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retries(old, j, api.CauseRegister) {
 			continue
 		}
-		added[j.Namespace()] += rowBytes(j)
-		if err := t.checkStored(j.Namespace(), added[j.Namespace()]); err != nil {
+		added[j.RootNamespace()] += rowBytes(j)
+		if err := t.checkStored(j.RootNamespace(), added[j.RootNamespace()]); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 func (t *tables) checkStoredSecret(old, next *Secret, users []*job) error {
 	n := next.bytes() - old.bytes()
 	if len(old.Versions) == 0 {
-		if err := t.checkStored(api.NamespaceOf(next.Name), n); err != nil {
+		if err := t.checkStored(api.RootNamespaceOf(next.Name), n); err != nil {
 			return err
 		}
 	}
@@ -154,8 +154,8 @@ func (t *tables) countStored() storedTable {
 	}
 	records := make([]int64, len(t.names)) // by job
 	t.allocations.rows.Scan(func(a allocation) bool { records[a.job] += allocationBytes; return true })
-	t.jobs.rows.Scan(func(j *job) bool { return add(api.NamespaceOf(j.name), j.bytes()+records[j.handle]) })
-	t.secrets.Scan(func(c *Secret) bool { return add(api.NamespaceOf(c.Name), c.bytes()) })
+	t.jobs.rows.Scan(func(j *job) bool { return add(api.RootNamespaceOf(j.name), j.bytes()+records[j.handle]) })
+	t.secrets.Scan(func(c *Secret) bool { return add(api.RootNamespaceOf(c.Name), c.bytes()) })
 	t.images.Scan(func(i *api.Image) bool { return add(i.Namespace, imageBytes(i)) })
 	return stored
 }

@@ -35,6 +35,7 @@ type tables struct {
 	sticky      stickyTables
 	trust       trustTables
 	quotas      quotaTable
+	previews    previewTable
 	stored      storedTable
 	routes      rowtree.Tree[routeRow]
 	secrets     rowtree.Dense[*Secret]
@@ -277,6 +278,11 @@ var schema = []tableSchema{
 		section: 33,
 		persist: (*tables).persistRefusedUploads,
 		restore: func(l *loader, r *reader) { r.json(&l.refusedUploads) },
+	},
+	{
+		section: 34,
+		persist: (*tables).persistPreviews,
+		restore: func(l *loader, r *reader) { r.json(&l.previews) },
 	},
 }
 

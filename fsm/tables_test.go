@@ -165,6 +165,8 @@ func otherTablesStory(t failer) *cluster {
 		ImageManifest: api.ImageManifest{Config: api.Blob{Digest: "sha256:" + strings.Repeat("a", 64), Size: 1}}}})
 	c.commit(&Command{Body: &RecordAccess{}, Audit: &api.AuditEntry{Who: "ada"}})
 
+	c.ok(&SetQuota{Namespace: "review", Change: api.Quota{Previews: new(int64(1)), PreviewDomain: "pr.test"}})
+	c.ok(submitRouted("review--1:site", "1-a.pr.test"))
 	c.ok(submitRouted("site", "a.test"))
 	c.ok(&SetMaintenance{"site", api.MaintenanceRequest{Host: "a.test", On: true}})
 	c.ok(submitRouted("broken", "b.test"))

@@ -123,7 +123,7 @@ func EnvFileNames(name, namespace string) []string {
 	if path.Base(name) != ".env" || namespace == "" || namespace == api.DefaultNamespace {
 		return []string{name}
 	}
-	return []string{name, name + "." + namespace}
+	return []string{name, name + "." + api.RootNamespace(namespace)}
 }
 
 // envFiles returns the files that env_file names.

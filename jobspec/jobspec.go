@@ -29,12 +29,29 @@ func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 	return newParser(src, fileName, vars).parseFile(api.DefaultNamespace)
 }
 
-// ParseSubmission is like Parse, but places jobs in sub's namespace unless they specify their own, and lets the task
-// file read sub.Files.
+// ParseSubmission is like Parse for all of sub's task files. It places jobs in sub's namespace unless they specify
+// their own, and lets each task file read the files that came with it.
 func ParseSubmission(sub api.Submission) (*File, error) {
-	p := newParser([]byte(sub.Source), sub.FileName, sub.Variables)
-	p.read = readFrom(sub.Files)
-	return p.parseFile(sub.Namespace)
+	all, origin, work := &File{}, map[string]string{}, 0
+	for _, f := range sub.TaskFiles() {
+		p := newParser([]byte(f.Source), f.FileName, f.Variables)
+		p.read = readFrom(f.Files)
+		p.work = work // The limit is for the whole request.
+		file, err := p.parseFile(sub.Namespace)
+		if err != nil {
+			return nil, err
+		}
+		work = p.work
+		for _, j := range file.Jobs {
+			if other, twice := origin[j.Name]; twice {
+				return nil, api.Errorf(api.CodeInvalid, "%s: job %q is also defined in %s: rename or remove one",
+					p.file, j.Name, other)
+			}
+			origin[j.Name] = p.file
+		}
+		all.Jobs = append(all.Jobs, file.Jobs...)
+	}
+	return all, nil
 }
 
 func (p *parser) parseFile(namespace string) (*File, error) {

@@ -87,7 +87,7 @@ type fairShares struct {
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
 func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Reserved) (f fairShares) {
 	if usage == nil || !slices.ContainsFunc(ordered, func(e *api.Evaluation) bool {
-		return api.NamespaceOf(e.Job) != api.NamespaceOf(ordered[0].Job)
+		return api.RootNamespaceOf(e.Job) != api.RootNamespaceOf(ordered[0].Job)
 	}) {
 		return f
 	}
@@ -95,7 +95,7 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Rese
 	const outOfTurn = -1
 	shares := make(map[api.ID]float64, len(ordered))
 	for _, e := range ordered {
-		namespace := api.NamespaceOf(e.Job)
+		namespace := api.RootNamespaceOf(e.Job)
 		if _, ok := f.used[namespace]; !ok {
 			set(&f.used, namespace, amountsOf(usage(namespace)))
 		}
@@ -113,7 +113,7 @@ func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Rese
 		switch e, next := ordered[i], ordered[i+1]; {
 		case e.Priority != next.Priority || shares[e.ID] == outOfTurn:
 			ceiling = math.Inf(1)
-		case api.NamespaceOf(e.Job) != api.NamespaceOf(next.Job):
+		case api.RootNamespaceOf(e.Job) != api.RootNamespaceOf(next.Job):
 			ceiling = shares[next.ID] + turnSize
 		}
 		set(&f.ceilings, ordered[i].Job, ceiling)
@@ -155,7 +155,7 @@ func (f *fairShares) share(namespace string) (dominant float64) {
 
 // charge adds a placement to the usage of the job's namespace.
 func (f *fairShares) charge(job string, held api.Resources, devices []api.DeviceClaim) {
-	if used := f.used[api.NamespaceOf(job)]; used != nil {
+	if used := f.used[api.RootNamespaceOf(job)]; used != nil {
 		used.add(held)
 		for _, c := range devices {
 			used[resource{c.Type, true}] += int64(c.Share)
@@ -172,5 +172,5 @@ func (f *fairShares) turnIsOver(job string) bool {
 		return true
 	}
 	ceiling, ok := f.ceilings[job]
-	return ok && f.share(api.NamespaceOf(job)) >= ceiling
+	return ok && f.share(api.RootNamespaceOf(job)) >= ceiling
 }

@@ -47,7 +47,7 @@ func (v *view) attributePorts(node int) nodePorts {
 		if row.Phase.Terminal() || job == nil || job.Task(row.Task) == nil {
 			continue
 		}
-		holder := portHolder{node, job.Namespace()}
+		holder := portHolder{node, job.RootNamespace()}
 		for _, p := range job.Task(row.Task).Ports {
 			n.held += inDynamicRange(p)
 			set(&v.ports.own, holder, v.ports.own[holder]+inDynamicRange(p))
@@ -71,7 +71,7 @@ func (r *request) portShare(node int) int {
 	if !n.attributed {
 		n = v.attributePorts(node)
 	}
-	namespace := r.job.Namespace()
+	namespace := r.job.RootNamespace()
 	own, total := v.ports.own[portHolder{node, namespace}], n.held+n.planned
 	if namespace == api.DefaultNamespace && own == total {
 		return dynamicPorts
@@ -96,6 +96,6 @@ func (r *request) chargePorts(node int) {
 	n := p.on(r.view.state, node)
 	n.planned += r.dynamic
 	p.nodes[node] = n
-	holder := portHolder{node, r.job.Namespace()}
+	holder := portHolder{node, r.job.RootNamespace()}
 	set(&p.own, holder, p.own[holder]+r.dynamic)
 }

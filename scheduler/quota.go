@@ -57,7 +57,7 @@ func quotaWithout(q api.QuotaStatus, old *model.AllocationRow) api.QuotaStatus {
 
 // quotaFailure describes why q does not allow another instance.
 func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
-	return api.FilterResult{Filter: api.Filter{Kind: api.FilterQuota, Name: r.job.Namespace()},
+	return api.FilterResult{Filter: api.Filter{Kind: api.FilterQuota, Name: r.job.RootNamespace()},
 		Seen: q.Shortfall(r.task.Reserved())}
 }
 
@@ -65,7 +65,7 @@ func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
 func (r *request) explainQuota(e *api.Explanation, q api.QuotaStatus) {
 	e.Nodes = len(r.view.nodes)
 	e.Filters = []api.FilterCount{{FilterResult: r.quotaFailure(q), Nodes: e.Nodes}}
-	e.Note = reason.Join(e.Note, reason.RaiseQuota.New(r.job.Namespace()))
+	e.Note = reason.Join(e.Note, reason.RaiseQuota.New(r.job.RootNamespace()))
 }
 
 // diagnoseQuota adds the quota to d as a filter, if the namespace has one.
@@ -83,7 +83,7 @@ func (r *request) diagnoseQuota(d *api.TaskDiagnosis, q api.QuotaStatus) {
 			n.Failures, n.Score = append(n.Failures, failure), nil
 		}
 	}
-	d.RawAdvice = reason.Join(d.RawAdvice, reason.RaiseQuota.New(r.job.Namespace()))
+	d.RawAdvice = reason.Join(d.RawAdvice, reason.RaiseQuota.New(r.job.RootNamespace()))
 }
 
 // reclaimQuota is like reclaimRoom, but frees quota instead of resources on a node.
@@ -110,7 +110,7 @@ func (c *reconciler) reclaimQuota(r *request) {
 // has temporarily freed during a stop-first update.
 func quotaFreedAt(s State, evaluations []*api.Evaluation) (freed map[string]uint64) {
 	for _, e := range evaluations {
-		if q := s.Quota(api.NamespaceOf(e.Job)); q.Limited() && len(evaluations) > 1 {
+		if q := s.Quota(api.RootNamespaceOf(e.Job)); q.Limited() && len(evaluations) > 1 {
 			set(&freed, e.Job, lastVacated(s, e.Job))
 		}
 	}

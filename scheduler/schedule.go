@@ -207,7 +207,7 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 		result.JobModifyIndex = job.ModifyIndex
 	}
 	c := &reconciler{batch: b, job: job, toReplace: e.Stop, since: e.At, result: &result}
-	c.quota = b.quotaOf(api.NamespaceOf(e.Job))
+	c.quota = b.quotaOf(api.RootNamespaceOf(e.Job))
 	if e.Cause == api.CauseAllocStop {
 		c.by = e.By
 	}
@@ -238,7 +238,7 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 		c.report(reason.Continued.New())
 	}
 	if c.quota.Limited() {
-		set(&b.quotas, api.NamespaceOf(e.Job), c.quota)
+		set(&b.quotas, api.RootNamespaceOf(e.Job), c.quota)
 	}
 	result.Message = reason.Limit(reason.Join(c.messages...), maxMessage)
 	return result

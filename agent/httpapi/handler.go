@@ -63,6 +63,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.volumeBackupRoutes(s.VolumeBackups),
 		h.chartRoutes(s.Charts),
 		h.namespaceRoutes(s.Namespaces),
+		h.previewRoutes(s.Previews),
 		h.routingRoutes(s.Ingress),
 		h.edgeDNSRoutes(s.EdgeDNS),
 		h.secretRoutes(s.Secrets),

@@ -1,6 +1,12 @@
 package httpapi
 
-import "cube/api"
+import (
+	"context"
+	"net/http"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
 
 func (h *handler) namespaceRoutes(service api.Namespaces) []Route {
 	return []Route{{
@@ -16,5 +22,16 @@ func (h *handler) namespaceRoutes(service api.Namespaces) []Route {
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "namespace.quota",
 		body:    requiredBody,
 		handler: writeOptions("name", service.SetQuota),
+	}}
+}
+
+func (h *handler) previewRoutes(service api.Previews) []Route {
+	return []Route{{
+		Pattern: "POST /v1/namespaces/{name}/delete", summary: "Delete a preview with its data",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "namespace.delete",
+		signature: service.DeletePreview,
+		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, service.DeletePreview(ctx, httpio.Param(r, "name"), m)
+		}),
 	}}
 }

@@ -66,6 +66,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.Rebalance.Lead(l)
 	s.Autoscale.Lead(l)
 	s.Deployments.Lead(l)
+	s.Previews.Lead(l)
 	s.Refusals.Lead(l)
 	s.RouteHealth.Lead(l)
 	s.EdgeDNS.Lead(l)

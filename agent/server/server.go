@@ -37,6 +37,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/agent/server/notify"
 	"cube/agent/server/peers"
+	"cube/agent/server/previews"
 	"cube/agent/server/raftnode"
 	"cube/agent/server/rebalance"
 	"cube/agent/server/refusals"
@@ -87,6 +88,7 @@ type Server struct {
 	Autoscale     *autoscale.Service
 	Deployments   *deployments.Service
 	Namespaces    *namespaces.Service
+	Previews      *previews.Service
 	Refusals      *refusals.Service
 	RouteHealth   *routehealth.Service
 	EdgeDNS       *edgedns.Service
@@ -165,6 +167,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)
 	s.Deployments = deployments.New(s.Replica, s.Ingress.ReadRequestSamples)
 	s.Namespaces = namespaces.New(s.Replica)
+	s.Previews = previews.New(s.Replica, s.Volumes)
 	s.Refusals = refusals.New(s.Replica, s.Peers, s.Dispatcher)
 	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher)
 	s.EdgeDNS = edgedns.New(s.Replica, s.Audit, edgedns.Config{Providers: c.ACME.DNS, Resolvers: c.ACME.Resolvers,

@@ -66,7 +66,7 @@ func mayContainSecrets(r *http.Request) bool {
 		"POST /v1/access/tokens/{id}/revoke", "POST /v1/access/invitations", "POST /v1/certificates/{name}/delete",
 		"POST /v1/certificates/{name}/renew", "POST /v1/nodes/{id}/edge", "POST /v1/nodes/{id}/rename",
 		"POST /v1/volumes/{name}/backups", "POST /v1/volumes/{name}/backups/verify", "POST /v1/volumes/{name}/restore",
-		"POST /v1/volumes/{name}/backups/expire",
+		"POST /v1/volumes/{name}/backups/expire", "POST /v1/namespaces/{name}/delete",
 		"POST /v1/volumes/{name}/backups/data", "POST /v1/jobs/{name}/maintenance",
 	} {
 		harmless.Handle(pattern, http.NotFoundHandler())

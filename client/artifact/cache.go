@@ -77,7 +77,7 @@ func Open(cfg Config) *Cache {
 
 // Path returns where Link puts a job's artifact.
 func (c *Cache) Path(job string, a api.Artifact) string {
-	return filepath.Join(c.cfg.Dir, a.CacheKey(api.NamespaceOf(job)))
+	return filepath.Join(c.cfg.Dir, a.CacheKey(api.RootNamespaceOf(job)))
 }
 
 // Link fetches the artifact unless the node has it, and links to it from dir under the artifact's name. The entry stays
@@ -98,7 +98,7 @@ func (c *Cache) link(ctx context.Context, r Request, dir string) error {
 	if err := r.Check(); err != nil {
 		return refusal{err}
 	}
-	key := r.CacheKey(api.NamespaceOf(r.Job))
+	key := r.CacheKey(api.RootNamespaceOf(r.Job))
 	slow := time.AfterFunc(time.Second, func() { r.Progress("waiting for artifact " + r.Name) })
 	err := c.locks.Wait(ctx, key, share.Each(1))
 	if slow.Stop(); err != nil {
@@ -149,7 +149,7 @@ func (c *Cache) fetchWithRetries(ctx context.Context, r Request) error {
 	const tries = 3
 	for try := 1; ; try++ {
 		err := c.fetch(ctx, r)
-		if errors.Is(err, errNoSpace) && c.evict(ctx, api.NamespaceOf(r.Job)) > 0 {
+		if errors.Is(err, errNoSpace) && c.evict(ctx, api.RootNamespaceOf(r.Job)) > 0 {
 			continue
 		}
 		if err == nil || isRefusal(err) || try >= tries || !signal.Pause(ctx, time.Duration(try-1)*time.Second) {

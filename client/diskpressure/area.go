@@ -65,7 +65,7 @@ func (w *Watcher) diskAreas(r *runner.Loop, use driver.DiskUse) (areas []diskAre
 		if !known || area.path == "" {
 			i = len(areas)
 			positions[area.path] = i
-			area.namespace = api.NamespaceOf(a.Job())
+			area.namespace = api.RootNamespaceOf(a.Job())
 			areas = append(areas, area)
 		}
 		if !a.Ended() {
@@ -104,10 +104,10 @@ func volumeArea(r *runner.Loop, v api.NodeVolume) diskArea {
 		if t := r.Task(a); t == nil || a.Ended() || !slices.ContainsFunc(t.Volumes, writes) {
 			continue
 		}
-		if len(area.writers) > 0 && area.namespace != api.NamespaceOf(a.Job()) {
+		if len(area.writers) > 0 && area.namespace != api.RootNamespaceOf(a.Job()) {
 			return diskArea{}
 		}
-		area.namespace = api.NamespaceOf(a.Job())
+		area.namespace = api.RootNamespaceOf(a.Job())
 		area.writers = append(area.writers, a.ID())
 	}
 	return area

@@ -112,7 +112,7 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	// Sort oldest first, so that new instances don't displace existing ones of their namespace at the limit.
 	slices.SortStableFunc(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
 	instances = share.Interleave(instances, func(in meteredInstance) (string, int) {
-		return api.NamespaceOf(in.name.Job), 1
+		return api.RootNamespaceOf(in.name.Job), 1
 	})
 	for _, in := range instances {
 		name := in.name

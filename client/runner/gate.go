@@ -28,7 +28,7 @@ type gateShare[T any] struct {
 }
 
 func (g *Gate[T]) shareOf(job string) *gateShare[T] {
-	namespace := api.NamespaceOf(job)
+	namespace := api.RootNamespaceOf(job)
 	for _, s := range g.shares {
 		if s.namespace == namespace {
 			return s

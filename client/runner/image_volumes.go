@@ -37,7 +37,7 @@ func (r *Loop) imageVolumesFor(a *instance.Allocation) api.ID {
 // endedInSlot returns the slot's ended allocations that may have left data on this node, the last one to end first.
 func (r *Loop) endedInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Ended() && o.SameSlot(a) && (o.Status().StartedAt > 0 || o.ImageVolumeOwner() != o.ID()) {
+		if o.Ended() && r.sharesData(a, o) && (o.Status().StartedAt > 0 || o.ImageVolumeOwner() != o.ID()) {
 			ended = append(ended, o)
 		}
 	}

@@ -34,12 +34,22 @@ func (r *Loop) isSticky(a *instance.Allocation) bool {
 // started, because they may have taken the disk. If a restored state has brought a back, that can be a later one too.
 func (r *Loop) earlierInSlot(a *instance.Allocation) (ended []*instance.Allocation) {
 	for _, o := range r.allocs {
-		if o.Ended() && (o.ID() < a.ID() || o.ID() > a.ID() && !a.Ended()) && o.SameSlot(a) {
+		if o.Ended() && (o.ID() < a.ID() || o.ID() > a.ID() && !a.Ended()) && r.sharesData(a, o) {
 			ended = append(ended, o)
 		}
 	}
 	slices.SortFunc(ended, func(x, y *instance.Allocation) int { return cmp.Compare(y.ID(), x.ID()) })
 	return ended
+}
+
+// sharesData reports whether two allocations have the same slot. A preview starts empty, even if it has the name
+// of a deleted one.
+func (r *Loop) sharesData(a, o *instance.Allocation) bool {
+	if !o.SameSlot(a) {
+		return false
+	}
+	own, other := r.Job(a), r.Job(o)
+	return own == nil || other == nil || !api.IsPreview(own.Namespace()) || own.CreateIndex == other.CreateIndex
 }
 
 // dirsFrom returns the directories of the slot's ended allocations from the given one on, newest first. It leaves out

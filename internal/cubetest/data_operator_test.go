@@ -175,8 +175,46 @@ func (o *operator) jobCommands() []action {
 		{2, func(a *app) { o.harmless(a, "stop %s", a.job) }},
 		{2, func(a *app) { o.harmless(a, "stop -purge %s", a.job) }},
 		{1, o.renameJob},
+		{2, o.prune},
+		{2, o.preview},
 		{6, harmless(func(f *taskFile) { f.edit = renamed(f.edit) })},
 	}
+}
+
+// prune runs an app as part of a directory, and then deletes its file or renames the job in it.
+func (o *operator) prune(a *app) {
+	dir := filepath.Join(o.dir, a.name)
+	save := func(name, text string) {
+		o.Servers[0].check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	o.Servers[0].check(os.MkdirAll(dir, 0o700))
+	save("app.hcl", a.render(a.taskFile))
+	save("other.hcl", fakeTask("beside-"+a.name, "count = 0"))
+	if o.harmless(a, "run %s", dir).refused() {
+		return
+	}
+	if f := a.taskFile; o.r.IntN(3) == 0 && f.destination != "" && !a.usesImageVolume() {
+		f.job = fmt.Sprint(a.name, o.r.IntN(1e4))
+		o.tell("in %s/app.hcl, rename the job to %s", a.name, f.job)
+		save("app.hcl", a.render(f))
+		o.try("run -prune %s", dir)
+		return
+	}
+	o.Servers[0].check(os.Remove(filepath.Join(dir, "app.hcl")))
+	o.harmless(a, "run -prune %s", dir)
+}
+
+// preview makes a preview of an app expire, and then runs another. They have the names of the app's job and volume,
+// but their programs write nothing that the model would miss.
+func (o *operator) preview(a *app) {
+	o.cube("namespace set review -previews 2 -preview-domain pr.test")
+	o.stdin = "sample"
+	o.cube("secret set review:" + a.name)
+	o.enter(fmt.Sprintf("namespace delete %s review--%d", o.maybeDetach(), o.r.IntN(2)))
+	idle, file := *a, filepath.Join(o.dir, "preview.hcl")
+	idle.paths = ""
+	o.Servers[0].check(os.WriteFile(file, []byte(idle.render(a.taskFile)), 0o600))
+	o.enter(fmt.Sprintf("run -namespace review -preview %d %s", o.r.IntN(2), file))
 }
 
 func (o *operator) stopInstance(a *app) {

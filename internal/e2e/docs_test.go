@@ -49,6 +49,7 @@ func TestDocumentation(t *testing.T) {
 		"website/docs/secrets.md",
 		"website/docs/troubleshooting.md",
 		"website/docs/namespaces.md",
+		"website/docs/previews.md",
 		"website/docs/nodes.md",
 		"website/docs/add-a-machine.md",
 		"website/docs/backup.md",

@@ -74,6 +74,14 @@ func TestDNSChallenge(t *testing.T) {
 	}
 	records("_acme-challenge.shop.test", 1)
 	records("alias.test", 0)
+
+	f.does("namespace", "set", "review", "-previews", "2", "-preview-domain", "pr.shop.test")
+	for _, preview := range []string{"1", "2"} {
+		run("review--"+preview, "apex", "shop.test")
+		f.served(preview+"-shop.pr.shop.test", "")
+		f.wantOrders(preview+"-shop.pr.shop.test", 0)
+	}
+	f.wantOrders("*.pr.shop.test", 1)
 	for _, s := range f.servers {
 		if strings.Contains(s.log.String(), secret) {
 			t.Errorf("%s logged the key", s.name)

@@ -114,7 +114,7 @@ func (d *draft) claim(node int, ports []api.PortBinding, claims []api.DeviceClai
 
 // chargeQuota adds an instance to its namespace's usage (by = 1) or removes it (by = -1).
 func (d *draft) chargeQuota(job string, held api.Resources, by int64) {
-	namespace := api.NamespaceOf(job)
+	namespace := api.RootNamespaceOf(job)
 	if q := d.State.Quota(namespace); !q.Limited() {
 		return
 	}
@@ -127,7 +127,7 @@ func (d *draft) chargeQuota(job string, held api.Resources, by int64) {
 // Quota implements scheduler.State.
 func (d *draft) Quota(namespace string) api.QuotaStatus {
 	q := d.State.Quota(namespace)
-	q.Used = q.Used.Add(d.usage[namespace])
+	q.Used = q.Used.Add(d.usage[api.RootNamespace(namespace)])
 	return q
 }
 

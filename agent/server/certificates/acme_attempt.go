@@ -43,7 +43,7 @@ type postponed struct {
 
 func (p *postponed) Error() string { return wording.Reason(p.why) }
 
-func (a *attempt) namespace() string { return api.NamespaceOf(a.job) }
+func (a *attempt) namespace() string { return api.RootNamespaceOf(a.job) }
 func (a *attempt) now() time.Time    { return a.loop.Now().UTC() }
 
 // save writes the host's row together with the given changes.

@@ -77,7 +77,7 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 		return next, err
 	}
 	snapshot, now := l.Machine.Snapshot(), l.Now()
-	hosts := slices.DeleteFunc(snapshot.TLSHosts(), func(h fsm.TLSHost) bool { return h.Certificate != "" })
+	hosts := l.Authority.automaticHosts(snapshot)
 	if err := l.collect(snapshot, hosts, now); err != nil {
 		return next, err
 	}

@@ -70,9 +70,10 @@ func (e *EdgeSets) buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.C
 			}
 			continue
 		}
-		row := snapshot.ACMEHost(h.Host)
+		ordered := e.Authority.Covering(h).Host
+		row := snapshot.ACMEHost(ordered)
 		if row.Current != nil {
-			add(h.Host, hostLabel+h.Host, row.Current)
+			add(h.Host, hostLabel+ordered, row.Current)
 		}
 		if c := row.Progress.Challenge; c != nil {
 			set.Challenges = append(set.Challenges, *c)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"
 )
@@ -14,6 +15,8 @@ const (
 	// reservedOrders is how many orders per hour a namespace can place even if other namespaces have used up the hourly
 	// limit. The total must still stay below twice that limit.
 	reservedOrders = 2
+	// Previews only order while fewer than previewOrders were placed in the last hour, so the rest is for production.
+	previewOrders = ordersPerHour / 2
 )
 
 // recentOrders returns a copy of the orders placed in the last hour.
@@ -46,6 +49,10 @@ func (a *attempt) checkOrderLimit() error {
 	if at := orderAllowedAt(a.loop.account().Orders, a.namespace(), now); at.After(now) &&
 		!scheduledRenewal(&a.row, now) {
 		return &postponed{reason.OrderLimit.New(ordersPerHour), at}
+	}
+	if recent := recentOrders(a.loop.account().Orders, now); len(recent) >= previewOrders &&
+		api.IsPreview(api.NamespaceOf(a.job)) {
+		return &postponed{reason.OrderLimit.New(previewOrders), recent[len(recent)-previewOrders].At.Add(time.Hour)}
 	}
 	if a.row.Current == nil {
 		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())

@@ -17,6 +17,7 @@ func (a *Authority) Status(snapshot *fsm.Snapshot, clusterKey *seal.Key, h fsm.T
 	if h.Certificate != "" {
 		return customStatus(snapshot, clusterKey, h, now)
 	}
+	h = a.Covering(h)
 	return a.automaticStatus(snapshot, h, a.load(snapshot, clusterKey, h.Host), hasEdge, now)
 }
 

@@ -22,7 +22,7 @@ func (t namespaceTails) add(events []model.Event) {
 			n++
 		}
 		if job != "" {
-			namespace := api.NamespaceOf(job)
+			namespace := api.RootNamespaceOf(job)
 			t[namespace] = lastEvents(append(t[namespace], lastEvents(events[:n], keptPerNamespace)...),
 				keptPerNamespace)
 		}

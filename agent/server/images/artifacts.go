@@ -16,7 +16,7 @@ func (p pinner) pinArtifacts(j *api.Job, t *api.Task) error {
 			continue
 		}
 		a.Digest = p.artifactDigest(j.Name, t.Name, a)
-		if err := p.checkArtifact(j.Namespace(), a); err != nil {
+		if err := p.checkArtifact(j.RootNamespace(), a); err != nil {
 			path := []string{fmt.Sprintf("task %q", t.Name), fmt.Sprintf("artifact %q", a.Name), "source"}
 			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{Path: path, Err: err})
 		}

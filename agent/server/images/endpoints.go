@@ -51,7 +51,7 @@ func blobsOf(i *api.Image) rpc.BlobSet { return rpc.BlobSet{Namespace: i.Namespa
 
 // checkImageWrite verifies that the caller may change a namespace's images and that this server is the leader.
 func (s *Service) checkImageWrite(ctx context.Context, namespace string, w api.WriteMeta) error {
-	if err := api.CheckNamespace(namespace); err != nil {
+	if err := api.CheckRootNamespace(namespace); err != nil {
 		return err
 	}
 	return cmp.Or(api.PermissionsFrom(ctx).Require(api.CapRun, namespace), s.replica.CheckWrite(w))

@@ -27,7 +27,7 @@ type UsedLayer struct {
 func UsedLayers(s *fsm.Snapshot) (layers []UsedLayer) {
 	seen := map[Layer]bool{}
 	add := func(job *api.Job, digest string) {
-		image := s.Image(fsm.ImageKey{Namespace: job.Namespace(), Digest: digest})
+		image := s.Image(fsm.ImageKey{Namespace: job.RootNamespace(), Digest: digest})
 		if image == nil {
 			return
 		}
@@ -94,4 +94,14 @@ func (s *Service) ImportLayer(ctx context.Context, l Layer, source LayerSource) 
 		return err
 	}
 	return s.fetchBlob(ctx, l.Namespace, l.Blob, source)
+}
+
+// CopyLayer adds a layer to another namespace on this server, in place of an upload.
+func (s *Service) CopyLayer(ctx context.Context, l Layer, to string) error {
+	content, err := s.OpenLayer(ctx, l)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return s.saveBlob(to, l.Blob, content)
 }

@@ -103,7 +103,7 @@ func keptImages(snapshot *fsm.Snapshot) map[string]imageUse {
 					add(api.CanonicalImage(*image))
 				}
 				for _, a := range t.Artifacts {
-					add(a.CacheKey(job.Namespace()))
+					add(a.CacheKey(job.RootNamespace()))
 				}
 			}
 		}

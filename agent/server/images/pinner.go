@@ -76,9 +76,13 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 			return architecture, ref.Check()
 		}
 	}
-	image := p.snapshot.ResolveImage(j.Namespace(), ref)
+	image := p.snapshot.ResolveImage(j.RootNamespace(), ref)
+	coming := slices.IndexFunc(p.built, func(b api.BuiltImage) bool { return b.Digest == ref.Digest })
+	if image == nil && ref.Digest != "" && coming >= 0 && p.purpose != ForSubmit {
+		return p.built[coming].Architecture, nil
+	}
 	if image == nil {
-		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check 'cube image list'", ref, j.Namespace())
+		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check 'cube image list'", ref, j.RootNamespace())
 	}
 	ref.Digest = image.Digest()
 	*field.Image = ref.String()

@@ -41,7 +41,7 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 		return r.Seed, nil
 	case s.Source != r.Seed.Source:
 		return nil, fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it", r.Seed.Source)
-	case s.Digest != "" && p.purpose == ForSubmit && seedImage(p.snapshot, j.Namespace(), s.Digest) == nil:
+	case s.Digest != "" && p.purpose == ForSubmit && seedImage(p.snapshot, j.RootNamespace(), s.Digest) == nil:
 		return nil, fmt.Errorf("%.80q has not been uploaded: run 'cube task run' on the computer that has it", s.Source)
 	}
 	return &s, s.Check()

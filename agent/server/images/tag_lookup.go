@@ -38,10 +38,10 @@ type lookup struct {
 // lookUp asks for the digest of a tag that the uses share. Servers never contact a registry themselves.
 func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*tagUse) (l lookup) {
 	u := uses[0]
-	if err := s.lookups.Wait(ctx, u.job.Namespace(), share.Soft(maxLookups)); err != nil {
+	if err := s.lookups.Wait(ctx, u.job.RootNamespace(), share.Soft(maxLookups)); err != nil {
 		return lookup{err: errors.New("too many images are being looked up")}
 	}
-	defer s.lookups.Release(u.job.Namespace(), 1)
+	defer s.lookups.Release(u.job.RootNamespace(), 1)
 	q := u.query()
 	q.Pinned = slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
 	q.Local = !slices.ContainsFunc(uses, func(u *tagUse) bool { return !u.prefersLocal })
@@ -75,7 +75,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) (nodes []*api.Node) {
 	add := func(n *api.Node) {
 		if s.dispatcher.Reaches(n) && n.Drivers[q.Driver].Healthy && !slices.Contains(nodes, n) &&
-			n.Access.AllowsImage(api.NamespaceOf(q.Job), q.NoHost, q.Image) {
+			n.Access.AllowsImage(api.RootNamespaceOf(q.Job), q.NoHost, q.Image) {
 			nodes = append(nodes, n)
 		}
 	}

@@ -103,7 +103,7 @@ func (s *Service) RenewCertificate(ctx context.Context, host string, w api.Write
 	if why := s.acme.Ineligible(s.replica.Snapshot(), hosts[i]); why != "" {
 		return api.Errorf(api.CodeConflict, "%s", wording.Reason(why))
 	}
-	_, err := s.replica.Apply(&fsm.RenewCertificate{Host: hosts[i].Host}, replica.UserOrigin(w))
+	_, err := s.replica.Apply(&fsm.RenewCertificate{Host: s.acme.Covering(hosts[i]).Host}, replica.UserOrigin(w))
 	return err
 }
 

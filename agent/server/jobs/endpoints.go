@@ -30,10 +30,11 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 }
 
 func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteMeta) (*api.Registered, error) {
-	jobs, err := s.parseAuthorized(ctx, sub, images.ForSubmit)
+	p, err := s.parseAuthorized(ctx, sub, images.ForSubmit)
 	if err != nil {
 		return nil, err
 	}
+	jobs := p.jobs
 	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
 		return nil, err
 	}
@@ -46,7 +47,8 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err != nil {
 		return nil, err
 	}
-	w = auditlog.About(w, auditlog.DescribeJobs(jobs), auditlog.Fields("digests-from", strings.Join(pins.Nodes, ",")))
+	w = auditlog.About(w, auditlog.DescribeJobs(jobs),
+		auditlog.Fields("digests-from", strings.Join(pins.Nodes, ","), "promoted-from", sub.From))
 	check := s.access.NewHostCheck(ctx)
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
@@ -60,10 +62,13 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	}
 	before := s.replica.Snapshot()
 	volumes := volumes.ToCreate(before, jobs...)
-	out, err := s.replica.WriteJobs(&fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), CheckIndex: sub.CheckIndex}, w)
+	command := &fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), Set: setOf(ctx, sub), CheckIndex: sub.CheckIndex}
+	out, err := s.replica.WriteJobs(command, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = append(warnings(before, jobs, pins), limited...)
+		out.Warnings = slices.Concat(warnings(before, jobs, pins), limited, p.warnings)
+		out.Orphans = p.orphans
+		out.PreviewChanges = p.previewChanges
 	}
 	return out, explainRouteError(ctx, err, jobs...)
 }

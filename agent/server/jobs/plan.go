@@ -22,10 +22,11 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if sub.OnlySeeds {
 		return s.planSeeds(ctx, sub)
 	}
-	jobs, err := s.parseAuthorized(ctx, sub, images.ForPlan)
+	p, err := s.parseAuthorized(ctx, sub, images.ForPlan)
 	if err != nil {
 		return nil, err
 	}
+	jobs := p.jobs
 	limited := limitMemory(s.replica.Snapshot(), jobs)
 	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForPlan)
 	if err != nil {
@@ -56,7 +57,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
-			f.Warnings = append(warnings(snapshot, jobs, pins), limited...)
+			f.Warnings = slices.Concat(warnings(snapshot, jobs, pins), limited, p.warnings)
+			f.Orphans = p.orphans
+			f.PreviewChanges = p.previewChanges
 			opened := newPublicDatabases(snapshot, jobs...)
 			f.Warnings = append(f.Warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
 			return f, nil
@@ -69,7 +72,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 }
 
 func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
-	jobs, err := s.parseAuthorized(ctx, sub, images.ForSimulate) // Nothing has been built or packed yet.
+	p, err := s.parseAuthorized(ctx, sub, images.ForSimulate) // Nothing has been built or packed yet.
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +81,7 @@ func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forec
 		return &api.Forecast{Jobs: []api.JobForecast{}}, nil
 	})
 	if err == nil {
-		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, jobs)
+		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, p.jobs)
 	}
 	return f, err
 }
@@ -93,9 +96,11 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	steps := make([]whatif.Step, len(r.Changes))
 	for i := range r.Changes {
 		if run := r.Changes[i].Run; run != nil {
-			if steps[i].Run, err = s.parseAuthorized(ctx, *run, images.ForSimulate); err != nil {
+			p, err := s.parseAuthorized(ctx, *run, images.ForSimulate)
+			if err != nil {
 				return nil, meta, err
 			}
+			steps[i].Run = p.jobs
 			limitMemory(s.replica.Snapshot(), steps[i].Run)
 			if _, err = s.images.PinTags(ctx, steps[i].Run, api.PullNone, images.ForSimulate); err != nil {
 				return nil, meta, err

@@ -9,6 +9,8 @@ import (
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/images"
+	"cube/agent/server/previews"
+	"cube/agent/server/promotion"
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
 	"cube/api"
@@ -29,6 +31,9 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 		if err := api.CheckNamespace(sub.Namespace); err != nil {
 			return nil, err
 		}
+	}
+	if err := checkSet(sub); err != nil {
+		return nil, err
 	}
 	sub.FileName = cmp.Or(sub.FileName, unnamedFile)
 	release, err := s.beginParse(ctx, sub.Source, sub.FileName)
@@ -65,6 +70,9 @@ func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Va
 	own := slices.DeleteFunc(slices.Clone(jobs), func(j *api.Job) bool {
 		return !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace())
 	})
+	if _, err := previews.Adapt(s.replica.Snapshot(), sub.Namespace, own); err != nil {
+		return nil, err
+	}
 	if err := s.replica.Snapshot().CheckRoutes(own...); err != nil {
 		return nil, explainRouteError(ctx, err, own...)
 	}
@@ -90,52 +98,81 @@ func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 	return nil
 }
 
+// parsed is a submission that the caller may run.
+type parsed struct {
+	jobs           []*api.Job
+	warnings       []api.Problem
+	previewChanges []string
+	orphans        []string
+}
+
 // parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
 // earlier, because only the parsed file shows which namespaces, drivers and volumes it uses. It also pins
 // the jobs' cluster images.
-func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p images.Purpose) ([]*api.Job, error) {
+func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p images.Purpose) (out parsed, _ error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	api.SetAuditObject(ctx, auditlog.DescribeJobs(jobs))
-	check := s.access.NewHostCheck(ctx)
 	for _, j := range jobs {
-		if err := check.Permissions.RequireFor(api.CapRun, j.Name); err != nil {
-			return nil, fmt.Errorf("job %q: %w", j.Name, err)
+		if err := api.PermissionsFrom(ctx).RequireFor(api.CapRun, j.Name); err != nil {
+			return out, fmt.Errorf("job %q: %w", j.Name, err)
 		}
 		if err := s.keepEnvValues(j); err != nil {
-			return nil, err
+			return out, err
 		}
 	}
-	if err := cmp.Or(api.CheckReleaseSteps(jobs), volumes.Name(s.replica.Snapshot(), jobs)); err != nil {
-		return nil, err
+	snapshot := s.replica.Snapshot()
+	preview, err := previews.Adapt(snapshot, sub.Namespace, jobs)
+	if err != nil {
+		return out, err
 	}
+	out = parsed{jobs: jobs, previewChanges: preview.Changes, orphans: orphans(ctx, snapshot, sub, jobs)}
+	if err := cmp.Or(api.CheckReleaseSteps(jobs), volumes.Name(snapshot, jobs), previews.CheckVolumes(jobs),
+		s.authorizeHosts(ctx, jobs), checkRenamed(snapshot, jobs, out.orphans)); err != nil {
+		return out, err
+	}
+	if out.warnings, err = s.pinImages(ctx, sub, jobs, p); err != nil || sub.OnlySeeds && p == images.ForSimulate {
+		return out, err
+	}
+	out.warnings = append(out.warnings, preview.Warnings...)
+	return out, cmp.Or(s.addSecretFiles(jobs, sub.Built), s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs),
+		s.ingress.CheckCertificates(jobs))
+}
+
+// authorizeHosts checks what the jobs may do on their nodes.
+func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
+	check := s.access.NewHostCheck(ctx)
 	for _, j := range jobs {
 		j.NoHostVolumes = !check.Exempt(j.Name)
 		if err := check.NewVersion(j); err != nil {
-			return nil, explainRouteError(ctx, err, j)
+			return explainRouteError(ctx, err, j)
 		}
 		// Also authorize the current version. The new version inherits its sticky disks, and the job can later be
 		// reverted to the current version.
-		if err := check.ReplacedVersion(j.Name); err != nil {
-			return nil, err
-		}
-		if err := s.authorizePriority(check.Permissions, j); err != nil {
-			return nil, err
-		}
-		if err := images.Pin(s.replica.Snapshot(), j, sub.Built, p); err != nil {
-			return nil, err
+		if err := cmp.Or(check.ReplacedVersion(j.Name), s.authorizePriority(check.Permissions, j)); err != nil {
+			return err
 		}
 	}
-	if sub.OnlySeeds && p == images.ForSimulate {
-		return jobs, nil
-	}
-	if err := cmp.Or(s.addSecretFiles(jobs, sub.Built),
-		s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs)); err != nil {
+	return nil
+}
+
+// pinImages gives the jobs their images from the cluster's store, and those that are promoted. It returns warnings.
+func (s *Service) pinImages(ctx context.Context, sub api.Submission, jobs []*api.Job,
+	p images.Purpose) ([]api.Problem, error) {
+	promoted, err := promotion.Apply(ctx, s.replica.Snapshot(), sub, jobs)
+	if err != nil {
 		return nil, err
 	}
-	return jobs, s.ingress.CheckCertificates(jobs)
+	if p == images.ForSubmit {
+		err = promoted.Copy(ctx, s.images)
+	}
+	built := append(promoted.Built, sub.Built...)
+	for i := 0; err == nil && i < len(jobs); i++ {
+		err = images.Pin(s.replica.Snapshot(), jobs[i], built, p)
+	}
+	return promoted.Warnings, err
 }
 
 // authorizePriority prevents jobs in one namespace from preempting or overtaking normal-priority jobs in another. An
@@ -188,13 +225,20 @@ func (s *Service) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) 
 // withoutSharedSource drops the task file from jobs that are in different namespaces. A reader of one of the jobs
 // could otherwise read them all. Cutting the file apart would still reveal its variables and locals.
 func withoutSharedSource(jobs []*api.Job) []*api.Job {
-	if !slices.ContainsFunc(jobs, func(j *api.Job) bool { return j.Namespace() != jobs[0].Namespace() }) {
-		return jobs
+	first, shared := map[string]string{}, map[string]bool{} // by file name
+	for _, j := range jobs {
+		if j.Source != nil {
+			file := j.Source.FileName
+			first[file] = cmp.Or(first[file], j.Namespace())
+			shared[file] = shared[file] || first[file] != j.Namespace()
+		}
 	}
-	out := make([]*api.Job, len(jobs))
+	out := slices.Clone(jobs)
 	for i, j := range jobs {
-		out[i] = new(*j)
-		out[i].Source = nil
+		if j.Source != nil && shared[j.Source.FileName] {
+			out[i] = new(*j)
+			out[i].Source = nil
+		}
 	}
 	return out
 }

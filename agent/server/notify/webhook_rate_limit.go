@@ -29,16 +29,16 @@ func (w Webhook) wants(n *model.Notification) bool {
 }
 
 func (w Webhook) covers(namespace string) bool {
-	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, namespace)
+	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, api.RootNamespace(namespace))
 }
 
 // sourceOf returns the key that a notification is counted under. Each kind of failure is counted separately in each
 // namespace, so that neither a busy day nor a crash loop can suppress messages about anything else.
 func sourceOf(n *model.Notification) string {
 	if n.Event.Routine() {
-		return "routine/" + n.Namespace()
+		return "routine/" + api.RootNamespace(n.Namespace())
 	}
-	return string(n.Event) + "/" + n.Namespace()
+	return string(n.Event) + "/" + api.RootNamespace(n.Namespace())
 }
 
 // next returns the webhook's next message, if one is due.

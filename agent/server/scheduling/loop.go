@@ -73,10 +73,10 @@ func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluatio
 	}
 	batch, counts := first, map[string]int{}
 	for _, e := range first {
-		counts[api.NamespaceOf(e.Job)]++
+		counts[api.RootNamespaceOf(e.Job)]++
 	}
 	for _, e := range snapshot.RunnableAt(now.UnixNano(), 0) {
-		namespace := api.NamespaceOf(e.Job)
+		namespace := api.RootNamespaceOf(e.Job)
 		if e.Priority == first[size-1].Priority && counts[namespace] < size/10 && !slices.Contains(first, e) {
 			batch = append(batch, e)
 			counts[namespace]++

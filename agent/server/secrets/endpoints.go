@@ -182,7 +182,7 @@ func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
 		}
 	}
 	for r := range snapshot.Routes() {
-		if r.Password != "" && api.QualifiedName(api.NamespaceOf(r.Job), r.PasswordSecret()) == name {
+		if r.Password != "" && api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret()) == name {
 			change.Routes = append(change.Routes, r.Pattern())
 		}
 	}

@@ -143,7 +143,7 @@ func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summe
 	var other JobMetrics
 	tasks := 0
 	jobs = share.Interleave(jobs, func(j *JobMetrics) (string, int) {
-		return api.NamespaceOf(j.Name), max(len(j.Tasks), maxMetricTasks/maxMetricJobs)
+		return api.RootNamespaceOf(j.Name), max(len(j.Tasks), maxMetricTasks/maxMetricJobs)
 	})
 	for _, j := range jobs {
 		if !p.Sees(j.Name) {

@@ -21,7 +21,8 @@ type VolumeMetrics struct {
 func volumeMetrics(all []api.VolumeData, now time.Time) (out []*VolumeMetrics) {
 	type key struct{ namespace, name string }
 	byKey := map[key]*VolumeMetrics{}
-	for _, d := range share.Interleave(all, func(d api.VolumeData) (string, int) { return api.NamespaceOf(d.Job), 1 }) {
+	holder := func(d api.VolumeData) (string, int) { return api.RootNamespaceOf(d.Job), 1 }
+	for _, d := range share.Interleave(all, holder) {
 		k := key{api.NamespaceOf(d.Job), d.Volume}
 		if byKey[k] == nil && len(out) >= maxMetricVolumes {
 			k.name = "other"

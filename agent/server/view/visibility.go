@@ -27,7 +27,7 @@ func VisibleRows(p *api.Permissions, rows iter.Seq[model.AllocationRow]) iter.Se
 
 // SeesAnyOf reports whether the caller has a role in one of the namespaces.
 func SeesAnyOf(p *api.Permissions, list api.NamespaceList) bool {
-	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Allows(g.Namespace) })
+	return p.SeesAll() || slices.ContainsFunc(p.Grants, func(g api.Grant) bool { return list.Reaches(g.Namespace) })
 }
 
 // FilterNamespaces hides the namespaces that the caller cannot see. It replaces names instead of removing them, because

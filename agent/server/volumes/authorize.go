@@ -45,7 +45,7 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 		return nil
 	}
 	for _, g := range p.Grants {
-		if g.Namespace != api.AllNamespaces && v.Namespaces.Allows(g.Namespace) {
+		if g.Namespace != api.AllNamespaces && v.Namespaces.Reaches(g.Namespace) {
 			return p.Require(c, g.Namespace)
 		}
 	}

@@ -180,6 +180,9 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := api.PermissionsFrom(ctx).Require(api.CapRun, o.Namespace); err != nil {
 		return nil, err
 	}
+	if p := s.replica.Snapshot().Preview(o.Namespace); api.IsPreview(o.Namespace) && (p == nil || p.Deleting) {
+		return nil, api.Errorf(api.CodeNotFound, "preview %q not found", o.Namespace)
+	}
 	n, err := s.nodeForVolume(s.replica.Snapshot(), o.Node)
 	if err != nil {
 		return nil, err
@@ -257,6 +260,14 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). Run 'cube volume release -node %s %s'", err, v.NodeName, name)
 	}
 	return deleted, nil
+}
+
+// Discard deletes the volume of an expired preview for good. It leaves the bindings to fsm.DeletePreview.
+func (s *Service) Discard(ctx context.Context, p fsm.PreviewVolume) (err error) {
+	if v := s.catalog().get(s.replica.Snapshot(), p.NodeID, p.Name); v != nil {
+		_, err = s.catalog().delete(ctx, v, true, func() error { return nil })
+	}
+	return err
 }
 
 // ReleaseVolume implements api.Volumes.

@@ -22,6 +22,9 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	if err := cmp.Or((&api.VolumeOrder{Name: name}).Check(), s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
+	if api.IsPreview(api.NamespaceOfVolume(name)) {
+		return nil, api.Errorf(api.CodeInvalid, "volume %s belongs to a preview, which takes no existing data: load sample data in a release step", name)
+	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	copies := s.currentCopies(p, snapshot, name)

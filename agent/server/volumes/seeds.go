@@ -76,7 +76,7 @@ func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*ap
 func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 	volume string) (status api.SeedStatus, err error) {
 	status = api.SeedStatus{Job: j.Name, Volume: volume, Current: s.replica.Snapshot().Job(j.Name).SeedOf(volume)}
-	if status.Listing, err = store.SeedListing(ctx, j.Namespace(), status.Current.Digest); err != nil {
+	if status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), status.Current.Digest); err != nil {
 		return status, err
 	}
 	nodes := s.copiesOf(j, volume)
@@ -89,7 +89,7 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 		status.HasData = status.HasData || !a.Empty
 		status.Foreign = status.Foreign && (a.Foreign || err != nil && status.Listing == nil)
 		if a.Digest != "" && !a.HasListing {
-			if a.Listing, err = store.SeedListing(ctx, j.Namespace(), a.Digest); err != nil {
+			if a.Listing, err = store.SeedListing(ctx, j.RootNamespace(), a.Digest); err != nil {
 				return status, err
 			}
 			status.Forgotten = a.Listing == nil && !a.Empty
@@ -183,9 +183,9 @@ func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job
 	}
 	var baseErr error
 	if !a.HasListing {
-		q.Base, baseErr = store.SeedListing(ctx, j.Namespace(), a.Digest)
+		q.Base, baseErr = store.SeedListing(ctx, j.RootNamespace(), a.Digest)
 	}
-	if q.Next, err = store.SeedListing(ctx, j.Namespace(), r.Seed.Digest); cmp.Or(err, baseErr) != nil {
+	if q.Next, err = store.SeedListing(ctx, j.RootNamespace(), r.Seed.Digest); cmp.Or(err, baseErr) != nil {
 		return a, cmp.Or(err, baseErr)
 	}
 	return s.askAboutSeed(ctx, n, r.Source, q)

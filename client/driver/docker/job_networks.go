@@ -244,7 +244,7 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 		return err
 	}
 	var kept []network.Summary
-	namespace, share := api.NamespaceOf(job.Owner), maxNamespaceNetworks
+	namespace, share := api.RootNamespaceOf(job.Owner), maxNamespaceNetworks
 	for _, other := range all {
 		if d.isInTheWay(other, job, n) {
 			if err := d.evictNetwork(ctx, other.ID); err != nil {
@@ -252,7 +252,7 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 			}
 			continue
 		}
-		if owner := other.Labels[labelJob]; owner != "" && api.NamespaceOf(owner) == namespace {
+		if owner := other.Labels[labelJob]; owner != "" && api.RootNamespaceOf(owner) == namespace {
 			share--
 		}
 		kept = append(kept, other)

@@ -115,7 +115,7 @@ func (t *Table) evict() bool {
 func (s *Service) namespace() string {
 	spec := s.Spec()
 	if spec.Job != "" {
-		return api.NamespaceOf(spec.Job) // The name may be an address.
+		return api.RootNamespaceOf(spec.Job) // The name may be an address.
 	}
 	return api.ServiceNamespace(spec.Name)
 }

@@ -35,12 +35,12 @@ func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog
 		key := site{r.Job, r.Host}
 		if index.logs[key] == nil {
 			index.logs[key] = cmp.Or(earlier[key], &accessLog{})
-			sites[api.NamespaceOf(r.Job)]++
+			sites[api.RootNamespaceOf(r.Job)]++
 		}
 		r.log = index.logs[key]
 	}
 	for key, log := range index.logs {
-		log.resize(min(api.MaxAccessLog, maxLoggedRequests/len(sites)/sites[api.NamespaceOf(key.job)]))
+		log.resize(min(api.MaxAccessLog, maxLoggedRequests/len(sites)/sites[api.RootNamespaceOf(key.job)]))
 	}
 }
 

@@ -30,7 +30,7 @@ func (x *exchange) compress(res *http.Response) {
 	if !httpguts.HeaderValuesContainsToken(h["Vary"], "Accept-Encoding") {
 		h.Add("Vary", "Accept-Encoding")
 	}
-	namespace := api.NamespaceOf(x.route.Job)
+	namespace := api.RootNamespaceOf(x.route.Job)
 	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) ||
 		!x.proxy.compressing.Take(namespace, 1, share.Hard(maxCompressors).UnlessSingleTeam(namespace)) {
 		return

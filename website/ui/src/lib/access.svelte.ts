@@ -10,7 +10,7 @@ export const namespaceOf = (name: string) => (name.includes(':') ? name.slice(0,
 export function denial(capability: Capability, job?: string): string {
   if (!access.caller) return 'Waiting for the cluster';
   const held = access.caller.Capabilities ?? {};
-  const namespace = job === undefined ? '' : namespaceOf(job);
+  const namespace = job === undefined ? '' : namespaceOf(job).split('--')[0]!; // A preview has its parent's grants.
   if (held['']?.includes(capability) || held[namespace]?.includes(capability)) return '';
   return `You need the "${capability}" capability in ${namespace ? `namespace ${namespace}` : 'all namespaces'}`;
 }

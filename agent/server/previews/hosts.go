@@ -1,0 +1,163 @@
+package previews
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/wording"
+)
+
+// host returns a host of the preview. It is one label below the domain, so that a wildcard certificate covers it.
+func (a *adapter) host(label string) string {
+	if label = a.name + "-" + label; len(label) > api.MaxNameLength {
+		label = fmt.Sprintf("%.56s-%.3x", label, sha256.Sum256([]byte(label)))
+	}
+	return label + "." + a.domain
+}
+
+// chooseHosts names each host after its first label, or after all of them if another host has the same.
+func (a *adapter) chooseHosts(jobs []*api.Job) {
+	a.hosts = map[string]string{}
+	byLabel := map[string][]string{}
+	for _, j := range jobs {
+		for _, c := range j.RouteClaims() {
+			// The file from 'cube task init' puts the namespace in front.
+			label, rest, _ := strings.Cut(strings.TrimPrefix(c.Host, j.Namespace()+"."), ".")
+			if own := rest == a.domain && strings.HasPrefix(label, a.name+"-"); c.Host != "" && !own {
+				byLabel[label] = append(byLabel[label], c.Host)
+			}
+		}
+	}
+	spelled := strings.NewReplacer("*", "any", ".", "-")
+	for _, label := range slices.Sorted(maps.Keys(byLabel)) {
+		hosts := slices.Compact(slices.Sorted(slices.Values(byLabel[label])))
+		for _, host := range hosts {
+			if a.hosts[host] = a.host(spelled.Replace(label)); len(hosts) > 1 {
+				a.hosts[host] = a.host(spelled.Replace(host))
+			}
+			a.note("%s becomes %s, also in the tasks' settings", host, a.hosts[host])
+			a.warnAboutCookies(jobs[0], host)
+		}
+	}
+}
+
+func (a *adapter) warnAboutCookies(j *api.Job, host string) {
+	site := strings.TrimPrefix(strings.TrimPrefix(host, "www."), "*.")
+	if strings.Contains(site, ".") && strings.HasSuffix("."+a.domain, "."+site) && len(a.Warnings) == 0 &&
+		a.snapshot.Preview(j.Namespace()) == nil {
+		a.Warnings = append(a.Warnings, wording.JobWarning(j.Name,
+			fmt.Sprintf("the previews are below %s, so browsers can share its cookies with them", site),
+			"Give the previews a domain of their own."))
+	}
+}
+
+func (a *adapter) moveRoutes(t *api.Task) {
+	for i := range t.Routes {
+		r := &t.Routes[i]
+		r.Host = cmp.Or(a.hosts[r.Host], r.Host)
+		r.Canary = nil
+		if r.TLS != api.RouteTLSOff {
+			r.TLS = ""
+		}
+	}
+}
+
+// hostName matches whole names. It needs a dot, because "localhost" in a setting rarely means the route.
+var hostName = regexp.MustCompile(`[a-zA-Z0-9-]+(\.[a-zA-Z0-9-]+)+`)
+
+// replaceHosts makes the tasks expect, and link to, the preview's hosts. It warns about those of other jobs.
+func (a *adapter) replaceHosts(jobs []*api.Job) {
+	foreign := map[string]bool{}
+	for r := range a.snapshot.Routes() {
+		foreign[r.Host] = !api.IsPreview(api.NamespaceOf(r.Job))
+	}
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			replace := func(found string) string {
+				host := strings.ToLower(found)
+				if foreign[host] && a.hosts[host] == "" {
+					foreign[host] = false
+					a.Warnings = append(a.Warnings, wording.JobWarning(j.Name,
+						fmt.Sprintf("task %q refers to %s, which is not part of the preview", t.Name, host),
+						"Preview both files as one directory, or give the setting another value."))
+				}
+				return cmp.Or(a.hosts[host], found)
+			}
+			editSettings(t, func(text string) string { return hostName.ReplaceAllStringFunc(text, replace) })
+		}
+	}
+}
+
+// editSettings applies edit to the texts that a task's programs, checks and visitors see.
+func editSettings(t *api.Task, edit func(string) string) {
+	lists := [][]string{t.Args}
+	var tables []map[string]string
+	for _, in := range t.AllInputs() {
+		tables = append(tables, in.Env, in.SensitiveValues)
+		for i := range in.Templates {
+			in.Templates[i].Data = edit(in.Templates[i].Data)
+		}
+	}
+	for _, p := range t.Parts {
+		lists = append(lists, p.Args)
+	}
+	if t.Release != nil {
+		lists = append(lists, t.Release.Args)
+	}
+	for _, c := range t.Checks {
+		lists = append(lists, c.Command)
+		tables = append(tables, c.Headers)
+	}
+	for i, r := range t.Routes {
+		t.Routes[i].Redirect = edit(r.Redirect)
+		tables = append(tables, r.Headers, r.RequestHeaders)
+	}
+	for _, list := range lists {
+		for i := range list {
+			list[i] = edit(list[i])
+		}
+	}
+	for _, table := range tables {
+		for _, key := range slices.Sorted(maps.Keys(table)) {
+			table[key] = edit(table[key])
+		}
+	}
+}
+
+func setURLs(jobs []*api.Job) {
+	var tasks []*api.Task
+	for _, j := range jobs {
+		tasks = append(tasks, j.Tasks...)
+	}
+	first := firstURL(tasks...)
+	for _, t := range tasks {
+		if _, set := t.Env[urlVariable]; first == "" || set {
+			continue
+		}
+		if t.Env == nil {
+			t.Env = map[string]string{}
+		}
+		t.Env[urlVariable] = cmp.Or(firstURL(t), first)
+	}
+}
+
+func firstURL(tasks ...*api.Task) string {
+	for _, t := range tasks {
+		for _, r := range t.Routes {
+			switch {
+			case r.Redirect != "":
+			case r.TLS == api.RouteTLSOff || strings.HasSuffix(r.Host, ".localhost"):
+				return "http://" + r.Host
+			default:
+				return "https://" + r.Host
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,192 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/cubetest"
+	"cube/internal/memnet"
+)
+
+const previewedShop = `
+job "shop" {
+  task "web" {
+    driver = "fake"
+    count  = 2
+    env    = { HOSTS = "shop.example.com,cdn.shop.example.com", KEY = secret("key") }
+    port "http" { to = 8000 }
+    route "shop.example.com" {}
+  }
+  task "db" {
+    driver = "fake"
+    volume "data" { destination = "/data" }
+  }
+}`
+
+func (u user) setsSecret(name, value string) {
+	u.t.Helper()
+	if _, err := u.c.Up().SetSecret(u.t.Context(), name, []byte(value), api.WriteMeta{}); err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+func (u user) allowsPreviews(limit int) {
+	u.t.Helper()
+	u.types(0, "namespace", "set", "review", "-previews", fmt.Sprint(limit), "-preview-domain", "pr.example.net")
+	u.setsSecret("review:key", "sample")
+}
+
+func (u user) previews(code int, name, source string) {
+	u.t.Helper()
+	u.runs(code, source, "-namespace", "review", "-preview", name)
+}
+
+func TestPreviewsStayApartFromProduction(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.setsSecret("key", "real")
+		u.runs(0, previewedShop)
+		u.runs(0, `task "web" { driver = "fake" }`, "-namespace", "staging")
+		u.previews(1, "1", previewedShop)
+		u.complains("namespace review allows no previews")
+		u.allowsPreviews(2)
+		ci := u.through(u.c.WithRole(api.RoleCI, "review"))
+		ci.previews(0, "1", previewedShop)
+		ci.shows("1-shop.pr.example.net")
+		web := u.job("review--1:shop").Job.Task("web")
+		if web.Count != 1 || web.Env["HOSTS"] != "1-shop.pr.example.net,cdn.shop.example.com" ||
+			web.Env["CUBE_PREVIEW_URL"] != "https://1-shop.pr.example.net" {
+			u.t.Errorf("got %+v", web)
+		}
+		ci.previews(0, "1", previewedShop)
+		ci.shows("No changes")
+
+		u.previews(1, "2", `task "default:shop" { driver = "fake" }`)
+		u.complains("would run outside preview")
+		for _, setting := range []string{"metadata = true", "config { privileged = true }",
+			"volume \"data\" {\nsource = \"data__default\"\ndestination = \"/data\"\n}"} {
+			u.previews(1, "2", "task \"x\" {\nimage = \"x\"\n"+setting+"\n}")
+			u.complains("could reach production")
+		}
+		ci.previews(0, "2", previewedShop)
+		ci.previews(1, "3", previewedShop)
+		ci.complains("limit of 2 previews (review--1, review--2)")
+		ci.runs(1, previewedShop, "-namespace", "review")
+		ci.complains("add -preview")
+		ci.refuses(1, map[string]string{"stop default:shop": "capability", "namespace delete staging--1": "capability"})
+		u.refuses(1, map[string]string{
+			"namespace delete reveiw--1":                               "not a preview",
+			"namespace delete staging":                                 "not a preview",
+			"namespace set staging -previews 1 -preview-domain a.test": "could read the secrets",
+			"namespace set default -previews 1 -preview-domain a.test": "could read the secrets",
+			"namespace set other -previews 1":                          "a number and a domain",
+			"namespace set review -previews none":                      "still has previews",
+			"namespace set review--1 -cpu 1":                           "use namespace review",
+			"volume create review--9:data":                             "not found",
+			"run -preview= x.hcl":                                      "must not be empty",
+		})
+
+		u.types(0, "namespace", "set", "review", "-instances", "4")
+		u.shows("4 of 4")
+		ci.types(exitNotPlaced, "task", "scale", "review--2:shop/web", "2")
+		ci.types(0, "volume", "list")
+		ci.shows("data_shop_review--1", "data_shop_review--2")
+		ci.types(0, "namespace", "delete", "review--1")
+		ci.shows("Deleted preview")
+		u.volumesAre("data_shop", "data_shop_review--2")
+	})
+}
+
+func TestPreviewOfAComposeProject(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(1)
+		project := seedDir{u, u.t.TempDir()}
+		project.write("compose.yaml", `
+name: blog
+services:
+  web: {image: web, ports: ["80:2000", "443:443"]}
+  admin: {image: adminer, ports: ["127.0.0.1:8080:8080"]}
+  db: {image: postgres, ports: ["5432:5432"]}`)
+		project.write(".env", "PASSWORD=real")
+		u.types(0, "run", "-detach", "-namespace", "review", "-preview", "7", project.dir)
+		u.complains("files that Git doesn't track: .env.")
+		u.complains("port 80 becomes 7-blog-web.pr.example.net", "port 8080 is private", "port 5432 is private")
+		for _, task := range u.job("review--7:blog").Job.Tasks {
+			if slices.ContainsFunc(task.Ports, func(p api.Port) bool { return p.Published() || p.Static != 0 }) ||
+				(len(task.Routes) == 1) != (task.Name == "web") {
+				u.t.Errorf("got %+v", task)
+			}
+		}
+	})
+}
+
+func TestPreviewOnlyGetsTrackedFiles(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(1)
+		project := seedDir{u, u.t.TempDir()}
+		project.write("web.hcl", seededTask)
+		project.write("data/conf", "1")
+		project.run(1, "-namespace", "review", "-preview", "1")
+		u.complains("run it in a Git repository")
+		project.sh("git init -q; git add .; mkdir data/db; echo customers >data/db/rows; echo customers >data/dump")
+		project.run(0, "-namespace", "review", "-preview", "1")
+		u.onlyVolume().sh(`test "$(ls)" = conf`)
+	})
+}
+
+func TestPreviewExpiresDespiteFaults(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := cubetest.New(t, 3, 1)
+		c.NodesReady(1, time.Minute)
+		u, node := user{newTerminal(t, c.Up()), c}, c.Clients[0]
+		hoursLater := func(hours time.Duration) {
+			for _, a := range slices.Concat(c.Servers, c.Clients) {
+				a.JumpClock(hours * time.Hour)
+			}
+			u.idles(2 * time.Minute)
+		}
+		u.allowsPreviews(1)
+		u.previews(0, "1", previewedShop)
+		volume := u.onlyVolume()
+		hoursLater(48)
+		u.previews(0, "1", previewedShop)
+		hoursLater(48 + 71)
+		u.types(0, "namespace", "list")
+		u.shows("expires in")
+
+		node.Crash()
+		hoursLater(48 + 73)
+		c.Leader().Crash()
+		u = u.through(c.Leader().API())
+		u.comesToShow("being deleted; waits for "+node.Name, "namespace", "status", "review--1")
+		u.previews(1, "1", previewedShop)
+		u.complains("is being deleted")
+		forgotten := func() {
+			u.comesToShow("[default review ]", "namespace", "list", "-t", "[{{range .}}{{.Name}} {{end}}]")
+		}
+		returns := func() {
+			node.Return()
+			c.Eventually("the node has nothing left", 20*time.Minute, func(context.Context) error {
+				if _, err := os.Stat(volume.dir); err == nil || node.Instances() > 0 {
+					return fmt.Errorf("%d instances are left, and the volume's directory gives %v", node.Instances(), err)
+				}
+				return nil
+			})
+			forgotten()
+			u.volumesAre()
+		}
+		returns()
+		u.previews(0, "1", previewedShop)
+		u.shows("version 2")
+
+		node.Crash() // for so long that the servers forget it
+		u.idles(time.Minute)
+		hoursLater(200)
+		forgotten()
+		returns()
+	})
+}

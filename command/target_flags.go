@@ -1,0 +1,140 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/jobspec"
+)
+
+// targetFlags say what a submission is part of, and where its code comes from. 'task run' and 'task plan' share them.
+type targetFlags struct{ preview, from, set string }
+
+func (t *targetFlags) declare(f *flag.FlagSet) {
+	f.Func("preview", "Run a copy with its own URL and data, under this `name`, such as a branch. It is deleted with its data 3 days after its last run.", nonEmpty(&t.preview))
+	f.Func("from", "Promote the images that the same jobs run in this `namespace`, instead of building them.",
+		nonEmpty(&t.from))
+	f.Func("set", "`Name` by which a directory recognizes its jobs. Default: its Git repository and its path there.",
+		nonEmpty(&t.set))
+}
+
+// nonEmpty keeps an unset shell variable from turning a flag off, which could deploy a branch to production.
+func nonEmpty(to *string) func(string) error {
+	return func(value string) error {
+		if *to = value; value == "" {
+			return errors.New("the value must not be empty")
+		}
+		return nil
+	}
+}
+
+// submission reads the input for the target. With -preview, that becomes the session's namespace.
+func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFlags,
+	input sourceFile) (sub api.Submission, err error) {
+	if t.set != "" && !input.isTaskDirectory() {
+		return sub, errors.New("-set needs a directory of task files")
+	}
+	if t.preview != "" {
+		if s.general.namespace, err = previewNamespace(s.general.namespace, t.preview); err != nil {
+			return sub, err
+		}
+	}
+	sub, err = v.submission(ctx, s, input)
+	if err == nil && api.IsPreview(sub.Namespace) {
+		warnAboutUntracked(ctx, s, sub, v.project.secret)
+	}
+	sub.From = t.from
+	sub.Set = cmp.Or(t.set, sub.Set)
+	return sub, err
+}
+
+// repeatFlags reconstructs the flags and the namespace for a suggested command, with a leading space.
+func (t *targetFlags) repeatFlags(s *session) string {
+	flags := s.repeatNamespace()
+	if parent, name := api.SplitPreview(s.general.namespace); name != "" {
+		flags = " -namespace " + parent + " -preview " + name
+	}
+	if t.from != "" {
+		flags += " -from " + shellQuote(t.from)
+	}
+	if t.set != "" {
+		flags += " -set " + shellQuote(t.set)
+	}
+	return flags
+}
+
+// previewNamespace returns the namespace for a preview's name, which may be that of any branch.
+func previewNamespace(parent, branch string) (string, error) {
+	const maxName = 32 // leaves half of a DNS label for the rest of a host
+	if cmp.Or(parent, api.DefaultNamespace) == api.DefaultNamespace || api.IsPreview(parent) {
+		return "", errors.New("-preview needs a namespace that allows previews, as in -namespace review")
+	}
+	name := strings.Join(strings.FieldsFunc(strings.ToLower(branch), func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < '0' || r > '9')
+	}), "-")
+	if name != branch || len(name) > maxName { // Two branches must never share a database.
+		name = strings.TrimPrefix(fmt.Sprintf("%.*s-%.3x", maxName-7, name, sha256.Sum256([]byte(branch))), "-")
+	}
+	namespace := api.PreviewNamespace(parent, name)
+	return namespace, api.CheckNamespace(namespace)
+}
+
+// printPreview says how a preview differs from its files. It prints nothing for other namespaces.
+func printPreview(s *session, changes []string) {
+	if !api.IsPreview(s.general.namespace) {
+		return
+	}
+	fmt.Fprintf(s.Stderr, "Preview %s is deleted with its data %d days after its last run\n", s.general.namespace,
+		int(api.PreviewLifetime.Hours()/24))
+	for _, change := range changes {
+		fmt.Fprintln(s.Stderr, "    "+printable(change))
+	}
+}
+
+// warnAboutUntracked names the files that a preview gets although they are not in Git. A pipeline may have written them
+// for it, but in a working copy they tend to be production's.
+func warnAboutUntracked(ctx context.Context, s *session, sub api.Submission, secretFiles []string) {
+	file, err := jobspec.ParseSubmission(sub)
+	if err != nil {
+		return // The servers report it.
+	}
+	dir, own := filepath.Dir(sub.FileName), ".env."+api.RootNamespace(sub.Namespace)
+	paths := slices.Clone(secretFiles)
+	if s.compose != nil {
+		paths = append(paths, ".env")
+	}
+	for _, f := range sub.TaskFiles() {
+		paths = append(paths, sortedKeys(f.Files)...)
+	}
+	for _, j := range file.Jobs {
+		for _, t := range j.Tasks {
+			for _, a := range t.Artifacts {
+				if a.KeepsModes() {
+					paths = append(paths, a.Source)
+				}
+			}
+		}
+	}
+	found := map[string]bool{}
+	for _, path := range paths {
+		out, err := runGit(ctx, s, dir, "--literal-pathspecs", "ls-files", "--others", "--directory", "--", path)
+		if err != nil && isFile(resolvePath(dir, path)) { // There is no repository.
+			out = filepath.Base(path)
+		}
+		for name := range strings.Lines(out) {
+			found[strings.TrimSpace(name)] = true
+		}
+	}
+	if delete(found, own); len(found) > 0 {
+		fmt.Fprintf(s.Stderr, "Warning: the preview gets files that Git doesn't track: %s. If they have production's data or passwords, run it from a fresh clone\n", printable(brief.List(sortedKeys(found), 5)))
+	}
+}
