@@ -51,17 +51,26 @@ func (r *Loop) retain(a *instance.Allocation) {
 	}
 }
 
-// leastNeeded returns the position of the oldest terminal allocation of the namespace that has the most, or -1. This
-// way, a busy namespace doesn't push out the logs of the others.
+// leastNeeded returns the position of the oldest terminal allocation of the job that has the most, in the namespace
+// that has the most, or -1. This way, a busy job doesn't push out the logs of the others.
 func (r *Loop) leastNeeded() int {
-	counts := map[string]int{}
-	for _, id := range r.ended {
-		counts[api.NamespaceOf(r.allocs[id].Job())]++
-	}
-	best, most := -1, 0
+	namespaces, jobs := map[string]int{}, map[string]int{}
+	owners := make([]string, len(r.ended)) // Runs count toward the job that has launched them.
 	for i, id := range r.ended {
 		a := r.allocs[id]
-		if n := counts[api.NamespaceOf(a.Job())]; n > most && !r.mustKeepData(a) {
+		if r.mustKeepData(a) {
+			continue
+		}
+		owners[i] = a.Job()
+		if j := r.Job(a); j != nil && j.Parent != "" {
+			owners[i] = j.Parent
+		}
+		namespaces[api.NamespaceOf(owners[i])]++
+		jobs[owners[i]]++
+	}
+	best, most := -1, []int{0, 0}
+	for i, job := range owners {
+		if n := []int{namespaces[api.NamespaceOf(job)], jobs[job]}; job != "" && slices.Compare(n, most) > 0 {
 			best, most = i, n
 		}
 	}
