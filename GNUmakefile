@@ -58,6 +58,7 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -run '^TestEdgeDNS'
+	$(GO) test -tags integration,long -count=1 -timeout 20m ./internal/e2e -v -run '^TestLogHistory$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestExamples|TestRoutingDuringUpdates|$(SLOW))$$'
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \

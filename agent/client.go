@@ -78,9 +78,11 @@ func (a *Agent) newClient() error {
 	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
 		cfg.GuardPause = pauseGuard{DataDir: dir}.start
 	}
+	cfg.LogLimits = a.cfg.Client.LogLimits
 	cfg.ExternalAddress = a.addresses.External
 	cfg.BootID, _ = supervised.BootID() // empty if the agent can't tell
 	if a.edge != nil {
+		cfg.Paths = a.edge.Paths
 		cfg.AccessLog = a.edge.AccessLog
 		cfg.AwaitRefusals = a.edge.AwaitRefusals
 		cfg.TakeTraffic = a.edge.TakeTraffic

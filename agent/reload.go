@@ -73,7 +73,10 @@ type reloadTarget struct{ *Agent }
 
 func (a reloadTarget) ApplyBackups(c *config.Config) { a.server.Backups.SetBackups(c.Server.Backups) }
 
-func (a reloadTarget) ApplyLogShipping(c *config.Config) { a.client.SetLogShipping(c.Client.Logs) }
+func (a reloadTarget) ApplyLogs(c *config.Config) {
+	a.client.SetLogShipping(c.Client.Logs)
+	a.client.SetLogLimits(c.Client.LogLimits)
+}
 
 func (a reloadTarget) ApplyLogLevel(c *config.Config) {
 	a.logger.SetLevel(hclog.LevelFromString(c.LogLevel))

@@ -35,6 +35,8 @@ type Cluster interface {
 	Evaluations
 	UsageReader
 	ChartReader
+	PathReader
+	LogSearcher
 	Events
 	Access
 	AuditLog

@@ -10,6 +10,7 @@ import (
 	"cube/client/driver"
 	"cube/client/fingerprint"
 	"cube/client/logship"
+	"cube/client/logstore"
 	"cube/client/pause"
 	"cube/client/storage"
 	"cube/internal/lib/model"
@@ -44,6 +45,8 @@ type Config struct {
 	// AwaitRefusals blocks until instances have failed to reach something, and returns at most rpc.MaxReportRefusals
 	// entries. It is optional.
 	AwaitRefusals func(context.Context) ([]model.Refusal, error)
+	// Paths implements rpc.Worker.Paths. It is optional.
+	Paths func(ctx context.Context, job string) (*rpc.Paths, error)
 	// AccessLog implements rpc.Worker.AccessLog. It is optional.
 	AccessLog func(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error)
 	// TakeTraffic returns what the edge has counted since the previous call. It is optional.
@@ -64,6 +67,8 @@ type Config struct {
 	KeepImages bool
 	// Logs, if set, receives the output of all instances. Use Client.SetLogShipping to change it.
 	Logs *logship.Target
+	// LogLimits bounds the logs of removed containers. Use Client.SetLogLimits to change it.
+	LogLimits logstore.Limits
 
 	// NewDrivers creates the drivers. On a new node, it is called twice. The first call has an empty ClusterID and is
 	// only used for fingerprinting. The second happens once registration has provided the cluster ID. If the node has
@@ -222,3 +227,6 @@ type EdgeProcess interface {
 // SetLogShipping changes the receiver of instance logs; see logs.Shipping.SetTarget. It may be called before or after
 // Run.
 func (c *Client) SetLogShipping(target *logship.Target) { c.shipping.SetTarget(target) }
+
+// SetLogLimits changes Config.LogLimits. It is safe for concurrent use.
+func (c *Client) SetLogLimits(l logstore.Limits) { c.logHistory.SetLimits(l) }

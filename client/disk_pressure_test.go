@@ -41,8 +41,13 @@ func TestEviction(t *testing.T) {
 		onePoll, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
 		almostFull := diskpressure.Space{Size: 1000 << 20, Free: 80 << 20}
+		var reclaimed int64
 		diskpressure.New(diskpressure.Config{Runner: w.c.runner, Node: w.c.node, Drivers: w.c.drivers, Dir: w.c.dir,
-			Log: w.c.log, SpaceOf: func(string) (diskpressure.Space, error) { return almostFull, nil }}).Run(onePoll)
+			Reclaim: func(bytes int64) { reclaimed += bytes }, Log: w.c.log,
+			SpaceOf: func(string) (diskpressure.Space, error) { return almostFull, nil }}).Run(onePoll)
+		if reclaimed != 20<<20 {
+			t.Errorf("asked to delete %d bytes of logs", reclaimed)
+		}
 		w.after(5 * time.Second)
 		w.wantCount(1)
 		w.wantPhase(other, 0, api.PhaseRunning)

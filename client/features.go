@@ -33,6 +33,7 @@ type features struct {
 	network      *network.Connector
 	logs         *logs.Reader
 	shipping     *logs.Shipping
+	logHistory   *logs.History
 	metering     *metering.Service
 	images       *imagegc.Collector
 	imageVolumes *imagevolume.Tracker
@@ -58,12 +59,13 @@ func (c *Client) buildFeatures() {
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
 	c.logs = logs.NewReader(forLogs)
 	c.shipping = logs.NewShipping(forLogs, cfg.Logs)
+	c.logHistory = logs.NewHistory(forLogs, cfg.LogLimits)
 	c.metering = metering.New(metering.Config{Runner: c.runner, Log: c.log, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		TakeTraffic: cfg.TakeTraffic})
 	c.images = imagegc.New(imagegc.Config{Log: c.log, Interval: cfg.Tuning.ImageGC, Needed: c.link.neededImages})
 	c.imageVolumes = imagevolume.New(imagevolume.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log})
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
-		Dir: c.dir, SpaceOf: diskpressure.SpaceOf})
+		Dir: c.dir, SpaceOf: diskpressure.SpaceOf, Reclaim: c.logHistory.Free})
 	c.scores = oomscore.New(c.runner)
 }
 
@@ -91,6 +93,7 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.storage.Feature(),
 		c.network.Feature(),
 		c.shipping.Feature(),
+		c.logHistory.Feature(),
 		c.metering.Feature(),
 		c.imageVolumes.Feature(),
 		c.scores.Feature(),
@@ -116,6 +119,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.scores.Run(ctx) })
 	running.Go(func() { c.node.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
+	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
 }
 
 // upkeep runs in each round of fingerprinting.

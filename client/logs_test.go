@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/client/driver"
+	"cube/internal/lib/signal"
 )
 
 func TestLogsFollowRestarts(t *testing.T) {
@@ -80,5 +83,34 @@ func TestSlowFollowerSeesAllRuns(t *testing.T) {
 		if got, want := readAll(t, l), strings.Repeat("out 1\n", 3); got != want {
 			t.Errorf("the output is %q, want %q", got, want)
 		}
+	})
+}
+
+// slowLogs is a driver that takes a minute to open a log.
+type slowLogs struct{ driver.Driver }
+
+func (d slowLogs) Logs(ctx context.Context, id api.ID, r api.LogRequest) (io.ReadCloser, error) {
+	if !signal.Pause(ctx, time.Minute) {
+		return nil, ctx.Err()
+	}
+	return d.Driver.Logs(ctx, id, r)
+}
+
+func TestSlowLogCopyOnlyDelaysTheRemoval(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.tune = func(c *Config) {
+			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
+				return []driver.Driver{slowLogs{w.engine.Driver(o)}}, nil
+			}
+		}
+		w.up()
+		crashing := w.s.place(w.c.NodeID(), job(map[string]any{"run_for": "5m", "exit_code": 1, "lines": 1}), 0)
+		ending := w.s.place(w.c.NodeID(), job(map[string]any{"run_for": "5m", "lines": 1}, batchJob, named("once")), 0)
+		w.after(5*time.Minute + 4*time.Second)
+		w.wantPhase(crashing, 1, api.PhaseRunning)
+		w.wantPhase(ending, 0, api.PhaseComplete)
+		w.wantCount(3)
+		w.after(3 * time.Minute)
+		w.wantCount(1)
 	})
 }

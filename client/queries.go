@@ -50,3 +50,14 @@ func (l *link) neededImages(ctx context.Context, images []string) (*rpc.ImageAns
 	l.mu.Unlock()
 	return conn.NeededImages(ctx, q)
 }
+
+func (l *link) purgedJobs(ctx context.Context, jobs []string) (*rpc.PurgeAnswer, error) {
+	conn, ok := l.c.Current()
+	if !ok {
+		return nil, errNotConnected
+	}
+	l.mu.Lock()
+	q := &rpc.PurgeQuery{Node: l.c.id, Epoch: l.cluster.Epoch, Jobs: jobs}
+	l.mu.Unlock()
+	return conn.PurgedJobs(ctx, q)
+}

@@ -394,6 +394,10 @@ func (c *memConn) OpenImageBlob(context.Context, rpc.ImageRequest, string) (io.R
 	return nil, api.Errorf(api.CodeNotFound, "no images")
 }
 
+func (c *memConn) PurgedJobs(context.Context, *rpc.PurgeQuery) (*rpc.PurgeAnswer, error) {
+	return &rpc.PurgeAnswer{}, nil
+}
+
 func (c *memConn) ReportRoutes(context.Context, *rpc.RouteReport) (*struct{}, error) {
 	return &struct{}{}, nil
 }

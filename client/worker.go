@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"io"
+	"iter"
 	"net/http"
 
 	"cube/api"
@@ -49,6 +50,19 @@ func (c *Client) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest)
 // Logs implements rpc.Worker.
 func (c *Client) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	return c.logs.Logs(ctx, allocation, r)
+}
+
+// SearchLogs implements rpc.Worker.
+func (c *Client) SearchLogs(ctx context.Context, q rpc.LogSearch) (iter.Seq[api.LogEntry], error) {
+	return c.logHistory.Search(ctx, q), nil
+}
+
+// Paths implements rpc.Worker.
+func (c *Client) Paths(ctx context.Context, job string) (*rpc.Paths, error) {
+	if c.cfg.Paths == nil {
+		return nil, api.Errorf(api.CodeNotSupported, "this node has no edge process")
+	}
+	return c.cfg.Paths(ctx, job)
 }
 
 // Usage implements rpc.Worker.

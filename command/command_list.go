@@ -70,7 +70,7 @@ func (m *Meta) leafCommands() []*command {
 		newSecretSet(m), newSecretGet(m), newSecretList(m), newSecretHistory(m), newSecretRevert(m), newSecretDelete(m),
 		newImagePush(m), newImageList(m), newImageDelete(m),
 		newCertificateSet(m), newCertificateList(m), newCertificateDelete(m), newCertificateRenew(m), newNodeEdge(m),
-		newNodeRename(m), newRouteMaintenance(m), newRouteLogs(m), newRouteAdopt(m),
+		newNodeRename(m), newRouteMaintenance(m), newRouteLogs(m), newRoutePaths(m), newRouteAdopt(m),
 		newServerMembers(m), newServerRestartLock(m),
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvents(m), newDeploymentList(m), newDeploymentStatus(m),

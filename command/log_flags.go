@@ -1,20 +1,27 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"cube/api"
 )
+
+const defaultLogTail = 100
 
 // logFlags holds the flags that select log lines.
 type logFlags struct {
 	follow         bool
 	tail           int
 	stdout, stderr bool
-	since          string
+	since, until   string
+	grep           string
+	json           bool
 	timestamps     bool
 	part           string
 
@@ -24,10 +31,14 @@ type logFlags struct {
 func (o *logFlags) declare(f *flag.FlagSet) {
 	o.set = f
 	f.BoolVar(&o.follow, "f", false, "Follow the logs.")
-	f.IntVar(&o.tail, "tail", 100,
-		"Number of `lines` to show from the end of the logs, or -1 for all. With -since, the default is all.")
+	f.IntVar(&o.tail, "tail", defaultLogTail,
+		"Number of `lines` to show from the end of the logs, or -1 for all. In a search, it counts the matches of all instances, and the default is all.")
 	f.StringVar(&o.since, "since", "",
-		"Show logs since this `time`: a duration such as 10m, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. Timestamps are based on each node's clock.")
+		"Show logs since this `time`: a duration such as 10m or 2d, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. Timestamps are based on each node's clock.")
+	f.StringVar(&o.until, "until", "", "Show logs up to this `time`, written as for -since.")
+	f.StringVar(&o.grep, "grep", "",
+		"Show only lines that match this regular `expression`. To ignore case, start it with (?i).")
+	f.BoolVar(&o.json, "json", false, "Print each line as JSON, with its time, instance and node.")
 	f.StringVar(&o.part, "part", "",
 		"Show logs from the sidecar or hook with this `name` instead of the main container.")
 	f.BoolVar(&o.timestamps, "timestamps", false, "Show timestamps.")
@@ -45,7 +56,10 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 		if err != nil {
 			return r, err
 		}
-		r.Since, r.Tail = since, -1
+		r.Since = since
+	}
+	if o.since != "" || o.searches() {
+		r.Tail = -1
 		o.set.Visit(func(f *flag.Flag) {
 			if f.Name == "tail" {
 				r.Tail = o.tail
@@ -61,6 +75,26 @@ func (o *logFlags) request(now time.Time) (api.LogRequest, error) {
 	return r, nil
 }
 
+// searches reports whether the flags ask for the logs of past instances too.
+func (o *logFlags) searches() bool { return !o.follow && o.since+o.until+o.grep != "" }
+
+// search adds the remaining flags to the result of request, and checks them.
+func (o *logFlags) search(r api.LogRequest, now time.Time) (q api.LogSearch, err error) {
+	q = api.LogSearch{Grep: o.grep, Since: r.Since, Stream: r.Stream, Part: r.Part}
+	if o.searches() {
+		q.Tail = max(r.Tail, 0)
+	}
+	switch {
+	case o.searches() && r.Tail == 0:
+		err = errors.New("a search with -tail 0 would show nothing: omit -tail, or add -f")
+	case o.until != "" && o.follow:
+		err = errors.New("-until cannot be combined with -f")
+	case o.until != "":
+		q.Until, err = parseTimeFlag("-until", o.until, now)
+	}
+	return q, cmp.Or(err, q.Check())
+}
+
 // parseSince parses the value of -since, which can be a duration, a time of day, or a date with an optional time and
 // time zone. The time zone defaults to now.Location().
 func parseSince(text string, now time.Time) (time.Time, error) {
@@ -69,6 +103,11 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 
 func parseTimeFlag(name, text string, now time.Time) (time.Time, error) {
 	since, ok := time.Time{}, false
+	if number, inDays := strings.CutSuffix(text, "d"); inDays {
+		if days, err := strconv.ParseUint(number, 10, 14); err == nil {
+			return now.Add(-time.Duration(days) * 24 * time.Hour), nil
+		}
+	}
 	if ago, err := time.ParseDuration(text); err == nil {
 		if ago < 0 {
 			return since, fmt.Errorf("%s must not be negative", name)

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
@@ -18,6 +20,8 @@ type logPrinter struct {
 	follow     bool
 	escape     bool // escape control characters, except color codes
 	timestamps bool
+	json       bool
+	grep       *regexp.Regexp    // nil if the lines need no filter
 	padding    int               // width of the longest instance name
 	prefixes   map[string]string // by instance name
 }
@@ -30,6 +34,13 @@ func (p *logPrinter) alignNames(allocs []*api.Allocation) {
 
 // Line implements logmerge.Output.
 func (p *logPrinter) Line(l logmerge.Line) error {
+	if p.grep != nil && !p.grep.MatchString(l.Text) {
+		return nil
+	}
+	if a := l.Instance; p.json {
+		return json.NewEncoder(p.Stdout).Encode(api.LogEntry{Time: api.FormatLogTime(l.Time), Instance: a.Name,
+			Slot: a.Slot, ID: a.ID, Node: a.NodeName, Text: l.Text})
+	}
 	text := l.Text
 	if p.timestamps {
 		text = string(api.AppendLogTime(nil, l.Time)) + text
@@ -63,6 +74,8 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 		}
 	case logmerge.NoticeLatestRun:
 		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.hintName(p.job))
+	case logmerge.NoticeArchived:
+		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.hintName(p.job))
 	case logmerge.NoticeLimit:
 		hint = ". Use -instance to select a different instance"
 	case logmerge.NoticeLost:

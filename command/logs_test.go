@@ -58,6 +58,21 @@ func sinceIncludesReplacedInstances(u user) {
 	u.showsOnly(third)
 	u.types(0, "logs", "-stdout", "-since", "65s", "web")
 	u.showsOnly(second + third)
+	u.types(0, "logs", "-stdout", "-since", "65s", "-until", "40s", "web")
+	u.showsOnly(second)
+	u.types(0, "logs", "-grep", "^out [23]", "-since", "2d", "-tail", "2", "web")
+	u.showsOnly("web[0] | out 2\nweb[0] | out 3\n")
+	u.complainsOnly("")
+	u.types(0, "logs", "-grep", "err 3", "-json", "web")
+	u.shows(`"Instance":"web[0]"`, `"Text":"err 3"}`)
+	u.types(0, "logs", "-tail", "-1", "web")
+	u.complainsOnly("Only a search has all lines of the containers that have ended. To search, run 'cube logs web -since 7d'\n")
+	u.types(1, "logs", "-grep", "(", "web")
+	u.types(1, "logs", "-grep", "out", "web/db")
+	u.types(1, "logs", "-f", "-until", "1h", "web")
+	time.AfterFunc(time.Second, u.interrupt)
+	u.types(0, "logs", "-f", "-grep", "err 3", "web")
+	u.showsOnly("web[0] | err 3\n")
 }
 
 func logsWithUnreachableNode(u user) {

@@ -4,7 +4,13 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
 
+	"cube/api"
 	"cube/api/logmerge"
 )
 
@@ -19,8 +25,10 @@ func newTaskLogs(m *Meta) *command {
 		synopsis: "Show a task's logs",
 		description: `
 Shows logs from all instances of a job or a single task (job/task). Each line is prefixed with the instance name, and
-the lines are sorted by time. The logs include the last 256 KiB from before each restart. With -since, they also
-include instances that have been replaced. For a periodic or parameterized job, shows the latest run.
+the lines are sorted by time. For a periodic or parameterized job, shows the latest run.
+
+With -since, -until or -grep, the command searches all that the nodes have kept, for a week by default. That includes
+replaced instances and earlier runs. If lines are missing, it says so on standard error.
 
 With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
 agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
@@ -28,6 +36,7 @@ In that case it exits with 1, unless -f is set.`,
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
+$ cube task logs web -grep 'timeout|refused' -since 2d -until 1d
 $ cube task logs web -part proxy
 $ cube task logs -alloc 3afe8858`,
 		flags: func(f *flag.FlagSet) {
@@ -43,8 +52,14 @@ $ cube task logs -alloc 3afe8858`,
 				return errors.New("missing argument: this command requires <name> or -alloc")
 			case allocation != "" && (len(args) > 0 || release || instance >= 0):
 				return errors.New("-alloc cannot be combined with a name, -instance or -release")
+			case allocation != "" && (o.grep+o.until != "" || o.json):
+				return errors.New("-grep, -until and -json need a job's name instead of -alloc")
 			}
 			request, err := o.request(s.Now())
+			if err != nil {
+				return err
+			}
+			search, err := o.search(request, s.Now())
 			if err != nil {
 				return err
 			}
@@ -61,21 +76,75 @@ $ cube task logs -alloc 3afe8858`,
 					return failed(err, "reading logs for %q", args[0])
 				}
 			}
-			reader, err := logmerge.Open(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
-				Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now})
-			if err == nil {
-				out := &logPrinter{session: s, job: job, follow: request.Follow, escape: s.isTerminal(),
-					timestamps: o.timestamps, prefixes: map[string]string{}}
-				out.alignNames(reader.Instances())
-				err = reader.Run(ctx, out)
+			out := &logPrinter{session: s, job: job, follow: o.follow, escape: s.isTerminal(),
+				timestamps: o.timestamps, json: o.json, prefixes: map[string]string{}}
+			if o.searches() {
+				err = searchLogs(ctx, cluster, search, task, instance, out)
+			} else {
+				err = streamLogs(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
+					Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now}, o.grep, out)
 			}
-			switch {
-			case err == nil || ctx.Err() != nil: // Ctrl-C is the normal way to stop following
-				return nil
-			case errors.Is(err, logmerge.ErrIncomplete):
-				return exitCode(exitError)
-			}
-			return failed(err, "reading logs for %q", args[0])
+			return logsOutcome(ctx, err, args[0])
 		},
 	}
+}
+
+func logsOutcome(ctx context.Context, err error, name string) error {
+	switch {
+	case err == nil || ctx.Err() != nil: // Ctrl-C is the normal way to stop following
+		return nil
+	case errors.Is(err, logmerge.ErrIncomplete):
+		return exitCode(exitError)
+	}
+	return failed(err, "reading logs for %q", name)
+}
+
+// streamLogs prints the logs of the instances that the servers still know.
+func streamLogs(ctx context.Context, cluster api.Cluster, r logmerge.Request, grep string, out *logPrinter) error {
+	reader, err := logmerge.Open(ctx, cluster, r)
+	if err == nil && grep != "" {
+		out.grep, err = regexp.Compile(grep)
+	}
+	if err != nil {
+		return err
+	}
+	hasEnded := func(a *api.Allocation) bool {
+		return a.Restarts > 0 || a.Phase.Terminal() && !a.FinishedAt.Before(r.Since)
+	}
+	if (r.Tail < 0 || r.Tail > defaultLogTail) && slices.ContainsFunc(reader.Instances(), hasEnded) {
+		out.Notify(logmerge.Notice{Kind: logmerge.NoticeArchived,
+			Message: "Only a search has all lines of the containers that have ended"})
+	}
+	out.alignNames(reader.Instances())
+	return reader.Run(ctx, out)
+}
+
+// searchLogs says what is missing after the lines, where it doesn't scroll out of sight.
+func searchLogs(ctx context.Context, cluster api.Cluster, q api.LogSearch, task string, slot int,
+	out *logPrinter) (err error) {
+	q.Task = task
+	if slot >= 0 {
+		q.Slot = &slot
+	}
+	entries, err := cluster.SearchLogs(ctx, out.job, q)
+	if err != nil {
+		return err
+	}
+	var notices strings.Builder
+	for e := range entries {
+		if e.Notice == string(logmerge.NoticeFailed) {
+			err = logmerge.ErrIncomplete
+		}
+		if e.Notice != "" {
+			notices.WriteString("Warning: " + printable(e.Message) + "\n")
+			continue
+		}
+		at, _ := time.Parse(time.RFC3339Nano, e.Time) // The zero time stands for an unknown one.
+		from := &api.Allocation{ID: e.ID, Name: e.Instance, Slot: e.Slot, NodeName: e.Node}
+		if err := out.Line(logmerge.Line{Instance: from, Time: at, Text: e.Text}); err != nil {
+			return err
+		}
+	}
+	fmt.Fprint(out.Stderr, notices.String())
+	return err
 }

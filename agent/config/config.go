@@ -15,6 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/client/edge"
 	"cube/client/logship"
+	"cube/client/logstore"
 	"cube/client/volume"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
@@ -105,7 +106,8 @@ type Client struct {
 	Access      api.NodeAccess // namespaces that may use raw_exec and registry logins
 	Drivers     DriverFactory  // defaults to docker, plus raw_exec if enabled
 
-	Logs *logship.Target // receives the output of all instances; nil disables log shipping
+	Logs      *logship.Target // receives the output of all instances; nil disables log shipping
+	LogLimits logstore.Limits
 
 	KeepImages      bool          // never remove images
 	ImageGCInterval time.Duration // see client.Tuning.ImageGC

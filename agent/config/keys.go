@@ -26,7 +26,7 @@ func reloadableKeys() []reloadableKey {
 		{"server.backup", sameBackups, Target.ApplyBackups},
 		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), Target.ApplyQuietHours},
 		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
-		{"client.logs", sameLogs, Target.ApplyLogShipping},
+		{"client.logs", sameLogs, Target.ApplyLogs},
 		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
 		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
 		{"client.device", same(func(c *Config) any { return c.Client.Devices }), Target.ApplyNodeSettings},
@@ -99,7 +99,9 @@ func sameBackups(a, b *Config) bool {
 	return slices.EqualFunc(a.Server.Backups, b.Server.Backups, backup.Target.Equal)
 }
 
-func sameLogs(a, b *Config) bool { return a.Client.Logs.Equal(b.Client.Logs) }
+func sameLogs(a, b *Config) bool {
+	return a.Client.Logs.Equal(b.Client.Logs) && a.Client.LogLimits == b.Client.LogLimits
+}
 
 func sameACME(a, b *Config) bool {
 	x, y := a.Server.ACME, b.Server.ACME

@@ -3,25 +3,50 @@ package config
 import (
 	"crypto/x509"
 	"fmt"
+	"time"
 
+	"cube/api"
 	"cube/client/logship"
+	"cube/client/logstore"
 )
 
-// logsFile is the HCL form of logship.Target.
+// logsFile is the HCL form of logstore.Limits and logship.Target.
 type logsFile struct {
-	To              string `hcl:"to"`
+	MaxAge  string `hcl:"max_age,optional"`
+	MaxSize string `hcl:"max_size,optional"`
+
+	To              string `hcl:"to,optional"`
 	CredentialsFile string `hcl:"credentials_file,optional"`
 	CAFile          string `hcl:"ca_file,optional"`
 }
 
-// applyLogs replaces any logs block from an earlier file instead of merging with it, so that credentials are never sent
-// to the wrong receiver.
-func (f *clientFile) applyLogs(c *Client) (err error) {
+// applyLogs replaces the receiver from an earlier file instead of merging with it, so that credentials are never sent
+// to the wrong one.
+func (f *clientFile) applyLogs(c *Client) error {
 	if f == nil || f.Logs == nil {
 		return nil
 	}
-	if c.Logs, err = f.Logs.target(); err != nil {
+	l := f.Logs
+	err := l.applyLimits(&c.LogLimits)
+	if onlyLimits := l.MaxAge+l.MaxSize != "" && l.To+l.CredentialsFile+l.CAFile == ""; err == nil && !onlyLimits {
+		c.Logs, err = l.target()
+	}
+	if err != nil {
 		return fmt.Errorf("client.logs: %w", err)
+	}
+	return nil
+}
+
+func (f *logsFile) applyLimits(l *logstore.Limits) (err error) {
+	if f.MaxAge != "" {
+		if l.Age, err = time.ParseDuration(f.MaxAge); err != nil || l.Age < time.Minute {
+			return fmt.Errorf(`max_age must be a duration of at least 1m, such as "168h", got %.40q`, f.MaxAge)
+		}
+	}
+	if f.MaxSize != "" {
+		if l.Bytes, err = api.ParseBytes(f.MaxSize); err != nil || l.Bytes < 1<<20 {
+			return fmt.Errorf(`max_size must be a size of at least 1MiB, such as "5GiB", got %.40q`, f.MaxSize)
+		}
 	}
 	return nil
 }

@@ -16,6 +16,11 @@ func TestLogsConfig(t *testing.T) {
 		}
 		return path
 	}
+	var limited Config
+	err := limited.LoadConfig(file("client {\nlogs { max_size = \"5GiB\" }\n}"))
+	if c := limited.Client; err != nil || c.Logs != nil || c.LogLimits.Bytes != 5<<30 {
+		t.Errorf("without a receiver: got %v, %+v, %v", c.Logs, c.LogLimits, err)
+	}
 	credentials := func(text string) string { return fmt.Sprintf("credentials_file = %q", file(text)) }
 	for _, c := range []struct{ to, more, want string }{
 		{"loki+https://logs.example.com", credentials("# production\nAuthorization: Bearer hunter2\n"), ""},
@@ -34,6 +39,8 @@ func TestLogsConfig(t *testing.T) {
 		{"loki+https://logs.example.com", `credentials_file = "/dev/zero"`, "is not a regular file"},
 		{"loki+https://logs.example.com", credentials(strings.Repeat("#", 5<<20)), "is larger than"},
 		{"loki+https://logs.example.com", `ca_file = "/missing"`, "ca_file: open /missing"},
+		{"", `max_age = "a week"`, "max_age must be a duration"},
+		{"", `max_size = "5"`, "max_size must be a size of at least 1MiB"},
 	} {
 		var cfg Config
 		err := cfg.LoadConfig(file(fmt.Sprintf("client {\nlogs {\nto = %q\n%s\n}\n}", c.to, c.more)))

@@ -15,7 +15,7 @@ type Target interface {
 	ApplyBackups(*Config)
 	ApplyQuietHours(*Config)
 	ApplyNotify(*Config)
-	ApplyLogShipping(*Config)
+	ApplyLogs(*Config)
 	ApplyNodeSettings(*Config)
 }
 

@@ -39,3 +39,14 @@ func readCharts(key string, f func(context.Context, string, time.Duration) (*api
 	}
 	return typedHandler{serve, f, noBody}
 }
+
+// Paths can name people and documents, so they need the same right as logs.
+func (h *handler) pathRoutes(service api.PathReader) []Route {
+	return []Route{{
+		Pattern: "GET /v1/jobs/{name}/paths", summary: "Get a job's slowest and most failing paths",
+		Capability: api.CapLogs, Scope: ScopeName, Action: "route.logs", signature: service.JobPaths,
+		handler: write(func(ctx context.Context, r *http.Request, _ api.WriteMeta) (*api.Paths, error) {
+			return service.JobPaths(ctx, httpio.Param(r, "name"))
+		}),
+	}}
+}

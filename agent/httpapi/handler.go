@@ -62,6 +62,8 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.volumeRoutes(s.Volumes),
 		h.volumeBackupRoutes(s.VolumeBackups),
 		h.chartRoutes(s.Charts),
+		h.pathRoutes(s.Charts),
+		h.logSearchRoutes(s.LogSearch),
 		h.namespaceRoutes(s.Namespaces),
 		h.previewRoutes(s.Previews),
 		h.routingRoutes(s.Ingress),

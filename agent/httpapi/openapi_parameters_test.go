@@ -19,6 +19,7 @@ import (
 var (
 	queryStructs = map[string]reflect.Type{
 		"events":         reflect.TypeFor[api.EventRequest](),
+		"log-search":     reflect.TypeFor[api.LogSearch](),
 		"logs":           reflect.TypeFor[api.LogRequest](),
 		"password":       reflect.TypeFor[api.VolumeBackupSelector](),
 		"volume-backups": reflect.TypeFor[api.VolumeBackupSelector](),

@@ -45,6 +45,10 @@ func (c nodeCalls) NeededImages(ctx context.Context, in *rpc.ImageQuery) (*rpc.I
 	return c.server.Images.NeededImages(ctx, in)
 }
 
+func (c nodeCalls) PurgedJobs(ctx context.Context, in *rpc.PurgeQuery) (*rpc.PurgeAnswer, error) {
+	return c.server.LogSearch.PurgedJobs(ctx, in)
+}
+
 func (c nodeCalls) AllocationSecrets(ctx context.Context, in *rpc.SecretQuery) (*rpc.SecretAnswer, error) {
 	return c.server.Secrets.AllocationSecrets(ctx, in)
 }

@@ -31,6 +31,7 @@ import (
 	"cube/agent/server/ingress"
 	"cube/agent/server/jobs"
 	"cube/agent/server/keyring"
+	"cube/agent/server/logsearch"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/namespaces"
@@ -93,6 +94,7 @@ type Server struct {
 	RouteHealth   *routehealth.Service
 	EdgeDNS       *edgedns.Service
 	Charts        *charts.Service
+	LogSearch     *logsearch.Service
 	Jobs          *jobs.Service
 	Status        *status.Service
 }
@@ -173,6 +175,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.EdgeDNS = edgedns.New(s.Replica, s.Audit, edgedns.Config{Providers: c.ACME.DNS, Resolvers: c.ACME.Resolvers,
 		Dial: c.Dial})
 	s.Charts = charts.New(s.Replica, s.Dispatcher)
+	s.LogSearch = logsearch.New(s.Replica, s.Dispatcher)
 	s.Jobs = jobs.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Scheduling,
 		s.Ingress, s.Access, s.Volumes, s.Secrets, s.Autoscale, s.Refusals,
 		s.VolumeBackups, s.Images)

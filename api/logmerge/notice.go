@@ -19,6 +19,7 @@ const (
 	NoticeInterrupted NoticeKind = "interrupted"  // the instance's stream was interrupted and is being retried
 	NoticeResumed     NoticeKind = "resumed"      // an interrupted stream has reconnected
 	NoticeGap         NoticeKind = "gap"          // lines were rotated out before they could be read
+	NoticeArchived    NoticeKind = "archived"     // only a search can still find the instance's logs
 	NoticeFailed      NoticeKind = "failed"       // the instance's logs cannot be read
 	NoticeEnded       NoticeKind = "ended"        // the instance has ended
 	NoticeLost        NoticeKind = "lost"         // the instance ended while its stream was interrupted

@@ -282,8 +282,11 @@ func (r *Reader) follow(ctx context.Context, a *api.Allocation, f *Follower) {
 
 // reportMissing warns that some or all of an instance's logs could not be read.
 func (r *Reader) reportMissing(ctx context.Context, a *api.Allocation, f *Follower, err error) {
-	deleted := a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound // the logs were garbage collected
-	if err == nil || ctx.Err() != nil || deleted {
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if a.Phase.Terminal() && api.CodeOf(err) == api.CodeNotFound {
+		f.notify(NoticeArchived, "%s (%.8s) has been cleaned up, so only a search finds its output", a.Name, a.ID)
 		return
 	}
 	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated {

@@ -21,3 +21,9 @@ func (c *Client) charts(ctx context.Context, path string, last time.Duration) (*
 	charts, _, err := get[*api.Charts](ctx, c, path+"?last="+last.String(), api.Query{})
 	return charts, err
 }
+
+// JobPaths implements api.PathReader.
+func (c *Client) JobPaths(ctx context.Context, job string) (*api.Paths, error) {
+	paths, _, err := get[*api.Paths](ctx, c, expand("/v1/jobs/{name}/paths", job), api.Query{})
+	return paths, err
+}

@@ -34,6 +34,8 @@ type Config struct {
 	Log     hclog.Logger
 	Dir     *state.Dir
 	SpaceOf func(path string) (Space, error) // SpaceOf, except in tests
+	// Reclaim, if set, deletes about this many bytes of what the data directory can best do without.
+	Reclaim func(bytes int64)
 }
 
 // Watcher evicts the instances that fill a disk, and blocks their namespace.
@@ -150,6 +152,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	var asked time.Time
 	var pressures map[uint64]*diskPressure // by device
 	for signal.Pause(ctx, diskPoll) {
+		w.reclaim()
 		engine := w.cfg.Drivers.DiskUser()
 		if engine == nil { // The drivers may only be closed for a moment, while the node joins a cluster.
 			continue
@@ -173,6 +176,17 @@ func (w *Watcher) Run(ctx context.Context) {
 		}
 		pressures = next
 		w.blocked.Store(&blocked)
+	}
+}
+
+// reclaim runs before instances are blamed. A large disk with a tenth left has plenty of room.
+func (w *Watcher) reclaim() {
+	const plenty = 5 << 30
+	if w.cfg.Reclaim == nil {
+		return
+	}
+	if d, err := w.cfg.SpaceOf(w.cfg.Dir.Path()); err == nil && d.almostFull() && d.Free < plenty {
+		w.cfg.Reclaim(min(d.Size/10, plenty) - d.Free)
 	}
 }
 

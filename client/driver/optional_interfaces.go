@@ -144,3 +144,10 @@ type Copier interface {
 	// Copy reads the archive from in or writes it to out. If it returns CodeNotSupported, it has used neither.
 	Copy(ctx context.Context, h Handle, r api.CopyRequest, in io.Reader, out io.Writer) error
 }
+
+// SilentRotator is a driver whose engine deletes the start of a long log without marking the gap.
+type SilentRotator interface {
+	// DetectRotation takes a container's config block, and does no I/O. Call the returned function with each record of
+	// the log. It reports whether the log is long enough for its start to be missing.
+	DetectRotation(options map[string]any) func(record []byte) bool
+}

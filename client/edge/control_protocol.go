@@ -25,6 +25,7 @@ const (
 	methodCheck   = "check"   // tells the process that socketFile has changed; returns a status
 
 	methodAccessLog = "access-log" // returns an rpc.AccessLog
+	methodPaths     = "paths"      // returns an rpc.Paths
 
 	methodRefusals = "refusals" // blocks until it can return a refusalList
 	methodChanges  = "changes"  // called by a replaced process; returns an rpc.RoutingUpdate
@@ -66,6 +67,7 @@ type request struct {
 	Services []string `json:",omitempty"` // for methodRequests
 	Service  string   `json:",omitempty"` // for methodSamples
 	Wait     bool     `json:",omitempty"` // for methodFailing
+	Job      string   `json:",omitempty"` // for methodPaths
 
 	AccessLog *rpc.AccessLogQuery `json:",omitempty"` // for methodAccessLog
 

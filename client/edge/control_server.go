@@ -52,6 +52,8 @@ func (p *process) answer(conn *net.UnixConn) error {
 		return out.Encode(p.outcomes(conn, &r))
 	case methodChanges:
 		return out.Encode(rpc.RoutingUpdate{Services: p.table.ChangesFor(r.Followed)})
+	case methodPaths:
+		return out.Encode(p.paths(r.Job))
 	case methodAccessLog:
 		return out.Encode(p.accessLog(r.AccessLog))
 	case methodSockets:

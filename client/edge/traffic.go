@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"fmt"
 
 	"cube/internal/lib/rpc"
 )
@@ -23,4 +24,20 @@ func (p *process) takeTraffic() []rpc.Series {
 		return nil
 	}
 	return p.web.TakeTraffic()
+}
+
+// Paths implements client.Config.Paths.
+func (s *Supervisor) Paths(ctx context.Context, job string) (*rpc.Paths, error) {
+	var paths rpc.Paths
+	if err := call(ctx, s.cfg.Dir, request{Method: methodPaths, Job: job}, &paths); err != nil {
+		return nil, fmt.Errorf("failed to read the edge process's paths: %w", err)
+	}
+	return &paths, nil
+}
+
+func (p *process) paths(job string) rpc.Paths {
+	if p.web == nil {
+		return rpc.Paths{}
+	}
+	return p.web.Paths(job)
 }

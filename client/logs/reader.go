@@ -1,4 +1,5 @@
-// Package logs streams the output of instances to users, and tells package logship what to ship.
+// Package logs streams the output of instances to users. It tells package logstore what to keep, and package logship
+// what to ship.
 package logs
 
 import (
@@ -15,7 +16,7 @@ import (
 	"cube/internal/lib/share"
 )
 
-// Config holds what a Reader and a Shipping need.
+// Config holds what a Reader, a History and a Shipping need.
 type Config struct {
 	Runner   *runner.Handle
 	NodeName string

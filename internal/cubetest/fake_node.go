@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"strings"
 	"testing"
@@ -164,6 +165,12 @@ func (FakeWorker) RequestSamples(context.Context, string) ([]model.RequestSample
 
 func (FakeWorker) AccessLog(context.Context, *rpc.AccessLogQuery) (*rpc.AccessLog, error) {
 	return &rpc.AccessLog{}, nil
+}
+
+func (FakeWorker) Paths(context.Context, string) (*rpc.Paths, error) { return &rpc.Paths{}, nil }
+
+func (FakeWorker) SearchLogs(context.Context, rpc.LogSearch) (iter.Seq[api.LogEntry], error) {
+	return func(func(api.LogEntry) bool) {}, nil
 }
 
 func (FakeWorker) History(context.Context, rpc.HistoryQuery) (*rpc.History, error) {

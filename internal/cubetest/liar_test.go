@@ -54,7 +54,7 @@ func (c *Cluster) readEverything() {
 	c.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: c.Leader().dialAPI}}
 	for _, path := range []string{"nodes", "jobs/prey", "jobs/prey/allocations", "jobs/prey/timeline", "usage?job=prey",
-		"status", "operator/doctor", "metrics", "jobs/prey/charts"} {
+		"status", "operator/doctor", "metrics", "jobs/prey/charts", "jobs/prey/paths"} {
 		resp, err := client.Get("http://localhost/v1/" + path)
 		if err != nil {
 			c.t.Fatal(err)

@@ -66,7 +66,7 @@ func (s *Service) JobCharts(ctx context.Context, name string, last time.Duration
 		return b.finish(), nil
 	}
 	sources := map[string]source{}
-	for _, id := range b.limit(nodesOf(snapshot, name, b.From), "nodes") {
+	for _, id := range b.limit(NodesOf(snapshot, name, b.From), "nodes") {
 		sources[id] = source{usage: true}
 	}
 	if len(b.routes) > 0 {
@@ -103,9 +103,9 @@ func (s *Service) NodeCharts(ctx context.Context, id string, last time.Duration)
 	return s.collect(ctx, b, map[string]source{node.ID: {usage: true}}, rpc.HistoryQuery{Last: last})
 }
 
-// nodesOf returns the nodes that are known to have run the job since the given time. No other node learns the job's
-// name, or gets a say in its charts.
-func nodesOf(snapshot *fsm.Snapshot, name string, since int64) []string {
+// NodesOf returns the nodes that are known to have run the job since the given time. No other node gets a say in its
+// charts.
+func NodesOf(snapshot *fsm.Snapshot, name string, since int64) []string {
 	jobs := []string{name}
 	snapshot.Launches().Each(name, func(run string) bool {
 		jobs = append(jobs, run)

@@ -196,6 +196,15 @@ func (a *Archive) Keep(k driver.Key, t *Tail) error {
 	return nil
 }
 
+// DeleteKept deletes what Keep has saved in an allocation's directory.
+func DeleteKept(dir string) error {
+	names, err := fs.Glob(os.DirFS(dir), "*"+keptPrefix+"*"+keptSuffix)
+	for _, name := range names {
+		err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
+	}
+	return err
+}
+
 // savedFiles returns the saved log files for the main task or the named sidecar or hook, oldest first.
 func savedFiles(dir, part string) ([]string, error) {
 	entries, err := os.ReadDir(dir)

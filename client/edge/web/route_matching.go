@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"cube/client/edge/pathstats"
 	"cube/internal/lib/model"
 )
 
@@ -18,6 +19,7 @@ type routeIndex struct {
 	stopped    map[string][]*route // like byHost, for the open routes of stopped jobs
 	restricted map[string][]*route // those of byHost that refuse some visitors
 	logs       map[site]*accessLog
+	paths      map[string]*pathstats.Table // by job
 }
 
 // site stands for a job's routes on one host.
@@ -27,6 +29,7 @@ type route struct {
 	*model.IngressRoute
 	ui      bool // see uiRoute
 	cookies atomic.Pointer[cookieIndex]
+	paths   *pathstats.Table
 
 	// The fields below are nil unless the route uses them.
 	admission   *admission
@@ -78,6 +81,7 @@ func newRouteIndex(ingress *model.Ingress, earlier *routeIndex) *routeIndex {
 		index.byHost[host] = []*route{uiRoute(host)}
 	}
 	index.attachLogs(routes, earlier.logs)
+	index.attachPaths(routes, earlier.paths)
 	return index
 }
 

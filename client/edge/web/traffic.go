@@ -25,6 +25,12 @@ func (x *exchange) countResponse(status int) {
 	key := rpc.SeriesKey{Service: x.route.Service, Route: x.route.Pattern()}
 	took := time.Since(x.started)
 	x.recordOutcome(key.Route, status, x.started.Add(took))
+	failed := status >= http.StatusInternalServerError && x.in.Context().Err() == nil // Leaving is no error.
+	// Scanners try thousands of paths that don't exist.
+	if x.route.paths != nil && status != http.StatusNotFound {
+		path := rpc.PathKey{Method: x.in.Method, Host: x.route.Host, Path: x.in.URL.Path}
+		x.route.paths.Add(x.started.Add(took), path, took, failed)
+	}
 	bucket := history.Bucket(took)
 	t := &x.proxy.traffic
 	t.mu.Lock()
@@ -35,7 +41,7 @@ func (x *exchange) countResponse(status int) {
 		t.byRoute[key] = counts
 	}
 	counts.Latency[bucket]++
-	if status >= http.StatusInternalServerError && x.in.Context().Err() == nil { // A visitor who leaves is no error.
+	if failed {
 		counts.Errors++
 	}
 }

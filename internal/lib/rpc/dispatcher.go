@@ -38,6 +38,8 @@ type Dispatcher interface {
 	// NeededImages returns the subset of the given images that are referenced by any retained job version. It returns
 	// CodeUnavailable if the server's state may be stale.
 	NeededImages(ctx context.Context, q *ImageQuery) (*ImageAnswer, error)
+	// PurgedJobs tells a node which of its logs to delete.
+	PurgedJobs(ctx context.Context, q *PurgeQuery) (*PurgeAnswer, error)
 	// AllocationSecrets returns the decrypted secrets and sensitive values of an allocation. It returns CodeNotFound
 	// unless the allocation is on this node and has not ended, and CodeConflict if a value cannot be decrypted.
 	AllocationSecrets(ctx context.Context, q *SecretQuery) (*SecretAnswer, error)

@@ -134,6 +134,10 @@ func (m machines) AllocationSecrets(context.Context, *SecretQuery) (*SecretAnswe
 	return &SecretAnswer{}, nil
 }
 
+func (m machines) PurgedJobs(context.Context, *PurgeQuery) (*PurgeAnswer, error) {
+	return &PurgeAnswer{}, nil
+}
+
 func (m machines) ReportRoutes(context.Context, *RouteReport) (*struct{}, error) {
 	return &struct{}{}, nil
 }

@@ -23,6 +23,7 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serve(methods, methodReportRefusals, fromNode(sender, d.ReportRefusals))
 	serve(methods, methodReportRoutes, fromNode(sender, d.ReportRoutes))
 	serve(methods, imagesMethod(), fromNode(sender, d.NeededImages))
+	serve(methods, methodPurgedJobs, fromNode(sender, d.PurgedJobs))
 	serve(methods, secretsMethod(), fromNode(sender, d.AllocationSecrets))
 	serveToServers(methods, sessionsMethod(), sender, p.Sessions)
 	serveToServers(methods, methodServerFacts, sender, p.ServerFacts)

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"io"
+	"iter"
 	"net/http"
 	"time"
 
@@ -28,6 +29,10 @@ type Worker interface {
 	AccessLog(ctx context.Context, q *AccessLogQuery) (*AccessLog, error)
 	// RequestSamples returns the latest requests that the node's edge has sent to each version of a service.
 	RequestSamples(ctx context.Context, service string) ([]model.RequestSample, error)
+	// Paths returns what the node's edge has counted for the paths of a job.
+	Paths(ctx context.Context, job string) (*Paths, error)
+	// SearchLogs is the node's part of api.LogSearcher.
+	SearchLogs(ctx context.Context, q LogSearch) (iter.Seq[api.LogEntry], error)
 	// History returns the usage and traffic that the node has recorded.
 	History(ctx context.Context, q HistoryQuery) (*History, error)
 	// ImageData returns what the given allocations have written to the VOLUMEs of their images.

@@ -59,6 +59,10 @@ func NewWorkerHandler(worker Worker) http.Handler {
 		samples, err := worker.RequestSamples(ctx, *name)
 		return &samples, err
 	}))
+	r.Post(pathPaths, internalHandler(func(ctx context.Context, job *string) (*Paths, error) {
+		return worker.Paths(ctx, *job)
+	}))
+	r.Get(pathLogSearch, serveLogSearch(worker))
 	r.Post(pathHistory, internalHandler(func(ctx context.Context, q *HistoryQuery) (*History, error) {
 		return worker.History(ctx, *q)
 	}))
@@ -169,8 +173,11 @@ func (w worker) SetEdgeMode(ctx context.Context, mode api.EdgeMode) error {
 }
 
 func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
-	url := "http://cube" + pathLogs + strconv.FormatUint(uint64(allocation), 10) + httpio.LogQuery(r)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	return w.openLog(ctx, pathLogs+strconv.FormatUint(uint64(allocation), 10)+httpio.LogQuery(r))
+}
+
+func (w worker) openLog(ctx context.Context, path string) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cube"+path, nil)
 	if err != nil {
 		return nil, fmt.Errorf("failed to create log request: %w", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -138,6 +139,12 @@ func (d redirect) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.URL.Host = strings.TrimPrefix(d.base, "http://")
 	return http.DefaultTransport.RoundTrip(r)
+}
+
+func (*node) Paths(context.Context, string) (*Paths, error) { return &Paths{}, nil }
+
+func (*node) SearchLogs(context.Context, LogSearch) (iter.Seq[api.LogEntry], error) {
+	return func(func(api.LogEntry) bool) {}, nil
 }
 
 func (*node) History(context.Context, HistoryQuery) (*History, error) { return &History{}, nil }

@@ -40,6 +40,10 @@ func (s *stub) AllocationSecrets(context.Context, *rpc.SecretQuery) (*rpc.Secret
 	return &rpc.SecretAnswer{}, nil
 }
 
+func (s *stub) PurgedJobs(context.Context, *rpc.PurgeQuery) (*rpc.PurgeAnswer, error) {
+	return &rpc.PurgeAnswer{}, nil
+}
+
 func (s *stub) ReportRoutes(context.Context, *rpc.RouteReport) (*struct{}, error) {
 	return &struct{}{}, nil
 }
