@@ -36,6 +36,22 @@ test('the overview of an empty cluster says how to add a node', async (t) => {
   await checkPage(page, 'not-found');
 });
 
+test('every template has a plan', async (t) => {
+  const headers = { Authorization: `Bearer ${cluster.adminToken}`, 'Content-Type': 'application/json' };
+  const stored = await fetch(`${cluster.server.url}/v1/secrets/db-password`, {
+    method: 'PUT',
+    headers,
+    body: 'hush-hush',
+  });
+  assert.ok(stored.ok, await stored.text());
+  const page = await open(t, cluster, '/ui/run');
+  for (const [name, job] of Object.entries({ Website: 'site', PostgreSQL: 'db', 'Cron job': 'nightly' })) {
+    await page.getByRole('group', { name: 'Templates' }).getByRole('button', { name }).click();
+    await page.locator('.plan').getByRole('heading', { name: job }).waitFor();
+  }
+  await checkPage(page, 'run-templates');
+});
+
 test('the first load is small', async (t) => {
   const page = await open(t, cluster, '/ui/');
   await loaded(page);

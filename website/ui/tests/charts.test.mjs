@@ -13,6 +13,7 @@ before(async () => {
   await cluster.run(`task "shop" {
   image = "${await helloImage()}"
   args  = ["-memory", "200", "-health", "500"]
+  env   = { CURRENCY = "EUR" }
   resources { memory = 64 }
   port "http" { to = 8080 }
   route "shop.test" { tls = "off" }
@@ -30,7 +31,7 @@ test('charts show traffic, usage and a kill, and name what is missing', async (t
   await eventually('the route answers', async () => (await visit('/healthz')) === 500);
   const { stdout } = await exec('docker', ['ps', '-q', '--filter', `label=cube.cluster=${cluster.id}`]);
   await exec('docker', ['kill', '-s', 'USR1', stdout.trim()]);
-  const visitors = setInterval(() => visit('/healthz').catch(() => {}), 500);
+  const visitors = setInterval(() => visit('/healthz?token=hush').catch(() => {}), 500);
   t.after(() => clearInterval(visitors));
 
   const page = await open(t, cluster, '/ui/routes');
@@ -50,9 +51,25 @@ test('charts show traffic, usage and a kill, and name what is missing', async (t
   await chart('Memory of shop', /Limit: 64 MiB/).hover({ position: { x: 100, y: 80 } });
   await page.getByRole('figure', { name: 'Memory of shop' }).getByText('Peak no data').waitFor();
 
+  await page.getByRole('link', { name: 'Overview' }).click();
+  const site = page.getByRole('table', { name: 'Sites' }).getByRole('row', { name: /http:..shop.test.*Version 1/ });
+  await site.getByText(/[1-9].*\/min/).waitFor();
+  await checkPage(page, 'overview-sites');
+  await site.getByRole('link', { name: '%' }).click();
+  await page.getByRole('table', { name: 'Most failing paths' }).getByText('GET shop.test/healthz').waitFor();
+  await checkPage(page, 'requests');
+  const paths = await cluster.cube('route', 'paths', 'shop');
+  assert.match(paths, /^GET shop.test\/healthz +\d+ /m);
+  assert.doesNotMatch(paths, /hush|:id/);
+  await page.getByRole('link', { name: 'Variables' }).click();
+  await page.getByRole('row', { name: 'CURRENCY EUR' }).waitFor();
+  await checkPage(page, 'variables');
+
   await page.goto(`${cluster.server.url}/ui/nodes/n1`);
   await chart('CPU of the machine', /Total: \d+ core/).waitFor();
   await checkPage(page, 'charts-node');
   await cluster.clients[0].kill();
   await page.getByText('No answer from n1.').waitFor();
+  await page.goto(`${cluster.server.url}/ui/jobs/shop/logs?last=1h`);
+  await page.getByText('No answer from node n1, so its lines are missing').waitFor();
 });

@@ -222,6 +222,7 @@ test('scale, restart, revert, stop and start', async (t) => {
   await confirm(page, 'Stop');
   await until('web', 'has stopped', (j) => j.Status === 'stopped');
   await confirm(page, 'Start');
+  await page.getByRole('navigation', { name: 'Job' }).getByRole('link', { name: 'Instances' }).click();
   await link(page, '3 running').waitFor();
 });
 

@@ -163,6 +163,26 @@ test('the task, instance, stream and filter are in the URL', async (t) => {
   await denied.getByRole('alert').getByText('(forbidden)').waitFor();
 });
 
+test('a search finds the lines of replaced instances', async (t) => {
+  await cluster.run(task('billing', 'echo "Payment failed (card 7): the bank did not answer in time"; seq 1 50000'));
+  await cluster.run(task('billing', 'echo all is well'));
+  const page = await open(t, cluster, '/ui/jobs/billing/logs');
+  await log(page).getByText('all is well').waitFor();
+  const filter = page.getByRole('searchbox', { name: 'Filter lines' });
+  await filter.fill('payment failed (');
+  await page.getByRole('button', { name: 'Search history' }).click();
+  await log(page).getByText('the bank did not answer').waitFor();
+  await checkPage(page, 'logs-search');
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.getByRole('button', { name: 'Wrap', pressed: true }).waitFor();
+  await filter.fill('nowhere');
+  await filter.press('Enter');
+  await page.getByRole('heading', { name: 'No matches in this period' }).waitFor();
+  await filter.clear();
+  await filter.press('Enter');
+  await page.getByText('Only the latest 10,000 matches are shown').waitFor();
+});
+
 test('hostile output is shown as text', async (t) => {
   const html = `<img src=x onerror=alert(1)><script>alert(1)</script><a href=//evil.test>link</a>`;
   const script = [

@@ -6,12 +6,15 @@
   import Prose from './Prose.svelte';
 
   let { error, retry }: { error: Error; retry?: () => void } = $props();
+
+  // An election passes by itself, and its message says so.
+  const electing = $derived(error instanceof ApiError && error.code === 'not_leader');
 </script>
 
 <div role="alert">
-  <Notice tone="error">
+  <Notice tone={electing ? 'warning' : 'error'}>
     <Prose text={sentence(error.message)} />
-    {#if error instanceof ApiError}<code class="muted">({error.code})</code>{/if}
+    {#if error instanceof ApiError && !electing}<code class="muted">({error.code})</code>{/if}
     {#snippet actions()}
       {#if retry}<button type="button" class="small" onclick={retry}>Retry</button>{/if}
     {/snippet}

@@ -36,6 +36,9 @@ export const sentence = (text: string) => text.replace(/^[a-z](?=[a-z']*(?:[ ,]|
 
 export const shortID = (id: string) => id.slice(0, 8);
 
+/** Cuts the digests in a text to twelve digits, as Docker does. */
+export const shortDigests = (text: string) => text.replace(/\b([0-9a-f]{12})[0-9a-f]{52}\b/g, '$1…');
+
 /** Quotes an argument for a shell if necessary. */
 export const shellQuote = (text: string) =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

@@ -31,7 +31,7 @@
   const tabs = $derived(tabsOf(launches));
   const current = $derived(tabs.find((t) => t.path === tab) ?? tabs[0]);
   const load = $derived(current.load);
-  // On a phone, the summary would push a tab's content off the screen, so only the first tab has it.
+  // On a phone, buttons and notices would push a tab's content off the screen, so only the first tab has them.
   const phone = new MediaQuery('max-width: 720px');
   const compact = $derived(phone.current && !!current.path);
 
@@ -44,16 +44,14 @@
   );
 </script>
 
-{#snippet tabBar()}
-  <Tabs
-    label="Job"
-    tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
-  />
-{/snippet}
-
-<Page title={name} {parent} command={job && `cube task ${current.command} ${shellQuote(name)}`}>
+<Page title={name} {parent} command={job && `cube ${current.command} ${shellQuote(name)}`}>
   {#snippet badge()}
     {#if job}<Status status={job.Status} tone={jobTone(job)} pill />{/if}
+    {#if job?.Status === 'running' && job.Deployment?.Status === 'failed'}<Status
+        status="last deployment failed"
+        tone="error"
+        pill
+      />{/if}
   {/snippet}
   {#snippet subtitle()}
     {#if job && !compact}
@@ -75,7 +73,10 @@
   {:else}
     <Load of={overview}>
       {#snippet children(job)}
-        {#if phone.current}{@render tabBar()}{/if}
+        <Tabs
+          label="Job"
+          tabs={tabs.map((t) => ({ label: t.label, key: t.key, href: jobURL(name, t.path), current: t === current }))}
+        />
         {#if !compact}
           {#if job.Problem}
             <Notice tone={job.Problem.Severity}>
@@ -103,6 +104,8 @@
           {#each job.Refusals ?? [] as { Summary, Fix, Incoming }}
             <Notice tone={Incoming ? 'info' : 'warning'}><Prose text="{Summary}: {Fix}" /></Notice>
           {/each}
+        {/if}
+        {#if !current.path}
           <Card flush>
             <JobFacts {job} />
             {#if job.Deployment && !job.Stopped && job.Deployment.Status !== 'successful'}
@@ -110,7 +113,6 @@
             {/if}
           </Card>
         {/if}
-        {#if !phone.current}{@render tabBar()}{/if}
         <Lazy {load} {name} {job} />
       {/snippet}
     </Load>

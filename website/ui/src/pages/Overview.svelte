@@ -1,4 +1,4 @@
-<!-- The first screen. It answers "is anything wrong?" and "can we lose a node?". -->
+<!-- The first screen. It answers "is anything wrong?", "how are the sites?" and "can we lose a node?". -->
 <script lang="ts">
   import Card from '../components/Card.svelte';
   import Command from '../components/Command.svelte';
@@ -13,6 +13,7 @@
   import Counts from './overview/Counts.svelte';
   import NodeLoss from './overview/NodeLoss.svelte';
   import Problems from './overview/Problems.svelte';
+  import Sites from './overview/Sites.svelte';
   import RecentEvents from '../components/RecentEvents.svelte';
 
   const status = watch<ClusterStatus>(() => '/v1/status');
@@ -42,6 +43,7 @@
           </Empty>
         </Card>
       {/if}
+      <Sites />
       <Counts {status} />
       <div class="details">
         <RecentEvents />

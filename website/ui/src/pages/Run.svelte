@@ -1,12 +1,28 @@
 <script lang="ts">
   import Page from '../components/Page.svelte';
-  import { Draft } from '../editor/draft.svelte';
+  import { Draft, type Base } from '../editor/draft.svelte';
   import Editor from '../editor/Editor.svelte';
   import example from '../editor/example.hcl?raw';
+  import database from '../editor/templates/database.hcl?raw';
+  import nightly from '../editor/templates/nightly.hcl?raw';
+  import site from '../editor/templates/site.hcl?raw';
   import { access, denial } from '../lib/access.svelte';
   import { shellQuote } from '../lib/format';
+  import { toast } from '../lib/toast.svelte';
 
-  const draft = new Draft('', { source: example, fileName: 'hello.hcl', values: {}, index: 0 }, '');
+  const template = (fileName: string, source: string): Base => ({ source, fileName, values: {}, index: 0 });
+  const templates = {
+    Service: template('hello.hcl', example),
+    Website: template('site.hcl', site),
+    PostgreSQL: template('db.hcl', database),
+    'Cron job': template('nightly.hcl', nightly),
+  };
+  const draft = new Draft('', templates.Service, '');
+
+  function startFrom(base: Base) {
+    if (draft.edited) toast('Draft replaced. To restore it, use Undo in the editor.');
+    draft.reset(base);
+  }
 
   // Users who can't run jobs in the default namespace start in one where they can.
   let suggested = false;
@@ -22,7 +38,16 @@
 
 <Page title="Run a task" command="cube task run {flag}{shellQuote(draft.fileName)}">
   {#snippet subtitle()}
-    <p>Edit the example or paste your own <a href="/docs/task-file">task file</a>. Nothing changes until you run it.</p>
+    <p>Edit a template or paste your own <a href="/docs/task-file">task file</a>. Nothing changes until you run it.</p>
   {/snippet}
+  <div class="row" role="group" aria-label="Templates">
+    {#each Object.entries(templates) as [label, base]}<button
+        class="small"
+        aria-pressed={draft.source === base.source}
+        onclick={() => startFrom(base)}
+      >
+        {label}
+      </button>{/each}
+  </div>
   <Editor {draft} />
 </Page>

@@ -6,7 +6,7 @@
   import { router } from '../lib/router.svelte';
   import { session } from '../lib/session.svelte';
   import { socket } from '../lib/socket.svelte';
-  import { moreSections, sections } from './pages';
+  import { moreSections, sections, type Section } from './pages';
 
   let { search, help, skip }: { search(): void; help(): void; skip(): void } = $props();
 
@@ -27,10 +27,10 @@
   }
 </script>
 
-{#snippet link({ path, label }: { path: string; label: string })}
+{#snippet link({ path, label, spare }: Section)}
   <a
     href="/ui/{path}"
-    class={{ spare: path === 'sim' }}
+    class={{ spare }}
     aria-current={path === current ? 'page' : undefined}
     onclick={() => menu.togglePopover(false)}
   >
@@ -55,7 +55,7 @@
         More<Icon name="down" size={12} />
       </button>
       <div id="more" popover bind:this={menu} style:top="{menuAt.top}px" style:--left="{menuAt.left}px">
-        {#each [...moreSections, sections.at(-1)!] as section}{@render link(section)}{/each}
+        {#each [...sections.filter((s) => s.spare), ...moreSections] as section}{@render link(section)}{/each}
       </div>
     </nav>
     <div class="tools">
@@ -204,7 +204,7 @@
   #more .spare {
     display: none;
   }
-  @media (max-width: 1080px) {
+  @media (max-width: 1200px) {
     .inner {
       flex-wrap: wrap;
       column-gap: 0;
@@ -228,7 +228,7 @@
       justify-content: space-between;
       gap: 0;
     }
-    /* The last section makes room for the menu, and moves into it. */
+    /* The last sections make room for the menu, and move into it. */
     nav > .spare {
       display: none;
     }

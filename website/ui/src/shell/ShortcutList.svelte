@@ -1,11 +1,11 @@
 <script lang="ts">
   import { preferences } from '../lib/preferences.svelte';
-  import { sections } from './pages';
+  import { allSections } from './pages';
 
   let { onclose }: { onclose: () => void } = $props();
 
   const groups: Record<string, [string[], string][]> = {
-    'Go to': sections.map((s) => [['g', s.key], s.label]),
+    'Go to': allSections.filter((s) => s.key).map((s) => [['g', s.key!], s.label]),
     'Lists and jobs': [
       [['j'], 'Next row'],
       [['k'], 'Previous row'],

@@ -31,9 +31,9 @@ const loaders = {
 
 /** Returns the loader and the props of the page at a path below /ui. */
 export function pageAt([section = '', name = '', tab = '']: string[]) {
-  const more = moreSections.find(({ path }) => path === section);
-  if (more?.needs && access.caller && !namespaceWith(more.needs.capability)) {
-    return { load: loaders.forbidden, props: { title: more.label, role: more.needs.role } };
+  const listed = allSections.find(({ path }) => path === section);
+  if (listed?.needs && access.caller && !namespaceWith(listed.needs.capability)) {
+    return { load: loaders.forbidden, props: { title: listed.label, role: listed.needs.role } };
   }
   switch (section) {
     case '':
@@ -44,41 +44,44 @@ export function pageAt([section = '', name = '', tab = '']: string[]) {
       return name ? { load: loaders.node, props: { name } } : { load: loaders.nodes };
     case 'volumes':
       return name ? { load: loaders.volume, props: { name } } : { load: loaders.volumes };
-    case 'routes':
-    case 'events':
     case 'run':
-    case 'sim':
-      return { load: loaders[section] };
+      return { load: loaders.run };
   }
-  return { load: loaders[more?.path ?? 'notFound'] };
+  return { load: loaders[listed?.path || 'notFound'] };
 }
 
-/** The main navigation. Pressing g and then a section's key opens it. */
-export const sections = [
+export interface Section {
+  label: string;
+  path: keyof typeof loaders | '';
+  /** Pressing g and then this key opens the page. */
+  key?: string;
+  /** On a phone, the link moves into the More menu. */
+  spare?: boolean;
+  /** The capability that the page requires, and the role to ask for. */
+  needs?: { capability: Capability; role: string };
+}
+
+/** The main navigation. */
+export const sections: Section[] = [
   { label: 'Overview', path: '', key: 'o' },
   { label: 'Jobs', path: 'jobs', key: 'j' },
   { label: 'Nodes', path: 'nodes', key: 'n' },
   { label: 'Routes', path: 'routes', key: 'r' },
   { label: 'Events', path: 'events', key: 'e' },
-  { label: 'What if', path: 'sim', key: 's' },
+  { label: 'Secrets', path: 'secrets', spare: true, needs: { capability: 'secret-use', role: 'developer' } },
+  { label: 'Backups', path: 'backups', spare: true },
 ];
 
-interface MoreSection {
-  label: string;
-  path: keyof typeof loaders;
-  /** The capability that the page requires, and the role to ask for. */
-  needs?: { capability: Capability; role: string };
-}
-
 /** The pages in the More menu. */
-export const moreSections: MoreSection[] = [
+export const moreSections: Section[] = [
   { label: 'Volumes', path: 'volumes' },
-  { label: 'Backups', path: 'backups' },
-  { label: 'Secrets', path: 'secrets', needs: { capability: 'secret-use', role: 'developer' } },
   { label: 'Certificates', path: 'certificates' },
   { label: 'Images', path: 'images' },
   { label: 'Namespaces', path: 'namespaces' },
   { label: 'Access', path: 'access', needs: { capability: 'access', role: 'admin' } },
   { label: 'Audit log', path: 'audit', needs: { capability: 'audit', role: 'operator' } },
+  { label: 'What if', path: 'sim', key: 's' },
   { label: 'Doctor', path: 'doctor', needs: { capability: 'node', role: 'operator' } },
 ];
+
+export const allSections = [...sections, ...moreSections];

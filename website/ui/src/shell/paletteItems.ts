@@ -4,7 +4,7 @@ import { shortID } from '../lib/format';
 import { preferences, type Theme } from '../lib/preferences.svelte';
 import { jobURL, nodeURL, terminalURL } from '../lib/router.svelte';
 import type { SearchResult } from '../lib/schema';
-import { moreSections, sections } from './pages';
+import { allSections } from './pages';
 
 export interface DocsResult {
   Title: string;
@@ -25,7 +25,7 @@ const maxDocs = 5;
 const setTheme = (theme: Theme) => () => preferences.setTheme(theme);
 
 const commands: Item[] = [
-  ...[...sections, ...moreSections].map((s) => ({ group: 'Pages', label: s.label, target: `/ui/${s.path}` })),
+  ...allSections.map((s) => ({ group: 'Pages', label: s.label, target: `/ui/${s.path}` })),
   { group: 'Pages', label: 'Services', target: '/ui/routes?tab=services' },
   { group: 'Pages', label: 'Tokens', target: '/ui/access?tab=tokens' },
   { group: 'Pages', label: 'Documentation', target: '/docs' },

@@ -2,7 +2,7 @@
 // data-key="l" marks the link or button that a key activates.
 import { preferences } from '../lib/preferences.svelte';
 import { router } from '../lib/router.svelte';
-import { sections } from './pages';
+import { allSections } from './pages';
 
 const chordMs = 1500;
 
@@ -10,7 +10,7 @@ export function shortcutHandler(open: { search(): void; help(): void }): (event:
   let chordStartedAt = -Infinity;
 
   function handle(key: string): boolean {
-    const section = performance.now() - chordStartedAt < chordMs && sections.find((s) => s.key === key);
+    const section = performance.now() - chordStartedAt < chordMs && allSections.find((s) => s.key === key);
     chordStartedAt = key === 'g' ? performance.now() : -Infinity;
     if (section) router.go(`/ui/${section.path}`);
     else if (key === '/') open.search();

@@ -4,7 +4,7 @@
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { withQuery } from '../../lib/api';
-  import { number } from '../../lib/format';
+  import { number, shortDigests } from '../../lib/format';
   import { jobURL } from '../../lib/router.svelte';
   import type { JobOverview } from '../../lib/schema';
   import { toneOf } from '../../lib/tone';
@@ -32,7 +32,9 @@
     <div>
       <dt>
         {task.Name}
-        <span class="runs muted small" title={task.Runs}>{task.Removed ? 'removed from the job' : task.Runs}</span>
+        <span class="runs muted small" title={task.Runs}>
+          {task.Removed ? 'removed from the job' : shortDigests(task.Runs ?? '')}
+        </span>
       </dt>
       {#if job.Periodic || job.Parameterized}
         <dd class="muted">{task.Count ? `${number(task.Count)} per run` : 'Each run starts one instance per node'}</dd>
@@ -82,7 +84,7 @@
 <style>
   dl > div {
     display: grid;
-    grid-template-columns: 200px minmax(0, 1fr);
+    grid-template-columns: minmax(0, 2fr) minmax(0, 3fr);
     align-items: center;
     gap: var(--space-2) var(--space-5);
     padding: var(--space-3) var(--padding);
@@ -104,11 +106,8 @@
     min-height: 24px;
   }
   .runs {
-    display: block;
-    overflow: hidden;
+    margin-left: var(--space-2);
     font-weight: 400;
-    text-overflow: ellipsis;
-    white-space: nowrap;
   }
   .cron {
     padding: 2px var(--space-2);

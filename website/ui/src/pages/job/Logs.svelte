@@ -1,13 +1,14 @@
 <!-- The logs of all of a job's instances, in one list. -->
 <script lang="ts">
   import { untrack } from 'svelte';
+  import { MediaQuery } from 'svelte/reactivity';
   import Card from '../../components/Card.svelte';
   import Empty from '../../components/Empty.svelte';
   import Failure from '../../components/Failure.svelte';
   import Load from '../../components/Load.svelte';
   import Notice from '../../components/Notice.svelte';
   import Status from '../../components/Status.svelte';
-  import { dateAndTime, number, plural, shortID } from '../../lib/format';
+  import { dateAndTime, number, plural, sentence, shortID } from '../../lib/format';
   import { jobURL, router } from '../../lib/router.svelte';
   import type { JobOverview } from '../../lib/schema';
   import { socket } from '../../lib/socket.svelte';
@@ -24,6 +25,8 @@
     ['24h', { label: '24 hours', minutes: 24 * 60 }],
     ['7d', { label: '7 days', minutes: 7 * 24 * 60 }],
   ]);
+  const maxFound = 10_000;
+  const phone = new MediaQuery('max-width: 720px');
   const maxNotices = 3;
 
   // Separate values keep a change of the filter from reopening the stream.
@@ -33,24 +36,36 @@
   const stream = $derived(router.param('stream'));
   const allocation = $derived(router.param('allocation'));
   const until = $derived(Date.parse(router.param('until')) ? router.param('until') : '');
-  // Nodes count lines from the end of the log, so a count can't be combined with an earlier end.
-  const counts = $derived(until ? [] : tails);
+  const search = $derived(router.param('search'));
+  const launches = $derived(!!(job.Periodic || job.Parameterized));
+  // A count follows the current instances. A period searches all that the nodes have kept.
+  const counts = $derived(until || search || launches ? [] : tails);
   const last = $derived(
-    [...counts, ...periods.keys()].find((value) => value === router.param('last')) ?? counts[0] ?? '1h',
+    [...counts, ...periods.keys()].find((value) => value === router.param('last')) ??
+      counts[0] ??
+      (until ? '1h' : '7d'),
   );
+  const period = $derived(periods.get(last));
   const filter = $derived(router.param('filter'));
-  const wrap = $derived(router.param('wrap') === 'true');
+  const wrap = $derived((router.param('wrap') || `${phone.current}`) === 'true');
+
+  const literal = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
   function range() {
-    const period = periods.get(last);
     if (!period) return { tail: last };
-    return { since: new Date((Date.parse(until) || Date.now()) - period.minutes * 60_000).toISOString() };
+    const since = new Date((Date.parse(until) || Date.now()) - period.minutes * 60_000).toISOString();
+    return { since, until, tail: `${maxFound}`, grep: search && `(?i)${literal(search)}` };
+  }
+
+  function searchHistory() {
+    if (period && search === filter) feed.start();
+    else router.set({ search: filter, last: period ? last : '7d' });
   }
 
   /** Converts a time to the format of a datetime-local field. */
   const localTime = (at: Date) => new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
 
-  const feed = $derived(new LogFeed(jobName, { task, instance, allocation, stream, until, ...range() }));
+  const feed = $derived(new LogFeed(jobName, { task, instance, allocation, stream, ...range() }));
   let expanded = $state(false);
   let following = $state(true);
   $effect(() => {
@@ -63,10 +78,10 @@
   // The stream ends with the job, so try again whenever the job changes.
   $effect(() => {
     void job;
-    untrack(() => !until && (feed.state === 'finished' || feed.state === 'failed') && feed.start());
+    untrack(() => !period && (feed.state === 'finished' || feed.state === 'failed') && feed.start());
   });
 
-  const pattern = $derived(filter ? new RegExp(filter.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), 'i') : undefined);
+  const pattern = $derived(filter ? new RegExp(literal(filter), 'i') : undefined);
   const all = $derived(feed.data?.lines ?? []);
   const lines = $derived(pattern ? matching(pattern) : all);
   const notices = $derived([...feed.notices.values()].filter((n) => n.Notice !== 'no_instances'));
@@ -95,8 +110,10 @@
       data-key="f"
       value={filter}
       oninput={setParam('filter')}
+      onkeydown={({ key }) => key === 'Enter' && searchHistory()}
     />
-    <button aria-expanded={expanded} onclick={() => (expanded = !expanded)}>Options</button>
+    <button onclick={searchHistory}>Search history</button>
+    <button class="options" aria-expanded={expanded} onclick={() => (expanded = !expanded)}>Options</button>
     {#if tasks.length > 1 || (task && task !== tasks[0])}
       <select aria-label="Task" value={task} onchange={setParam('task')}>
         <option value="">All tasks</option>
@@ -117,7 +134,7 @@
       <option value="stderr">stderr only</option>
     </select>
     <select aria-label="Earlier lines to load" value={last} onchange={setParam('last')}>
-      {#each counts as count}<option value={count}>Last {number(+count)} per instance</option>{/each}
+      {#each counts as count}<option value={count}>Live, last {number(+count)} per instance</option>{/each}
       {#each periods as [value, { label }]}<option {value}>Last {label}</option>{/each}
     </select>
     <label class="muted">
@@ -130,21 +147,31 @@
     </label>
   </div>
 
-  {#if allocation || until}
+  {#if allocation || period}
     <p class="muted">
-      Output of {allocation ? `instance ${shortID(allocation)}` : 'the job'}{until && ` until ${dateAndTime(until)}`}.
-      <a href={jobURL(name, 'logs')}>Show the live logs</a>
+      Output of {allocation ? `instance ${shortID(allocation)}` : 'running and past instances'}{search &&
+        ` that contains “${search}”`}{until && ` until ${dateAndTime(until)}`}.
+      {#if !launches}<a href={jobURL(name, 'logs')}>Show the live logs</a>{/if}
     </p>
   {/if}
+  {#if period && all.length >= maxFound}<Notice>
+      Only the latest {number(maxFound)} matches are shown. For earlier ones, search for some text or set Until.
+    </Notice>{/if}
 
   {#if feed.data && feed.error}<Failure error={feed.error} retry={feed.start} />{/if}
   {#each notices.slice(0, maxNotices) as { Notice: kind, Message }}
     <Notice tone={kind === 'latest_run' ? 'info' : 'warning'}>
-      {Message}{kind === 'limit' ? '. Select a task or an instance to see the others.' : ''}
+      {period ? sentence(Message ?? '') : Message}{kind === 'limit'
+        ? '. Select a task or an instance to see the others.'
+        : ''}
     </Notice>
   {/each}
   {#if notices.length > maxNotices}
-    <p class="muted">There are problems with {plural(notices.length - maxNotices, 'more instance')}.</p>
+    <details class="muted">
+      <summary>
+        {plural(notices.length - maxNotices, 'more warning')}
+      </summary>{#each notices.slice(maxNotices) as { Message }}<p>{Message}</p>{/each}
+    </details>
   {/if}
 
   <Load of={feed}>
@@ -152,7 +179,7 @@
       <Card flush>
         <div class="bar row apart">
           <div class="row small">
-            {#if until}<Status status={feed.state === 'streaming' ? 'loading' : 'past'} tone="idle" />
+            {#if period}<Status status={feed.state === 'streaming' ? 'loading' : 'past'} tone="idle" />
             {:else if feed.state === 'finished'}<Status status="job finished" tone="idle" />
             {:else if !connected}<Status status="disconnected" />
             {:else if allocation}<Status status="one instance" tone="idle" />
@@ -166,27 +193,29 @@
           </div>
           <div class="row">
             <button class="small" aria-pressed={following} onclick={() => (following = !following)}>Follow</button>
-            <button class="small" aria-pressed={wrap} onclick={() => router.set({ wrap: wrap ? '' : 'true' })}>
-              Wrap
-            </button>
+            <button class="small" aria-pressed={wrap} onclick={() => router.set({ wrap: `${!wrap}` })}> Wrap </button>
             <button class="small" disabled={lines.length === 0} onclick={save}>Save</button>
           </div>
         </div>
         <div class={['view', { empty: lines.length === 0 }]}>
           {#if lines.length > 0}
-            <LogLines {lines} {nameWidth} {pattern} {wrap} bind:following />
+            <LogLines {lines} {nameWidth} {pattern} {wrap} dated={!!period} bind:following />
           {:else if all.length > 0}
             <Empty title="No matching lines" icon="search">
-              <p>The filter only searches the lines that have been loaded.</p>
+              <p>
+                The filter only searches the lines that have been loaded. Choose Search history to look further back.
+              </p>
               <button onclick={() => router.set({ filter: '' })}>Clear filter</button>
             </Empty>
           {:else if feed.notices.has('no_instances')}
             <Empty title="No instances have started" icon="busy">
               <p>Their output will appear here. <a href={jobURL(name, 'why')}>See why they aren't running</a>.</p>
             </Empty>
-          {:else if until || allocation}
-            <Empty title="No output in this period" icon="idle">
-              <p>Try a longer period. Nodes delete old logs after a while.</p>
+          {:else if period && feed.error}<Empty title="The search has failed" icon="idle" />
+          {:else if period && feed.state === 'streaming'}<Empty title="Searching" icon="busy" />
+          {:else if period || allocation}
+            <Empty title="No {search ? 'matches' : 'output'} in this period" icon="idle">
+              <p>Try a longer period. Nodes keep logs for a week by default.</p>
             </Empty>
           {:else}
             <Empty title="No output" icon="idle">
@@ -205,7 +234,7 @@
     min-width: 0;
   }
   @media (min-width: 721px) {
-    .controls > button {
+    .options {
       display: none;
     }
   }
@@ -213,7 +242,10 @@
     .controls > * {
       flex-grow: 1;
     }
-    .controls:not(.expanded) > button ~ * {
+    .controls > [type='search'] {
+      flex-basis: 100%;
+    }
+    .controls:not(.expanded) > .options ~ * {
       display: none;
     }
   }

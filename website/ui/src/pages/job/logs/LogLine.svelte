@@ -1,17 +1,17 @@
 <script lang="ts" module>
   const maxMarks = 8;
 
-  function clock(time: string): string {
+  function clock(time: string, dated: boolean): string {
     if (!time) return '';
     const at = new Date(`${time.slice(0, 19)}Z`);
-    return `${at.toTimeString().slice(0, 8)}${time.slice(19, 23)}`;
+    return `${dated ? at.toDateString().slice(4, 11) : ''}${at.toTimeString().slice(0, 8)}${time.slice(19, 23)}`;
   }
 </script>
 
 <script lang="ts">
   import type { Line } from './buffer';
 
-  let { line, pattern }: { line: Line; pattern?: RegExp } = $props();
+  let { line, pattern, dated }: { line: Line; pattern?: RegExp; dated: boolean } = $props();
 
   /** The text, split wherever its color changes or a match of the filter begins or ends. */
   const pieces = $derived.by(() => {
@@ -30,7 +30,7 @@
 </script>
 
 <div class="line">
-  <time datetime={line.time || undefined} title={line.time}>{clock(line.time)}</time>
+  <time datetime={line.time || undefined} title={line.time}>{clock(line.time, dated)}</time>
   <span class="instance c{line.instance.color % 8}">{line.instance.name}</span>
   <span class="text">
     {#each pieces as { text, classes, marked }}{#if marked}<mark>{text}</mark>{:else if classes}<span class={classes}>
@@ -42,7 +42,8 @@
 <style>
   .line {
     display: flex;
-    gap: 2ch;
+    flex-wrap: var(--flex-wrap);
+    gap: 0 2ch;
     min-height: var(--row);
     padding: 0 2ch;
     /* Stacked combining characters must not cover other lines. */
@@ -53,7 +54,8 @@
   }
   time {
     display: var(--show-time);
-    flex: 0 0 12ch;
+    flex: 0 0 var(--time-width);
+    white-space: nowrap;
     color: var(--muted);
   }
   .instance {
@@ -65,6 +67,7 @@
   .text {
     flex: 0 0 var(--text-width);
     min-width: 0;
+    min-height: var(--row);
     white-space: var(--white-space);
     line-break: anywhere;
     unicode-bidi: isolate;

@@ -9,14 +9,16 @@
     nameWidth: number;
     pattern?: RegExp;
     wrap: boolean;
+    /** Whether times include the day. */
+    dated: boolean;
     /** Whether the list stays at the newest line. */
     following: boolean;
   }
-  let { lines, nameWidth, pattern, wrap, following = $bindable() }: Props = $props();
+  let { lines, nameWidth, pattern, wrap, dated, following = $bindable() }: Props = $props();
 
   const rowHeight = 20;
   const spareRows = 8; // rendered above and below the view, so that scrolling doesn't show blank space
-  const timeColumns = 14;
+  const timeColumns = $derived(dated ? 21 : 14);
 
   let list: HTMLElement;
   let width = $state(0);
@@ -29,8 +31,14 @@
   // One column is kept free, because wrapped text gets an extra half column to absorb rounding errors.
   const allColumns = $derived(rulerWidth ? Math.floor((100 * width) / rulerWidth) - 1 : 80);
   const showTime = $derived(allColumns >= 70);
-  const nameColumns = $derived(Math.min(nameWidth, Math.floor(allColumns / 3)));
-  const textColumns = $derived(Math.max(10, allColumns - nameColumns - 6 - (showTime ? timeColumns : 0)));
+  // In a narrow list, wrapped text gets the whole width, below its time and instance.
+  const stacked = $derived(wrap && !showTime);
+  const nameColumns = $derived(
+    Math.min(nameWidth, stacked ? allColumns - timeColumns - 4 : Math.floor(allColumns / 3)),
+  );
+  const textColumns = $derived(
+    Math.max(10, allColumns - 4 - (stacked ? 0 : nameColumns + 2) - (showTime ? timeColumns : 0)),
+  );
 
   // The font is monospaced and wraps anywhere, so a line's height follows from its length. If wide characters make a
   // line taller, it only pushes the following lines down a little.
@@ -39,7 +47,7 @@
     const columns = wrap ? textColumns : Infinity;
     lines.forEach(({ text, note }, i) => {
       const length = text.length + (note ? note.length + 2 : 0);
-      tops[i + 1] = tops[i] + rowHeight * Math.max(1, Math.ceil(length / columns));
+      tops[i + 1] = tops[i] + rowHeight * (Number(stacked) + Math.max(1, Math.ceil(length / columns)));
     });
     return tops;
   });
@@ -111,14 +119,21 @@
     if (key === 'End') following = true;
   }}
   style:--row="{rowHeight}px"
-  style:--show-time={showTime ? 'block' : 'none'}
+  style:--show-time={showTime || stacked ? 'block' : 'none'}
+  style:--time-width="{timeColumns - 2}ch"
+  style:--flex-wrap={stacked ? 'wrap' : 'nowrap'}
   style:--name-width="{nameColumns}ch"
   style:--text-width={wrap ? `${textColumns + 0.5}ch` : 'auto'}
   style:--white-space={wrap ? 'break-spaces' : 'pre'}
 >
   <div class="ruler" aria-hidden="true" bind:offsetWidth={rulerWidth}></div>
-  <div class="lines" style:min-height="{total}px" style:padding-top="{tops[first]}px">
-    {#each visible as line (line)}<LogLine {line} {pattern} />{/each}
+  <div
+    class="lines"
+    style:width={wrap ? '100%' : undefined}
+    style:min-height="{total}px"
+    style:padding-top="{tops[first]}px"
+  >
+    {#each visible as line (line)}<LogLine {line} {pattern} {dated} />{/each}
   </div>
 </div>
 

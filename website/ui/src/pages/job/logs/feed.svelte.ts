@@ -1,4 +1,4 @@
-// Follows a job's merged logs, and resumes the stream after interruptions.
+// Follows a job's merged logs, and resumes the stream after interruptions. It also runs searches, which end.
 import { SvelteMap } from 'svelte/reactivity';
 import { ApiError, segment, withQuery } from '../../../lib/api';
 import { stream } from '../../../lib/live.svelte';
@@ -10,10 +10,11 @@ export interface Selection {
   instance: string;
   stream: string;
   allocation: string;
-  tail?: string;
+  tail: string;
+  /** If set, the feed searches past instances too, instead of following. */
   since?: string;
-  /** If set, the feed ends there instead of following. */
-  until: string;
+  until?: string;
+  grep?: string;
 }
 
 const permanent = ['invalid', 'not_found', 'forbidden', 'unauthenticated'];
@@ -37,22 +38,29 @@ export class LogFeed {
   #frame = 0;
 
   constructor(job: string, selection: Selection) {
-    this.#path = `/v1/jobs/${segment(job)}/logs`;
+    this.#path = `/v1/jobs/${segment(job)}/${selection.since ? 'log-search' : 'logs'}`;
     this.#selection = selection;
   }
 
   /** Opens the stream, or reopens it after the last line. */
   start = () => {
     this.stop();
+    if (this.#selection.since) {
+      this.state = 'streaming';
+      this.data = { lines: [], overflowed: false, nameWidth: 0 }; // The first line can take a while.
+    }
     this.#cancel = stream<JobLogLine>({
       path: () => {
         this.notices.clear(); // the new stream repeats those that still apply
-        // The tail of a resumed stream could lie entirely after the end.
-        if (this.#selection.until) this.#buffer = new LogBuffer();
-        return withQuery(this.#path, { ...this.#selection, ...this.#buffer.resume(), follow: !this.#selection.until });
+        // A search starts over.
+        if (this.#selection.since) this.#buffer = new LogBuffer();
+        return withQuery(this.#path, { ...this.#selection, ...this.#buffer.resume(), follow: !this.#selection.since });
       },
       lines: (lines) => this.#receive(lines),
-      end: (error) => this.#end(error),
+      end: (error) => {
+        if (!error) this.#receive([]); // A search may have found nothing.
+        this.#end(error);
+      },
     });
   };
 
@@ -81,6 +89,7 @@ export class LogFeed {
   }
 
   #notice(line: JobLogLine) {
+    if (this.#selection.since) return void this.notices.set(line.Message!, line);
     const key = line.ID ?? line.Notice!;
     switch (line.Notice) {
       case 'gap':
