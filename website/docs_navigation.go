@@ -45,6 +45,7 @@ func navigation() []group {
 		}},
 		{Title: "Operations", entries: []entry{
 			{"monitor", "Monitor a cluster", "Set up Prometheus, alerts and a Grafana dashboard."},
+			{"logs", "Search logs", "Find what an instance printed last week, and choose how long logs are kept."},
 			{"log-shipping", "Ship logs", "Send the logs of all instances to Loki, syslog or OpenTelemetry."},
 			{"notifications", "Notifications", "Get notified when something fails."},
 			{"upgrade", "Upgrade Cube", "Upgrade or downgrade Cube without downtime."},
