@@ -16,6 +16,7 @@ import (
 	"cube/client/network"
 	"cube/client/oomscore"
 	"cube/client/pause"
+	"cube/client/previewgc"
 	"cube/client/probe"
 	"cube/client/runner"
 	"cube/client/shutdown"
@@ -120,6 +121,8 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.node.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
 	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
+	previews := previewgc.Collector{Runner: c.runner, Drivers: c.drivers, Log: c.log, Purged: c.link.purgedJobs}
+	running.Go(func() { previews.Run(ctx) })
 }
 
 // upkeep runs in each round of fingerprinting.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"cube/api"
+	"cube/client/migrate"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
@@ -188,5 +190,20 @@ func TestPreviewExpiresDespiteFaults(t *testing.T) {
 		hoursLater(200)
 		forgotten()
 		returns()
+	})
+}
+
+func TestDeletedPreviewLosesItsStickyDisk(t *testing.T) {
+	const source = "task \"queue\" {\ndriver = \"fake\"\nephemeral_disk { sticky = true }\n}"
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(1)
+		u.previews(0, "1", source)
+		dir := filepath.Join(u.c.Clients[0].DataDir(), "client", "alloc")
+		disk := migrate.DataDir(filepath.Join(dir, u.job("review--1:queue").Allocations[0].ID))
+		seedDir{u, disk}.sh("touch rows")
+		u.types(0, "namespace", "delete", "review--1")
+		u.previews(0, "1", source)
+		u.waits(time.Minute)
+		seedDir{u, dir}.sh(`test -z "$(find . -name rows)"`)
 	})
 }

@@ -97,7 +97,7 @@ func volumeArea(r *runner.Loop, v api.NodeVolume) diskArea {
 		return area
 	}
 	if len(v.Namespaces) == 1 && v.Namespaces[0] != api.AllNamespaces {
-		area.namespace = v.Namespaces[0]
+		area.namespace = api.RootNamespace(v.Namespaces[0])
 	}
 	writes := func(w api.VolumeRequest) bool { return w.Source == v.Name && !w.Reads() }
 	for a := range r.Allocations() {

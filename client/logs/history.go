@@ -127,7 +127,7 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 	h.copies[old] = done
 	r.Go(func(*runner.Handle) {
 		defer close(done)
-		if namespace := api.NamespaceOf(c.Job); !urgent {
+		if namespace := api.RootNamespaceOf(c.Job); !urgent {
 			if h.copiers.Wait(ctx, namespace, share.Soft(maxCopies)) != nil {
 				return
 			}
@@ -146,7 +146,7 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 func (h *History) Search(ctx context.Context, q rpc.LogSearch) iter.Seq[api.LogEntry] {
 	return func(yield func(api.LogEntry) bool) {
 		// Searches don't queue, or two of them could wait for each other on different nodes.
-		namespace := api.NamespaceOf(q.Job)
+		namespace := api.RootNamespaceOf(q.Job)
 		if !h.searches.Take(namespace, 1, share.Soft(maxSearches)) {
 			yield(logmerge.NoticeFailed.Entry("its lines are missing, because too many searches are running: try again"))
 			return

@@ -216,11 +216,11 @@ func (s *Store) shrink(limit int64, why cause) (err error) {
 func (s *Store) largest() (job string, total int64) {
 	namespaces := map[string]int64{}
 	for name, j := range s.jobs {
-		namespaces[api.NamespaceOf(name)] += j.bytes
+		namespaces[api.RootNamespaceOf(name)] += j.bytes
 		total += j.bytes
 	}
 	for name, j := range s.jobs {
-		if job == "" || cmp.Or(namespaces[api.NamespaceOf(name)]-namespaces[api.NamespaceOf(job)],
+		if job == "" || cmp.Or(namespaces[api.RootNamespaceOf(name)]-namespaces[api.RootNamespaceOf(job)],
 			j.bytes-s.jobs[job].bytes) > 0 {
 			job = name
 		}

@@ -65,12 +65,12 @@ func (r *Loop) leastNeeded() int {
 		if j := r.Job(a); j != nil && j.Parent != "" {
 			owners[i] = j.Parent
 		}
-		namespaces[api.NamespaceOf(owners[i])]++
+		namespaces[api.RootNamespaceOf(owners[i])]++
 		jobs[owners[i]]++
 	}
 	best, most := -1, []int{0, 0}
 	for i, job := range owners {
-		if n := []int{namespaces[api.NamespaceOf(job)], jobs[job]}; job != "" && slices.Compare(n, most) > 0 {
+		if n := []int{namespaces[api.RootNamespaceOf(job)], jobs[job]}; job != "" && slices.Compare(n, most) > 0 {
 			best, most = i, n
 		}
 	}
@@ -93,6 +93,13 @@ func (r *Loop) mustKeepData(a *instance.Allocation) bool {
 		retention = api.TrashRetention // The servers may never have heard that the disk has come here.
 	}
 	return listed || !a.DataTaken() && time.Since(time.UnixMilli(a.Status().FinishedAt)) < retention
+}
+
+// Forget deletes a retained allocation with its directory, even if that has a sticky disk. It ignores all others.
+func (r *Loop) Forget(id api.ID) {
+	if i := slices.Index(r.ended, id); i >= 0 {
+		r.forget(i)
+	}
 }
 
 // forget deletes the terminal allocation at index i, along with its directory.

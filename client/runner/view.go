@@ -32,7 +32,7 @@ func (r *Handle) View(ctx context.Context, id api.ID, hook string) (v View, err 
 			return
 		}
 		found = true
-		v.Namespace = api.NamespaceOf(a.Job())
+		v.Namespace = api.RootNamespaceOf(a.Job())
 		v.Terminal = a.Ended()
 		v.hold = r.HoldOf(a)
 		subject := a.State()

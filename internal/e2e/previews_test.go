@@ -54,7 +54,7 @@ func TestPreviews(t *testing.T) {
 	waittest.Eventually(t, "nothing is left of the previews", generous, func() error {
 		left := c.does("route") + c.does("status") + c.does("volume", "list")
 		for _, n := range c.servers {
-			left += n.host.sh(t, "docker ps -a --format {{.Labels}}; find %s/client/volumes -maxdepth 3", n.dir)
+			left += n.host.sh(t, "docker ps -a --format {{.Labels}}; find %s/client -maxdepth 3 || true", n.dir)
 		}
 		if strings.Contains(left, "review--") {
 			return errors.New(left)

@@ -19,12 +19,12 @@ func (index *routeIndex) attachPaths(routes []*route, earlier map[string]*pathst
 	for _, r := range routes {
 		if index.paths[r.Job] == nil {
 			index.paths[r.Job] = cmp.Or(earlier[r.Job], &pathstats.Table{})
-			jobs[api.NamespaceOf(r.Job)]++
+			jobs[api.RootNamespaceOf(r.Job)]++
 		}
 		r.paths = index.paths[r.Job]
 	}
 	for job, table := range index.paths {
-		table.Resize(maxCountedPaths / len(jobs) / jobs[api.NamespaceOf(job)])
+		table.Resize(maxCountedPaths / len(jobs) / jobs[api.RootNamespaceOf(job)])
 	}
 }
 
