@@ -160,6 +160,7 @@ func (a *Agent) open() error {
 		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		Backups: a.cfg.Server.Backups, Notify: a.cfg.Server.Notify, MeasureHost: a.hostMeasurer(),
+		OIDC:           a.cfg.Server.OIDC,
 		Membership:     a.pool,
 		Addresses:      a.addresses,
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,

@@ -11,6 +11,7 @@ const (
 	AuthSocket      AuthMethod = "socket"      // the user was identified by Unix socket peer credentials
 	AuthToken       AuthMethod = "token"       // the request carried a bearer token
 	AuthCertificate AuthMethod = "certificate" // another server made the request on its own behalf
+	AuthNone        AuthMethod = "none"        // a stranger, who can only use single sign-on
 )
 
 // Caller is the authenticated sender of an API request. The first server that receives the request identifies the
@@ -27,6 +28,8 @@ type Caller struct {
 	Owner bool `json:",omitempty"`
 	// Browser is true if the token is a browser token, which can't be used to get other credentials.
 	Browser bool `json:",omitempty"`
+	// SSO is true if the token comes from single sign-on. It can't be used to get credentials that last longer.
+	SSO bool `json:",omitempty"`
 }
 
 type callerKey struct{}

@@ -41,6 +41,7 @@ type Cluster interface {
 	Access
 	AuditLog
 	Tokens
+	SSO
 	Deployments
 	Servers
 	Snapshots

@@ -13,10 +13,10 @@ import (
 // AllNamespaces is the Namespace of a grant that applies to the whole cluster.
 const AllNamespaces = ""
 
-// Grant gives a role to a user, a service token or a server's local user. Grants only add permissions.
+// Grant gives a role to a user, a service token, a server's local user or a ClaimSet. Grants only add permissions.
 type Grant struct {
 	Subject   string // matches Caller.Subject
-	Who       string // user-facing form of the subject: alice, token:ci or unix:bob@s1
+	Who       string // user-facing form of the subject: alice, token:ci, unix:bob@s1 or work:groups=dev
 	Role      AccessRole
 	Namespace string    `json:",omitempty"`
 	Expires   time.Time `json:",omitzero"` // zero if the grant is permanent
@@ -48,6 +48,9 @@ func inNamespace(namespace string) string {
 
 // Grantee returns the name that identifies the caller in grants.
 func (c Caller) Grantee() string {
+	if c.SSO || strings.HasPrefix(c.Subject, SSOSubjectPrefix) {
+		return c.Name
+	}
 	if c.Method == AuthSocket || strings.HasPrefix(c.Subject, "unix:") { // a local user may use a browser token
 		return "unix:" + c.Name
 	}

@@ -90,7 +90,11 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if hint := p.NamespaceHint(c); hint != "" && namespace == DefaultNamespace {
 		ask = hint + ". Otherwise, ask"
 	}
-	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
+	then := ""
+	if IsClaimSet(p.Who) {
+		then = ", and sign in again"
+	}
+	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'%s", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag, then)
 }
 
 // NamespaceHint explains how to select a namespace in which the caller has capability c. It returns "" if there is no

@@ -16,6 +16,7 @@ const (
 	TokenInvitation TokenKind = "invitation" // can be exchanged once for a login token; has no other use
 	TokenCode       TokenKind = "code"       // can be exchanged once for a browser token; has no other use
 	TokenBrowser    TokenKind = "browser"    // for the web UI; expires after BrowserLifetime
+	TokenSSO        TokenKind = "sso"        // for the CLI of a person or pipeline that a provider has identified
 )
 
 // Token describes a credential for the API. It does not contain the secret.
@@ -36,6 +37,9 @@ type Token struct {
 	ActsAs string `json:",omitempty"` // see Caller.Subject
 	Owner  bool   `json:",omitempty"` // see Caller.Owner
 	Parent string `json:",omitempty"` // ID of the caller's token, if any; this token is invalidated along with it
+
+	// Matched is set after single sign-on. It lists the subjects of the grants whose claims the holder had then.
+	Matched []string `json:",omitempty"`
 }
 
 // Subject returns the Caller.Subject of the token's holder.
@@ -60,7 +64,7 @@ func (t *Token) Holder() string {
 // Caller returns the identity used for requests authenticated with the token.
 func (t *Token) Caller(from string) Caller {
 	return Caller{Name: t.Holder(), Subject: t.Subject(), Method: AuthToken, TokenID: t.ID, From: from, Owner: t.Owner,
-		Browser: t.Kind == TokenBrowser}
+		Browser: t.Kind == TokenBrowser, SSO: len(t.Matched) > 0}
 }
 
 // ForBrowser reports whether the token is a browser token, or a code that can be exchanged for one.

@@ -21,6 +21,9 @@ func newAccessGrant(m *Meta) *command {
 Grants a role to a person (alice), a token (token:ci) or a server's local user (unix:bob). A local user only has the
 role on the server that you run the command on. To choose another server, use unix:bob@<server>.
 
+With single sign-on, name a provider and claims (work:groups=dev). Everybody whose ID token has all of the claims gets
+the role when they next sign in.
+
 A viewer can see jobs and their logs. The ci role can see and run jobs. A developer can do both, and can also run
 commands in instances and set secrets. An operator can also use raw_exec and host volumes, manage nodes and read the
 audit log. An admin can do everything.
@@ -28,7 +31,8 @@ audit log. An admin can do everything.
 Granting the same role again replaces its expiry time.`,
 		example: `
 $ cube access grant unix:bob viewer
-$ cube access grant alice developer -namespace shop -for 8h`,
+$ cube access grant alice developer -namespace shop -for 8h
+$ cube access grant work:groups=dev developer -namespace shop`,
 		flags: func(f *flag.FlagSet) {
 			declareGrantNamespace(f, &r.Namespace, roleNamespaceUsage)
 			f.Var((*lifetimeFlag)(&r.For), "for", "Revoke the role after this `duration`, such as 8h or 30d.")

@@ -73,7 +73,9 @@ func printRevocation(s *session, who string, r *api.Revocation) {
 	for _, g := range r.Remaining {
 		s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")
 	}
-	if len(r.Remaining) == 0 {
+	if api.IsClaimSet(who) {
+		s.print("Grants for other claims may still match the same people or pipelines. See 'cube access list'\n")
+	} else if len(r.Remaining) == 0 {
 		s.print(printable(who) + " has no roles left. Jobs keep running\n")
 	}
 }

@@ -17,8 +17,8 @@ import (
 
 const maxSecretInput = 4 << 10 // maximum size of a token or invitation, in bytes
 
-// connect returns a client that uses the first available credential: a token from the environment, a saved login, or
-// the local socket.
+// connect returns a client that uses the first available credential: a token from the environment, a pipeline's ID
+// token, a saved login, or the local socket.
 func (m *Meta) connect(address string) (api.Cluster, error) {
 	credential, err := m.tokenFromEnvironment()
 	if err != nil {
@@ -27,11 +27,17 @@ func (m *Meta) connect(address string) (api.Cluster, error) {
 	if credential.Secret != "" {
 		return rest.NewTokenClient(address, credential)
 	}
+	if m.Getenv("CUBE_ID_TOKEN") != "" || m.Getenv("CUBE_AUDIENCE") != "" {
+		return m.connectAsPipeline(address)
+	}
 	logins, err := m.loadLogins()
 	if err != nil {
 		return nil, err
 	}
 	if login := chooseLogin(m.Context, logins, address); login != nil {
+		if !login.Expires.IsZero() && m.Now().After(login.Expires) {
+			return nil, fmt.Errorf("your login has expired: run 'cube login -sso %s'", login.Address)
+		}
 		client, err := m.loginClient(*login, address)
 		if err == nil {
 			m.usedLogin.Store(&loginConnection{cluster: login.Cluster, client: client})

@@ -15,6 +15,7 @@ import (
 )
 
 func newLogin(m *Meta) *command {
+	var sso ssoFlags
 	return &command{
 		meta: m, name: "login", args: "<server> [invitation]", min: 1, max: 2, offline: true, readsInput: true,
 		synopsis: "Log in to a cluster from another machine",
@@ -22,9 +23,21 @@ func newLogin(m *Meta) *command {
 Exchanges an invitation from 'cube access invite' for a token, and saves the token in ~/.config/cube. Subsequent
 commands are sent to that server. The login expires after 30 days without use.
 
-If you omit the invitation, it is read from standard input, where other users of this machine can't see it.`,
-		example: "$ cube login 10.0.0.1 cube1-7qk3...",
+If you omit the invitation, it is read from standard input, where other users of this machine can't see it.
+
+With -sso, you sign in with your organization's account in a browser instead, for 12 hours. The first time, add -root,
+so that the server can be verified.`,
+		example: `
+$ cube login 10.0.0.1 cube1-7qk3...
+$ cube login -sso -root 7qk3... 10.0.0.1`,
+		flags: sso.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
+			if sso.enabled {
+				return s.loginWithSSO(ctx, sso, args)
+			}
+			if sso != (ssoFlags{}) {
+				return errors.New("-root, -provider and -port require -sso")
+			}
 			if err := s.login(ctx, args); err != nil {
 				return failed(err, "logging in")
 			}
@@ -57,8 +70,18 @@ func (s *session) login(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	login := savedLogin{Address: client.Address(), Cluster: token.Cluster, Pin: invitation.Pin, Token: token.Secret,
-		Servers: token.Servers}
+	return s.keepLogin(ctx, savedLogin{Address: client.Address(), Pin: invitation.Pin}, token)
+}
+
+// keepLogin completes a login with its token, saves it, and tells the user.
+func (s *session) keepLogin(ctx context.Context, login savedLogin, token *api.IssuedToken) error {
+	login.Cluster = token.Cluster
+	login.Token = token.Secret
+	login.Servers = token.Servers
+	logins, err := s.loadLogins()
+	if err != nil {
+		return err
+	}
 	if err := s.saveLogins(slices.Insert(withoutLogin(logins, login.Cluster), 0, login)); err != nil {
 		return err
 	}
@@ -91,7 +114,7 @@ func (s *session) loginInvitation(args []string) (identity.Invitation, error) {
 
 // warnIfOverridden tells the user if the next command would not use the new login.
 func (s *session) warnIfOverridden(ctx context.Context, login savedLogin) {
-	for _, name := range []string{"CUBE_TOKEN", "CUBE_TOKEN_FILE"} {
+	for _, name := range []string{"CUBE_TOKEN", "CUBE_TOKEN_FILE", "CUBE_ID_TOKEN", "CUBE_AUDIENCE"} {
 		if s.Getenv(name) != "" {
 			fmt.Fprintf(s.Stderr, "Warning: %s takes precedence over this login\n", name)
 		}

@@ -23,6 +23,7 @@ type savedLogin struct {
 	Cluster string
 	Pin     string // updated when the root CA is rotated, unlike the pin in the token
 	Token   string
+	Expires time.Time `json:",omitzero"` // only set for single sign-on
 }
 
 // loginFile returns the path of the login file, or "" if the user has no home directory.

@@ -41,7 +41,8 @@ type Meta struct {
 	// Version is the version of this binary.
 	Version string
 
-	usedLogin atomic.Pointer[loginConnection] // nil unless the command has connected with a saved login
+	pipelineToken atomic.Pointer[api.IssuedToken] // nil unless the command has exchanged an ID token
+	usedLogin     atomic.Pointer[loginConnection] // nil unless the command has connected with a saved login
 }
 
 // newMeta returns a Meta that uses the real environment, clock and terminal.

@@ -106,6 +106,15 @@ func (s *Snapshot) GrantsOf(subject string, now time.Time) []api.Grant {
 	return unexpiredGrants(s.grantsOf(subject), now)
 }
 
+// GrantsOfToken is like GrantsOf for a token's holder, who has the grants of several subjects after single sign-on.
+func (s *Snapshot) GrantsOfToken(t api.Token, now time.Time) []api.Grant {
+	grants := s.GrantsOf(t.Subject(), now)
+	for _, subject := range t.Matched {
+		grants = append(grants, s.GrantsOf(subject, now)...)
+	}
+	return grants
+}
+
 // Grants returns all grants that are valid at the given time.
 func (s *Snapshot) Grants(now time.Time) []api.Grant { return unexpiredGrants(s.grants.Items(), now) }
 
@@ -188,7 +197,7 @@ func (s *state) credentialsOf(subject string, keepTokens bool) (tokens []StoredT
 		case api.TokenBrowser:
 			own = own || sponsored && t.Parent != "" // signed in with one of the person's service tokens
 		}
-		if own {
+		if own || slices.Contains(t.Matched, subject) && !slices.ContainsFunc(t.Matched, s.hasRole) {
 			tokens = append(tokens, t)
 		}
 	}

@@ -175,14 +175,20 @@ func (s *state) prepareSubject(t StoredToken) {
 	case t.Kind == api.TokenInvitation, t.Offer != nil:
 		s.logOutIfNoRole(t.Subject()) // The user name may now belong to a different person.
 	}
-	if t.ForBrowser() {
-		s.makeRoomForBrowser(t)
+	switch {
+	case t.ForBrowser():
+		s.makeRoomForToken(t, maxBrowserTokens)
+	case t.Kind == api.TokenSSO:
+		s.makeRoomForToken(t, maxSSOTokens)
 	}
 }
 
 // maxBrowserTokens is the maximum number of browser tokens per subject. The same limit applies separately to codes.
 // Any user with a role can create tokens and codes, so the table would otherwise be unbounded.
 const maxBrowserTokens = 50
+
+// maxSSOTokens is higher, because each command of a pipeline gets a token while others may still be running.
+const maxSSOTokens = 200
 
 // tokenValid reports whether a stored token can be used. A browser token is only valid while the credential used to
 // obtain it remains valid. That credential is either another token or a local account on a server.
@@ -201,12 +207,12 @@ func (t *tables) tokenValid(token StoredToken, now time.Time) bool {
 	return true
 }
 
-// makeRoomForBrowser deletes the subject's oldest token of the same kind as t if the subject has reached its limit.
-func (s *state) makeRoomForBrowser(t StoredToken) {
+// makeRoomForToken deletes the subject's oldest token of the same kind as t if the subject has reached its limit.
+func (s *state) makeRoomForToken(t StoredToken, limit int) {
 	alike := slices.DeleteFunc(s.tokens.Items(), func(old StoredToken) bool {
 		return old.Kind != t.Kind || old.Subject() != t.Subject()
 	})
-	if len(alike) >= maxBrowserTokens {
+	if len(alike) >= limit {
 		s.deleteToken(slices.MinFunc(alike, func(a, b StoredToken) int { return a.CreatedAt.Compare(b.CreatedAt) }))
 	}
 }

@@ -51,6 +51,11 @@ func (c *Config) completeAndReadFiles() error {
 			return fmt.Errorf("server.acme: dns %q: %w", provider.Domain, err)
 		}
 	}
+	for _, provider := range c.Server.OIDC {
+		if _, err := provider.ReadSecret(); err != nil {
+			return fmt.Errorf("server.oidc %q: %w", provider.Name, err)
+		}
+	}
 	if err := c.Server.Notify.CheckFiles(); err != nil {
 		return fmt.Errorf("server.%w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"cube/agent/server/backup"
 	"cube/agent/server/certificates"
 	"cube/agent/server/notify"
+	"cube/agent/server/sso"
 	"cube/api"
 	"cube/client"
 	"cube/client/device"
@@ -88,6 +89,7 @@ type Server struct {
 	ACME    certificates.Authority
 	Backups []backup.Target
 	Notify  notify.Config
+	OIDC    []sso.Provider
 
 	// Customize, if set, lets tests adjust the configuration that the agent has built for its server.
 	Customize func(*server.Config)

@@ -72,6 +72,7 @@ func restartKeys() []restartKey {
 		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
 		{"server.rebalance", same(func(c *Config) any { return c.Server.Rebalance })},
 		{"server.acme", sameACME},
+		{"server.oidc", sameOIDC},
 
 		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
 		// Only the list of namespaces is reloadable. Turning the driver on or off is not.

@@ -51,6 +51,7 @@ type serverFile struct {
 	ACME      *acmeFile      `hcl:"acme,block"`
 	Backups   []backupFile   `hcl:"backup,block"`
 	Notify    []notifyFile   `hcl:"notify,block"`
+	OIDC      []oidcFile     `hcl:"oidc,block"`
 }
 
 // rebalanceFile is the HCL form of api.RebalanceBudget.
@@ -134,7 +135,7 @@ func (c *Config) mergeSource(s source) error {
 	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
 		return newSyntaxError(path, diags[0])
 	}
-	if err := cmp.Or(f.Edge.apply(c), f.Client.applyLogs(&c.Client),
+	if err := cmp.Or(f.Edge.apply(c), f.Client.applyLogs(&c.Client), f.Server.applyOIDC(&c.Server),
 		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

@@ -49,13 +49,16 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 			r = r.WithContext(api.WithAudit(r.Context(), route.auditEntry(r)))
 		}
 		switch {
+		case caller.SSO && route.deniedToSSO():
+			a.RecordRefusal(route.auditEntry(r))
+			httpio.WriteError(w, api.Errorf(api.CodeForbidden, "credentials, machines and servers cannot be managed with single sign-on: log in with an invitation, or run the command on a server"))
 		case caller.Browser && route.deniedToBrowsers():
 			a.RecordRefusal(route.auditEntry(r))
 			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
 				"credentials, machines and servers cannot be managed from a browser: use the CLI"))
 		case caller.Owner:
 			next.ServeHTTP(w, r)
-		case !known:
+		case !known, caller.Method == api.AuthNone && !route.Public:
 			a.RecordRefusal(route.auditEntry(r))
 			httpio.WriteError(w, api.Errorf(api.CodeUnauthenticated, "authentication is required"))
 		default:

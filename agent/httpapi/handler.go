@@ -84,6 +84,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.grantRoutes(s.Access),
 		h.tokenRoutes(s.Access),
 		h.browserRoutes(s.Access),
+		h.ssoRoutes(s.SSO),
 		h.auditRoutes(s.Audit),
 		h.openAPIRoutes(),
 	)

@@ -111,6 +111,9 @@ func (r Route) describeRequest(types *apischema.Generator) object {
 }
 
 func (r Route) requirement() string {
+	if r.Public {
+		return "Requires no credentials."
+	}
 	if r.Scope == ScopeCaller {
 		return "Requires no capability."
 	}

@@ -16,6 +16,7 @@ type Route struct {
 	Capability api.Capability
 	Scope      Scope
 	Action     string // name in the audit log
+	Public     bool   // callers with api.AuthNone can use it
 
 	handler    http.Handler // nil if the agent provides it
 	forwarding forwarding
@@ -136,6 +137,10 @@ func (r Route) parameter() string {
 func (r Route) deniedToBrowsers() bool {
 	return r.extendsAccess || !r.safeForBrowsers && (r.Capability == api.CapAccess || r.Capability == api.CapOperator)
 }
+
+// deniedToSSO is like deniedToBrowsers. Access must end soon after the provider has disabled an account. A code is
+// allowed, because it ends with the token that has created it.
+func (r Route) deniedToSSO() bool { return r.deniedToBrowsers() && r.Pattern != patternCodes }
 
 // TargetGroup is an entry in Prometheus' HTTP service discovery format. See
 // https://prometheus.io/docs/prometheus/latest/http_sd/.

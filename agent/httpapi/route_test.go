@@ -71,6 +71,9 @@ func TestRouteDocs(t *testing.T) {
 		if r.Scope == ScopeCaller {
 			needs = "authentication only"
 		}
+		if r.Public {
+			needs = "nothing"
+		}
 		rows = append(rows, fmt.Sprintf("| %s | `%s` | %s |\n", r.Action, r.Pattern, needs))
 	}
 	slices.Sort(rows)

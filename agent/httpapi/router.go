@@ -21,7 +21,7 @@ func (r *router) register(routes []Route) {
 		switch h := route.handler.ServeHTTP; {
 		case route.sensitive:
 			r.addAudited(route, h)
-		case strings.HasPrefix(route.Pattern, http.MethodGet):
+		case strings.HasPrefix(route.Pattern, http.MethodGet), route.Public: // Strangers are limited when they arrive.
 			r.add(route, h)
 		default:
 			r.add(route, r.writes.limit(h))

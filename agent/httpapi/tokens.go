@@ -56,11 +56,14 @@ func IsLogin(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == 
 // IsLogout reports whether r is a logout request, which revokes the caller's own token.
 func IsLogout(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == patternLogout }
 
-const patternSignIn = "POST /v1/access/sign-in"
+const (
+	patternCodes  = "POST /v1/access/codes"
+	patternSignIn = "POST /v1/access/sign-in"
+)
 
 func (h *handler) browserRoutes(service api.Tokens) []Route {
 	return []Route{{
-		Pattern: "POST /v1/access/codes", summary: "Create a sign-in code for a browser",
+		Pattern: patternCodes, summary: "Create a sign-in code for a browser",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "access.code", extendsAccess: true,
 		handler: writeOptions("", withoutID(service.CreateCode)),
 	}, {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ type authenticator struct {
 	next     http.Handler
 	failures identity.Attempts
 
+	publicRequests, publicEdgeRequests     identity.Attempts
 	anonymousSockets, anonymousEdgeSockets share.Pool // counted per source
 }
 
@@ -49,6 +51,8 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.serveWithToken(w, r)
 	case isLocal:
 		a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), a.localCaller(peer))))
+	case httpapi.IsPublic(r, cameThroughEdge(r)):
+		a.servePublic(w, r)
 	case isHealthCheck(r):
 		_, _, known := a.server.LeaderInfo()
 		httpapi.WriteHealthStatus(w, known)
@@ -56,6 +60,31 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.recordFailure(r, "no credentials")
 		writeUnauthenticated(w, api.AuthenticationRequired())
 	}
+}
+
+// Limits for the requests that need no credentials.
+const (
+	publicRequestsPerMinute = 240      // from one source, which may be an office or a pool of CI runners
+	maxPublicBytes          = 64 << 10 // an ID token with hundreds of groups fits
+)
+
+// servePublic serves a stranger's request for a route that allows it.
+func (a *authenticator) servePublic(w http.ResponseWriter, r *http.Request) {
+	network, requests := a.source(r), &a.publicRequests
+	if ip, err := netip.ParseAddr(network); err == nil && ip.Is6() {
+		network = netip.PrefixFrom(ip, 64).Masked().String() // One machine has all of these.
+	}
+	if cameThroughEdge(r) { // as in serveWebSocket
+		requests = &a.publicEdgeRequests
+	}
+	if requests.Add(network, time.Now()) > publicRequestsPerMinute {
+		w.Header().Set("Retry-After", "60")
+		httpio.WriteError(w, api.Errorf(api.CodeBusy, "too many sign-ins from your address: try again in a minute"))
+		return
+	}
+	r.Body = http.MaxBytesReader(w, r.Body, maxPublicBytes)
+	caller := api.Caller{Subject: "anonymous:" + network, Method: api.AuthNone, From: a.source(r)}
+	a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), caller)))
 }
 
 func (a *authenticator) localCaller(peer localPeer) api.Caller {

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
+	"cube/agent/server/sso"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/address"
@@ -50,6 +51,7 @@ type Config struct {
 	ACME    certificates.Authority // optional
 	Backups []backup.Target        // optional
 	Notify  notify.Config          // optional; see notify.Service.SetNotify
+	OIDC    []sso.Provider         // optional
 	// ImageStoreSize is optional. It limits the size of all image blobs in bytes; see imagestore.Open.
 	ImageStoreSize int64
 

@@ -48,6 +48,7 @@ import (
 	"cube/agent/server/secrets"
 	"cube/agent/server/sessions"
 	"cube/agent/server/snapshots"
+	"cube/agent/server/sso"
 	"cube/agent/server/status"
 	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
@@ -77,6 +78,7 @@ type Server struct {
 	Images        *images.Service
 	Ingress       *ingress.Service
 	Access        *access.Service
+	SSO           *sso.Service
 	Volumes       *volumes.Service
 	Secrets       *secrets.Service
 	Membership    *membership.Service
@@ -150,6 +152,8 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev, c.Logger)
 	s.Images = images.New(s.Replica, s.Peers, s.Dispatcher, s.Roster, blobs, c.Logger)
 	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
+	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.OIDC, c.Dial, c.Logger)
+	s.Access.CheckClaimsWith(s.SSO.CheckGrantee)
 	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, s.Scheduling, c.Dial)
 	s.Replica.InspectWith(s.Volumes)
 	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
@@ -182,7 +186,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
 			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
-			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance, s.EdgeDNS},
+			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance, s.EdgeDNS, s.SSO},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Credential holds a secret and the information needed to verify the server before the secret is sent.
 type Credential struct {
-	Secret  string              // a token or an invitation
+	Secret  string              // a token or an invitation; empty for the requests of api.SSO
 	Pin     string              // identifies the cluster's root certificate
 	Rotated func(newPin string) // optional; see identity.ClientTLS
 	// Fallbacks lists other servers (host:port) to try if the client cannot connect to its address.
@@ -45,7 +45,9 @@ type bearerTransport struct {
 
 func (t bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", "Bearer "+t.secret)
+	if t.secret != "" {
+		r.Header.Set("Authorization", "Bearer "+t.secret)
+	}
 	// This request removes whichever server receives it, so it must not fall back to another server.
 	if r.URL.Path == "/v1/operator/leave" {
 		return t.exact.RoundTrip(r)

@@ -15,7 +15,7 @@ func irrelevantRoutes() map[string]string {
 			/volumes/{name}/backups/data`,
 		"it only decides who may use the API": `/access/grants /access/grants/revoke /access/tokens
 			/access/tokens/{id}/revoke /access/invitations /access/codes /operator/ui-host /access/login
-			/access/logout /access/sign-in`,
+			/access/logout /access/sign-in /access/sso/start /access/sso/finish /access/sso/exchange`,
 		"it only decides which machines may join": `/trust/accept /trust/invitations /trust/invitations/{id}/revoke
 			/trust/rotate`,
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete

@@ -23,7 +23,7 @@ func (s *Service) Permissions(c api.Caller) *api.Permissions {
 	if c.Owner {
 		return &api.Permissions{Who: c.Grantee(), Owner: true}
 	}
-	return &api.Permissions{Who: c.Grantee(), Grants: s.replica.Snapshot().GrantsOf(c.Subject, s.replica.Time())}
+	return &api.Permissions{Who: c.Grantee(), Grants: s.grantsOf(c)}
 }
 
 // GrantsChanged returns a channel that is closed when any grant changes.
@@ -64,6 +64,9 @@ func (s *Service) newGrant(ctx context.Context, r api.GrantRequest, w api.WriteM
 func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.WriteMeta) (*api.Grant, error) {
 	g, err := s.newGrant(ctx, r, w)
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkClaims(g.Who); err != nil {
 		return nil, err
 	}
 	name, isToken := strings.CutPrefix(g.Subject, "token:")
@@ -197,6 +200,10 @@ func (s *Service) WhoAmI(ctx context.Context) (*api.CallerInfo, error) {
 
 // resolveGrantee returns the caller that a name such as alice, token:ci, unix:bob or unix:bob@s1 refers to.
 func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, error) {
+	if api.IsClaimSet(who) {
+		set, err := api.ParseClaimSet(who)
+		return api.Caller{Name: set.String(), Subject: api.SSOSubjectPrefix + set.String()}, err
+	}
 	kind, name, hasKind := strings.Cut(who, ":")
 	if !hasKind {
 		kind, name = "user", who
@@ -211,7 +218,8 @@ func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, e
 		return api.Caller{Name: name, Subject: kind + ":" + name, Method: api.AuthToken}, nil
 	}
 	return api.Caller{}, api.Errorf(api.CodeInvalid,
-		"unknown prefix %.20q: use NAME for a person, token:NAME for a token or unix:NAME for a local user", kind+":")
+		"unknown prefix %.20q: use NAME for a person, token:NAME for a token, unix:NAME for a local user or PROVIDER:CLAIM=VALUE for single sign-on",
+		kind+":")
 }
 
 // resolveLocalUser looks up a Unix user on the server that has the account, since user IDs differ from machine to

@@ -85,6 +85,8 @@ func (s *Service) CreateCode(ctx context.Context, r api.CodeRequest, w api.Write
 	code.ActsAs = caller.Subject
 	code.Owner = caller.Owner
 	code.Parent = caller.TokenID
+	parent, _ := s.replica.Snapshot().Token(code.Parent, code.CreatedAt)
+	code.Matched = parent.Matched
 	return s.issueToken(ctx, &fsm.IssueToken{Token: code}, secret, w)
 }
 
@@ -105,6 +107,7 @@ func (s *Service) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken
 	t.ActsAs = code.ActsAs
 	t.Owner = code.Owner
 	t.Parent = code.Parent
+	t.Matched = code.Matched
 	if parent, ok := snapshot.Token(code.Parent, t.CreatedAt); ok && parent.Expires.Before(t.Expires) {
 		t.Expires = parent.Expires
 	}

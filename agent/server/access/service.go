@@ -17,6 +17,8 @@ type Service struct {
 	keyring *keyring.Service
 	audit   *audit.Service
 	ingress *ingress.Service
+
+	checkClaims func(who string) error // see CheckClaimsWith
 }
 
 // New returns the service.

@@ -32,7 +32,7 @@ func (s *Service) ListTokens(ctx context.Context, q api.Query) ([]api.Token, api
 func SelectTokens(snapshot *fsm.Snapshot, now time.Time, match func(api.Token) bool) (tokens []api.Token) {
 	for _, t := range snapshot.Tokens(now) {
 		if match(t.Token) {
-			t.Grants = snapshot.GrantsOf(t.Subject(), now)
+			t.Grants = snapshot.GrantsOfToken(t.Token, now)
 			tokens = append(tokens, t.Token)
 		}
 	}
@@ -58,7 +58,8 @@ func (s *Service) CreateToken(ctx context.Context, r api.TokenRequest, w api.Wri
 }
 
 func (s *Service) tokensOf(snapshot *fsm.Snapshot, subjects ...string) []api.Token {
-	match := func(t api.Token) bool { return slices.Contains(subjects, t.Subject()) }
+	among := func(subject string) bool { return slices.Contains(subjects, subject) }
+	match := func(t api.Token) bool { return among(t.Subject()) || slices.ContainsFunc(t.Matched, among) }
 	return SelectTokens(snapshot, s.replica.Time(), match)
 }
 
@@ -93,11 +94,12 @@ func (s *Service) issueToken(ctx context.Context, command *fsm.IssueToken, secre
 		return nil, api.Errorf(api.CodeUnavailable,
 			"new tokens must be audited, but server %s cannot write its audit log: %w", s.replica.Name(), err)
 	}
-	if command.Invitation == "" {
+	if command.Invitation == "" && len(command.Token.Matched) == 0 {
 		command.Grantor = api.GrantorFrom(ctx)
 	}
 	t := command.Token.Token
-	detail := auditlog.Fields("id", t.ID, "parent", t.Parent)
+	detail := auditlog.Fields("id", t.ID, "parent", t.Parent,
+		"matched", strings.ReplaceAll(strings.Join(t.Matched, ";"), api.SSOSubjectPrefix, ""))
 	if command.Grant != nil {
 		detail += " " + auditlog.DescribeGrant(command.Grant.GrantRequest)
 	}
@@ -108,7 +110,7 @@ func (s *Service) issueToken(ctx context.Context, command *fsm.IssueToken, secre
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	t.Grants = snapshot.GrantsOf(t.Subject(), t.CreatedAt)
+	t.Grants = snapshot.GrantsOfToken(t, t.CreatedAt)
 	return &api.IssuedToken{Token: t, Secret: secret, Address: s.replica.PublicAddress(), Cluster: snapshot.ClusterID(),
 		Servers: s.replica.ServerAddresses(), Pin: s.keyring.RootPin(), UI: s.ingress.UIURL(snapshot)}, nil
 }

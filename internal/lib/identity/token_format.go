@@ -38,6 +38,9 @@ func TokenPin(token string) (string, error) {
 	return strings.Split(token, "_")[1], nil
 }
 
+// IsPin reports whether text has the form of a root CA's pin.
+func IsPin(text string) bool { return encodes(text, hashBytes) }
+
 // HashToken returns the hash that the servers store in place of a token. Tokens are random, so a fast hash is enough.
 func HashToken(token string) string {
 	sum := sha256.Sum256([]byte(token))

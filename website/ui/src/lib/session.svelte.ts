@@ -1,6 +1,7 @@
 // The tab's token. It is kept in sessionStorage rather than a cookie, because browsers send a host's cookies to all of
 // its ports, including those of tasks. Tabs share it over a BroadcastChannel, which is limited to the same port.
 import type { Error as ErrorBody, IssuedToken } from './schema';
+import { finishSSO } from './sso';
 import { toast } from './toast.svelte';
 
 const storageKey = 'cube.token';
@@ -18,6 +19,8 @@ class Session {
   ended = $state<'expired' | 'signed-out' | 'not-revoked'>();
   /** Why the latest code was not accepted. */
   error = $state('');
+  /** Why single sign-on has failed. */
+  ssoError = $state('');
 
   #tabs = new BroadcastChannel('cube.session');
   #dropped = new Set<string>(); // A slow tab may still offer these.
@@ -26,7 +29,7 @@ class Session {
     this.#tabs.onmessage = (event) => this.#receive(event.data);
     // Pasting a link into a tab that shows the same page doesn't load the page again.
     addEventListener('hashchange', () => this.#followLink());
-    if (!this.#followLink() && !this.token) this.#askTabs();
+    if (!this.#returnFromProvider() && !this.#followLink() && !this.token) this.#askTabs();
   }
 
   /** Exchanges a one-time code for a token. If that fails, it sets error. */
@@ -75,6 +78,18 @@ class Session {
     return true;
   }
 
+  /** Completes single sign-on, and reports whether the URL was a provider's callback. */
+  #returnFromProvider(): boolean {
+    const code = finishSSO();
+    if (!code) return false;
+    this.pending = true;
+    code
+      .then((code) => this.signIn(code))
+      .catch((error) => (this.ssoError = error.message))
+      .finally(() => (this.pending = false));
+    return true;
+  }
+
   #askTabs() {
     this.pending = true;
     this.#tell({ type: 'ask' });
@@ -113,6 +128,7 @@ class Session {
     this.pending = false;
     this.ended = undefined;
     this.error = '';
+    this.ssoError = '';
   }
 
   #drop(reason: 'expired' | 'signed-out') {

@@ -1,10 +1,12 @@
-<!-- The only page for someone without a token. It contains nothing about the cluster except whether it responds. -->
+<!-- The only page for someone without a token. It only shows whether the cluster responds, and its providers. -->
 <script lang="ts">
   import { onMount } from 'svelte';
   import Command from '../components/Command.svelte';
   import Notice from '../components/Notice.svelte';
   import { sentence } from '../lib/format';
+  import type { SSOProvider } from '../lib/schema';
   import { session } from '../lib/session.svelte';
+  import { listProviders, startSSO } from '../lib/sso';
 
   const checkEveryMs = 5000;
 
@@ -13,6 +15,8 @@
   let field = $state<HTMLInputElement>();
   let reachable = $state(true);
   let clientOnly = $state(false);
+  let providers = $state<SSOProvider[]>();
+  let leaving = $state(false);
 
   onMount(() => {
     const stopped = new AbortController();
@@ -23,6 +27,7 @@
         const response = await fetch('/v1/health', { signal }).catch(() => undefined);
         reachable = !!response?.ok;
         if (response) clientOnly = response.headers.has('X-Cube-Client-Only');
+        if (response && !clientOnly) providers ??= await listProviders().catch(() => undefined);
       }
       if (!stopped.signal.aborted) timer = window.setTimeout(check, session.pending ? 100 : checkEveryMs);
     }
@@ -32,6 +37,14 @@
       clearTimeout(timer);
     };
   });
+
+  async function leaveFor(provider: string) {
+    if (leaving) return;
+    leaving = true;
+    session.ssoError = '';
+    await startSSO(provider).catch((error) => (session.ssoError = error.message));
+    leaving = false;
+  }
 
   async function submit(event: SubmitEvent) {
     event.preventDefault();
@@ -77,6 +90,18 @@
     </div>
 
     <div class="card">
+      {#if providers?.length || session.ssoError}
+        <section class="stack">
+          <h2>With your account</h2>
+          {#each providers ?? [] as { Name } (Name)}
+            <div class="entry">
+              <button class="primary" aria-disabled={leaving} onclick={() => leaveFor(Name)}>Sign in with {Name}</button>
+            </div>
+          {/each}
+          {#if session.ssoError}<p class="problem" role="alert">{sentence(session.ssoError)}.</p>{/if}
+        </section>
+      {/if}
+
       <section class="stack">
         <div class="stack tight">
           <h2>From a terminal</h2>
@@ -112,7 +137,7 @@
                 aria-invalid={!!session.error}
                 aria-describedby="code-help"
               />
-              <button class="primary" aria-disabled={busy}>{busy ? 'Signing in' : 'Sign in'}</button>
+              <button class:primary={!providers?.length} aria-disabled={busy}>{busy ? 'Signing in' : 'Sign in'}</button>
             </div>
             {#if session.error}<p class="problem" role="alert">{sentence(session.error)}.</p>{/if}
           </form>
@@ -188,6 +213,7 @@
   }
   .problem {
     color: var(--error);
+    overflow-wrap: anywhere;
   }
   .links,
   .waiting {

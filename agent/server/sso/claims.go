@@ -1,0 +1,118 @@
+package sso
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// claims is the content of an ID token.
+type claims map[string]any
+
+// readClaims does not verify the token. The result is empty if the token is malformed.
+func readClaims(idToken string) (c claims) {
+	parts := strings.SplitN(idToken, ".", 4)
+	if len(parts) != 3 {
+		return nil
+	}
+	d := json.NewDecoder(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(parts[1])))
+	d.UseNumber() // A float would round long IDs.
+	if d.Decode(&c) != nil {
+		return nil
+	}
+	if !c.has("email_verified", "true") { // Many providers let people enter any address.
+		delete(c, "email")
+	}
+	return c
+}
+
+func (c claims) text(name string) string {
+	text, _ := c[name].(string)
+	return text
+}
+
+// values returns the value of a claim, or the elements if it is a list.
+func (c claims) values(name string) (values []string) {
+	list, isList := c[name].([]any)
+	if !isList {
+		list = []any{c[name]}
+	}
+	for _, v := range list {
+		switch v.(type) {
+		case string, bool, json.Number:
+			values = append(values, fmt.Sprint(v))
+		}
+	}
+	return values
+}
+
+func (c claims) has(name, value string) bool { return slices.Contains(c.values(name), value) }
+
+func (c claims) match(set api.ClaimSet) bool {
+	return !slices.ContainsFunc(set.Claims, func(want api.Claim) bool { return !c.has(want.Name, want.Value) })
+}
+
+// pick returns the set of the named claims. ok is false if one is missing.
+func (c claims) pick(provider string, names ...string) (_ api.ClaimSet, ok bool) {
+	set := api.ClaimSet{Provider: provider}
+	for _, name := range names {
+		if c.text(name) == "" {
+			return set, false
+		}
+		set.Claims = append(set.Claims, api.Claim{Name: name, Value: c.text(name)})
+	}
+	return set, true
+}
+
+// nameOf returns the holder's name, which is also a grantee that matches them.
+func (p Provider) nameOf(c claims) string {
+	set, ok := c.pick(p.Name, "email")
+	if !ok || p.Audience != "" {
+		set, _ = c.pick(p.Name, "sub")
+	}
+	return set.String()
+}
+
+// noGrant tells the holder what to ask for. It only uses their own claims, because anybody may get this far.
+func (p Provider) noGrant(c claims) error {
+	who, role, groups := p.nameOf(c), api.RoleViewer, ""
+	if p.Audience != "" {
+		role = api.RoleCI
+		for _, names := range [][]string{{"repository_id", "ref", "event_name"}, {"project_id", "ref_path"}} {
+			if set, ok := c.pick(p.Name, names...); ok {
+				who = set.String()
+			}
+		}
+	} else if own := c.values("groups"); len(own) > 0 {
+		groups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
+	}
+	return api.Errorf(api.CodeForbidden, "no grant matches %s. Ask an administrator to run 'cube access grant %s %s'%s",
+		p.nameOf(c), who, role, groups)
+}
+
+const (
+	// ownerClaims name a repository or its owner at GitHub, GitLab, Buildkite and CircleCI.
+	ownerClaims = `sub repository repository_id repository_owner repository_owner_id project_id project_path
+		namespace_id namespace_path organization_id organization_slug oidc.circleci.com/project-id`
+	// weakClaims are those of OpenID Connect Core that everybody has, or that people choose themselves.
+	weakClaims = `iss aud azp typ acr amr nonce exp iat nbf auth_time email_verified phone_number
+		phone_number_verified name given_name family_name middle_name nickname preferred_username profile picture
+		website gender birthdate zoneinfo locale updated_at`
+)
+
+// checkNarrow refuses a set that a stranger could match. Anybody can get a valid ID token from GitHub or Google.
+func (p Provider) checkNarrow(set api.ClaimSet) error {
+	owner := func(c api.Claim) bool { return slices.Contains(strings.Fields(ownerClaims), c.Name) }
+	strong := func(c api.Claim) bool { return !slices.Contains(strings.Fields(weakClaims), c.Name) }
+	switch {
+	case p.Audience != "" && !slices.ContainsFunc(set.Claims, owner):
+		return api.Errorf(api.CodeInvalid, "anybody's pipeline could match %s: add repository_id, repository_owner_id, project_id, namespace_id or sub", set)
+	case !slices.ContainsFunc(set.Claims, strong):
+		return api.Errorf(api.CodeInvalid, "anybody with an account could match %s: use groups, email or sub", set)
+	}
+	return nil
+}

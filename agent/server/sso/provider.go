@@ -1,0 +1,221 @@
+package sso
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/oauth2"
+	"golang.org/x/time/rate"
+
+	"cube/api"
+	"cube/internal/lib/httpio"
+)
+
+const (
+	requestTimeout = 20 * time.Second
+	maxResponse    = 1 << 20          // in bytes; a large set of keys has a twentieth of that
+	maxConnections = 16               // to one provider, whatever strangers send
+	fetchInterval  = 2 * time.Second  // between requests for the keys, and after a failed discovery
+	refreshAfter   = 10 * time.Minute // until then, a key that the provider has withdrawn may still be accepted
+)
+
+// Provider is the configuration of an OpenID provider. It has a ClientID for people, or an Audience for pipelines.
+type Provider struct {
+	Name, Issuer    string
+	ClientID        string
+	CredentialsFile string   // has the client's secret; "" for a public client
+	Scopes          []string // besides openid; nil selects the usual ones
+	Audience        string
+	Roots           *x509.CertPool // nil for the machine's
+}
+
+// Validate checks the settings. It neither reads a file nor contacts the provider.
+func (p Provider) Validate() error {
+	switch u, err := url.Parse(p.Issuer); {
+	case err != nil || !isProtected(u) || u.User != nil || strings.ContainsAny(p.Issuer, "?#"):
+		return errors.New("issuer must be an https:// URL, such as https://accounts.google.com")
+	case (p.ClientID == "") == (p.Audience == ""):
+		return errors.New("set either client_id, for people, or audience, for pipelines")
+	case p.Audience != "" && (p.CredentialsFile != "" || p.Scopes != nil):
+		return errors.New("credentials_file and scopes are only allowed with client_id")
+	}
+	return api.CheckProviderName(p.Name)
+}
+
+// Equal reports whether p and o have the same settings.
+func (p Provider) Equal(o Provider) bool {
+	return p.describe() == o.describe() && p.CredentialsFile == o.CredentialsFile && p.Roots.Equal(o.Roots)
+}
+
+// describe returns the settings that should be the same on all servers.
+func (p Provider) describe() string {
+	if p.Audience != "" {
+		return fmt.Sprintf("%q (%s, audience %s)", p.Name, p.Issuer, p.Audience)
+	}
+	return fmt.Sprintf("%q (%s, client %s, scopes %s)", p.Name, p.Issuer, p.ClientID, p.Scopes)
+}
+
+// ReadSecret returns the client's secret. The file is read for each sign-in, so a new secret needs no restart.
+func (p Provider) ReadSecret() (string, error) {
+	if p.CredentialsFile == "" {
+		return "", nil
+	}
+	text, err := os.ReadFile(p.CredentialsFile)
+	if err != nil { // The "path" may be the secret itself.
+		return "", fmt.Errorf("cannot read credentials_file: %w", errors.Unwrap(err))
+	}
+	secret := strings.TrimSpace(string(text))
+	if secret == "" || strings.Contains(secret, "\n") {
+		return "", errors.New("credentials_file must contain only the client's secret")
+	}
+	return secret, nil
+}
+
+func isLoopback(u *url.URL) bool {
+	return u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+}
+
+// isProtected reports whether requests for u are safe from the network.
+func isProtected(u *url.URL) bool { return u.Scheme == "https" && u.Host != "" || isLoopback(u) }
+
+// DialFunc opens a TCP connection.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
+// remote talks to a provider. It only does so when somebody signs in, so nothing else depends on the provider.
+type remote struct {
+	Provider
+	client, keyClient *http.Client
+	now               func() time.Time
+	logger            hclog.Logger
+	warnings          rate.Sometimes
+
+	mu      sync.Mutex // guards the fields below, and is held during a discovery
+	latest  *discovery // nil if it has failed
+	expires time.Time
+}
+
+// discovery is what a provider says about itself.
+type discovery struct {
+	endpoint oauth2.Endpoint
+	scopes   []string
+	verifier *oidc.IDTokenVerifier
+}
+
+func newRemote(p Provider, dial DialFunc, now func() time.Time, logger hclog.Logger) *remote {
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: p.Roots},
+		DisableKeepAlives: true, MaxConnsPerHost: maxConnections, TLSHandshakeTimeout: requestTimeout,
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }}
+	client := func(limit rate.Limit) *http.Client {
+		return &http.Client{Timeout: requestTimeout, CheckRedirect: httpio.NoRedirects,
+			Transport: transport{next, rate.NewLimiter(limit, 1), strings.HasPrefix(p.Issuer, "http:")}}
+	}
+	// Each wrong signature makes the library ask for the keys. Those who wait share one request, so a flood only delays
+	// a new key.
+	return &remote{Provider: p, client: client(rate.Inf), keyClient: client(rate.Every(fetchInterval)), now: now,
+		logger: logger, warnings: rate.Sometimes{Interval: fetchInterval}}
+}
+
+func (r *remote) discover(ctx context.Context) (*discovery, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Now().After(r.expires) {
+		var err error
+		r.latest, err = r.fetchDiscovery(context.WithoutCancel(ctx)) // Others wait for the result.
+		r.expires = time.Now().Add(refreshAfter)
+		if err != nil {
+			r.expires = time.Now().Add(fetchInterval)
+			r.warn(err)
+		}
+	}
+	if r.latest == nil {
+		return nil, r.unavailable()
+	}
+	return r.latest, nil
+}
+
+func (r *remote) fetchDiscovery(ctx context.Context) (*discovery, error) {
+	p, err := oidc.NewProvider(oidc.ClientContext(ctx, r.client), r.Issuer)
+	if err != nil {
+		return nil, err
+	}
+	if page, err := url.Parse(p.Endpoint().AuthURL); r.ClientID != "" && (err != nil || !isProtected(page)) {
+		return nil, errors.New("the provider's authorization_endpoint is not an https:// URL")
+	}
+	var supported struct {
+		Scopes []string `json:"scopes_supported"`
+	}
+	if err := p.Claims(&supported); err != nil {
+		return nil, err
+	}
+	scopes := r.Scopes
+	if scopes == nil { // Some providers refuse a scope that they don't know.
+		scopes = slices.DeleteFunc([]string{"email", "profile", "groups"}, func(scope string) bool {
+			return !slices.Contains(supported.Scopes, scope)
+		})
+	}
+	config := &oidc.Config{ClientID: r.ClientID + r.Audience, Now: r.now}
+	return &discovery{endpoint: p.Endpoint(), scopes: append([]string{oidc.ScopeOpenID}, scopes...),
+		verifier: p.VerifierContext(oidc.ClientContext(context.Background(), r.keyClient), config)}, nil
+}
+
+// verify checks an ID token's signature, issuer, audience and lifetime.
+func (r *remote) verify(ctx context.Context, idToken string) (claims, error) {
+	d, err := r.discover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, err = d.verifier.Verify(ctx, idToken)
+	if _, expired := errors.AsType[*oidc.TokenExpiredError](err); expired {
+		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token has expired: get a new one, and check the clocks")
+	}
+	if err != nil {
+		r.warn(err)
+		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token could not be verified. The leader's log says why")
+	}
+	return readClaims(idToken), nil
+}
+
+// warn logs the details of a failure, which are not for strangers.
+func (r *remote) warn(err error) {
+	r.warnings.Do(func() {
+		r.logger.Warn("single sign-on failed", "provider", r.Name, "error", fmt.Sprintf("%.300q", err))
+	})
+}
+
+func (r *remote) unavailable() error {
+	return api.Errorf(api.CodeUnavailable, "provider %q is unavailable: try again later, or ask an administrator for an invitation. The leader's log says why", r.Name)
+}
+
+// transport limits where requests go, how often they are sent, and the size of their responses.
+type transport struct {
+	next     http.RoundTripper
+	limiter  *rate.Limiter
+	loopback bool // the issuer is on this machine
+}
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Scheme != "https" && !(t.loopback && isLoopback(r.URL)) {
+		return nil, errors.New("the provider must use https://")
+	}
+	if err := t.limiter.Wait(r.Context()); err != nil {
+		return nil, err
+	}
+	response, err := t.next.RoundTrip(r)
+	if err == nil {
+		response.Body = http.MaxBytesReader(nil, response.Body, maxResponse)
+	}
+	return response, err
+}

@@ -1,0 +1,160 @@
+// Package sso exchanges the ID tokens of OpenID providers for Cube's own tokens. Those remember which grants the claims
+// have matched, and never renew. Roles, revocation and the audit log belong to package access.
+//
+// Strangers can call every endpoint. They cause no write to the Raft log, and no request to a host that a configured
+// issuer has not named.
+package sso
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/server/access"
+	"cube/agent/server/audit"
+	"cube/agent/server/ingress"
+	"cube/agent/server/keyring"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/api/brief"
+	"cube/internal/lib/identity"
+)
+
+const (
+	pipelineLifetime = time.Hour // enough for a build and a deployment
+	tokensPerMinute  = 60        // for one holder; each is a write
+	maxName          = 200       // in bytes; it is stored with every change
+)
+
+// Service implements api.SSO. It is safe for concurrent use.
+type Service struct {
+	replica   *replica.Replica
+	keyring   *keyring.Service
+	audit     *audit.Service
+	ingress   *ingress.Service
+	access    *access.Service
+	providers []*remote
+	issued    identity.Attempts // by holder
+}
+
+// New returns the service. It contacts no provider.
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, ingress *ingress.Service,
+	access *access.Service, providers []Provider, dial DialFunc, logger hclog.Logger) *Service {
+	s := &Service{replica: r, keyring: keyring, audit: audit, ingress: ingress, access: access}
+	for _, p := range providers {
+		s.providers = append(s.providers, newRemote(p, dial, r.Time, logger))
+	}
+	return s
+}
+
+// AddSettings implements status.Configured.
+func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
+	var all []string
+	for _, p := range s.providers {
+		all = append(all, p.describe())
+	}
+	slices.Sort(all)
+	settings["oidc"] = strings.Join(all, " and ")
+}
+
+// ListSSOProviders implements api.SSO.
+func (s *Service) ListSSOProviders(context.Context) ([]api.SSOProvider, error) {
+	list := []api.SSOProvider{}
+	for _, p := range s.providers {
+		if p.ClientID != "" {
+			list = append(list, api.SSOProvider{Name: p.Name})
+		}
+	}
+	return list, nil
+}
+
+func (s *Service) provider(name string) (*remote, error) {
+	for _, p := range s.providers {
+		if p.Name == name {
+			return p, nil
+		}
+	}
+	return nil, api.Errorf(api.CodeNotFound,
+		"provider %.40q not found: check the name, or add an oidc block to the configuration of every server", name)
+}
+
+// CheckGrantee refuses a set of claims that names an unknown provider, or that strangers could match.
+func (s *Service) CheckGrantee(who string) error {
+	if !api.IsClaimSet(who) {
+		return nil
+	}
+	set, err := api.ParseClaimSet(who)
+	if err != nil {
+		return err
+	}
+	p, err := s.provider(set.Provider)
+	if err != nil {
+		return err
+	}
+	return p.checkNarrow(set)
+}
+
+// ExchangeIDToken implements api.SSO.
+func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
+	w api.WriteMeta) (_ *api.IssuedToken, err error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	defer func() { s.recordFailure(w, err) }()
+	unverified := readClaims(r.IDToken)
+	if unverified == nil {
+		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token is malformed: it must be a signed JWT")
+	}
+	for _, p := range s.providers {
+		if p.Audience != "" && unverified.text("iss") == p.Issuer && unverified.has("aud", p.Audience) {
+			c, err := p.verify(ctx, r.IDToken)
+			if err != nil {
+				return nil, err
+			}
+			return s.issue(ctx, p.Provider, c, api.TokenSSO, pipelineLifetime, w)
+		}
+	}
+	return nil, api.Errorf(api.CodeUnauthenticated, "no oidc block of the servers has the issuer %.100q and the audience %.100q", unverified.text("iss"), strings.Join(unverified.values("aud"), " "))
+}
+
+// recordFailure audits a failed authentication. The entry has nothing from the request, so that repetitions merge.
+func (s *Service) recordFailure(w api.WriteMeta, err error) {
+	if w.Audit != nil && api.CodeOf(err) == api.CodeUnauthenticated {
+		s.audit.RecordRefusal(api.AuditEntry{Action: "authenticate", From: w.Audit.From, Detail: "single sign-on failed"})
+	}
+}
+
+// issue returns a token for verified claims, if they match a grant.
+func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.TokenKind, lifetime time.Duration,
+	w api.WriteMeta) (*api.IssuedToken, error) {
+	if c.text("sub") == "" {
+		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token has no subject")
+	}
+	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: s.matchingSubjects(p, c),
+		Subject: fmt.Sprintf("sso:%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q", p.Issuer, c.text("sub"))))}
+	if len(id.Matched) == 0 {
+		return nil, p.noGrant(c)
+	}
+	if s.issued.Add(id.Subject, time.Now()) > tokensPerMinute {
+		return nil, api.Errorf(api.CodeBusy, "%s has signed in too often: try again in a minute", id.Name)
+	}
+	return s.access.IssueTo(ctx, id, kind, lifetime, w)
+}
+
+func (s *Service) matchingSubjects(p Provider, c claims) (subjects []string) {
+	for _, g := range s.replica.Snapshot().Grants(s.replica.Time()) {
+		if !strings.HasPrefix(g.Subject, api.SSOSubjectPrefix+p.Name+":") {
+			continue
+		}
+		// The provider's settings may have changed since the grant was checked.
+		if set, err := api.ParseClaimSet(g.Who); err == nil && c.match(set) && p.checkNarrow(set) == nil {
+			subjects = append(subjects, g.Subject)
+		}
+	}
+	return slices.Compact(subjects)
+}
