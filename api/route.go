@@ -33,6 +33,10 @@ type Route struct {
 	RateLimit string        `json:",omitempty"` // for each client address and edge, such as "600/m"; see Rate
 	Compress  bool          `json:",omitempty"` // compress responses
 	AccessLog bool          `json:",omitempty"` // the edges keep the latest requests
+
+	// Auth names a gateway that decides who may enter, such as "sso:4180/oauth2/auth".
+	Auth        string   `json:",omitempty"`
+	AuthHeaders []string `json:",omitempty"` // copied from the gateway's answer to the request
 }
 
 // DefaultRouteTimeout is long enough for exports and long polls. Edges notice a dead machine much sooner.

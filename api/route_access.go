@@ -44,7 +44,10 @@ func (j *Job) PasswordSecrets() (names []string) {
 }
 
 // Restricted reports whether the route refuses some visitors.
-func (r *Route) Restricted() bool { return r.Password != "" || len(r.From) > 0 || r.RateLimit != "" }
+func (r *Route) Restricted() bool { return r.Private() || r.RateLimit != "" }
+
+// Private reports whether the route is only meant for certain visitors.
+func (r *Route) Private() bool { return r.Password != "" || r.Auth != "" || len(r.From) > 0 }
 
 // RouteServing returns the job's route that gets the requests for r's pattern, or the zero value.
 func (j *Job) RouteServing(r *Route) (best Route) {
@@ -63,8 +66,8 @@ func (j *Job) RouteServing(r *Route) (best Route) {
 	return best
 }
 
-// RestrictionsMissingIn returns the patterns that need a password or a network in the job, but not in another version.
-// The job may be nil.
+// RestrictionsMissingIn returns the patterns that need a password, a gateway or a network in the job, but not in
+// another version. The job may be nil.
 func (j *Job) RestrictionsMissingIn(other *Job) (patterns []string) {
 	if j == nil {
 		return nil
@@ -96,7 +99,7 @@ func (t *Task) RestrictionsHiddenBy(r *Route) (hidden []Route) {
 }
 
 func (r *Route) admitsMoreThan(o *Route) bool {
-	return o.Password != "" && r.Password == "" || len(o.From) > 0 && len(r.From) == 0
+	return o.Password != "" && r.Password == "" || o.Auth != "" && r.Auth == "" || len(o.From) > 0 && len(r.From) == 0
 }
 
 func (r *Route) validateAccess() error {

@@ -28,7 +28,8 @@ func (t *Task) validateRoutes() error {
 	for i := range t.Routes {
 		r := &t.Routes[i]
 		err := cmp.Or(r.validatePattern(), r.validateOptions(), r.validateAccess(), r.validateDestination(t),
-			checkRouteHeaders("headers", r.Headers), checkRouteHeaders("request_headers", r.RequestHeaders))
+			r.validateGateway(), checkRouteHeaders("headers", r.Headers),
+			checkRouteHeaders("request_headers", r.RequestHeaders))
 		if err != nil {
 			return in(r.Block(), err)
 		}

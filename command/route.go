@@ -219,6 +219,7 @@ func routeOptions(v *api.RouteView) string {
 	}
 	if r := v.Route; r != nil {
 		addIf(r.Protocol != "", r.Protocol)
+		addIf(r.Auth != "", "auth by "+r.Auth)
 		addIf(r.Password != "", fmt.Sprintf("password from secret %q (any user name)", r.PasswordSecret()))
 		addIf(len(r.From) > 0, "from "+strings.Join(r.From, " "))
 		addIf(r.RateLimit != "", "rate_limit "+r.RateLimit)

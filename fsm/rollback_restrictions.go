@@ -28,7 +28,7 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 			if !r.Restricted() || has[r.Pattern()] || !t.inherited(&r, stable) {
 				continue
 			}
-			vital := r.Password != "" || len(r.From) > 0 // A rate limit is not worth a site that stays down.
+			vital := r.Private() // A rate limit is not worth a site that stays down.
 			if !addRoute(next.Tasks, task.Name, r) && vital ||
 				new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
 				return nil, r.Pattern()
@@ -41,6 +41,16 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 func restrictLike(r *api.Route, model api.Route) {
 	r.Password = cmp.Or(model.Password, r.Password)
 	r.RateLimit = cmp.Or(model.RateLimit, r.RateLimit)
+	if model.Auth != "" {
+		r.Auth = model.Auth
+		// The stable version still trusts its own headers, so visitors must not be able to send those.
+		r.AuthHeaders = slices.Clone(r.AuthHeaders)
+		for _, name := range model.AuthHeaders {
+			if !slices.ContainsFunc(r.AuthHeaders, func(own string) bool { return strings.EqualFold(own, name) }) {
+				r.AuthHeaders = append(r.AuthHeaders, name)
+			}
+		}
+	}
 	if len(model.From) > 0 {
 		r.From = model.From
 	}

@@ -41,7 +41,8 @@ func routeRowOf(j *job) routeRow {
 			row.scaledToZero = append(row.scaledToZero, t.Name)
 		}
 		for _, r := range t.Routes {
-			row.routes = append(row.routes, model.JobRoute{Job: j.name, Task: t.Name, Route: r})
+			row.routes = append(row.routes,
+				model.JobRoute{Job: j.name, Task: t.Name, Route: r, AuthService: r.Gateway().Service(spec)})
 		}
 		for _, e := range t.Exposes {
 			row.ports = append(row.ports,
@@ -112,6 +113,10 @@ func (s *Snapshot) Ingress() *model.Ingress {
 	s.routes.Scan(func(row routeRow) bool {
 		for _, r := range row.routes {
 			route := model.IngressRoute{Route: r.Route, Job: r.Job}
+			if r.Auth != "" {
+				route.AuthService = r.AuthService
+				route.Task = r.Task
+			}
 			if r.Redirect == "" {
 				route.Service = api.ServiceName(r.Job, r.Task)
 				route.ScaledToZero = slices.Contains(row.scaledToZero, r.Task)
@@ -194,6 +199,11 @@ func routeBytes(j *api.Job) (n int) {
 		if count := len(t.Routes) + len(t.Exposes); count > 0 {
 			encoded, _ := json.Marshal([]any{t.Routes, t.Exposes}) // cannot fail for a valid job
 			n += len(encoded) + count*(overhead+len(j.Name)+len(api.ServiceName(j.Name, t.Name)))
+		}
+		for _, r := range t.Routes {
+			if r.Auth != "" {
+				n += len(`,"AuthService":"","Task":""`) + len(r.Gateway().Service(j)) + len(t.Name)
+			}
 		}
 	}
 	return n

@@ -42,15 +42,28 @@ func readRouteOptions(r *body, route *api.Route) {
 			r.p.addf(rng, `"password" must not be empty; remove it to let everybody in`)
 		}
 	}
+	readGateway(r, route)
 	readNetworks(r, &route.From)
 	r.textOr("rate_limit", &route.RateLimit, `give a unit, as in "20/s" or "600/m"`)
 	r.boolean("compress", &route.Compress)
 	r.boolean("access_log", &route.AccessLog)
-	for _, key := range []string{"auth", "basic_auth", "user", "username"} {
+	for _, key := range []string{"basic_auth", "user", "username"} {
 		r.hints[key] = `; use password = secret("site-password"), which accepts any user name`
 	}
 	r.hints["allow"] = `; to allow only some addresses, use from = ["10.0.0.0/8"]`
 	r.hints["maintenance"] = "; run 'cube route maintenance on HOST' instead"
+}
+
+func readGateway(r *body, route *api.Route) {
+	if r.text("auth", &route.Auth) && route.Auth == "" {
+		if _, chosen := r.attr("auth").Expr.(*hclsyntax.ConditionalExpr); !chosen { // as for a password
+			r.p.addf(r.attr("auth").Expr.Range(), `"auth" must not be empty; remove it to let everybody in`)
+		}
+	}
+	r.stringList("auth_headers", &route.AuthHeaders, 0)
+	if a := r.attr("auth_headers"); a != nil && r.attr("auth") == nil {
+		r.p.addf(a.Expr.Range(), `"auth_headers" requires a gateway, as in auth = "sso:4180/oauth2/auth"`)
+	}
 }
 
 func readNetworks(r *body, networks *[]string) {

@@ -44,7 +44,7 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 	}
 	for _, r := range t.Routes {
 		for _, w := range t.RestrictionsHiddenBy(&r) {
-			warn(fmt.Sprintf("%s lacks the 'password' or 'from' setting of %s", r.Host+w.Path, w.Pattern()),
+			warn(fmt.Sprintf("%s lacks the 'password', 'auth' or 'from' setting of %s", r.Host+w.Path, w.Pattern()),
 				"An exact host wins over a wildcard, so give the path a route of its own.")
 		}
 	}

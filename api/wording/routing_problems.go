@@ -76,7 +76,14 @@ const Standby = "standby: a routing-only check does not pass"
 // LostRestrictions warns about the routes to which a job's next version admits more visitors.
 func LostRestrictions(before, next *api.Job) (warnings []api.Problem) {
 	for _, pattern := range before.RestrictionsMissingIn(next) {
-		warnings = append(warnings, JobWarning(next.Name, pattern+" loses its 'password' or 'from' setting", ""))
+		warnings = append(warnings, JobWarning(next.Name, pattern+" loses its 'password', 'auth' or 'from' setting", ""))
 	}
 	return warnings
+}
+
+// UnusableGateway is the problem of a route whose gateway can't be asked. It doesn't say which of the causes applies,
+// because the gateway may be in another namespace.
+func UnusableGateway(g api.Gateway) string {
+	return "all requests are refused, because the gateway " + g.Host + ":" + g.Port +
+		" is not running, or its port does not allow this job"
 }

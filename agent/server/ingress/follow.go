@@ -163,7 +163,7 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.Fo
 		draining.Version ^= drainingBit
 		ingress = &draining
 	}
-	names := r.Names[:min(len(r.Names), rpc.MaxFollowedNames+len(ingress.Routes)+len(ingress.Ports))]
+	names := r.Names[:min(len(r.Names), rpc.MaxFollowedNames+2*len(ingress.Routes)+len(ingress.Ports))]
 	newIngress := edge && ingress.Version != r.Ingress
 	if newIngress {
 		names = slices.Concat(names, routedNames(ingress))
@@ -190,7 +190,7 @@ func (s *Service) edgeChanges(ctx context.Context, call *routing.Call, r *rpc.Fo
 // routedNames returns the services that an ingress refers to, so that a new route arrives together with its endpoints.
 func routedNames(ingress *model.Ingress) (names []rpc.FollowedName) {
 	for i := range ingress.Routes {
-		if name := ingress.Routes[i].Service; name != "" {
+		for _, name := range ingress.Routes[i].Services() {
 			names = append(names, rpc.FollowedName{Name: name})
 		}
 	}

@@ -141,12 +141,24 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 		v.Problem = wording.RouteStopped
 	case v.Route.Redirect == "" && j.Task(v.Task).Count == 0 && !j.Type.EveryNode():
 		v.Problem = wording.RouteScaledToZero
+	case v.Route.Auth != "" && !hasGateway(snapshot, j, v):
+		v.Problem = wording.UnusableGateway(v.Route.Gateway())
 	case v.Route.Password != "":
 		v.Problem = cmp.Or(s.passwordProblem(snapshot, j.SecretName(v.Route.PasswordSecret()), v.Edges), v.Problem)
 		if s.acme.PasswordNeedsHTTPS(v.Route) && v.Certificate.NotAfter.IsZero() {
 			v.Problem = cmp.Or(v.Problem, wording.PasswordAwaitsCertificate)
 		}
 	}
+}
+
+func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
+	g := v.Route.Gateway()
+	to, exists := snapshot.ResolveService(g.Service(j))
+	if !exists || snapshot.Job(to.Job).Stopped {
+		return false
+	}
+	_, allowed := g.FindPort(snapshot.ServicePorts(to.Job, to.Task), to.Job, api.SlotName{Job: j.Name, Task: v.Task})
+	return allowed
 }
 
 func (s *Service) passwordProblem(snapshot *fsm.Snapshot, secret string, edges []api.EdgeView) string {

@@ -73,8 +73,8 @@ func (t *Table) setIngress(ingress *model.Ingress, now time.Time) {
 	t.Outcomes.SetIngress(ingress)
 	t.routed = map[string]bool{}
 	for _, r := range ingress.Routes {
-		if r.Service != "" {
-			t.routed[r.Service] = true
+		for _, name := range r.Services() {
+			t.routed[name] = true
 		}
 	}
 	for _, p := range ingress.Ports {

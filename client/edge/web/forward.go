@@ -52,6 +52,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 		delete(out.Header, "Connection")
 	}
 	x.setForwardingHeaders(out.Header)
+	x.setIdentityHeaders(out.Header)
 	if x.route.Strip && x.route.Path != "" {
 		out.URL.Path = cmp.Or(x.rest, "/")
 		setSentPath(out.URL, x.escapedRest)
@@ -69,6 +70,9 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 func (x *exchange) rewriteResponse(res *http.Response) error {
 	x.countResponse(res.StatusCode)
 	applyHeaderRules(res.Header, x.route.Headers)
+	for _, cookie := range x.gatewayHeaders["Set-Cookie"] { // The gateway has renewed its session.
+		res.Header.Add("Set-Cookie", cookie)
+	}
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.stopCounting() // WebSockets are usually idle and can't be moved to new instances.
 		return nil
@@ -86,7 +90,7 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 	} else if !small {
 		x.response.client = x.w
 	}
-	if x.origin.trusted && (x.route.Password != "" || len(x.route.From) > 0) {
+	if x.origin.trusted && x.route.Private() {
 		res.Header.Add("Cache-Control", "private") // A CDN would serve its copy to everybody.
 	}
 	if x.route.Compress {

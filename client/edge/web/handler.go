@@ -21,6 +21,8 @@ type exchange struct {
 	escapedRest string
 	started     time.Time
 
+	gatewayHeaders http.Header // of the answer that has admitted the request, if any
+
 	body     requestBody
 	response responseBody
 	counted  *table.Backend // the backend whose service counts this request as in flight, if any

@@ -44,6 +44,19 @@ func (x *exchange) serveRoute() {
 	switch status := x.admit(); {
 	case status != 0:
 		x.respond(status)
+	case x.route.Auth != "" && !x.route.Stopped:
+		admitted := false
+		x.withinLimit(api.NamespaceOf(x.route.Job), func() { admitted = x.passGateway() })
+		if admitted {
+			x.serveAdmitted()
+		}
+	default:
+		x.serveAdmitted()
+	}
+}
+
+func (x *exchange) serveAdmitted() {
+	switch {
 	case x.route.maintenance != nil:
 		x.respondMaintenance()
 	case x.route.Stopped, x.route.ScaledToZero:
@@ -53,7 +66,7 @@ func (x *exchange) serveRoute() {
 		applyHeaderRules(x.w.Header(), x.route.Headers)
 		x.redirect(x.route.Redirect, x.escapedRest)
 	default:
-		x.forwardWithinLimit()
+		x.withinLimit(api.ServiceNamespace(x.route.Service), x.forward)
 	}
 }
 

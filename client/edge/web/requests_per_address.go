@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"sync"
 
-	"cube/api"
 	"cube/internal/lib/share"
 
 	"github.com/hashicorp/go-hclog"
@@ -14,9 +13,9 @@ import (
 // requestLimit returns the maximum number of in-flight requests per client address, given the connection limit.
 func requestLimit(connections int) int64 { return int64(connections * 4 / 5) }
 
-// forwardWithinLimit forwards the request unless the client's address has too many requests in flight. Trusted proxies
+// withinLimit calls send, or responds itself if the client's address has too many requests in flight. Trusted proxies
 // are exempt from that, but not from the share of the route's namespace, whose instances decide how long requests take.
-func (x *exchange) forwardWithinLimit() {
+func (x *exchange) withinLimit(namespace string, send func()) {
 	if !x.origin.trusted {
 		defer x.proxy.inFlight.add(x.origin.peer, -1)
 		if int64(x.proxy.inFlight.add(x.origin.peer, 1)) > x.proxy.clients.perClient.Load() {
@@ -25,7 +24,6 @@ func (x *exchange) forwardWithinLimit() {
 			return
 		}
 	}
-	namespace := api.ServiceNamespace(x.route.Service)
 	rule := share.Hard(x.proxy.clients.capacity.Load()).UnlessSingleTeam(namespace)
 	if !x.proxy.byNamespace.Take(namespace, 1, rule) {
 		x.proxy.log.log(hclog.Warn, "too many requests for one namespace; raise the open file limit",
@@ -34,7 +32,7 @@ func (x *exchange) forwardWithinLimit() {
 		return
 	}
 	defer x.proxy.byNamespace.Release(namespace, 1)
-	x.forward()
+	send()
 }
 
 // requestCounts tracks the number of in-flight requests per client. The zero value is ready to use.

@@ -66,6 +66,7 @@ func (r *route) stripsInto(n *route) bool {
 // asStrictAs reports whether a neighbor would admit all of r's visitors.
 func (r *route) asStrictAs(n *route) bool {
 	return r.Restricted() && (n.Password == "" || n.Password == r.Password) &&
+		(n.Auth == "" || n.Auth == r.Auth && n.AuthService == r.AuthService) &&
 		(len(n.From) == 0 || slices.Equal(n.From, r.From))
 }
 

@@ -35,6 +35,8 @@ type route struct {
 	admission   *admission
 	maintenance *string // the page; "" for the default one
 	log         *accessLog
+
+	identityHeaders map[string]bool // see the function
 }
 
 func (p *Proxy) currentRoutes() *routeIndex {
@@ -58,10 +60,12 @@ func newRouteIndex(ingress *model.Ingress, earlier *routeIndex) *routeIndex {
 	for _, m := range ingress.Maintenance {
 		pages[site{m.Job, m.Host}] = new(string(m.Page))
 	}
+	identities := identityHeaders(ingress.Routes)
 	routes := make([]*route, len(ingress.Routes))
 	for i := range ingress.Routes {
 		r := &ingress.Routes[i]
-		routes[i] = &route{IngressRoute: r, maintenance: pages[site{r.Job, r.Host}]}
+		routes[i] = &route{IngressRoute: r, maintenance: pages[site{r.Job, r.Host}],
+			identityHeaders: identities[r.Job]}
 		if r.Restricted() {
 			routes[i].admission = newAdmission(r)
 		}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"slices"
 	"time"
 
 	"cube/api"
@@ -31,6 +32,15 @@ type IngressRoute struct {
 	// Stopped marks the route of a stopped job. Unless it is restricted, it only gets what no other route matches.
 	Stopped      bool `json:",omitempty"`
 	ScaledToZero bool `json:",omitempty"` // no instance is coming, so requests don't wait for one
+
+	// These fields are set if the route has a gateway and its job is not stopped.
+	AuthService string `json:",omitempty"` // see api.Gateway.Service
+	Task        string `json:",omitempty"` // the gateway's port must allow it
+}
+
+// Services returns the names that an edge needs for the route. There are at most two.
+func (r *IngressRoute) Services() []string {
+	return slices.DeleteFunc([]string{r.Service, r.AuthService}, func(name string) bool { return name == "" })
 }
 
 // IngressPort is an exposed port together with its destination.
@@ -51,6 +61,7 @@ type Challenge struct {
 type JobRoute struct {
 	Job, Task string
 	api.Route
+	AuthService string // see api.Gateway.Service
 }
 
 // UIBackend tells an edge how to forward requests for the UI's host to the servers.

@@ -12,6 +12,7 @@
 
   const optionsOf = (r: Route) =>
     [
+      r.Auth && 'sign-in',
       r.Password && 'password',
       r.From && `only from ${r.From.length > 1 ? `${r.From.length} networks` : r.From[0]}`,
       r.RateLimit && `limit ${r.RateLimit}`,

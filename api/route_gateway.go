@@ -1,0 +1,75 @@
+package api
+
+import (
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Gateway is the parsed form of Route.Auth.
+type Gateway struct {
+	Host   string // as the route's task would call it
+	Port   string // a number or a label
+	Target string // the path and the query
+}
+
+// Gateway splits Auth into its parts. It does not validate them.
+func (r *Route) Gateway() Gateway {
+	address, path, _ := strings.Cut(r.Auth, "/")
+	host, port, _ := strings.Cut(address, ":")
+	return Gateway{Host: host, Port: port, Target: "/" + path}
+}
+
+// Service returns the gateway's name relative to Zone, for a route of j. It is empty if there is no gateway.
+func (g Gateway) Service(j *Job) string {
+	if name, isFull := strings.CutSuffix(g.Host, "."+Zone); isFull || name == "" {
+		return name
+	}
+	if t := j.Task(g.Host); t != nil && len(t.Ports) > 0 {
+		return ServiceName(j.Name, g.Host)
+	}
+	return JobDomain(QualifiedName(j.Namespace(), g.Host))
+}
+
+// FindPort returns the label of the gateway's port among those of the job owner. It fails unless the port allows the
+// route's task. An edge can reach every port, so a route could otherwise read from another namespace.
+func (g Gateway) FindPort(ports []ServicePort, owner string, caller SlotName) (label string, ok bool) {
+	for _, p := range ports {
+		if !p.UDP && (p.Label == g.Port || p.At != 0 && strconv.Itoa(int(p.At)) == g.Port) {
+			return p.Label, p.Allow.Allows(owner, caller)
+		}
+	}
+	return "", false
+}
+
+// maxAuthHeaders bounds the work for each request.
+const maxAuthHeaders = 32
+
+func (r *Route) validateGateway() error {
+	if r.Auth == "" { // A condition may choose no gateway. The headers are then only removed from requests.
+		return r.validateAuthHeaders()
+	}
+	g := r.Gateway()
+	labels := strings.Split(strings.TrimSuffix(g.Host, "."+Zone), ".")
+	_, err := url.ParseRequestURI(g.Target)
+	switch {
+	case err != nil, len(r.Auth) > maxText, !printable(r.Auth), strings.ContainsAny(r.Auth, " #"),
+		g.Port == "", strings.Trim(g.Port, alphanumerics+"-_") != "",
+		len(labels) > 5, len(labels) > 2 && !strings.HasSuffix(g.Host, "."+Zone),
+		slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil }):
+		return errorAt("auth", `invalid auth: name a task of this cluster, its port and a path, as in "sso:4180/oauth2/auth". For a shared password, use password = secret("site-password")`)
+	}
+	return r.validateAuthHeaders()
+}
+
+func (r *Route) validateAuthHeaders() error {
+	if len(r.AuthHeaders) > maxAuthHeaders {
+		return errorAt("auth_headers", "auth_headers must have at most %d entries", maxAuthHeaders)
+	}
+	headers := map[string]string{}
+	for _, name := range r.AuthHeaders {
+		headers[name] = ""
+	}
+	return checkRouteHeaders("auth_headers", headers)
+}
