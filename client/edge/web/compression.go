@@ -23,6 +23,12 @@ const (
 // compress makes the response use gzip if that is allowed and worthwhile. The library's own middleware doesn't serve,
 // because it holds back the headers of a stream, and has no limit on its memory.
 func (x *exchange) compress(res *http.Response) {
+	if res.StatusCode == http.StatusNotModified { // A cache looks for the tag that it has sent.
+		tag := compressedTag(res.Header)
+		if tag != "" && strings.Contains(strings.Join(x.in.Header["If-None-Match"], ","), tag) {
+			res.Header.Set("Etag", tag)
+		}
+	}
 	if !compressible(res) {
 		return
 	}
@@ -38,8 +44,8 @@ func (x *exchange) compress(res *http.Response) {
 	h.Set("Content-Encoding", "gzip")
 	h.Del("Content-Length")
 	h.Del("Accept-Ranges")
-	if tag := h.Get("Etag"); strings.HasPrefix(tag, `"`) {
-		h.Set("Etag", "W/"+tag)
+	if tag := compressedTag(h); tag != "" {
+		h.Set("Etag", tag)
 	}
 	writer, ok := x.proxy.compressors.Get().(*gzip.Writer)
 	if !ok {
@@ -51,6 +57,27 @@ func (x *exchange) compress(res *http.Response) {
 	})}
 	writer.Reset(&body.output)
 	res.Body = body
+}
+
+// compressedTagEnd marks the ETag of a compressed response. The instance's own tag would let a client continue the
+// download with uncompressed bytes, and a weak tag never satisfies If-Match.
+const compressedTagEnd = `-cube-gzip"`
+
+// compressedTag returns the ETag for the compressed form of a response, or "" if it has no strong tag.
+func compressedTag(h http.Header) string {
+	if tag, quoted := strings.CutSuffix(h.Get("Etag"), `"`); quoted && strings.HasPrefix(tag, `"`) {
+		return tag + compressedTagEnd
+	}
+	return ""
+}
+
+// restoreTags gives a request's conditions the tags that the instance knows. If-Range keeps the mark, so it fails.
+func restoreTags(h http.Header) {
+	for _, name := range [...]string{"If-Match", "If-None-Match", "If"} { // The last one is WebDAV's.
+		for i, value := range h[name] {
+			h[name][i] = strings.ReplaceAll(value, compressedTagEnd, `"`)
+		}
+	}
 }
 
 func compressible(res *http.Response) bool {

@@ -53,6 +53,7 @@ func (x *exchange) rewriteRequest(r *httputil.ProxyRequest) {
 	}
 	x.setForwardingHeaders(out.Header)
 	x.setIdentityHeaders(out.Header)
+	restoreTags(out.Header)
 	if x.route.Strip && x.route.Path != "" {
 		out.URL.Path = cmp.Or(x.rest, "/")
 		setSentPath(out.URL, x.escapedRest)
