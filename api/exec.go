@@ -8,6 +8,7 @@ type ExecRequest struct {
 	Command []string          // program and arguments; not interpreted by a shell
 	Env     map[string]string `json:",omitempty"` // extra variables to add to the instance's environment
 	WorkDir string            `json:",omitempty"` // default: the instance's working directory
+	User    string            `json:",omitempty"` // USER or USER:GROUP in a container; default: the instance's user
 	Stdin   bool              `json:",omitempty"` // connect stdin
 	TTY     bool              `json:",omitempty"` // allocate a terminal, which merges stdout and stderr
 	Size    WindowSize        // initial size of the terminal
@@ -35,6 +36,8 @@ func (r *ExecRequest) checkBuiltIn() error {
 	switch {
 	case len(r.Command) > 0 || r.Fresh || r.TTY || r.Port != 0 && r.Copy != nil:
 		return Errorf(CodeInvalid, "Port and Copy cannot be combined with each other, or with Command, Fresh or TTY")
+	case r.User != "":
+		return Errorf(CodeInvalid, "User is only allowed with Command")
 	case r.Copy != nil && (r.Copy.Path == "" || len(r.Copy.Path) > maxCopyPath || !printable(r.Copy.Path)):
 		return Errorf(CodeInvalid, "invalid path %.80q: specify a file or directory, such as /data", r.Copy.Path)
 	}
@@ -57,6 +60,9 @@ func (r *ExecRequest) Check() error {
 	}
 	if r.Fresh && r.Part != "" {
 		return Errorf(CodeInvalid, "a fresh container has no sidecars or hooks")
+	}
+	if len(r.User) > MaxNameLength || strings.Trim(r.User, alphanumerics+"-_.:") != "" {
+		return Errorf(CodeInvalid, "invalid user %.40q: use a name or an ID, such as postgres or 1000:1000", r.User)
 	}
 	for _, s := range r.Command {
 		if strings.ContainsRune(s, 0) {

@@ -32,7 +32,8 @@ Copies a file or a directory between this machine and a running instance, includ
 side as <name>:<path>. If the destination is a directory, the copy goes into it. To copy only a directory's contents,
 end the source with "/.". Existing files are replaced. Devices, sockets and pipes are left out.
 
-Files that you copy in belong to the instance's user. Unless they are in a volume, they are lost when it restarts.
+A file that you replace in a container keeps its owner. New files belong to the program's user or, if that is root, to
+the owner of their directory. Unless they are in a volume, they are lost when the instance restarts.
 
 You need the same permission as for 'cube task exec'. The audit log records the path.`,
 		example: `

@@ -23,7 +23,7 @@ type execFlags struct {
 	fresh            bool
 	memory           int64
 	instance         int
-	dir, part        string
+	dir, part, user  string
 	env              keyValues
 }
 
@@ -55,6 +55,7 @@ is lost. The audit log records who ran which program.`,
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
 $ cube task exec web -part proxy -- sh
+$ cube task exec -it -user postgres db -- psql
 $ cube task exec -fresh shop/web -- python manage.py shell
 $ cube task exec -i shop/db -- psql < dump.sql`,
 		flags: func(f *flag.FlagSet) {
@@ -68,6 +69,7 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.StringVar(&o.part, "part", "",
 				"Run the command in the sidecar or hook with this `name` instead of the main container.")
 			f.StringVar(&o.dir, "dir", "", "Run the command in this `directory`.")
+			f.StringVar(&o.user, "user", "", "Run the command as this `user` of the container, such as root or 1000:1000.")
 			f.Var(o.env, "env", "Set an environment variable, as `name=value`. Can be repeated.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -116,7 +118,7 @@ func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name stri
 func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
-		Fresh: o.fresh}
+		Fresh: o.fresh, User: o.user}
 	p := &attach.Client{Stdout: unguarded(s.Stdout), Stderr: unguarded(s.Stderr)}
 	if !o.tty { // With -t, the remote command is allowed to control the terminal.
 		_, stderrIsTerminal := terminalOf(p.Stderr)

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"cmp"
 	"maps"
 	"strconv"
 
@@ -22,6 +23,7 @@ func ConfigureOneOff(c *driver.Config, j *api.Job, session *driver.Console) {
 	if session != nil {
 		c.Console = session
 		maps.Copy(c.Env, session.Request.Env)
+		c.User = cmp.Or(session.Request.User, c.User)
 		if dir := session.Request.WorkDir; dir != "" {
 			c.WorkDir = dir
 		}

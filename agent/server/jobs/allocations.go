@@ -159,6 +159,7 @@ func (s *Service) recordExec(ctx context.Context, row model.AllocationRow, r api
 		value, _, _ = strings.Cut(value, "=")
 	}
 	e.Object = api.InstanceName(row.Job, row.Task, row.Slot)
-	e.Detail = auditlog.Fields("node", s.replica.Snapshot().NodeName(row.Node), key, value, "part", r.Part)
+	e.Detail = auditlog.Fields("node", s.replica.Snapshot().NodeName(row.Node), key, value, "part", r.Part,
+		"user", r.User)
 	return s.audit.RecordAccess(ctx, e)
 }

@@ -38,16 +38,26 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	if !r.In {
 		return files.write(out, r.Path)
 	}
-	status, err := os.ReadFile(path.Dir(root.Name()) + "/status")
-	_, uids, _ := strings.Cut(string(status), "\nUid:")
-	_, gids, _ := strings.Cut(string(status), "\nGid:")
-	_, noUser := fmt.Sscan(uids, &files.uid)
-	_, noGroup := fmt.Sscan(gids, &files.gid)
-	if err := cmp.Or(err, noUser, noGroup); err != nil {
+	if files.uid, files.gid, err = programUser(path.Dir(root.Name()), full.HostConfig.Init); err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
 	}
 	to := filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt, CheckName: refuseMountPoint}
 	return to.Extract(in)
+}
+
+// programUser returns the user that a container's program runs as now, given the directory of its first process. Many
+// programs start as root and then become another user, while the init that started them stays root.
+func programUser(proc string, hasInit *bool) (uid, gid int, _ error) {
+	status, err := os.ReadFile(proc + "/status")
+	children, _ := os.ReadFile(proc + "/task/" + path.Base(proc) + "/children") // Some kernels lack this file.
+	if ids := strings.Fields(string(children)); len(ids) > 0 && hasInit != nil && *hasInit {
+		status, err = os.ReadFile(path.Dir(proc) + "/" + ids[0] + "/status")
+	}
+	_, uids, _ := strings.Cut(string(status), "\nUid:")
+	_, gids, _ := strings.Cut(string(status), "\nGid:")
+	_, noUser := fmt.Sscan(uids, &uid)
+	_, noGroup := fmt.Sscan(gids, &gid)
+	return uid, gid, cmp.Or(err, noUser, noGroup)
 }
 
 // openProc opens a file in /proc of a container's first process. It returns CodeNotSupported if the agent can't.
@@ -144,9 +154,10 @@ func refuseMountPoint(dir *os.Root, name string) error {
 	}
 }
 
-// adopt gives a new entry to the container's user. It refuses the container's tmpfs mounts, where the agent's writes
-// wouldn't count toward the memory limit.
-func (c containerFiles) adopt(dir *os.Root, name string) error {
+// adopt gives a new entry to the owner of the file that it replaces, or else to the program's user. If that is root,
+// which can read everything anyway, the directory's owner gets it. It refuses the container's tmpfs mounts, where the
+// agent's writes wouldn't count toward the memory limit.
+func (c containerFiles) adopt(dir *os.Root, temporary, name string) error {
 	f, err := dir.Open(".")
 	if err != nil {
 		return err
@@ -161,7 +172,14 @@ func (c containerFiles) adopt(dir *os.Root, name string) error {
 	if fs.Blocks == 0 || fs.Type == unix.TMPFS_MAGIC && !slices.ContainsFunc(c.mounts, holds) {
 		return errors.New("the directory is in memory. Choose one on disk, or a volume")
 	}
-	_ = dir.Lchown(name, c.uid, c.gid) // Some network file systems refuse this.
+	uid, gid := c.uid, c.gid
+	var old unix.Stat_t
+	if unix.Fstatat(int(f.Fd()), name, &old, unix.AT_SYMLINK_NOFOLLOW) == nil {
+		uid, gid = int(old.Uid), int(old.Gid)
+	} else if uid == 0 {
+		uid, gid = int(own.Uid), int(own.Gid)
+	}
+	_ = dir.Lchown(temporary, uid, gid) // Some network file systems refuse this.
 	return nil
 }
 

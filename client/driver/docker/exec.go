@@ -93,7 +93,7 @@ func (d *Driver) createExec(ctx context.Context, h driver.Handle, r *driver.Exec
 		env = append(env, k+"="+r.Env[k])
 	}
 	o := container.ExecOptions{
-		Cmd: r.Command, Env: env, WorkingDir: r.WorkDir, Tty: r.TTY, DetachKeys: detachKeys,
+		Cmd: r.Command, Env: env, WorkingDir: r.WorkDir, User: r.User, Tty: r.TTY, DetachKeys: detachKeys,
 		AttachStdin: r.Stdin != nil, AttachStdout: true, AttachStderr: true,
 	}
 	callCtx, cancel := d.withTimeout(ctx)

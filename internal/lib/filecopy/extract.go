@@ -20,8 +20,8 @@ type Destination struct {
 	// Name is the copy's name in a directory. If it is empty, the archive chooses.
 	Name    string
 	OpenDir func(path string) (*os.Root, error)
-	// Created is called for each new entry while it is still empty, and can refuse it. It may be nil.
-	Created func(dir *os.Root, name string) error
+	// Created is called for each new entry while it is empty and has a temporary name, and can refuse it. It may be nil.
+	Created func(dir *os.Root, temporary, name string) error
 	// CheckName is called with the name that an entry is going to take or replace, and can refuse it. It may be nil.
 	CheckName func(dir *os.Root, name string) error
 }
@@ -124,7 +124,7 @@ func (d Destination) create(root *os.Root, name string, h *tar.Header, content i
 		err = d.CheckName(dir, name)
 	}
 	if err == nil && d.Created != nil {
-		err = d.Created(dir, temporary)
+		err = d.Created(dir, temporary, name)
 	}
 	if file != nil {
 		if err == nil {
