@@ -16,6 +16,8 @@ type Build struct {
 	Args       map[string]string `json:",omitempty"`
 	Secrets    []BuildSecret     `json:",omitempty"`
 	SSH        bool              `json:",omitempty"` // the build may use the user's SSH agent
+	Pull       bool              `json:",omitempty"` // look for newer base images
+	NoCache    bool              `json:",omitempty"` // run every step again
 
 	// SensitiveArgs has the values for which Args holds RedactedValue. Only the CLI needs them, so they aren't stored.
 	SensitiveArgs SensitiveValues `json:"-"`
@@ -31,7 +33,8 @@ type BuildSecret struct {
 // Equal reports whether b and o have the same settings.
 func (b Build) Equal(o Build) bool {
 	return b.Task == o.Task && b.Context == o.Context && b.Dockerfile == o.Dockerfile && b.Target == o.Target &&
-		b.Platform == o.Platform && maps.Equal(b.Args, o.Args) && slices.Equal(b.Secrets, o.Secrets) && b.SSH == o.SSH
+		b.Platform == o.Platform && maps.Equal(b.Args, o.Args) && slices.Equal(b.Secrets, o.Secrets) &&
+		b.SSH == o.SSH && b.Pull == o.Pull && b.NoCache == o.NoCache
 }
 
 // Builds returns the build blocks of the job's task file.

@@ -55,6 +55,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 	for _, j := range file.Jobs {
 		for _, b := range j.Builds() {
 			i := builtImage{namespace: j.RootNamespace(), task: b.Task}
+			b.Pull = b.Pull || sub.Pull == api.PullAll
 			tag, err := buildImage(ctx, s, files, j, b)
 			if err == nil {
 				err = i.export(ctx, s, tag, pushTo, images)
@@ -99,6 +100,12 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 	// of different projects or branches don't export each other's images.
 	tag := fmt.Sprintf("cube-build/%s:%.6x", b.Task, sha256.Sum256(fmt.Appendf(nil, "%s %q", j.Name, options)))
 	args := []string{"build", "--tag=" + tag}
+	if b.Pull {
+		args = append(args, "--pull")
+	}
+	if b.NoCache {
+		args = append(args, "--no-cache")
+	}
 	if s.Getenv("BUILDX_BUILDER") != "" {
 		// Such a builder may keep the result to itself, and the tag would still refer to an earlier build.
 		args = append(args, "--load")

@@ -139,7 +139,7 @@ func printRerunHints(ctx context.Context, s *session, cluster api.Cluster, r *ap
 }
 
 func pullVar(f *flag.FlagSet, pull *bool) {
-	f.BoolVar(pull, "pull", false, "Follow moved image tags even for tasks that have data, such as databases. Fail if a registry doesn't answer.")
+	f.BoolVar(pull, "pull", false, "Follow moved image tags even for tasks that have data, such as databases, and refresh the base images of builds. Fail if a registry doesn't answer.")
 }
 
 func pullPolicy(pull bool) api.PullPolicy {

@@ -26,6 +26,8 @@ func (p *parser) readBuild(b *body, j *api.Job, t *api.Task) {
 		r.hideIn(&build.SensitiveArgs, "")
 		r.stringMap("args", &build.Args, hideSensitive)
 		r.boolean("ssh", &build.SSH)
+		r.boolean("pull", &build.Pull)
+		r.boolean("no_cache", &build.NoCache)
 		r.each("secret", 1, func(s *body) { build.Secrets = append(build.Secrets, readBuildSecret(s)) })
 		if r.finish(); r.hasErrors() || p.collector != nil {
 			return

@@ -77,6 +77,12 @@ func (s *service) writeBuild(task *node) {
 	}
 	s.set(block, "platform", quote(s.spec.Platform), "platform")
 	s.setMap(block, "args", b.Args.ToMapping(), "build.args")
+	if b.Pull {
+		s.set(block, "pull", "true", "build.pull")
+	}
+	if b.NoCache {
+		s.set(block, "no_cache", "true", "build.no_cache")
+	}
 	for _, key := range b.SSH {
 		if key.ID != "default" || key.Path != "" {
 			s.refuse(block.what+".ssh", "only default is supported: add the key to your SSH agent")
