@@ -21,6 +21,8 @@ type Secrets interface {
 	// SetSecret stores a value and rolls it out to the jobs that use the secret. Setting the current value again does
 	// not create a version.
 	SetSecret(ctx context.Context, name string, value []byte, w WriteMeta) (*SecretChange, error)
+	// SetSecrets is like SetSecret for several secrets. It stores all or none, and each job gets one new version.
+	SetSecrets(ctx context.Context, r SecretBatch, w WriteMeta) (*SecretChange, error)
 	// RevertSecret is like SetSecret, but takes the value from an earlier version.
 	RevertSecret(ctx context.Context, name string, r SecretRevert, w WriteMeta) (*SecretChange, error)
 	// DeleteSecret deletes all versions of a secret. It returns CodeConflict if a job needs the secret.
@@ -65,6 +67,54 @@ type SecretChange struct {
 	Skipped []string `json:",omitempty"`
 	// Routes lists the routes whose password this is. They use the new value at once.
 	Routes []string `json:",omitempty"`
+	// Others lists the remaining secrets of a batch. Name is the first in alphabetical order.
+	Others []StoredSecret `json:",omitempty"`
+}
+
+// StoredSecret is the result for one secret of a batch.
+type StoredSecret struct {
+	Name    string
+	Version uint64
+	Changed bool // false if the secret already had this value
+}
+
+// A batch is one entry in the Raft log.
+const (
+	maxBatchSecrets = 100
+	maxBatchBytes   = 4 * MaxSecretSize
+)
+
+// SecretBatch holds new values for secrets of one namespace.
+type SecretBatch struct {
+	Values map[string][]byte // required; by name
+}
+
+// Complete validates the batch, and makes its names canonical.
+func (b *SecretBatch) Complete() error {
+	names, values, size := sortedKeys(b.Values), map[string][]byte{}, 0
+	if len(names) == 0 || len(names) > maxBatchSecrets {
+		return Errorf(CodeInvalid, "set between 1 and %d secrets at once, got %d", maxBatchSecrets, len(names))
+	}
+	for _, given := range names {
+		name, err := CheckSecretName(given)
+		if err != nil {
+			return err
+		}
+		size += len(b.Values[given])
+		switch err := CheckSecretValue(b.Values[given]); {
+		case err != nil:
+			return fmt.Errorf("%s: %w", name, err)
+		case values[name] != nil:
+			return Errorf(CodeInvalid, "secret %q is given twice", name)
+		case NamespaceOf(name) != NamespaceOf(names[0]):
+			return Errorf(CodeInvalid, "%q and %q are in different namespaces: set them separately", names[0], name)
+		case size > maxBatchBytes:
+			return Errorf(CodeTooLarge, "the values must not exceed %d KiB in total", maxBatchBytes>>10)
+		}
+		values[name] = b.Values[given]
+	}
+	b.Values = values
+	return nil
 }
 
 // CheckSecretName validates the name of a secret and returns it in canonical form, which has no "default:" prefix.

@@ -22,7 +22,7 @@ func (c *command) applyNamespace(s *session, args []string) (err error) {
 	if err := api.CheckName(g.namespace); g.namespace != "" && err != nil {
 		return fmt.Errorf("%s %.80q %w", source, g.namespace, err)
 	}
-	if c.secretArg {
+	if c.secretArg && len(args) > 0 {
 		args[0] = api.ResolveName(g.namespace, args[0])
 		return s.checkNamespaceFlag(args[0])
 	}

@@ -27,7 +27,7 @@ $ cube secret revert api-token 3`,
 			if err != nil {
 				return err
 			}
-			return changeSecret(ctx, s, &o, "reverting", args[0],
+			return changeSecret(ctx, s, &o, fmt.Sprintf("reverting secret %q", args[0]),
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.SecretChange, error) {
 					return c.RevertSecret(ctx, args[0], api.SecretRevert{To: to}, w)
 				})

@@ -101,6 +101,7 @@ var commandTypes = [...]commandType{
 	80: command[SetRouteFailures]("set-route-failures"),
 	81: command[RecordRefusedUpload]("record-refused-upload"),
 	82: command[RecordVolumeLog]("record-volume-log"),
+	85: command[SetSecrets]("set-secrets"),
 	90: command[DeletePreview]("delete-preview"),
 }
 

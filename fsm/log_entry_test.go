@@ -152,6 +152,7 @@ func everyCommand() []*Command {
 		&CommitPlan{Plan: preempt}, &CommitPlan{Plan: retried}, &UpdateStatuses{Reports: reports},
 		&UpdateStatuses{},
 		&Reap{Allocations: []api.ID{1}, Evaluations: []api.ID{2}, Jobs: []string{"web"}, Nodes: []string{"n1"}},
+		&SetSecrets{Secrets: []SetSecret{{Name: "db", Sealed: []byte{0, 255}}}},
 		&SetSecret{Name: "db", Sealed: []byte{0, 255}},
 		&RevertSecret{Name: "db", SecretRevert: api.SecretRevert{To: 1}},
 		&DeleteSecret{Name: "db"},

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -116,6 +117,9 @@ type SetSecret struct {
 	Sealed []byte
 }
 
+// SetSecrets is like SetSecret for several secrets of one namespace. Result.Registered starts with all of them, by name.
+type SetSecrets struct{ Secrets []SetSecret }
+
 // RevertSecret is like SetSecret, but copies the value of an earlier version.
 type RevertSecret struct {
 	Name string
@@ -126,48 +130,76 @@ type RevertSecret struct {
 type DeleteSecret struct{ Name string }
 
 func (b *SetSecret) apply(s *state, who string) Result {
-	return s.setSecret(b.Name, SecretVersion{Sealed: b.Sealed, SetBy: who})
+	return s.setSecrets(map[string]SecretVersion{b.Name: {Sealed: b.Sealed}}, who)
 }
 
-func (s *state) setSecret(name string, v SecretVersion) Result {
-	c, ok := s.secrets.Get(&Secret{Name: name})
-	if !ok {
-		c = &Secret{Name: name}
+func (b *SetSecrets) apply(s *state, who string) Result {
+	values := map[string]SecretVersion{}
+	for _, c := range b.Secrets {
+		values[c.Name] = SecretVersion{Sealed: c.Sealed}
 	}
-	users, pinned := s.secretUsers(name)
-	before := c
-	changed := len(c.Versions) == 0 || !bytes.Equal(c.Versions[0].Sealed, v.Sealed)
-	if changed {
-		v.Version = c.Last + 1
-		v.SetAt = s.time()
-		kept := []SecretVersion{v}
-		for _, old := range c.Versions {
-			if len(kept) < keptVersions || pinned[old.Version] {
-				kept = append(kept, old)
-			}
+	if len(values) == 0 {
+		return s.done()
+	}
+	return s.setSecrets(values, who)
+}
+
+func (s *state) setSecrets(values map[string]SecretVersion, who string) Result {
+	var before, next []*Secret
+	var users []*job
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		c, ok := s.secrets.Get(&Secret{Name: name})
+		if !ok {
+			c = &Secret{Name: name}
 		}
-		c = &Secret{Name: name, Last: v.Version, Versions: kept}
+		v := values[name]
+		v.SetAt = s.time()
+		v.SetBy = who
+		own, pinned := s.secretUsers(name)
+		users = append(users, own...)
+		before = append(before, c)
+		next = append(next, c.withValue(v, pinned))
 	}
-	if err := s.checkStoredSecret(before, c, users); err != nil {
+	slices.SortFunc(users, func(a, b *job) int { return cmp.Compare(a.name, b.name) })
+	users = slices.Compact(users)
+	if err := s.checkStoredSecrets(before, next, users); err != nil {
 		return refused(s.index, err)
 	}
-	if changed || len(c.RolledBack) > 0 {
-		s.putSecret(&Secret{Name: name, Last: c.Last, Versions: c.Versions})
-	}
 	r := s.done()
-	r.Registered = []RegisteredJob{{Name: name, Version: c.Last, Changed: changed}}
+	for i, c := range next {
+		changed := c != before[i]
+		if changed || len(c.RolledBack) > 0 {
+			s.putSecret(&Secret{Name: c.Name, Last: c.Last, Versions: c.Versions})
+		}
+		r.Registered = append(r.Registered, RegisteredJob{Name: c.Name, Version: c.Last, Changed: changed})
+	}
 	// Do this even if the value is unchanged, so that setting the secret again retries a rollout that was reverted.
 	for _, row := range users {
-		switch spec := rotated(row.current(), c); {
+		switch spec := rotated(row.current(), next); {
 		case spec == nil:
 		case s.rolloutHalted(row):
 			r.Registered = append(r.Registered, RegisteredJob{Name: row.name, Version: row.current().Version})
 		default:
-			spec.SubmittedBy = v.SetBy
-			r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: v.SetBy}))
+			spec.SubmittedBy = who
+			r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseSecret, who: who}))
 		}
 	}
 	return r
+}
+
+// withValue returns the secret with v as its next version, or c itself if it already has that value.
+func (c *Secret) withValue(v SecretVersion, pinned map[uint64]bool) *Secret {
+	if len(c.Versions) > 0 && bytes.Equal(c.Versions[0].Sealed, v.Sealed) {
+		return c
+	}
+	v.Version = c.Last + 1
+	kept := []SecretVersion{v}
+	for _, old := range c.Versions {
+		if len(kept) < keptVersions || pinned[old.Version] {
+			kept = append(kept, old)
+		}
+	}
+	return &Secret{Name: c.Name, Last: v.Version, Versions: kept}
 }
 
 // RevertTarget returns the version that a revert would restore.
@@ -190,7 +222,7 @@ func (b *RevertSecret) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	return s.setSecret(b.Name, SecretVersion{Sealed: to.Sealed, SetBy: who, CopyOf: to.Version})
+	return s.setSecrets(map[string]SecretVersion{b.Name: {Sealed: to.Sealed, CopyOf: to.Version}}, who)
 }
 
 func (b *DeleteSecret) apply(s *state, _ string) Result {
@@ -294,16 +326,25 @@ func (t *tables) secretVersionFor(job string, c *Secret) uint64 {
 	return c.Last
 }
 
-// rotated returns a copy of j that uses the secret's current version, or nil if j should not be updated. Stopped jobs
+// rotated returns a copy of j that uses the secrets' current versions, or nil if j should not be updated. Stopped jobs
 // and batch jobs are skipped, because a new version would run them again.
-func rotated(j *api.Job, c *Secret) *api.Job {
+func rotated(j *api.Job, secrets []*Secret) *api.Job {
 	versions := j.SecretVersions()
-	if v, uses := versions[c.Name]; !uses || v == c.Last || j.Stopped || j.Type.Completes() && !j.Launches() {
+	var changed []string
+	for _, c := range secrets {
+		if v, uses := versions[c.Name]; uses && v != c.Last {
+			versions[c.Name] = c.Last
+			changed = append(changed, c.Name)
+		}
+	}
+	if len(changed) == 0 || j.Stopped || j.Type.Completes() && !j.Launches() {
 		return nil
 	}
-	versions[c.Name] = c.Last
 	spec := *j.WithSecretVersions(versions)
-	spec.Origin = reason.SecretChanged.New(c.Name, c.Last)
+	spec.Origin = reason.SecretChanged.New(changed[0], versions[changed[0]])
+	if len(changed) > 1 {
+		spec.Origin = reason.SecretsChanged.New(brief.List(changed, 3))
+	}
 	return &spec
 }
 

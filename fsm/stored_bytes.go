@@ -119,20 +119,24 @@ func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
 	return nil
 }
 
-// checkStoredSecret returns an error unless there is room for next, and for the job versions that roll it out.
-func (t *tables) checkStoredSecret(old, next *Secret, users []*job) error {
-	n := next.bytes() - old.bytes()
-	if len(old.Versions) == 0 {
-		if err := t.checkStored(api.RootNamespaceOf(next.Name), n); err != nil {
-			return err
+// checkStoredSecrets returns an error unless there is room for next, and for the job versions that roll it out.
+func (t *tables) checkStoredSecrets(old, next []*Secret, users []*job) error {
+	var n, created int64
+	for i, c := range next {
+		n += c.bytes() - old[i].bytes()
+		if len(old[i].Versions) == 0 {
+			created += c.bytes() - old[i].bytes()
 		}
+	}
+	if err := t.checkStored(api.NamespaceOf(next[0].Name), created); err != nil {
+		return err
 	}
 	for _, row := range users {
 		if rotated(row.current(), next) != nil {
 			n += row.versions[0].bytes
 		}
 	}
-	return t.checkStoredCopy(next.Name, n) // A full namespace must be able to replace a leaked password.
+	return t.checkStoredCopy(next[0].Name, n) // A full namespace must be able to replace a leaked password.
 }
 
 // AlmostFullNamespaces returns the namespaces that store more than four fifths of their limit, sorted by name.

@@ -31,6 +31,10 @@ func (h *handler) secretRoutes(service api.Secrets) []Route {
 		signature: service.SetSecret, body: rawBody,
 		handler: write(setSecret(service)),
 	}, {
+		Pattern: "POST /v1/secrets", summary: "Set several secrets at once",
+		Capability: api.CapSecretWrite, Scope: ScopeFiltered, Action: "secret.set.batch",
+		handler: writeBody("", withoutID(service.SetSecrets)),
+	}, {
 		Pattern: "POST /v1/secrets/{name}/revert", summary: "Restore an earlier value of a secret",
 		Capability: api.CapSecretWrite, Scope: ScopeName, Action: "secret.revert",
 		handler: writeOptions("name", service.RevertSecret),

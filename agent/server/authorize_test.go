@@ -37,6 +37,8 @@ func requestFor(w cubetest.Tenants, r httpapi.Route, namespace string) (request 
 	switch r.Action {
 	case "job.submit", "job.plan":
 		return request, api.Submission{Job: cubetest.TenantJob(namespace+":new", 0)}, true
+	case "secret.set.batch":
+		return request, api.SecretBatch{Values: map[string][]byte{namespace + ":new": {1}}}, true
 	case "volume.create":
 		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
 	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.backup.rehearse", "volume.restore":

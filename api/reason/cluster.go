@@ -11,6 +11,7 @@ const (
 	Reverted        = Args2[uint64, string]("reverted")            // version, tag (if selected by tag)
 	RolledBack      = Args3[uint64, uint64, Reason]("rolled-back") // version, failed version, why it failed
 	SecretChanged   = Args2[string, uint64]("secret-changed")      // secret, its version
+	SecretsChanged  = Args1[string]("secrets-changed")             // their names
 	RestartOf       = Args2[uint64, string]("restart-of")          // version, task or instances (empty for all)
 	LaunchedFor     = Args1[string]("launched-for")                // scheduled time (RFC 3339)
 	Dispatched      = Args1[string]("dispatched")                  // ID of the request (optional)

@@ -44,6 +44,11 @@ func (c *Client) SetSecret(ctx context.Context, name string, value []byte, w api
 	return change, nil
 }
 
+// SetSecrets implements api.Secrets.
+func (c *Client) SetSecrets(ctx context.Context, r api.SecretBatch, w api.WriteMeta) (*api.SecretChange, error) {
+	return post[*api.SecretChange](ctx, c, "/v1/secrets", r, w)
+}
+
 // RevertSecret implements api.Secrets.
 func (c *Client) RevertSecret(ctx context.Context, name string, r api.SecretRevert,
 	w api.WriteMeta) (*api.SecretChange, error) {

@@ -30,7 +30,8 @@ var clusterTexts = map[reason.Kind]string{
 	reason.RunNotPlaced:    "{1} is still waiting for a node",
 	reason.JobStillRuns:    "{1} is still running",
 
-	reason.SecretChanged: "secret {1} changed to version {2}",
+	reason.SecretsChanged: "secrets {1} changed",
+	reason.SecretChanged:  "secret {1} changed to version {2}",
 
 	reason.Tagged:   "version {1} tagged {2}",
 	reason.Untagged: "tag {2} removed from version {1}",

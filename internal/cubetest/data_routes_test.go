@@ -22,6 +22,8 @@ func irrelevantRoutes() map[string]string {
 			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt /operator/network`,
 		"it only affects the images in the store": `/images /images/uploads /images/uploads/{digest} /images/delete`,
 		"it only affects which servers vote":      `/operator/leave /operator/restart-lock`,
+		// TestSetSeveralSecrets in package command checks this.
+		"it has the same effects as /secrets/{name}": `/secrets`,
 		// TestRemovingAServerGuardsItsData in package command checks this.
 		"it removes a node with the same command as /nodes/{id}/remove": `/operator/raft/peers/{id}/remove`,
 		"it only changes a label, and data is bound to IDs":             `/jobs/{name}/tag /nodes/{id}/rename`,

@@ -3,8 +3,11 @@ package secrets
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
+	"cube/agent/server/auditlog"
 	"cube/agent/server/keyring"
 	"cube/agent/server/replica"
 	"cube/api"
@@ -132,7 +135,27 @@ func (s *Service) SetSecret(ctx context.Context, name string, value []byte,
 	if err != nil {
 		return nil, err
 	}
-	return s.writeSecret(ctx, name, &fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, value)}, w)
+	return s.writeSecret(ctx, &fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, value)}, w, name)
+}
+
+// SetSecrets implements api.Secrets.
+func (s *Service) SetSecrets(ctx context.Context, r api.SecretBatch, w api.WriteMeta) (*api.SecretChange, error) {
+	if err := cmp.Or(r.Complete(), s.replica.CheckWrite(w)); err != nil {
+		return nil, err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return nil, err
+	}
+	names, command := slices.Sorted(maps.Keys(r.Values)), &fsm.SetSecrets{}
+	for _, name := range names {
+		if err := api.PermissionsFrom(ctx).RequireFor(api.CapSecretWrite, name); err != nil {
+			return nil, err
+		}
+		command.Secrets = append(command.Secrets,
+			fsm.SetSecret{Name: name, Sealed: keyring.SealSecret(key, name, r.Values[name])})
+	}
+	return s.writeSecret(ctx, command, auditlog.About(w, strings.Join(names, " "), ""), names...)
 }
 
 // RevertSecret implements api.Secrets.
@@ -156,14 +179,17 @@ func (s *Service) RevertSecret(ctx context.Context, name string, r api.SecretRev
 			return nil, err
 		}
 	}
-	return s.writeSecret(ctx, c.Name, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, w)
+	return s.writeSecret(ctx, &fsm.RevertSecret{Name: c.Name, SecretRevert: r}, w, c.Name)
 }
 
-// writeSecret commits a change to a secret.
-func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
-	w api.WriteMeta) (*api.SecretChange, error) {
-	if err := s.access.NewHostCheck(ctx).SecretUsers(name); err != nil {
-		return nil, err
+// writeSecret commits a change to the named secrets.
+func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMeta,
+	names ...string) (*api.SecretChange, error) {
+	check := s.access.NewHostCheck(ctx)
+	for _, name := range names {
+		if err := check.SecretUsers(name); err != nil {
+			return nil, err
+		}
 	}
 	snapshot := s.replica.Snapshot()
 	r, err := s.replica.WriteJobs(body, w)
@@ -173,16 +199,22 @@ func (s *Service) writeSecret(ctx context.Context, name string, body fsm.Body,
 	secret := r.Jobs[0] // see fsm.SetSecret
 	change := &api.SecretChange{Name: secret.Name, Version: secret.Version, Changed: secret.Changed,
 		Registered: api.Registered{Index: r.Index, Jobs: []api.RegisteredJob{}}}
-	for _, j := range r.Jobs[1:] {
+	for _, c := range r.Jobs[1:len(names)] {
+		change.Others = append(change.Others, api.StoredSecret{Name: c.Name, Version: c.Version, Changed: c.Changed})
+	}
+	for _, j := range r.Jobs[len(names):] {
 		if j.Changed {
 			change.Jobs = append(change.Jobs, j)
-			change.Warnings = append(change.Warnings, dataWarnings(snapshot.Job(j.Name), name)...)
+			for _, name := range names {
+				change.Warnings = append(change.Warnings, dataWarnings(snapshot.Job(j.Name), name)...)
+			}
 		} else {
 			change.Skipped = append(change.Skipped, j.Name)
 		}
 	}
 	for r := range snapshot.Routes() {
-		if r.Password != "" && api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret()) == name {
+		if r.Password != "" &&
+			slices.Contains(names, api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret())) {
 			change.Routes = append(change.Routes, r.Pattern())
 		}
 	}
