@@ -53,11 +53,11 @@ func (r *Route) validateGateway() error {
 	g := r.Gateway()
 	labels := strings.Split(strings.TrimSuffix(g.Host, "."+Zone), ".")
 	_, err := url.ParseRequestURI(g.Target)
-	switch {
-	case err != nil, len(r.Auth) > maxText, !printable(r.Auth), strings.ContainsAny(r.Auth, " #"),
-		g.Port == "", strings.Trim(g.Port, alphanumerics+"-_") != "",
-		len(labels) > 5, len(labels) > 2 && !strings.HasSuffix(g.Host, "."+Zone),
-		slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil }):
+	validHost := (len(labels) <= 2 || len(labels) <= 5 && strings.HasSuffix(g.Host, "."+Zone)) &&
+		!slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil })
+	validPort := g.Port != "" && strings.Trim(g.Port, alphanumerics+"-_") == ""
+	validTarget := err == nil && printable(g.Target) && !strings.ContainsAny(g.Target, " #")
+	if !validHost || !validPort || !validTarget || len(r.Auth) > maxText {
 		return errorAt("auth", `invalid auth: name a task of this cluster, its port and a path, as in "sso:4180/oauth2/auth". For a shared password, use password = secret("site-password")`)
 	}
 	return r.validateAuthHeaders()

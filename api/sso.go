@@ -94,7 +94,8 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: use CLAIM=VALUE, as in %.40s:groups=dev. In a value, write a comma as %%2C", part, provider)
 		}
 		if strings.Contains(escaped, "*") {
-			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards", part)
+			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards",
+				part)
 		}
 		set.Claims = append(set.Claims, Claim{name, value})
 	}

@@ -69,7 +69,8 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.StringVar(&o.part, "part", "",
 				"Run the command in the sidecar or hook with this `name` instead of the main container.")
 			f.StringVar(&o.dir, "dir", "", "Run the command in this `directory`.")
-			f.StringVar(&o.user, "user", "", "Run the command as this `user` of the container, such as root or 1000:1000.")
+			f.StringVar(&o.user, "user", "",
+				"Run the command as this `user` of the container, such as root or 1000:1000.")
 			f.Var(o.env, "env", "Set an environment variable, as `name=value`. Can be repeated.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {

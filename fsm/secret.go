@@ -117,7 +117,7 @@ type SetSecret struct {
 	Sealed []byte
 }
 
-// SetSecrets is like SetSecret for several secrets of one namespace. Result.Registered starts with all of them, by name.
+// SetSecrets is like SetSecret for several secrets of one namespace. Result.Registered starts with them, by name.
 type SetSecrets struct{ Secrets []SetSecret }
 
 // RevertSecret is like SetSecret, but copies the value of an earlier version.

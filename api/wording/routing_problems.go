@@ -76,7 +76,8 @@ const Standby = "standby: a routing-only check does not pass"
 // LostRestrictions warns about the routes to which a job's next version admits more visitors.
 func LostRestrictions(before, next *api.Job) (warnings []api.Problem) {
 	for _, pattern := range before.RestrictionsMissingIn(next) {
-		warnings = append(warnings, JobWarning(next.Name, pattern+" loses its 'password', 'auth' or 'from' setting", ""))
+		warnings = append(warnings,
+			JobWarning(next.Name, pattern+" loses its 'password', 'auth' or 'from' setting", ""))
 	}
 	return warnings
 }

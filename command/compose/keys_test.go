@@ -28,7 +28,7 @@ func honoredKeys() map[string]string {
 			platform ports privileged profiles pull_policy read_only restart runtime scale secrets security_opt shm_size
 			stdin_open stop_grace_period stop_signal sysctls tmpfs tty ulimits user userns_mode uts volumes volumes_from
 			working_dir`,
-		"services.*.build.":                         "args context dockerfile platforms secrets secrets.[].source secrets.[].target ssh target",
+		"services.*.build.":                         "args context dockerfile no_cache platforms pull secrets secrets.[].source secrets.[].target ssh target",
 		"services.*.configs.[].":                    fileUse,
 		"services.*.secrets.[].":                    fileUse,
 		"services.*.depends_on.*.":                  "condition required restart",

@@ -36,7 +36,7 @@ func RefusedKeys() map[tree.Path]string {
 			"driver_opts gw_priority interface_name link_local_ips mac_address use_service_name_alias",
 			"remove it to use Docker's default"},
 		{"services.*.build.",
-			"additional_contexts dockerfile_inline entitlements extra_hosts labels network no_cache no_cache_filter privileged pull shm_size ulimits",
+			"additional_contexts dockerfile_inline entitlements extra_hosts labels network no_cache_filter privileged shm_size ulimits",
 			pushInstead},
 	} {
 		for key := range strings.FieldsSeq(row.keys) {

@@ -68,7 +68,7 @@ func (s *Service) checkOrigin(r api.SSOStart) error {
 	// Other ports of the UI's host may belong to tasks. A load balancer has the default port.
 	snapshot := s.replica.Snapshot()
 	if host := snapshot.UIHost().Host; r.Browser && host != "" && r.Origin != "" &&
-		(r.Origin == "https://"+host || r.Origin == strings.TrimSuffix(s.ingress.UIURL(snapshot), "/")) {
+		(r.Origin == "https://"+host || r.Origin == s.ingress.UIURL(snapshot)) {
 		return nil
 	}
 	return api.Errorf(api.CodeInvalid,

@@ -125,7 +125,8 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 // recordFailure audits a failed authentication. The entry has nothing from the request, so that repetitions merge.
 func (s *Service) recordFailure(w api.WriteMeta, err error) {
 	if w.Audit != nil && api.CodeOf(err) == api.CodeUnauthenticated {
-		s.audit.RecordRefusal(api.AuditEntry{Action: "authenticate", From: w.Audit.From, Detail: "single sign-on failed"})
+		s.audit.RecordRefusal(api.AuditEntry{Action: "authenticate", From: w.Audit.From,
+			Detail: "single sign-on failed"})
 	}
 }
 

@@ -38,7 +38,8 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	if !r.In {
 		return files.write(out, r.Path)
 	}
-	if files.uid, files.gid, err = programUser(path.Dir(root.Name()), full.HostConfig.Init); err != nil {
+	hasInit := full.HostConfig.Init != nil && *full.HostConfig.Init || isInit(full.Path)
+	if files.uid, files.gid, err = programUser(path.Dir(root.Name()), hasInit); err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
 	}
 	to := filecopy.Destination{Path: r.Path, OpenDir: files.openDir, Created: files.adopt, CheckName: refuseMountPoint}
@@ -47,10 +48,10 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 
 // programUser returns the user that a container's program runs as now, given the directory of its first process. Many
 // programs start as root and then become another user, while the init that started them stays root.
-func programUser(proc string, hasInit *bool) (uid, gid int, _ error) {
+func programUser(proc string, hasInit bool) (uid, gid int, _ error) {
 	status, err := os.ReadFile(proc + "/status")
 	children, _ := os.ReadFile(proc + "/task/" + path.Base(proc) + "/children") // Some kernels lack this file.
-	if ids := strings.Fields(string(children)); len(ids) > 0 && hasInit != nil && *hasInit {
+	if ids := strings.Fields(string(children)); len(ids) > 0 && hasInit {
 		status, err = os.ReadFile(path.Dir(proc) + "/" + ids[0] + "/status")
 	}
 	_, uids, _ := strings.Cut(string(status), "\nUid:")

@@ -27,6 +27,9 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 	if r.Stdin != nil {
 		defer r.Stdin.Close()
 	}
+	if r.User != "" {
+		return -1, api.Errorf(api.CodeNotSupported, "only the docker driver can run a command as another user")
+	}
 	run, program, err := d.running(h)
 	if err != nil {
 		return -1, err

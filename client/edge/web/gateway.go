@@ -57,7 +57,8 @@ func (x *exchange) askGateway() (res *http.Response, body []byte, err error) {
 	defer cancel()
 	to := &model.IngressRoute{Service: x.route.AuthService}
 	// As a trusted proxy's, its connections are never reserved for one client.
-	ask := &exchange{proxy: x.proxy, client: &clientConn{}, origin: origin{trusted: true}, route: &route{IngressRoute: to}}
+	ask := &exchange{proxy: x.proxy, client: &clientConn{}, origin: origin{trusted: true},
+		route: &route{IngressRoute: to}}
 	service, err := ask.lookup(ctx)
 	if err != nil {
 		return nil, nil, err

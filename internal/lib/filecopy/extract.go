@@ -20,7 +20,7 @@ type Destination struct {
 	// Name is the copy's name in a directory. If it is empty, the archive chooses.
 	Name    string
 	OpenDir func(path string) (*os.Root, error)
-	// Created is called for each new entry while it is empty and has a temporary name, and can refuse it. It may be nil.
+	// Created is called for each new entry while it is still empty, and can refuse it. It may be nil.
 	Created func(dir *os.Root, temporary, name string) error
 	// CheckName is called with the name that an entry is going to take or replace, and can refuse it. It may be nil.
 	CheckName func(dir *os.Root, name string) error
