@@ -61,6 +61,8 @@ func navigation() []group {
 			{"security", "Security model", "What Cube does and doesn't protect against."},
 			{"private-network", "The private network", "Which ports to open, and what is public or encrypted."},
 			{"authentication", "Authentication", "Authenticate users and programs."},
+			{"single-sign-on", "Single sign-on", "Sign in with your organization's accounts."},
+			{"protect-a-site", "Protect a site", "Put a sign-in in front of a route."},
 			{"access", "Access control", "Grant and revoke roles."},
 			{"audit", "Audit log", "See who changed what."},
 		}},
