@@ -42,7 +42,7 @@ test-all: tools test ## also test with Docker, machines in namespaces and a brow
 
 .PHONY: test-long
 test-long: TOOLS := valgrind:valgrind gcc:gcc docker-registry:docker-registry
-test-long: tools build ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
+test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
 	$(MAKE) --no-print-directory test-race PKGS='./command/... ./internal/bench/... ./internal/cubetest'
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestSlowMachines$$' -seeds 200
@@ -51,6 +51,8 @@ test-long: tools build ## run the slowest tests; needs root, an idle machine, 15
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessTogether$$' -seeds 100
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
 	$(MAKE) --no-print-directory test-kernel
+	GOBIN=$(abspath bin) $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
+	cd website/ui && node --test --test-reporter=spec tests/long/*.test.mjs
 	.ci/package-machine
 	.ci/engine-machines
 	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro

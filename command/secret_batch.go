@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/command/project"
 	"cube/jobspec/shell"
 )
 
@@ -94,7 +95,7 @@ func readSecretLines(s *session, path string) (map[string]string, error) {
 func readSecretsFile(s *session, path string) ([]byte, error) {
 	in := s.Stdin
 	if path != "-" {
-		f, err := openFile(path)
+		f, err := project.OpenNamed(path)
 		if err != nil {
 			return nil, plainPathError(err)
 		}

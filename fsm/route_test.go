@@ -236,3 +236,21 @@ func TestRollbackRestrictsAPathThatComesBack(t *testing.T) {
 	c.judge(model.StepFail, "web[0] failed")
 	equal(t, "after the rollback", c.restrictions(), "a.test a.test/api")
 }
+
+func TestGatewayOutlastsARollbackAndAStop(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	c.judge(model.StepSucceed, "")
+	stable, update := c.m.Snapshot().Job("web"), submitRouted("web", "a.test")
+	task := update.Jobs[0].Tasks[0]
+	task.Routes[0].Auth = "sso:4180/"
+	task.Image = "broken"
+	autoRevert(&task.Update)
+	c.ok(update)
+	equal(t, "a revert warns", len(update.Jobs[0].RestrictionsMissingIn(stable)), 1)
+	c.judge(model.StepFail, "web[0] failed")
+	equal(t, "rolled back", c.m.Snapshot().Job("web").Tasks[0].Image, stable.Tasks[0].Image)
+	equal(t, "the gateway", c.m.Snapshot().Ingress().Routes[0].AuthService, "sso")
+	c.ok(&StopJob{Name: "web"})
+	equal(t, "stopped", c.restrictions(), "a.test")
+}

@@ -75,7 +75,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						allowed := r.Scope == httpapi.ScopeCaller || role.Has(r.Capability) && !foreign
 						before := w.Snapshot().AuditTail().Head
 						status, text := u.Send(request, body)
-						if status == 403 {
+						if status == 403 || r.Public && status == 401 {
 							denied++
 						}
 						refused := status == 403 && strings.Contains(text, "cube access grant eve ")

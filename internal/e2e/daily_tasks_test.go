@@ -135,7 +135,9 @@ func (u dailyUser) copiesFiles() {
 	u.types("! cube cp web:/proc/kallsyms stolen", "special file")
 	u.types("! cube cp in web:/dev/shm", "in memory")
 	u.types("! cube cp in/sub/file web:/etc/hosts", "is mounted")
-	u.types("cube cp in web:/data", "Copied") // replaces a file and a link
+	u.types("chown 77:78 "+volume+"/sub/file; cube cp in web:/data", "Copied") // replaces a file and a link
+	u.types("stat -c %u:%g "+volume+"/sub/file", "77:78")
+	u.types("! cube exec -user stranger web -- /hello", "stranger")
 	u.says("audit", "copy-from")
 }
 

@@ -119,7 +119,8 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 			return s.issue(ctx, p.Provider, c, api.TokenSSO, pipelineLifetime, w)
 		}
 	}
-	return nil, api.Errorf(api.CodeUnauthenticated, "no oidc block of the servers has the issuer %.100q and the audience %.100q", unverified.text("iss"), strings.Join(unverified.values("aud"), " "))
+	return nil, api.Errorf(api.CodeUnauthenticated, "no oidc block of the servers has the issuer %.100q and the audience %.100q",
+		unverified.text("iss"), strings.Join(unverified.values("aud"), " "))
 }
 
 // recordFailure audits a failed authentication. The entry has nothing from the request, so that repetitions merge.

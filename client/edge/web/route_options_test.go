@@ -218,3 +218,20 @@ func TestAccessLog(t *testing.T) {
 	q.Job = "other:web"
 	equal(t, "for another job", len(e.AccessLog(q)), 0)
 }
+
+func TestCompressionKeepsConditions(t *testing.T) {
+	e := newEdge(t)
+	e.setRoutes(to("web", api.Route{Host: "web.test", Compress: true}))
+	e.serve(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Etag", `"v1"`)
+		http.ServeContent(w, r, "a.html", time.Time{}, strings.NewReader(strings.Repeat("text ", 1000)))
+	})
+	const site, zipped = "http://web.test", "Accept-Encoding: gzip"
+	tag := e.get(site, zipped).Get("Etag")
+	equal(t, "If-Match", e.post("", `If-Match: "v0", `+tag).status, 200)
+	equal(t, "an old tag", e.post("", "If-Match: "+strings.Replace(tag, "v1", "v0", 1)).status, 412)
+	cached := e.get(site, zipped, "If-None-Match: "+tag)
+	equal(t, "If-None-Match", cached.status, 304)
+	equal(t, "its tag", cached.Get("Etag"), tag)
+	equal(t, "If-Range", e.get(site, zipped, "Range: bytes=9-", "If-Range: "+tag).status, 200)
+}

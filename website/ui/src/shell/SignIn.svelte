@@ -95,7 +95,9 @@
           <h2>With your account</h2>
           {#each providers ?? [] as { Name } (Name)}
             <div class="entry">
-              <button class="primary" aria-disabled={leaving} onclick={() => leaveFor(Name)}>Sign in with {Name}</button>
+              <button class="primary" aria-disabled={leaving} onclick={() => leaveFor(Name)}>
+                Sign in with {Name}
+              </button>
             </div>
           {/each}
           {#if session.ssoError}<p class="problem" role="alert">{sentence(session.ssoError)}.</p>{/if}
@@ -137,7 +139,9 @@
                 aria-invalid={!!session.error}
                 aria-describedby="code-help"
               />
-              <button class:primary={!providers?.length} aria-disabled={busy}>{busy ? 'Signing in' : 'Sign in'}</button>
+              <button class={{ primary: !providers?.length }} aria-disabled={busy}>
+                {busy ? 'Signing in' : 'Sign in'}
+              </button>
             </div>
             {#if session.error}<p class="problem" role="alert">{sentence(session.error)}.</p>{/if}
           </form>
