@@ -90,11 +90,10 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if hint := p.NamespaceHint(c); hint != "" && namespace == DefaultNamespace {
 		ask = hint + ". Otherwise, ask"
 	}
-	then := ""
-	if IsClaimSet(p.Who) {
-		then = ", and sign in again"
+	if IsClaimSet(p.Who) { // Only an administrator can tell which claims should get the role.
+		return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator for a role that has it, and sign in again", p.Who, c, inNamespace(namespace), p.roles(), ask)
 	}
-	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'%s", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag, then)
+	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
 }
 
 // NamespaceHint explains how to select a namespace in which the caller has capability c. It returns "" if there is no

@@ -28,6 +28,8 @@ func printCaller(s *session, _ format, c *api.CallerInfo) {
 	switch {
 	case c.Owner:
 		s.print("Role: admin in all namespaces, because you are root or started this server\n")
+	case len(c.Grants) == 0 && c.SSO:
+		s.print("You have no roles. Ask an administrator for one, and sign in again\n")
 	case len(c.Grants) == 0:
 		s.print(fmt.Sprintf("You have no roles. Ask an administrator to run 'cube access grant %s <role>'\n", who))
 	}

@@ -87,7 +87,7 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 	if s.hasDisplay() && s.Getenv("SUDO_USER") == "" {
 		go openBrowser(ctx, attempt.URL) // It ends with ctx. If it fails, the user has the link.
 	} else {
-		fmt.Fprintf(s.Stderr, "If your browser is on another machine, first run there: ssh -N -L %[1]d:127.0.0.1:%[1]d THIS-MACHINE\n", port)
+		fmt.Fprintf(s.Stderr, "If your browser is on another machine, first run there: ssh -N -L %[1]d:127.0.0.1:%[1]d THIS-MACHINE\nEnd that command afterward, or other users of this machine could sign in as you\n", port)
 	}
 	callback, err := awaitCallback(ctx, l, attempt.State)
 	if err != nil {

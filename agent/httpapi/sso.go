@@ -49,9 +49,11 @@ var publicRoutes = sync.OnceValue(func() []Route {
 	return slices.DeleteFunc(Routes(), func(r Route) bool { return !r.Public })
 })
 
-// IsPublic reports whether r needs no credentials. The UI's host only offers what browsers need.
-func IsPublic(r *http.Request, onUIHost bool) bool {
+// IsPublic reports whether r needs no credentials.
+func IsPublic(r *http.Request) bool {
 	pattern := r.Method + " " + r.URL.EscapedPath()
-	return slices.ContainsFunc(publicRoutes(), func(r Route) bool { return r.Pattern == pattern }) &&
-		!(onUIHost && pattern == patternExchange)
+	return slices.ContainsFunc(publicRoutes(), func(r Route) bool { return r.Pattern == pattern })
 }
+
+// IsExchange reports whether r carries a pipeline's ID token.
+func IsExchange(r *http.Request) bool { return r.Method+" "+r.URL.EscapedPath() == patternExchange }

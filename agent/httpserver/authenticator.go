@@ -47,12 +47,12 @@ func (a *authenticator) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		httpio.WriteJSON(w, http.StatusOK, self)
 	case httpapi.IsWebSocket(r):
 		a.serveWebSocket(w, r)
+	case httpapi.IsPublic(r):
+		a.servePublic(w, r)
 	case len(r.Header["Authorization"]) > 0:
 		a.serveWithToken(w, r)
 	case isLocal:
 		a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), a.localCaller(peer))))
-	case httpapi.IsPublic(r, cameThroughEdge(r)):
-		a.servePublic(w, r)
 	case isHealthCheck(r):
 		_, _, known := a.server.LeaderInfo()
 		httpapi.WriteHealthStatus(w, known)
@@ -68,13 +68,17 @@ const (
 	maxPublicBytes          = 64 << 10 // an ID token with hundreds of groups fits
 )
 
-// servePublic serves a stranger's request for a route that allows it.
+// servePublic serves a route that needs no credentials. It ignores them, so that the limits apply to everybody.
 func (a *authenticator) servePublic(w http.ResponseWriter, r *http.Request) {
 	network, requests := a.source(r), &a.publicRequests
 	if ip, err := netip.ParseAddr(network); err == nil && ip.Is6() {
 		network = netip.PrefixFrom(ip, 64).Masked().String() // One machine has all of these.
 	}
 	if cameThroughEdge(r) { // as in serveWebSocket
+		if httpapi.IsExchange(r) { // see acceptedFor
+			writeUnauthenticated(w, api.AuthenticationRequired())
+			return
+		}
 		requests = &a.publicEdgeRequests
 	}
 	if requests.Add(network, time.Now()) > publicRequestsPerMinute {
@@ -82,6 +86,7 @@ func (a *authenticator) servePublic(w http.ResponseWriter, r *http.Request) {
 		httpio.WriteError(w, api.Errorf(api.CodeBusy, "too many sign-ins from your address: try again in a minute"))
 		return
 	}
+	r.Header.Del("Authorization")
 	r.Body = http.MaxBytesReader(w, r.Body, maxPublicBytes)
 	caller := api.Caller{Subject: "anonymous:" + network, Method: api.AuthNone, From: a.source(r)}
 	a.next.ServeHTTP(w, r.WithContext(api.WithCaller(r.Context(), caller)))

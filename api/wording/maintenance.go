@@ -26,4 +26,4 @@ func UnusablePassword(secret string) string {
 }
 
 // PasswordAwaitsCertificate explains why a route with a password refuses plain HTTP.
-const PasswordAwaitsCertificate = "the password needs HTTPS, so plain HTTP is refused. There is no certificate yet"
+const PasswordAwaitsCertificate = "signing in needs HTTPS, so plain HTTP is refused. There is no certificate yet"

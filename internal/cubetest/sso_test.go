@@ -143,7 +143,7 @@ func TestSSORefusesIDTokens(t *testing.T) {
 	withIssuer(t, func(t *testing.T, i *issuer) {
 		leader := LeaderOf(i.servers...)
 		for _, who := range []string{"github:ref=main", "github:repository=acme/*", "github:repository=",
-			"work:email_verified=true", "work:name=alice"} {
+			"work:email_verified=true", "work:name=alice", "work:@example.com"} {
 			leader.As("root").Expect(400, "", "POST /v1/access/grants", api.GrantRequest{Who: who, Role: api.RoleCI})
 		}
 		i.grant("github:repository_id=42,ref=main", api.RoleCI)
@@ -193,13 +193,14 @@ func TestSSOLimitsStrangers(t *testing.T) {
 		i.grant("github:repository_id=42", api.RoleCI)
 		forged := i.sign()
 		i.rotate()
-		i.issued(i.exchange(i.sign()))
+		pipeline := i.as(i.issued(i.exchange(i.sign()))) // A token is no way around the limit.
 		var flood sync.WaitGroup
 		var refused atomic.Int64
 		for range 250 {
 			time.Sleep(20 * time.Millisecond)
 			flood.Go(func() {
-				if _, err := i.exchange(forged); api.CodeOf(err) == api.CodeBusy {
+				_, err := pipeline.ExchangeIDToken(t.Context(), api.IDTokenExchange{IDToken: forged}, api.WriteMeta{})
+				if api.CodeOf(err) == api.CodeBusy {
 					refused.Add(1)
 				}
 			})

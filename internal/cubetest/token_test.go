@@ -67,7 +67,7 @@ func TestAttackInvalidTokens(t *testing.T) {
 		for _, route := range append(httpapi.Routes(), httpapi.RouteProfiles) {
 			method, path, _ := strings.Cut(route.Pattern, " ")
 			for name, secret := range secrets {
-				if name == "none" && (path == "/v1/health" || route.Public) ||
+				if route.Public || name == "none" && path == "/v1/health" ||
 					name == "invitation" && path == "/v1/access/login" {
 					continue
 				}

@@ -106,6 +106,9 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 			out.Remaining = append(out.Remaining, g)
 		}
 	}
+	if api.IsClaimSet(r.Who) && len(out.Revoked) == 0 {
+		return nil, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'. To end the sign-ins of a group's member, use 'cube token revoke'", r.Who)
+	}
 	command := &fsm.RevokeRoles{Subjects: subjects, RevokeRequest: r}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
@@ -218,8 +221,8 @@ func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, e
 		return api.Caller{Name: name, Subject: kind + ":" + name, Method: api.AuthToken}, nil
 	}
 	return api.Caller{}, api.Errorf(api.CodeInvalid,
-		"unknown prefix %.20q: use NAME for a person, token:NAME for a token, unix:NAME for a local user or PROVIDER:CLAIM=VALUE for single sign-on",
-		kind+":")
+		"invalid name %.40q: use NAME for a person, token:NAME for a token, unix:NAME for a local user or PROVIDER:CLAIM=VALUE for single sign-on",
+		who)
 }
 
 // resolveLocalUser looks up a Unix user on the server that has the account, since user IDs differ from machine to

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -15,7 +16,7 @@ type Identity struct {
 	Matched       []string // see api.Token; must not be empty
 }
 
-// CheckClaimsWith sets the function that can refuse the grantee of a new grant. Call it before the server runs.
+// CheckClaimsWith sets the function that can refuse the grantee of a grant. Call it before the server runs.
 func (s *Service) CheckClaimsWith(check func(who string) error) { s.checkClaims = check }
 
 // IssueTo returns a new api.TokenSSO or api.TokenCode. The audit log names the identity as the caller.
@@ -43,7 +44,9 @@ func (s *Service) grantsOf(c api.Caller) []api.Grant {
 		return snapshot.GrantsOf(c.Subject, now)
 	}
 	if t, valid := snapshot.Token(c.TokenID, now); valid {
-		return snapshot.GrantsOfToken(t.Token, now)
+		// The provider may have been removed, because it can no longer be trusted.
+		return slices.DeleteFunc(snapshot.GrantsOfToken(t.Token, now),
+			func(g api.Grant) bool { return s.checkClaims(g.Who) != nil })
 	}
 	return nil
 }

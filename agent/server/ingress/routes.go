@@ -145,6 +145,8 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 		v.Problem = wording.UnusableGateway(v.Route.Gateway())
 	case v.Route.Password != "":
 		v.Problem = cmp.Or(s.passwordProblem(snapshot, j.SecretName(v.Route.PasswordSecret()), v.Edges), v.Problem)
+		fallthrough
+	case v.Route.Auth != "":
 		if s.acme.PasswordNeedsHTTPS(v.Route) && v.Certificate.NotAfter.IsZero() {
 			v.Problem = cmp.Or(v.Problem, wording.PasswordAwaitsCertificate)
 		}
@@ -154,7 +156,8 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
 	g := v.Route.Gateway()
 	to, exists := snapshot.ResolveService(g.Service(j))
-	if !exists || snapshot.Job(to.Job).Stopped {
+	owner := snapshot.Job(to.Job)
+	if !exists || owner.Stopped || owner.Task(to.Task).Count == 0 && !owner.Type.EveryNode() {
 		return false
 	}
 	_, allowed := g.FindPort(snapshot.ServicePorts(to.Job, to.Task), to.Job, api.SlotName{Job: j.Name, Task: v.Task})

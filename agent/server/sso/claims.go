@@ -79,29 +79,37 @@ func (p Provider) nameOf(c claims) string {
 
 // noGrant tells the holder what to ask for. It only uses their own claims, because anybody may get this far.
 func (p Provider) noGrant(c claims) error {
-	who, role, groups := p.nameOf(c), api.RoleViewer, ""
-	if p.Audience != "" {
-		role = api.RoleCI
-		for _, names := range [][]string{{"repository_id", "ref", "event_name"}, {"project_id", "ref_path"}} {
-			if set, ok := c.pick(p.Name, names...); ok {
-				who = set.String()
-			}
+	name := p.nameOf(c)
+	if p.Audience == "" {
+		groups := ""
+		if own := c.values("groups"); len(own) > 0 {
+			groups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
 		}
-	} else if own := c.values("groups"); len(own) > 0 {
-		groups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
+		return api.Errorf(api.CodeForbidden,
+			"no grant matches %[1]s. Ask an administrator to run 'cube access grant %[1]s viewer'%[2]s", name, groups)
 	}
-	return api.Errorf(api.CodeForbidden, "no grant matches %s. Ask an administrator to run 'cube access grant %s %s'%s",
-		p.nameOf(c), who, role, groups)
+	who := name
+	for _, names := range [][]string{{"repository_id", "ref", "event_name"}, {"project_id", "ref_path"}} {
+		if set, ok := c.pick(p.Name, names...); ok {
+			who = set.String()
+		}
+	}
+	if !slices.Contains([]string{"", "push", "release", "schedule", "workflow_dispatch"}, c.text("event_name")) {
+		return api.Errorf(api.CodeForbidden,
+			"no grant matches %s. Strangers may be able to cause this event, so prefer to deploy after a push", who)
+	}
+	return api.Errorf(api.CodeForbidden,
+		"no grant matches %s. Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'", name, who)
 }
 
 const (
 	// ownerClaims name a repository or its owner at GitHub, GitLab, Buildkite and CircleCI.
 	ownerClaims = `sub repository repository_id repository_owner repository_owner_id project_id project_path
 		namespace_id namespace_path organization_id organization_slug oidc.circleci.com/project-id`
-	// weakClaims are those of OpenID Connect Core that everybody has, or that people choose themselves.
+	// weakClaims are the usual ones that everybody has, or that people choose themselves.
 	weakClaims = `iss aud azp typ acr amr nonce exp iat nbf auth_time email_verified phone_number
 		phone_number_verified name given_name family_name middle_name nickname preferred_username profile picture
-		website gender birthdate zoneinfo locale updated_at`
+		website gender birthdate zoneinfo locale updated_at ver idp scope client_id token_use`
 )
 
 // checkNarrow refuses a set that a stranger could match. Anybody can get a valid ID token from GitHub or Google.

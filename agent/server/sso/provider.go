@@ -183,6 +183,9 @@ func (r *remote) verify(ctx context.Context, idToken string) (claims, error) {
 	}
 	if err != nil {
 		r.warn(err)
+		if strings.Contains(err.Error(), "signature: fetching keys") { // The library doesn't wrap this error.
+			return nil, r.unavailable()
+		}
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token could not be verified. The leader's log says why")
 	}
 	return readClaims(idToken), nil

@@ -55,21 +55,22 @@ func (x *exchange) admit() int {
 			return x.retryAfter(wait)
 		}
 	}
-	if x.route.Password == "" || x.route.Stopped {
+	switch {
+	case x.route.Password == "" && x.route.Auth == "", x.route.Stopped:
+		return 0
+	case !x.origin.https && x.proxy.config.Table.Certificates().HTTPSOnly[x.route.Host]:
+		x.proxy.log.log(hclog.Warn, "refusing plain HTTP requests, because the route's password or gateway needs HTTPS",
+			"route", x.route.Pattern())
+		x.w.Header().Set("Retry-After", "60")
+		return http.StatusServiceUnavailable
+	case x.route.Password == "":
 		return 0
 	}
 	return x.checkPassword(a.secret, client)
 }
 
 func (x *exchange) checkPassword(secret string, client netip.Addr) int {
-	set := x.proxy.config.Table.Certificates()
-	if !x.origin.https && set.HTTPSOnly[x.route.Host] {
-		x.proxy.log.log(hclog.Warn, "refusing plain HTTP requests, because the route's password needs HTTPS",
-			"route", x.route.Pattern())
-		x.w.Header().Set("Retry-After", "60")
-		return http.StatusServiceUnavailable
-	}
-	verifier, known := set.Passwords[secret]
+	verifier, known := x.proxy.config.Table.Certificates().Passwords[secret]
 	if !known {
 		x.proxy.log.log(hclog.Warn, "refusing requests, because this edge doesn't have the route's password",
 			"route", x.route.Pattern())

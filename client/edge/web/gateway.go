@@ -79,6 +79,7 @@ func (x *exchange) askGateway() (res *http.Response, body []byte, err error) {
 	return res, body, err
 }
 
+// gatewayRequest always uses GET. Many frameworks answer OPTIONS with a 2xx status without any check.
 func (x *exchange) gatewayRequest(ctx context.Context) (*http.Request, error) {
 	ignoreHints := &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error { return nil }}
 	r, err := http.NewRequestWithContext(httptrace.WithClientTrace(ctx, ignoreHints), http.MethodGet,
@@ -88,7 +89,7 @@ func (x *exchange) gatewayRequest(ctx context.Context) (*http.Request, error) {
 	}
 	// The gateway's rules may depend on the host, path and method, so not even a trusted proxy gets to describe those.
 	for name, values := range x.in.Header {
-		if isPlainHeader(name, values) && !isProxyHeader(name) && !describesTransfer(name) && name != "Forwarded" &&
+		if !isProxyHeader(name) && !describesTransfer(name) && name != "Forwarded" &&
 			!strings.HasPrefix(name, "X-Original-") && !x.route.namesVisitor(name) {
 			r.Header[name] = values
 		}
@@ -98,7 +99,7 @@ func (x *exchange) gatewayRequest(ctx context.Context) (*http.Request, error) {
 	if port := (&url.URL{Host: x.in.Host}).Port(); port != "" {
 		r.Host += ":" + port
 	}
-	uri := "/" + strings.TrimLeft(sentPath(x.in.URL), "/") // Two slashes would start a host.
+	uri := cmp.Or(sentPath(x.in.URL), "/")
 	if query := x.in.URL.RawQuery; query != "" {
 		uri += "?" + query
 	}

@@ -78,8 +78,26 @@ func TestGatewayFailsClosed(t *testing.T) {
 	}
 	_, routes := e.withGateway("ops:sso", api.AllowList{"shop:*"})
 	equal(t, "allowed", status(), 200)
+	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &rpc.CertificateSet{
+		HTTPSOnly: map[string]bool{"web.test": true}}})
+	equal(t, "while the host awaits its certificate", status(), 503)
+	e.config.Table.Apply(&rpc.RoutingUpdate{Certificates: &rpc.CertificateSet{}})
 	e.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "sso", Version: 2, Missing: true}}})
 	equal(t, "without the gateway", status(), 503)
 	e.setRoutes(model.IngressRoute{Route: routes[0].Route, Stopped: true}, routes[1])
 	equal(t, "stopped", status(), 503)
+}
+
+func TestGatewayAndInstanceSeeOnePath(t *testing.T) {
+	e := newEdge(t)
+	e.serve(says("hello"))
+	_, routes := e.withGateway("shop:sso", nil)
+	only := routes[0]
+	only.Path = ""
+	e.setRoutes(only)
+	for _, path := range []string{"//public/admin", "/public/%252e%252e/admin", "/public/..%20/admin"} {
+		equal(t, path, e.get("http://web.test"+path, "Cookie: alice").status, 400)
+	}
+	r := e.get("http://web.test/public", "Cookie: alice", "X-Original-Uri: /admin")
+	equal(t, "a second path", r.body+r.Get("Got-X-Original-Uri"), "hello")
 }

@@ -24,6 +24,10 @@ func (x *exchange) followRoute(host string, certificates *certificateIndex) {
 		ok = x.avoids(neighbors)
 		x.keepPlainHeaders()
 	}
+	if ok && x.route.Auth != "" { // The gateway may have rules for paths, so the instance must not see another one.
+		ok = !strings.HasPrefix(x.in.URL.Path, "//") && !strings.HasPrefix(x.rest, "//") && onlyDescends(fold(x.rest))
+		x.keepPlainHeaders()
+	}
 	port := x.proxy.config.HTTPSPort
 	switch {
 	case !ok:

@@ -160,3 +160,10 @@ test('with the provider down, a server starts and logins keep working', async (t
   await page.keyboard.press('Enter');
   await isLive(page);
 });
+
+test('removing the provider ends its roles', async () => {
+  await cluster.write('s1-0.hcl', '');
+  await cluster.server.kill();
+  await cluster.server.start();
+  await eventually('no role is left', async () => (await cube(['access', 'whoami'])).stdout.includes('no roles'));
+});
