@@ -50,7 +50,7 @@ func (x *exchange) serveRoute() {
 		x.respond(status)
 	case x.route.Auth != "" && !x.route.Stopped:
 		admitted := false
-		x.withinLimit(api.NamespaceOf(x.route.Job), func() { admitted = x.passGateway() })
+		x.withinLimit(api.RootNamespaceOf(x.route.Job), func() { admitted = x.passGateway() })
 		if admitted {
 			x.serveAdmitted()
 		}
