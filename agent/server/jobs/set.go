@@ -67,7 +67,7 @@ func checkRenamed(snapshot *fsm.Snapshot, jobs []*api.Job, orphans []string) err
 	for _, name := range orphans {
 		old := snapshot.Job(name)
 		for _, j := range jobs {
-			why := cmp.Or(replacedData(snapshot, j, old), takenRoute(j, old))
+			why := cmp.Or(replacedData(old, freshPaths(snapshot, j)), takenRoute(j, old))
 			if why != "" && j.Namespace() == old.Namespace() {
 				return api.Errorf(api.CodeConflict, "job %[1]q is no longer in any file, and job %[2]q %[3]s. Keep the old name, or run 'cube task stop %[1]s' first", name, j.Name, why)
 			}
@@ -76,19 +76,30 @@ func checkRenamed(snapshot *fsm.Snapshot, jobs []*api.Job, orphans []string) err
 	return nil
 }
 
-// replacedData says which data of the old job j would lack at the same path, or returns "".
-func replacedData(snapshot *fsm.Snapshot, j, old *api.Job) string {
-	fresh := map[string]bool{} // by path
+// freshPaths returns where j would mount storage that is new to it.
+func freshPaths(snapshot *fsm.Snapshot, j *api.Job) map[string]bool {
+	fresh := map[string]bool{}
 	for _, v := range volumes.ToCreate(snapshot, j) {
 		for _, r := range j.Task(v.Task).Volumes {
 			fresh[r.Destination] = fresh[r.Destination] || r.Source == v.Name
 		}
 	}
 	for _, t := range j.Tasks {
-		if t.Sticky() && snapshot.Job(j.Name) == nil {
+		if snapshot.Job(j.Name) != nil {
+			break
+		}
+		if t.Sticky() {
 			fresh[t.EphemeralDisk.Destination] = true
 		}
+		for _, r := range t.Volumes { // Of a host volume, it would get another node's directory.
+			fresh[r.Destination] = fresh[r.Destination] || r.Access == api.AccessSingleWriter
+		}
 	}
+	return fresh
+}
+
+// replacedData says which data the old job has at one of the fresh paths, or returns "".
+func replacedData(old *api.Job, fresh map[string]bool) string {
 	for _, t := range old.Tasks {
 		if t.Sticky() && fresh[t.EphemeralDisk.Destination] {
 			return "would start without its data in the sticky disk of " + t.Name
