@@ -21,6 +21,7 @@ import (
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
+	"previews.Rows",
 }
 
 // localFields are not replicated, so a restore may change them.
@@ -167,6 +168,9 @@ func otherTablesStory(t failer) *cluster {
 
 	c.ok(&SetQuota{Namespace: "review", Change: api.Quota{Previews: new(int64(1)), PreviewDomain: "pr.test"}})
 	c.ok(submitRouted("review--1:site", "1-a.pr.test"))
+	for range 3 { // one step at a time
+		c.ok(&DeletePreview{Namespace: "review--1"})
+	}
 	c.ok(submitRouted("site", "a.test"))
 	c.ok(&SetMaintenance{"site", api.MaintenanceRequest{Host: "a.test", On: true}})
 	c.ok(submitRouted("broken", "b.test"))
