@@ -22,7 +22,7 @@ func navigation() []group {
 			{"ship-code", "Ship your code", "Build and upload images without a registry."},
 			{"ci", "Deploy from CI", "Copy a pipeline for GitHub Actions."},
 			{"previews", "Preview a branch", "Give each pull request its own URL and database."},
-			{"daily-tasks", "Daily tasks", "Run a command, forward a port, copy files, reboot and uninstall."},
+			{"daily-tasks", "Daily tasks", "Short recipes, from a rollback to replacing a machine."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule or on demand."},
 			{"updates", "Update safely", "Roll out a new version without downtime, and roll it back."},
 			{"add-a-machine", "Add a machine", "Add a client or a server, manually or automatically."},
