@@ -76,6 +76,8 @@ func (p *logPrinter) Notify(n logmerge.Notice) {
 		hint = fmt.Sprintf(". To see all runs, run 'cube task status %s'", p.hintName(p.job))
 	case logmerge.NoticeArchived:
 		hint = fmt.Sprintf(". To search, run 'cube logs %s -since 7d'", p.hintName(p.job))
+	case logmerge.NoticeGap:
+		hint = fmt.Sprintf(". A search may find them: run 'cube logs %s -since 7d'", p.hintName(p.job))
 	case logmerge.NoticeLimit:
 		hint = ". Use -instance to select a different instance"
 	case logmerge.NoticeLost:

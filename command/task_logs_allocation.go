@@ -20,13 +20,15 @@ func allocationLogs(ctx context.Context, s *session, cluster api.Cluster, id str
 			return err
 		}}
 	}
+	// Check that the allocation exists first. Otherwise, the log follower would retry forever.
+	a, _, err := cluster.Allocation(ctx, id, api.Query{})
+	if err != nil {
+		return failed(err, "reading logs for allocation %q", id)
+	}
 	out := &logmerge.Follower{Source: cluster, ID: id, Name: id, Request: request, To: to,
-		Notify: (&logPrinter{session: s}).Notify}
+		Notify: (&logPrinter{session: s, job: a.Job}).Notify}
 	if request.Follow {
-		// Check that the allocation exists first. Otherwise, the log follower would retry forever.
-		if _, _, err = cluster.Allocation(ctx, id, api.Query{}); err == nil {
-			err = out.Follow(ctx)
-		}
+		err = out.Follow(ctx)
 	} else {
 		var streamErr error
 		streamErr, err = out.Copy(ctx)

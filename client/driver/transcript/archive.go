@@ -244,7 +244,7 @@ func (a *Archive) WriteKept(id api.ID, part string, resp *Response, existing ...
 		if !runs.Contains(run) || slices.ContainsFunc(existing, func(k driver.Key) bool { return k.Run() == run }) {
 			continue
 		}
-		if err := readFile(path, resp.Add); err != nil {
+		if err := readFile(path, resp.addSaved); err != nil {
 			return err
 		}
 		if err := resp.EndRun(); err != nil {

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"cube/api"
@@ -21,6 +22,9 @@ type Response struct {
 	inRun     bool // records have been added for the current run
 	inGap     bool // api.LogGap was the last thing written
 	inLine    bool // the last write did not end with a newline
+
+	afterCut bool  // the archive has dropped the output before the next record
+	cuts     []int // numbers of the lines in history that follow such a cut
 }
 
 // line is the state of a stream's current line.
@@ -65,6 +69,21 @@ func (a *Response) Add(r Record) error {
 	return a.write(r)
 }
 
+// addSaved is like Add for a record from the archive. It reports the output that the archive has dropped, but only if
+// the request reaches back that far.
+func (a *Response) addSaved(r Record) error {
+	missing := a.afterCut && r.Stream != Gap && (a.request.Since.IsZero() || r.At.After(a.request.Since))
+	a.afterCut = r.Stream == Gap
+	if missing && a.history != nil {
+		a.cuts = append(a.cuts, a.history.added)
+	} else if missing && !a.inGap {
+		if err := a.writeGap(); err != nil {
+			return err
+		}
+	}
+	return a.Add(r)
+}
+
 // gap tells the reader that output is missing. It is normal for a run's oldest output to have been deleted, so a gap at
 // the start of a run is reported only in follow mode.
 func (a *Response) gap() error {
@@ -75,6 +94,10 @@ func (a *Response) gap() error {
 		// Flush incomplete lines so that they are not joined to the output after the gap.
 		return err
 	}
+	return a.writeGap()
+}
+
+func (a *Response) writeGap() error {
 	text := api.LogGap
 	if a.request.Records {
 		text = gapLine
@@ -112,7 +135,13 @@ func (a *Response) EndHistory() error {
 	}
 	a.history = nil
 	defer a.budget.release()
-	for _, r := range past.Records() {
+	records := past.Records()
+	for i, r := range records {
+		if left := len(records) - i; left < a.request.Tail && slices.Contains(a.cuts, past.added-left) {
+			if err := a.writeGap(); err != nil {
+				return err
+			}
+		}
 		if err := a.write(r); err != nil {
 			return err
 		}

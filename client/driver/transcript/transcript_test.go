@@ -447,7 +447,7 @@ func TestGapsInSavedOutput(t *testing.T) {
 		}
 	}
 	for runs, want := range map[api.LogRuns]string{
-		{Before: 5}:                         "c\nd2\ne\n",
+		{Before: 5}:                         "c\n" + api.LogGap + "d2\ne\n",
 		{From: 1, Before: 3, Resumed: true}: api.LogGap + "c\n",
 		{From: 2, Before: 5, Resumed: true}: "c\n" + api.LogGap + "d2\ne\n",
 	} {
@@ -455,6 +455,34 @@ func TestGapsInSavedOutput(t *testing.T) {
 		err := a.WriteKept(1, "", NewResponse(&got, api.LogRequest{Tail: -1, Runs: &runs}))
 		if err != nil || got.String() != want {
 			t.Errorf("runs %+v: %q, %v, want %q", runs, &got, err, want)
+		}
+	}
+}
+
+func TestCutIsReportedIfTheRequestReachesIt(t *testing.T) {
+	a, err := OpenArchive(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	tail := LastBytes(4)
+	for n := range int64(4) {
+		tail.Add(Record{Stream: Stdout, At: time.Unix(n, 0), Text: fmt.Appendf(nil, "%d\n", n)})
+	}
+	if err := errors.Join(a.Register(1, t.TempDir()), a.Keep(driver.Key{Allocation: 1}, tail)); err != nil {
+		t.Fatal(err)
+	}
+	for request, want := range map[api.LogRequest]string{
+		{Tail: 0}:                          "",
+		{Tail: 2}:                          "2\n3\n",
+		{Tail: 3}:                          api.LogGap + "2\n3\n",
+		{Tail: -1}:                         api.LogGap + "2\n3\n",
+		{Tail: -1, Since: time.Unix(1, 0)}: api.LogGap + "2\n3\n",
+		{Tail: -1, Since: time.Unix(2, 0)}: "2\n3\n",
+	} {
+		var got strings.Builder
+		resp := NewResponse(&got, request)
+		if err := errors.Join(a.WriteKept(1, "", resp), resp.EndHistory()); err != nil || got.String() != want {
+			t.Errorf("request %+v: %q, %v, want %q", request, &got, err, want)
 		}
 	}
 }

@@ -3,6 +3,7 @@ import fs from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { checkPage, open } from './harness/browser.mjs';
 import { eventually, patience, startCluster } from './harness/cluster.mjs';
+import { exec, program } from './harness/programs.mjs';
 
 const busySeconds = Number(process.env.UI_TEST_LOG_SECONDS ?? 10);
 
@@ -221,4 +222,25 @@ test('hostile output is shown as text', async (t) => {
     }),
   );
   await checkPage(page, 'logs-wrapped');
+});
+
+test('the end of a long log says that there is more, but only if more was asked for', async (t) => {
+  await cluster.run(task('report', 'seq -f %0300g 1500; echo done'));
+  await eventually('it has printed all', async () => (await cluster.cube('logs', 'report')).includes('done'));
+  const [{ ID }] = (await cluster.api('/v1/jobs/report')).Allocations;
+  await cluster.cube('stop', 'report');
+  const env = { ...cluster.env, CUBE_ADDR: cluster.server.url };
+  const warnings = async (...args) => (await exec(await program('.'), ['logs', ...args], { env })).stderr;
+  const hint = /some lines are missing.*'cube logs report -since 7d'/;
+  await eventually('the log is cut', async () => hint.test(await warnings('-alloc', ID, '-tail', '-1')));
+  assert.match(await warnings('report', '-tail', '-1'), hint);
+  assert.equal(await warnings('report'), '');
+  assert.equal(await warnings('-alloc', ID), '');
+
+  const page = await open(t, cluster, '/ui/jobs/report/logs?last=2000');
+  await page.getByText('Some lines are missing here').waitFor();
+  await checkPage(page, 'logs-cut');
+  await page.getByRole('button', { name: 'Search history' }).click();
+  await page.getByText('1,501 lines').waitFor();
+  assert.equal(await page.getByText('Some lines are missing').count(), 0);
 });

@@ -158,6 +158,7 @@
       Only the latest {number(maxFound)} matches are shown. For earlier ones, search for some text or set Until.
     </Notice>{/if}
 
+  {#if feed.hasGaps}<Notice>Some lines are missing here. Choose Search history to look for them.</Notice>{/if}
   {#if feed.data && feed.error}<Failure error={feed.error} retry={feed.start} />{/if}
   {#each notices.slice(0, maxNotices) as { Notice: kind, Message }}
     <Notice tone={kind === 'latest_run' ? 'info' : 'warning'}>

@@ -29,6 +29,9 @@ export class LogFeed {
   /** The server's notices that still apply, by instance ID or kind. */
   notices = new SvelteMap<string, JobLogLine>();
 
+  /** The note that marks a gap among the lines is usually out of sight. */
+  hasGaps = $state(false);
+
   #path: string;
   #selection: Selection;
   #buffer = new LogBuffer();
@@ -93,6 +96,7 @@ export class LogFeed {
     const key = line.ID ?? line.Notice!;
     switch (line.Notice) {
       case 'gap':
+        this.hasGaps = true;
         return this.#buffer.addNote(this.#buffer.instance(line), line.Message!);
       case 'attached':
         this.#buffer.instance(line);
