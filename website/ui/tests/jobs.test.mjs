@@ -342,3 +342,25 @@ test('a job with 100,000 instances', { timeout: 20 * patience }, async (t) => {
   await row(page, `crowd[${count - 1}]`).waitFor();
   await checkPage(page, 'job-large');
 });
+
+test('a chain of errors is one line, and the full text is a click away', async (t) => {
+  const start = `failed to start container from cube.internal/default/worker:${'76280875'.repeat(8)}`;
+  const more = 'restart {\n attempts = 0\n mode = "fail"\n}\nreschedule { attempts = 0 }';
+  for (const [name, rest, cause] of [
+    ['slow', 'no response from Docker after 30s: context deadline exceeded', 'no response from Docker after 30s'],
+    ['denied', 'runc create failed: open /app: permission denied: unknown', 'open /app: permission denied'],
+  ]) {
+    const error = `${start}: ${rest}`;
+    await cluster.submit(task(name, { config: `start_error = "${error}"`, more }));
+    await until(name, 'has failed', (j) => j.Deployment.Status === 'failed');
+    const page = await open(t, cluster, `/ui/jobs/${name}`);
+    const line = page.getByText(new RegExp(`^${name}\\[0\\] [^:]+: ${cause}\\.`));
+    await line.waitFor();
+    assert.doesNotMatch(await page.getByRole('main').innerText(), /76280875/);
+    await line.getByRole('button', { name: 'Full error' }).click();
+    const { Reason } = (await overview(name)).Deployment;
+    assert.match(Reason, /76280875/);
+    assert.equal(await line.getByRole('code').innerText(), `${Reason}.`);
+    await checkPage(page, `job-error-${name}`);
+  }
+});

@@ -4,6 +4,7 @@
   import type { EventView } from '../lib/schema';
   import Card from './Card.svelte';
   import Load from './Load.svelte';
+  import Reason from './Reason.svelte';
   import Time from './Time.svelte';
   import { withQuery } from '../lib/api';
   import { sentence } from '../lib/format';
@@ -44,7 +45,7 @@
             <li>
               <p>
                 {#if event.Job}
-                  <a href={jobURL(event.Job, 'timeline')}>{event.Job}</a>: {event.Text}
+                  <a href={jobURL(event.Job, 'timeline')}>{event.Job}</a>: <Reason text={event.Text ?? ''} />
                 {:else}
                   {sentence(event.Text ?? '')}
                 {/if}

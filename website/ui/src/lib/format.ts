@@ -39,6 +39,25 @@ export const shortID = (id: string) => id.slice(0, 8);
 /** Cuts the digests in a text to twelve digits, as Docker does. */
 export const shortDigests = (text: string) => text.replace(/\b([0-9a-f]{12})[0-9a-f]{52}\b/g, '$1…');
 
+/**
+ * Cuts a long chain of errors, "a: b: c: d", to what failed and the innermost cause. Any other text stays as it is.
+ * Docker and the system only give us text, so this is a guess. Always offer the full text too.
+ */
+export function shortError(text: string): string {
+  // Punctuation in quotes and parentheses doesn't count. What follows a semicolon is a consequence, not a cause.
+  const masked = text.replace(/"[^"]*"|\([^)]*\)/g, (aside) => '_'.repeat(aside.length));
+  const chain = masked.split(/; |\.(?: |$)/)[0];
+  const links = [...chain.matchAll(/(.+?)(?:: |$)/g)].map((m) => text.slice(m.index, m.index + m[1].length));
+  const chained = links.length >= (chain.includes(': failed to ') ? 3 : 4);
+  if (text.length <= 100 || !chained || chain.includes("'cube ")) return text;
+  const causes = links.slice(1).filter((link) => !/^(unknown|context (deadline exceeded|canceled))$/.test(link));
+  // A few words, such as "permission denied", need their subject.
+  const terse = (causes.at(-1) ?? '').split(' ').length <= 5;
+  // Another sentence is advice, which may refer to the consequences.
+  const rest = masked.includes('. ') ? text.slice(chain.length) : text.endsWith('.') ? '.' : '';
+  return [links[0], ...causes.slice(terse ? -2 : -1)].join(': ') + rest;
+}
+
 /** Quotes an argument for a shell if necessary. */
 export const shellQuote = (text: string) =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;

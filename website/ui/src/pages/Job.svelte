@@ -8,6 +8,7 @@
   import Notice from '../components/Notice.svelte';
   import Page from '../components/Page.svelte';
   import Prose from '../components/Prose.svelte';
+  import Reason from '../components/Reason.svelte';
   import Status from '../components/Status.svelte';
   import Tabs from '../components/Tabs.svelte';
   import Time from '../components/Time.svelte';
@@ -80,7 +81,7 @@
         {#if !compact}
           {#if job.Problem}
             <Notice tone={job.Problem.Severity}>
-              <p><strong>{job.Problem.Summary}.</strong> <Prose text={job.Problem.Reason} /></p>
+              <p><strong>{job.Problem.Summary}.</strong> <Reason text={job.Problem.Reason} /></p>
               <!-- The other tabs need the space, and Why has better advice. -->
               {#if job.Problem.Hint && !current.path}<p class="muted"><Prose text={job.Problem.Hint} /></p>{/if}
               {#snippet actions()}

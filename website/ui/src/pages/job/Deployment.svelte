@@ -2,7 +2,7 @@
 <script lang="ts">
   import Action from '../../components/Action.svelte';
   import Meter from '../../components/Meter.svelte';
-  import Prose from '../../components/Prose.svelte';
+  import Reason from '../../components/Reason.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { post } from '../../lib/api';
@@ -74,7 +74,7 @@
     </div>
     <p class="muted small">
       {#if deployment.Reason}
-        <Prose text={sentence(deployment.Reason)} />.
+        <Reason text="{sentence(deployment.Reason)}." />
       {/if}
       {#if active && isSet(deployment.Deadline)}Unless it progresses, it fails <Time at={deployment.Deadline} />.{/if}
     </p>

@@ -1,6 +1,7 @@
 <!-- The instances that have been replaced, with a way to their logs. -->
 <script lang="ts">
   import Card from '../../components/Card.svelte';
+  import Reason from '../../components/Reason.svelte';
   import Time from '../../components/Time.svelte';
   import { withQuery } from '../../lib/api';
   import { sentence } from '../../lib/format';
@@ -32,7 +33,7 @@
         <li>
           <div>
             <strong>{name}</strong> <span class="muted">v{Version} on {Node}, ended <Time at={Until} /></span>
-            <p class="muted small">{sentence(Message ?? State)}</p>
+            <p class="muted small"><Reason text={sentence(Message ?? State)} /></p>
           </div>
           <a class="button quiet small" href={withQuery(jobURL(job, 'logs'), { allocation: ID })}>Logs</a>
         </li>

@@ -1,5 +1,6 @@
 <script lang="ts">
   import Meter from '../../components/Meter.svelte';
+  import Reason from '../../components/Reason.svelte';
   import Status from '../../components/Status.svelte';
   import Time from '../../components/Time.svelte';
   import { denial } from '../../lib/access.svelte';
@@ -50,7 +51,7 @@
       {#if instance.Restarts}<span class="tag">{plural(instance.Restarts, 'restart')}</span>{/if}
     </div>
     {#if instance.Message}
-      <div class="detail">{instance.Message}</div>
+      <div class="detail"><Reason text={instance.Message} /></div>
     {:else if instance.CreatedAt}
       <div class="detail">placed <Time at={instance.CreatedAt} /></div>
     {/if}

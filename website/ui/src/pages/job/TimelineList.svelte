@@ -2,7 +2,7 @@
 <script lang="ts">
   import Empty from '../../components/Empty.svelte';
   import Icon from '../../components/Icon.svelte';
-  import Prose from '../../components/Prose.svelte';
+  import Reason from '../../components/Reason.svelte';
   import { withQuery } from '../../lib/api';
   import { sentence, timeOfDay } from '../../lib/format';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
@@ -34,7 +34,7 @@
           {#if tone}<Icon name={tone} />{:else}<i></i>{/if}
         </span>
         <div class="text">
-          <span class={{ change }}><Prose text={sentence(event.Text ?? '')} /></span>
+          <span class={{ change }}><Reason text={sentence(event.Text ?? '')} /></span>
           {#if event.Type === 'submitted'}
             <a href={jobURL(job, 'versions')}>Changes</a>
           {:else if event.Type === 'unplaced'}

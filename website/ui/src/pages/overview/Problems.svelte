@@ -2,6 +2,7 @@
   import Card from '../../components/Card.svelte';
   import Icon from '../../components/Icon.svelte';
   import Prose from '../../components/Prose.svelte';
+  import Reason from '../../components/Reason.svelte';
   import { number, plural, sentence } from '../../lib/format';
   import { unconfirmed } from '../../lib/live.svelte';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
@@ -48,7 +49,7 @@
             <dl class="facts">
               {#if problem.Reason}
                 <dt>Cause</dt>
-                <dd><Prose text={sentence(problem.Reason)} /></dd>
+                <dd><Reason text={sentence(problem.Reason)} /></dd>
               {/if}
               {#if problem.Hint}
                 <dt>Fix</dt>
