@@ -15,7 +15,7 @@ TEST := $(GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null |
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
 # The end-to-end tests that only test-long runs, although they share their files with faster ones.
-SLOW := TestShipCode|TestImageGC|TestScaleOnRealUsage|TestRouting(UnderAttack|AfterRestore|AcrossRenames|BesideNodeSoftware)
+SLOW := TestExamples|TestShipCode|TestImageGC|TestScaleOnRealUsage|TestRouting(UnderAttack|AfterRestore|AcrossRenames|BesideNodeSoftware)
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
@@ -62,7 +62,7 @@ test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an i
 	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -run '^TestEdgeDNS'
 	$(GO) test -tags integration,long -count=1 -timeout 20m ./internal/e2e -v -run '^TestLogHistory$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestExamples|TestRoutingDuringUpdates|$(SLOW))$$'
+		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestRoutingDuringUpdates|$(SLOW))$$'
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
 		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill|TestPreviews)$$'
 	$(GO) test -tags integration,rclone,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \

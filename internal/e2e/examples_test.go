@@ -122,10 +122,6 @@ func TestExamples(t *testing.T) {
 			e.prepare(c)
 		}
 	})
-	if !*fullSize {
-		t.Log("The updates and the faults take several minutes, so only 'make test-long' runs them.")
-		return
-	}
 	stage("update", (*trio).update)
 	stage("crash", (*trio).crash)
 	c.cutPower()
