@@ -100,7 +100,7 @@ func (f *Follower) notify(kind NoticeKind, format string, args ...any) {
 }
 
 func (f *Follower) notifyGap() {
-	f.notify(NoticeGap, "%s: some lines are missing: the log was rotated before they could be read", f.Name)
+	f.notify(NoticeGap, "%s: some lines are missing: the log was rotated or cut short", f.Name)
 }
 
 // sourceReader records read errors so that Follower.Copy can distinguish them from write errors.
