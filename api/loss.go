@@ -40,8 +40,8 @@ const (
 // Loss is one way in which a change would hide, split or discard data, or end its backups.
 type Loss struct {
 	Kind LossKind
-	// Name is what the consent must name: the volume, the job for data outside a volume and for LossPassword, or
-	// the node for LossSecondWriter. It is empty if no consent would help.
+	// Name is what the consent must name: the volume, the job for data outside a volume, JOB/password for
+	// LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where

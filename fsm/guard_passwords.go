@@ -30,7 +30,7 @@ func (c *comparison) password(j *api.Job, old, next *Secret) {
 	// A job that was rolled back already has the value that a revert of the secret brings back.
 	has, err := old.Version(j.SecretVersions()[next.Name])
 	if err != nil || !slices.Equal(has.Sealed, next.Versions[0].Sealed) {
-		c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: j.Name, Secret: next.Name,
+		c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: passwordOf(j), Secret: next.Name,
 			Data: dataOfTask(j, t)})
 	}
 }
@@ -43,11 +43,15 @@ func (c *comparison) passwordVariables(old, next *api.Job) {
 	}
 	for _, t := range old.Tasks {
 		if key := t.ChangedPassword(next.Task(t.Name)); key != "" && t.KeepsData() {
-			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: old.Name, Variable: key,
+			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: passwordOf(old), Variable: key,
 				Data: dataOfTask(old, t)})
 		}
 	}
 }
+
+// passwordOf is the name to consent to. Changing a password is routine, so its consent ends up in scripts.
+// The job's own name would also cover its files outside a volume, which the rollout may discard.
+func passwordOf(j *api.Job) string { return j.Name + "/password" }
 
 func dataOfTask(j *api.Job, t *api.Task) api.VolumeData {
 	return api.VolumeData{Job: j.Name, Instance: api.InstanceName(j.Name, t.Name, 0)}

@@ -36,7 +36,7 @@ func TestChangeDatabasePassword(t *testing.T) {
 	const curl = "curl -fsS -m 30 http://shop.localhost/orders"
 	p.must("printf pony | cube secret set shop-db-password && printf key | cube secret set shop-secret-key")
 	p.must("cube run -var image=cube/shop:1 -var postgres_image=cube/postgres:1 -var redis_image=cube/redis:1 " + file)
-	p.must("printf horse | cube secret set shop-db-password 2>&1 | grep 'add -accept-loss shop'")
+	p.must("printf horse | cube secret set shop-db-password 2>&1 | grep 'add -accept-loss shop/password'")
 	p.must(curl + " -d name=before")
 
 	p.must(recipe)
