@@ -95,6 +95,8 @@ type DrainStatus struct {
 	Records  []EdgeRecord       `json:",omitempty"` // DNS records that may still send visitors to the node
 	// Stopped names the instances that have not moved but stopped, because their data is on the node.
 	Stopped []string `json:",omitempty"`
+	// Staying names the instances that keep running until the reboot, for the same reason.
+	Staying []string `json:",omitempty"`
 }
 
 // DrainingInstance describes an instance that has not yet been drained from its node.

@@ -66,7 +66,11 @@ configuration changes nothing.`,
 }
 
 func (s *session) printReloadResult(r rest.ReloadResult) {
-	if len(r.Reloaded)+len(r.NeedsRestart) == 0 {
+	switch unchanged := len(r.Reloaded)+len(r.NeedsRestart) == 0; {
+	case unchanged && r.NoFiles:
+		s.print(fmt.Sprintf("No changes: %s has no configuration file. It only reads those that its -config flag names\n",
+			printable(r.Agent)))
+	case unchanged:
 		s.print(fmt.Sprintf("No changes: the configuration of %s is up to date\n", printable(r.Agent)))
 	}
 	for _, key := range r.Reloaded {

@@ -274,6 +274,10 @@ func printDrainResult(m *monitor, status *api.DrainStatus) error {
 		m.screen.log(true, printable("Stopped and not moved, because the data is on this node: "+
 			brief.List(status.Stopped, 10)+". See 'cube status'"))
 	}
+	if len(status.Staying) > 0 {
+		m.screen.log(true, printable("Will be down during the reboot, because the data is on this node: "+
+			brief.List(status.Staying, 10)))
+	}
 	for _, r := range status.Records {
 		m.screen.log(true, printable("Visitors may still arrive: "+r.Waits()))
 	}

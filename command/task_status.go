@@ -69,7 +69,7 @@ $ cube task status web`,
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
 			printRefusals(s, worstRefusals(shown))
-			printAllProblems(ctx, s, cluster, answered, listedProblems(shown))
+			printAllProblems(ctx, s, cluster, answered, shown)
 			return nil
 		},
 	}
@@ -93,9 +93,10 @@ func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
 // problemsWait is how long 'cube status' waits for the cluster's problems after it has listed the jobs.
 const problemsWait = 10 * time.Second
 
-// printAllProblems adds the problems of nodes, servers and volumes, which can threaten jobs that still look fine. If it
-// can't get them, that is a problem too.
-func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query, problems []api.Problem) {
+// printAllProblems adds the problems of nodes, servers and volumes, which can threaten jobs that still look fine, and
+// says which part of a degraded job is down. If it can't get them, that is a problem too.
+func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query, jobs []*api.JobSummary) {
+	problems := listedProblems(jobs)
 	ctx, cancel := context.WithTimeout(ctx, problemsWait)
 	defer cancel()
 	status, _, err := cluster.ClusterStatus(ctx, q)
@@ -110,7 +111,9 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 	}
 	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume, api.ProblemNamespace}
 	for _, p := range status.Problems {
-		shown := slices.Contains(kinds, p.Kind) || p.Check == api.EdgeDNSCheck
+		degrades := func(j *api.JobSummary) bool { return j.Name == p.Name && j.Status == api.JobDegraded }
+		shown := slices.Contains(kinds, p.Kind) || p.Check == api.EdgeDNSCheck ||
+			p.Kind == api.ProblemJob && slices.ContainsFunc(jobs, degrades)
 		if shown && !slices.ContainsFunc(problems, p.Same) {
 			problems = append(problems, p)
 		}

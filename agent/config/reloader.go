@@ -52,6 +52,7 @@ func (r *Reloader) Plan() (*Config, rest.ReloadResult, error) {
 	if err != nil {
 		return nil, result, api.Errorf(api.CodeInvalid, "%w", err)
 	}
+	result.NoFiles = len(written.sources) == 0
 	for _, key := range restartKeys() {
 		// Ignore keys that were explicitly set to their default, and defaults that are derived from another key.
 		if !key.same(&r.written, &written) && !key.same(&r.started, &next) {

@@ -233,7 +233,7 @@ func (c *Client) connectionError(ctx context.Context, err error) error {
 			return api.Errorf(api.CodeUnavailable, "cannot connect to a Cube agent at %s. To use a cluster on another machine, %s", c.address, howToLogIn)
 		}
 		return api.Errorf(api.CodeUnavailable,
-			"cannot connect to a Cube agent at %s. Is it running? If it uses a different address, set CUBE_ADDR. To try out Cube, run 'cube agent -dev'",
+			"cannot connect to a Cube agent at %s. Is it running? If it uses a different address, set CUBE_ADDR. For a cluster on other machines, run 'cube login'. To try out Cube, run 'cube agent -dev'",
 			c.address)
 	case errors.Is(err, syscall.EACCES):
 		return api.Errorf(api.CodeUnavailable, "permission denied on %s", c.address)

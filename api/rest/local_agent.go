@@ -78,6 +78,7 @@ type ReloadResult struct {
 	Agent        string   // the agent's name
 	Reloaded     []string // keys that have changed since the last reload and are now in effect
 	NeedsRestart []string // keys that have changed since the agent started and are not in effect
+	NoFiles      bool     `json:",omitempty"` // the agent has read no configuration file
 }
 
 // LocalRole asks the agent at the client's address whether it runs a server. Unlike other requests, this one never

@@ -83,6 +83,12 @@ func SecretUnderData(job, task, secret string) api.Problem {
 		"If its data needs the old value, run 'cube secret revert "+secret+"'.")
 }
 
+// VariableNotSecret warns that setting a secret hasn't changed the variable of the same name.
+func VariableNotSecret(job, name string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q has a variable %s, but doesn't use this secret", job, name),
+		fmt.Sprintf("Change its .env file, or write %s = secret(%[1]q) in its env. Then run the job.", name))
+}
+
 func secondWriter(l *api.Loss) string {
 	if l.Guessed {
 		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,

@@ -112,3 +112,20 @@ func TestDeletingTheServerDirectoryKeepsVolumes(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusExplainsADegradedJob(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		o := &operator{Cluster: New(t, 1, 1)}
+		o.NodesReady(1, time.Minute)
+		o.Submit("job \"shop\" {\n" + fakeTask("web") + "\n" +
+			fakeTask("db", `volume "data" { destination = "/data" }`) + "\n}")
+		o.Runs("shop", 2, time.Minute)
+		o.pause(60)
+		o.cube("node eligibility -disable " + o.Clients[0].Name)
+		o.cube("task scale -detach shop/web 2")
+		o.pause(60)
+		if s := o.cube("status"); !strings.Contains(s.out, "No node can run task web") {
+			t.Errorf("got %+v", s)
+		}
+	})
+}

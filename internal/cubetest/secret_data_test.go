@@ -39,15 +39,17 @@ func TestSecretChangesUnderData(t *testing.T) {
 		}`)
 		o.Submit(fakeTask("reports", `env = { DB = secret("in-env"), SMTP = secret("smtp-password") }`))
 		o.pause(30)
-		expect("new", "secret set in-env", 1, "Nothing was changed. To go ahead, add -accept-loss shop")
+		expect("new", "secret set in-env", 1, "Nothing was changed. To go ahead, add -accept-loss shop/password")
 		expect("new", "secret set in-file", 1, "Change it in the database first")
+		expect("new", "secret set -accept-loss shop in-env", 1, "-accept-loss shop/password")
 		expect("old", "secret set in-env", 0, "")
+		expect("new", "secret set KEY", 0, `job "shop" has a variable KEY, but doesn't use this secret`)
 		expect("new", "secret set smtp-password", 0, "")
 		expect("new", "secret set license", 0, `task "db" has data`)
 		snapshot := t.TempDir() + "/snapshot"
 		o.cube("operator backup save " + snapshot)
-		expect("new", "secret set -accept-loss shop in-env", 0, "")
-		expect("", "operator backup restore -yes "+snapshot, 1, "-accept-loss shop")
+		expect("new", "secret set -accept-loss shop/password in-env", 0, "")
+		expect("", "operator backup restore -yes "+snapshot, 1, "-accept-loss shop/password")
 		for _, job := range []string{"shop", "reports"} {
 			expect("", "task revert "+job+" 1", 0, `secret "in-env" keeps its current value`)
 			status, _, err := o.Up().Job(t.Context(), job, api.Query{})
@@ -57,9 +59,9 @@ func TestSecretChangesUnderData(t *testing.T) {
 			}
 		}
 		expect("", "task stop shop", 0, "")
-		expect("", "secret revert in-env", 1, "-accept-loss shop")
+		expect("", "secret revert in-env", 1, "-accept-loss shop/password")
 		o.Servers[0].check(o.Up().DeleteSecret(t.Context(), "in-file", api.WriteMeta{}))
-		expect("new", "secret set in-file", 1, "-accept-loss shop")
+		expect("new", "secret set in-file", 1, "-accept-loss shop/password")
 	})
 }
 
@@ -72,7 +74,7 @@ func TestPasswordChangesInAFile(t *testing.T) {
 			{`DB_PASSWORD = "a"`, "ROOT_PASS=a\nBYPASS=b", "", ""},
 			{`DB_PASSWORD = "b"`, "ROOT_PASS=a", "", "DB_PASSWORD"},
 			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "", "ROOT_PASS"},
-			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "-accept-loss db ", ""},
+			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "-accept-loss db/password ", ""},
 			{"", "ROOT_PASS=b\nDB_PASSWORD=a", "", ""},
 		} {
 			file := fakeTask("db", `volume "data" { destination = "/data" }`, `env_file = ".env"`,

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +74,26 @@ func moveWithFault(t *testing.T, victim string, stage api.VolumeMoveStage) {
 	if got, err := os.ReadFile(filepath.Join(v.Path, "rows")); v.NodeName != home.Name || !bytes.Equal(got, rows) {
 		t.Errorf("got %d bytes on %s (%v), want %d on %s", len(got), v.NodeName, err, len(rows), home.Name)
 	}
+}
+
+func TestMaintenanceOfAPinnedDatabase(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		o := &operator{Cluster: New(t, 1, 2)}
+		o.NodesReady(2, time.Minute)
+		from, to := o.Clients[0].Name, o.Clients[1].Name
+		expect := func(line string, code int, want string) {
+			t.Helper()
+			if s := o.cube(line); s.code != code || !strings.Contains(s.out+s.err, want) {
+				t.Fatalf("cube %s: got %+v, want exit code %d and %q", line, s, code, want)
+			}
+		}
+		volume := `volume "data" { destination = "/data" }`
+		o.Submit(fakeTask("db", volume, "constraint {", `attribute = "node.name"`, `value = "`+from+`"`, "}"))
+		o.Runs("db", 1, time.Minute)
+		expect("volume move -to "+to+" data_db", 1, "db[0] could not follow")
+		o.Submit(fakeTask("db", volume))
+		expect("volume move -to "+to+" data_db", 0, "Moved volume")
+		o.Runs("db", 1, time.Minute)
+		expect("node drain -reboot "+to, 0, "down during the reboot, because the data is on this node: db[0]")
+	})
 }

@@ -18,6 +18,12 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 	out := &api.DrainStatus{Node: n.ID, NodeName: n.Name, Drain: n.Drain, Left: []api.DrainingInstance{}}
 	out.Stopped = view.StoppedByDrain(s, n)
 	out.Records = n.AwaitedRecords()
+	for row := range s.NodeRows(n.ID, 0) {
+		if row.Live() && n.KeepsForReboot(s.JobVersion(row.Job, row.Version), row.Task) {
+			out.Staying = append(out.Staying, api.InstanceName(row.Job, row.Task, row.Slot))
+		}
+	}
+	slices.Sort(out.Staying)
 	if !n.Drain.Active() {
 		return out
 	}
@@ -113,9 +119,11 @@ func filterDrain(p *api.Permissions, d *api.DrainStatus) *api.DrainStatus {
 				Waits: "waiting for instances in other namespaces"}
 		}
 	}
-	for i, name := range d.Stopped {
-		if !p.Sees(name) {
-			d.Stopped[i] = model.HiddenName
+	for _, names := range [][]string{d.Stopped, d.Staying} {
+		for i, name := range names {
+			if !p.Sees(name) {
+				names[i] = model.HiddenName
+			}
 		}
 	}
 	d.Volumes = view.VisibleMoves(p, d.Volumes)

@@ -212,6 +212,9 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 			change.Skipped = append(change.Skipped, j.Name)
 		}
 	}
+	for _, name := range names {
+		change.Warnings = append(change.Warnings, namesakeWarning(api.PermissionsFrom(ctx), snapshot, name)...)
+	}
 	for r := range snapshot.Routes() {
 		if r.Password != "" &&
 			slices.Contains(names, api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret())) {
@@ -219,6 +222,24 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 		}
 	}
 	return change, nil
+}
+
+// namesakeWarning points out a variable that has the name of a secret that no job uses. Someone who replaces a leaked
+// key would otherwise believe that they are done.
+func namesakeWarning(p *api.Permissions, snapshot *fsm.Snapshot, secret string) (found []api.Problem) {
+	variable := api.ShortName(secret)
+	for j := range snapshot.Jobs() {
+		if j.Stopped || j.SecretName(variable) != secret || !p.Allows(api.CapRead, j.Namespace()) {
+			continue
+		}
+		if _, uses := j.SecretVersions()[secret]; uses {
+			return nil
+		}
+		if found == nil && slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return t.Env[variable] != "" }) {
+			found = append(found, wording.VariableNotSecret(j.Name, variable))
+		}
+	}
+	return found
 }
 
 // dataWarnings names the tasks with data that get a new value without consent. The guard only asks about passwords.

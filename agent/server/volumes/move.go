@@ -14,6 +14,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/model"
+	"cube/scheduler"
 )
 
 // MoveVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
@@ -47,6 +48,9 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err := snapshot.CheckMove(move); err != nil {
 		return nil, err
 	}
+	if err := checkWritersMayFollow(p, snapshot, move); err != nil {
+		return nil, err
+	}
 	// Check with the destination node first to avoid stopping instances for a move that can't succeed.
 	worker, err := s.catalog().connected(to, "move volume "+name)
 	if err != nil {
@@ -64,6 +68,23 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 		}
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// checkWritersMayFollow refuses a move to a node that a task of the volume may not run on.
+func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.MoveVolume) error {
+	to := snapshot.Node(m.To)
+	for _, b := range snapshot.VolumeBindingsOn(m.From, m.Volume) {
+		j := snapshot.Job(b.Job)
+		if j == nil || j.Stopped || b.Use.Unused || j.Task(b.Task) == nil || scheduler.Allows(j, j.Task(b.Task))(to) {
+			continue
+		}
+		writer := "the instance that writes to it"
+		if p.Allows(api.CapRead, j.Namespace()) {
+			writer = b.Instance()
+		}
+		return api.Errorf(api.CodeConflict, "%s could not follow: its constraints, datacenters or driver rule out node %s. Run its job with settings that allow both nodes, or stop it, and then move the volume", writer, to.Name)
+	}
+	return nil
 }
 
 func (s *Service) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name, from string) error {
