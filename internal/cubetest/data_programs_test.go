@@ -79,7 +79,7 @@ func (ps *programs) write(p *program) {
 		defer f.Close()
 		_, err = fmt.Fprintln(f, row)
 	}
-	if err != nil {
+	if err != nil && p.driver.Alive(p.handle) { // It may have been stopped since the caller looked.
 		ps.dataModel.fail("removed while in use: %s: %v", p.place, err)
 	}
 }
