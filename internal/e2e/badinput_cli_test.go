@@ -126,7 +126,7 @@ func (v *victim) commands(t *testing.T) {
 		want string
 	}{
 		{[]string{"task", "run", path("nothing")}, `nothing": no such file or directory`},
-		{[]string{"task", "run", dir}, "is a directory"},
+		{[]string{"task", "run", dir}, "the directory has no .hcl file"},
 		{[]string{"task", "run", path("empty")}, "the file is empty. Run 'cube task init'"},
 		{[]string{"task", "run", path("5 GB")}, "the file is too large: the limit is 1048576 bytes"},
 		{[]string{"task", "validate", path("5 GB")}, "the file is too large: the limit is 1048576 bytes"},
