@@ -192,8 +192,8 @@ func (c *comparison) endedLogs(old *api.VolumeRequest, next *api.Job) {
 	}
 }
 
-// adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
-// when it still ran on every node.
+// adoption finds the backups that end when a job takes over a released volume or a stopped job's shared one, and the
+// data that the job left behind when it still ran on every node.
 func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
 	backedUp := c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp
 	for _, n := range append(c.before.nodesWith(r.Source), c.before.nodesSharing(r.Source)...) {
@@ -201,6 +201,14 @@ func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
 		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&
 			n.Volume(r.Source).Namespaces.Allows(j.Namespace()) {
 			c.lose(api.LossBackups, n.ID, r.Source)
+		}
+	}
+	if !backedUp && !r.Creates() && r.Access == api.AccessSingleWriter {
+		for _, b := range c.before.volumes.bySlot.Items() {
+			if b.Volume == r.Source && b.Use.BackedUp && b.PassesTo(j, c.after.currentJob(b.Job)) {
+				c.lose(api.LossBackups, b.NodeID, b.Volume)
+				break
+			}
 		}
 	}
 	earlier := (&api.Job{Name: j.Name, Type: api.JobSystem}).OwnVolume(api.PlainVolumeName(r.Source))

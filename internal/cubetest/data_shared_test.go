@@ -121,3 +121,14 @@ func TestReleasedSharedVolumeKeepsItsBackups(t *testing.T) {
 		})
 	}
 }
+
+func TestSharedVolumeKeepsItsBackupsInARenamedJob(t *testing.T) {
+	for _, stop := range []string{"stop db", "stop -purge db"} {
+		replayShared(t, func(o *operator, db *app) {
+			o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+			o.must(stop)
+			o.refuses(o.edit(db, func(f *taskFile) { f.job, f.backup = "db2", false }), "-accept-loss db-data")
+			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
+		})
+	}
+}
