@@ -26,7 +26,7 @@ type Namespace struct {
 	StoredBytes int64 `json:",omitempty"`
 	QuotaStatus
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
-	// Preview is set if the namespace is one. Its jobs also count in its parent.
+	// Preview is set for a preview's namespace. Its jobs also count toward its parent's quota.
 	Preview *PreviewStatus `json:",omitempty"`
 }
 

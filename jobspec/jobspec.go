@@ -32,7 +32,9 @@ func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 // ParseSubmission is like Parse for all of sub's task files. It places jobs in sub's namespace unless they specify
 // their own, and lets each task file read the files that came with it.
 func ParseSubmission(sub api.Submission) (*File, error) {
-	all, origin, work := &File{}, map[string]string{}, 0
+	all := &File{}
+	origin := map[string]string{}
+	work := 0
 	for _, f := range sub.TaskFiles() {
 		p := newParser([]byte(f.Source), f.FileName, f.Variables)
 		p.read = readFrom(f.Files)

@@ -90,7 +90,7 @@ func TestMaintenanceOfAPinnedDatabase(t *testing.T) {
 		volume := `volume "data" { destination = "/data" }`
 		o.Submit(fakeTask("db", volume, "constraint {", `attribute = "node.name"`, `value = "`+from+`"`, "}"))
 		o.Runs("db", 1, time.Minute)
-		expect("volume move -to "+to+" data_db", 1, "db[0] could not follow")
+		expect("volume move -to "+to+" data_db", 1, "db[0] cannot run on node")
 		o.Submit(fakeTask("db", volume))
 		expect("volume move -to "+to+" data_db", 0, "Moved volume")
 		o.Runs("db", 1, time.Minute)

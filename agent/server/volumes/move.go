@@ -82,7 +82,7 @@ func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.Mo
 		if p.Allows(api.CapRead, j.Namespace()) {
 			writer = b.Instance()
 		}
-		return api.Errorf(api.CodeConflict, "%s could not follow: its constraints, datacenters or driver rule out node %s. Run its job with settings that allow both nodes, or stop it, and then move the volume", writer, to.Name)
+		return api.Errorf(api.CodeConflict, "%s cannot run on node %s because of its constraints, datacenters or driver. Update the job to allow both nodes, or stop it, and then move the volume", writer, to.Name)
 	}
 	return nil
 }
