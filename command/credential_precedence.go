@@ -3,29 +3,25 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync"
 
 	"cube/api"
 	"cube/api/rest"
-	"cube/internal/lib/identity"
 )
 
-const maxSecretInput = 4 << 10 // maximum size of a token or invitation, in bytes
-
 // connect returns a client that uses the first available credential: a token from the environment, a pipeline's ID
-// token, a saved login, or the local socket.
+// token, a saved login, or the local socket. The client doesn't retry by itself, because commands say that they wait,
+// and fall back to stale reads. See retry and query.
 func (m *Meta) connect(address string) (api.Cluster, error) {
-	credential, err := m.tokenFromEnvironment()
+	token, err := rest.TokenFromEnvironment(m.Getenv, openFile)
 	if err != nil {
 		return nil, err
 	}
-	if credential.Secret != "" {
-		return rest.NewTokenClient(address, credential)
+	if token != "" {
+		return rest.NewTokenClient(address, rest.Credential{Secret: token})
 	}
 	if m.Getenv("CUBE_ID_TOKEN") != "" || m.Getenv("CUBE_AUDIENCE") != "" {
 		return m.connectAsPipeline(address)
@@ -79,38 +75,4 @@ func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, erro
 		credential.Fallbacks = login.Servers
 	}
 	return rest.NewTokenClient(address, credential)
-}
-
-// tokenFromEnvironment returns the zero value if neither CUBE_TOKEN nor CUBE_TOKEN_FILE is set.
-func (m *Meta) tokenFromEnvironment() (c rest.Credential, err error) {
-	source := "CUBE_TOKEN"
-	token, path := m.Getenv(source), m.Getenv("CUBE_TOKEN_FILE")
-	switch {
-	case token == "" && path == "":
-		return c, nil
-	case token != "" && path != "":
-		return c, errors.New("CUBE_TOKEN and CUBE_TOKEN_FILE are both set: unset one of them")
-	case identity.ContainsToken(path):
-		return c, errors.New("CUBE_TOKEN_FILE must be a path: to pass the token itself, use CUBE_TOKEN")
-	case path != "":
-		source = "CUBE_TOKEN_FILE=" + path
-		if token, err = readTokenFile(path); err != nil {
-			return c, fmt.Errorf("%s: %w", source, plainPathError(err))
-		}
-	}
-	c.Secret = strings.TrimSpace(token)
-	if c.Pin, err = identity.TokenPin(c.Secret); err != nil {
-		return c, fmt.Errorf("%s: %w", source, err)
-	}
-	return c, nil
-}
-
-func readTokenFile(path string) (string, error) {
-	f, err := openFile(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxSecretInput))
-	return string(text), err
 }

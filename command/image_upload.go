@@ -61,7 +61,7 @@ func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.Im
 			warned = err.Error()
 			s.logStep(false, "retrying: %s", warned)
 		}
-		if !signal.Pause(ctx, writeRetryPause) {
+		if !signal.Pause(ctx, retryPause) {
 			return nil, ctx.Err()
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"cube/internal/lib/identity"
 )
 
+const maxSecretInput = 4 << 10 // maximum size of an invitation, in bytes
+
 func newLogin(m *Meta) *command {
 	var sso ssoFlags
 	return &command{

@@ -122,11 +122,10 @@ func findLogin(logins []savedLogin, match func(savedLogin) bool) *savedLogin {
 
 // loginForAddress finds a login by its address, treating equivalent addresses as equal.
 func loginForAddress(logins []savedLogin, address string) *savedLogin {
-	c, err := rest.NewTokenClient(address, rest.Credential{})
-	if err != nil || address == "" {
-		return nil
-	}
-	return findLogin(logins, func(l savedLogin) bool { return l.Address == c.Address() })
+	return findLogin(logins, func(l savedLogin) bool {
+		c, err := rest.NewTokenClient(address, rest.Credential{Secret: l.Token, Pin: l.Pin})
+		return address != "" && err == nil && l.Address == c.Address()
+	})
 }
 
 func withoutLogin(logins []savedLogin, cluster string) []savedLogin {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"cube/api"
+	"cube/api/rest"
 )
 
 func newBackupSave(m *Meta) *command {
@@ -36,7 +37,7 @@ To restore the backup on new servers, you also need the key from 'cube operator 
 				return nil
 			}
 			n, err := saveFile(args[0], body)
-			for try := 0; errors.Is(err, io.ErrUnexpectedEOF) && try < maxInterruptions; try++ {
+			for try := 0; errors.Is(err, io.ErrUnexpectedEOF) && try < rest.MaxInterruptions; try++ {
 				n, err = saveAgain(ctx, s, cluster, args[0])
 			}
 			if err != nil {

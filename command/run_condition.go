@@ -8,7 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/logmerge"
-	"cube/api/wording"
+	"cube/api/rest"
 )
 
 // runCondition is met when the servers say that a job's version is ready.
@@ -120,12 +120,12 @@ func (c *runCondition) scaledTask() *api.TaskReadiness {
 }
 
 func (c *runCondition) superseded() outcome {
-	job := c.status.Job
-	if d := c.status.Deployment; d != nil && d.Automatic && d.Before == c.version {
-		return unmetOutcome(fmt.Sprintf("job %q version %d failed and was replaced by version %d", c.name, c.version,
-			job.Version), printable(wording.Reason(job.Origin)))
+	why := rest.Superseded(c.status, c.version)
+	o := unmetOutcome(why.Summary)
+	for _, reason := range why.Reasons {
+		o.reasons = append(o.reasons, printable(reason))
 	}
-	return unmetOutcome(fmt.Sprintf("job %q has been updated to version %d", c.name, job.Version))
+	return o
 }
 
 func (c *runCondition) ready(now time.Time) outcome {

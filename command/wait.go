@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cube/api"
-	"cube/internal/lib/signal"
+	"cube/api/rest"
 )
 
 const (
@@ -157,20 +157,10 @@ func (m *monitor) reportConnection(offline bool, err error) bool {
 
 // watch sends the job's status to the channel whenever it changes, until ctx is canceled.
 func (m *monitor) watch(ctx context.Context, job string, observations chan<- observation) {
-	var q api.Query
-	for ctx.Err() == nil {
-		status, meta, err := m.cluster.Job(ctx, job, q)
-		q.Index, q.Wait = meta.Index, watchWait // After an error the index is 0, so the next query returns immediately.
-		if err == nil && status.Readiness.RecheckIn > 0 {
-			q.Wait = min(watchWait, status.Readiness.RecheckIn)
-		}
+	for status, err := range rest.WatchJob(ctx, m.cluster, job) {
 		select {
 		case observations <- observation{job, status, err}:
 		case <-ctx.Done():
-			return
-		}
-		if err != nil && !signal.Pause(ctx, retryPause) {
-			return
 		}
 	}
 }

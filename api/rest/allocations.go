@@ -3,7 +3,6 @@ package rest
 import (
 	"context"
 	"io"
-	"net/http"
 	"net/url"
 
 	"cube/api"
@@ -28,11 +27,7 @@ func (c *Client) StopAllocation(ctx context.Context, id string, r api.StopReques
 
 // Logs implements api.Allocations.
 func (c *Client) Logs(ctx context.Context, id string, r api.LogRequest) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, expand("/v1/allocations/{id}/logs", id)+httpio.LogQuery(r), nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	return resp.Body, nil
+	return c.Download(ctx, expand("/v1/allocations/{id}/logs", id)+httpio.LogQuery(r))
 }
 
 // Exec implements api.Allocations.

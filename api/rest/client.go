@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/httpio"
+	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
 	"cube/internal/lib/stall"
 )
@@ -27,56 +29,77 @@ import (
 // DefaultAddress is the default address of an agent's HTTP API.
 const DefaultAddress = "http://127.0.0.1:5555"
 
-// Client implements api.Cluster over HTTP. It is safe for concurrent use.
+// Client calls a cluster's HTTP API. Get one from [FromEnvironment] or [Connect]. It is safe for concurrent use.
 type Client struct {
 	base    string // scheme://host, no trailing slash
 	address string // the address as given by the user, for error messages
 	http    *http.Client
 	dialer  dialer
+
+	namespace string // see Name
+	retries   bool
+	reached   atomic.Bool // a server has answered
 }
 
 var _ api.Cluster = (*Client)(nil)
 
-// NewClient returns a client for the agent at the given address, which may be http://host:port, host:port, host (port
-// 5555 is assumed) or unix:///path. If address is empty, DefaultAddress is used. NewClient does not open a connection.
-// If the agent runs on this machine, the client uses its Unix socket.
-func NewClient(address string) (*Client, error) { return newClient(address, "5555") }
+// NewClient returns a client that uses the Unix socket of an agent on this machine, and makes only one attempt at each
+// request. The address may be http://host:port, host:port, host (port 5555 is assumed) or unix:///path. If it is empty,
+// DefaultAddress is used. Of a list, only the first counts. NewClient does not open a connection.
+func NewClient(address string) (*Client, error) {
+	c, _, err := newClient(address, "5555")
+	return c, err
+}
 
-func newClient(address, defaultPort string) (*Client, error) {
-	if address == "" {
-		address = DefaultAddress
-	}
-	c := &Client{base: "http://cube", address: address}
-	c.http = &http.Client{CheckRedirect: httpio.NoRedirects, Transport: &http.Transport{
-		DialContext:         c.dialer.dial,
-		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     90 * time.Second,
-	}}
-	if path, ok := strings.CutPrefix(address, "unix://"); ok {
+// newClient returns a client for the first address in a list, and the host:port of all of them.
+func newClient(addresses, defaultPort string) (c *Client, hosts []string, err error) {
+	c = &Client{base: "http://cube", address: addresses}
+	c.http = &http.Client{CheckRedirect: httpio.NoRedirects, Transport: newTransport(c.dialer.dial)}
+	if path, ok := strings.CutPrefix(addresses, "unix://"); ok {
 		if path == "" {
-			return nil, api.Errorf(api.CodeInvalid, "address %q has no path: use unix:///path/to/socket", address)
+			return nil, nil, api.Errorf(api.CodeInvalid, "address %q has no path: use unix:///path/to/socket",
+				addresses)
 		}
 		c.dialer.socket = path
-		return c, nil
+		return c, nil, nil
 	}
+	if identity.ContainsToken(addresses) { // It would end up in errors and in DNS queries.
+		return nil, nil, api.Errorf(api.CodeInvalid, "address must be a server's host:port, got a token")
+	}
+	for address := range strings.SplitSeq(cmp.Or(addresses, DefaultAddress), ",") {
+		u, err := parseAddress(strings.TrimSpace(address), defaultPort)
+		if err != nil {
+			return nil, nil, err
+		}
+		if hosts = append(hosts, u.Host); len(hosts) == 1 {
+			c.address = u.String() // This escapes the zone in an IPv6 address.
+			c.dialer.host = u.Host
+		}
+	}
+	return c, hosts, nil
+}
+
+func parseAddress(address, defaultPort string) (*url.URL, error) {
+	full := address
 	if !strings.Contains(address, "://") {
-		address = "http://" + address
+		full = "http://" + address
 	}
-	u, err := url.Parse(address)
+	u, err := url.Parse(full)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, api.Errorf(api.CodeInvalid, "address must be http://host:port, host:port or unix:///path, got %q",
-			c.address)
+			address)
 	}
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), defaultPort)
 	} else if n, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || n == 0 {
-		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", c.address,
+		return nil, api.Errorf(api.CodeInvalid, "address %q: port must be between 1 and 65535, got %s", address,
 			u.Port())
 	}
-	// Use url.URL so that the zone in an IPv6 address is escaped.
-	c.address = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
-	c.dialer.host = u.Host
-	return c, nil
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+func newTransport(dial func(ctx context.Context, network, address string) (net.Conn, error)) *http.Transport {
+	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 64, IdleConnTimeout: 90 * time.Second}
 }
 
 // NewTransportClient returns a client that sends its requests through rt. Agents use it to send requests over their
@@ -89,13 +112,15 @@ func NewTransportClient(rt http.RoundTripper) *Client {
 // Address returns the address that appears in error messages.
 func (c *Client) Address() string { return c.address }
 
-// Download returns the response body for a route that doesn't use JSON, such as /v1/metrics.
+// Download returns the response body for a route that doesn't use JSON, such as /v1/metrics. The caller must close it.
 func (c *Client) Download(ctx context.Context, path string) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, path, nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	return resp.Body, nil
+	return retrying(ctx, c, http.MethodGet, path, func() (io.ReadCloser, error) {
+		resp, err := c.send(ctx, http.MethodGet, path, nil, nil)
+		if err != nil {
+			return nil, err
+		}
+		return resp.Body, nil
+	})
 }
 
 func queryValues(q api.Query) url.Values {
@@ -129,6 +154,15 @@ func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, 
 	if enc := queryValues(q).Encode(); enc != "" {
 		path += "?" + enc
 	}
+	v, err = retrying(ctx, c, http.MethodGet, path, func() (v T, err error) {
+		v, meta, err = read[T](ctx, c, path, q)
+		return v, err
+	})
+	return v, meta, err
+}
+
+// read is one attempt of get.
+func read[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, meta api.ReadMeta, err error) {
 	var silent error
 	if q.Index > 0 {
 		silent = api.Errorf(api.CodeUnavailable, "%s has stopped responding", c.address)
@@ -146,7 +180,11 @@ func get[T any](ctx context.Context, c *Client, path string, q api.Query) (v T, 
 	defer resp.Body.Close()
 	meta.Index, _ = strconv.ParseUint(resp.Header.Get(HeaderIndex), 10, 64) // some responses do not have this header
 	meta.Stale = resp.Header.Get(HeaderStale) == "true"
-	if err := json.NewDecoder(stall.Reader(ctx, resp.Body)).Decode(&v); err != nil {
+	answer, err := io.ReadAll(stall.Reader(ctx, resp.Body))
+	if err != nil {
+		return v, meta, api.Errorf(api.CodeUnavailable, "the response from %s was cut off: %w", c.address, err)
+	}
+	if err := json.Unmarshal(answer, &v); err != nil {
 		return v, meta, fmt.Errorf("failed to read the response to GET %s from %s: %w", path, c.address, err)
 	}
 	return v, meta, nil
@@ -157,21 +195,31 @@ func post[T any](ctx context.Context, c *Client, path string, body any, m api.Wr
 	if err != nil {
 		return v, fmt.Errorf("failed to encode the request to %s: %w", path, err)
 	}
-	header := http.Header{"Content-Type": {"application/json"}}
+	return write[T](ctx, c, http.MethodPost, path, http.Header{"Content-Type": {"application/json"}}, b, m)
+}
+
+// write sends a request other than GET, and decodes the response. All attempts have the same request ID.
+func write[T any](ctx context.Context, c *Client, method, path string, header http.Header, body []byte,
+	m api.WriteMeta) (T, error) {
+	if c.retries && m.RequestID == "" {
+		m.RequestID = rand.Text()
+	}
 	setMeta(header, m)
-	resp, err := c.send(ctx, http.MethodPost, path, header, bytes.NewReader(b))
-	if err != nil {
-		return v, err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return v, api.Errorf(api.CodeUnknown, "the response from %s was cut off: %w", c.address, err)
-	}
-	if err := json.Unmarshal(answer, &v); err != nil {
-		return v, fmt.Errorf("failed to read the response to POST %s from %s: %w", path, c.address, err)
-	}
-	return v, nil
+	return retrying(ctx, c, method, path, func() (v T, err error) {
+		resp, err := c.send(ctx, method, path, header, bytes.NewReader(body))
+		if err != nil {
+			return v, err
+		}
+		defer resp.Body.Close()
+		answer, err := io.ReadAll(resp.Body)
+		if err != nil {
+			return v, api.Errorf(api.CodeUnknown, "the response from %s was cut off: %w", c.address, err)
+		}
+		if err := json.Unmarshal(answer, &v); err != nil {
+			return v, fmt.Errorf("failed to read the response to %s %s from %s: %w", method, path, c.address, err)
+		}
+		return v, nil
+	})
 }
 
 func setMeta(header http.Header, m api.WriteMeta) {
@@ -206,6 +254,7 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	if err != nil {
 		return nil, c.connectionError(ctx, err)
 	}
+	c.reached.Store(true)
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
 	}

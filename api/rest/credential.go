@@ -11,29 +11,37 @@ import (
 // Credential holds a secret and the information needed to verify the server before the secret is sent.
 type Credential struct {
 	Secret  string              // a token or an invitation; empty for the requests of api.SSO
-	Pin     string              // identifies the cluster's root certificate
-	Rotated func(newPin string) // optional; see identity.ClientTLS
-	// Fallbacks lists other servers (host:port) to try if the client cannot connect to its address.
+	Pin     string              // identifies the cluster's root certificate; defaults to the one in the token
+	Rotated func(newPin string) // optional; called if the cluster has replaced its root certificate
+	// Fallbacks lists other servers (host:port) to try after those in the client's address.
 	Fallbacks []string
 }
 
-// NewTokenClient is like NewClient, but authenticates with a token. It always uses TLS, regardless of the address's
-// scheme, and only sends requests to a server of the credential's cluster. The default port is 5556, because port 5555
-// is normally not reachable from other machines.
+// NewTokenClient is like [Connect], but takes any credential, and makes only one attempt at each request. It always
+// uses TLS, regardless of the address's scheme, and only sends requests to a server of the credential's cluster.
 func NewTokenClient(address string, credential Credential) (*Client, error) {
-	c, err := newClient(address, "5556")
+	c, hosts, err := newClient(address, "5556") // Port 5555 is normally not reachable from other machines.
 	if err != nil {
 		return nil, err
 	}
 	if c.dialer.socket != "" {
 		return nil, api.Errorf(api.CodeInvalid, "tokens are only sent over TLS: use a host name instead of %s", address)
 	}
+	if credential.Pin == "" {
+		if credential.Pin, err = identity.TokenPin(credential.Secret); err != nil {
+			return nil, api.Errorf(api.CodeInvalid, "%w", err)
+		}
+	}
 	c.address = (&url.URL{Scheme: "https", Host: c.dialer.host}).String()
 	c.dialer.tls = identity.ClientTLS(credential.Pin, credential.Rotated)
-	c.dialer.fallbacks = credential.Fallbacks
-	exact := &dialer{host: c.dialer.host, tls: c.dialer.tls}
-	c.http.Transport = bearerTransport{secret: credential.Secret, next: c.http.Transport,
-		exact: &http.Transport{DialContext: exact.dial, DisableKeepAlives: true}}
+	list := newServerList(c.dialer.tls, append(hosts, credential.Fallbacks...)...)
+	pooled := newTransport(list.dial)
+	bearer := bearerTransport{secret: credential.Secret, next: pooled,
+		exact: &http.Transport{DialContext: newServerList(c.dialer.tls, hosts[0]).dial, DisableKeepAlives: true}}
+	if len(list.servers) > 1 {
+		bearer.next = &failoverTransport{list: list, next: pooled}
+	}
+	c.http.Transport = bearer
 	return c, nil
 }
 

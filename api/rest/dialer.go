@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -27,24 +26,18 @@ const (
 	howToLogIn = "run 'cube access invite' on a server and then 'cube login' here, or set CUBE_TOKEN"
 )
 
-// dialer connects a Client to a server and verifies the server's identity. Requests can contain secrets and any user
-// can listen on a free port, so the dialer never returns a plain TCP connection.
+// dialer connects a Client to an agent on this machine. Requests can contain secrets and any user can listen on a free
+// port, so the dialer never returns a plain TCP connection.
 type dialer struct {
 	host   string                     // host:port; "" if socket is set
 	socket string                     // socket path specified by the user; always trusted
-	tls    *tls.Config                // set if the client has a token
+	tls    *tls.Config                // set if the client has a token, and so connects through a serverList
 	agent  atomic.Pointer[LocalAgent] // the agent at host, if it runs on this machine
 
 	anyUser bool // accept the sockets of untrusted users; see Client.AllowOtherUsers
-
-	fallbacks []string     // see Credential.Fallbacks
-	lastGood  atomic.Int32 // index of the server that dialServer tries first
 }
 
 func (d *dialer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	if d.tls != nil {
-		return d.dialServer(ctx)
-	}
 	conn, err := d.dialLocal(ctx)
 	if !errors.Is(err, local.ErrNoSocket) {
 		return conn, err
@@ -183,24 +176,4 @@ func (d *dialer) localNode(ctx context.Context) string {
 		}
 	}
 	return ""
-}
-
-// dialServer connects to the first available server. If all fail, it returns the error for the client's primary
-// address.
-func (d *dialer) dialServer(ctx context.Context) (_ net.Conn, failure error) {
-	others := slices.DeleteFunc(slices.Clone(d.fallbacks), func(addr string) bool { return addr == d.host })
-	servers := append([]string{d.host}, others...)
-	first := int(d.lastGood.Load())
-	for i := range servers {
-		pos := (first + i) % len(servers)
-		conn, err := dialTLS(ctx, servers[pos], d.tls)
-		if err == nil {
-			d.lastGood.Store(int32(pos))
-			return conn, nil
-		}
-		if pos == 0 {
-			failure = err
-		}
-	}
-	return nil, failure
 }

@@ -8,7 +8,7 @@ import (
 
 // PlanJobs implements api.DryRuns.
 func (c *Client) PlanJobs(ctx context.Context, s api.Submission) (*api.Forecast, error) {
-	return post[*api.Forecast](ctx, c, "/v1/plan", s, api.WriteMeta{})
+	return post[*api.Forecast](ctx, c, "/v1/plan", c.withDefaults(s), api.WriteMeta{})
 }
 
 // ExplainJob implements api.DryRuns.

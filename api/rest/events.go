@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net/http"
 	"net/url"
 	"strconv"
 
@@ -37,14 +36,14 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	if r.Follow {
 		v.Set("follow", "true")
 	}
-	resp, err := c.send(ctx, http.MethodGet, "/v1/events?"+v.Encode(), nil, nil)
+	body, err := c.Download(ctx, "/v1/events?"+v.Encode())
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
+	defer body.Close()
 	var batch api.EventBatch
 	marked := false
-	for lines := json.NewDecoder(bufio.NewReader(resp.Body)); ; {
+	for lines := json.NewDecoder(bufio.NewReader(body)); ; {
 		line := EventLine{EventView: &api.EventView{}}
 		switch err := lines.Decode(&line); {
 		case ctx.Err() != nil:

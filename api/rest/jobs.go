@@ -8,12 +8,12 @@ import (
 
 // RegisterJobs implements api.Jobs.
 func (c *Client) RegisterJobs(ctx context.Context, s api.Submission, w api.WriteMeta) (*api.Registered, error) {
-	return post[*api.Registered](ctx, c, "/v1/jobs", s, w)
+	return post[*api.Registered](ctx, c, "/v1/jobs", c.withDefaults(s), w)
 }
 
 // ValidateJobs implements api.Jobs.
 func (c *Client) ValidateJobs(ctx context.Context, s api.Submission) (*api.Validation, error) {
-	return post[*api.Validation](ctx, c, "/v1/validate", s, api.WriteMeta{})
+	return post[*api.Validation](ctx, c, "/v1/validate", c.withDefaults(s), api.WriteMeta{})
 }
 
 // StopJob implements api.Jobs.

@@ -1,10 +1,7 @@
 package rest
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"strconv"
 
@@ -31,17 +28,7 @@ func (c *Client) SecretValue(ctx context.Context, name string, version uint64) (
 // SetSecret implements api.Secrets.
 func (c *Client) SetSecret(ctx context.Context, name string, value []byte, w api.WriteMeta) (*api.SecretChange, error) {
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
-	setMeta(header, w)
-	resp, err := c.send(ctx, http.MethodPut, expand("/v1/secrets/{name}", name), header, bytes.NewReader(value))
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	change := &api.SecretChange{}
-	if err := json.NewDecoder(resp.Body).Decode(change); err != nil {
-		return nil, fmt.Errorf("failed to read the response from %s: %w", c.address, err)
-	}
-	return change, nil
+	return write[*api.SecretChange](ctx, c, http.MethodPut, expand("/v1/secrets/{name}", name), header, value, w)
 }
 
 // SetSecrets implements api.Secrets.
@@ -57,11 +44,6 @@ func (c *Client) RevertSecret(ctx context.Context, name string, r api.SecretReve
 
 // DeleteSecret implements api.Secrets.
 func (c *Client) DeleteSecret(ctx context.Context, name string, w api.WriteMeta) error {
-	header := http.Header{}
-	setMeta(header, w)
-	resp, err := c.send(ctx, http.MethodDelete, expand("/v1/secrets/{name}", name), header, nil)
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
+	_, err := write[struct{}](ctx, c, http.MethodDelete, expand("/v1/secrets/{name}", name), http.Header{}, nil, w)
+	return err
 }

@@ -21,11 +21,7 @@ func restoreHeader(o api.RestoreOptions, w api.WriteMeta) http.Header {
 
 // SaveSnapshot implements api.Snapshots.
 func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, "/v1/operator/snapshot", nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	return resp.Body, nil
+	return c.Download(ctx, "/v1/operator/snapshot")
 }
 
 // RestoreSnapshot implements api.Snapshots.

@@ -38,7 +38,7 @@ func (c *Client) TLSAddress() string {
 // credentials. It never uses a Unix socket, because the server would authenticate the request as the local user.
 // servers must not be empty.
 func NewServerTransport(pin string, servers []string) *http.Transport {
-	d := &dialer{host: servers[0], fallbacks: servers, tls: identity.ClientTLS(pin, nil)}
-	return &http.Transport{DialContext: d.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,
+	list := newServerList(identity.ClientTLS(pin, nil), servers...)
+	return &http.Transport{DialContext: list.dial, DisableCompression: true, MaxIdleConnsPerHost: 16,
 		IdleConnTimeout: 90 * time.Second}
 }

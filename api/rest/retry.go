@@ -1,0 +1,101 @@
+package rest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// retryTimeout is the RetryPolicy.Timeout of a Client. It is long enough for several slow elections.
+	retryTimeout = 30 * time.Second
+	retryPause   = 500 * time.Millisecond
+)
+
+// MaxInterruptions is how often [Retry] starts over with a new timeout because a request has lost its leader.
+const MaxInterruptions = 10
+
+// RetryPolicy tells [Retry] what to repeat, and for how long.
+type RetryPolicy struct {
+	// Retryable reports whether to repeat a request whose attempt number try, counted from 0, has failed.
+	Retryable func(err error, try int) bool
+	// Timeout is how long the servers may be unable to take the request. The time that a leader has worked on it
+	// doesn't count, because a backup can run for hours before it is interrupted.
+	Timeout time.Duration
+	Waiting func(error) // optional; called whenever the timeout starts
+}
+
+// Retry repeats a request until it succeeds or the policy gives up. A client from [Connect] or [FromEnvironment] does
+// this by itself. With any other, give all attempts of a write the same [api.WriteMeta.RequestID].
+func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error)) (T, error) {
+	var giveUp time.Time
+	for try, interruptions := 0, 0; ; try++ {
+		v, err := request()
+		if err == nil || ctx.Err() != nil || !p.Retryable(err, try) {
+			return v, err
+		}
+		interrupted := api.CodeOf(err) == api.CodeUnknown
+		if try == 0 || interrupted && interruptions < MaxInterruptions {
+			giveUp = time.Now().Add(p.Timeout)
+			if p.Waiting != nil {
+				p.Waiting(err)
+			}
+		}
+		if interrupted {
+			interruptions++
+		} else if interruptions > 0 { // The last error would claim that nothing was changed.
+			err = api.Errorf(api.CodeUnknown, "an attempt was interrupted, and the last one failed: %w", err)
+		}
+		if time.Now().After(giveUp) {
+			return v, err
+		}
+		if !signal.Pause(ctx, retryPause) {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return v, fmt.Errorf("%w: %w", ctx.Err(), err)
+			}
+			return v, ctx.Err()
+		}
+	}
+}
+
+// Retryable reports whether to repeat a read, or a write that its request ID protects. reached says whether a server
+// has answered before. If none has, an unreachable address is probably a mistake, and should be reported at once.
+func Retryable(err error, reached bool) bool {
+	code := api.CodeOf(err)
+	return api.NothingWritten(err) || code == api.CodeUnknown || code == api.CodeUnavailable && reached
+}
+
+// retrying makes a request, and repeats it if the client retries and that is safe.
+func retrying[T any](ctx context.Context, c *Client, method, target string, request func() (T, error)) (T, error) {
+	if !c.retries {
+		return request()
+	}
+	return Retry(ctx, RetryPolicy{Timeout: retryTimeout, Retryable: func(err error, try int) bool {
+		return api.NothingWritten(err) || repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load())
+	}}, request)
+}
+
+// repeatable reports whether a request may be sent again, although it may have been applied. A new route is not
+// repeatable until it is listed here.
+func repeatable(method, target string) bool {
+	route, _, _ := strings.Cut(target, "?")
+	return method == http.MethodGet || slices.ContainsFunc([]string{
+		// These write nothing.
+		"validate", "plan", "simulate", "fmt", "variables", "rebalance/plan",
+		// The servers recognize these by their request ID.
+		"jobs", "jobs/*/stop", "jobs/*/purge", "jobs/*/scale", "jobs/*/restart", "jobs/*/revert", "jobs/*/tag",
+		"jobs/*/dispatch", "allocations/*/stop", "deployments/*", "secrets", "secrets/*", "namespaces/*/quota",
+		"nodes/*/eligibility",
+	}, func(pattern string) bool {
+		matches, _ := path.Match("/v1/"+pattern, route) // only fails for a malformed pattern
+		return matches
+	})
+}
