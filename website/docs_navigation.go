@@ -71,6 +71,7 @@ func navigation() []group {
 			{commandsPage, "Commands", "Every command and option."},
 			{"configuration", "Agent configuration", "All server and client settings."},
 			{"api", "HTTP API", "Conventions, streams, and the permission for each route."},
+			{"go-client", "Go client", "Deploy jobs and wait for them from a Go program."},
 			{"network-reference", "Network details", "Load balancing, addresses and firewalls."},
 			{"volume-reference", "Volume details", "Ownership, sharing, NFS and volumes that images declare."},
 			{"backup-reference", "Backup details", "Store settings, credentials, retention and signatures."},

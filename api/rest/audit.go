@@ -9,7 +9,8 @@ import (
 	"cube/api"
 )
 
-// AuditEntries implements api.AuditLog.
+// AuditEntries returns the selected entries of the audit log. It returns [api.CodeTooOld] if entries that follow
+// [api.AuditQuery.After] have been deleted.
 func (c *Client) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.AuditPage, error) {
 	v := url.Values{"who": {q.Who}, "action": {q.Action}, "object": {q.Object}, "result": {string(q.Result)},
 		"limit": {strconv.Itoa(q.Limit)}}
@@ -25,7 +26,7 @@ func (c *Client) AuditEntries(ctx context.Context, q api.AuditQuery) (*api.Audit
 	return page, err
 }
 
-// VerifyAudit implements api.AuditLog.
+// VerifyAudit checks the audit log's chain of hashes, and returns the result for each server's copy.
 func (c *Client) VerifyAudit(ctx context.Context) (*api.AuditVerification, error) {
 	v, _, err := get[*api.AuditVerification](ctx, c, "/v1/audit/verify", api.Query{})
 	return v, err

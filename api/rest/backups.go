@@ -7,18 +7,19 @@ import (
 	"cube/api"
 )
 
-// ListBackups implements api.Backups.
+// ListBackups reads the verified backups of all clusters from all stores.
 func (c *Client) ListBackups(ctx context.Context) (*api.BackupList, error) {
 	v, _, err := get[*api.BackupList](ctx, c, "/v1/operator/backups", api.Query{})
 	return v, err
 }
 
-// BackUp implements api.Backups.
+// BackUp writes a backup to every store and verifies it. A failure in one store doesn't affect the others.
 func (c *Client) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, error) {
 	return post[*api.BackupList](ctx, c, "/v1/operator/backups", struct{}{}, w)
 }
 
-// RestoreBackup implements api.Backups.
+// RestoreBackup is like [Client.RestoreSnapshot], but reads the named backup from the first store that has an intact
+// copy.
 func (c *Client) RestoreBackup(ctx context.Context, name string, o api.RestoreOptions, w api.WriteMeta) error {
 	resp, err := c.send(ctx, http.MethodPost, expand("/v1/operator/backups/{name}/restore", name), restoreHeader(o, w),
 		nil)

@@ -19,7 +19,9 @@ type EventLine struct {
 	Error *api.Error `json:",omitempty"`
 }
 
-// Events implements api.Events.
+// Events streams the selected events, passing each batch to the callback. It returns nil after the last event, or an
+// error if the callback fails or ctx is done. Any server can serve the request from its local state. If the consumer
+// falls too far behind, Events returns [api.CodeTooOld].
 func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api.EventBatch) error) error {
 	v := url.Values{"tail": {strconv.Itoa(r.Tail)}}
 	for _, t := range r.Topics {
@@ -67,7 +69,8 @@ func (c *Client) Events(ctx context.Context, r api.EventRequest, handle func(api
 	}
 }
 
-// JobTimeline implements api.Events.
+// JobTimeline returns the job's most recent events, oldest first. For a periodic or parameterized job, the timeline
+// also covers any child jobs that still exist. If the most recent scheduled launch was skipped, that is included too.
 func (c *Client) JobTimeline(ctx context.Context, name string, q api.Query) ([]*api.EventView, api.ReadMeta, error) {
 	return get[[]*api.EventView](ctx, c, expand("/v1/jobs/{name}/timeline", name), q)
 }

@@ -6,41 +6,48 @@ import (
 	"cube/api"
 )
 
-// JobHistory implements api.History.
+// JobHistory returns the job's retained versions, newest first, along with the changes made in each.
 func (c *Client) JobHistory(ctx context.Context, name string, q api.Query) ([]*api.Revision, api.ReadMeta, error) {
 	return get[[]*api.Revision](ctx, c, expand("/v1/jobs/{name}/history", name), q)
 }
 
-// TagVersion implements api.History.
+// TagVersion tags a job version, protecting it from garbage collection. If the tag is already on another version, it is
+// moved. If Remove is set, the tag is removed instead. TagVersion returns the updated version.
 func (c *Client) TagVersion(ctx context.Context, name string, r api.TagRequest, w api.WriteMeta) (*api.Job, error) {
 	return post[*api.Job](ctx, c, expand("/v1/jobs/{name}/tag", name), r, w)
 }
 
-// RevertJob implements api.History.
+// RevertJob registers a copy of an earlier version as a new version. Reverting a stopped job also starts it.
 func (c *Client) RevertJob(ctx context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/revert", name), r, w)
 }
 
-// ScaleJob implements api.History.
+// ScaleJob changes a task's count without disturbing the instances that remain.
 func (c *Client) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/scale", name), r, w)
 }
 
-// RestartJob implements api.History.
+// RestartJob replaces instances without changing their specification. The restart is deployed as a new version, so each
+// task's update block applies. RestartJob returns [api.CodeConflict] if another deployment is in progress.
 func (c *Client) RestartJob(ctx context.Context, name string, r api.RestartRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/restart", name), r, w)
 }
 
-// DispatchJob implements api.Dispatches.
+// DispatchJob immediately launches a parameterized or periodic job and returns the child job. If the request ID has
+// already been used, the Changed field in the result is false. DispatchJob returns [api.CodeConflict] if the job is
+// stopped, has too many unfinished children, or prohibits overlap and is already running. It returns [api.CodeInvalid]
+// if the request is not valid for the job.
 func (c *Client) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/dispatch", name), r, w)
 }
 
-// OpenConsole implements api.Dispatches.
+// OpenConsole launches a one-off job for a fresh container of one of the job's tasks, and returns that job. Once it has
+// an allocation, call Exec with [api.ExecRequest.Fresh] to start the container. The job is deleted when the command has
+// ended, or if nobody calls Exec.
 func (c *Client) OpenConsole(ctx context.Context, name string, r api.ConsoleRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/console", name), r, w)

@@ -91,7 +91,7 @@ func repeatable(method, target string) bool {
 		// These write nothing.
 		"validate", "plan", "simulate", "fmt", "variables", "rebalance/plan",
 		// The servers recognize these by their request ID.
-		"jobs", "jobs/*/stop", "jobs/*/purge", "jobs/*/scale", "jobs/*/restart", "jobs/*/revert", "jobs/*/tag",
+		"jobs", "jobs/*/stop", "jobs/*/scale", "jobs/*/restart", "jobs/*/revert", "jobs/*/tag",
 		"jobs/*/dispatch", "allocations/*/stop", "deployments/*", "secrets", "secrets/*", "namespaces/*/quota",
 		"nodes/*/eligibility",
 	}, func(pattern string) bool {

@@ -6,38 +6,38 @@ import (
 	"cube/api"
 )
 
-// ListTokens implements api.Tokens.
+// ListTokens returns the tokens and invitations that have not expired. [api.Query.Prefix] filters by name.
 func (c *Client) ListTokens(ctx context.Context, q api.Query) ([]api.Token, api.ReadMeta, error) {
 	return get[[]api.Token](ctx, c, "/v1/access/tokens", q)
 }
 
-// CreateToken implements api.Tokens.
+// CreateToken creates a service token. It returns [api.CodeConflict] if the name is in use.
 func (c *Client) CreateToken(ctx context.Context, r api.TokenRequest, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, "/v1/access/tokens", r, w)
 }
 
-// RevokeTokens implements api.Tokens.
+// RevokeTokens revokes all tokens with the given name or subject, or the token with the given ID prefix.
 func (c *Client) RevokeTokens(ctx context.Context, nameOrID string, w api.WriteMeta) ([]api.Token, error) {
 	return post[[]api.Token](ctx, c, expand("/v1/access/tokens/{id}/revoke", nameOrID), struct{}{}, w)
 }
 
-// InviteUser implements api.Tokens.
+// InviteUser returns an invitation with which a person can log in once.
 func (c *Client) InviteUser(ctx context.Context, r api.TokenRequest, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, "/v1/access/invitations", r, w)
 }
 
-// Login implements api.Tokens.
+// Login exchanges the caller's invitation for a login token.
 func (c *Client) Login(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, "/v1/access/login", struct{}{}, w)
 }
 
-// Logout implements api.Tokens.
+// Logout revokes the token used to authenticate the request.
 func (c *Client) Logout(ctx context.Context, w api.WriteMeta) error {
 	_, err := post[struct{}](ctx, c, "/v1/access/logout", struct{}{}, w)
 	return err
 }
 
-// CreateCode implements api.Tokens.
+// CreateCode returns a code that a browser can use to sign in as the caller.
 func (c *Client) CreateCode(ctx context.Context, r api.CodeRequest, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, "/v1/access/codes", r, w)
 }
@@ -45,12 +45,13 @@ func (c *Client) CreateCode(ctx context.Context, r api.CodeRequest, w api.WriteM
 // PathSignIn is the path that [Client.SignIn] and the web UI post to.
 const PathSignIn = "/v1/access/sign-in"
 
-// SignIn implements api.Tokens.
+// SignIn exchanges the caller's one-time code for a browser token.
 func (c *Client) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, PathSignIn, struct{}{}, w)
 }
 
-// SetUIHost implements api.Routing.
+// SetUIHost sets the web UI's host name, which ListRoutes then includes. It returns [api.CodeConflict] if a job has a
+// route for the host. If the call replaces or removes a host, all browsers are signed out.
 func (c *Client) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
 	return post[*api.UIHost](ctx, c, "/v1/operator/ui-host", u, w)
 }

@@ -28,20 +28,22 @@ type BackupDownload struct {
 	Path string `json:",omitempty"`
 }
 
-// BackUpVolume implements api.VolumeBackups.
+// BackUpVolume backs up the selected copies of a volume to every store, and blocks until that has ended. It returns an
+// error unless all of them succeeded. Calls to progress don't overlap.
 func (c *Client) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
 	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups", name), of, progress, w)
 }
 
-// VerifyVolumeBackups implements api.VolumeBackups.
+// VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
 func (c *Client) VerifyVolumeBackups(ctx context.Context, name string, of api.VolumeBackupSelector,
 	w api.WriteMeta) error {
 	_, err := c.followBackup(ctx, expand("/v1/volumes/{name}/backups/verify", name), of, nil, w)
 	return err
 }
 
-// ExpireVolumeBackups implements api.VolumeBackups.
+// ExpireVolumeBackups brings [api.VolumeBackup.Expires] forward, and deletes the backups that are no longer kept. It
+// returns those whose expiry has changed.
 func (c *Client) ExpireVolumeBackups(ctx context.Context, name string, r api.VolumeBackupExpiry,
 	w api.WriteMeta) ([]api.VolumeBackup, error) {
 	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups/expire", name), r, nil, w)
@@ -53,14 +55,16 @@ func (c *Client) followBackup(ctx context.Context, path string, request any,
 	return last.Backups, err
 }
 
-// RehearseVolumeBackup implements api.VolumeBackups.
+// RehearseVolumeBackup runs a task on a copy of its backups, and blocks until that has passed or failed. An error means
+// that there is no result. Calls to progress don't overlap.
 func (c *Client) RehearseVolumeBackup(ctx context.Context, name string, r api.RehearsalRequest,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) (*api.Rehearsal, error) {
 	last, err := c.lastUpdate(ctx, expand("/v1/volumes/{name}/backups/rehearse", name), r, progress, w)
 	return last.Rehearsal, err
 }
 
-// PlanNodeRecovery implements api.VolumeBackups.
+// PlanNodeRecovery says how the cluster can go on without a lost node, given by name or ID. It changes nothing, and
+// needs no store. It returns [api.CodeConflict] if the node is connected.
 func (c *Client) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeRecovery, error) {
 	v, _, err := get[*api.NodeRecovery](ctx, c, expand("/v1/nodes/{id}/recovery", node), api.Query{})
 	return v, err
@@ -92,7 +96,8 @@ func (c *Client) lastUpdate(ctx context.Context, path string, request any,
 	}
 }
 
-// ListVolumeBackups implements api.VolumeBackups.
+// ListVolumeBackups reads the signed records of a volume's backups from all stores. An empty name selects all volumes
+// that the caller can see.
 func (c *Client) ListVolumeBackups(ctx context.Context, name string,
 	of api.VolumeBackupSelector) (*api.VolumeBackupList, error) {
 	path := "/v1/volume-backups" + selectorQuery(of) + "&volume=" + url.QueryEscape(name)
@@ -100,13 +105,15 @@ func (c *Client) ListVolumeBackups(ctx context.Context, name string,
 	return v, err
 }
 
-// RestoreVolume implements api.VolumeBackups.
+// RestoreVolume starts a move whose source is a backup. See [Client.ListVolumeMoves] for its progress. It returns
+// [api.CodeDataLoss] if the restore would take the place of data without consent.
 func (c *Client) RestoreVolume(ctx context.Context, name string, r api.VolumeRestoreRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	return post[*api.VolumeMove](ctx, c, expand("/v1/volumes/{name}/restore", name), r, w)
 }
 
-// ReadVolumeBackup implements api.VolumeBackups.
+// ReadVolumeBackup streams a file from a backup, or a directory as a tar archive. An empty path selects the dump, or
+// the whole volume. If the data is damaged or incomplete, Read returns an error other than io.EOF.
 func (c *Client) ReadVolumeBackup(ctx context.Context, name string, of api.VolumeBackupSelector,
 	path string) (io.ReadCloser, error) {
 	body, _ := json.Marshal(BackupDownload{of, path}) // strings can always be encoded
@@ -118,7 +125,7 @@ func (c *Client) ReadVolumeBackup(ctx context.Context, name string, of api.Volum
 	return resp.Body, nil
 }
 
-// VolumeRepositories implements api.VolumeBackups.
+// VolumeRepositories returns what the restic program needs to read a volume's backups without Cube.
 func (c *Client) VolumeRepositories(ctx context.Context, name string,
 	of api.VolumeBackupSelector) ([]api.VolumeRepository, error) {
 	path := expand("/v1/volumes/{name}/backups/password", name) + selectorQuery(of)
