@@ -87,15 +87,17 @@ func retrying[T any](ctx context.Context, c *Client, method, target string, requ
 // repeatable until it is listed here.
 func repeatable(method, target string) bool {
 	route, _, _ := strings.Cut(target, "?")
+	wildcards := strings.NewReplacer("{name}", "*", "{id}", "*")
 	return method == http.MethodGet || slices.ContainsFunc([]string{
 		// These write nothing.
-		"validate", "plan", "simulate", "fmt", "variables", "rebalance/plan",
+		"/v1/validate", "/v1/plan", "/v1/simulate", "/v1/fmt", "/v1/variables", "/v1/rebalance/plan",
 		// The servers recognize these by their request ID.
-		"jobs", "jobs/*/stop", "jobs/*/scale", "jobs/*/restart", "jobs/*/revert", "jobs/*/tag",
-		"jobs/*/dispatch", "allocations/*/stop", "deployments/*", "secrets", "secrets/*", "namespaces/*/quota",
-		"nodes/*/eligibility",
+		"/v1/jobs", "/v1/jobs/{name}/stop", "/v1/jobs/{name}/scale", "/v1/jobs/{name}/restart",
+		"/v1/jobs/{name}/revert", "/v1/jobs/{name}/tag", "/v1/jobs/{name}/dispatch", "/v1/allocations/{id}/stop",
+		"/v1/deployments/{id}", "/v1/secrets", "/v1/secrets/{name}", "/v1/namespaces/{name}/quota",
+		"/v1/nodes/{id}/eligibility",
 	}, func(pattern string) bool {
-		matches, _ := path.Match("/v1/"+pattern, route) // only fails for a malformed pattern
+		matches, _ := path.Match(wildcards.Replace(pattern), route) // only fails for a malformed pattern
 		return matches
 	})
 }
