@@ -100,7 +100,6 @@ type AuditVerification struct {
 
 // AuditLog is the API for reading the audit log.
 type AuditLog interface {
-	// AuditEntries returns CodeTooOld if entries that follow AuditQuery.After have been deleted.
 	AuditEntries(ctx context.Context, q AuditQuery) (*AuditPage, error)
 	VerifyAudit(ctx context.Context) (*AuditVerification, error)
 }

@@ -10,12 +10,8 @@ import (
 // Backups is the API for the backups configured in the servers' backup blocks. All methods return CodeInvalid if the
 // leader has no backup block.
 type Backups interface {
-	// ListBackups reads the verified backups of all clusters from all stores.
 	ListBackups(ctx context.Context) (*BackupList, error)
-	// BackUp writes a backup to every store and verifies it. A failure in one store doesn't affect the others.
 	BackUp(ctx context.Context, w WriteMeta) (*BackupList, error)
-	// RestoreBackup is like Snapshots.RestoreSnapshot, but reads the named backup from the first store that has an
-	// intact copy.
 	RestoreBackup(ctx context.Context, name string, o RestoreOptions, w WriteMeta) error
 }
 

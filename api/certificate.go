@@ -12,14 +12,9 @@ import (
 // Certificates is the API for the certificates that edge nodes serve. Names include the namespace, as in
 // "shop:wildcard". No method returns a private key.
 type Certificates interface {
-	// ListCertificates returns the custom certificates visible to the caller, sorted by name.
 	ListCertificates(ctx context.Context, q Query) ([]*Certificate, ReadMeta, error)
-	// SetCertificate creates or replaces a custom certificate. The certificate must cover the hosts of all routes that
-	// use it.
 	SetCertificate(ctx context.Context, name string, r CertificateRequest, w WriteMeta) (*Certificate, error)
-	// DeleteCertificate deletes a custom certificate. It returns CodeConflict if a route uses the certificate.
 	DeleteCertificate(ctx context.Context, name string, w WriteMeta) error
-	// RenewCertificate requests a new automatic certificate for a host. It doesn't wait for the result.
 	RenewCertificate(ctx context.Context, host string, w WriteMeta) error
 }
 

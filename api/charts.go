@@ -10,9 +10,7 @@ const MaxChartRange = 24 * time.Hour
 
 // ChartReader returns recent usage and traffic. It asks the nodes, which keep their own history.
 type ChartReader interface {
-	// JobCharts covers a job's tasks and routes. The runs of a periodic or parameterized job count toward that job.
 	JobCharts(ctx context.Context, name string, last time.Duration) (*Charts, error)
-	// NodeCharts covers the whole machine, including programs that Cube did not start.
 	NodeCharts(ctx context.Context, id string, last time.Duration) (*Charts, error)
 }
 

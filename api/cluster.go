@@ -9,7 +9,7 @@ import (
 // Cluster is the user-facing API, which rest.Client implements over HTTP. On a server, each part is implemented by one
 // subsystem. Both sides return the same *Error values. Job names must match exactly, but nodes, allocations and
 // evaluations can be identified by a unique ID prefix. An ambiguous prefix results in CodeAmbiguous. All methods are
-// safe for concurrent use.
+// safe for concurrent use. What each one does is documented on rest.Client, where its users look.
 type Cluster interface {
 	Jobs
 	TaskFiles
@@ -145,66 +145,44 @@ type Jobs interface {
 	RegisterJobs(ctx context.Context, s Submission, w WriteMeta) (*Registered, error)
 	ValidateJobs(ctx context.Context, s Submission) (*Validation, error)
 	StopJob(ctx context.Context, name string, r StopRequest, w WriteMeta) (*EvaluationView, error)
-	// PurgeJob deletes a stopped job along with its versions, allocations and evaluations. It returns CodeConflict if
-	// the job is not stopped or any of its instances may still be running.
 	PurgeJob(ctx context.Context, name string, w WriteMeta) error
 	ListJobs(ctx context.Context, q Query) ([]*JobSummary, ReadMeta, error)
 	Job(ctx context.Context, name string, q Query) (*JobStatus, ReadMeta, error)
-	JobVersions(ctx context.Context, name string, q Query) ([]*Job, ReadMeta, error) // newest first
+	JobVersions(ctx context.Context, name string, q Query) ([]*Job, ReadMeta, error)
 	JobAllocations(ctx context.Context, name string, q Query) ([]*Allocation, ReadMeta, error)
-	JobEvaluations(ctx context.Context, name string, q Query) ([]*EvaluationView, ReadMeta, error) // newest first
+	JobEvaluations(ctx context.Context, name string, q Query) ([]*EvaluationView, ReadMeta, error)
 }
 
 // Nodes is the API for querying and managing nodes.
 type Nodes interface {
 	ListNodes(ctx context.Context, q Query) ([]*NodeView, ReadMeta, error)
-	// NodeMap returns a compact summary of all nodes. If job is not "", it also counts that job's instances on each
-	// node. A blocking query returns when a node or an instance changes.
 	NodeMap(ctx context.Context, job string, q Query) (*NodeMap, ReadMeta, error)
 	Node(ctx context.Context, id string, q Query) (*NodeView, ReadMeta, error)
-	// NodeAllocations is paged like Allocations.ListAllocations.
 	NodeAllocations(ctx context.Context, id string, q Query) ([]*Allocation, ReadMeta, error)
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
-	// RenameNode changes a node's name. It returns CodeConflict if another node has the name.
 	RenameNode(ctx context.Context, id string, r NodeRename, w WriteMeta) (*NodeView, error)
-	// RemoveNode deletes a node, revokes its key and returns its last known state. If an old node and its replacement
-	// have the same name, RemoveNode resolves the name to the old node. All other methods resolve the name to the
-	// replacement.
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
-	// RefusedClients lists clients that tried to connect within the last minute but belong to a different cluster. It
-	// never blocks.
 	RefusedClients(ctx context.Context, q Query) ([]RefusedClient, ReadMeta, error)
-	// SetEdgePermission sets whether a node may receive private keys. See MemberKey.Edge.
 	SetEdgePermission(ctx context.Context, node string, r EdgePermission, w WriteMeta) (*NodeView, error)
-	// DrainNode starts a drain or changes the current one. It returns CodeConflict if the node is down.
 	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)
-	// CancelDrain cancels the node's drain. It returns CodeConflict if the node is not draining.
 	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
-	// NodeDrain returns the node's drain status. A blocking query returns as soon as anything on the node changes.
 	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
-	// Network returns the settings, with the range filled in.
 	Network(ctx context.Context, q Query) (*Network, ReadMeta, error)
-	// SetNetwork replaces the settings. A change fails with CodeConflict while any instance is placed on a node.
 	SetNetwork(ctx context.Context, n Network, w WriteMeta) (*Network, error)
 }
 
 // Allocations is the API for querying and managing allocations.
 type Allocations interface {
-	// ListAllocations returns CodeInvalid if there are more than MaxPageSize allocations and Query.Limit is not set.
 	ListAllocations(ctx context.Context, q Query) ([]*Allocation, ReadMeta, error)
 	Allocation(ctx context.Context, id string, q Query) (*Allocation, ReadMeta, error)
 	StopAllocation(ctx context.Context, id string, r StopRequest, w WriteMeta) (*EvaluationView, error)
-	// Logs streams an allocation's logs as plain bytes. It never splits lines. The caller must close the stream.
 	Logs(ctx context.Context, id string, r LogRequest) (io.ReadCloser, error)
-	// Exec runs a command in a running instance and returns a connection that speaks the protocol defined in package
-	// attach. It returns CodeConflict if the instance is not running. The command is terminated when the caller closes
-	// the connection or ctx is done.
 	Exec(ctx context.Context, id string, r ExecRequest) (io.ReadWriteCloser, error)
 }
 
 // Evaluations is the API for querying evaluations.
 type Evaluations interface {
-	ListEvaluations(ctx context.Context, q Query) ([]*EvaluationView, ReadMeta, error) // newest first
+	ListEvaluations(ctx context.Context, q Query) ([]*EvaluationView, ReadMeta, error)
 	Evaluation(ctx context.Context, id string, q Query) (*EvaluationView, ReadMeta, error)
 }
 
@@ -214,63 +192,43 @@ type Servers interface {
 	Leader(ctx context.Context) (*Leader, error)
 	Members(ctx context.Context) ([]Member, error)
 	RaftPeers(ctx context.Context) ([]RaftPeer, error)
-	// RemovePeer removes a server and revokes its key. A leader first transfers leadership, and a running server shuts
-	// down once it learns of its removal. If the server or r.Node can't be removed, neither is.
 	RemovePeer(ctx context.Context, id string, r ServerRemoval, w WriteMeta) error
-	// Leave tells the receiving server to transfer leadership, leave the Raft configuration and shut down.
 	Leave(ctx context.Context) error
-	// AcquireRestartLock acquires the restart lock for the server that receives the request. The lock is released when
-	// that server has restarted and caught up, and expires after RestartLockTimeout. The method doesn't wait: if the
-	// lock can't be granted now, it returns CodeConflict with the reason. It is safe to retry.
 	AcquireRestartLock(ctx context.Context, w WriteMeta) (*RestartLock, error)
 }
 
 // Snapshots is the API for saving and restoring the state.
 type Snapshots interface {
-	// SaveSnapshot streams a consistent snapshot and its checksum. RestoreSnapshot replaces the entire state with a
-	// snapshot and starts a new epoch. If the snapshot is corrupt or uses a newer format, it is rejected and the state
-	// is left unchanged. RestoreSnapshot returns CodeConflict if it needs a recovery key.
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
 	RestoreSnapshot(ctx context.Context, r io.Reader, o RestoreOptions, w WriteMeta) error
 }
 
 // StatusReader is the API for questions about the whole cluster.
 type StatusReader interface {
-	// ClusterStatus returns a summary of the cluster's health. A blocking query returns within a few seconds, because
-	// load and connections change without advancing the index. In a large cluster, job problems and the node-loss check
-	// can lag behind the other fields.
 	ClusterStatus(ctx context.Context, q Query) (*ClusterStatus, ReadMeta, error)
-	// Diagnose collects facts from all servers and nodes and runs checks against them. It is read-only, works without a
-	// leader, and can take up to a minute. It returns CodeInvalid if the request names an unknown check.
 	Diagnose(ctx context.Context, r DoctorRequest) (*DoctorReport, error)
-	// Search finds jobs, nodes and routes whose name contains the text, ignoring case. If the text includes "[", it
-	// also matches instances by name prefix. Nodes and instances can be found by an ID prefix of at least four digits.
-	// Results are grouped by kind, best match first. Search ignores all query options except Stale.
 	Search(ctx context.Context, text string, q Query) ([]SearchResult, ReadMeta, error)
 }
 
 // DryRuns is the API for predicting and explaining scheduling decisions. Its methods run the real scheduler on a copy
 // of the current state and don't write anything.
 type DryRuns interface {
-	// PlanJobs returns what would change if the submission were registered.
 	PlanJobs(ctx context.Context, s Submission) (*Forecast, error)
-	// ExplainJob reports where the job's instances are running and why. It also reports whether each node could run
-	// another instance.
 	ExplainJob(ctx context.Context, name string) (*JobDiagnosis, error)
-	// Simulate predicts how the cluster would change in a hypothetical scenario. It ignores all query options except
-	// Stale.
 	Simulate(ctx context.Context, r SimulationRequest, q Query) (*Simulation, ReadMeta, error)
 }
 
 // WriteMeta is the metadata sent with every write request from a user.
 type WriteMeta struct {
-	// Audit describes the request for the audit log. It is set by the server and not sent over the network.
-	Audit *AuditEntry
 	// RequestID makes a write idempotent. A repeated request with the same ID and body returns the first result without
 	// writing again. Reusing an ID with a different body is a conflict. The ID is optional and limited to 64 bytes.
 	RequestID string
-	Who       string // the caller's name, recorded with the change; set by the server
-	Consent   Consent
+	Consent   Consent // the losses that the caller accepts; see Error.Losses
+
+	// The servers set the following fields for their own use. Clients don't send them.
+
+	Who   string      // the caller's name, recorded with the change
+	Audit *AuditEntry // describes the request for the audit log
 }
 
 // SubmittedFile is a further task file of a submission. See Submission for the fields.

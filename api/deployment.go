@@ -76,11 +76,8 @@ type DeploymentAction struct {
 // Deployments is the API for querying and managing deployments. A deployment can be specified by ID, unique ID prefix,
 // or job name. A job name refers to that job's latest deployment.
 type Deployments interface {
-	// ListDeployments lists deployments, newest first. Query.Prefix filters by job name.
 	ListDeployments(ctx context.Context, q Query) ([]*DeploymentView, ReadMeta, error)
 	Deployment(ctx context.Context, id string, q Query) (*DeploymentView, ReadMeta, error)
-	// ChangeDeployment applies the given action and returns the updated deployment. It returns CodeConflict if the
-	// action is not allowed in the deployment's current state, such as promoting when there are no healthy canaries.
 	ChangeDeployment(ctx context.Context, id string, o DeploymentAction, w WriteMeta) (*DeploymentView, error)
 }
 

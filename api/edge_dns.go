@@ -12,7 +12,6 @@ import (
 
 // EdgeDNS is the API for the DNS names that the leader keeps pointed at the working edges.
 type EdgeDNS interface {
-	// AdoptEdgeName marks one of the servers' edge_names as this cluster's. Any other cluster stops changing it.
 	AdoptEdgeName(ctx context.Context, n EdgeName, w WriteMeta) (*EdgeName, error)
 }
 

@@ -74,13 +74,7 @@ type EventBatch struct {
 
 // Events is the API for reading cluster events.
 type Events interface {
-	// Events streams the selected events, passing each batch to the callback. It returns nil after the last event, or
-	// an error if the callback fails or ctx is done. Any server can serve the request from its local state. If the
-	// consumer falls too far behind, Events returns CodeTooOld.
 	Events(ctx context.Context, r EventRequest, take func(EventBatch) error) error
-	// JobTimeline returns the job's most recent events, oldest first, up to timeline.MaxEntries. For a
-	// periodic or parameterized job, the timeline also covers any child jobs that still exist. If the most recent
-	// scheduled launch was skipped, that is included too.
 	JobTimeline(ctx context.Context, name string, q Query) ([]*EventView, ReadMeta, error)
 }
 

@@ -186,12 +186,9 @@ type CallerInfo struct {
 
 // Access is the API for managing grants.
 type Access interface {
-	// ListGrants returns the grants that have not expired. Query.Prefix filters by Grant.Who.
 	ListGrants(ctx context.Context, q Query) ([]Grant, ReadMeta, error)
 	GrantRole(ctx context.Context, r GrantRequest, w WriteMeta) (*Grant, error)
-	// RevokeRoles returns CodeNotFound if there is nothing to revoke.
 	RevokeRoles(ctx context.Context, r RevokeRequest, w WriteMeta) (*Revocation, error)
-	// ExplainAccess requires CapAccess, except when callers are checking their own access.
 	ExplainAccess(ctx context.Context, q AccessQuery) (*AccessDecision, error)
 	WhoAmI(ctx context.Context) (*CallerInfo, error)
 }

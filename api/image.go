@@ -10,20 +10,10 @@ import (
 // Images is the API for the cluster's image store. To push an image, call BeginImagePush, upload the missing blobs with
 // UploadBlob, and then call CommitImage. Each namespace has its own images and blobs.
 type Images interface {
-	// ListImages returns the images visible to the caller, sorted by namespace and then newest first.
 	ListImages(ctx context.Context, q Query) ([]*ImageView, ReadMeta, error)
-	// BeginImagePush returns the blobs that still have to be uploaded, or CodeTooLarge if the store doesn't have enough
-	// space for them.
 	BeginImagePush(ctx context.Context, p ImagePush) ([]BlobUpload, error)
-	// UploadBlob appends up to MaxBlobChunk bytes to a blob and returns the new offset. Each chunk is stored
-	// atomically. UploadBlob returns CodeConflict if the offset is wrong. If the complete blob doesn't match its
-	// digest, UploadBlob discards the blob and returns CodeInvalid.
 	UploadBlob(ctx context.Context, namespace string, at BlobUpload, chunk io.Reader) (*BlobUpload, error)
-	// CommitImage makes an image available to jobs once a majority of the servers have all of the image's blobs. It
-	// returns CodeConflict if a blob is missing. It is safe to commit the same image twice.
 	CommitImage(ctx context.Context, p ImagePush, w WriteMeta) (*Image, error)
-	// DeleteImage removes a tag and deletes the image if no other tags remain. It returns CodeConflict if this would
-	// delete an image that is still used by a retained job version.
 	DeleteImage(ctx context.Context, r ImageRemoval, w WriteMeta) error
 }
 

@@ -9,17 +9,11 @@ import (
 // responses stay small no matter how many jobs, instances and nodes there are. All methods support blocking queries.
 // Lists are paged with Query.Offset and Query.Limit, which defaults to DefaultPageSize.
 type JobBrowser interface {
-	// JobSummaries returns a page of the job list.
 	JobSummaries(ctx context.Context, f JobFilter, q Query) (*JobPage, ReadMeta, error)
-	// JobOverview returns a job's status without its instances.
 	JobOverview(ctx context.Context, name string, q Query) (*JobOverview, ReadMeta, error)
-	// JobInstances returns a page of a job's instances, including those that have not been placed.
 	JobInstances(ctx context.Context, name string, f InstanceFilter, q Query) (*InstancePage, ReadMeta, error)
-	// JobLanes returns a page of a job's slots, each with its instance history.
 	JobLanes(ctx context.Context, name string, f InstanceFilter, q Query) (*LanePage, ReadMeta, error)
-	// JobPlacement is like DryRuns.ExplainJob, but covers one task and groups the nodes.
 	JobPlacement(ctx context.Context, name string, f InstanceFilter, q Query) (*PlacementReport, ReadMeta, error)
-	// JobChanges returns a page of a job's versions, newest first, without their specifications.
 	JobChanges(ctx context.Context, name string, q Query) (*ChangePage, ReadMeta, error)
 }
 

@@ -42,17 +42,10 @@ type RevertRequest struct {
 
 // History is the API for job version history and related operations.
 type History interface {
-	// JobHistory returns the job's retained versions, newest first, along with the changes made in each.
 	JobHistory(ctx context.Context, name string, q Query) ([]*Revision, ReadMeta, error)
-	// TagVersion tags a job version, protecting it from garbage collection. If the tag is already on another version,
-	// it is moved. If Remove is set, the tag is removed instead. TagVersion returns the updated version.
 	TagVersion(ctx context.Context, name string, r TagRequest, w WriteMeta) (*Job, error)
-	// RevertJob registers a copy of an earlier version as a new version. Reverting a stopped job also starts it.
 	RevertJob(ctx context.Context, name string, r RevertRequest, w WriteMeta) (*Registered, error)
-	// ScaleJob changes a task's count without disturbing the instances that remain.
 	ScaleJob(ctx context.Context, name string, r ScaleRequest, w WriteMeta) (*Registered, error)
-	// RestartJob replaces instances without changing their specification. The restart is deployed as a new version, so
-	// each task's update block applies. RestartJob returns CodeConflict if another deployment is in progress.
 	RestartJob(ctx context.Context, name string, r RestartRequest, w WriteMeta) (*Registered, error)
 }
 

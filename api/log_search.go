@@ -17,8 +17,6 @@ const (
 
 // LogSearcher reads the logs that nodes keep of a job's running and past instances.
 type LogSearcher interface {
-	// SearchLogs returns the matching lines, oldest first, mixed with notices about what is missing. The caller must
-	// range over them once, or cancel ctx.
 	SearchLogs(ctx context.Context, job string, q LogSearch) (iter.Seq[LogEntry], error)
 }
 

@@ -11,9 +11,8 @@ const DefaultNamespace = "default"
 // Namespaces is the API for listing namespaces and setting their quotas. A namespace exists as long as it has a job or
 // a quota. The default namespace always exists.
 type Namespaces interface {
-	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error) // sorted by name
+	ListNamespaces(ctx context.Context, q Query) ([]*Namespace, ReadMeta, error)
 	Namespace(ctx context.Context, name string, q Query) (*Namespace, ReadMeta, error)
-	// SetQuota updates only the limits that are set in the change argument. It never stops instances.
 	SetQuota(ctx context.Context, name string, change Quota, w WriteMeta) (*Namespace, error)
 }
 

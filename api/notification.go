@@ -42,9 +42,6 @@ func (e NotifyEvent) Routine() bool {
 
 // Notifier is the API for the webhooks configured in the servers' notify blocks.
 type Notifier interface {
-	// SendTestNotification makes the leader post a test message to the named webhook, or to all webhooks if the request
-	// has no name. It makes one attempt per webhook and reports failures in the results. It returns CodeInvalid if the
-	// leader has no notify block, and CodeNotFound if the name is unknown.
 	SendTestNotification(ctx context.Context, r NotifyTestRequest, w WriteMeta) ([]NotifyTestResult, error)
 }
 

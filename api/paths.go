@@ -4,7 +4,6 @@ import "context"
 
 // PathReader tells which paths of a job's sites are slow or fail.
 type PathReader interface {
-	// JobPaths asks the edges, which count the last 30 to 60 minutes in memory.
 	JobPaths(ctx context.Context, job string) (*Paths, error)
 }
 

@@ -8,7 +8,6 @@ import (
 
 // Previews is the API for ending previews. A submission to a preview's namespace creates or renews one.
 type Previews interface {
-	// DeletePreview makes a preview expire now. Its namespace exists until its jobs and volumes are gone.
 	DeletePreview(ctx context.Context, namespace string, w WriteMeta) error
 }
 

@@ -14,8 +14,9 @@ type Query struct {
 	// Offset and Limit select a page of a list: how many items to skip, and how many to return, up to MaxPageSize. Not
 	// all lists support paging.
 	Offset, Limit int
-	// Awake is an optional callback that is invoked when the query stops blocking, just before the data is read. Until
-	// then, identical requests can join the query and share its result. Awake is not sent over the network.
+
+	// Awake is for the servers' own use, and clients ignore it. It is called when the query stops blocking, just before
+	// the data is read. Until then, identical requests can join the query and share its result.
 	Awake func()
 }
 

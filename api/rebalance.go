@@ -121,15 +121,9 @@ func (s *RebalanceStatus) Count(stage MoveStage) (n int) {
 // Rebalances is the API for rebalancing, which moves instances to the nodes the scheduler would choose given the
 // current cluster state.
 type Rebalances interface {
-	// PlanRebalance returns the moves that a rebalance would make, without changing anything.
 	PlanRebalance(ctx context.Context, r RebalanceRequest) (*RebalancePlan, error)
-	// BeginRebalance starts a rebalance. If there is nothing to move, it is a no-op and returns a status with no moves.
-	// It returns CodeConflict if a rebalance is already in progress.
 	BeginRebalance(ctx context.Context, r RebalanceRequest, w WriteMeta) (*RebalanceStatus, error)
-	// CancelRebalance cancels all pending moves but lets those already started finish. It returns CodeConflict if no
-	// rebalance is in progress.
 	CancelRebalance(ctx context.Context, w WriteMeta) (*RebalanceStatus, error)
-	// Rebalance returns the progress or result of the latest rebalance.
 	Rebalance(ctx context.Context, q Query) (*RebalanceStatus, ReadMeta, error)
 }
 

@@ -8,18 +8,11 @@ import (
 
 // Routing is the API for routes and services. Lists only include the caller's namespaces.
 type Routing interface {
-	// ListRoutes returns the routes sorted by name, followed by the exposed ports.
 	ListRoutes(ctx context.Context, q Query) ([]*RouteView, ReadMeta, error)
-	// ListServices returns the services sorted by job and task, without their instances.
 	ListServices(ctx context.Context, q Query) ([]*ServiceView, ReadMeta, error)
-	// JobServices returns a job's services with their instances.
 	JobServices(ctx context.Context, name string, q Query) ([]*ServiceView, ReadMeta, error)
-	// SetMaintenance returns all of the job's hosts that are in maintenance afterwards.
 	SetMaintenance(ctx context.Context, job string, r MaintenanceRequest, w WriteMeta) ([]Maintenance, error)
-	// AccessLog collects requests from the edges. They only record those of routes with Route.AccessLog.
 	AccessLog(ctx context.Context, job string, q AccessLogQuery) (*AccessLog, error)
-	// SetUIHost sets the web UI's host name, which ListRoutes then includes. It returns CodeConflict if a job has a
-	// route for the host. If the call replaces or removes a host, all browsers are signed out.
 	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
 }
 

@@ -13,19 +13,12 @@ const MaxSecretSize = 64 << 10
 // Secrets is the API for managing secrets. Names include the namespace, as in "shop:db-password". SecretValue is the
 // only method that reveals a secret's value.
 type Secrets interface {
-	// ListSecrets returns the secrets visible to the caller, sorted by name.
 	ListSecrets(ctx context.Context, q Query) ([]*Secret, ReadMeta, error)
 	Secret(ctx context.Context, name string, q Query) (*Secret, ReadMeta, error)
-	// SecretValue returns the value of the given secret version. Version 0 selects the current version.
 	SecretValue(ctx context.Context, name string, version uint64) (*SecretValue, error)
-	// SetSecret stores a value and rolls it out to the jobs that use the secret. Setting the current value again does
-	// not create a version.
 	SetSecret(ctx context.Context, name string, value []byte, w WriteMeta) (*SecretChange, error)
-	// SetSecrets is like SetSecret for several secrets. It stores all or none, and each job gets one new version.
 	SetSecrets(ctx context.Context, r SecretBatch, w WriteMeta) (*SecretChange, error)
-	// RevertSecret is like SetSecret, but takes the value from an earlier version.
 	RevertSecret(ctx context.Context, name string, r SecretRevert, w WriteMeta) (*SecretChange, error)
-	// DeleteSecret deletes all versions of a secret. It returns CodeConflict if a job needs the secret.
 	DeleteSecret(ctx context.Context, name string, w WriteMeta) error
 }
 

@@ -10,13 +10,9 @@ import (
 
 // SSO is the API for single sign-on through OpenID Connect. Its callers need no credentials.
 type SSO interface {
-	// ListSSOProviders returns the providers with which people can sign in.
 	ListSSOProviders(ctx context.Context) ([]SSOProvider, error)
-	// StartSSO begins a person's sign-in. The servers store nothing.
 	StartSSO(ctx context.Context, r SSOStart) (*SSOAttempt, error)
-	// FinishSSO returns a token for the CLI, or a code for the web UI. It returns CodeForbidden if no grant matches.
 	FinishSSO(ctx context.Context, r SSOFinish, w WriteMeta) (*IssuedToken, error)
-	// ExchangeIDToken is like FinishSSO, for a pipeline.
 	ExchangeIDToken(ctx context.Context, r IDTokenExchange, w WriteMeta) (*IssuedToken, error)
 }
 

@@ -5,9 +5,7 @@ import "context"
 // TaskFiles is the API used by task file editors. Its methods accept any valid HCL, even if it is not a valid task
 // file. They don't read the cluster's state.
 type TaskFiles interface {
-	// FormatFile returns the file as 'cube task fmt' would write it.
 	FormatFile(ctx context.Context, f TaskFile) (*TaskFile, error)
-	// FileVariables returns the variables that the file declares, in source order.
 	FileVariables(ctx context.Context, f TaskFile) ([]Variable, error)
 }
 

@@ -104,20 +104,13 @@ type IssuedToken struct {
 
 // Tokens is the API for managing the credentials of users and services.
 type Tokens interface {
-	// ListTokens returns the tokens and invitations that have not expired. Query.Prefix filters by name.
 	ListTokens(ctx context.Context, q Query) ([]Token, ReadMeta, error)
-	// CreateToken creates a service token. It returns CodeConflict if the name is in use.
 	CreateToken(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
-	// RevokeTokens revokes all tokens with the given name or subject, or the token with the given ID prefix.
 	RevokeTokens(ctx context.Context, nameOrID string, w WriteMeta) ([]Token, error)
 	InviteUser(ctx context.Context, r TokenRequest, w WriteMeta) (*IssuedToken, error)
-	// Login exchanges the caller's invitation for a login token.
 	Login(ctx context.Context, w WriteMeta) (*IssuedToken, error)
-	// CreateCode returns a code that a browser can use to sign in as the caller.
 	CreateCode(ctx context.Context, r CodeRequest, w WriteMeta) (*IssuedToken, error)
-	// SignIn exchanges the caller's one-time code for a browser token.
 	SignIn(ctx context.Context, w WriteMeta) (*IssuedToken, error)
-	// Logout revokes the token used to authenticate the request.
 	Logout(ctx context.Context, w WriteMeta) error
 }
 

@@ -66,16 +66,12 @@ type RestoreOptions struct {
 
 // Admissions is the API for managing which machines belong to the cluster.
 type Admissions interface {
-	// AcceptMachine admits the waiting machine that displays the given code. It returns CodeNotFound if there is none,
-	// and CodeConflict if the machine requested a different role.
 	AcceptMachine(ctx context.Context, r AcceptRequest, w WriteMeta) (*WaitingMachine, error)
-	// WaitingMachines lists the machines that are waiting to be accepted. It never blocks.
 	WaitingMachines(ctx context.Context, q Query) ([]WaitingMachine, ReadMeta, error)
 	InviteMachines(ctx context.Context, r NodeInvitationRequest, w WriteMeta) (*NewNodeInvitation, error)
 	RevokeNodeInvitation(ctx context.Context, id string, w WriteMeta) (*NodeInvitation, error)
 
 	TrustStatus(ctx context.Context, q Query) (*TrustStatus, ReadMeta, error)
-	// RotateRoot replaces the root CA. It does not wait for members to renew their certificates.
 	RotateRoot(ctx context.Context, w WriteMeta) (*TrustStatus, error)
 	RecoveryKey(ctx context.Context) (*RecoveryKey, error)
 }

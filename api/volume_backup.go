@@ -10,32 +10,16 @@ import (
 // work even if the volume, its node or its job is gone. All methods return CodeInvalid if the leader has no store.
 // A name may start with a namespace, as in shop:db-data, and may omit the volume's owner if that is unambiguous.
 type VolumeBackups interface {
-	// BackUpVolume backs up the selected copies of a volume to every store, and blocks until that has ended. It returns
-	// an error unless all of them succeeded. Calls to progress don't overlap.
 	BackUpVolume(ctx context.Context, name string, of VolumeBackupSelector, progress func(VolumeBackupProgress),
 		w WriteMeta) ([]VolumeBackup, error)
-	// ListVolumeBackups reads the signed records of a volume's backups from all stores. An empty name selects all
-	// volumes that the caller can see.
 	ListVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector) (*VolumeBackupList, error)
-	// VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
 	VerifyVolumeBackups(ctx context.Context, name string, of VolumeBackupSelector, w WriteMeta) error
-	// ExpireVolumeBackups brings VolumeBackup.Expires forward, and deletes the backups that are no longer kept. It
-	// returns those whose expiry has changed.
 	ExpireVolumeBackups(ctx context.Context, name string, r VolumeBackupExpiry, w WriteMeta) ([]VolumeBackup, error)
-	// RestoreVolume starts a move whose source is a backup. See Volumes.ListVolumeMoves for its progress. It returns
-	// CodeDataLoss if the restore would take the place of data without consent.
 	RestoreVolume(ctx context.Context, name string, r VolumeRestoreRequest, w WriteMeta) (*VolumeMove, error)
-	// PlanNodeRecovery says how the cluster can go on without a lost node, given by name or ID. It changes nothing, and
-	// needs no store. It returns CodeConflict if the node is connected.
 	PlanNodeRecovery(ctx context.Context, node string) (*NodeRecovery, error)
-	// RehearseVolumeBackup runs a task on a copy of its backups, and blocks until that has passed or failed. An error
-	// means that there is no result. Calls to progress don't overlap.
 	RehearseVolumeBackup(ctx context.Context, name string, r RehearsalRequest, progress func(VolumeBackupProgress),
 		w WriteMeta) (*Rehearsal, error)
-	// ReadVolumeBackup streams a file from a backup, or a directory as a tar archive. An empty path selects the dump,
-	// or the whole volume. If the data is damaged or incomplete, Read returns an error other than io.EOF.
 	ReadVolumeBackup(ctx context.Context, name string, of VolumeBackupSelector, path string) (io.ReadCloser, error)
-	// VolumeRepositories returns what the restic program needs to read a volume's backups without Cube.
 	VolumeRepositories(ctx context.Context, name string, of VolumeBackupSelector) ([]VolumeRepository, error)
 }
 

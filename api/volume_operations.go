@@ -11,32 +11,15 @@ import (
 
 // Volumes is the API for querying and managing node volumes.
 type Volumes interface {
-	// ListVolumes returns the volumes of all nodes, sorted by name and node. Query.Prefix applies to volume names.
 	ListVolumes(ctx context.Context, q Query) ([]*VolumeView, ReadMeta, error)
-	// CreateVolume creates a volume on a node and blocks until tasks can use it. It returns CodeUnavailable unless the
-	// node is ready and connected, and CodeConflict if the node already has a volume with the same name.
 	CreateVolume(ctx context.Context, o VolumeOrder, w WriteMeta) (*VolumeView, error)
-	// DeleteVolume moves a volume to its node's trash. It returns CodeConflict, without changing anything, if the
-	// volume is in use or is defined in the node's configuration. Deleting data needs consent.
 	DeleteVolume(ctx context.Context, name string, r VolumeRemoval, w WriteMeta) (*VolumeView, error)
-	// RecoverVolume starts a move that gives a volume's instances another copy of it. What they have now goes to the
-	// trash, which needs consent.
 	RecoverVolume(ctx context.Context, name string, r VolumeRecovery, w WriteMeta) (*VolumeMove, error)
-	// ImportVolume starts a move that fills a volume with the files from UploadVolume, which must follow within a
-	// minute. A volume with a job in its name need not exist. Existing data goes to the trash, which needs consent.
 	ImportVolume(ctx context.Context, name string, to VolumeLocation, w WriteMeta) (*VolumeMove, error)
-	// UploadVolume sends the files of an import, as a tar archive that begins with "." and is compressed with gzip. The
-	// move has the outcome.
 	UploadVolume(ctx context.Context, move string, archive io.Reader, w WriteMeta) error
-	// MoveVolume starts moving a volume and its data to another node. Instances using the volume are stopped. If the
-	// same move is already in progress, MoveVolume returns the existing move.
 	MoveVolume(ctx context.Context, name string, r VolumeMoveRequest, w WriteMeta) (*VolumeMove, error)
-	// CancelVolumeMove cancels a move. It returns CodeConflict if the move is already past the copying stage.
 	CancelVolumeMove(ctx context.Context, name string, from VolumeLocation, w WriteMeta) (*VolumeMove, error)
-	// ListVolumeMoves returns active and recent moves, oldest first.
 	ListVolumeMoves(ctx context.Context, q Query) ([]*VolumeMove, ReadMeta, error)
-	// ReleaseVolume deletes a volume's bindings so that the bound slots can start on other nodes, where the data will
-	// be different. It returns CodeConflict if the volume is in use. It works even if the node no longer exists.
 	ReleaseVolume(ctx context.Context, name string, on VolumeLocation, w WriteMeta) (*VolumeView, error)
 }
 
