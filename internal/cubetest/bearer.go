@@ -26,7 +26,7 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		// With a lazy handshake, one goroutine would wait for a mutex, which stops virtual time.
-		secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
+		secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // no ALPN, unlike Cube's own client
 		return secure, secure.HandshakeContext(ctx)
 	}
 	return (&http.Transport{DisableKeepAlives: true, DialContext: dial}).RoundTrip(r)

@@ -49,7 +49,11 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 	defer notANode.Stop()
 	config := baseTLS("")
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		for _, protocol := range hello.SupportedProtos {
+		offered := hello.SupportedProtos
+		if len(offered) == 0 { // Many HTTP libraries name no protocol.
+			offered = []string{ProtocolHTTP}
+		}
+		for _, protocol := range offered {
 			if config := a.configs[protocol]; config != nil {
 				if protocol == ProtocolClient {
 					notANode.Stop()

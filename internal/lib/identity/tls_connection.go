@@ -53,7 +53,10 @@ func handshake(ctx context.Context, conn *tls.Conn, limit time.Duration) (*Conn,
 	c := &Conn{Conn: conn, closed: make(chan struct{})}
 	err := conn.HandshakeContext(ctx)
 	state := conn.ConnectionState()
-	if c.Protocol = state.NegotiatedProtocol; err == nil && c.Protocol != ProtocolHTTP {
+	if c.Protocol = state.NegotiatedProtocol; c.Protocol == "" && len(state.PeerCertificates) == 0 {
+		c.Protocol = ProtocolHTTP
+	}
+	if err == nil && c.Protocol != ProtocolHTTP {
 		c.Peer, err = newPeer(state.PeerCertificates)
 	}
 	if err != nil {
