@@ -200,6 +200,7 @@ const (
 	StateStarting     InstanceState = "starting" // the instance is not healthy yet
 	StateStopping     InstanceState = "stopping"
 	StateRunning      InstanceState = "running" // the instance is running and healthy
+	StateQueued       InstanceState = "queued"  // the slot waits for its turn; see Task.Parallel
 	StateComplete     InstanceState = "complete"
 	StateStopped      InstanceState = "stopped"
 )
@@ -207,7 +208,7 @@ const (
 // InstanceStates returns all states, worst first.
 func InstanceStates() []InstanceState {
 	return []InstanceState{StateFailed, StateLost, StateFailing, StateUnhealthy, StateUnplaced, StateDisconnected,
-		StateUnknown, StateStarting, StateStopping, StateRunning, StateComplete, StateStopped}
+		StateUnknown, StateStarting, StateStopping, StateRunning, StateComplete, StateQueued, StateStopped}
 }
 
 // Note explains why the instance is stopping or not running. It returns "" if no explanation applies.

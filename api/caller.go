@@ -30,6 +30,9 @@ type Caller struct {
 	Browser bool `json:",omitempty"`
 	// SSO is true if the token comes from single sign-on. It can't be used to get credentials that last longer.
 	SSO bool `json:",omitempty"`
+	// Task is true for an instance's token, which can't be used to get other credentials either. The tasks of a
+	// namespace have one Subject, so that more tasks don't get a larger share of the servers.
+	Task bool `json:",omitempty"`
 }
 
 type callerKey struct{}

@@ -51,7 +51,7 @@ func (j *Job) UserSpec() *Job {
 	}
 	if p := j.Parameterized; p != nil {
 		out.Parameterized = &Parameterized{Payload: p.Payload, MetaRequired: slices.Clone(p.MetaRequired),
-			MetaOptional: slices.Clone(p.MetaOptional)}
+			MetaOptional: slices.Clone(p.MetaOptional), Parallel: p.Parallel, Keep: p.Keep}
 	}
 	return out
 }

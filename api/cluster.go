@@ -17,6 +17,7 @@ type Cluster interface {
 	History
 	DryRuns
 	Dispatches
+	Runs
 	Namespaces
 	Previews
 	Routing

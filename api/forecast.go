@@ -70,6 +70,7 @@ type TaskForecast struct {
 	Gap         *Gap         `json:",omitempty"` // nil if the update causes no instance downtime
 	Stuck       bool         `json:",omitempty"` // the update would not finish; Explanation says why
 	Nodes       []NodeCount  `json:",omitempty"` // where new instances and replacements would run
+	Queued      int          `json:",omitempty"` // number of further instances; see Task.Parallel
 	Explanation *Explanation `json:",omitempty"` // why some instances would not fit
 
 	// The remaining fields are human-readable descriptions of the fields above.

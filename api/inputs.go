@@ -48,9 +48,9 @@ func (in Inputs) Confidential() bool {
 		slices.ContainsFunc(in.Templates, func(t Template) bool { return t.Sensitive || len(t.Secrets) > 0 })
 }
 
-// Confidential reports whether any of the task's containers uses secrets or sensitive values.
+// Confidential reports whether any of the task's containers uses secrets, sensitive values or a token.
 func (t *Task) Confidential() bool {
-	return t.Inputs().Confidential() || t.Release.inputs().Confidential() ||
+	return t.API != nil || t.Inputs().Confidential() || t.Release.inputs().Confidential() ||
 		slices.ContainsFunc(t.Parts, func(p TaskPart) bool { return p.inputs().Confidential() })
 }
 

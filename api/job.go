@@ -69,6 +69,9 @@ type Job struct {
 	Scaled            *Scaling    `json:",omitempty"` // most recent scaling operation for this version
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
 	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
+	Run               RunState    `json:",omitzero"`  // only for a run of a parameterized or periodic job
+	// DeletedResults is the highest Raft index at which one of the job's deleted runs had finished.
+	DeletedResults uint64 `json:",omitempty"`
 	// Set is the Submission.Set that the job was last submitted with, qualified by that submission's namespace.
 	// Reverts and restarts keep it.
 	Set string `json:",omitempty"`

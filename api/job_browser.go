@@ -117,7 +117,7 @@ type InstancePage struct {
 	States    map[InstanceState]int // number of instances by state, ignoring InstanceFilter.State; never nil
 }
 
-// Instance is a row in an InstancePage. For an unplaced instance, only the first four fields are set.
+// Instance is a row in an InstancePage. For a slot without an allocation, only the first four fields are set.
 type Instance struct {
 	Name      string
 	Task      string

@@ -149,6 +149,9 @@ func (j *Job) validateTogether() error {
 	if j.Together && j.Type.EveryNode() {
 		return errorAt("together", "together is not allowed in a %s job, which runs on every node", j.Type)
 	}
+	if j.Together && j.IsArray() {
+		return errorAt("together", "together reserves room for all instances at once, so a task cannot set parallel")
+	}
 	seen := networkClaims{settings: map[string]JobNetwork{}, owners: map[string]string{}}
 	for _, t := range j.Tasks {
 		err := j.validateNetworkOwner(t)

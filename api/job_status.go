@@ -9,6 +9,7 @@ import (
 // it unchanged.
 const (
 	JobPending   = "pending"   // no instance is healthy, and some have yet to be placed or started
+	JobQueued    = "queued"    // a run that waits for its turn
 	JobStarting  = "starting"  // some instances are not healthy yet, but nothing has gone wrong
 	JobRunning   = "running"   // all instances are complete or healthy; in a batch job, running is enough
 	JobDegraded  = "degraded"  // some instances work, while others crash, fail their checks, or can't be placed
@@ -31,15 +32,13 @@ const (
 // JobStatuses returns all job statuses, worst first.
 func JobStatuses() []string {
 	return []string{JobFailed, JobUnhealthy, JobBlocked, JobLastRunFailed, JobUpdateFailed, JobDegraded, JobUpdateStuck,
-		JobPending, JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobWaiting, JobComplete, JobStopping,
-		JobDead}
+		JobPending, JobUpdatePaused, JobUpdating, JobStarting, JobRunning, JobQueued, JobWaiting, JobComplete,
+		JobStopping, JobDead}
 }
 
 // DeriveStatus computes the job's status from the summary's other fields. The caller passes in the number of
 // non-terminal allocations and the job's open evaluation, if there is one.
 func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
-	c := &s.Counts
-	open := e != nil
 	switch {
 	case j.Stopped && live == 0:
 		return JobDead
@@ -47,19 +46,49 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 		return JobStopping
 	case j.Launches():
 		return JobWaiting
+	case j.Run.Queued:
+		return JobQueued
+	}
+	if ended := s.endedStatus(j, live, e != nil); ended != "" {
+		return ended
+	}
+	unplaced := e != nil && slices.ContainsFunc(e.Explanations, func(x Explanation) bool {
+		return x.Wanted > x.Placed+x.Waiting
+	})
+	status := s.activeStatus(unplaced)
+	if status == JobPending && !unplaced && s.Counts.Running+s.Counts.Complete > 0 && j.IsArray() {
+		return JobRunning
+	}
+	return status
+}
+
+// maxArray limits the count of a task that sets Parallel. The scheduler looks at all its slots whenever one ends.
+const maxArray = 10_000
+
+func errLargeArray(count int) error {
+	return errorAt("count", "with parallel, count must be at most %d, got %d: let each instance do several pieces",
+		maxArray, count)
+}
+
+// IsArray reports whether some of the job's instances have to wait for others to end; see Task.Parallel.
+func (j *Job) IsArray() bool {
+	return slices.ContainsFunc(j.Tasks, func(t *Task) bool { return t.Parallel > 0 && t.Parallel < t.Count })
+}
+
+// endedStatus returns the status of a job that has done all that it will do, or "" for any other.
+func (s *JobSummary) endedStatus(j *Job, live int, open bool) string {
+	switch c := &s.Counts; {
 	case j.Type.Completes() && c.Complete == s.Desired &&
 		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
 		return JobComplete
 	case j.Type == JobService && c.Complete > 0 && c.Complete == s.Desired && live == 0:
 		return JobComplete
-	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open:
+	case c.Failed > 0 && j.Type.Completes() && live == 0 && !open, j.Run.FinishIndex != 0:
 		// The job is not considered failed until it has no live instances and no open evaluation. Before that, failed
 		// instances may still be rescheduled.
 		return JobFailed
 	}
-	return s.activeStatus(open && slices.ContainsFunc(e.Explanations, func(x Explanation) bool {
-		return x.Wanted > x.Placed+x.Waiting
-	}))
+	return ""
 }
 
 // activeStatus returns the status of a job that should have instances. unplaced means that the scheduler has tried to

@@ -2,11 +2,13 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Values of Parameterized.Payload, which specifies whether a dispatch payload is optional, required or forbidden.
@@ -23,6 +25,9 @@ const (
 	// MaxUnfinished is the maximum number of unfinished child jobs per parent. Workloads that need more should use a
 	// message queue.
 	MaxUnfinished = 1000
+
+	// DefaultKeep is the default of Parameterized.Keep, and MaxKeep is its limit.
+	DefaultKeep, MaxKeep = 100, 10_000
 
 	maxDispatchID   = 128 // in bytes
 	maxDispatchKeys = 64  // number of meta keys
@@ -42,6 +47,10 @@ type Parameterized struct {
 	Payload      string   // PayloadOptional, PayloadRequired or PayloadForbidden
 	MetaRequired []string `json:",omitempty"` // meta keys that a dispatch request must set, sorted
 	MetaOptional []string `json:",omitempty"` // meta keys that a dispatch request may set, sorted
+	// Parallel is the number of runs that may go at once, or 0 for no limit. The others queue, oldest first.
+	Parallel int `json:",omitempty"`
+	// Keep is the number of finished runs that are kept, with their results and request IDs. 0 means DefaultKeep.
+	Keep int `json:",omitempty"`
 }
 
 // DispatchPayload makes the dispatch payload available to a task's instances as a file.
@@ -55,26 +64,51 @@ type DispatchRequest struct {
 	Payload []byte            `json:",omitempty"`
 	Meta    map[string]string `json:",omitempty"`
 	// ID, if set, makes the request idempotent. Repeating a request with the same ID has no effect as long as the job
-	// it launched still exists.
+	// it launched still exists. The repetition may differ in the fields below, so that a scheduler that has restarted
+	// need not remember its choices.
 	ID string `json:",omitempty"`
+
+	// Node is the name or ID of the only node that may take the run. In a stored run, it is the ID.
+	Node string `json:",omitempty"`
+	// Resources replaces the size of the job's task. The job must have only one.
+	Resources RunSize `json:",omitzero"`
+	// Wait is how long the run waits for a node or for quota before it fails. Time in the queue of
+	// Parameterized.Parallel doesn't count. Zero means no limit, unless the chosen node is removed.
+	Wait time.Duration `json:",omitempty"`
+}
+
+// RunSize is the size of each instance of a run. A field that is zero keeps the task's own value.
+type RunSize struct {
+	CPU    int64 `json:",omitempty"` // thousandths of a core
+	Memory int64 `json:",omitempty"` // MiB; both the reservation and the limit
+}
+
+// Of returns a copy of t with this size.
+func (s RunSize) Of(t *Task) *Task {
+	sized := *t
+	r := &sized.Resources
+	r.CPU = cmp.Or(s.CPU, r.CPU)
+	if r.CPUMax != 0 {
+		r.CPUMax = max(r.CPUMax, r.CPU)
+	}
+	if s.Memory != 0 {
+		r.Memory = s.Memory
+		r.MemoryMax = 0
+	}
+	return &sized
 }
 
 // Dispatched records the request that launched a job.
 type Dispatched struct {
 	DispatchRequest
 	Keys []string `json:",omitempty"` // sorted meta keys that are exposed to the instances
+	// By limits the run's tokens as TaskAPI.GrantedBy does, because the payload and meta can control its code.
+	By Submitter `json:",omitzero"`
 }
 
 // Dispatches is the API for launching parameterized and periodic jobs on demand.
 type Dispatches interface {
-	// DispatchJob immediately launches a parameterized or periodic job and returns the child job. If the request ID has
-	// already been used, the Changed field in the result is false. DispatchJob returns CodeConflict if the job is
-	// stopped, has too many unfinished children, or prohibits overlap and is already running. It returns CodeInvalid if
-	// the request is not valid for the job.
 	DispatchJob(ctx context.Context, name string, r DispatchRequest, w WriteMeta) (*Registered, error)
-	// OpenConsole launches a one-off job for a fresh container of one of the job's tasks, and returns that job. Once it
-	// has an allocation, call Exec with ExecRequest.Fresh to start the container. The job is deleted when the command
-	// has ended, or if nobody calls Exec.
 	OpenConsole(ctx context.Context, name string, r ConsoleRequest, w WriteMeta) (*Registered, error)
 }
 
@@ -96,7 +130,7 @@ func (j *Job) DispatchEnv() map[string]string {
 	return env
 }
 
-// Same reports whether two requests have the same content.
+// Same reports whether two requests are for the same work.
 func (r *DispatchRequest) Same(other *DispatchRequest) bool {
 	return bytes.Equal(r.Payload, other.Payload) && maps.Equal(r.Meta, other.Meta)
 }
@@ -118,6 +152,9 @@ func (p *Parameterized) keys() []string {
 func (p *Parameterized) canonicalize() {
 	if p.Payload == "" {
 		p.Payload = PayloadOptional
+	}
+	if p.Keep == DefaultKeep {
+		p.Keep = 0
 	}
 	slices.Sort(p.MetaRequired)
 	slices.Sort(p.MetaOptional)
@@ -142,8 +179,8 @@ func (j *Job) validateParameterized() error {
 			maxParameterizedName)
 	case !slices.Contains([]string{PayloadOptional, PayloadRequired, PayloadForbidden}, p.Payload):
 		err = notOneOf("payload", p.Payload, PayloadOptional, PayloadRequired, PayloadForbidden)
-	case len(p.MetaRequired)+len(p.MetaOptional) > maxDispatchKeys:
-		err = tooMany("", "meta keys", maxDispatchKeys, len(p.MetaRequired)+len(p.MetaOptional))
+	default:
+		err = p.validateLimits(j.Tasks)
 	}
 	seen := map[string]bool{}
 	for list, keys := range [2][]string{p.MetaRequired, p.MetaOptional} {
@@ -163,6 +200,20 @@ func (j *Job) validateParameterized() error {
 		return in("parameterized", err)
 	}
 	return j.validatePayloadFiles()
+}
+
+func (p *Parameterized) validateLimits(tasks []*Task) error {
+	switch {
+	case len(p.MetaRequired)+len(p.MetaOptional) > maxDispatchKeys:
+		return tooMany("", "meta keys", maxDispatchKeys, len(p.MetaRequired)+len(p.MetaOptional))
+	case p.Parallel < 0 || p.Parallel > MaxUnfinished:
+		return outOfRange("parallel", 1, MaxUnfinished, p.Parallel)
+	case p.Keep < 0 || p.Keep > MaxKeep:
+		return outOfRange("keep", 1, MaxKeep, p.Keep)
+	case slices.ContainsFunc(tasks, func(t *Task) bool { return t != nil && t.Parallel > 0 && t.Count == 1 }):
+		return errorAt("", "to limit how many runs go at once, move parallel into the parameterized block: in a task, it limits the instances of one run")
+	}
+	return nil
 }
 
 // isEnvSuffix reports whether key is a valid suffix for an environment variable name.
@@ -221,6 +272,8 @@ func (r *DispatchRequest) Check() error {
 			len(r.Payload), MaxPayload)
 	case len(r.ID) > maxDispatchID || !printable(r.ID):
 		return Errorf(CodeInvalid, "id must be at most %d bytes of printable text, got %.80q", maxDispatchID, r.ID)
+	case r.Wait < 0 || r.Wait > maxRun:
+		return Errorf(CodeInvalid, "%w", outOfRange("wait", 0, maxRun, r.Wait))
 	}
 	if err := checkPairs("meta", r.Meta); err != nil {
 		return Errorf(CodeInvalid, "%w", err)
@@ -236,7 +289,7 @@ func (r *DispatchRequest) Check() error {
 // CheckDispatch validates r against the job. It runs when log entries are applied, so any request accepted today must
 // also be accepted by future versions of Cube.
 func (j *Job) CheckDispatch(r *DispatchRequest) error {
-	if err := r.Check(); err != nil {
+	if err := cmp.Or(r.Check(), j.checkRunSize(r.Resources)); err != nil {
 		return err
 	}
 	p := j.Parameterized
@@ -245,6 +298,8 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 		return Errorf(CodeInvalid, "job %.80q cannot be dispatched: it is neither parameterized nor periodic", j.Name)
 	case j.Stopped:
 		return Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' first", j.Name)
+	case j.Type.EveryNode() && (r.Node != "" || r.Wait != 0):
+		return Errorf(CodeInvalid, `job %.80q runs on every node, so a dispatch cannot choose or wait for one: use type = "batch"`, j.Name)
 	case p == nil && len(r.Payload)+len(r.Meta) > 0:
 		return Errorf(CodeInvalid, "job %.80q is periodic and does not accept a payload or meta", j.Name)
 	case p == nil:
@@ -264,6 +319,20 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 		func(key string) bool { _, ok := r.Meta[key]; return ok })
 	if len(missing) > 0 {
 		return Errorf(CodeInvalid, "job %.80q requires these meta keys: %s", j.Name, strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+func (j *Job) checkRunSize(size RunSize) error {
+	if size == (RunSize{}) {
+		return nil
+	}
+	if len(j.Tasks) > 1 {
+		return Errorf(CodeInvalid, "job %.80q has %d tasks, so a dispatch cannot choose its size: set the sizes in the task file", j.Name, len(j.Tasks))
+	}
+	t := size.Of(j.Tasks[0])
+	if err := t.Resources.validate(t.Driver); err != nil {
+		return Errorf(CodeInvalid, "%w", err)
 	}
 	return nil
 }

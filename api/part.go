@@ -88,6 +88,7 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 	c.SensitiveValues = p.SensitiveValues
 	c.Secrets = p.Secrets
 	c.Templates = p.Templates
+	c.API = nil
 	c.User = p.User
 	c.WorkDir = p.WorkDir
 	c.Resources = p.Resources

@@ -15,6 +15,7 @@ import (
 type Permissions struct {
 	Who    string // see Caller.Grantee
 	Owner  bool   // see Caller.Owner
+	Task   bool   // see Caller.Task
 	Grants []Grant
 }
 
@@ -76,6 +77,9 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if p.Allows(c, namespace) {
 		return nil
 	}
+	if p.Task {
+		return p.taskRefusal(c, namespace)
+	}
 	namespace = RootNamespace(namespace)
 	flag := " -namespace " + namespace
 	if namespace == AllNamespaces || c.ClusterWide() {
@@ -94,6 +98,15 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 		return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator for a role that has it, and sign in again", p.Who, c, inNamespace(namespace), p.roles(), ask)
 	}
 	return Errorf(CodeForbidden, "%s needs the %q capability %s, but has %s. %s an administrator to run 'cube access grant %s %s%s'", p.Who, c, inNamespace(namespace), p.roles(), ask, p.Who, suggested, flag)
+}
+
+// taskRefusal has no advice about grants, because nobody can grant anything to a task.
+func (p *Permissions) taskRefusal(c Capability, namespace string) error {
+	if len(p.Grants) == 0 {
+		return Errorf(CodeForbidden, "this task's token has lost its role, because the task's submitter no longer has it. Somebody with that role must run the task file again")
+	}
+	return Errorf(CodeForbidden, "this request needs the %q capability %s, but the task's token has %s", c,
+		inNamespace(namespace), p.roles())
 }
 
 // NamespaceHint explains how to select a namespace in which the caller has capability c. It returns "" if there is no

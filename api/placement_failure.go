@@ -18,8 +18,8 @@ type Explanation struct {
 	// Waiting is the number of instances that are unplaced only because they are waiting for another task (see
 	// depends_on).
 	Waiting int `json:",omitempty"`
-	// GaveUp is true if the task stopped waiting for a dependency, either because the wait timed out or because the
-	// dependency failed.
+	// GaveUp is true if the task has stopped waiting: its dependency has failed or timed out, or DispatchRequest.Wait
+	// has passed.
 	GaveUp bool   `json:",omitempty"`
 	Retry  *Retry `json:",omitempty"` // failed instances that will be rescheduled later
 	Note   Reason `json:",omitempty"` // reasons that are not specific to any node
@@ -49,7 +49,8 @@ type FilterKind string
 
 // Filter kinds. Each comment gives either the meaning of Filter.Name or the unit used in FilterResult.
 const (
-	FilterReady         FilterKind = "ready" // the node must be ready and eligible
+	FilterReady         FilterKind = "ready"       // the node must be ready and eligible
+	FilterChosen        FilterKind = "chosen node" // name of the node that a dispatch has chosen
 	FilterDatacenter    FilterKind = "datacenter"
 	FilterDriver        FilterKind = "driver"     // name of the driver
 	FilterConstraint    FilterKind = "constraint" // the condition, such as attr.class = edge

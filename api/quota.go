@@ -108,6 +108,18 @@ func (s *QuotaStatus) Fits(ask Resources) bool {
 		!exceeds(s.Used.Memory+ask.Memory, s.Quota.Memory)
 }
 
+// Remaining returns how far the usage is below the limits.
+func (s *QuotaStatus) Remaining() RemainingQuota {
+	left := func(limit *int64, used int64) *int64 {
+		if limit == nil {
+			return nil
+		}
+		return new(max(0, *limit-used))
+	}
+	return RemainingQuota{left(s.Quota.CPU, s.Used.CPU), left(s.Quota.Memory, s.Used.Memory),
+		left(s.Quota.Instances, s.Used.Instances)}
+}
+
 // Shortfall returns the limits that another instance of the given size would exceed, or "" if it fits.
 func (s *QuotaStatus) Shortfall(ask Resources) Reason {
 	var all []Reason

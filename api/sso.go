@@ -63,7 +63,7 @@ type Claim struct{ Name, Value string }
 
 // CheckProviderName refuses the names that would make a provider's people look like other callers.
 func CheckProviderName(name string) error {
-	if slices.Contains([]string{"user", "token", "unix", "server"}, name) {
+	if slices.Contains([]string{"user", "token", "unix", "server", "task"}, name) {
 		return Errorf(CodeInvalid, "the name %q is reserved: choose another one", name)
 	}
 	return checkName("provider", name)

@@ -38,6 +38,11 @@ type Task struct {
 	// the task has data.
 	Pull string `json:",omitempty"`
 
+	// Parallel is the number of a batch task's instances that may go at once, or 0 for no limit.
+	Parallel int `json:",omitempty"`
+
+	API *TaskAPI `json:",omitempty"` // optional token for the HTTP API
+
 	// ShutdownDelay is the time between taking an instance out of rotation and sending it KillSignal.
 	ShutdownDelay time.Duration `json:",omitempty"`
 	// MaxRunDuration limits how long a batch instance may run. Zero means no limit. An instance that times out is

@@ -17,6 +17,7 @@ const (
 	TokenCode       TokenKind = "code"       // can be exchanged once for a browser token; has no other use
 	TokenBrowser    TokenKind = "browser"    // for the web UI; expires after BrowserLifetime
 	TokenSSO        TokenKind = "sso"        // for the CLI of a person or pipeline that a provider has identified
+	TokenTask       TokenKind = "task"       // for an instance; see TaskAPI
 )
 
 // Token describes a credential for the API. It does not contain the secret.
@@ -64,7 +65,7 @@ func (t *Token) Holder() string {
 // Caller returns the identity used for requests authenticated with the token.
 func (t *Token) Caller(from string) Caller {
 	return Caller{Name: t.Holder(), Subject: t.Subject(), Method: AuthToken, TokenID: t.ID, From: from, Owner: t.Owner,
-		Browser: t.Kind == TokenBrowser, SSO: len(t.Matched) > 0}
+		Browser: t.Kind == TokenBrowser, SSO: len(t.Matched) > 0, Task: t.Kind == TokenTask}
 }
 
 // ForBrowser reports whether the token is a browser token, or a code that can be exchanged for one.

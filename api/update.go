@@ -216,12 +216,19 @@ func SameInstance(a, b *Task) bool { return sameJSON(a.instance(), b.instance())
 // SameLineage reports whether batch instances that completed under task a still count as complete under task b. Unlike
 // SameInstance, it also compares meta. The state machine calls it when applying log entries, so its behavior must not
 // change between releases.
-func SameLineage(a, b *Task) bool { return SameInstance(a, b) && sameJSON(a.Meta, b.Meta) }
+func SameLineage(a, b *Task) bool {
+	if a.API != nil && b.API != nil && a.API.Role == b.API.Role { // It is the same work, whichever user submits it.
+		a = new(*a)
+		a.API = b.API
+	}
+	return SameInstance(a, b) && sameJSON(a.Meta, b.Meta)
+}
 
 // instance returns a copy of the task without the settings that can change while an instance is running.
 func (t *Task) instance() *Task {
 	c := *t
 	c.Count = 0
+	c.Parallel = 0
 	c.Pull = ""
 	c.Scale = nil
 	c.Constraints = nil

@@ -112,7 +112,7 @@ func (t *Task) validate() error {
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
 		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
-		t.validateRoutes, t.validateExposes, t.validateArtifacts, t.validateSandbox,
+		t.validateRoutes, t.validateExposes, t.validateArtifacts, t.validateSandbox, t.validateAPI,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -249,6 +249,15 @@ func (t *Task) validateKind(kind JobType) error {
 			"max_run_duration is only allowed in batch and sysbatch jobs: a %s job runs until it is stopped", kind)
 	case d < time.Second || d > maxRun:
 		return outOfRange("max_run_duration", time.Second, maxRun, d)
+	}
+	switch {
+	case t.Parallel == 0:
+	case kind != JobBatch:
+		return errorAt("parallel", `parallel needs type = "batch". To limit an update, use max_parallel in the update block`)
+	case t.Parallel < 0 || t.Parallel > maxArray:
+		return outOfRange("parallel", 1, maxArray, t.Parallel)
+	case t.Count > maxArray:
+		return errLargeArray(t.Count)
 	}
 	if err := t.Disconnect.validateFor(kind); err != nil {
 		return in("disconnect", err)

@@ -27,6 +27,7 @@ import (
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
 type features struct {
 	inputs       *inputs.Manager
+	relay        *inputs.Relay
 	probes       *probe.Prober
 	consoles     *console.Service
 	pauses       *pause.Manager
@@ -45,8 +46,11 @@ type features struct {
 
 func (c *Client) buildFeatures() {
 	cfg := &c.cfg
+	if !cfg.Ephemeral {
+		c.relay = &inputs.Relay{}
+	}
 	c.inputs = inputs.New(inputs.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Dir: c.dir, Log: c.log,
-		Files: c.files, Fetch: c.link.fetchSecrets, RetryDelay: retryDelay})
+		Files: c.files, Fetch: c.link.fetchSecrets, RetryDelay: retryDelay, Servers: cfg.Servers, Relay: c.relay})
 	c.probes = probe.New(probe.Config{Node: c.node, Probe: c.runCheck, Redactor: c.inputs.Redactor,
 		SensitiveValues: c.inputs.SensitiveValues})
 	c.consoles = console.New(console.Config{Runner: c.runner, NodeName: cfg.Name})
@@ -116,6 +120,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.imageVolumes.Collect(ctx) })
 	running.Go(func() { c.imageVolumes.Find(ctx) })
 	running.Go(func() { c.imageVolumes.Check(ctx) })
+	running.Go(func() { c.relay.Run(ctx) })
 	running.Go(func() { c.disks.Run(ctx) })
 	running.Go(func() { c.scores.Run(ctx) })
 	running.Go(func() { c.node.MeasureVolumes(ctx) })

@@ -58,7 +58,7 @@ func printChildJobs(s *session, f format, b *block, status *api.JobStatus) {
 	if len(l.Children) == 0 {
 		return
 	}
-	s.section("Runs" + statusCounts(l))
+	s.section("Runs" + statusCounts(l.Counts))
 	shown := l.Children
 	if !f.verbose {
 		shown = shown[:min(len(shown), maxChildJobs)]
@@ -70,16 +70,16 @@ func printChildJobs(s *session, f format, b *block, status *api.JobStatus) {
 	printJobs(s, f, jobs)
 	if more := l.Total() - len(shown); more > 0 {
 		s.print("\n" +
-			s.style.paint(faint, fmt.Sprintf("%d older runs not shown. To see up to %d, use -verbose", more,
-				api.MaxShownChildren)) + "\n")
+			s.style.paint(faint, fmt.Sprintf("%d older runs not shown. To see all, run 'cube task runs %s'", more,
+				s.hintName(status.Job.Name))) + "\n")
 	}
 }
 
 // statusCounts formats child job counts by status, such as ": 2 complete, 1 running".
-func statusCounts(l *api.LaunchStatus) string {
+func statusCounts(counts map[string]int) string {
 	var parts []string
-	for _, status := range sortedKeys(l.Counts) {
-		parts = append(parts, fmt.Sprintf("%d %s", l.Counts[status], status))
+	for _, status := range sortedKeys(counts) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[status], status))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -90,6 +90,9 @@ func statusCounts(l *api.LaunchStatus) string {
 // addParameters adds a parameterized job's parameters to b.
 func addParameters(b *block, p *api.Parameterized) {
 	b.add("Payload", "%s", p.Payload)
+	if p.Parallel > 0 {
+		b.add("Parallel", "%d", p.Parallel)
+	}
 	if len(p.MetaRequired) > 0 {
 		b.add("Meta required", "%s", strings.Join(p.MetaRequired, ", "))
 	}

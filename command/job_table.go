@@ -27,14 +27,27 @@ func runningOf(j *api.JobSummary) string {
 	if j.Unconfirmed > 0 {
 		return fmt.Sprintf("%d/%d (%d unconfirmed)", running, j.Desired, j.Unconfirmed)
 	}
-	if j.Type == api.JobService && j.Counts.Complete > 0 {
+	if j.Counts.Complete > 0 && (j.Type == api.JobService || j.Counts.Queued > 0) {
 		return fmt.Sprintf("%d/%d (%d complete)", running, j.Desired, j.Counts.Complete)
 	}
 	return fmt.Sprintf("%d/%d", running, j.Desired)
 }
 
-// withoutEarlierRuns omits the finished runs of periodic and parameterized jobs, except for the latest run of each.
-// It also omits finished release steps and consoles.
+// arrayProgress counts the instances of a job array, such as "12 of 50 complete, 3 running, 35 queued".
+func arrayProgress(j *api.JobSummary) string {
+	c := &j.Counts
+	text := fmt.Sprintf("%d of %d complete", c.Complete, j.Desired)
+	words := []string{"running", "starting", "queued", "failed", "lost", "unknown"}
+	for i, n := range []int{c.Running, c.Pending + c.Preparing, c.Queued, c.Failed, c.Lost, c.Unknown} {
+		if n > 0 {
+			text += fmt.Sprintf(", %d %s", n, words[i])
+		}
+	}
+	return text
+}
+
+// withoutEarlierRuns omits the queued and finished runs of periodic and parameterized jobs, except for the latest run
+// of each. It also omits finished release steps and consoles.
 func withoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
 	latest := map[string]uint64{}
 	for _, j := range jobs {
@@ -43,7 +56,7 @@ func withoutEarlierRuns(jobs []*api.JobSummary) []*api.JobSummary {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *api.JobSummary) bool {
-		finished := j.Stopped || j.Status == api.JobComplete || j.Status == api.JobFailed
-		return j.Parent != "" && finished && (j.OneOff || j.CreateIndex < latest[j.Parent])
+		idle := j.Stopped || j.Status == api.JobQueued || j.Status == api.JobComplete || j.Status == api.JobFailed
+		return j.Parent != "" && idle && (j.OneOff || j.CreateIndex < latest[j.Parent])
 	})
 }

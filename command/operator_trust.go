@@ -74,7 +74,8 @@ func newTrustRotate(m *Meta) *command {
 		meta: m, name: "operator trust rotate", synopsis: "Replace the root certificate",
 		description: `
 Creates a new root certificate and deletes the old root's private key. Connected members get new certificates within
-seconds, and offline members get theirs when they reconnect. Nothing is restarted, and tokens remain valid.`,
+seconds, and offline members get theirs when they reconnect. Nothing is restarted. Tokens remain valid, except for
+those of tasks with an api block, which you must restart.`,
 		example: "$ cube operator trust rotate",
 		flags:   read.declareData,
 		run: readAndShow(&read, "rotating the root",
@@ -87,6 +88,7 @@ seconds, and offline members get theirs when they reconnect. Nothing is restarte
 					fmt.Fprintf(s.Stdout, "%s will switch to the new root after reconnecting\n",
 						countOf(len(t.Offline), "offline member"))
 				}
+				s.print("Restart any tasks with an api block: 'cube cluster status' lists them\n")
 				s.print("Save a new snapshot now: nodes no longer trust the root in older snapshots\n")
 			}),
 	}

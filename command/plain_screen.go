@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"cube/api"
 )
 
 // noteInterval rate-limits updates about an instance whose phase hasn't changed, so that image pull progress doesn't
@@ -46,7 +48,7 @@ func (p *plainScreen) show(lines []instanceLine) {
 			continue
 		}
 		p.last[l.name] = printedLine{l, now}
-		if l.id == "" && (!known || l.phase == notPlaced) {
+		if l.id == "" && (!known || l.phase == notPlaced || l.phase == api.JobQueued) {
 			continue // The slot waits for its next instance. If none comes, the outcome says why.
 		}
 		text := l.name

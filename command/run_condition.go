@@ -81,6 +81,9 @@ func (c *runCondition) check(now time.Time) outcome {
 	case r.State == api.ReadinessReady:
 		return c.ready(now)
 	case r.Started && !c.awaitsBatch && !c.dispatched:
+		if c.status.Job.IsArray() {
+			return metOutcome("job %q version %d: %s", c.name, c.version, arrayProgress(&c.status.Summary))
+		}
 		return metOutcome("job %q version %d: %d of %[3]d instances running or complete", c.name, c.version, r.Desired)
 	}
 	o := c.outcome(r.State, r.Summary)
@@ -145,7 +148,7 @@ func (c *runCondition) ready(now time.Time) outcome {
 // own deadlines, and a batch job takes as long as it takes.
 func (c *runCondition) outlastsTimeout() bool {
 	counts := &c.status.Summary.Counts
-	return c.deploying() || c.wasHeld ||
+	return c.deploying() || c.wasHeld || c.status.Job.IsArray() && c.status.Summary.Status != api.JobPending ||
 		c.awaitsBatch && c.status.Job.Type.Completes() &&
 			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0
 }
@@ -204,10 +207,14 @@ func (c *runCondition) lines() []instanceLine {
 		if c.status.Job.Type.EveryNode() {
 			break // system jobs don't have a fixed instance count
 		}
+		phase := notPlaced
+		if task.Parallel > 0 || c.status.Job.Run.Queued {
+			phase = api.JobQueued
+		}
 		for n := range task.Count {
 			name := api.InstanceName(c.name, task.Name, uint32(n))
 			if !placed[name] {
-				out = append(out, instanceLine{name: name, phase: notPlaced})
+				out = append(out, instanceLine{name: name, phase: phase})
 			}
 		}
 	}
@@ -223,6 +230,9 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 	}
 	if a.JobVersion < c.version {
 		line.note = fmt.Sprintf("still on version %d", a.JobVersion)
+		if a.Phase.Terminal() && c.status.Job.Type.Completes() {
+			line.note = fmt.Sprintf("in version %d", a.JobVersion)
+		}
 		if a.SlowStop {
 			line.note += ": " + a.Message
 		}

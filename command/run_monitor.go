@@ -94,6 +94,10 @@ func (m *runMonitor) onUpdate(job string) {
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}
+	if text := c.status.Readiness.Summary; c.status.Job.Run.Queued && m.explained[job] != text {
+		m.explained[job] = text
+		m.screen.log(false, printable(text))
+	}
 	e := c.status.Evaluation
 	if e.Status != api.EvalBlocked {
 		return

@@ -16,7 +16,7 @@ type dispatchFlags struct {
 	follow  runFlags
 	meta    keyValues
 	payload string // path, "-" for standard input, or "" for none
-	id      string
+	request api.DispatchRequest
 }
 
 func newTaskDispatch(m *Meta) *command {
@@ -39,13 +39,27 @@ instead of starting a new one. If the payload or the metadata is different, the 
 Exit codes: 0 if the job completed, 1 if it was not started, 2 if it failed, was stopped or did not finish in time.`,
 		example: `
 $ cube task dispatch -meta size=800x600 -payload photo.json resize
-$ cube task dispatch -detach -id nightly-7 backup`,
+$ cube task dispatch -detach -id nightly-7 backup
+$ cube task dispatch -node gpu-1 -memory 8GiB -wait 5m train`,
 		flags: func(f *flag.FlagSet) {
 			o.meta = keyValues{}
 			f.Var(o.meta, "meta", "Metadata for the job, as `key=value`. Can be repeated.")
 			f.StringVar(&o.payload, "payload", "",
 				"`File` containing the payload, up to 16 KiB. Use - for standard input.")
-			f.StringVar(&o.id, "id", "", "Unique request `ID` used to prevent duplicate dispatches.")
+			f.StringVar(&o.request.ID, "id", "", "Unique request `ID` used to prevent duplicate dispatches.")
+			f.StringVar(&o.request.Node, "node", "", "Only run on the node with this `name` or ID.")
+			f.Func("cpu", "Reserve this many `cores` instead of the task's own.", func(text string) error {
+				cpu, ok := parseCoreLimit(text)
+				if !ok || cpu == 0 {
+					return errors.New("must be a number of cores such as 2 or 0.5")
+				}
+				o.request.Resources.CPU = cpu
+				return nil
+			})
+			f.Var((*memoryFlag)(&o.request.Resources.Memory), "memory",
+				"Give the task this `size` of memory instead of its own.")
+			f.DurationVar(&o.request.Wait, "wait", 0,
+				"Fail the run if there is no room for it within this `duration`. Default: no limit.")
 			f.BoolVar(&o.follow.detach, "detach", false, "Print the job name and return immediately.")
 			f.BoolVar(&o.follow.json, "json", false, "Print the API response as JSON and return immediately.")
 			f.BoolVar(&o.follow.verbose, "verbose", false, "Show full IDs and exact times.")
@@ -55,7 +69,8 @@ $ cube task dispatch -detach -id nightly-7 backup`,
 				"Stop waiting after this `duration`, such as 90s or 10m. Default: no limit.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			request := api.DispatchRequest{Meta: o.meta, ID: o.id}
+			request := o.request
+			request.Meta = o.meta
 			var err error
 			if request.Payload, err = readPayload(s.Stdin, o.payload); err != nil {
 				return err

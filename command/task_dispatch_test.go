@@ -135,5 +135,5 @@ func dispatchManyRuns(u user) {
 	u.types(0, "task", "status", "resize")
 	u.shows("Payload", "required", "Meta required", "size", "Meta optional", "speed",
 		"Runs: 30 complete, 2 failed, 1 running", "resize-00000014",
-		"13 older runs not shown. To see up to 100, use -verbose")
+		"13 older runs not shown. To see all, run 'cube task runs resize'")
 }

@@ -141,8 +141,12 @@ func statusPhrase(status string) string {
 }
 
 func printDiagnosis(s *session, f format, d *api.JobDiagnosis, oneNode bool) {
-	s.print(printable(fmt.Sprintf("Job %q version %d %s: %s instances running", d.Job, d.Summary.Version,
-		statusPhrase(d.Summary.Status), runningOf(&d.Summary))) + "\n")
+	instances := runningOf(&d.Summary) + " instances running"
+	if d.Summary.Type.Completes() && d.Summary.Desired > 1 && d.Summary.Counts.Complete > 0 {
+		instances = arrayProgress(&d.Summary)
+	}
+	s.print(printable(fmt.Sprintf("Job %q version %d %s: %s", d.Job, d.Summary.Version,
+		statusPhrase(d.Summary.Status), instances)) + "\n")
 	if d.MadeBy != "" || d.MadeFrom != "" {
 		submitted := fmt.Sprintf("Version %d was submitted %s", d.Summary.Version, f.ago(d.MadeAt))
 		s.print(printable(submitted+createdBy(d)) + "\n")

@@ -184,12 +184,20 @@ func printJob(s *session, f format, status *api.JobStatus, used usage) {
 	if j.Dispatched != nil {
 		addDispatched(&b, j.Dispatched)
 	}
+	addTokens(&b, j)
 	if j.Launches() {
 		b.add("Submitted", "%s", f.ago(j.SubmittedAt))
 		printChildJobs(s, f, &b, status)
 		return
 	}
-	b.add("Running", "%s", runningOf(sum))
+	switch {
+	case j.Run.Queued:
+		b.add("Progress", "%s", printable(status.Readiness.Summary))
+	case j.IsArray() && !j.Stopped:
+		b.add("Progress", "%s", arrayProgress(sum))
+	default:
+		b.add("Running", "%s", runningOf(sum))
+	}
 	if wording.ShowsHealth(status) {
 		b.add("Healthy", "%d/%d", sum.Healthy, sum.Desired-sum.Counts.Complete)
 	}
@@ -303,4 +311,13 @@ func seeAlso(s *session, name string, logs bool) {
 		commands[i] = "cube task " + c + " " + s.hintName(name)
 	}
 	s.print("\n" + s.style.paint(faint, printable("See also: "+strings.Join(commands, ", "))) + "\n")
+}
+
+// addTokens adds the tasks that may use the API to b.
+func addTokens(b *block, j *api.Job) {
+	for _, t := range j.Tasks {
+		if t.API != nil {
+			b.add("API role", "%s, for task %s", t.API.Role, t.Name)
+		}
+	}
 }

@@ -24,7 +24,7 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 		return 0, reason.RejectUnreleased.New()
 	}
 	task, known := s.handles[p.Task]
-	if !known || p.Slot >= current.count(task) {
+	if !known || p.Slot >= current.count(task) || !current.job.Run.HasTurn() {
 		return 0, reason.RejectSlotUnneeded.New()
 	}
 	if current.job.MayComplete(planned.job.Task(p.Task)) && s.completed(j, p.Version, task, p.Slot) {

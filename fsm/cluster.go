@@ -71,10 +71,13 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.doubtBackups(b.BackedUp)
 	for _, j := range s.jobs.all() {
 		current := j.current()
-		if current == nil || current.Stopped && s.counters(j.handle).live == 0 {
-			continue
+		switch {
+		case current == nil:
+		case current.IsRun() && s.finished(j.name): // A new evaluation would hide why it has failed.
+			s.advanceRun(j)
+		case !current.Stopped || s.counters(j.handle).live > 0:
+			s.evaluate(j, api.CauseRestore, "", nil)
 		}
-		s.evaluate(j, api.CauseRestore, "", nil)
 	}
 	return s.done()
 }

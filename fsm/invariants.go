@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/deployment"
+	"cube/fsm/launch"
 	"cube/fsm/rowtree"
 	"cube/fsm/timeline"
 	"cube/internal/lib/model"
@@ -74,6 +75,24 @@ func (c *checker) volumes() {
 	})
 }
 
+// runs checks that each run's state matches its instances, and that no run queues for a turn that is free.
+func (c *checker) runs() {
+	launches, indexed := c.s.Launches(), 0
+	for _, parent := range launches.Parents(0) {
+		indexed += launches.Count(parent, launch.Queued, launch.Active, launch.Finished)
+		if j := c.s.Job(parent); j != nil && !j.Stopped && launches.First(parent, launch.Queued) != "" {
+			c.that(launches.MustQueue(j), "job %q has a queued run and a free turn", parent)
+		}
+	}
+	c.that(indexed == launches.Len(), "%d of %d runs have a stage", indexed, launches.Len())
+	for _, j := range c.s.jobs.all() {
+		if run := j.current(); run.IsRun() {
+			c.that(run.Run.HasTurn() || c.s.counters(j.handle).live == 0, "run %q is live out of turn", j.name)
+			c.that(!c.s.finished(j.name) || run.Run.FinishIndex != 0, "run %q has finished unnoticed", j.name)
+		}
+	}
+}
+
 // quotas checks each namespace's usage against its live allocations.
 func (c *checker) quotas() {
 	want := map[string]api.QuotaUsage{}
@@ -130,6 +149,7 @@ func Check(s *Snapshot) []error {
 	c.devices()
 	c.volumes()
 	c.jobRows()
+	c.runs()
 	c.quotas()
 	c.storedBytes()
 	c.routes()

@@ -95,10 +95,11 @@ func (t *tables) currentJob(name string) *api.Job { return t.jobs.get(name).curr
 func (s *state) putJob(j *job) {
 	j.dropIntendedFailures()
 	s.stored.add(api.RootNamespaceOf(j.name), j.bytes()-s.jobs.get(j.name).bytes())
-	if changesTasks(s.currentJob(j.name), j.current()) {
+	old := s.currentJob(j.name)
+	if changesTasks(old, j.current()) {
 		s.noteMounts(j.current())
 	}
-	s.updateAddresses(j.name, s.currentJob(j.name), j.current())
+	s.updateAddresses(j.name, old, j.current())
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)
@@ -106,7 +107,7 @@ func (s *state) putJob(j *job) {
 	if s.indexRoutes(j) {
 		s.touch(WatchKey{Table: TableRoutes})
 	}
-	if s.jobs.launches.Update(j.name, j.current()) {
+	if s.jobs.launches.Update(j.name, old, j.current()) {
 		s.touch(LaunchesKey())
 	}
 }
@@ -164,7 +165,7 @@ func (s *state) restoreJob(r *reader) {
 	s.jobs.rows.Set(j)
 	s.updateSystemJobs(j)
 	s.indexRoutes(j)
-	s.jobs.launches.Update(j.name, j.current())
+	s.jobs.launches.Update(j.name, nil, j.current())
 	if len(j.versions) > 0 {
 		s.jobs.counters.Set(t)
 	}

@@ -57,6 +57,9 @@ func counted(j *job, a allocation) (counts, occupies bool) {
 	if a.phase == api.PhaseComplete && counts && j.current().Type == api.JobService {
 		counts = false // The slot is not done, so it waits for another instance.
 	}
+	if counts && j.current().Type == api.JobBatch && uint64(a.version) != j.current().Version {
+		counts = false // Likewise. In an array, that wait can be long.
+	}
 	return counts, counts
 }
 

@@ -11,12 +11,12 @@ import (
 func (t *tables) finished(name string) bool {
 	j := t.jobs.get(name)
 	sum := t.counters(j.handle)
-	return sum.live == 0 && (sum.open == 0 || j.current().Stopped)
+	return sum.live == 0 && (sum.open == 0 && !j.current().Run.Queued || j.current().Stopped)
 }
 
 // expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.
 func (t *tables) expiredChildren(parent string) []string {
-	return append(t.jobs.launches.Expired(parent, t.isJob(parent), t.finished), t.expiredOneOffs(parent)...)
+	return append(t.jobs.launches.Expired(parent, t.currentJob(parent)), t.expiredOneOffs(parent)...)
 }
 
 // expiredAmong looks up the parent of each named job and returns the expired children of those parents as a set. Each
@@ -104,7 +104,7 @@ func (s *state) deleteJob(j *job) {
 		s.deleteEvaluation(id)
 	}
 	s.pruneDeployments(j.name, 0)
-	s.jobs.launches.Delete(j.current())
+	s.noteDeletedResult(j.current())
 	purged := &job{name: j.name, handle: j.handle, next: j.next}
 	s.dropCompleted(purged)
 	s.timeline.Delete(j.name)

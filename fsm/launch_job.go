@@ -25,19 +25,20 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	if b.Rehearsal != nil {
 		return s.openRehearsal(parent, b.Rehearsal, who)
 	}
-	jobs := launch.Jobs{Exists: s.isJob, Finished: s.finished, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
+	jobs := launch.Jobs{Exists: s.isJob, Job: s.currentJob, NoRoom: s.checkStoredRun(parent)}
 	jobs.Released = row.launchedVersion()
 	if b.Dispatch != nil {
 		if jobs.Released == nil && parent.Launches() {
 			return refused(s.index, errHeld(parent))
 		}
-		jobs.NoRoom = cmp.Or(jobs.NoRoom, s.checkAddresses(parent))
+		jobs.NoRoom = cmp.Or(jobs.NoRoom, s.checkRoomForResults(parent), s.checkAddresses(parent))
 		return s.dispatchJob(b, parent, jobs, who)
 	}
 	if err := b.CheckDue(parent, s.time()); err != nil {
 		return refused(s.index, err)
 	}
 	s.stopBrokenRuns(parent, who) // A run may have broken since the parent was changed.
+	s.advanceRuns()
 	jobs.Unplaced = s.unplacedRun(b.Name)
 	noted, child, err := s.jobs.launches.Launch(&b.Request, parent, jobs, s.time())
 	if err != nil {
@@ -73,6 +74,9 @@ func (s *state) dispatchJob(b *LaunchJob, parent *api.Job, jobs launch.Jobs, who
 		return r
 	}
 	s.touch(WatchKey{Table: TableJobs, Key: b.Name}) // Wake anyone who is watching the parent job.
+	if d.Child.GetsTokens() {
+		d.Child.Dispatched.By = b.By
+	}
 	s.emit(launch.LaunchedEvent(d.Child))
 	r.Registered = []RegisteredJob{s.registerJob(d.Child, registration{cause: api.CauseLaunch, who: who})}
 	return r

@@ -104,13 +104,23 @@ func TestSkippedLaunches(t *testing.T) {
 	due := time.Unix(0, c.at).Truncate(time.Hour)
 	missed := note(c.ok(&LaunchJob{launch.Request{Name: "backup", Time: due.Unix(), Missed: true}}))
 	equal(t, "missed", wording.Reason(missed), "the cluster had no leader")
-	due = due.Add(time.Hour)
-	c.wait(time.Hour)
-	full := note(c.ok(&LaunchJob{launch.Request{Name: "backup", Time: due.Unix(), Full: true}}))
-	equal(t, "too many", wording.Reason(full), "1000 earlier runs have not finished")
 	taken := model.LaunchName("backup", due.Add(time.Hour))
 	c.register(testJob(taken, api.JobService, 1))
 	equal(t, "the name is taken", wording.Reason(note(c.launch("backup"))), "job "+taken+" already exists")
+}
+
+func TestLaunchesDoNotPileUp(t *testing.T) {
+	parent, table := periodicJob("backup"), launch.New()
+	for i := range uint64(api.MaxUnfinished) {
+		run := &api.Job{Name: fmt.Sprint("backup-", i), Parent: parent.Name, CreateIndex: i}
+		table.Update(run.Name, nil, run)
+	}
+	noted, child, err := table.Launch(&launch.Request{Name: parent.Name, Time: 60}, parent,
+		launch.Jobs{Exists: func(string) bool { return false }}, time.Unix(60, 0))
+	if err != nil || child != nil {
+		t.Fatalf("launched %v, %v", child, err)
+	}
+	equal(t, "too many", wording.Reason(noted.Launched.Note), "1000 earlier runs have not finished")
 }
 
 // TestOldLaunchedJobsAreRemoved checks that the latest finished jobs and all running jobs are kept. The other jobs must

@@ -203,7 +203,6 @@ func everyCommand() []*Command {
 		&RestartJob{Name: "shop", RestartRequest: api.RestartRequest{Task: "web", Instances: []int{0, 2},
 			CheckIndex: &nine}}, &RestartJob{Name: "web"},
 		&LaunchJob{launch.Request{Name: "backup", Time: 1_763_863_200, Missed: true}},
-		&LaunchJob{launch.Request{Name: "backup", Time: 1_763_863_200, Full: true}},
 		&LaunchJob{launch.Request{Name: "resize", Dispatch: &api.DispatchRequest{Payload: []byte{0, 255},
 			Meta: map[string]string{"size": "<&>"}, ID: "a"}}}} {
 		out = append(

@@ -188,6 +188,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 		return *replay
 	}
 	result := s.guard(c)
+	s.advanceRuns()
 	s.assignOptionalAddresses()
 	if result.Err == nil {
 		s.remember(c, hash, result)

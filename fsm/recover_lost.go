@@ -50,12 +50,27 @@ func (t *tables) stillAwaited(a *allocation) bool {
 	}) {
 		return false
 	}
+	if t.lostItsTurn(j, a) {
+		return false
+	}
 	n, _ := t.nodes.get(t.names[a.node])
 	version := j.version(uint64(a.version)).job
 	if n.node.Drain != nil && n.node.Drain.Drains(version.Type) && !n.node.KeepsForReboot(version, task.Name) {
 		return false
 	}
 	return t.ownsItsData(n.node, version, task, a.slot)
+}
+
+// lostItsTurn reports whether a lost allocation's run has been given up, or others have used up api.Task.Parallel.
+func (t *tables) lostItsTurn(j *job, a *allocation) bool {
+	limit, live := j.current().Task(t.names[a.task]).Parallel, 0
+	t.eachOfJob(j.handle, func(o allocation) bool {
+		if o.task == a.task && o.live() {
+			live++
+		}
+		return live < limit
+	})
+	return !j.current().Run.HasTurn() || limit > 0 && live >= limit
 }
 
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -68,7 +69,9 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 	for _, j := range pinned {
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
 		s.joinSet(j.Name, b.Set)
-		s.renewPreview(j.Namespace())
+		if !strings.HasPrefix(who, api.TaskTokenPrefix) { // A preview must not keep itself alive.
+			s.renewPreview(j.Namespace())
+		}
 	}
 	return r
 }
@@ -135,6 +138,8 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
 		accepted.Set = old.Set
+		accepted.Run = old.Run
+		accepted.DeletedResults = old.DeletedResults
 	}
 	s.addRenewals(row, &accepted, r)
 	next.next++

@@ -39,7 +39,7 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	spec := *target
 	if slices.Contains(b.Forbidden, spec.Version) {
 		return refused(s.index, api.Errorf(api.CodeForbidden,
-			"you are not allowed to revert to version %d because it uses the raw_exec driver, an exposed port, a wildcard host or a volume that was not created for the job's namespace", spec.Version))
+			"you are not allowed to revert to version %d because it uses the raw_exec driver, an api block, an exposed port, a wildcard host or a volume that was not created for the job's namespace", spec.Version))
 	}
 	// Only check that the secrets still exist. The old job version keeps the other values that it had.
 	if _, err := s.PinSecrets(&spec); err != nil {

@@ -102,7 +102,7 @@ func (s *state) rewindAllocations(r rewind) {
 func (s *state) rewindJobs(r rewind) {
 	for old := range s.snapshot().Jobs() {
 		row, j := s.jobs.get(old.Name), *old
-		times := []*time.Time{&j.SubmittedAt}
+		times := []*time.Time{&j.SubmittedAt, &j.Run.DequeuedAt}
 		if j.Launched = cloned(j.Launched); j.Launched != nil {
 			times = append(times, &j.Launched.Time)
 		}

@@ -1,7 +1,10 @@
 package fsm
 
 import (
+	"cmp"
+
 	"cube/api"
+	"cube/fsm/launch"
 	"cube/fsm/rowtree"
 )
 
@@ -86,6 +89,22 @@ func (t *tables) checkStoredCopy(job string, n int64) error {
 
 func (t *tables) checkStoredRun(parent *api.Job) error {
 	return t.checkStoredCopy(parent.Name, rowOverhead+parent.SpecSize())
+}
+
+// checkRoomForResults keeps a job's finished runs from filling its namespace, which could then not even submit the job
+// with a lower limit.
+func (t *tables) checkRoomForResults(parent *api.Job) error {
+	namespace := parent.RootNamespace()
+	used, limit := t.stored.of(namespace), t.storedLimit(namespace)
+	if used <= limit/10*9 || parent.Parameterized == nil ||
+		cmp.Or(parent.Parameterized.Keep, api.DefaultKeep) <= launch.KeptChildren {
+		return nil
+	}
+	if kept := t.jobs.launches.Count(parent.Name, launch.Finished); kept > launch.KeptChildren {
+		return api.Errorf(api.CodeTooLarge, "namespace %[1]s stores %[2]s of %[3]s on the servers, including %[4]d finished runs of this job. Lower keep in its parameterized block, or raise the limit with 'cube namespace set %[1]s -stored'",
+			namespace, api.FormatBytes(used), api.FormatBytes(limit), kept)
+	}
+	return nil
 }
 
 func (t *tables) storedLimit(namespace string) int64 {

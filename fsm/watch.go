@@ -33,6 +33,7 @@ const (
 	TableCertificates                 // certificates, ACME orders and edge key permissions
 	TableImages                       // all images
 	TableNotifications                // the notification queue and its cursors
+	TableResults                      // the finished runs of a job; Key: job name
 	tableCount
 )
 
@@ -165,6 +166,10 @@ func (s *Snapshot) rowIndex(k WatchKey) (uint64, bool) {
 	case TableJobAllocations:
 		if j := s.jobs.get(k.Key); j != nil {
 			return s.counters(j.handle).allocations, true
+		}
+	case TableResults:
+		if job := s.Job(k.Key); job != nil {
+			return max(s.jobs.launches.LastFinish(k.Key), job.DeletedResults), true
 		}
 	case TableDeployments:
 		if d := s.deployments.Newest(k.Key); d != nil {

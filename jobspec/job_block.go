@@ -103,6 +103,8 @@ func (p *parser) readJobSettings(b *body, j *api.Job) {
 		r.text("payload", &j.Parameterized.Payload)
 		r.stringList("meta_required", &j.Parameterized.MetaRequired, 0)
 		r.stringList("meta_optional", &j.Parameterized.MetaOptional, 0)
+		r.integer("parallel", &j.Parameterized.Parallel, 1, api.MaxUnfinished)
+		r.integer("keep", &j.Parameterized.Keep, 1, api.MaxKeep)
 	})
 }
 

@@ -71,6 +71,9 @@ func (r *request) nearest(nodes []api.NodeDiagnosis) int {
 		if r.job.Type.EveryNode() && nodes[node].Instances > 0 {
 			continue // the node is already running an instance
 		}
+		if d := r.job.Dispatched; d != nil && d.Node != "" && d.Node != r.view.nodes[node].ID {
+			continue
+		}
 		rank := [3]float64{}
 		for f := range r.failedFilters(node) {
 			rank[0]++

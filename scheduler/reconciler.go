@@ -89,6 +89,7 @@ func (c *reconciler) task(t *api.Task) {
 	r.waitFailed = waits.failed
 	slots := c.slots(r)
 	keepEmpty(slots, borrowers)
+	c.limitParallel(t, slots)
 	held := r.waits && slices.ContainsFunc(slots, func(s slot) bool {
 		return s.state == slotWaiting || s.state == slotOutdated
 	})

@@ -56,6 +56,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	}
 	r.feasible = slices.Clone(r.allowed)
 
+	r.requireChosenNode()
 	r.requireReady()
 	r.requireDatacenter()
 	r.requireDriver()

@@ -217,6 +217,7 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	switch {
 	case job == nil || job.Stopped || job.Launches():
 		c.stopAll()
+	case !job.Run.HasTurn():
 	case job.OneOff != nil:
 		c.oneOff()
 	default:
@@ -229,6 +230,7 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 		}
 		c.reclaimRoom()
 		c.reserveWaiting()
+		c.limitWait()
 	}
 	if c.result.WakeAt != 0 && c.result.Status == api.EvalComplete {
 		c.result.Status = api.EvalWaiting

@@ -15,6 +15,9 @@ func TestGuideShowsTheExamples(t *testing.T) {
 		t.Fatalf("found %d examples: %v", len(files), err)
 	}
 	for _, file := range files {
+		if filepath.Dir(file) == "examples/scheduler" { // It is a Go module, and has a page of its own.
+			continue
+		}
 		text, err := os.ReadFile(file)
 		if err != nil || !bytes.Contains(guide, append(text, "```"...)) {
 			t.Errorf("copy %s into docs/examples.md (%v)", file, err)

@@ -56,6 +56,10 @@ func Guard(a Authority, route Route, next http.Handler) http.Handler {
 			a.RecordRefusal(route.auditEntry(r))
 			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
 				"credentials, machines and servers cannot be managed from a browser: use the CLI"))
+		case caller.Task && route.deniedToBrowsers():
+			a.RecordRefusal(route.auditEntry(r))
+			httpio.WriteError(w, api.Errorf(api.CodeForbidden,
+				"credentials, machines and servers cannot be managed with a task's token"))
 		case caller.Owner:
 			next.ServeHTTP(w, r)
 		case !known, caller.Method == api.AuthNone && !route.Public:

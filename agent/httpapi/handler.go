@@ -55,6 +55,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.jobBrowsingRoutes(s.Jobs),
 		h.historyRoutes(s.Jobs),
 		h.dispatchRoutes(s.Jobs),
+		h.runRoutes(s.Jobs),
 		h.planRoutes(s.Jobs),
 		h.nodeRoutes(s.Nodes),
 		h.usageRoutes(s.Dispatcher),

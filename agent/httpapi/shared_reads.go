@@ -108,11 +108,16 @@ func (s *sharedReads) do(ctx context.Context, selection string, q api.Query, rea
 		return s.do(ctx, selection, q, read)
 	case <-ctx.Done():
 		s.leave(r)
-		if cause := context.Cause(ctx); api.CodeOf(cause) == api.CodeRoleEnded {
-			return response{}, cause
-		}
-		return response{}, api.Errorf(api.CodeUnavailable, "%w", context.Cause(ctx))
+		return response{}, whyCanceled(ctx)
 	}
+}
+
+// whyCanceled returns the error for a read whose context is done.
+func whyCanceled(ctx context.Context) error {
+	if cause := context.Cause(ctx); api.CodeOf(cause) == api.CodeRoleEnded {
+		return cause
+	}
+	return api.Errorf(api.CodeUnavailable, "%w", context.Cause(ctx))
 }
 
 // joinOrStart joins an existing read for k or starts a new one. The returned channel is closed when the result is ready

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net"
@@ -183,7 +184,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 		if a.failures.Add(a.source(r), time.Now()) > identity.FreeFailures {
 			signal.Pause(r.Context(), identity.FailureDelay)
 		}
-		writeUnauthenticated(w, api.AuthenticationRequired())
+		writeUnauthenticated(w, cmp.Or(err, api.AuthenticationRequired()))
 		return
 	}
 	w.Header().Del("Connection") // see restrictAccess

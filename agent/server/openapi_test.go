@@ -3,6 +3,7 @@ package server_test
 import (
 	"encoding/json"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -189,6 +190,14 @@ func exampleFor(w cubetest.Tenants, r httpapi.Route) (request string, body any) 
 		body = api.Submission{Job: cubetest.TenantJob("shop:new", 1)}
 	case "job.format", "job.variables":
 		body = map[string]any{"Source": `variable "tag" {}`}
+	case "job.read":
+		if !slices.Contains([]string{"offers", "runs", "results"}, path.Base(r.Pattern)) {
+			break
+		}
+		root := w.As("root")
+		root.Expect(200, "", "POST /v1/jobs", cubetest.TaskWith("piece", "a", "type = \"batch\"\nparameterized {}"))
+		root.Expect(200, "", "POST /v1/jobs/piece/dispatch", "{}")
+		request = strings.Replace(request, "shop:web", "piece", 1)
 	case "job.scale":
 		body = map[string]any{"Count": 2}
 	case "job.tag":

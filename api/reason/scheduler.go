@@ -170,6 +170,8 @@ const (
 	// the condition, the number of instances that meet the condition, the total number of instances, and the deadline
 	// in RFC 3339 format. DependencyTimeout takes the timeout instead of the deadline.
 	Dependency        = Args5[string, string, int, int, string]("dependency")
+	RunGaveUp         = Args1[time.Duration]("run-gave-up") // see api.DispatchRequest.Wait
+	RunNodeRemoved    = Plain("run-node-removed")
 	DependencyTimeout = Args5[string, string, int, int, time.Duration]("dependency-timeout")
 	DependencyFailed  = Args3[string, string, Reason]("dependency-failed") // task, condition, why it will never be met
 	// The dependency cannot start because its own dependencies cannot be met.

@@ -39,7 +39,8 @@ func (c *Client) RestartJob(ctx context.Context, name string, r api.RestartReque
 // DispatchJob immediately launches a parameterized or periodic job and returns the child job. If the request ID has
 // already been used, the Changed field in the result is false. DispatchJob returns [api.CodeConflict] if the job is
 // stopped, has too many unfinished children, or prohibits overlap and is already running. It returns [api.CodeInvalid]
-// if the request is not valid for the job.
+// if the request is not valid for the job. The request may choose a node and a size; see [Client.JobOffers]. To learn
+// the outcome, use [Client.Wait] for one run, or [Client.JobResults] for many.
 func (c *Client) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/dispatch", name), r, w)

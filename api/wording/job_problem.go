@@ -257,6 +257,32 @@ func HeldProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) api.Problem
 		"Fix the step or go back to the earlier code, and run the task file again.")
 }
 
+// LapsedTokenProblem describes a task whose token has lost its role; see api.TaskAPI.GrantedBy.
+func LapsedTokenProblem(j *api.Job, t *api.Task, by api.Submitter) api.Problem {
+	fix := "To give it a new token, run the task file again."
+	if j.IsRun() {
+		fix = "Stop this run. Then run the task file again, and dispatch another."
+	}
+	return jobProblem(j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+		fmt.Sprintf("Its token has the role %s from %s, whose access was revoked or has expired", t.API.Role,
+			strings.TrimPrefix(by.Subjects[0], "user:")), fix)
+}
+
+// RotatedTokenProblem describes a task with an instance whose token is older than the root certificate.
+func RotatedTokenProblem(j *api.Job, t *api.Task) api.Problem {
+	return jobProblem(j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+		"Its token ended when the root certificate was replaced",
+		"To give it a new token, run 'cube task restart "+j.Name+"'.")
+}
+
+// QueuedRun says what a queued run of the given job is waiting for. parent is nil if it was purged.
+func QueuedRun(parent *api.Job) string {
+	if parent == nil || parent.Stopped || parent.Parameterized == nil {
+		return "queued until its job is started again"
+	}
+	return "queued, because " + count(parent.Parameterized.Parallel, "run") + " may go at once"
+}
+
 // BlockedScheduleProblem describes a periodic job with the status api.JobBlocked.
 func BlockedScheduleProblem(j *api.Job) api.Problem {
 	hint := "To see its runs, run 'cube task status " + j.Name + "'."

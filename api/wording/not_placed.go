@@ -108,6 +108,8 @@ func filterCount(e *api.Explanation, i int) string {
 			Wanted(&f.FilterResult),
 			seen,
 		)
+	case api.FilterChosen:
+		return "the run must go to node " + f.Name
 	case api.FilterTogether:
 		return "the whole job can't run on " + nodes + " (" + seen + ")"
 	case api.FilterVolumeData:
@@ -157,6 +159,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return fmt.Sprintf("port %s is in use (%s)", f.Name, seen)
 	case api.FilterDevice:
 		return fmt.Sprintf("no suitable %s (%s requested, found: %s)", f.Name, wanted, seen)
+	case api.FilterChosen:
+		return "the run must go to node " + f.Name
 	case api.FilterTogether:
 		return "can't take the whole job (" + seen + ")"
 	case api.FilterVolume, api.FilterVolumeData:

@@ -71,6 +71,7 @@ func effects(t *api.TaskForecast) string {
 	add(t.InPlace, "updated in place (no restart)")
 	add(t.Replace, "replaced")
 	add(t.Place, "new")
+	add(t.Queued, "queued")
 	add(t.Stop, "stopped")
 	switch {
 	case len(parts) == 0 && t.Explanation != nil:

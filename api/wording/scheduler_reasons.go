@@ -11,6 +11,8 @@ import (
 
 // schedulerTexts contains the text for each code in api/reason/scheduler.go.
 var schedulerTexts = map[reason.Kind]string{
+	reason.RunGaveUp:       "the run has failed after waiting for {1}",
+	reason.RunNodeRemoved:  "the run has failed, because its chosen node was removed",
 	reason.NodeStatus:      "{1}",
 	reason.NotSet:          "not set",
 	reason.BadConstraint:   "invalid constraint: {1}",

@@ -31,6 +31,8 @@ type Config struct {
 	// Fetch asks the current server for an allocation's secrets, once.
 	Fetch      func(context.Context, api.ID) (*rpc.SecretAnswer, error)
 	RetryDelay func(failures int) time.Duration
+	Servers    func() []string // the addresses at which this node reaches the servers
+	Relay      *Relay          // nil if the node is simulated
 }
 
 // Manager keeps the secrets and files of all allocations.

@@ -25,6 +25,7 @@ type rendered struct {
 	mounts []driver.Volume
 	// substituted is set if the files may contain secret versions other than those that the job specifies.
 	substituted bool
+	servers     []string // where the container reaches the API; nil unless it has a token
 
 	inputs    api.Inputs
 	values    renderer
@@ -44,6 +45,9 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 		if p.Env[key], err = out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key)); err != nil {
 			return nil, launch.PermanentFailure(err)
 		}
+	}
+	if out.servers != nil {
+		addAPIEnv(p.Env, out.servers, p.SecretsDir)
 	}
 	cfg, err := configure(p)
 	if err != nil {
@@ -75,7 +79,7 @@ func (s *source) renderFiles(ctx context.Context, r *launch.Request, t *api.Task
 		t = hook.AsTask(t)
 	}
 	out := &rendered{inputs: t.Inputs()}
-	if out.inputs.Confidential() {
+	if out.inputs.Confidential() || t.API != nil {
 		answer, err := s.awaitSecrets(ctx, r)
 		if err != nil {
 			return nil, err
@@ -83,6 +87,10 @@ func (s *source) renderFiles(ctx context.Context, r *launch.Request, t *api.Task
 		out.inputs = answer.Inputs[r.Instance.Part]
 		out.values.secrets = answer.Values
 		out.substituted = answer.Substituted
+		if t.API != nil {
+			out.inputs.Templates = slices.Concat(out.inputs.Templates, apiFiles(answer.API))
+			out.servers = s.serversFor(t.Driver, answer.API)
+		}
 	}
 	p := launch.Placement{Node: s.cfg.Node.Describe(), Owner: s.cfg.Drivers.Owner(), ID: r.ID, Dir: dir}
 	if len(out.inputs.Templates) > 0 {

@@ -82,6 +82,9 @@ func (c *cachedSecrets) values() (values []string) {
 		if answer == nil {
 			continue
 		}
+		if answer.API != nil {
+			values = append(values, answer.API.Token)
+		}
 		for _, value := range answer.Values {
 			values = append(values, string(value))
 		}

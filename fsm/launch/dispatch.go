@@ -2,6 +2,7 @@ package launch
 
 import (
 	"cmp"
+	"slices"
 
 	"cube/api"
 	"cube/api/reason"
@@ -28,12 +29,12 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 		return d, err
 	}
 	if p := parent.Periodic; p != nil && p.ProhibitOverlap {
-		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
+		if other := t.First(parent.Name, Active); other != "" {
 			return d, api.Errorf(api.CodeConflict,
-				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run 'cube task stop %[2]s'", parent.Name, other[0])
+				"cannot dispatch job %.80q: %s is still running and prohibit_overlap is set. Wait for it, or run 'cube task stop %[2]s'", parent.Name, other)
 		}
 	}
-	if len(t.unfinished(parent.Name, api.MaxUnfinished, jobs)) == api.MaxUnfinished {
+	if t.Count(parent.Name, Queued, Active) >= api.MaxUnfinished {
 		return d, api.Errorf(api.CodeConflict,
 			"cannot dispatch job %.80q: the limit of %d unfinished runs has been reached. Stop a run or wait for one to finish",
 			parent.Name, api.MaxUnfinished)
@@ -44,7 +45,18 @@ func (t *Table) Dispatch(parent *api.Job, r *api.DispatchRequest, jobs Jobs, who
 	}
 	d.Child = jobs.childOf(parent, name, reason.Dispatched.New(r.ID))
 	d.Child.SubmittedBy, d.Child.Dispatched = who, parent.Dispatch(r)
+	d.Child.Run.Queued = t.MustQueue(parent)
+	if r.Resources != (api.RunSize{}) {
+		d.Child.Tasks = slices.Clone(d.Child.Tasks)
+		d.Child.Tasks[0] = r.Resources.Of(d.Child.Tasks[0])
+	}
 	return d, nil
+}
+
+// Knows reports whether one of the parent's runs has the request ID.
+func (t *Table) Knows(parent, id string) bool {
+	_, ok := t.requests.Get(request{parent: parent, id: id})
+	return ok
 }
 
 // findByRequest returns the job already launched under r's request ID, or nil. It returns a CodeConflict error if the
@@ -63,15 +75,4 @@ func (t *Table) findByRequest(parent string, r *api.DispatchRequest, jobs Jobs) 
 			"id %.80q was already used for a different request, which launched job %s", r.ID, child.Name)
 	}
 	return child, nil
-}
-
-// unfinished returns the given parent's unfinished children, newest first, up to the specified limit.
-func (t *Table) unfinished(parent string, limit int, jobs Jobs) (names []string) {
-	t.Each(parent, func(name string) bool {
-		if !jobs.Finished(name) {
-			names = append(names, name)
-		}
-		return len(names) < limit
-	})
-	return names
 }

@@ -16,8 +16,8 @@ type Request struct {
 	Name     string
 	Time     int64                // scheduled time in Unix seconds; 0 for a dispatch
 	Missed   bool                 `json:",omitempty"` // skip the launch because the scheduled time was missed
-	Full     bool                 `json:",omitempty"` // skip the launch because too many runs are unfinished
 	Dispatch *api.DispatchRequest `json:",omitempty"`
+	By       api.Submitter        `json:",omitzero"`  // see api.Dispatched.By
 	Console  *api.ConsoleRequest  `json:",omitempty"` // launch a console, which any job can have
 
 	Rehearsal *api.RehearsalOrder `json:",omitempty"`
@@ -29,11 +29,9 @@ const rareLaunch = time.Hour
 
 // Jobs provides information about other jobs.
 type Jobs struct {
-	Exists func(name string) bool // Exists reports whether the job exists.
-	// Finished reports whether the job has no live allocations and nothing left to schedule.
-	Finished func(name string) bool
-	Job      func(name string) *api.Job // Job returns the current version of the job.
-	NoRoom   error                      // NoRoom is set if the namespace can't store another run.
+	Exists func(name string) bool     // Exists reports whether the job exists.
+	Job    func(name string) *api.Job // Job returns the current version of the job.
+	NoRoom error                      // NoRoom is set if the namespace can't store another run.
 	// Unplaced is the latest run, if no node can take it. More would pile up unnoticed, and then start all at once.
 	Unplaced string
 	// Released is the version that runs while the parent waits for a release step. If it is nil, nothing runs then.
@@ -68,7 +66,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	switch {
 	case o.Missed:
 		note = reason.NoLeader.New()
-	case o.Full:
+	case t.Count(parent.Name, Active) >= api.MaxUnfinished:
 		note = reason.TooManyLaunches.New(api.MaxUnfinished)
 	case parent.Held() && jobs.Released == nil:
 		note = reason.NotReleased.New(parent.Holds[0].Step(parent.Name))
@@ -94,8 +92,8 @@ func (t *Table) blockedBy(parent *api.Job, name string, jobs Jobs) api.Reason {
 		return reason.JobExists.New(name)
 	}
 	if parent.Periodic.ProhibitOverlap {
-		if other := t.unfinished(parent.Name, 1, jobs); len(other) > 0 {
-			return reason.JobStillRuns.New(other[0])
+		if other := t.First(parent.Name, Active); other != "" {
+			return reason.JobStillRuns.New(other)
 		}
 	}
 	return ""

@@ -16,17 +16,15 @@ import (
 
 // world stores jobs and updates the table in the same way as the state machine.
 type world struct {
-	table    Table
-	jobs     map[string]*api.Job
-	finished map[string]bool
-	index    uint64
-	minted   int
-	now      time.Time
+	table  Table
+	jobs   map[string]*api.Job
+	index  uint64
+	minted int
+	now    time.Time
 }
 
 func newWorld(parents ...*api.Job) *world {
-	w := &world{table: New(), jobs: map[string]*api.Job{}, finished: map[string]bool{},
-		now: time.Unix(1_700_000_000, 0).UTC()}
+	w := &world{table: New(), jobs: map[string]*api.Job{}, now: time.Unix(1_700_000_000, 0).UTC()}
 	for _, j := range parents {
 		w.put(j)
 	}
@@ -42,22 +40,25 @@ func (w *world) put(j *api.Job) {
 	} else {
 		own.CreateIndex = w.index
 	}
+	w.table.Update(j.Name, w.jobs[j.Name], &own)
 	w.jobs[j.Name] = &own
-	w.table.Update(j.Name, &own)
+}
+
+func (w *world) finish(name string) {
+	run := *w.jobs[name]
+	run.Run.FinishIndex = w.index + 1
+	w.put(&run)
 }
 
 func (w *world) forget(name string) {
-	w.table.Delete(w.jobs[name])
-	w.table.Update(name, nil)
+	w.table.Update(name, w.jobs[name], nil)
 	delete(w.jobs, name)
-	delete(w.finished, name)
 }
 
 func (w *world) known() Jobs {
 	return Jobs{
-		Exists:   func(name string) bool { return w.jobs[name] != nil },
-		Finished: func(name string) bool { return w.finished[name] },
-		Job:      func(name string) *api.Job { return w.jobs[name] },
+		Exists: func(name string) bool { return w.jobs[name] != nil },
+		Job:    func(name string) *api.Job { return w.jobs[name] },
 	}
 }
 
@@ -160,7 +161,7 @@ func TestRepeatedRequestLaunchesOnce(t *testing.T) {
 	says(ask("resize", api.DispatchRequest{Meta: small, Payload: []byte("x"), ID: "a"}),
 		`conflict id "a" was already used for a different request, which launched job resize-00000001`)
 	says(ask("backup", api.DispatchRequest{ID: "a"}), "new backup-00000004") // a different parent
-	w.finished["resize-00000001"] = true
+	w.finish("resize-00000001")
 	stopped := *w.jobs["resize"]
 	stopped.Stopped = true
 	w.put(&stopped)
@@ -186,7 +187,7 @@ func TestSkippedLaunches(t *testing.T) {
 	if _, note, _ := w.due("backup"); wording.Reason(note) != "backup-00000001 is still running" {
 		t.Errorf("note of a scheduled run during the dispatch: %q", note)
 	}
-	w.finished[first.Child.Name] = true
+	w.finish(first.Child.Name)
 	if child, note, err := w.due("backup"); err != nil || child == nil {
 		t.Errorf("it has finished: %q, %v", note, err)
 	}
@@ -199,7 +200,7 @@ func TestSkippedLaunches(t *testing.T) {
 		!strings.Contains(err.Error(), "the limit of 1000 unfinished runs") {
 		t.Errorf("dispatched more jobs than allowed: %v", err)
 	}
-	w.finished["resize-00000003"] = true
+	w.finish("resize-00000003")
 	if _, err := w.dispatch("resize", api.DispatchRequest{Meta: small}); err != nil {
 		t.Errorf("one has finished: %v", err)
 	}
@@ -261,16 +262,16 @@ func TestRandomLaunches(t *testing.T) {
 					t.Fatalf("%q: %v", key, err)
 				}
 			case 3:
-				if open := w.table.unfinished("resize", 3, w.known()); len(open) > 0 {
-					w.finished[rapid.SampledFrom(open).Draw(t, "ends")] = true
+				if open := slices.Collect(w.table.In("resize", Active)); len(open) > 0 {
+					w.finish(rapid.SampledFrom(open).Draw(t, "ends"))
 				}
 			case 4:
-				for _, name := range w.table.unfinished("backup", api.MaxUnfinished, w.known()) {
-					w.finished[name] = true
+				for _, name := range slices.Collect(w.table.In("backup", Active)) {
+					w.finish(name)
 				}
 			case 5:
 				for _, parent := range w.table.Parents(0) {
-					for _, name := range w.table.Expired(parent, true, w.known().Finished) {
+					for _, name := range w.table.Expired(parent, w.jobs[parent]) {
 						w.forget(name)
 					}
 				}
@@ -288,7 +289,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 	})
 	children := map[string][]string{} // newest first
 	for _, j := range byAge {
-		again.Update(j.Name, j)
+		again.Update(j.Name, nil, j)
 		if j.Parent != "" {
 			children[j.Parent] = slices.Insert(children[j.Parent], 0, j.Name)
 		}
@@ -298,6 +299,12 @@ func (w *world) check(t *rapid.T, overlap bool) {
 		if !slices.Equal(got, children[parent]) || !slices.Equal(anew, got) {
 			t.Fatalf("children of %s: %v, after a restore %v, want %v", parent, got, anew, children[parent])
 		}
+		for _, stage := range []Stage{Active, Finished} {
+			a, b := slices.Collect(w.table.In(parent, stage)), slices.Collect(again.In(parent, stage))
+			if !slices.Equal(a, b) {
+				t.Fatalf("runs of %s in stage %d: %v, after a restore %v", parent, stage, a, b)
+			}
+		}
 		for _, id := range []string{"a", "b"} {
 			x, _ := w.table.requests.Get(request{parent: parent, id: id})
 			y, _ := again.requests.Get(request{parent: parent, id: id})
@@ -306,7 +313,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 			}
 		}
 	}
-	if open := w.table.unfinished("backup", 2, w.known()); !overlap && len(open) > 1 {
+	if open := slices.Collect(w.table.In("backup", Active)); !overlap && len(open) > 1 {
 		t.Fatalf("%v overlap", open)
 	}
 }

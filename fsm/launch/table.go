@@ -5,7 +5,6 @@ package launch
 
 import (
 	"maps"
-	"slices"
 
 	"cube/api"
 	"cube/fsm/rowtree"
@@ -16,6 +15,7 @@ import (
 type Table struct {
 	periodic rowtree.Dense[string] // periodic jobs that are not stopped
 	children rowtree.Tree[child]
+	stages   rowtree.Tree[staged] // the children again
 	requests rowtree.Tree[request]
 	oneOffs  rowtree.Tree[child] // not among the children, because they are no runs of their parent
 }
@@ -37,6 +37,7 @@ func New() Table {
 		periodic: rowtree.NewDense(func(a, b string) bool { return a < b }),
 		children: rowtree.New(byAge),
 		oneOffs:  rowtree.New(byAge),
+		stages:   rowtree.New(stagedLess),
 		requests: rowtree.New(func(a, b *request) bool {
 			return a.parent < b.parent || a.parent == b.parent && a.id < b.id
 		}),
@@ -46,38 +47,40 @@ func New() Table {
 // Copy returns a copy in constant time.
 func (t *Table) Copy() Table {
 	return Table{periodic: t.periodic.Copy(), children: t.children.Copy(), requests: t.requests.Copy(),
-		oneOffs: t.oneOffs.Copy()}
+		oneOffs: t.oneOffs.Copy(), stages: t.stages.Copy()}
 }
 
 // Len returns the number of launched jobs.
 func (t *Table) Len() int { return t.children.Len() }
 
-// Update updates the table after a job has changed. current is the job's current version, or nil if the job was purged.
-// Update reports whether the launch schedule may have changed.
-func (t *Table) Update(name string, current *api.Job) (changed bool) {
+// Update updates the table after a job's current version has changed. old is nil for a new job, and current for a
+// purged one. Update reports whether the launch schedule may have changed.
+func (t *Table) Update(name string, old, current *api.Job) (changed bool) {
 	_, was := t.periodic.Get(name)
 	if is := current != nil && current.Periodic != nil && !current.Stopped; is {
 		t.periodic.Set(name)
 	} else if was {
 		t.periodic.Delete(name)
 	}
-	if current != nil && current.Parent != "" {
+	if old.IsRun() {
+		t.stages.Delete(stagedOf(old))
+	}
+	if current.IsRun() {
+		t.stages.Set(stagedOf(current))
+	}
+	switch {
+	case old == nil && current != nil && current.Parent != "":
 		t.treeOf(current).Set(child{current.Parent, current.CreateIndex, name})
 		if d := current.Dispatched; d != nil && d.ID != "" {
 			t.requests.Set(request{current.Parent, d.ID, name})
 		}
-	}
-	return was || current != nil && current.Periodic != nil
-}
-
-// Delete removes a purged job, given its last version.
-func (t *Table) Delete(current *api.Job) {
-	if current.Parent != "" {
-		t.treeOf(current).Delete(child{parent: current.Parent, create: current.CreateIndex})
-		if d := current.Dispatched; d != nil {
-			t.requests.Delete(request{parent: current.Parent, id: d.ID})
+	case current == nil && old != nil && old.Parent != "":
+		t.treeOf(old).Delete(child{parent: old.Parent, create: old.CreateIndex})
+		if d := old.Dispatched; d != nil {
+			t.requests.Delete(request{parent: old.Parent, id: d.ID})
 		}
 	}
+	return was || current != nil && current.Periodic != nil
 }
 
 func (t *Table) treeOf(j *api.Job) *rowtree.Tree[child] {
@@ -160,27 +163,6 @@ func (jobs Jobs) childOf(parent *api.Job, name string, origin api.Reason) *api.J
 	spec.Parameterized = nil
 	spec.Launched = nil
 	spec.Source = nil
+	spec.DeletedResults = 0
 	return &spec
-}
-
-// KeptChildren is the number of finished child jobs retained per parent.
-const KeptChildren = 10
-
-// Expired returns the parent's finished children that exceed the KeptChildren limit, oldest first. If the "known" flag
-// is false, the parent no longer exists and all finished children are returned.
-func (t *Table) Expired(parent string, known bool, finished func(name string) bool) (out []string) {
-	left := KeptChildren
-	if !known {
-		left = 0
-	}
-	t.Each(parent, func(name string) bool {
-		if finished(name) {
-			if left--; left < 0 {
-				out = append(out, name)
-			}
-		}
-		return true
-	})
-	slices.Reverse(out)
-	return out
 }

@@ -12,19 +12,20 @@ import (
 // layers lists the directories of the product, and the other directories that their packages may import. Within one
 // directory, the compiler's ban on cycles is enough. Tests and tools may import anything.
 var layers = map[string]string{
-	"internal/lib":  "api",
-	"api":           "internal/lib",
-	"jobspec":       "api",
-	"scheduler":     "api internal/lib/model",
-	"fsm":           "api internal/lib",
-	"website":       "",
-	"client":        "api internal/lib",
-	"client/driver": "api internal/lib",
-	"client/edge":   "api internal/lib client/driver",
-	"agent/server":  "api internal/lib jobspec scheduler fsm",
-	"agent":         "api internal/lib fsm website client",
-	"command":       "api internal/lib jobspec fsm website agent",
-	".":             "command",
+	"internal/lib":     "api",
+	"api":              "internal/lib",
+	"jobspec":          "api",
+	"scheduler":        "api internal/lib/model",
+	"fsm":              "api internal/lib",
+	"website":          "",
+	"website/examples": "api",
+	"client":           "api internal/lib",
+	"client/driver":    "api internal/lib",
+	"client/edge":      "api internal/lib client/driver",
+	"agent/server":     "api internal/lib jobspec scheduler fsm",
+	"agent":            "api internal/lib fsm website client",
+	"command":          "api internal/lib jobspec fsm website agent",
+	".":                "command",
 }
 
 func within(pkg, dir string) bool { return strings.HasPrefix(pkg+"/", dir+"/") }

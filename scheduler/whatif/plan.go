@@ -49,6 +49,7 @@ func Plan(s State, jobs []*api.Job, o scheduler.Options) *api.Forecast {
 			continue
 		}
 		job.Tasks = p.tasks(&second.Jobs[at])
+		p.countQueued(p.Job(job.Name), job.Tasks)
 		if gone := p.victims[job.Name]; len(gone) > 0 {
 			job.RawMessage = scheduler.Preempting(0, gone)
 		}
@@ -269,6 +270,23 @@ func (p *planning) tasks(plan *model.JobPlan) []api.TaskForecast {
 		out = append(out, *f)
 	}
 	return out
+}
+
+// countQueued adds the instances of job arrays that neither run nor have completed.
+func (p *planning) countQueued(job *api.Job, tasks []api.TaskForecast) {
+	for i := range tasks {
+		f := &tasks[i]
+		if t := job.Task(f.Task); t == nil || t.Parallel == 0 || f.Explanation != nil {
+			continue
+		}
+		left := f.Wanted - f.Keep - f.InPlace - f.Replace - f.Place
+		for slot := range uint32(f.Wanted) {
+			if p.Completed(job.Name, f.Task, job.Version, slot) {
+				left--
+			}
+		}
+		f.Queued = max(0, left)
+	}
 }
 
 // outcome adjusts an instance's predicted outcome for jobs that run on every node. placed is true if a new instance is

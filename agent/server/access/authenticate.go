@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"crypto/subtle"
+	"strings"
 	"time"
 
 	"cube/agent/server/replica"
@@ -19,9 +20,15 @@ const (
 	loginRenewalInterval = 24 * time.Hour
 )
 
-// Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error.
+// Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error,
+// except for the genuine token of an instance that has ended.
 func (s *Service) Authenticate(ctx context.Context, secret string) (api.Token, error) {
-	t, err := s.authenticateHash(ctx, identity.HashToken(secret))
+	t, err := s.authenticate(ctx, func() (api.Token, error) {
+		if t, err := s.tokenWithHash(identity.HashToken(secret)); err == nil {
+			return t, nil
+		}
+		return s.taskToken(secret)
+	})
 	if t.Kind == api.TokenCode {
 		return api.Token{}, api.AuthenticationRequired()
 	}
@@ -30,25 +37,43 @@ func (s *Service) Authenticate(ctx context.Context, secret string) (api.Token, e
 
 // AuthenticateCode is like Authenticate, but only accepts the codes that browsers sign in with.
 func (s *Service) AuthenticateCode(ctx context.Context, code string) (api.Token, error) {
-	t, err := s.authenticateHash(ctx, identity.HashSignInCode(code))
+	t, err := s.authenticate(ctx, func() (api.Token, error) { return s.tokenWithHash(identity.HashSignInCode(code)) })
 	if err == nil && t.Kind != api.TokenCode {
 		return api.Token{}, api.AuthenticationRequired()
 	}
 	return t, err
 }
 
-func (s *Service) tokenWithHash(hash string) (api.Token, bool) {
+func (s *Service) tokenWithHash(hash string) (api.Token, error) {
 	t, valid := s.replica.Snapshot().Token(hash[:tokenIDLength], s.replica.Time())
-	return t.Token, subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) == 1 && valid
+	if subtle.ConstantTimeCompare([]byte(t.Hash), []byte(hash)) != 1 || !valid {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	return t.Token, nil
+}
+
+// tokenWithID returns CodeUnauthenticated unless the token is valid. The token of a task has no row to return.
+func (s *Service) tokenWithID(id string) (fsm.StoredToken, error) {
+	if strings.HasPrefix(id, api.TaskTokenPrefix) {
+		if _, block := tokenHolder(s.replica.Snapshot(), id); block == nil {
+			return fsm.StoredToken{}, errTaskTokenEnded()
+		}
+		return fsm.StoredToken{}, nil
+	}
+	t, valid := s.replica.Snapshot().Token(id, s.replica.Time())
+	if !valid {
+		return t, api.AuthenticationRequired()
+	}
+	return t, nil
 }
 
 // UseToken revalidates a token and must be called right before a request is served. The second check is needed because
 // the server that authenticated the request may have missed a revocation. On the leader, UseToken also extends the
 // lifetime of a login token.
 func (s *Service) UseToken(id string) error {
-	t, valid := s.replica.Snapshot().Token(id, s.replica.Time())
-	if !valid {
-		return api.AuthenticationRequired()
+	t, err := s.tokenWithID(id)
+	if err != nil {
+		return err
 	}
 	due := t.Kind == api.TokenLogin && t.Expires.Sub(s.replica.Time()) < api.LoginLifetime-loginRenewalInterval
 	if due && s.replica.Leadership() != nil {
@@ -66,8 +91,8 @@ const (
 	maxTokenStaleness = 15 * time.Minute
 )
 
-func (s *Service) authenticateHash(ctx context.Context, hash string) (api.Token, error) {
-	if t, ok := s.tokenWithHash(hash); ok && s.replica.HadLeaderWithin(maxTokenStaleness) {
+func (s *Service) authenticate(ctx context.Context, lookUp func() (api.Token, error)) (api.Token, error) {
+	if t, err := lookUp(); err == nil && s.replica.HadLeaderWithin(maxTokenStaleness) {
 		return t, nil
 	}
 	// The token may be so new that this server hasn't applied it yet.
@@ -75,10 +100,7 @@ func (s *Service) authenticateHash(ctx context.Context, hash string) (api.Token,
 		return api.Token{}, api.Errorf(api.CodeNoLeader,
 			"this server cannot verify credentials right now: try again, or run the command as root on a server")
 	}
-	if t, ok := s.tokenWithHash(hash); ok {
-		return t, nil
-	}
-	return api.Token{}, api.AuthenticationRequired()
+	return lookUp()
 }
 
 // catchUpWithLeader waits until this server has applied all entries that the leader has applied. It returns false on
@@ -111,6 +133,6 @@ func (s *Service) catchUpWithLeader(ctx context.Context) bool {
 // TokenValid reports whether a token is still valid, as far as this server knows. It returns false if the server has
 // had no leader for so long that it may have missed a revocation.
 func (s *Service) TokenValid(id string) bool {
-	_, valid := s.replica.Snapshot().Token(id, s.replica.Time())
-	return valid && s.replica.HadLeaderWithin(maxTokenStaleness)
+	_, err := s.tokenWithID(id)
+	return err == nil && s.replica.HadLeaderWithin(maxTokenStaleness)
 }

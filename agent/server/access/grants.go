@@ -23,7 +23,7 @@ func (s *Service) Permissions(c api.Caller) *api.Permissions {
 	if c.Owner {
 		return &api.Permissions{Who: c.Grantee(), Owner: true}
 	}
-	return &api.Permissions{Who: c.Grantee(), Grants: s.grantsOf(c)}
+	return &api.Permissions{Who: c.Grantee(), Task: c.Task, Grants: s.grantsOf(c)}
 }
 
 // GrantsChanged returns a channel that is closed when any grant changes.

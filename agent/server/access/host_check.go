@@ -13,7 +13,7 @@ import (
 )
 
 // HostCheck enforces api.CapHost for one request. Callers need this capability to control code that runs with access to
-// a node's own files or processes.
+// a node's own files or processes. It also applies checkTokens, which every caller with CapHost would pass.
 type HostCheck struct {
 	Permissions *api.Permissions
 	snapshot    func() *fsm.Snapshot
@@ -55,6 +55,9 @@ func (c *HostCheck) ReplacedVersion(name string) error {
 	j := c.snapshot().Job(name)
 	if j == nil || c.Exempt(name) {
 		return nil
+	}
+	if err := CheckJobTokens(c.Permissions, c.snapshot(), name); err != nil {
+		return err
 	}
 	return c.tasks(j, j.Tasks, func(volume string) bool {
 		return c.volumesOf(j.Namespace())[volume].host && (!c.isCreated(j, volume) || c.placedOnHostVolume(j, volume))
@@ -189,7 +192,7 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 			return c.refusal(j.Name, "the host volume "+v.Source)
 		}
 	}
-	return nil
+	return checkTokens(c.Permissions, j, t)
 }
 
 // ForbiddenVersions returns the versions of a job that the caller is not authorized to submit.
@@ -220,7 +223,7 @@ func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume stri
 			}
 		}
 	}
-	return nil
+	return checkTokens(c.Permissions, j, tasks...)
 }
 
 func (c *HostCheck) refusal(job, what string) error {

@@ -40,13 +40,19 @@ func (s *Service) IssueTo(ctx context.Context, id Identity, kind api.TokenKind, 
 // grantsOf returns a caller's grants. Two tokens of one identity may differ in them, as their claims did.
 func (s *Service) grantsOf(c api.Caller) []api.Grant {
 	snapshot, now := s.replica.Snapshot(), s.replica.Time()
+	if c.Task {
+		return s.taskGrants(c)
+	}
 	if !c.SSO {
 		return snapshot.GrantsOf(c.Subject, now)
 	}
 	if t, valid := snapshot.Token(c.TokenID, now); valid {
-		// The provider may have been removed, because it can no longer be trusted.
-		return slices.DeleteFunc(snapshot.GrantsOfToken(t.Token, now),
-			func(g api.Grant) bool { return s.checkClaims(g.Who) != nil })
+		return s.withTrustedProviders(snapshot.GrantsOfToken(t.Token, now))
 	}
 	return nil
+}
+
+// withTrustedProviders deletes the grants whose provider has been removed, because it can no longer be trusted.
+func (s *Service) withTrustedProviders(grants []api.Grant) []api.Grant {
+	return slices.DeleteFunc(grants, func(g api.Grant) bool { return s.checkClaims(g.Who) != nil })
 }

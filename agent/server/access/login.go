@@ -67,6 +67,9 @@ func (s *Service) Logout(ctx context.Context, w api.WriteMeta) error {
 		return err
 	}
 	caller, _ := api.CallerFrom(ctx)
+	if caller.Task {
+		return api.Errorf(api.CodeInvalid, "a task's token cannot be revoked: to end it, stop its instance")
+	}
 	if caller.TokenID == "" {
 		return api.Errorf(api.CodeInvalid, "this request has no token to revoke")
 	}

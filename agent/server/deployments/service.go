@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cube/agent/server/access"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
 	"cube/api"
@@ -128,6 +129,9 @@ func (s *Service) ChangeDeployment(ctx context.Context, id string, o api.Deploym
 		return nil, err
 	}
 	if err := p.RequireFor(api.CapRun, d.Job); err != nil {
+		return nil, err
+	}
+	if err := access.CheckJobTokens(p, s.replica.Snapshot(), d.Job); err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, d.Job, auditlog.Fields("action", o.Action, "version", d.Version))

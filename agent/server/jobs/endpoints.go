@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cube/agent/server/access"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/deployments"
 	"cube/agent/server/images"
@@ -18,7 +19,6 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
-	order "cube/fsm/launch"
 )
 
 // RegisterJobs implements api.Jobs.
@@ -61,6 +61,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		return nil, err
 	}
 	before := s.replica.Snapshot()
+	s.access.SetGrantors(ctx, before, jobs)
 	volumes := volumes.ToCreate(before, jobs...)
 	command := &fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), Set: setOf(ctx, sub), CheckIndex: sub.CheckIndex}
 	out, err := s.replica.WriteJobs(command, w)
@@ -91,6 +92,9 @@ func (s *Service) ScaleJob(ctx context.Context, name string, r api.ScaleRequest,
 	}
 	grows := func(t *api.Task) bool { return (r.Task == "" || r.Task == t.Name) && r.Count > t.Count }
 	if j := s.replica.Snapshot().Job(name); j != nil && slices.ContainsFunc(j.Tasks, grows) {
+		if err := access.CheckJobTokens(api.PermissionsFrom(ctx), s.replica.Snapshot(), name); err != nil {
+			return nil, err
+		}
 		return s.scheduling.AddWork(ctx, w, write)
 	}
 	return write()
@@ -103,24 +107,12 @@ func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequ
 		return nil, api.Errorf(api.CodeInvalid,
 			"job %.80q has no instances of its own: restart one of its child jobs instead", name)
 	}
+	if err := access.CheckJobTokens(api.PermissionsFrom(ctx), s.replica.Snapshot(), name); err != nil {
+		return nil, err
+	}
 	keep := s.volumes.KeptByRestart(ctx, name, r, w.Consent)
 	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep,
 		StartEmpty: slices.Contains(w.Consent.Loss, name)}, w)
-}
-
-// DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.
-func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
-	w api.WriteMeta) (*api.Registered, error) {
-	if err := r.Check(); err != nil {
-		return nil, err
-	}
-	// The payload and metadata can control what the job executes.
-	if err := s.access.NewHostCheck(ctx).CurrentVersion(name); err != nil {
-		return nil, err
-	}
-	return s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) {
-		return s.replica.WriteJobs(&fsm.LaunchJob{Request: order.Request{Name: name, Dispatch: &r}}, w)
-	})
 }
 
 // ListJobs implements api.Jobs.
@@ -138,7 +130,8 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
 					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
-					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary), s.images.MixedImages(j.Name))
+					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary, s.replica.Time()),
+						s.images.MixedImages(j.Name))
 					out = append(out, &summary)
 				}
 			}
@@ -179,7 +172,8 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 				status.Routes = s.ingress.RouteViews(snapshot, job, s.ingress.EdgeViews(snapshot))
 			}
 			status.Summary.Unconfirmed = s.unconfirmed(snapshot, name)
-			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary), s.images.MixedImages(name))
+			status.Summary.WorkProblem = cmp.Or(workProblem(snapshot, job, &status.Summary, s.replica.Time()),
+				s.images.MixedImages(name))
 			status.Releases = releaseStatus(snapshot, job)
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
@@ -194,7 +188,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 
 func (s *Service) readinessFacts(snapshot *fsm.Snapshot, job *api.Job) readiness.Facts {
 	f := readiness.Facts{Now: s.replica.Time(), NoNodes: true, Reverts: snapshot.RevertsOnFailure(job.Name),
-		Release: snapshot.ReleaseWait(job), Completed: snapshot.Completed}
+		Release: snapshot.ReleaseWait(job), Completed: snapshot.Completed, Parent: snapshot.Job(job.Parent)}
 	for range snapshot.Nodes() {
 		f.NoNodes = false
 		break

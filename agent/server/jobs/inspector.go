@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/agent/server/access"
 	"cube/agent/server/deployments"
 	"cube/api"
 	"cube/api/reason"
@@ -74,7 +75,7 @@ func (in *inspector) problems() (found []OwnedProblem) {
 func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 	summary := in.Summary(j.Name)
 	p, found := in.instanceProblem(j, summary)
-	if work := workProblem(in.Snapshot, j, &summary); work != nil &&
+	if work := workProblem(in.Snapshot, j, &summary, in.now); work != nil &&
 		(p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
 		return *work, true
 	}
@@ -82,7 +83,7 @@ func (in *inspector) problem(j *api.Job) (api.Problem, bool) {
 }
 
 // workProblem returns the problem of a job that doesn't do its work, whatever the state of its instances, or nil.
-func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary) *api.Problem {
+func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.Time) *api.Problem {
 	switch w := s.ReleaseWait(j); {
 	case w.Failed:
 		held := wording.HeldProblem(j, w, s.LaunchedVersion(j.Name))
@@ -91,6 +92,8 @@ func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary) *api.Prob
 		return new(wording.BlockedScheduleProblem(j))
 	case len(summary.RouteFailures) > 0:
 		return new(wording.RouteFailureProblem(j.Name, summary.RouteFailures))
+	case !j.Stopped && !summary.Finished():
+		return access.TokenProblem(s, j, now)
 	}
 	return nil
 }
@@ -191,6 +194,9 @@ func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool
 	if t == nil || row.Desired != api.DesiredRun || row.Disconnected || row.Failure == model.FailureEngine ||
 		!j.Type.EveryNode() && int(row.Slot) >= t.Count {
 		return false
+	}
+	if j.Type == api.JobBatch && row.Version != j.Version {
+		return row.Live() // Otherwise, the slot waits for its turn with the new version.
 	}
 	return row.Live() || row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed)
 }

@@ -168,7 +168,8 @@ func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 			from := next[task]
 			next[task] = until
 			for slot := from; slot < until && needsInstance(job, task, slot); slot++ {
-				if !yield(instance{task: task, slot: slot, current: true, state: api.StateUnplaced}) {
+				state := emptySlot(snapshot, job, task, slot)
+				if !yield(instance{task: task, slot: slot, current: true, state: state}) {
 					return false
 				}
 			}
@@ -195,6 +196,18 @@ func jobInstances(snapshot *fsm.Snapshot, job *api.Job) iter.Seq[instance] {
 			}
 		}
 	}
+}
+
+// emptySlot returns the state of a slot that needs an instance and has none.
+func emptySlot(snapshot *fsm.Snapshot, job *api.Job, task string, slot uint32) api.InstanceState {
+	if snapshot.Completed(job.Name, task, job.Version, slot) { // Its instance was deleted with its node.
+		return api.StateComplete
+	}
+	if e := snapshot.Open(job.Name); job.Run.Queued ||
+		job.Task(task).Parallel > 0 && e != nil && !slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits) {
+		return api.StateQueued
+	}
+	return api.StateUnplaced
 }
 
 // needsInstance reports whether the slot should have an instance. System jobs have no fixed set of slots.

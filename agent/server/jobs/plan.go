@@ -43,7 +43,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			if err := snapshot.CheckRoutes(jobs...); err != nil {
 				return nil, explainRouteError(ctx, err, jobs...)
 			}
-			if err := s.asStored(snapshot, jobs); err != nil {
+			if err := s.asStored(ctx, snapshot, jobs); err != nil {
 				return nil, err
 			}
 			jobs = api.WithReleaseHolds(jobs, snapshot.Versions)
@@ -109,7 +109,7 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	}
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
 		for i := range r.Changes {
-			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
+			if err := s.resolveStep(ctx, snapshot, &r.Changes[i], &steps[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -151,7 +151,8 @@ func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []w
 }
 
 // resolveStep replaces node names with IDs, and submitted jobs with their stored form.
-func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
+func (s *Service) resolveStep(ctx context.Context, snapshot *fsm.Snapshot, from *api.Assumption,
+	to *whatif.Step) error {
 	if from.Scale != nil {
 		scale := *from.Scale
 		scale.Job = api.CanonicalName(scale.Job)
@@ -170,7 +171,7 @@ func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *
 		}
 		*node.id = n.ID
 	}
-	return s.asStored(snapshot, to.Run)
+	return s.asStored(ctx, snapshot, to.Run)
 }
 
 // warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the

@@ -213,13 +213,17 @@ func explainRouteError(ctx context.Context, err error, jobs ...*api.Job) error {
 
 // asStored converts submitted jobs to the form in which they would be stored, so that a dry run can compare them with
 // the current versions.
-func (s *Service) asStored(snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
+func (s *Service) asStored(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
 	for i := range jobs {
 		if jobs[i], err = snapshot.PinSecrets(jobs[i]); err != nil {
 			return err
 		}
 	}
-	return s.keyring.SealJobs(jobs)
+	if err := s.keyring.SealJobs(jobs); err != nil {
+		return err
+	}
+	s.access.SetGrantors(ctx, snapshot, jobs)
+	return nil
 }
 
 // withoutSharedSource drops the task file from jobs that are in different namespaces. A reader of one of the jobs

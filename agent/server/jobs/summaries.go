@@ -99,7 +99,7 @@ func listJob(in *inspector, j *api.Job) listedJob {
 	summary := in.Summary(j.Name)
 	l := listedJob{job: j, status: summary.Status}
 	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
-	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired {
+	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired || j.GetsTokens() {
 		if l.problem = problemOf(in, j); l.problem != nil {
 			l.problem.Hint = ""
 		}
@@ -116,7 +116,7 @@ func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
 // recent child.
 func problemOf(in *inspector, j *api.Job) *api.Problem {
 	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped &&
-		workProblem(in.Snapshot, j, new(in.Summary(j.Name))) == nil {
+		workProblem(in.Snapshot, j, new(in.Summary(j.Name)), in.now) == nil {
 		j = in.Job(last.Name)
 	}
 	if p, ok := in.problem(j); ok {

@@ -29,7 +29,6 @@ func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
 			continue
 		}
 		if entry != nil {
-			entry.Full = atLaunchLimit(snapshot, name)
 			if err := l.Apply(entry); isRejected(err) {
 				l.Logger.Warn("launch rejected", "job", name, "error", err)
 			} else if err != nil {
@@ -39,19 +38,6 @@ func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
 		wake.At = api.Earliest(wake.At, at)
 	}
 	return wake, nil
-}
-
-// atLaunchLimit reports whether parent has reached its limit on unfinished child jobs. For dispatched jobs, the state
-// machine enforces the limit. For periodic jobs, the leader checks it once, when the launch is due.
-func atLaunchLimit(snapshot *fsm.Snapshot, parent string) bool {
-	left := api.MaxUnfinished
-	snapshot.Launches().Each(parent, func(name string) bool {
-		if run := snapshot.Summary(name); !run.Finished() {
-			left--
-		}
-		return left > 0
-	})
-	return left == 0
 }
 
 // isRejected reports whether the state machine rejected an entry. This happens if the job has changed in the meantime.

@@ -120,6 +120,7 @@ func (a *adapter) shrink(t *api.Task) {
 	if t.Scale != nil || t.Count > 1 && !members {
 		t.Scale = nil
 		t.Count = 1
+		t.Parallel = 0
 		a.note("%s: 1 instance", t.Name)
 	}
 	if t.Update.Canary > 0 {

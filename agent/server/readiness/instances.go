@@ -101,6 +101,7 @@ func (j *judge) count() {
 		j.out.Ready += j.Summary.Counts.Queued - j.notPlaced()
 		j.out.Started = working > 0 && j.out.Ready+working >= j.out.Desired && len(j.surplus)+j.out.Retiring == 0
 	}
+	j.out.Started = j.out.Started || j.Job.IsArray() && working > 0 && j.failing+j.outdated == 0
 }
 
 // isDone reports whether a slot of a service has completed.

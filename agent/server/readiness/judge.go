@@ -22,6 +22,7 @@ type Facts struct {
 	NoNodes bool
 	Reverts bool // a failed deployment will be reverted
 	Release model.ReleaseWait
+	Parent  *api.Job // the job that has launched this one, if it exists
 	// Completed is fsm.Snapshot.Completed. It is only called for the tasks of a service that may complete.
 	Completed func(job, task string, version uint64, slot uint32) bool
 }
@@ -69,6 +70,8 @@ func (j *judge) version() (api.ReadinessState, string) {
 		return api.ReadinessFailed, j.name() + " cannot start: " + wording.Reason(j.Release.Reason())
 	case j.Release.Step != "":
 		return api.ReadinessWaiting, j.name() + " is " + wording.Reason(j.Release.Reason())
+	case j.Job.Run.Queued:
+		return api.ReadinessWaiting, fmt.Sprintf("job %q is %s", j.Job.Name, wording.QueuedRun(j.Parent))
 	case j.Job.Launches():
 		return api.ReadinessReady, j.name() + " is registered"
 	case j.Summary.Status == api.JobComplete && j.evaluated() && !j.Deploying():
@@ -193,7 +196,7 @@ func (j *judge) deploymentFailed() bool {
 // evaluated reports whether the scheduler has finished evaluating this version.
 func (j *judge) evaluated() bool {
 	e := j.Evaluation
-	return e == nil || e.JobVersion >= j.Job.Version && !e.Status.Open()
+	return !j.Job.Run.Queued && (e == nil || e.JobVersion >= j.Job.Version && !e.Status.Open())
 }
 
 func (j *judge) stalled() bool { return !j.Now.Before(j.progressAt.Add(ProgressTimeout)) }

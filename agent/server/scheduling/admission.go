@@ -57,7 +57,11 @@ func newAdmission(snapshot func() *fsm.Snapshot) *admission {
 // first, and may return CodeBusy instead. Requests that stop or repair something must not go through it.
 func (s *Service) AddWork(ctx context.Context, w api.WriteMeta,
 	write func() (*api.Registered, error)) (*api.Registered, error) {
-	if err := s.admission.wait(ctx, w.Who); err != nil {
+	who := w.Who
+	if c, _ := api.CallerFrom(ctx); c.Task {
+		who = c.Subject
+	}
+	if err := s.admission.wait(ctx, who); err != nil {
 		return nil, err
 	}
 	began := time.Now()
@@ -67,7 +71,7 @@ func (s *Service) AddWork(ctx context.Context, w api.WriteMeta,
 	}
 	for _, j := range out.Jobs {
 		if j.Evaluation != "" {
-			s.admission.record(w.Who, submission{j.Name, began})
+			s.admission.record(who, submission{j.Name, began})
 		}
 	}
 	return out, nil

@@ -66,7 +66,10 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 		answer.Values[name] = value
 		answer.Substituted = answer.Substituted || substituted
 	}
-	return answer, nil
+	if task.API != nil {
+		answer.API, err = s.access.APIAccess(row.ID)
+	}
+	return answer, err
 }
 
 // maxTaskSecrets keeps a response well below the size limit for messages between agents.

@@ -23,7 +23,22 @@ var tokenRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 func NewToken(pin string) string {
 	var secret [32]byte
 	rand.Read(secret[:]) // never fails
+	return FormatToken(pin, secret)
+}
+
+// FormatToken is like NewToken for a secret that the caller has derived.
+func FormatToken(pin string, secret [32]byte) string {
 	return withChecksum("cube_" + pin + "_" + textEncoding.EncodeToString(secret[:]))
+}
+
+// TokenSecret is the inverse of FormatToken. ok is false if the token is malformed.
+func TokenSecret(token string) (secret [32]byte, ok bool) {
+	if _, err := TokenPin(token); err != nil {
+		return secret, false
+	}
+	raw, err := textEncoding.DecodeString(token[strings.LastIndexByte(token, '_')+1 : len(token)-8])
+	copy(secret[:], raw)
+	return secret, err == nil
 }
 
 func withChecksum(text string) string {

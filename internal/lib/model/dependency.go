@@ -9,14 +9,17 @@ import (
 )
 
 // DependencyDeadline returns the time at which the dependency times out, or the zero time if there is no timeout. The
-// timer resets whenever a version is submitted, the job is scaled, or the deployment starts or resumes. The deadline no
-// longer applies once the task has started an instance, since the condition was met by then. The deployment argument
-// may be nil.
+// timer resets whenever a version is submitted, the job is scaled, a run leaves its queue, or the deployment starts or
+// resumes. The deadline no longer applies once the task has started an instance, since the condition was met by then.
+// The deployment argument may be nil.
 func DependencyDeadline(d api.Dependency, j *api.Job, deployment *Deployment) time.Time {
 	if d.Timeout == 0 {
 		return time.Time{}
 	}
 	since := j.SubmittedAt
+	if j.Run.DequeuedAt.After(since) {
+		since = j.Run.DequeuedAt
+	}
 	if j.Scaled != nil && j.Scaled.At.After(since) {
 		since = j.Scaled.At
 	}

@@ -180,6 +180,14 @@ type SecretAnswer struct {
 	// Substituted is set if a secret's current version was used because the version pinned by the job was lost or
 	// deleted.
 	Substituted bool
+	API         *APIAccess `json:",omitempty"` // nil unless the task has an api block
+}
+
+// APIAccess is what an instance needs to use the HTTP API.
+type APIAccess struct {
+	Token           string
+	RootCertificate string   // in PEM format
+	Servers         []string // host:port
 }
 
 // dispatcher implements Dispatcher over a session.

@@ -142,7 +142,7 @@
     background: var(--fill);
   }
   /* The shapes differ too, for people who can't tell the colors apart. */
-  i.unplaced {
+  i:is(.unplaced, .queued) {
     background: none;
   }
   i:is(.failed, .lost, .failing, .unhealthy) {

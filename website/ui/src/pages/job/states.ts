@@ -4,7 +4,7 @@ import { toneOf } from '../../lib/tone';
 /** The states of instances, worst first. See api.InstanceStates. */
 export const instanceStates = [
   ...['failed', 'lost', 'failing', 'unhealthy', 'unplaced', 'disconnected', 'unknown'],
-  ...['starting', 'stopping', 'running', 'complete', 'stopped'],
+  ...['starting', 'stopping', 'running', 'complete', 'queued', 'stopped'],
 ];
 
 /** Returns the states that occur, worst first, with their counts. */
@@ -19,12 +19,18 @@ export function fillOf(state: string): string {
 }
 
 /** Approximates the states of a job's instances from its summary, which the servers can produce without a scan. */
-export const statesOf = ({ Counts: c, Healthy, Failing = 0, Unhealthy = 0 }: JobSummary): Record<string, number> => ({
+export const statesOf = ({
+  Status,
+  Counts: c,
+  Healthy,
+  Failing = 0,
+  Unhealthy = 0,
+}: JobSummary): Record<string, number> => ({
   failed: c.Failed,
   lost: c.Lost,
   failing: Failing,
   unhealthy: Unhealthy,
-  unplaced: c.Queued,
+  [Status === 'running' || Status === 'queued' ? 'queued' : 'unplaced']: c.Queued,
   starting: c.Pending + c.Preparing + c.Running + (c.Unknown ?? 0) - Healthy - Failing - Unhealthy,
   running: Healthy,
   complete: c.Complete,

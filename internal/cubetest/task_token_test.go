@@ -1,0 +1,225 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"cube/agent"
+	"cube/api"
+	"cube/api/rest"
+	"cube/internal/lib/identity"
+	"cube/internal/memnet"
+)
+
+// tokenHolders runs tasks with api blocks, and uses their tokens.
+type tokenHolders struct {
+	*Cluster
+	server *agent.Agent
+}
+
+func withTokenHolders(t *testing.T, test func(*testing.T, *tokenHolders)) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		c.NodesReady(1, time.Minute)
+		h := &tokenHolders{Cluster: c}
+		c.Servers[0].started = func(a *agent.Agent) { h.server = a }
+		c.Servers[0].RestartWith(nil)
+		c.NodesReady(1, time.Minute)
+		test(t, h)
+	})
+}
+
+func (h *tokenHolders) run(as *rest.Client, job, body string) error {
+	source := fmt.Sprintf("task %q {\ndriver = \"fake\"\n%s\n}", api.ShortName(job), body)
+	_, err := as.RegisterJobs(h.t.Context(), api.Submission{Source: source, Namespace: api.NamespaceOf(job)},
+		api.WriteMeta{})
+	return err
+}
+
+// secretOf waits for the job's current version, and derives the token of its instance.
+func (h *tokenHolders) secretOf(job string) string {
+	h.t.Helper()
+	ctx, cancel := context.WithTimeout(h.t.Context(), 5*time.Minute)
+	defer cancel()
+	if err := h.Up().Wait(ctx, api.RegisteredJob{Name: job}); err != nil {
+		h.t.Fatal(err)
+	}
+	return h.secretOfRunning(job)
+}
+
+func (h *tokenHolders) secretOfRunning(job string) string {
+	h.t.Helper()
+	id, _ := h.server.Server().Replica.Snapshot().Text().Parse(h.Runs(job, 1, time.Minute)[0].ID)
+	access, err := h.server.Server().Access.APIAccess(id)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return access.Token
+}
+
+func (h *tokenHolders) with(secret string) *rest.Client {
+	return rest.NewTransportClient(bearer{h.Cluster, h.Servers[0].IP + ":5556", secret})
+}
+
+func (h *tokenHolders) reads(as *rest.Client, job string) error {
+	_, _, err := as.Job(h.t.Context(), job, api.Query{})
+	return err
+}
+
+const ciBlock = `api { role = "ci" }`
+
+func TestTaskTokenCannotGrow(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		ctx, w, ci := t.Context(), api.WriteMeta{}, h.WithRole(api.RoleCI, "")
+		WantWords(t, h.run(ci, "lab:boss", `api { role = "viewer" }`), `the "logs" capability`)
+		WantWords(t, h.run(h.Up(), "lab:boss", `api { role = "admin" }`), "role must be")
+		WantCode(t, h.run(ci, "lab:boss", ciBlock), "")
+		WantCode(t, h.run(ci, "lab:once", ciBlock), "")
+		WantCode(t, h.run(ci, "lab:once", ""), "")
+		WantCode(t, h.run(ci, "lab:piece", "type = \"batch\"\nparameterized {}\n"+ciBlock), "")
+		secret := h.secretOf("lab:boss")
+		task := h.with(secret)
+		WantCode(t, h.run(task, "lab:plain", ""), "")
+
+		refused := func(_ any, err error) {
+			t.Helper()
+			WantCode(t, err, api.CodeForbidden)
+		}
+		refused(nil, h.run(task, "shop:plain", ""))
+		refused(nil, h.reads(task, "shop:plain"))
+		refused(nil, h.run(task, "lab:plain", ciBlock))
+		refused(nil, h.run(task, "lab:boss", ""))
+		refused(task.RevertJob(ctx, "lab:once", api.RevertRequest{To: "1"}, w))
+		refused(task.DispatchJob(ctx, "lab:piece", api.DispatchRequest{}, w))
+		refused(task.RestartJob(ctx, "lab:boss", api.RestartRequest{}, w))
+		refused(task.ScaleJob(ctx, "lab:boss", api.ScaleRequest{Count: 2}, w))
+		refused(task.CreateCode(ctx, api.CodeRequest{}, w))
+		refused(task.SetSecret(ctx, "lab:key", []byte("value"), w))
+		WantWords(t, task.Logout(ctx, w), "stop its instance")
+
+		WantCode(t, h.reads(h.with(h.secretOf("lab:plain")), "lab:plain"), api.CodeUnauthenticated)
+		pin, _ := identity.TokenPin(secret)
+		forged, _ := identity.TokenSecret(secret)
+		forged[31]++
+		WantWords(t, h.reads(h.with(identity.FormatToken(pin, forged)), "lab:boss"), "missing, invalid or expired")
+
+		waiting := make(chan error, 1)
+		go func() {
+			_, _, err := task.JobResults(ctx, "lab:piece", api.Query{Index: 1})
+			waiting <- err
+		}()
+		time.Sleep(5 * time.Second)
+		_, err := ci.StopJob(ctx, "lab:boss", api.StopRequest{}, w)
+		WantCode(t, err, "")
+		time.Sleep(3 * time.Second)
+		if len(waiting) == 0 || <-waiting == nil {
+			t.Error("a query outlasts the token")
+		}
+		WantWords(t, h.reads(task, "lab:boss"), "has ended with its instance")
+	})
+}
+
+func TestTaskTokenEndsWithItsSubmitter(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		leaver, stayer := h.WithRole(api.RoleCI, "lab"), h.WithRole(api.RoleDeveloper, "lab")
+		WantCode(t, h.run(leaver, "lab:boss", ciBlock), "")
+		stolen := h.secretOf("lab:boss")
+		WantCode(t, h.run(stayer, "lab:boss", ciBlock), "")
+		if h.secretOf("lab:boss") != stolen {
+			t.Error("an unchanged file has replaced the instance")
+		}
+		WantCode(t, h.reads(h.with(stolen), "lab:boss"), "")
+
+		_, err := h.Up().RevokeTokens(t.Context(), "with-ci", api.WriteMeta{})
+		WantCode(t, err, "")
+		h.WithRole(api.RoleCI, "lab") // A new token of the same name changes nothing.
+		WantWords(t, h.reads(h.with(stolen), "lab:boss"), "has lost its role")
+		if job, _, _ := stayer.Job(t.Context(), "lab:boss", api.Query{}); job.Summary.WorkProblem == nil {
+			t.Error("the job shows no problem")
+		}
+		WantCode(t, h.run(stayer, "lab:boss", ciBlock), "")
+		WantCode(t, h.reads(h.with(stolen), "lab:boss"), api.CodeForbidden)
+		WantCode(t, h.reads(h.with(h.secretOf("lab:boss")), "lab:boss"), "")
+		WantCode(t, h.reads(h.with(stolen), "lab:boss"), api.CodeUnauthenticated)
+	})
+}
+
+func TestTaskTokenStaysInItsPreview(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		_, err := h.Up().SetQuota(t.Context(), "review",
+			api.Quota{Previews: new(int64(3)), PreviewDomain: "pr.example.com"}, api.WriteMeta{})
+		WantCode(t, err, "")
+		WantCode(t, h.run(h.WithRole(api.RoleCI, "review"), "review--a:boss", ciBlock), "")
+		task := h.with(h.secretOf("review--a:boss"))
+		previews := func() any { return h.server.Server().Replica.Snapshot().Previews() }
+		before := fmt.Sprint(previews())
+		WantCode(t, h.run(task, "review--a:plain", ""), "")
+		if after := fmt.Sprint(previews()); after != before {
+			t.Errorf("the task has changed its preview from %s to %s", before, after)
+		}
+		WantCode(t, h.run(task, "review--b:plain", ""), api.CodeForbidden)
+	})
+}
+
+func TestTaskTokenCannotPreventItsEnd(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		const reverts = "\nupdate { auto_revert = true }"
+		WantCode(t, h.run(h.Up(), "lab:boss", ciBlock+reverts), "")
+		WantCode(t, h.run(h.Up(), "lab:friend", ciBlock), "")
+		task, friend := h.with(h.secretOf("lab:boss")), h.with(h.secretOf("lab:friend"))
+		WantCode(t, h.run(h.Up(), "lab:boss", reverts), "")
+		WantCode(t, h.reads(task, "lab:boss"), api.CodeUnauthenticated)
+		_, err := friend.ChangeDeployment(t.Context(), "lab:boss", api.DeploymentAction{Action: api.DeploymentFail},
+			api.WriteMeta{})
+		WantCode(t, err, api.CodeForbidden)
+		WantCode(t, h.run(friend, "lab:boss", `config { start_error = "broken" }`+reverts), api.CodeForbidden)
+	})
+}
+
+func TestTaskTokenEndsWithTheRoot(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		works := func(secret string, want bool) {
+			t.Helper()
+			job, _, _ := h.Up().Job(t.Context(), "lab:boss", api.Query{})
+			err, p := h.reads(h.with(secret), "lab:boss"), job.Summary.WorkProblem
+			if (err == nil) != want || (p == nil) != want {
+				t.Errorf("the token gets %v, and the job's problem is %v", err, p)
+			}
+		}
+		WantCode(t, h.run(h.Up(), "lab:boss", ciBlock), "")
+		old := h.secretOf("lab:boss")
+		works(old, true)
+		_, err := h.Up().RotateRoot(t.Context(), api.WriteMeta{})
+		WantCode(t, err, "")
+		time.Sleep(time.Minute)
+		works(old, false)
+		_, err = h.Up().RestartJob(t.Context(), "lab:boss", api.RestartRequest{}, api.WriteMeta{})
+		WantCode(t, err, "")
+		works(h.secretOf("lab:boss"), true)
+	})
+}
+
+func TestRevokedSubmitterOfBatchWork(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		const once = "type = \"batch\"\nconfig { run_for = \"1s\" }\n" + ciBlock
+		ctx, leaver := t.Context(), h.WithRole(api.RoleCI, "lab")
+		WantCode(t, h.run(leaver, "lab:once", once), "")
+		WantCode(t, h.Up().Wait(ctx, api.RegisteredJob{Name: "lab:once"}), "")
+		WantCode(t, h.run(h.Up(), "lab:piece", "type = \"batch\"\nparameterized {}\n"+ciBlock), "")
+		out, err := leaver.DispatchJob(ctx, "lab:piece", api.DispatchRequest{}, api.WriteMeta{})
+		WantCode(t, err, "")
+		run := h.with(h.secretOfRunning(out.Jobs[0].Name))
+		WantCode(t, h.reads(run, "lab:piece"), "")
+
+		_, err = h.Up().RevokeTokens(ctx, "with-ci", api.WriteMeta{})
+		WantCode(t, err, "")
+		WantCode(t, h.reads(run, "lab:piece"), api.CodeForbidden)
+		WantCode(t, h.run(h.Up(), "lab:once", once), "")
+		time.Sleep(time.Minute)
+		if job, _, _ := h.Up().Job(ctx, "lab:once", api.Query{}); len(job.Allocations) != 1 {
+			t.Errorf("the work was done %d times", len(job.Allocations))
+		}
+	})
+}

@@ -1,0 +1,4 @@
+FROM scratch
+COPY scheduler /scheduler
+USER 65534
+ENTRYPOINT ["/scheduler"]
