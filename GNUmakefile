@@ -62,6 +62,7 @@ test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an i
 		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -run '^TestEdgeDNS'
 	$(GO) test -tags integration,long -count=1 -timeout 20m ./internal/e2e -v -run '^TestLogHistory$$'
+	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -full -run '^(TestOwnScheduler|TestJobArray)$$'
 	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
 		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestRoutingDuringUpdates|$(SLOW))$$'
 	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
@@ -152,7 +153,7 @@ check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that web
 	@diff -rq bin/dist bin/committed || { echo "website/dist is out of date: run make ui" >&2; exit 1; }
 
 SCENARIOS ?= agent c1m c100k churn sizes nodeloss reconnect idle watch restart failover oneshot sandbox edge network \
-	containers compose postgres
+	containers compose postgres framework
 
 .PHONY: bench
 bench: build ## run the benchmarks of website/docs/performance.md (an hour; needs Docker), or some: SCENARIOS="c1m idle"
