@@ -37,6 +37,7 @@ func scenarios() []scenario {
 		{"c100k", "submit 100,000 instances to 500 simulated nodes at the same time", c100k()},
 		{"churn", "replace 500 instances per second in a cluster running 200,000", churn},
 		{"sizes", "run churn at three cluster sizes and chart its cost", measureSizes},
+		{"framework", "send 10,000 short runs through a scheduler that takes offers", framework},
 		{"nodeloss", "kill 500 of 5,000 nodes and measure the time to replace their instances", nodeLoss},
 		{"reconnect", "kill a server and measure the time until its 2,500 nodes have reconnected", reconnect},
 		{"idle", "measure an idle cluster with 200,000 instances on 5,000 nodes", idle},

@@ -116,6 +116,17 @@ func nodeLoss(ctx context.Context, args []string) error {
 		func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return l.Run(ctx, cfg) })
 }
 
+// framework sends short runs through a scheduler of its own.
+func framework(ctx context.Context, args []string) error {
+	f := newScaleFlags("framework", 500, 1)
+	w := scale.Framework{}
+	f.IntVar(&w.Runs, "runs", 10_000, "runs to dispatch; beyond 10,000, the limit on a token's writes applies")
+	f.IntVar(&w.Parallel, "parallel", 500, "runs in flight")
+	f.DurationVar(&w.RunFor, "run-for", 100*time.Millisecond, "duration of each run")
+	return f.measure(ctx, args,
+		func(ctx context.Context, cfg scale.Config) (*result.Result, error) { return w.Run(ctx, cfg) })
+}
+
 // reconnect kills a server that half of the nodes are connected to.
 func reconnect(ctx context.Context, args []string) error {
 	return newScaleFlags("reconnect", 5000, 20).measure(ctx, args, scale.Reconnect)

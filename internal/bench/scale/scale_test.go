@@ -155,3 +155,12 @@ func TestFleetFails(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestFramework(t *testing.T) {
+	r, err := Framework{Runs: 60, Parallel: 10, RunFor: time.Millisecond}.Run(t.Context(), small(t, 1, 4))
+	if err != nil {
+		t.Fatal(err)
+	}
+	positive(t, r, "runs", "dispatch to result, less the run itself, p50", "peak RSS of the leader",
+		"submit to running in another namespace, p50")
+}
