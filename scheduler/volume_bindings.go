@@ -219,8 +219,8 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		if len(own) > 0 {
 			return r.unclaimedAdvice()
 		}
-		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.perInstanceAdvice(),
-			r.downAdvice())
+		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.scaledDownAdvice(),
+			r.perInstanceAdvice(), r.downAdvice())
 	}
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 
 	"cube/api"
@@ -68,6 +69,23 @@ func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		if f := r.bound.foreign[n.ID]; f.left {
 			return reason.StoppedJobData.New(f.volume, n.Name, f.owner)
+		}
+	}
+	return ""
+}
+
+// scaledDownAdvice explains how to use a volume that is reserved for a slot above the task's count. It returns "" if
+// there is none.
+func (r *request) scaledDownAdvice() api.Reason {
+	needed := func(b api.VolumeBinding) bool {
+		t := cmp.Or(r.job.Task(b.Task), r.task) // The task may have been renamed.
+		return b.Job != r.job.Name || t.Name != r.task.Name || int(b.Slot) < t.Count
+	}
+	for node, n := range r.view.nodes {
+		volume := r.bound.taken[n.ID]
+		if volume != "" && r.feasible.has(node) && r.view.volumes(node)[volume].Writers == 0 &&
+			!slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
+			return reason.StoppedJobData.New(volume, n.Name, r.job.Name)
 		}
 	}
 	return ""

@@ -396,3 +396,23 @@ func TestAdviceIfANamespaceLosesItsHostVolume(t *testing.T) {
 		o.must(o.unchanged(o.apps[0]))
 	})
 }
+
+func TestAdviceIfARemovedInstanceHasTheOnlyHostVolume(t *testing.T) {
+	withOperator(t, 3, func(o *operator) { // Only n1 has the directory.
+		o.consents = true
+		m := o.named("n1")
+		lost := m.nodeID()
+		o.must("task scale -detach db 2")
+		o.strike(m, diskLost)
+		o.pause(60)
+		o.repair(m) // It is a new node, so db[1] gets the directory.
+		o.pause(30)
+		o.must("volume release -node " + lost + " db-data")
+		o.must("task scale -detach db 1")
+		o.shows("status db", "cube volume release -node n1 db-data")
+		o.must("volume release -node n1 db-data")
+		if !o.apps[0].settled {
+			o.fail("db is not back:\n%s", o.cube("status db").out)
+		}
+	})
+}
