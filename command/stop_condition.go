@@ -61,6 +61,9 @@ func (c *stopCondition) lines() []instanceLine {
 		}
 		line := lineOf(a)
 		line.done = a.Phase.Terminal()
+		if line.failedStart && !line.done {
+			line.note = "" // It announces the next attempt, and its advice only works until the stop.
+		}
 		if !line.done && a.Desired == api.DesiredStop {
 			line.phase = "stopping"
 		} else if e := c.status.Evaluation; !line.done && c.allocation == "" && e != nil && !e.WakeAt.IsZero() {

@@ -164,3 +164,20 @@ func TestRestoreDoesNotReviveAStickyDiskThatWasGivenUp(t *testing.T) {
 		o.bringBack(db)
 	}, useStickyDisks)
 }
+
+func TestStopGivesNoAdviceOnHowToStart(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		db := o.apps[0]
+		m := o.named(o.dataOf(db).machine)
+		o.must("stop db")
+		o.strike(m, poweredOff)
+		o.pause(60)
+		o.must(o.unchanged(db) + " -detach")
+		o.pause(180)
+		o.shows("status db", "failed to fetch data")
+		if s := o.cube("stop db"); s.code != 0 || len(s.suggestions()) > 0 {
+			o.fail("want a stop without advice:\n%s%s", s.out, s.err)
+		}
+	}, useStickyDisks)
+}
