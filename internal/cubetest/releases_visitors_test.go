@@ -19,10 +19,11 @@ type visitors struct {
 
 func (v *visitors) arrive() (leave func()) {
 	server, edge := v.Up(), v.Clients[0].Name
-	excusedAt, visits := time.Now(), 0
+	var excusedAt time.Time // Nobody visits until the edge has its first table, which a fault can delay.
+	visits := 0
 	return v.edge.visit("/", time.Second, func(b *table.Backend) api.RequestOutcome {
 		got := v.answer(b)
-		if !got.Failed() {
+		if !got.Failed() || excusedAt.IsZero() {
 			excusedAt = time.Now()
 		} else if visits++; visits%3 == 0 {
 			switch status := statusOfShop(server, edge); status {
