@@ -112,6 +112,9 @@ func (s *state) rollBack(saved *state) {
 	for _, name := range s.names[len(saved.names):] {
 		delete(s.handles, name)
 	}
+	for _, h := range saved.spare[len(s.spare):] {
+		delete(s.handles, s.names[h])
+	}
 	*s = *saved
 }
 

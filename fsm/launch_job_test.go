@@ -321,3 +321,36 @@ func TestEmptyBatchJobCompletes(t *testing.T) {
 	c.ok(&CommitPlan{Plan: c.plan("web", api.EvalComplete)})
 	equal(t, "a service of none", c.m.Snapshot().Summary("web").Status, api.JobRunning)
 }
+
+func TestDeletedRunsLeaveNoNames(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n1")
+	parent := parameterizedJob("resize")
+	parent.Parameterized.Keep = 1
+	c.register(parent)
+	fingerprints := map[*Snapshot]any{}
+	for range 100 {
+		name := c.ok(dispatch("resize", "", "big")).Registered[0].Name
+		c.ok(&StopJob{Name: name})
+		s := c.m.Snapshot()
+		fingerprints[s] = s.Fingerprint()
+		c.ok(&Reap{Jobs: s.expiredChildren("resize")})
+	}
+	if n := len(c.m.Snapshot().names); n > 20 {
+		t.Errorf("%d names are left", n)
+	}
+	for s, want := range fingerprints {
+		equal(t, "an earlier snapshot", any(s.Fingerprint()), want)
+	}
+}
+
+func TestRollBackReturnsSpareHandles(t *testing.T) {
+	s := newState()
+	spare := s.intern("old")
+	s.freeNames()
+	saved := s.savepoint()
+	s.intern("refused")
+	s.rollBack(saved)
+	equal(t, "the next handle", s.intern("next"), spare)
+	equal(t, "the refused name", s.names[s.intern("refused")], "refused")
+}

@@ -152,6 +152,8 @@ func (m *Machine) Restore(r io.Reader) error {
 type state struct {
 	tables
 	handles    map[string]uint32     // maps names to handles; the inverse of tables.names
+	spare      []uint32              // handles that can be used again
+	keptNames  int                   // number of names after the last freeNames
 	replies    map[string]*request   // recent requests by ID, to detect retries
 	changes    []WatchKey            // rows that the current entry has changed
 	systemJobs rowtree.Dense[string] // system jobs to evaluate when a node becomes available
@@ -180,6 +182,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 	s.changed[TableAny] = index
 	s.by = userOf(c.Who)
 	s.expireQuarantines()
+	s.freeNames()
 	replay, hash, err := s.findRetry(c)
 	if err != nil {
 		return refused(index, err)

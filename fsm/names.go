@@ -11,17 +11,37 @@ func (s *state) intern(name string) uint32 {
 	if h, ok := s.handles[name]; ok {
 		return h
 	}
+	// Snapshots share the backing array, but never read a spare handle, or past the length of their own slice.
 	h := uint32(len(s.names))
-	// Appending is safe even though snapshots share the backing array, because a snapshot never reads past the length
-	// of its own slice.
-	s.names = append(s.names, name)
+	if last := len(s.spare) - 1; last >= 0 {
+		h, s.spare = s.spare[last], s.spare[:last]
+		s.names[h] = name
+	} else {
+		s.names = append(s.names, name)
+	}
 	s.handles[name] = h
 	return h
 }
 
-// persistNames writes all names that are used in rows, in sorted order. Rows then refer to names by their position in
-// this list, which is the same on all servers.
-func (t *tables) persistNames(k *snapshotWriter) {
+// freeNames makes the handles of unused names spare, because every run has a new name. It reads all rows, so it waits
+// until the names have doubled. Like restoring a snapshot, it has no effect on the replicated state.
+func (s *state) freeNames() {
+	if len(s.handles) <= 2*s.keptNames {
+		return
+	}
+	s.names = slices.Clone(s.names) // Older snapshots still use the names.
+	used := s.usedNames()
+	for h, name := range s.names {
+		if h > 0 && !used[h] && s.handles[name] == uint32(h) {
+			delete(s.handles, name)
+			s.spare = append(s.spare, uint32(h))
+		}
+	}
+	s.keptNames = len(s.handles)
+}
+
+// usedNames reports, by handle, whether any row refers to a name.
+func (t *tables) usedNames() []bool {
 	used := make([]bool, len(t.names))
 	t.jobs.rows.Scan(func(j *job) bool {
 		used[j.handle] = true
@@ -42,8 +62,14 @@ func (t *tables) persistNames(k *snapshotWriter) {
 	t.allocations.rows.Scan(func(a allocation) bool { used[a.task] = true; return true })
 	t.ports.bindings.Scan(func(b binding) bool { used[b.label] = true; return true })
 	t.claims.Scan(func(c claim) bool { used[c.kind], used[c.device] = true, true; return true })
+	return used
+}
+
+// persistNames writes all names that are used in rows, in sorted order. Rows then refer to names by their position in
+// this list, which is the same on all servers.
+func (t *tables) persistNames(k *snapshotWriter) {
 	var handles []uint32
-	for h, is := range used {
+	for h, is := range t.usedNames() {
 		if is {
 			handles = append(handles, uint32(h))
 		}
