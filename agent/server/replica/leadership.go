@@ -181,8 +181,11 @@ func (r *Replica) TransferLeadership() {
 		return
 	}
 	done := make(chan error, 1)
-	transfer := r.node.LeadershipTransfer()
-	go func() { done <- transfer.Error() }()
+	if transfer, err := r.node.StartTransfer(); err != nil {
+		done <- err
+	} else {
+		go func() { done <- transfer.Error() }()
+	}
 	select {
 	case err := <-done:
 		if err != nil {
