@@ -243,8 +243,10 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 	for _, b := range s.volumes.bySlot.Items() {
 		b.Restored = true
 		s.volumes.put(b)
-		if b.Shared && slices.ContainsFunc(recent, func(r api.VolumeBinding) bool {
-			return r.Job == b.Job && r.Volume == b.Volume
+		j := s.currentJob(b.Job)
+		if slices.ContainsFunc(recent, func(r api.VolumeBinding) bool {
+			return r.Job == b.Job && r.Volume == b.Volume &&
+				(b.Shared || r.Slot == b.Slot && j != nil && j.Task(r.Task) == nil)
 		}) {
 			s.volumes.remove(b) // Its task may have been renamed, and the slot must inherit the recent binding.
 		}

@@ -29,7 +29,7 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 		switch v := n.Volume(volume); {
 		case v == nil || v.Shared || slices.Contains(n.ReplacedVolumes, volume):
 		case n.LacksVolume(r.job, &claims[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
-		case (n.Status == api.NodeDown || !r.allowed.has(node)) && (v.Empty || !api.HasOwnerInName(volume)):
+		case r.passesOver(node, v):
 		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
 		case !v.Empty:
 			u.withData = append(u.withData, n)
@@ -46,6 +46,16 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 		slices.ContainsFunc(u.withData, func(n *api.Node) bool { return len(n.Volume(volume).Replaces) > 0 })
 	u.ambiguous = written && len(u.withData) > max(1, r.task.Count) && !claims[i].Replicated
 	return u
+}
+
+// passesOver reports whether a node's volume is out of the task's reach, and is not worth waiting for.
+func (r *request) passesOver(node int, v *api.NodeVolume) bool {
+	ownData := !v.Empty && api.HasOwnerInName(v.Name)
+	if !r.allowed.has(node) {
+		return !ownData
+	}
+	mayBeOwn := !v.Empty && !v.System && r.job.WritesAlone(r.task, v.Name)
+	return r.view.nodes[node].Status == api.NodeDown && !ownData && !mayBeOwn
 }
 
 // rulesOut returns the reason an unbound slot must not start on n, or "" if it may.

@@ -416,3 +416,35 @@ func TestAdviceIfARemovedInstanceHasTheOnlyHostVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestReleasedHostVolumeOnADownNodeIsAwaited(t *testing.T) {
+	withOperator(t, 7, func(o *operator) { // n1 and n2 have the directory.
+		db := o.apps[0]
+		node := o.dataOf(db).machine
+		o.must("stop db")
+		o.must("volume release -node " + node + " db-data")
+		o.strike(o.named(node), poweredOff)
+		o.pause(60)
+		o.must(o.unchanged(db) + " -detach")
+		o.pause(30)
+		o.shows("status db", "cube node remove")
+		o.repair(o.named(node))
+		o.bringBack(db)
+	})
+}
+
+func TestRestoreGivesATaskTheVolumeOfItsLaterName(t *testing.T) {
+	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
+		o.consents = true
+		db := o.apps[0]
+		o.insist("volume restore -to n3 db-data latest")
+		o.must("stop db")
+		o.must("volume release -node n3 db-data")
+		o.must(o.edit(db, func(f *taskFile) { f.task = "db2" }))
+		o.insist("operator backup restore latest")
+		o.pause(60)
+		if o.observe(); !db.settled {
+			o.fail("db is not back:\n%s", o.cube("status db").out)
+		}
+	})
+}
