@@ -272,10 +272,12 @@ type snapshotFacts struct {
 	nodes  map[*Agent]string
 	places map[datasetKey]place
 	rows   map[datasetKey][]string
+	at     time.Time
 }
 
 func (o *operator) factsNow() snapshotFacts {
-	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}, map[datasetKey][]string{}}
+	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}, map[datasetKey][]string{},
+		time.Now()}
 	for _, a := range o.apps {
 		f.files[a] = a.taskFile
 	}
@@ -305,7 +307,8 @@ func (o *operator) excuseForgottenCopies() {
 		if first := o.saved.rows[t.datasetKey]; t.rows != nil && first != nil && t.rows[0] != first[0] {
 			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.
 		}
-		if t.name != then.name || t.place != then && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
+		moved := t.place != then || t.arrived.After(o.saved.at) // If it has come back, it is a new copy too.
+		if t.name != then.name || moved && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
 	}

@@ -45,7 +45,8 @@ type ownCopy struct{ job, machine string }
 type dataset struct {
 	datasetKey
 	place
-	rows []string
+	arrived time.Time // when it was first served in this place
+	rows    []string
 	// excused allows the rows to be lost. A command can take effect much later, so it lasts until the app has settled.
 	excused bool
 	// wiped is set if a fault has emptied the volume. Once Cube has reported that, older rows may take its place.
@@ -126,7 +127,9 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	}
 	m.writes++
 	row := fmt.Sprint(m.writes)
-	t.place = at
+	if at != t.place {
+		t.place, t.arrived = at, time.Now()
+	}
 	t.wiped, t.reported = false, false
 	t.rows = append(found, row)
 	if !at.inImage && !at.sticky {
