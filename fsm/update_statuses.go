@@ -105,6 +105,9 @@ func startAdvanced(old, a *allocation, before, message api.Reason) bool {
 	if old.started != 0 || !a.wanted() || a.restarts > maxProgressRestarts {
 		return false
 	}
+	if old.phase == api.PhasePending && a.phase == api.PhasePreparing && old.progressAt == 0 {
+		return true // It may have waited long for its predecessor to stop.
+	}
 	return a.started != 0 || a.phase == api.PhasePreparing && message != before &&
 		reason.Has(reason.Join(before, message), reason.Progress, reason.DataFetching, reason.AwaitTurn, reason.Hook)
 }

@@ -126,6 +126,12 @@ func (n *nemesis) slowDown(serverPause time.Duration) (what string) {
 		return fmt.Sprintf("%s takes %s for a write", server.Name, d)
 	}
 	node, d := n.Clients[n.r.IntN(len(n.Clients))], n.upTo(45*time.Second)
+	slowEngine(node, d)
+	return fmt.Sprintf("%s takes %s for a start or a stop", node.Name, d)
+}
+
+// slowEngine makes each start and stop on the node take d.
+func slowEngine(node *Agent, d time.Duration) {
 	node.Engine.SlowStarts(d)
 	node.Engine.Hang(func(op string, _ driver.Key) <-chan struct{} {
 		if op != "stop" {
@@ -135,7 +141,6 @@ func (n *nemesis) slowDown(serverPause time.Duration) (what string) {
 		time.AfterFunc(d, func() { close(done) })
 		return done
 	})
-	return fmt.Sprintf("%s takes %s for a start or a stop", node.Name, d)
 }
 
 func TestFailoverTimes(t *testing.T) {
@@ -264,5 +269,17 @@ func TestSlowHandshakeGetsThrough(t *testing.T) {
 		node.Return()
 		c.Submit(fakeTask("web"))
 		c.healthy("web", 1, time.Minute)
+	})
+}
+
+func TestSlowStartAfterASlowStopGetsItsOwnTime(t *testing.T) {
+	withNodes(t, 1, 1, func(t *testing.T, c *Cluster) {
+		for version := uint64(1); version <= 2; version++ {
+			c.Submit(fakeTask("shop", fmt.Sprintf(`env = { VERSION = "%d" }`, version),
+				"update {\norder = \"stop-first\"\nhealthy_deadline = \"80s\"\nprogress_deadline = \"80s\"\n}"))
+			c.Eventually("the deployment ends", 10*time.Minute,
+				func(context.Context) error { return c.deployed("shop", version) })
+			slowEngine(c.Clients[0], time.Minute)
+		}
 	})
 }
