@@ -267,8 +267,10 @@ func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBindin
 		slices.Contains(n.ReplacedVolumes, v.Name) || slices.Contains(n.MovingVolumes, v.Name) {
 		return false
 	}
-	unused := n.ID == b.NodeID || len(r.view.state.VolumeBindingsOn(n.ID, v.Name)) == 0
-	return unused && (v.Made != nil || v.ID == b.Copy || n.Name == b.NodeName)
+	used := slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, v.Name), func(o api.VolumeBinding) bool {
+		return n.ID != b.NodeID || o.Copy == v.ID
+	})
+	return !used && (v.Made != nil || v.ID == b.Copy || n.Name == b.NodeName)
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It
