@@ -126,7 +126,9 @@ func (o *operator) strike(m *Agent, f fault) {
 		m.boots++
 	}
 	if f == diskLost {
+		o.programs.mu.Lock() // A program may be in the middle of its last write.
 		o.destroy(rowsBelow(m.cfg.DataDir))
+		o.programs.mu.Unlock()
 		m.Wipe()
 		o.lostRecords = o.lostRecords || slices.Contains(o.hosts, m.Name)
 	}
