@@ -5,6 +5,7 @@ package e2e
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -111,13 +112,18 @@ func TestAttackServerPort(t *testing.T) {
 	}
 	for name, config := range map[string]*tls.Config{
 		"TLS 1.2":       {MaxVersion: tls.VersionTLS12, NextProtos: []string{identity.ProtocolHTTP}},
-		"no protocol":   {},
+		"unknown ALPN":  {NextProtos: []string{"x"}},
 		"60 KB of ALPN": {NextProtos: slices.Repeat([]string{strings.Repeat("x", 249)}, 240)},
 	} {
 		config.InsecureSkipVerify = true
 		if tls.Client(dial(), config).Handshake() == nil {
 			t.Errorf("%s: the handshake succeeded", name)
 		}
+	}
+	unnamed := tls.Client(dial(), &tls.Config{InsecureSkipVerify: true})
+	fmt.Fprint(unnamed, "GET /v1/jobs HTTP/1.0\r\nHost: server.cube\r\n\r\n")
+	if answer, _ := io.ReadAll(unnamed); !strings.HasPrefix(string(answer), "HTTP/1.0 401") {
+		t.Errorf("a client that names no protocol got %q", answer)
 	}
 	anonymous := tls.Client(dial(),
 		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{identity.ProtocolClient}})
