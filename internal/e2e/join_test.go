@@ -120,7 +120,7 @@ func TestAttackServerPort(t *testing.T) {
 			t.Errorf("%s: the handshake succeeded", name)
 		}
 	}
-	unnamed := tls.Client(dial(), &tls.Config{InsecureSkipVerify: true})
+	unnamed := tls.Client(dial(), &tls.Config{InsecureSkipVerify: true, ServerName: identity.ServerName})
 	fmt.Fprint(unnamed, "GET /v1/jobs HTTP/1.0\r\nHost: server.cube\r\n\r\n")
 	if answer, _ := io.ReadAll(unnamed); !strings.HasPrefix(string(answer), "HTTP/1.0 401") {
 		t.Errorf("a client that names no protocol got %q", answer)
