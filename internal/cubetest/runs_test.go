@@ -366,3 +366,24 @@ func TestBadArraysAndRunsAreRefused(t *testing.T) {
 		c.awaitRuns("complete")
 	})
 }
+
+func TestChangingParallelRepeatsNoWork(t *testing.T) {
+	withNodes(t, 1, 1, func(t *testing.T, c *Cluster) {
+		c.Submit(batchTask("array", "1m", "count = 8\nparallel = 1"))
+		time.Sleep(90 * time.Second)
+		c.Submit(batchTask("array", "1m", "count = 8\nparallel = 3"))
+		time.Sleep(10 * time.Second)
+		raised := c.instancesOnEngines()
+		_, err := c.Up().RevertJob(t.Context(), "array", api.RevertRequest{To: "1"}, api.WriteMeta{})
+		WantCode(t, err, "")
+		time.Sleep(80 * time.Second)
+		if reverted := c.instancesOnEngines(); raised != 3 || reverted != 1 {
+			t.Errorf("%d instances ran after the change, and %d after its revert", raised, reverted)
+		}
+		time.Sleep(5 * time.Minute)
+		job, _, _ := c.Up().Job(t.Context(), "array", api.Query{})
+		if job.Summary.Status != api.JobComplete || len(job.Allocations) != 8 {
+			t.Errorf("%d instances have run: %+v", len(job.Allocations), job.Summary)
+		}
+	})
+}
