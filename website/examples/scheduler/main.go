@@ -42,7 +42,8 @@ func schedule(ctx context.Context, client *rest.Client, job string, pieces int) 
 			return err
 		}
 		query.Index = meta.Index
-		taken, attempts, statuses := map[int]bool{}, map[int]int{}, map[string]int{}
+		taken, attempts := map[int]bool{}, map[int]int{} // by piece
+		statuses := map[string]int{}
 		for _, run := range runs {
 			piece, _ := strconv.Atoi(run.Meta["piece"])
 			attempts[piece]++
