@@ -90,6 +90,13 @@ func (f *Fleet) LiveHeap() (uint64, error) {
 	return bytes, err
 }
 
+// PeerVersions returns the versions of the tunnel's peer list that the nodes have. It includes "" if one has none.
+func (f *Fleet) PeerVersions() (map[string]bool, error) {
+	var versions map[string]bool
+	err := f.call(cmdPeers, &versions)
+	return versions, err
+}
+
 // StartProfile starts a CPU profile.
 func (f *Fleet) StartProfile(path string) error { return f.call(cmdStartProfile+path, &struct{}{}) }
 

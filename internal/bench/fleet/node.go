@@ -48,6 +48,7 @@ type nodes struct {
 	cfg     Config
 	jobs    jobCache
 	engines []*fake.Engine
+	tunnels []*tunnel
 	running errgroup.Group // the clients
 	joining chan struct{}  // a semaphore that limits concurrent joins
 	left    atomic.Int64   // clients that have stopped
@@ -114,7 +115,7 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
 		Connect:    connector.Connect,
 		Servers:    func() []string { return n.cfg.Servers },
-		DecodeJob:  n.jobs.decode, Tunnel: &tunnel{}, Logger: logger,
+		DecodeJob:  n.jobs.decode, Tunnel: n.newTunnel(), Logger: logger,
 		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},

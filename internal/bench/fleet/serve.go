@@ -49,6 +49,7 @@ const (
 	cmdArrivals     = "arrivals" // see Fleet.TakeArrivals
 	cmdEndpoints    = "names"    // see Fleet.EndpointCounts
 	cmdLiveHeap     = "live"     // cmdLiveHeap returns the live heap size in bytes.
+	cmdPeers        = "peers"    // see Fleet.PeerVersions
 	cmdStartProfile = "profile " // cmdStartProfile takes a path. It starts a CPU profile and returns {}.
 	// cmdStopProfile takes a path. It stops the CPU profile, writes a heap profile and returns {}.
 	cmdStopProfile = "profiled "
@@ -123,6 +124,8 @@ func (n *nodes) handleRequests(ctx context.Context, requests <-chan string, out 
 			reply = n.stats()
 		} else if text == cmdLiveHeap {
 			reply = liveHeap()
+		} else if text == cmdPeers {
+			reply = n.peerVersions()
 		} else if text == cmdFollow {
 			n.followers.start()
 		} else if text == cmdArrivals {

@@ -15,6 +15,20 @@ import (
 // tunnel costs the servers as much as a real one, but discards its peers.
 type tunnel struct{ version atomic.Value }
 
+func (n *nodes) newTunnel() *tunnel {
+	t := &tunnel{}
+	n.tunnels = append(n.tunnels, t)
+	return t
+}
+
+func (n *nodes) peerVersions() map[string]bool {
+	versions := map[string]bool{}
+	for _, t := range n.tunnels {
+		versions[t.PeersVersion()] = true
+	}
+	return versions
+}
+
 func (t *tunnel) Fingerprint(n *api.Node) {
 	key := sha256.Sum256([]byte(n.ID))
 	n.Tunnel = api.NodeTunnel{PublicKey: base64.StdEncoding.EncodeToString(key[:]), Port: api.DefaultTunnelPort}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"cube/internal/bench/fleet"
 	"cube/internal/bench/result"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
 )
 
 // Config holds the configuration shared by all scenarios in this package.
@@ -84,6 +86,10 @@ func startTestbed(ctx context.Context, cfg Config, split ...int) (_ *testbed, er
 		return nil, err
 	}
 	cfg.Progress("%d nodes are ready after %.1f s", first, time.Since(began).Seconds())
+	if err := s.awaitPeers(ctx); err != nil {
+		return nil, err
+	}
+	cfg.Progress("all nodes know each other")
 	if err := s.findLeader(ctx); err != nil {
 		return nil, err
 	}
@@ -133,6 +139,28 @@ func (s *testbed) awaitNodes(ctx context.Context, want int) error {
 				fmt.Errorf("%d of %d nodes are ready: %w", ready, want, errors.Join(ctx.Err(), err)))
 		}
 	}
+}
+
+// awaitPeers waits until all nodes have the same list of tunnel peers. After a mass start, hundreds of megabytes of
+// lists are still on their way, which would count as the scenario's time and as the nodes' memory.
+func (s *testbed) awaitPeers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		all := map[string]bool{}
+		for _, f := range s.fleets {
+			versions, err := f.PeerVersions()
+			if err != nil {
+				return err
+			}
+			maps.Copy(all, versions)
+		}
+		if len(all) <= 1 && !all[""] {
+			return nil
+		}
+		signal.Pause(ctx, 100*time.Millisecond)
+	}
+	return fmt.Errorf("the nodes still have different lists of peers: %w", ctx.Err())
 }
 
 // awaitOffload waits until the leader of a large cluster has redirected its nodes to the followers. This happens once,
