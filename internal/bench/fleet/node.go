@@ -112,10 +112,12 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		Name: name(i), Datacenter: cmp.Or(n.cfg.Datacenter, api.DefaultDatacenter),
 		Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff), Version: version.Number,
 		Meta: map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
-		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) { return []driver.Driver{engine.Driver(o)}, nil },
-		Connect:    connector.Connect,
-		Servers:    func() []string { return n.cfg.Servers },
-		DecodeJob:  n.jobs.decode, Tunnel: n.newTunnel(), Logger: logger,
+		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) {
+			return []driver.Driver{withRegistry{engine.Driver(o)}}, nil
+		},
+		Connect:   connector.Connect,
+		Servers:   func() []string { return n.cfg.Servers },
+		DecodeJob: n.jobs.decode, Tunnel: n.newTunnel(), Logger: logger,
 		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
 		// from the servers.
 		Tuning: client.Tuning{Fingerprint: 24 * time.Hour},
