@@ -62,12 +62,12 @@ func (s *JobSummary) DeriveStatus(j *Job, live int, e *Evaluation) string {
 	return status
 }
 
-// maxArray limits the count of a task that sets Parallel. The scheduler looks at all its slots whenever one ends.
-const maxArray = 10_000
+// MaxArray limits the count of a task that sets Parallel. The scheduler looks at all its slots whenever one ends.
+const MaxArray = 10_000
 
 func errLargeArray(count int) error {
 	return errorAt("count", "with parallel, count must be at most %d, got %d: let each instance do several pieces",
-		maxArray, count)
+		MaxArray, count)
 }
 
 // IsArray reports whether some of the job's instances have to wait for others to end; see Task.Parallel.

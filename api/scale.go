@@ -261,7 +261,7 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 		return 0, Errorf(CodeNotFound, "job %.80q has no task %.80q. Available: %s", j.Name, task, strings.Join(names,
 			", "))
 	}
-	if j.Tasks[index].Parallel > 0 && count > maxArray {
+	if j.Tasks[index].Parallel > 0 && count > MaxArray {
 		return 0, Errorf(CodeInvalid, "%w", errLargeArray(count))
 	}
 	if !j.Together || count <= j.Tasks[index].Count {

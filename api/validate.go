@@ -254,9 +254,9 @@ func (t *Task) validateKind(kind JobType) error {
 	case t.Parallel == 0:
 	case kind != JobBatch:
 		return errorAt("parallel", `parallel needs type = "batch". To limit an update, use max_parallel in the update block`)
-	case t.Parallel < 0 || t.Parallel > maxArray:
-		return outOfRange("parallel", 1, maxArray, t.Parallel)
-	case t.Count > maxArray:
+	case t.Parallel < 0 || t.Parallel > MaxArray:
+		return outOfRange("parallel", 1, MaxArray, t.Parallel)
+	case t.Count > MaxArray:
 		return errLargeArray(t.Count)
 	}
 	if err := t.Disconnect.validateFor(kind); err != nil {

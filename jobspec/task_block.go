@@ -14,7 +14,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 	if a := b.attr("count"); a != nil && j.Type.EveryNode() && t.Count == 1 {
 		p.addf(a.Expr.Range(), "count is not allowed in a %s job, which runs one instance on every node", j.Type)
 	}
-	b.integer("parallel", &t.Parallel, 1, api.MaxTaskInstances)
+	b.integer("parallel", &t.Parallel, 1, api.MaxArray)
 	b.text("driver", &t.Driver)
 	b.textWith("image", &t.Image, runtimeNames)
 	b.text("pull", &t.Pull)
