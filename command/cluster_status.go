@@ -47,7 +47,7 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 	b.add("Instances", "%s",
 		counts([]labeledCount{{c.Phases.Running, "running"}, {c.Phases.Unknown, "unknown"},
 			{c.Phases.Preparing + c.Phases.Pending, "starting or restarting"},
-			{c.Phases.Queued, "not placed"}, {c.Phases.Failed, "failed"}}))
+			{c.Phases.Queued, "queued or not placed"}, {c.Phases.Failed, "failed"}}))
 	for _, t := range c.Backups {
 		b.add("Backup", "%s", backupLine(f, t))
 	}

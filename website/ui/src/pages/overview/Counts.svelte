@@ -43,7 +43,7 @@
           failed: phases.Failed,
           lost: phases.Lost,
           unknown: phases.Unknown ?? 0,
-          'not placed': phases.Queued,
+          'queued or not placed': phases.Queued,
           'starting or restarting': phases.Pending + phases.Preparing,
         }),
       },
