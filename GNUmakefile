@@ -50,6 +50,7 @@ test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an i
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessTogether$$' -seeds 100
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
+	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessBatchWork$$' -seeds 200
 	$(GO) test -tags long -count=1 ./api/rest -run '^TestFailover$$'
 	$(MAKE) --no-print-directory test-kernel
 	GOBIN=$(abspath bin) $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6

@@ -129,14 +129,19 @@ func (o *operator) setUp() {
 	o.saveCluster()
 }
 
-func (o *operator) history() {
-	// Each history leaves out some actions, so that the others meet more often (Groce et al., "Swarm Testing").
-	var deck []action
-	for _, a := range append(o.commands(), o.accidents()...) {
+// swarm leaves out some actions, so that the others meet more often (Groce et al., "Swarm Testing"). It repeats each
+// of those by its weight.
+func (o *operator) swarm(actions []action) (deck []action) {
+	for _, a := range actions {
 		if a.weight > 5 || o.r.IntN(2) == 0 {
 			deck = append(deck, slices.Repeat([]action{a}, a.weight)...)
 		}
 	}
+	return deck
+}
+
+func (o *operator) history() {
+	deck := o.swarm(append(o.commands(), o.accidents()...))
 	for range operatorSteps {
 		o.consents = o.r.IntN(3) > 0
 		o.step(pick(o.r, deck...).do, pick(o.r, o.apps...))
