@@ -49,6 +49,7 @@ type Node struct {
 	stable    raft.StableStore
 	config    *raft.Config
 	lead      chan bool
+	closed    chan struct{}   // closed once Raft has stopped
 	failed    context.Context // canceled with the first fatal error
 	setFailed context.CancelCauseFunc
 	logger    hclog.Logger
@@ -59,7 +60,8 @@ type Node struct {
 
 // Open opens the data directory and starts Raft. The caller must call Run and then Close.
 func Open(c Config) (*Node, error) {
-	n := &Node{machine: c.Machine, stream: c.Stream, logger: c.Logger, lead: make(chan bool, leadershipChanges)}
+	n := &Node{machine: c.Machine, stream: c.Stream, logger: c.Logger, lead: make(chan bool, leadershipChanges),
+		closed: make(chan struct{})}
 	n.failed, n.setFailed = context.WithCancelCause(context.Background())
 	var err error
 	if n.store, err = openStore(c.Dir, c.ID, c.NoSync, quiet(c.Logger)); err != nil {
@@ -205,6 +207,7 @@ func (n *Node) Run(ctx context.Context, snapshot func(time.Duration)) error {
 
 // Close stops Raft, writes the marker and releases the data directory.
 func (n *Node) Close() error {
+	defer close(n.closed)
 	n.transport.reconnects.close() // unblock pending requests so that Raft can shut down
 	close(n.disk.closing)
 	shutdown := n.Raft.Shutdown()

@@ -23,7 +23,7 @@ const enqueueTimeout = 5 * time.Second
 // proposer writes entries to the Raft log, with timestamps from the leader's clock. All log entries from this package
 // go through it.
 type proposer struct {
-	raft       *raft.Raft
+	raft       *raftnode.Node
 	now        func() int64
 	fsmVersion func() uint16 // returns the active FSM version
 	group      groupCommit

@@ -64,7 +64,7 @@ func (r *Replica) Open(c raftnode.Config) (err error) {
 	if r.node, err = raftnode.Open(c); err != nil {
 		return err
 	}
-	r.proposer = &proposer{raft: r.node.Raft, now: r.Now, fsmVersion: r.machine.FSMVersion}
+	r.proposer = &proposer{raft: r.node, now: r.Now, fsmVersion: r.machine.FSMVersion}
 	r.group.apply = r.raft.Apply
 	r.reads = newVerifier(func() error { return r.node.VerifyLeader().Error() })
 	return nil
