@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // Explanation returns one or two lines explaining why instances could not be placed, or nil if all were placed. The
@@ -25,7 +26,10 @@ func Explanation(e *api.Explanation, now time.Time) []string {
 		return nil
 	}
 	head := e.Task
-	if missing > 0 {
+	// The note counts the failed instances itself. Wanted leaves out completed ones, so "5 of 5" would suggest that a
+	// whole array has failed.
+	onlyFailed := len(e.Filters) == 0 && e.Waiting == 0 && reason.Has(e.Note, reason.NotPlacedAgain)
+	if missing > 0 && !onlyFailed {
 		head = fmt.Sprintf("%s: %d of %s not placed", e.Task, missing, count(e.Wanted, "instance"))
 	}
 	if len(e.Filters) == 0 {
