@@ -192,6 +192,11 @@ func (s *state) abandonStickyDisk(d stickyDisk) {
 func (s *state) replaceWaiting(d stickyDisk) {
 	j := s.jobs.get(d.Job)
 	newest := s.allocations.newest(j.handle, s.handles[d.Task], d.Slot)
+	if a, ok := s.allocations.get(newest); ok && a.live() {
+		if t := s.taskOf(&a); t != nil && !t.Sticky() {
+			return // Its version has no disk to wait for.
+		}
+	}
 	s.evaluate(j, api.CauseRestart, "", s.stillToStop([]api.ID{newest}))
 }
 

@@ -131,6 +131,23 @@ func TestStickyDiskArrivesAsItsNodeIsCutOff(t *testing.T) {
 	}, useStickyDisks)
 }
 
+func TestLateStickyDiskSparesAVersionWithoutOne(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		db := o.apps[0]
+		o.strikeAtHandover("node drain -detach " + o.dataOf(db).machine)
+		o.pause(60)
+		o.must(o.edit(db, func(f *taskFile) { f.destination = "" }))
+		before := o.Runs("db", 1, time.Minute)[0].ID
+		for m := range o.faults {
+			o.repair(m)
+		}
+		if o.pause(60); o.Runs("db", 1, time.Minute)[0].ID != before {
+			o.fail("the instance was replaced")
+		}
+	}, useStickyDisks)
+}
+
 func TestRestoreAsksAboutAStickyDiskOnItsWay(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
