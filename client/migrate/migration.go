@@ -26,8 +26,8 @@ type Migration struct {
 	// Local has the directories of the slot's allocations on this node from Previous on, newest first. A later one may
 	// have taken the data without getting to report that.
 	Local []string
-	// Forgotten means that one of Local has run. If Previous is remote, a restore has made the servers forget that, and
-	// the data here may have been given up since. It only counts if the other node has none.
+	// Forgotten means that one of Local has had the disk. If Previous is remote, a restore has made the servers forget
+	// that, and the data here may have been given up since. It only counts if the other node has none.
 	Forgotten bool
 	MountPath string // mount point inside the container; empty if the task uses the host path
 	Never     bool   // see api.DiskMoveNever

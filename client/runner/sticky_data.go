@@ -104,7 +104,7 @@ func (r *Loop) migrateData(a *instance.Allocation, remote bool) {
 		Local:     r.dirsFrom(a.Previous().Allocation, a),
 		MountPath: t.EphemeralDisk.Destination, Never: !t.MovesData(),
 		Forgotten: slices.ContainsFunc(r.earlierInSlot(a), func(o *instance.Allocation) bool {
-			return o.ID() > a.Previous().Allocation && r.isSticky(o) && o.EverStarted()
+			return o.ID() > a.Previous().Allocation && r.isSticky(o) && (o.EverStarted() || o.Status().HasDisk)
 		}),
 	}
 	r.transfers.Add(1)

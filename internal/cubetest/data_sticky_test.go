@@ -182,6 +182,32 @@ func TestRestoreDoesNotReviveAStickyDiskThatWasGivenUp(t *testing.T) {
 	}, useStickyDisks)
 }
 
+func TestRestoreDoesNotReviveAStickyDiskThatNeverRan(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		db := o.apps[0]
+		first := o.named(o.dataOf(db).machine)
+		second := o.named(machineAfter(first.Name))
+		o.must("node eligibility -disable " + machineAfter(second.Name))
+		o.saveCluster()
+		o.strikeAtHandover("node drain -detach " + first.Name)
+		o.pause(30)
+		o.must("operator backup restore " + o.snapshotFile())
+		o.bringBack(db)
+		o.pause(30)
+		o.observe()
+		o.strike(first, poweredOff)
+		o.must("operator backup restore " + o.snapshotFile())
+		o.pause(60)
+		o.must("stop -detach db")
+		o.must(o.unchanged(db) + " -detach")
+		o.repair(second)
+		o.pause(30)
+		o.repair(first)
+		o.bringBack(db)
+	}, useStickyDisks)
+}
+
 func TestStopGivesNoAdviceOnHowToStart(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
