@@ -65,7 +65,7 @@ func TestClusterTestsStandApart(t *testing.T) {
 	for _, s := range tree(t) {
 		external := strings.HasSuffix(s.file.Name.Name, "_test")
 		if external && internal[s.pkg] && slices.Contains(s.imports, "cube/internal/cubetest") {
-			t.Errorf("%s: move this file to %s/clustertest", s.path, s.pkg)
+			t.Errorf("%s: move this file to agent/server/clustertest", s.path)
 		}
 	}
 }
