@@ -47,7 +47,6 @@ test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an i
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestSlowMachines$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessWithStickyDisks$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessTogether$$' -seeds 100
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
 	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessBatchWork$$' -seeds 200

@@ -18,11 +18,9 @@ import (
 	"cube/internal/lib/session"
 )
 
-// clientConn is a client's session with a server. The client uses it to call the server and, through the server, to
-// fetch data from other nodes.
+// clientConn is a client's session with a server.
 type clientConn struct {
 	rpc.Dispatcher
-	rpc.DataMigrator
 	rpc.ImageSource
 	session *session.Session
 }
@@ -61,8 +59,8 @@ func (c *Connector) Connect(ctx context.Context, addr string, h client.Hello) (c
 		_ = s.Serve(context.WithoutCancel(ctx), session.Handler{HTTP: c.Worker(), Call: c.receiveCredentials,
 			GiveUp: func() bool { return c.givesUp != nil && c.givesUp(addr) }})
 	})
-	return &clientConn{Dispatcher: rpc.NewDispatcher(s.Call), DataMigrator: rpc.NewDataMigrator(s.Transport()),
-		ImageSource: rpc.NewImageSource(s.Transport()), session: s}, nil
+	return &clientConn{Dispatcher: rpc.NewDispatcher(s.Call), ImageSource: rpc.NewImageSource(s.Transport()),
+		session: s}, nil
 }
 
 // Wait blocks until all sessions have closed.

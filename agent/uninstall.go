@@ -23,7 +23,6 @@ import (
 	"cube/client/driver/docker"
 	"cube/client/edge"
 	"cube/client/edge/vip"
-	"cube/client/migrate"
 	"cube/client/tunnel"
 	"cube/client/volume"
 	"cube/internal/lib/dirtree"
@@ -52,7 +51,6 @@ type Installation struct {
 	Docker               docker.Footprint
 	DockerProblem        string // why Docker's objects are unknown
 	Volumes              []volume.Stored
-	StickyDisks          []string // those with data, as JOB/disk, which no volume can be called
 
 	copied   bool // NodeID may belong to an agent with another directory
 	noDocker bool // the node only ran other drivers
@@ -146,20 +144,13 @@ func unitOf(pid int) string {
 	return packageService
 }
 
-func (i *Installation) findData() {
+func (i *Installation) findVolumes() {
 	i.Volumes = volume.ListStored(i.path("client", "volumes"))
-	allocations, _ := os.ReadDir(i.path("client", "alloc")) // missing if the node has run nothing
-	for _, e := range allocations {
-		job := migrate.Owner(i.path("client", "alloc", e.Name()))
-		if name := job + "/disk"; job != "" && !slices.Contains(i.StickyDisks, name) {
-			i.StickyDisks = append(i.StickyDisks, name)
-		}
-	}
 }
 
-// CheckConsent returns an error unless the names cover all data that can't be kept, and nothing that isn't there.
+// CheckConsent returns an error if one of the names is not that of a volume on this machine.
 func (i *Installation) CheckConsent(names []string) error {
-	known := slices.Concat(i.StickyDisks, i.Docker.Volumes)
+	known := slices.Clone(i.Docker.Volumes)
 	for _, v := range i.Volumes {
 		known = append(known, v.Volume)
 	}
@@ -169,16 +160,11 @@ func (i *Installation) CheckConsent(names []string) error {
 				name)
 		}
 	}
-	if slices.ContainsFunc(i.StickyDisks, func(job string) bool { return !slices.Contains(names, job) }) {
-		return fmt.Errorf("this would delete the data in the sticky disks %s. To keep it, drain the node first.\n"+
-			"Nothing was changed. To go ahead, add -accept-loss %s", strings.Join(i.StickyDisks, ", "),
-			strings.Join(i.StickyDisks, " -accept-loss "))
-	}
 	return nil
 }
 
 func (i *Installation) findClientObjects(ctx context.Context) {
-	i.findData()
+	i.findVolumes()
 	err := i.withDocker(func(d *docker.Driver) (err error) {
 		i.Docker, err = d.Footprint(ctx)
 		return err

@@ -15,7 +15,7 @@ func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
 		"volumes/.trash/a/copy.json": `{"Volume": "db"}`, "volumes/.trash/a/data/rows": "0"}
 	deleted := map[string]string{"volumes/logs/today": "1", "volumes/logs.json": "{}",
 		"volumes/.trash/b/copy.json": `{"Volume": "logs"}`, "volumes/.trash/b/data/old": "0",
-		"alloc/1/sticky-job": "queue", "alloc/1/data/mail": "1", "alloc/2/sticky-job": "moved", "alloc/3/data/tmp": "1"}
+		"alloc/1/data/tmp": "1"}
 	all := maps.Clone(kept)
 	maps.Copy(all, deleted)
 	for name, text := range all {
@@ -24,13 +24,11 @@ func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	i.findData()
-	for name, want := range map[string]string{"logs": "add -accept-loss queue", ".trash": "no data named"} {
-		if err := i.CheckConsent([]string{name}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("consent for %s: got %v, want %q", name, err, want)
-		}
+	i.findVolumes()
+	if err := i.CheckConsent([]string{".trash"}); err == nil || !strings.Contains(err.Error(), "no data named") {
+		t.Errorf("consent for the trash: got %v", err)
 	}
-	names := []string{"logs", "queue/disk"}
+	names := []string{"logs"}
 	if err := cmp.Or(i.CheckConsent(names), i.removeState(names)); err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ type NodeLoss struct {
 	Missing  int    // number of instances that could not be placed
 	Instance string // first instance that could not be placed, such as web[3]
 	// Lacks identifies the filter that rejected the best candidate node for that instance. A filter for volume data
-	// has no name if the data is in a sticky disk.
+	// only has a name if that volume binds the instance to this node.
 	Lacks Filter `json:",omitzero"`
 }
 

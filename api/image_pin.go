@@ -63,7 +63,7 @@ func (t *Task) ImageNames() []*string {
 	return names
 }
 
-// KeepsData reports whether the task writes to a volume or a sticky disk.
+// KeepsData reports whether the task writes to a volume.
 func (t *Task) KeepsData() bool {
-	return t.Sticky() || slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return !v.Reads() })
+	return slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return !v.Reads() })
 }

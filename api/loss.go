@@ -25,9 +25,6 @@ const (
 	LossReleased    LossKind = "released"     // the instance may start without its data
 	LossNodeRemoved LossKind = "node-removed" // the volume leaves the cluster with its node
 	LossImageData   LossKind = "image-data"   // see ImageData
-	LossStickyDisk  LossKind = "sticky-disk"  // the job would go on without the data in a sticky disk
-	LossStickyMoved LossKind = "sticky-moved" // a restored state wouldn't know where a sticky disk is
-	LossStickyNode  LossKind = "sticky-node"  // a sticky disk leaves the cluster with its node
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume

@@ -22,10 +22,10 @@ const (
 	RecoverBlocked RecoveryAction = "blocked" // nothing: the user has to decide, and the machine stays until then
 )
 
-// RecoveryStep is the plan for one volume or sticky disk of a lost machine.
+// RecoveryStep is the plan for one volume of a lost machine.
 type RecoveryStep struct {
 	Action   RecoveryAction
-	Volume   string `json:",omitempty"` // empty for a sticky disk
+	Volume   string
 	Job      string `json:",omitempty"`
 	Instance string `json:",omitempty"` // for a restore, the one that selects the backup
 	Size     int64  `json:",omitempty"` // bytes

@@ -192,8 +192,6 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 	switch {
 	case t.hasFixedAddress():
 		return reason.OrderAddress.New()
-	case t.Sticky():
-		return reason.OrderStickyDisk.New()
 	case len(t.Devices) > 0:
 		return reason.OrderDevices.New()
 	case t.Migrate.Order == OrderStopFirst:
@@ -263,9 +261,6 @@ func (t *Task) instance() *Task {
 	c.Parts = slices.Clone(c.Parts)
 	for i := range c.Parts {
 		c.Parts[i].Templates = withoutLiveContent(c.Parts[i].Templates)
-	}
-	if d := c.EphemeralDisk; d != nil && d.Move != "" {
-		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination, Sticky: d.Sticky}
 	}
 	return &c
 }

@@ -16,7 +16,6 @@ func TestStopsFirst(t *testing.T) {
 		reason.OrderSet.New("update"):  func(t *Task) { t.Update.Order = OrderStopFirst },
 		reason.OrderSet.New("migrate"): func(t *Task) { t.Migrate.Order = OrderStopFirst },
 		reason.OrderStaticPort.New(80): func(t *Task) { t.Ports = []Port{{Static: 80}} },
-		reason.OrderStickyDisk.New():   func(t *Task) { t.EphemeralDisk = &EphemeralDisk{Sticky: true} },
 		reason.OrderDevices.New():      func(t *Task) { t.Devices = []DeviceRequest{{Type: "gpu"}} },
 		reason.OrderNoReplace.New():    func(t *Task) { t.Disconnect = Disconnect{LostAfter: time.Hour} },
 		reason.OrderVolume.New("data"): func(t *Task) {

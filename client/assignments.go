@@ -90,7 +90,7 @@ func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	s.avoid = resp.Avoid
 	s.mu.Unlock()
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
-		s.runner.Post(func(r *runner.Loop) { r.ApplyAssignments(resp.Assignments, resp.Specs, resp.StickyDisks) })
+		s.runner.Post(func(r *runner.Loop) { r.ApplyAssignments(resp.Assignments, resp.Specs) })
 	}
 	if len(resp.Assignments) > 0 || len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers) {
 		s.updateClusterState(func(c *state.Cluster) {

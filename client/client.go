@@ -87,10 +87,10 @@ func New(cfg Config) (*Client, error) {
 	out := outbox.New()
 	c.link = newLink(c, out, c.save, c.saved.Cluster)
 	c.loop = runner.New(runner.Config{
-		NodeID: c.id, NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
+		NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
 		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts, OrphanAfter: cfg.Tuning.OrphanAfter,
 		DecodeJob: cfg.DecodeJob, Prepare: c.prepareStart, Start: c.startInstance, Probe: c.runCheck,
-		Fetch: c.link.fetch, Resync: c.link.resync,
+		Resync: c.link.resync,
 	})
 	c.runner = c.loop.Handle()
 	c.link.runner = c.runner

@@ -144,7 +144,6 @@ type Hello struct {
 // in-flight calls.
 type Conn interface {
 	rpc.Dispatcher
-	rpc.DataMigrator
 	rpc.ImageSource
 	// Done returns a channel that is closed when the session has ended.
 	Done() <-chan struct{}

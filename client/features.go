@@ -145,5 +145,5 @@ func (c *Client) nodeChanged() { c.runner.Post(c.inputs.CheckTemplates) }
 // streaming reports whether closing the session would interrupt a command or a transfer. The node won't switch servers
 // voluntarily while this is the case.
 func (c *Client) streaming() bool {
-	return c.consoles.Active() || c.storage.Active() || c.runner.Migrating()
+	return c.consoles.Active() || c.storage.Active()
 }

@@ -307,3 +307,25 @@ func TestHungProbesDoNotBlockOtherNamespaces(t *testing.T) {
 		w.wantHealth(id, api.HealthHealthy)
 	})
 }
+
+// If an instance replaces one on another node, the migrate block determines when it becomes healthy. For all other
+// instances, the update block does.
+func TestMovedInstanceUsesMigrateSettings(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.up()
+		slow := func(j *api.Job) {
+			j.Tasks[0].Update.MinHealthyTime, j.Tasks[0].Migrate.MinHealthyTime = 5*time.Second, 20*time.Second
+		}
+		placed := w.s.placeAs(w.c.NodeID(), job(nil, slow), model.Assignment{})
+		moved := w.s.placeAs(w.c.NodeID(), job(nil, slow), model.Assignment{Slot: 1, Moved: true})
+		w.after(7 * time.Second)
+		w.wantHealth(placed, api.HealthHealthy)
+		w.wantHealth(moved, api.HealthUnknown)
+		w.down()
+		w.up()
+		w.after(5 * time.Second)
+		w.wantHealth(moved, api.HealthUnknown)
+		w.after(15 * time.Second)
+		w.wantHealth(moved, api.HealthHealthy)
+	})
+}

@@ -3,23 +3,11 @@ package client
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"cube/api"
 	"cube/internal/lib/rpc"
 )
-
-// fetch streams data from another node via the currently connected server. See rpc.DataMigrator.
-func (l *link) fetch(ctx context.Context, r rpc.FetchRequest) (io.ReadCloser, error) {
-	l.mu.Lock()
-	conn := l.conn
-	l.mu.Unlock()
-	if conn == nil {
-		return nil, api.Errorf(api.CodeUnavailable, "this node is not connected to a server")
-	}
-	return conn.Fetch(ctx, l.c.id, r)
-}
 
 var errNotConnected = errors.New("not connected to a server")
 

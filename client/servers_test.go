@@ -41,7 +41,6 @@ type servers struct {
 	reports    int
 	anew       bool // the next registration asks the node to report everything again
 	unreported int  // allocations that had not been reported again when a report with Ready arrived
-	fetch      func(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error)
 }
 
 // row is the servers' record of an allocation.
@@ -229,17 +228,6 @@ func (c *memConn) Close() error {
 		c.s.set(func() { delete(c.s.conns, c) })
 	})
 	return nil
-}
-
-// Fetch calls the function that the test has stored in fetch.
-func (c *memConn) Fetch(ctx context.Context, node string, r rpc.FetchRequest) (io.ReadCloser, error) {
-	fetch := of(c.s, func(s *servers) func(context.Context, string, rpc.FetchRequest) (io.ReadCloser, error) {
-		return s.fetch
-	})
-	if fetch == nil {
-		return nil, api.Errorf(api.CodeNotFound, "nothing is there")
-	}
-	return fetch(ctx, node, r)
 }
 
 func (c *memConn) usable() error {

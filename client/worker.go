@@ -105,8 +105,3 @@ func (c *Client) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repository
 func (c *Client) RestoreVolume(ctx context.Context, o rpc.RestoreOrder, repository http.Handler) error {
 	return c.storage.RestoreVolume(ctx, o, repository)
 }
-
-// EphemeralDisk implements rpc.Worker.
-func (c *Client) EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error) {
-	return c.storage.EphemeralDisk(ctx, allocation, taken)
-}

@@ -166,7 +166,7 @@ func (r *machineRecovery) printPlan() {
 			size = wording.Size(step.Size)
 		}
 		action, lost := recoveryTexts(&step)
-		t.add(cmp.Or(step.Volume, "(sticky disk)"), cmp.Or(step.Instance, step.Job), size, action, lost)
+		t.add(step.Volume, cmp.Or(step.Instance, step.Job), size, action, lost)
 	}
 	if len(t.rows) == 0 {
 		r.s.print(printable("No data is left to recover from "+r.plan.NodeName) + "\n")
@@ -195,11 +195,8 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 
 func (r *machineRecovery) printReasons() {
 	for _, step := range r.blocked() {
-		what := "Volume " + step.Volume
-		if step.Volume == "" {
-			what = "The sticky disk of " + step.Instance
-		}
-		r.s.print(printable(what+" is not recovered: "+strings.ReplaceAll(step.Problem, "\n", " ")) + "\n")
+		problem := strings.ReplaceAll(step.Problem, "\n", " ")
+		r.s.print(printable("Volume "+step.Volume+" is not recovered: "+problem) + "\n")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/client/migrate"
+	"cube/client/launch"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"
 )
@@ -193,13 +193,13 @@ func TestPreviewExpiresDespiteFaults(t *testing.T) {
 	})
 }
 
-func TestDeletedPreviewLosesItsStickyDisk(t *testing.T) {
-	const source = "task \"queue\" {\ndriver = \"fake\"\nephemeral_disk { sticky = true }\n}"
+func TestDeletedPreviewLosesItsEphemeralDisk(t *testing.T) {
+	const source = "task \"queue\" {\ndriver = \"fake\"\nephemeral_disk {}\n}"
 	withCluster(t, 1, func(u user) {
 		u.allowsPreviews(1)
 		u.previews(0, "1", source)
 		dir := filepath.Join(u.c.Clients[0].DataDir(), "client", "alloc")
-		disk := migrate.DataDir(filepath.Join(dir, u.job("review--1:queue").Allocations[0].ID))
+		disk := launch.EphemeralDiskDir(filepath.Join(dir, u.job("review--1:queue").Allocations[0].ID))
 		seedDir{u, disk}.sh("touch rows")
 		u.types(0, "namespace", "delete", "review--1")
 		u.previews(0, "1", source)

@@ -24,8 +24,6 @@ To restart one task, use job/task. To restart individual instances, use -instanc
 a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being
 deployed. A batch job that is complete runs again. In any other batch job, completed instances are not restarted.
 
-With -accept-loss and the job's name, instances that have failed to get their sticky disk start with an empty one.
-
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task restart web

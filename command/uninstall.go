@@ -46,7 +46,7 @@ $ cube uninstall -accept-loss data_db -yes`,
 		flags: func(f *flag.FlagSet) {
 			read.declareData(f)
 			f.StringVar(&dataDir, "data-dir", "", "The agent's data `directory`, if it is not the default one.")
-			f.Func("accept-loss", "`Name` of a volume to delete for good, or of a sticky disk that may be deleted. Can be repeated.", appendNames(&u.losses))
+			f.Func("accept-loss", "`Name` of a volume to delete for good. Can be repeated.", appendNames(&u.losses))
 			f.BoolVar(&u.force, "force", false, "Continue even if the cluster needs this server, or Docker is down.")
 			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
 		},
@@ -190,9 +190,6 @@ func (u *uninstaller) describeData(named bool) (lines []string) {
 	}
 	for _, name := range u.Docker.Volumes {
 		add(name, "volume "+name+", in Docker")
-	}
-	for _, name := range u.StickyDisks {
-		add(name, "sticky disk "+name)
 	}
 	return lines
 }

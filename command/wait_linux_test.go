@@ -90,3 +90,14 @@ func TestStopAdmitsToLostInstance(t *testing.T) {
 		u.shows("may keep running until node n1 recovers")
 	})
 }
+
+func TestStopDoesNotRepeatAStartError(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.runs(0, fakeTask("web", `config { start_error = "typo" }`), "-detach")
+		u.waits(10 * time.Second)
+		u.types(0, "status", "web")
+		u.shows("typo")
+		u.types(0, "task", "stop", "web")
+		u.neverShows("typo")
+	})
+}

@@ -131,18 +131,17 @@ func (s *state) emitKilled(a *allocation, before, message api.Reason) {
 }
 
 // emitStatus emits the events for a status update. Redundant events are suppressed: there is no health event for an
-// instance that starts out healthy, and no start event after a restart unless it has news about a sticky disk.
+// instance that starts out healthy, and no start event after a restart.
 func (s *state) emitStatus(old, a *allocation, message api.Reason) {
 	if a.restarts > old.restarts {
 		e := s.eventOf(model.EventRestarted, a, reason.Without(endReason(a, message), reason.Restart))
 		e.Times = a.restarts - old.restarts
 		s.emit(e)
 	}
-	data := reason.AboutData(message)
-	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && (a.restarts == 0 || data != "")
+	started := a.phase == api.PhaseRunning && old.phase != api.PhaseRunning && a.restarts == 0
 	switch {
 	case started:
-		s.emit(s.eventOf(model.EventStarted, a, data))
+		s.emit(s.eventOf(model.EventStarted, a, ""))
 	case a.live():
 	case a.desired == api.DesiredStop:
 		s.emit(s.eventOf(model.EventTerminated, a, ""))

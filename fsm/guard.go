@@ -62,7 +62,7 @@ func unguarded(b Body) bool {
 	case *CommitPlan:
 		return true // It carries out what guarded commands have asked for, and checks each placement's bindings.
 	case *Reap:
-		return !b.Purge // It deletes the rows of what has ended. Bindings outlive them.
+		return true // It deletes the rows of what has ended. Bindings outlive them.
 	case *DeletePreview:
 		return true // Creating a preview is consent to its deletion, and no other namespace can use its volumes.
 	case *RaiseEpoch:
@@ -138,7 +138,6 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 	diff := comparison{before: &s.tables, after: &restored.tables}
 	for _, j := range s.jobs.all() {
 		diff.job(j.name, restored.Job(j.name))
-		diff.stickyHandovers(j)
 		if restored.Job(j.name) == nil && len(restored.volumes.copiesOf(j.name)) == 0 {
 			diff.mounts(j.current(), &api.Job{Name: j.name}) // It may have had another name then, with other data.
 		}
@@ -147,11 +146,10 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 	return diff.Without(nil)
 }
 
-// RemovalLosses returns the volumes and sticky disks that the guard would name if the node were removed.
+// RemovalLosses returns the volumes that the guard would name if the node were removed.
 func (s *Snapshot) RemovalLosses(n *api.Node) []api.Loss {
 	diff := comparison{before: &s.tables, after: &s.tables}
 	diff.removal(n)
-	diff.stickyRemoval(n.ID)
 	return diff.Losses
 }
 
@@ -206,7 +204,6 @@ func (c *comparison) job(name string, next *api.Job) {
 		c.passwordVariables(row.current(), next)
 	}
 	if row.current() != nil {
-		c.stickyDisks(row.current(), next)
 		c.before.eachOfJob(row.handle, func(a allocation) bool { c.instance(&a, next); return true })
 	}
 }
@@ -225,6 +222,5 @@ func (c *comparison) node(id string) {
 	c.before.eachOfNode(n.handle, 0, func(a allocation) bool { c.instances(a.id); return true })
 	if _, stays := c.after.nodes.get(id); !stays {
 		c.removal(n.node)
-		c.stickyRemoval(id)
 	}
 }

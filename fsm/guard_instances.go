@@ -9,7 +9,7 @@ import (
 	"cube/internal/lib/model"
 )
 
-// This part of the guard protects the data that ends with its instance (see model.ImageData), and sticky disks.
+// This part of the guard protects the data that ends with its instance (see model.ImageData).
 
 // stopCauses is a set of reasons why an instance is going to be stopped.
 type stopCauses uint8
@@ -128,64 +128,4 @@ func (t *tables) jobCauses(a *allocation, j *api.Job) (causes stopCauses) {
 		causes |= stopUpdated
 	}
 	return causes
-}
-
-// stickyDisks finds the disks that a job would go on without. next is nil if it is purged.
-func (c *comparison) stickyDisks(current, next *api.Job) {
-	for _, d := range c.before.sticky.ofJob(current.Name) {
-		if !c.protects(d) {
-			continue
-		}
-		now, _ := c.after.sticky.bySlot.Get(d)
-		if now.Abandoned || next == nil || !keepsStickyDisk(current.Task(d.Task), next.Task(d.Task), int(d.Slot)) {
-			c.loseStickyDisk(api.LossStickyDisk, d)
-		} else if now.Node != d.Node {
-			c.loseStickyDisk(api.LossStickyMoved, d)
-		}
-	}
-}
-
-// stickyHandovers finds the disks that another node may have fetched without getting to report that. A restored state
-// would ignore the report, because it doesn't know the allocation.
-func (c *comparison) stickyHandovers(j *job) {
-	t := c.before
-	t.eachOfJob(j.handle, func(a allocation) bool {
-		d, ok := t.sticky.bySlot.Get(stickyDisk{Job: j.name, Task: t.names[a.task], Slot: a.slot})
-		if !ok || !c.protects(d) || j.everyNode() || a.id < d.Allocation || t.names[a.node] == d.Node {
-			return true
-		}
-		_, remembered := c.after.allocations.get(a.id)
-		if n, ok := t.nodes.get(t.names[a.node]); ok && !remembered && (a.live() || a.phase == api.PhaseLost) {
-			d.Node, d.NodeName = n.id, n.node.Name
-			c.loseStickyDisk(api.LossStickyMoved, d)
-		}
-		return true
-	})
-}
-
-func keepsStickyDisk(was, is *api.Task, slot int) bool {
-	return is != nil && is.Sticky() && is.EphemeralDisk.Destination == was.EphemeralDisk.Destination &&
-		(is.Count == 0 || was.Count > 0 && is.Count >= was.Count || slot < is.Count)
-}
-
-// stickyRemoval finds the disks that leave with a node. Those of jobs that run on every node are of no use elsewhere.
-func (c *comparison) stickyRemoval(node string) {
-	for _, d := range c.before.sticky.on(node) {
-		if c.protects(d) && !c.before.jobs.get(d.Job).everyNode() {
-			c.loseStickyDisk(api.LossStickyNode, d)
-		}
-	}
-}
-
-// protects reports whether a disk is in use, and nobody has consented to its loss yet. Autoscaling and automatic
-// reverts need no consent, because the disk stays for the slot's next instance.
-func (c *comparison) protects(d stickyDisk) bool {
-	j := c.before.currentJob(d.Job)
-	t := j.Task(d.Task)
-	return !c.automatic && !d.Abandoned && !d.Surplus && j.Parent == "" && t != nil && t.MovesData()
-}
-
-func (c *comparison) loseStickyDisk(kind api.LossKind, d stickyDisk) {
-	c.Losses = append(c.Losses, api.Loss{Kind: kind, Name: d.Job, Data: api.VolumeData{Job: d.Job,
-		Instance: api.InstanceName(d.Job, d.Task, d.Slot), NodeID: d.Node, NodeName: d.NodeName}})
 }

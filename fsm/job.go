@@ -103,7 +103,6 @@ func (s *state) putJob(j *job) {
 	s.jobs.rows.Set(j)
 	s.touch(WatchKey{Table: TableJobs, Key: j.name})
 	s.updateSystemJobs(j)
-	s.updateStickyDisks(j)
 	if s.indexRoutes(j) {
 		s.touch(WatchKey{Table: TableRoutes})
 	}

@@ -23,7 +23,6 @@ type Reap struct {
 	Evaluations []api.ID `json:",omitempty"`
 	Jobs        []string `json:",omitempty"` // stopped jobs to purge and launched jobs to delete
 	Nodes       []string `json:",omitempty"`
-	Purge       bool     `json:",omitempty"` // a user has asked for it, so the guard applies
 }
 
 // apply deletes allocations first, because a job or node cannot be deleted while it still has allocations.
@@ -197,7 +196,7 @@ func (s *Snapshot) nodeGarbage(n nodeRow, left *int, r *Reap) {
 		return
 	}
 	s.eachOfNode(n.handle, 0, func(a allocation) bool {
-		if s.reapable(&a) && !s.holdsStickySlot(&a) {
+		if s.reapable(&a) {
 			r.Allocations = append(r.Allocations, a.id)
 			*left--
 		}

@@ -81,8 +81,7 @@ func (t *tables) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint3
 			return false
 		}
 	}
-	d, ok := t.sticky.bySlot.Get(stickyDisk{Job: j.Name, Task: task.Name, Slot: slot})
-	return !ok || d.Node == n.ID && !d.Abandoned
+	return true
 }
 
 // stillFits reports whether the node and the quota could take the allocation if it were new.

@@ -15,8 +15,6 @@ type RestartJob struct {
 	Name string
 	api.RestartRequest
 	KeepData []string `json:",omitempty"` // names of tasks; see api.Renewal.KeepData
-	// StartEmpty gives up the sticky disks that the selected instances have failed to get.
-	StartEmpty bool `json:",omitempty"`
 }
 
 // apply resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
@@ -33,12 +31,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	var missing []stickyDisk
-	if b.StartEmpty {
-		missing = s.missingStickyDisks(row, b.Task, slots)
-	}
-	// A deployment can't finish while an instance waits for its disk.
-	if err := checkRestartAfter(s.deployments.Newest(row.name)); err != nil && len(missing) == 0 {
+	if err := checkRestartAfter(s.deployments.Newest(row.name)); err != nil {
 		return refused(s.index, err)
 	}
 	completed, err := s.checkRestartSelection(row, b.Task, slots)
@@ -57,9 +50,6 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	r := s.done()
 	how := registration{cause: api.CauseRestart, who: who, restart: true, rerun: completed}
 	r.Registered = []RegisteredJob{s.registerJob(&spec, how)}
-	for _, d := range missing {
-		s.abandonStickyDisk(d)
-	}
 	return r
 }
 

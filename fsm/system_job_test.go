@@ -211,27 +211,3 @@ func everyNodeStory(t failer) *cluster {
 	c.nodes("n2")
 	return c
 }
-
-func TestNodeWithAStickyDiskKeepsItsSlot(t *testing.T) {
-	c := newCluster(t)
-	c.nodes("n1", "n2")
-	j := testJob("logger", api.JobSystem, 1)
-	j.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/alloc", Sticky: true}
-	c.register(j)
-	id := c.run("logger", 2, "n1", "n2")[0] // n2 never gets to make its disk.
-	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n1",
-		Statuses: []model.AllocationStatus{{ID: id, Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
-
-	c.ok(&NodesDown{Nodes: []string{"n1", "n2"}})
-	c.wait(25 * time.Hour)
-	c.ok(&Reap{})
-	for g := c.m.Snapshot().Garbage(100); g != nil; g = c.m.Snapshot().Garbage(100) {
-		c.ok(g)
-	}
-	s := c.m.Snapshot()
-	equal(t, "nodes", len(s.FindNodes("")), 1)
-	rows := collect(s.JobRows("logger"))
-	if len(rows) != 1 || s.StickyDisk(&rows[0]).Allocation != id {
-		t.Errorf("nothing ties n1 to the slot of its disk: %+v", rows)
-	}
-}

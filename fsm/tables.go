@@ -32,7 +32,6 @@ type tables struct {
 	ports       portTables
 	claims      rowtree.Dense[claim] // device claims
 	volumes     volumeTables
-	sticky      stickyTables
 	trust       trustTables
 	quotas      quotaTable
 	previews    previewTable
@@ -261,13 +260,6 @@ var schema = []tableSchema{
 		section: 30,
 		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistReplaced(k) },
 		restore: (*loader).restoreReplaced,
-	},
-	{
-		create:  func(t *tables) { t.sticky = newStickyTables() },
-		isolate: func(c, t *tables) { c.sticky = t.sticky.copy() },
-		section: 31,
-		persist: func(t *tables, k *snapshotWriter) { t.sticky.persist(k) },
-		restore: func(l *loader, r *reader) { l.sticky.restore(r) },
 	},
 	{
 		section: 32,

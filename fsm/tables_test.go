@@ -11,7 +11,6 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
 )
 
 // These tests find the tables by reflection, so they cover a new table or index without being told about it.
@@ -186,13 +185,6 @@ func otherTablesStory(t failer) *cluster {
 	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
 	c.ok(&RaiseEpoch{Replaced: []string{"lost-copy"}})
-
-	queue := testJob("queue", api.JobService, 1)
-	queue.Tasks[0].EphemeralDisk = &api.EphemeralDisk{Destination: "/data", Sticky: true}
-	queue.Tasks[0].Update.Order, queue.Tasks[0].Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
-	c.register(queue)
-	c.ok(&UpdateStatuses{Reports: []NodeReport{{Node: "n2", Statuses: []model.AllocationStatus{
-		{ID: c.run("queue", 1, "n2")[0], Seq: 9, Phase: api.PhaseRunning, HasDisk: true}}}}})
 
 	c.register(testJob("web", api.JobService, 1))
 	for range keptEnded + 2 {

@@ -29,9 +29,6 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 				r.Unknown = append(r.Unknown, st.ID)
 				continue
 			}
-			if st.HasDisk && a.phase == api.PhaseLost {
-				s.recordLateMove(&a)
-			}
 			if outdated(&a, st) {
 				continue
 			}
@@ -76,12 +73,8 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 		s.quarantinePort(a.node, st.Port, text.message)
 	}
 	j := s.jobs.get(s.names[a.job])
-	if st.HasDisk {
-		s.recordStickyDisk(&a)
-	}
 	s.emitKilled(&a, before, text.message)
-	// An event stays, so it must not suggest giving up data that may be back by then.
-	s.emitStatus(&old, &a, reason.Without(text.message, reason.Killed, reason.DataRequired))
+	s.emitStatus(&old, &a, reason.Without(text.message, reason.Killed))
 	s.change(j, old, a)
 	if a.live() {
 		s.updateStranded(j, &old, &a)
@@ -109,7 +102,7 @@ func startAdvanced(old, a *allocation, before, message api.Reason) bool {
 		return true // It may have waited long for its predecessor to stop.
 	}
 	return a.started != 0 || a.phase == api.PhasePreparing && message != before &&
-		reason.Has(reason.Join(before, message), reason.Progress, reason.DataFetching, reason.AwaitTurn, reason.Hook)
+		reason.Has(reason.Join(before, message), reason.Progress, reason.AwaitTurn, reason.Hook)
 }
 
 // encodeReports encodes the statuses column by column, because grouping similar values improves compression.
@@ -137,7 +130,6 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Uvarint(st.ProvenVersion)
 			w.Uint8(uint8(st.Routing))
 			w.Uint8(uint8(st.ImageVolumes))
-			w.Bool(st.HasDisk)
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -153,9 +145,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, twelve small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, eleven small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 12 + 2 + 1
+const statusSize = 1 + 11 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -177,7 +169,6 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.ProvenVersion = r.Uvarint()
 			st.Routing = model.RoutingState(r.Uint8())
 			st.ImageVolumes = model.ImageVolumeUse(r.Uint8())
-			st.HasDisk = r.Bool()
 		}
 		lastStart := int64(0)
 		for k := range statuses {

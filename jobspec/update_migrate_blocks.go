@@ -21,13 +21,8 @@ func readUpdate(r *body, u *api.Update) {
 	}
 }
 
-// readMigrate reads the migrate block. Tasks that migrate their data default to stop-first, because the data can only
-// be on one node at a time.
 func readMigrate(b *body, t *api.Task) {
 	const asUpdate = "use the value from the update block"
-	if t.MovesData() {
-		t.Migrate.Order = api.OrderStopFirst
-	}
 	b.singleBlock("migrate", func(r *body) {
 		r.integer("max_parallel", &t.Migrate.MaxParallel, 1, api.MaxTaskInstances)
 		r.text("order", &t.Migrate.Order)

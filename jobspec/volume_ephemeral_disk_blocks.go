@@ -9,8 +9,9 @@ func readEphemeralDisk(b *body, t *api.Task) {
 	b.singleBlock("ephemeral_disk", func(r *body) {
 		t.EphemeralDisk = &api.EphemeralDisk{}
 		r.text("destination", &t.EphemeralDisk.Destination)
-		r.boolean("sticky", &t.EphemeralDisk.Sticky)
-		r.text("move", &t.EphemeralDisk.Move)
+		for _, key := range []string{"sticky", "move", "migrate"} {
+			r.hints[key] = `; to keep data, use volume "data" { destination = "/data" }`
+		}
 	})
 }
 

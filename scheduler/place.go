@@ -53,7 +53,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if awaited != "" {
 		c.result.Status = api.EvalBlocked
 		e.Note = reason.Join(e.Note, awaited)
-		c.report(reason.Without(awaited, reason.DataRequired, reason.ImageDataExpires)) // Events outlive their advice.
+		c.report(reason.Without(awaited, reason.ImageDataExpires)) // Events outlive their advice.
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
@@ -113,8 +113,8 @@ const manyPlacements = 16
 // no node has room, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
 	r.count(c.rows, c.result.Placements)
-	if r.task.Sticky() || c.gainsVolume(r.task, slots) || c.restartsWithData(slots) {
-		placed = c.fillSticky(r, slots, vacant)
+	if c.gainsVolume(r.task, slots) || c.restartsWithData(slots) {
+		placed = c.fillOnSameNodes(r, slots, vacant)
 		r.count(c.rows, c.result.Placements)
 	}
 	nodes := placer{c: c}

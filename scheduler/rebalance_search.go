@@ -271,8 +271,6 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 // pinned returns the reason the instance cannot be moved, or "" if it can.
 func (h *search) pinned(t *api.Task, row *model.AllocationRow) api.Reason {
 	switch {
-	case t.Sticky():
-		return reason.StickyDisk.New()
 	case t.Migrate.Order == api.OrderStopFirst:
 		return reason.StopFirst.New()
 	case len(t.Volumes) > 0:

@@ -56,8 +56,6 @@ type State interface {
 	AllVolumeBindings() []api.VolumeBinding
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
 	VolumeData(node, volume string) api.VolumeData
-	// StickyDisk returns who has the sticky disk of an allocation's slot. It is zero if nobody has had one.
-	StickyDisk(row *model.AllocationRow) model.PreviousAllocation
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and
 	// ID.
 	JobRows(job string) iter.Seq[model.AllocationRow]

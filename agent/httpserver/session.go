@@ -21,8 +21,6 @@ func sessionHandler(s *server.Server, routes http.Handler) session.Handler {
 	record := s.Audit.RecordRefusal
 	internal := chi.NewRouter()
 	internal.Handle("/v1/relay/{node}/*", auditNodeRequests(record, "relay", relay(s.Dispatcher)))
-	internal.Handle("/v1/dispatch/ephemeral-disk/*",
-		auditNodeRequests(record, "ephemeral-disk", rpc.NewMigrationHandler(s.Dispatcher, sender)))
 	internal.Handle(rpc.PathImageSource+"*",
 		auditNodeRequests(record, "images", rpc.NewImageSourceHandler(s.Images, sender)))
 	internal.Handle(rpc.PathImagePeer+"*",

@@ -97,24 +97,10 @@ const (
 	Orphan       = Plain("orphan")
 	AgentStopped = Plain("agent-stopped") // the agent was running in -dev mode and shut down
 
-	// What happened to the previous instance's data, for jobs with a sticky disk.
-	DataFetched    = Args3[string, int64, time.Duration]("data-fetched") // node, bytes, duration
-	DataNotFetched = Args2[string, string]("data-not-fetched")           // node, error
-	// number of symbolic links that point outside the data
-	LinksSkipped = Args1[int]("links-skipped")
-	// the instance starts empty; args: the node that had the data
-	NoData       = Args1[string]("no-data")
-	DataRequired = Args3[string, string, uint32]("data-required") // job, task, slot
-	DataFetching = Args3[string, int64, int64]("data-fetching")   // node, bytes, percentage
-	DataWaiting  = Args2[string, error]("data-waiting")           // node, error
-
 	// Reason codes that describe what a stopping instance is waiting for.
 	LeavingRotation = Plain("leaving-rotation")
 	ConnectionsLeft = Args1[int]("connections-left") // number of open connections
 )
-
-// AboutData returns the parts of r that describe what happened to the previous instance's data.
-func AboutData(r Reason) Reason { return Only(r, DataFetched, LinksSkipped, NoData) }
 
 // NodeRanOut reports whether a status message blames the latest out-of-memory kill on the node instead of a limit.
 func NodeRanOut(message Reason) bool {

@@ -251,7 +251,6 @@ const (
 	BeingDeployed   = Plain("being-deployed")         // the job has an active deployment
 	JobUnsettled    = Plain("job-unsettled")          // an instance is unhealthy or running an older version
 	JobWrongCount   = Plain("job-wrong-count")        // the job is not at its desired count
-	StickyDisk      = Plain("sticky-disk")            // the instance must stop before its data can be migrated
 	StopFirst       = Plain("stop-first")             // the task's migration order is stop-first
 	UsesVolumes     = Plain("uses-volumes")           // the instance uses volumes on its node
 	UsesDevices     = Plain("uses-devices")           // the instance uses devices on its node
@@ -272,7 +271,6 @@ const (
 	OrderVolume      = Args1[string]("order-volume")       // volume
 	OrderStaticPort  = Args1[int]("order-static-port")     // port
 	OrderHostNetwork = Args1[string]("order-host-network") // driver
-	OrderStickyDisk  = Plain("order-sticky-disk")
 	OrderAddress     = Plain("order-address")
 	OrderDevices     = Plain("order-devices")
 	OrderNoReplace   = Plain("order-no-replace")

@@ -38,9 +38,6 @@ func taskWithDefaults(t api.Task, jobType api.JobType) *api.Task {
 	if t.Scale != nil {
 		d.Count = t.Scale.Min
 	}
-	if t.MovesData() {
-		d.Migrate.Order = api.OrderStopFirst
-	}
 	fill(&t.Count, d.Count)
 	fill(&t.Driver, d.Driver)
 	fill(&t.KillTimeout, d.KillTimeout)

@@ -116,7 +116,7 @@ func describeInstances(m *model.TimelineEntry, nodes []string, detail string) (w
 	case model.EventPlaced:
 		return who + " placed" + repeats(m) + onNodes(m, nodes), causeText(m)
 	case model.EventStarted:
-		return who + " started" + repeats(m) + onNodes(m, nodes), detail
+		return who + " started" + repeats(m) + onNodes(m, nodes), ""
 	case model.EventRecovered:
 		return who + " recovered without a restart" + repeats(m), "the node is back"
 	case model.EventUpdated:

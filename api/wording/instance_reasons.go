@@ -73,11 +73,7 @@ var instanceTexts = map[reason.Kind]string{
 	reason.Orphan:          "stopped: not in the restored snapshot",
 	reason.AgentStopped:    "stopped because the -dev agent shut down",
 
-	reason.DataNotFetched: "failed to fetch data from node {1}: {2}",
-	reason.NoData:         "starting with an empty sticky disk, without the data from node {1}",
-	reason.DataRequired:   "to start empty, run 'cube task restart -instance {3} -accept-loss {1} {1}/{2}'",
 	reason.AwaitsDataNode: "{1} waits for its data, but node {2} is down",
-	reason.DataWaiting:    "waiting for data on node {1}: {2}",
 }
 
 // instancePhrases contains the codes whose text depends on their arguments.
@@ -123,18 +119,6 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 			times = "once"
 		}
 		return fmt.Sprintf("check %s failed %s: %s", a.text(1), times, a.text(3))
-	},
-	reason.LinksSkipped: func(a arguments) string {
-		if a.number(1) == 1 {
-			return "skipped 1 link that points outside the data directory"
-		}
-		return fmt.Sprintf("skipped %d links that point outside the data directory", a.number(1))
-	},
-	reason.DataFetched: func(a arguments) string {
-		return fmt.Sprintf("data fetched from node %s: %s in %s", a.text(1), Size(int64(a.number(2))), a.text(3))
-	},
-	reason.DataFetching: func(a arguments) string {
-		return fmt.Sprintf("fetching %s of data from node %s (%s%%)", Size(int64(a.number(2))), a.text(1), a.text(3))
 	},
 }
 

@@ -51,12 +51,6 @@ func Loss(l *api.Loss) string {
 		return releasedData(d, volume)
 	case api.LossNodeRemoved:
 		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
-	case api.LossStickyDisk:
-		return fmt.Sprintf("job %q would lose the data that %s has in its sticky disk on %s. That data needs the same job, task name, instance number and destination, and sticky = true", d.Job, d.Instance, d.NodeName)
-	case api.LossStickyMoved:
-		return fmt.Sprintf("%s would lose its data, because the restored state doesn't know that its sticky disk is on %s. To keep the data, restore a newer backup", d.Instance, d.NodeName)
-	case api.LossStickyNode:
-		return fmt.Sprintf("the data that %s has in its sticky disk would leave the cluster with %s. To keep it, drain the node while it is up and the job is running", d.Instance, d.NodeName)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
 		return fmt.Sprintf("%s has data, and uses %s as a password or key. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)

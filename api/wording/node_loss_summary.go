@@ -21,7 +21,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 		case l.Lacks.Kind == api.FilterReady:
 			line += ": no other node is ready"
 		case l.Lacks.Kind == api.FilterVolumeData && l.Lacks.Name == "":
-			line += ": its sticky disk is on that node"
+			line += ": no other node has its data"
 		case l.Lacks.Kind == api.FilterVolumeData:
 			line += ": its volume " + l.Lacks.Name + " is on that node"
 		case l.Lacks.Kind.Numeric():

@@ -8,7 +8,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/instance"
-	"cube/client/migrate"
+	"cube/client/launch"
 	"cube/client/runner"
 	"cube/internal/lib/dirtree"
 )
@@ -78,7 +78,7 @@ func (w *Watcher) diskAreas(r *runner.Loop, use driver.DiskUse) (areas []diskAre
 			add(a, diskArea{path: path})
 		}
 		if t := r.Task(a); t != nil && t.EphemeralDisk != nil {
-			add(a, diskArea{path: migrate.DataDir(w.cfg.Dir.Allocation(r.FormatID(a.ID()))), scratch: !t.Sticky()})
+			add(a, diskArea{path: launch.EphemeralDiskDir(w.cfg.Dir.Allocation(r.FormatID(a.ID()))), scratch: true})
 		}
 	}
 	for _, v := range w.cfg.Node.Describe().Volumes {

@@ -80,39 +80,36 @@ func (a *Allocation) Hook(name string, run uint32) *Allocation {
 
 // The methods below return the State's field of the same name.
 
-func (a *Allocation) ID() api.ID                         { return a.s.ID }
-func (a *Allocation) Job() string                        { return a.s.Job }
-func (a *Allocation) Task() string                       { return a.s.Task }
-func (a *Allocation) Slot() uint32                       { return a.s.Slot }
-func (a *Allocation) Version() uint64                    { return a.s.Version }
-func (a *Allocation) Driver() string                     { return a.s.Driver }
-func (a *Allocation) Ports() []api.PortBinding           { return a.s.Ports }
-func (a *Allocation) Devices() []api.DeviceClaim         { return a.s.Devices }
-func (a *Allocation) Moved() bool                        { return a.s.Moved }
-func (a *Allocation) Previous() model.PreviousAllocation { return a.s.Previous }
-func (a *Allocation) DataTaken() bool                    { return a.s.DataTaken }
-func (a *Allocation) Part() string                       { return a.s.Part }
-func (a *Allocation) Of() uint32                         { return a.s.Of }
-func (a *Allocation) Stage() Stage                       { return a.s.Stage }
-func (a *Allocation) Status() model.AllocationStatus     { return a.s.Status }
-func (a *Allocation) Instance() driver.Handle            { return a.s.Instance }
-func (a *Allocation) Old() []driver.Handle               { return a.s.Old }
-func (a *Allocation) Outage() Outage                     { return a.s.Outage }
-func (a *Allocation) ImageVolumesOf() api.ID             { return a.s.ImageVolumesOf }
-func (a *Allocation) StopReason() api.Reason             { return a.s.StopReason }
-func (a *Allocation) Replacing() bool                    { return a.s.Replacing }
-func (a *Allocation) StopAt() time.Time                  { return a.s.StopAt }
-func (a *Allocation) CountAt() time.Time                 { return a.s.CountAt }
-func (a *Allocation) Failures() int                      { return a.s.Failures }
-func (a *Allocation) Acked() uint64                      { return a.s.Acked }
-func (a *Allocation) Busy() Op                           { return a.s.Busy }
-func (a *Allocation) Queued() bool                       { return a.s.Queued }
-func (a *Allocation) Counting() bool                     { return a.s.Counting }
-func (a *Allocation) Announced() bool                    { return a.s.Announced }
-func (a *Allocation) Refusals() uint32                   { return a.s.Refusals }
-func (a *Allocation) SightAt() time.Time                 { return a.s.SightAt }
-func (a *Allocation) Wake() time.Time                    { return a.s.Wake }
-func (a *Allocation) Data() DataState                    { return a.s.Data }
+func (a *Allocation) ID() api.ID                     { return a.s.ID }
+func (a *Allocation) Job() string                    { return a.s.Job }
+func (a *Allocation) Task() string                   { return a.s.Task }
+func (a *Allocation) Slot() uint32                   { return a.s.Slot }
+func (a *Allocation) Version() uint64                { return a.s.Version }
+func (a *Allocation) Driver() string                 { return a.s.Driver }
+func (a *Allocation) Ports() []api.PortBinding       { return a.s.Ports }
+func (a *Allocation) Devices() []api.DeviceClaim     { return a.s.Devices }
+func (a *Allocation) Moved() bool                    { return a.s.Moved }
+func (a *Allocation) Part() string                   { return a.s.Part }
+func (a *Allocation) Of() uint32                     { return a.s.Of }
+func (a *Allocation) Stage() Stage                   { return a.s.Stage }
+func (a *Allocation) Status() model.AllocationStatus { return a.s.Status }
+func (a *Allocation) Instance() driver.Handle        { return a.s.Instance }
+func (a *Allocation) Old() []driver.Handle           { return a.s.Old }
+func (a *Allocation) Outage() Outage                 { return a.s.Outage }
+func (a *Allocation) ImageVolumesOf() api.ID         { return a.s.ImageVolumesOf }
+func (a *Allocation) StopReason() api.Reason         { return a.s.StopReason }
+func (a *Allocation) Replacing() bool                { return a.s.Replacing }
+func (a *Allocation) StopAt() time.Time              { return a.s.StopAt }
+func (a *Allocation) CountAt() time.Time             { return a.s.CountAt }
+func (a *Allocation) Failures() int                  { return a.s.Failures }
+func (a *Allocation) Acked() uint64                  { return a.s.Acked }
+func (a *Allocation) Busy() Op                       { return a.s.Busy }
+func (a *Allocation) Queued() bool                   { return a.s.Queued }
+func (a *Allocation) Counting() bool                 { return a.s.Counting }
+func (a *Allocation) Announced() bool                { return a.s.Announced }
+func (a *Allocation) Refusals() uint32               { return a.s.Refusals }
+func (a *Allocation) SightAt() time.Time             { return a.s.SightAt }
+func (a *Allocation) Wake() time.Time                { return a.s.Wake }
 
 // The methods below call the State's method of the same name.
 

@@ -95,7 +95,7 @@ func NewAllocation(w *model.Assignment) *Allocation {
 		ID: w.ID, Stage: StageUnknown,
 		Assigned: Assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
-			Moved: w.Moved, Previous: w.Previous, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
+			Moved: w.Moved, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
 		},
 		Status: model.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
 	}}

@@ -10,8 +10,7 @@ import (
 	"cube/internal/lib/model"
 )
 
-// shortRun is the uptime below which a crash may be due to missing sticky data. If an instance starts without its
-// data and exits within this time, the exit reason says so.
+// shortRun is the uptime below which a crash may be due to a dependency that has not started yet.
 const shortRun = time.Minute
 
 // afterExit completes, restarts or fails the allocation after its current instance has exited.
@@ -62,10 +61,6 @@ func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.
 	if a.Status.StartedAt > 0 {
 		uptime = x.FinishedAt.Sub(time.UnixMilli(a.Status.StartedAt))
 	}
-	if hasReason(a.DataNote, reason.NoData) && uptime < shortRun {
-		why = reason.Join(why, a.DataNote)
-	}
-	a.DataNote = ""
 	if final && !a.mayHaveStartedTooEarly(p, uptime) {
 		a.finish(api.PhaseFailed, why)
 		return
@@ -132,12 +127,6 @@ func TextReason(code reason.Args1[string], text string) api.Reason {
 		return r
 	}
 	return code.New(text)
-}
-
-// hasReason reports whether r starts with the given code.
-func hasReason(r api.Reason, code reason.Kind) bool {
-	parts := reason.Parts(r)
-	return len(parts) > 0 && parts[0].Is(code)
 }
 
 // rounded drops the digits that nobody wants to read in a message.

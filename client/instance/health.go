@@ -87,7 +87,7 @@ func (a *State) updateHealth(event Event, p *Policy, now time.Time) {
 	_, probed := event.(Probed)
 	at := a.healthyAt(p)
 	if a.Status.Health != api.HealthHealthy && !at.IsZero() && !now.Before(at) && (probed || len(p.Checks) == 0) {
-		a.setHealth(p, api.HealthHealthy, a.DataNote)
+		a.setHealth(p, api.HealthHealthy, "")
 		return
 	}
 	if a.routing(p, a.Status.Health) != a.Status.Routing {

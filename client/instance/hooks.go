@@ -78,7 +78,7 @@ func (a *State) isRemoved() bool { return a.Ended() && len(a.Old) == 0 && a.Busy
 
 // IsCleanedUp reports whether everything that belongs to a terminal allocation has been removed.
 func (a *State) IsCleanedUp() bool {
-	return len(a.Old) == 0 && a.Busy == OpNone && a.Data != DataFetching &&
+	return len(a.Old) == 0 && a.Busy == OpNone &&
 		!slices.ContainsFunc(a.Hooks, func(h State) bool { return !h.isRemoved() })
 }
 

@@ -165,7 +165,7 @@ func (a *State) retryStart(err error, now time.Time) {
 func (a *State) MayOverlap(p *Policy) bool {
 	// What the node knows about an image's VOLUME lags behind the program's writes.
 	imageData := a.Status.ImageVolumes.Pins() || a.Status.ImageVolumes != model.ImageVolumesNone && a.EverStarted()
-	return p != nil && !p.Exclusive && !a.Status.HasDisk && !imageData
+	return p != nil && !p.Exclusive && !imageData
 }
 
 // mayStartElsewhere reports whether nothing is lost if another node takes the allocation.

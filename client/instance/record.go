@@ -88,21 +88,6 @@ type ImageVolumesSeen struct{ Use model.ImageVolumeUse }
 
 func (e ImageVolumesSeen) record(a *State, _ *Policy, _ time.Time) { a.setImageVolumes(e.Use) }
 
-// DataLocated says where to look for the sticky data.
-type DataLocated struct{ At model.PreviousAllocation }
-
-func (e DataLocated) record(a *State, _ *Policy, _ time.Time) { a.Previous = e.At }
-
-// DataChanged says how far the migration of the sticky data has got.
-type DataChanged struct{ To DataState }
-
-func (e DataChanged) record(a *State, _ *Policy, _ time.Time) { a.Data = e.To }
-
-// DataTaken means that a successor has the sticky data.
-type DataTaken struct{}
-
-func (DataTaken) record(a *State, _ *Policy, _ time.Time) { a.DataTaken = true }
-
 // Calling names the driver call that is in flight for a container, or OpNone once it has returned.
 type Calling struct {
 	Ref Ref

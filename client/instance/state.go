@@ -103,10 +103,6 @@ type Assigned struct {
 	HadVolumes  []string `json:",omitempty"`
 	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
 
-	Previous  model.PreviousAllocation `json:",omitzero"`  // see model.Assignment
-	DataNote  api.Reason               `json:",omitempty"` // result of the data migration, shown in the status
-	DataTaken bool                     `json:",omitempty"` // a successor has taken this allocation's data
-
 	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself
 	// Of is the restart count (Status.Restarts) of the main instance that this hook belongs to. It is set only for
@@ -136,7 +132,6 @@ type transient struct {
 	health       *healthTracker
 	Wake         time.Time // when the runner's timer for this allocation fires; zero if not set
 	Disconnected time.Time // when the node lost its connection to the servers; zero while it is connected
-	Data         DataState
 	reload       reloadState
 	image        ImageInspected // the latest answer
 }

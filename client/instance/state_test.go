@@ -44,7 +44,7 @@ func TestNext(t *testing.T) {
 func TestTransientFieldsAreNotSaved(t *testing.T) {
 	a := run(0)
 	want, _ := json.Marshal(a)
-	a.transient = transient{Busy: OpStop, Queued: true, Wake: at(1), Data: DataFetching}
+	a.transient = transient{Busy: OpStop, Queued: true, Wake: at(1)}
 	if got, err := json.Marshal(a); err != nil || string(got) != string(want) {
 		t.Errorf("got %s, %v; want %s", got, err, want)
 	}

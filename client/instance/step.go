@@ -1,12 +1,10 @@
 package instance
 
 import (
-	"cmp"
 	"errors"
 	"time"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/internal/lib/model"
@@ -20,12 +18,8 @@ type Event any
 type (
 	Stop     struct{ Reason api.Reason }  // stop without a shutdown delay
 	Starting struct{ Address string }     // the client is about to call the driver's Start
-	Progress struct{ Message api.Reason } // progress update from a driver or data migration
-	Migrated struct {                     // sticky data migration has finished
-		Note api.Reason
-		Err  error
-	}
-	Started struct { // Start has succeeded
+	Progress struct{ Message api.Reason } // progress update from a driver
+	Started  struct {                     // Start has succeeded
 		Handle driver.Handle
 		At     time.Time
 	}
@@ -57,8 +51,6 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
 	case Progress:
 		a.progressed(e.Message)
-	case Migrated:
-		a.migrated(e, p, now)
 	case Started:
 		a.started(e, p, now)
 	case StartFailed:
@@ -99,11 +91,8 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 }
 
 func (a *State) progressed(message api.Reason) {
-	switch a.Stage {
-	case StageStarting, StageStopping:
+	if a.Stage == StageStarting || a.Stage == StageStopping {
 		a.setStatus(func(s *model.AllocationStatus) { s.Message = message })
-	case StagePending:
-		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, message })
 	}
 }
 
@@ -118,7 +107,7 @@ func (a *State) started(e Started, p *Policy, now time.Time) {
 	a.setStatus(func(s *model.AllocationStatus) {
 		s.Phase = api.PhaseRunning
 		s.Health = api.HealthUnknown
-		s.Message = a.DataNote
+		s.Message = ""
 		s.StartedAt, s.Port = e.At.UnixMilli(), 0
 		switch s.Failure {
 		case model.FailureStart, model.FailurePortTaken, model.FailureImage:
@@ -190,36 +179,4 @@ func (a *State) startFailed(err error, p *Policy, now time.Time) {
 		return
 	}
 	a.restartOrFail(p, restartRequest{reason: reason.StartFailed.New(err), useMaxDelay: permanent}, now)
-}
-
-// DataState tracks whether an allocation has received its sticky data.
-type DataState uint8
-
-const (
-	DataUnknown  DataState = iota // not checked yet, or the last attempt failed
-	DataFetching                  // a migration from another node is in flight
-	DataReady
-)
-
-// migrated handles the result of a data migration. A failed migration counts as a failed start.
-func (a *State) migrated(e Migrated, p *Policy, now time.Time) {
-	switch {
-	case e.Err == nil && a.Ended():
-		a.Status.HasDisk = true // It is too late to tell the servers, but the node must keep the data.
-	case e.Err == nil:
-		a.DataNote = cmp.Or(e.Note, a.DataNote)
-		a.setStatus(func(s *model.AllocationStatus) {
-			s.HasDisk = true
-			s.Message = cmp.Or(e.Note, s.Message)
-		})
-	case a.Stage != StagePending:
-	case a.Previous.Allocation == 0:
-		a.startFailed(e.Err, p, now)
-	default:
-		const maxError = 150 // leaves room for the command in api.MaxStatusMessage
-		a.setStatus(func(s *model.AllocationStatus) { s.Failure = model.FailureStart })
-		a.restartOrFail(p, restartRequest{reason: reason.Join(
-			reason.DataNotFetched.New(a.Previous.NodeName, brief.Text(e.Err.Error(), maxError)),
-			reason.DataRequired.New(a.Job, a.Task, a.Slot))}, now)
-	}
 }

@@ -2,13 +2,14 @@ package launch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/migrate"
 	"cube/client/state"
 )
 
@@ -23,7 +24,7 @@ func (r *Request) PrepareDir(data *state.Dir, t *api.Task) (string, error) {
 		return "", fmt.Errorf("failed to create allocation directory: %w", err)
 	}
 	if t.EphemeralDisk != nil {
-		if err := migrate.EnsureDataDir(dir); err != nil {
+		if err := ensureEphemeralDisk(dir); err != nil {
 			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
 		}
 	}
@@ -34,7 +35,7 @@ func (r *Request) PrepareDir(data *state.Dir, t *api.Task) (string, error) {
 // contain their paths.
 func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]string) (volumes []driver.Volume) {
 	if d := t.EphemeralDisk; d != nil {
-		data := migrate.DataDir(dir)
+		data := EphemeralDiskDir(dir)
 		env["CUBE_ALLOC_DIR"] = cmp.Or(d.Destination, data)
 		if d.Destination != "" {
 			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination})
@@ -52,4 +53,25 @@ func artifactsDir(t *api.Task, allocation string) string {
 		return ArtifactLinks(allocation)
 	}
 	return api.ArtifactsDirectory
+}
+
+// EphemeralDiskDir returns the path of an allocation's ephemeral disk, given the allocation's directory.
+func EphemeralDiskDir(allocation string) string { return filepath.Join(allocation, "data") }
+
+// ensureEphemeralDisk atomically creates the allocation's ephemeral disk if it does not exist.
+func ensureEphemeralDisk(allocation string) error {
+	data := EphemeralDiskDir(allocation)
+	if _, err := os.Stat(data); err == nil {
+		return nil
+	}
+	// Create the directory under a temporary name so that it is never visible with the wrong mode.
+	fresh := data + ".new"
+	if err := os.Mkdir(fresh, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err := os.Chmod(fresh, 0o777); err != nil {
+		// Set the mode explicitly, since the umask may have cleared some permission bits.
+		return err
+	}
+	return os.Rename(fresh, data)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -261,4 +263,26 @@ func run(n uint32) instance.State {
 	a.Status = model.AllocationStatus{ID: 7, Seq: 5, Restarts: n, Phase: api.PhaseRunning, StartedAt: 1}
 	a.Instance = driver.Handle{Key: a.Key(), Data: fmt.Sprint("i", n)}
 	return a
+}
+
+func TestEphemeralDiskSurvivesRestarts(t *testing.T) {
+	dir := t.TempDir()
+	disk := EphemeralDiskDir(dir)
+	if err := os.Mkdir(disk+".new", 0o700); err != nil { // left behind by a crash
+		t.Fatal(err)
+	}
+	for _, name := range []string{"first", "second"} {
+		if err := ensureEphemeralDisk(dir); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(disk, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if files, err := os.ReadDir(disk); len(files) != 2 {
+		t.Errorf("the disk has %v, %v", files, err)
+	}
+	if info, err := os.Stat(disk); err != nil || info.Mode().Perm() != 0o777 {
+		t.Errorf("the directory itself: %v, %v", info, err)
+	}
 }

@@ -46,11 +46,11 @@ func OpenArchive(r io.Reader) (*Archive, error) {
 	return a, nil
 }
 
-// Unpack is like UnpackExact, but leaves out what could grant privileges on the node: extended attributes, and the
-// setuid and setgid bits of files. The caller applies Root.
+// Unpack is like the function Unpack, but leaves out what could grant privileges on the node: extended attributes, and
+// the setuid and setgid bits of files. The caller applies Root.
 func (a *Archive) Unpack(dir string) error {
-	u := &unpacker{tar: a.tar, progress: func(_, _ int64) {}, keepOwners: true, exact: true, total: math.MaxInt64}
-	_, err := u.unpack(dir, func() error { return a.readAll(u) })
+	u := &unpacker{tar: a.tar, progress: func(_, _ int64) {}, total: math.MaxInt64}
+	err := u.unpack(dir, func() error { return a.readAll(u) })
 	if errors.Is(err, syscall.EPERM) && os.Geteuid() != 0 {
 		return fmt.Errorf("the agent must run as root to keep the files' owners: %w", err)
 	}
@@ -79,7 +79,7 @@ func (a *Archive) readAll(u *unpacker) error {
 		if h.Size >= sparseFrom {
 			kept.PAXRecords = map[string]string{recordSparse: "yes"}
 		}
-		if err := u.createExact(kept); err != nil {
+		if err := u.createEntry(kept); err != nil {
 			return err
 		}
 	}

@@ -1,33 +1,59 @@
+// Package migrate packs and unpacks the files of a volume, for moves, imports and the trash.
 package migrate
 
 import (
 	"archive/tar"
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // A directory is sent as a PAX tar stream enclosed by two global headers. The first holds the total size so that the
-// receiver can reject the transfer early and report progress. The second marks the end, because a truncated tar stream
-// may look complete. The stream contains regular files, directories, symbolic links and hard links, along with their
-// modes, timestamps and ownership. It omits sockets, pipes and devices, which are useless without the program that
-// created them.
+// receiver can check the amount and report progress. The second marks the end, because a truncated tar stream
+// may look complete. A checksum follows the stream.
+//
+// Moving a volume deletes the original, so the copy must be exact. The stream contains the directory itself, regular
+// files with their holes, directories, links and named pipes, along with their modes, timestamps, owners and extended
+// attributes (including ACLs). Only sockets are omitted. Device files cause an error.
 //
 // moby/go-archive is not used because it logs and skips unreadable files instead of returning an error.
 const (
-	recordBytes = "CUBE.bytes" // total size of all files
-	recordEnd   = "CUBE.end"
+	recordBytes  = "CUBE.bytes" // total size of all files
+	recordEnd    = "CUBE.end"
+	recordError  = "CUBE.error"  // error that caused the sender to abort
+	recordSparse = "CUBE.sparse" // the file has holes
+	// recordAttribute is the key prefix for extended attributes. Their values are stored with a leading "=" so that
+	// empty values are preserved.
+	recordAttribute = "CUBE.xattr."
+
+	maxAttribute = 64 << 10 // Linux size limit for xattr values and name lists
+	bufferSize   = 128 << 10
 )
 
 // Pack writes the contents of dir to w. dir must not be modified during the call.
 func Pack(ctx context.Context, w io.Writer, dir string) error {
-	return (&packer{ctx: ctx, tar: tar.NewWriter(w)}).pack(dir)
+	out, sum := bufio.NewWriterSize(w, bufferSize), crc32.NewIEEE()
+	p := &packer{ctx: ctx, tar: tar.NewWriter(io.MultiWriter(out, sum))}
+	// Try to send the error to the receiver, which would otherwise only see a broken connection.
+	if err := p.pack(dir); err != nil && (ctx.Err() != nil || p.writeRecord(recordError, err.Error()) != nil) {
+		return err
+	}
+	if err := p.tar.Close(); err != nil {
+		return err
+	}
+	_, err := out.Write(sum.Sum(nil))
+	return errors.Join(err, out.Flush())
 }
 
 func (p *packer) pack(dir string) error {
@@ -65,20 +91,19 @@ type packer struct {
 	bytes     int64
 	links     map[inode]string // first path seen for each hard-linked file
 	linkBytes int              // the memory that links takes
-	exact     bool             // see PackExact
 }
 
 func (p *packer) writeRecord(key, value string) error {
 	return p.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{key: value}})
 }
 
-// walk calls visit for each file and directory below the root, parents first. It does not follow symbolic links.
+// walk calls visit for the root and everything below it, parents first. It does not follow symbolic links.
 func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.Stat_t) error) error {
 	return fs.WalkDir(p.root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil {
 			err = cmp.Or(p.ctx.Err(), checkPath(name), checkRemembered(p.linkBytes))
 		}
-		if err != nil || name == "." && !p.exact {
+		if err != nil {
 			return err
 		}
 		info, err := entry.Info()
@@ -115,17 +140,21 @@ func (p *packer) addSize(name string, info fs.FileInfo, stat *syscall.Stat_t) er
 }
 
 func (p *packer) writeEntry(name string, info fs.FileInfo, stat *syscall.Stat_t) error {
-	h := &tar.Header{
-		Format: tar.FormatPAX, Name: name, Mode: int64(info.Mode().Perm()), ModTime: info.ModTime(),
-		Uid: int(stat.Uid), Gid: int(stat.Gid),
+	if info.Mode()&fs.ModeDevice != 0 {
+		return fmt.Errorf("cannot copy device file %s", name)
 	}
-	if p.exact {
-		if err := p.addExact(h, info, stat); err != nil {
-			return err
-		}
+	h := &tar.Header{
+		Format: tar.FormatPAX, Name: name, Mode: int64(stat.Mode & 0o7777), ModTime: info.ModTime(),
+		Uid: int(stat.Uid), Gid: int(stat.Gid), PAXRecords: map[string]string{},
+	}
+	if stat.Blocks*512 < stat.Size {
+		h.PAXRecords[recordSparse] = "yes"
+	}
+	if err := p.addAttributes(h); err != nil {
+		return err
 	}
 	switch {
-	case p.exact && info.Mode()&fs.ModeNamedPipe != 0:
+	case info.Mode()&fs.ModeNamedPipe != 0:
 		h.Typeflag = tar.TypeFifo
 	case info.IsDir():
 		h.Typeflag, h.Name = tar.TypeDir, name+"/"
@@ -164,4 +193,28 @@ func (p *packer) writeFile(h *tar.Header) error {
 		return err
 	}
 	return p.ctx.Err()
+}
+
+// addAttributes adds a file's extended attributes to its header.
+func (p *packer) addAttributes(h *tar.Header) error {
+	file := p.root.Name() + "/" + h.Name
+	size, err := unix.Llistxattr(file, nil)
+	if size == 0 || errors.Is(err, unix.ENOTSUP) {
+		return nil
+	}
+	buffer := make([]byte, maxAttribute)
+	if size, err = unix.Llistxattr(file, buffer); err != nil {
+		return fmt.Errorf("failed to list extended attributes on %s: %w", h.Name, err)
+	}
+	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
+		if name == "" || name == "security.selinux" {
+			// Don't copy SELinux labels, since they depend on the host's policy.
+			continue
+		}
+		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {
+			return fmt.Errorf("failed to read attribute %s on %s: %w", name, h.Name, err)
+		}
+		h.PAXRecords[recordAttribute+name] = "=" + string(buffer[:size])
+	}
+	return nil
 }

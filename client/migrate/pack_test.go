@@ -4,8 +4,10 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -91,8 +93,6 @@ func furnish(t *testing.T) string {
 	return dir
 }
 
-var limits = Limits{Bytes: 1 << 20, Entries: 100}
-
 func pack(t *testing.T, dir string) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -103,38 +103,25 @@ func pack(t *testing.T, dir string) []byte {
 }
 
 // unpack unpacks b into a new directory.
-func unpack(t *testing.T, b []byte, l Limits) (dir string, got Unpacked, err error) {
+func unpack(t *testing.T, b []byte) (dir string, err error) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "data")
-	got, err = Unpack(bytes.NewReader(b), dir, "/alloc", l, func(int64, int64) {})
+	err = Unpack(bytes.NewReader(b), dir, func(int64, int64) {})
 	t.Cleanup(func() { _ = os.Chmod(filepath.Join(dir, "deep/er"), 0o755) })
-	return dir, got, err
+	return dir, err
 }
 
 func TestPackAndUnpack(t *testing.T) {
 	from := furnish(t)
-	to, got, err := unpack(t, pack(t, from), limits)
+	to, err := unpack(t, pack(t, from))
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := listing(t, from)
-	lines := strings.SplitAfter(want, "\n")
-	want = ""
-	for _, line := range lines {
-		if !strings.HasPrefix(line, "pipe ") {
-			want += line
-		}
-	}
 	if have := listing(t, to); have != want {
 		t.Errorf("unpacked:\n%s\nwant:\n%s", have, want)
 	}
-	if got.Bytes != 140_014 || got.SkippedLinks != 0 {
-		t.Errorf("%+v", got)
-	}
-	if info, err := os.Stat(to); err != nil || info.Mode().Perm() != 0o777 {
-		t.Errorf("the directory itself: %v, %v", info.Mode(), err)
-	}
-	again, _, err := unpack(t, pack(t, to), limits)
+	again, err := unpack(t, pack(t, to))
 	if err != nil || listing(t, again) != want {
 		t.Errorf("a second round trip changed the data: %v", err)
 	}
@@ -142,11 +129,10 @@ func TestPackAndUnpack(t *testing.T) {
 
 func TestTruncatedStream(t *testing.T) {
 	b := pack(t, furnish(t))
-	// The stream may lack the tar format's end marker and padding.
-	end := len(b) - 3*512
+	end := len(b) - 77
 	for n := 0; n < end; n += 512 {
 		for _, n := range []int{n, n + 77} {
-			if _, _, err := unpack(t, b[:n], limits); !errors.Is(err, io.ErrUnexpectedEOF) {
+			if _, err := unpack(t, b[:n]); !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Fatalf("%d of %d bytes: %v", n, len(b), err)
 			}
 		}
@@ -154,21 +140,9 @@ func TestTruncatedStream(t *testing.T) {
 			n += 16 * 512 // skip most of the large file
 		}
 	}
-	if _, _, err := unpack(t, b[:end+512], limits); err != nil {
-		t.Error(err)
-	}
 }
 
-func TestLimits(t *testing.T) {
-	b := pack(t, furnish(t))
-	for says, l := range map[string]Limits{
-		"data size 137 KiB exceeds the limit of 100 KiB": {Bytes: 100 << 10, Entries: 100},
-		"the archive contains more than 5 files":         {Bytes: 1 << 20, Entries: 5},
-	} {
-		if _, _, err := unpack(t, b, l); err == nil || err.Error() != says {
-			t.Errorf("%+v: %v; want %q", l, err, says)
-		}
-	}
+func TestPackStopsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := Pack(ctx, io.Discard, furnish(t)); !errors.Is(err, context.Canceled) {
@@ -185,6 +159,9 @@ func forge(t *testing.T, promised string, entries ...tar.Header) []byte {
 		PAXRecords: map[string]string{recordBytes: promised}}}, entries...)
 	all = append(all, tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{recordEnd: "all"}})
 	for i := range all {
+		if all[i].Typeflag != tar.TypeXGlobalHeader {
+			all[i].Uid, all[i].Gid = os.Getuid(), os.Getgid()
+		}
 		if err := w.WriteHeader(&all[i]); err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +172,7 @@ func forge(t *testing.T, promised string, entries ...tar.Header) []byte {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return b.Bytes()
+	return binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes()))
 }
 
 func TestMaliciousStreams(t *testing.T) {
@@ -214,7 +191,6 @@ func TestMaliciousStreams(t *testing.T) {
 		"absolute":                 {"3", []tar.Header{file("/tmp/x")}},
 		"up":                       {"3", []tar.Header{file("../x")}},
 		"up and down":              {"3", []tar.Header{dir("a"), file("a/../../x")}},
-		"itself":                   {"0", []tar.Header{dir(".")}},
 		"no directory":             {"3", []tar.Header{file("a/x")}},
 		"through a link":           {"3", []tar.Header{dir("a"), link("l", "a"), file("l/x")}},
 		"in place of a link":       {"3", []tar.Header{link("l", "x"), file("l")}},
@@ -225,13 +201,13 @@ func TestMaliciousStreams(t *testing.T) {
 		"dangling hard link":       {"0", []tar.Header{hard("h", "x")}},
 		"a device": {"0", []tar.Header{{Typeflag: tar.TypeChar, Name: "mem", Devmajor: 1,
 			Devminor: 1}}},
-		"a pipe":               {"0", []tar.Header{{Typeflag: tar.TypeFifo, Name: "p"}}},
+		"a pipe outside":       {"0", []tar.Header{{Typeflag: tar.TypeFifo, Name: "../p"}}},
 		"larger than declared": {"5", []tar.Header{file("x"), file("y")}},
 		"negative size":        {"-1", nil},
 		"no number":            {"many", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, err := unpack(t, forge(t, c.promised, c.entries...), limits)
+			got, err := unpack(t, forge(t, c.promised, c.entries...))
 			if err == nil {
 				t.Errorf("the stream was accepted:\n%s", listing(t, got))
 			}
@@ -240,50 +216,7 @@ func TestMaliciousStreams(t *testing.T) {
 			}
 		})
 	}
-	t.Run("rights", func(t *testing.T) {
-		h := file("su")
-		h.Mode = 0o6755
-		got, _, err := unpack(t, forge(t, "3", h), limits)
-		if info, _ := os.Stat(filepath.Join(got, "su")); err != nil || info.Mode() != 0o755 {
-			t.Errorf("%v, %v", info.Mode(), err)
-		}
-	})
-}
-
-func TestSymbolicLinks(t *testing.T) {
-	for _, c := range []struct {
-		name, target string
-		kept         bool
-	}{
-		{"l", "x", true},
-		{"l", "./a/./b", true},
-		{"l", ".", true},
-		{"l", "..", false},
-		{"l", "../x", false},
-		{"a/l", "../x", true},
-		{"a/l", "..", true},
-		{"a/l", "../../x", false},
-		{"a/b/l", "../../x", true},
-		{"l", "a/..", false}, // a may be a link to another directory
-		{"a/l", "b/../x", false},
-		{"l", "/etc/passwd", false},
-		{"l", "/alloc", true},
-		{"l", "/alloc/x", true},
-		{"l", "/allocate", false},
-		{"l", "/alloc/../etc", false},
-		{"l", "/alloc//x", false},
-	} {
-		u := &unpacker{mountPath: "/alloc"}
-		if u.staysInside(c.name, c.target) != c.kept {
-			t.Errorf("%s -> %s: kept %v", c.name, c.target, !c.kept)
-		}
-		if u.mountPath = ""; strings.HasPrefix(c.target, "/") && u.staysInside(c.name, c.target) {
-			t.Errorf("dangling link %s -> %s was kept", c.name, c.target)
-		}
-	}
-	to, got, err := unpack(t, forge(t, "0", tar.Header{Typeflag: tar.TypeSymlink, Name: "l", Linkname: "/etc/passwd"}),
-		limits)
-	if _, there := os.Lstat(filepath.Join(to, "l")); err != nil || got.SkippedLinks != 1 || there == nil {
-		t.Errorf("%+v, %v, %v", got, err, there)
+	if _, err := unpack(t, forge(t, "3", dir("a"), file("a/x"))); err != nil {
+		t.Errorf("a harmless stream was refused: %v", err)
 	}
 }

@@ -4,9 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"errors"
-	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -23,8 +21,9 @@ func TestDeepTreesAreRefused(t *testing.T) {
 			p.tar.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name})); err != nil {
 			t.Fatal(err)
 		}
-		for _, err := range []error{Pack(t.Context(), io.Discard, root.Name()),
-			UnpackExact(&stream, filepath.Join(t.TempDir(), "copy"), nil)} {
+		_, sendErr := unpack(t, pack(t, root.Name()))
+		_, receiveErr := unpack(t, stream.Bytes())
+		for _, err := range []error{sendErr, receiveErr} {
 			if err == nil || !strings.Contains(err.Error(), "nested too deeply") {
 				t.Errorf("got %.200v", err)
 			}

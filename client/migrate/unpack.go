@@ -2,82 +2,79 @@ package migrate
 
 import (
 	"archive/tar"
+	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"cube/api/wording"
 )
-
-// Limits restricts what Unpack accepts.
-type Limits struct {
-	Bytes   int64 // total size of all files
-	Entries int
-}
-
-// Unpacked summarizes the data received by Unpack.
-type Unpacked struct {
-	Bytes        int64 // total size of all files
-	SkippedLinks int   // symbolic links that point outside the directory
-}
 
 // errInvalid means that the stream was not created by Pack.
 var errInvalid = errors.New("invalid data directory archive")
 
 // Unpack creates dir from a stream written by Pack. dir must not exist.
 //
-// Unpack does not trust the stream. It only writes below dir, does not follow links, and only accepts files,
-// directories and links. It skips symbolic links that point outside dir. Absolute links may point to mountPath, which
-// is where dir is mounted in the container. If mountPath is "", all absolute links are skipped. Setuid and setgid bits
-// are removed. Owners are preserved if this process runs as root.
+// Unpack does not trust the stream. It only writes below dir, and preserves symbolic links but never follows them. It
+// returns an error if anything, such as a file's owner, cannot be preserved.
 //
 // Unpack reports progress after every read. After an error, dir may contain incomplete data. On success, all data has
 // been synced to disk.
-func Unpack(r io.Reader, dir, mountPath string, l Limits, progress func(done, all int64)) (Unpacked, error) {
-	u := &unpacker{tar: tar.NewReader(r), mountPath: mountPath, limits: l, progress: progress,
-		keepOwners: os.Geteuid() == 0}
-	return u.unpack(dir, u.readAll)
+func Unpack(r io.Reader, dir string, progress func(done, all int64)) error {
+	in, sum := bufio.NewReaderSize(r, bufferSize), crc32.NewIEEE()
+	u := &unpacker{tar: tar.NewReader(io.TeeReader(in, sum)), progress: progress}
+	if err := u.unpack(dir, u.readAll); err != nil {
+		return err
+	}
+	if _, err := u.tar.Next(); err != nil && err != io.EOF { // consume the end-of-archive marker
+		return unexpectedEnd(err)
+	}
+	want := make([]byte, sum.Size())
+	if _, err := io.ReadFull(in, want); err != nil {
+		return unexpectedEnd(err)
+	}
+	if !bytes.Equal(want, sum.Sum(nil)) {
+		return errors.New("the data was corrupted in transit: checksum mismatch")
+	}
+	return nil
 }
 
-func (u *unpacker) unpack(dir string, readEntries func() error) (Unpacked, error) {
+func (u *unpacker) unpack(dir string, readEntries func() error) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return Unpacked{}, err
+		return err
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return Unpacked{}, err
+		return err
 	}
 	defer root.Close()
 	u.root = root
 	u.dirs = map[string]*tar.Header{".": nil}
 	if err := readEntries(); err != nil {
-		return u.Unpacked, err
+		return err
 	}
-	return u.Unpacked, u.finish(dir)
+	return u.finish(dir)
 }
 
 type unpacker struct {
-	Unpacked
-	root       *os.Root
-	tar        *tar.Reader
-	mountPath  string
-	limits     Limits
-	progress   func(done, all int64)
-	total      int64                  // total size in bytes, as announced in the stream's header
-	dirs       map[string]*tar.Header // directories created so far; their modes and times are set at the end
-	order      []string               // keys of dirs, in creation order
-	dirBytes   int                    // the memory that dirs takes
-	keepOwners bool
-	exact      bool // see UnpackExact
+	root     *os.Root
+	tar      *tar.Reader
+	done     int64 // bytes read so far
+	progress func(done, all int64)
+	total    int64                  // total size in bytes, as announced in the stream's header
+	dirs     map[string]*tar.Header // directories created so far; their modes and times are set at the end
+	order    []string               // keys of dirs, in creation order
+	dirBytes int                    // the memory that dirs takes
 }
 
 func (u *unpacker) readAll() error {
@@ -89,27 +86,18 @@ func (u *unpacker) readAll() error {
 		h.Typeflag != tar.TypeXGlobalHeader || u.total < 0 {
 		return errInvalid
 	}
-	if u.total > u.limits.Bytes {
-		return fmt.Errorf("data size %s exceeds the limit of %s", wording.Size(u.total), wording.Size(u.limits.Bytes))
-	}
-	for n := 0; ; n++ {
+	for {
 		h, err := u.next()
 		switch {
 		case err != nil:
 			return unexpectedEnd(err)
 		case h.Typeflag == tar.TypeXGlobalHeader && h.PAXRecords[recordEnd] != "":
 			return nil
-		case n == u.limits.Entries:
-			return fmt.Errorf("the archive contains more than %d files", u.limits.Entries)
 		}
 		if err := cmp.Or(checkPath(path.Clean(h.Name)), checkRemembered(u.dirBytes)); err != nil {
 			return err
 		}
-		create := u.createEntry
-		if u.exact {
-			create = u.createExact
-		}
-		if err := create(h); err != nil {
+		if err := u.createEntry(h); err != nil {
 			return err
 		}
 	}
@@ -136,6 +124,10 @@ func unexpectedEnd(err error) error {
 // parent directory was not created by Unpack.
 func (u *unpacker) createEntry(h *tar.Header) error {
 	name := path.Clean(h.Name)
+	if name == "." && h.Typeflag == tar.TypeDir {
+		u.rememberDir(name, h)
+		return nil
+	}
 	if _, ok := u.dirs[path.Dir(name)]; !ok || !fs.ValidPath(name) || name == "." {
 		return fmt.Errorf("%w: invalid name %.80q", errInvalid, h.Name)
 	}
@@ -145,11 +137,9 @@ func (u *unpacker) createEntry(h *tar.Header) error {
 		return u.root.Mkdir(name, 0o700)
 	case tar.TypeReg:
 		return u.createFile(name, h)
+	case tar.TypeFifo:
+		return u.createPipe(name, h)
 	case tar.TypeSymlink:
-		if !u.exact && !u.staysInside(name, h.Linkname) {
-			u.SkippedLinks++
-			return nil
-		}
 		if err := u.root.Symlink(h.Linkname, name); err != nil {
 			return err
 		}
@@ -177,8 +167,18 @@ func (u *unpacker) rememberDir(name string, h *tar.Header) {
 	}
 }
 
+func (u *unpacker) createPipe(name string, h *tar.Header) error {
+	if err := unix.Mkfifo(filepath.Join(u.root.Name(), name), 0o600); err != nil {
+		return fmt.Errorf("failed to create %s: %w", name, err)
+	}
+	if err := u.setOwner(name, h); err != nil {
+		return err
+	}
+	return u.setModeAndTime(name, h)
+}
+
 func (u *unpacker) createFile(name string, h *tar.Header) error {
-	if u.Bytes+h.Size > u.total {
+	if u.done+h.Size > u.total {
 		return fmt.Errorf("%w: the data exceeds its declared size", errInvalid)
 	}
 	f, err := u.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -202,63 +202,57 @@ func (u *unpacker) createFile(name string, h *tar.Header) error {
 	return u.setModeAndTime(name, h)
 }
 
+// copySparse copies r to f, turning all-zero blocks into holes.
+func copySparse(f *os.File, r io.Reader, size int64) error {
+	var block, zeros [4096]byte
+	for at := int64(0); at < size; at += int64(len(block)) {
+		n, err := io.ReadFull(r, block[:min(size-at, int64(len(block)))])
+		if err == nil && !bytes.Equal(block[:n], zeros[:n]) {
+			_, err = f.WriteAt(block[:n], at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return f.Truncate(size)
+}
+
 // countingReader reports progress as it reads the current entry.
 type countingReader struct{ u *unpacker }
 
 func (r *countingReader) Read(p []byte) (int, error) {
 	n, err := r.u.tar.Read(p)
-	r.u.Bytes += int64(n)
+	r.u.done += int64(n)
 	if n > 0 {
-		r.u.progress(r.u.Bytes, r.u.total)
+		r.u.progress(r.u.done, r.u.total)
 	}
 	return n, err
 }
 
 func (u *unpacker) setOwner(name string, h *tar.Header) error {
-	if !u.keepOwners {
-		return nil
-	}
 	return u.root.Lchown(name, h.Uid, h.Gid)
 }
 
 func (u *unpacker) setModeAndTime(name string, h *tar.Header) error {
-	mode := fs.FileMode(h.Mode).Perm()
-	if u.exact {
-		mode = h.FileInfo().Mode()
-		if err := u.setAttributes(name, h); err != nil {
-			return err
-		}
+	if err := u.setAttributes(name, h); err != nil {
+		return err
 	}
-	if err := u.root.Chmod(name, mode); err != nil {
+	if err := u.root.Chmod(name, h.FileInfo().Mode()); err != nil {
 		return err
 	}
 	return u.root.Chtimes(name, time.Now(), h.ModTime)
 }
 
-// staysInside reports whether a symbolic link is guaranteed to resolve inside the directory, regardless of the
-// directory's other contents. ".." is only allowed at the start of the target. Anywhere else, it could escape the
-// directory if the preceding path element is a link.
-func (u *unpacker) staysInside(name, target string) bool {
-	if path.IsAbs(target) {
-		return u.mountPath != "" && path.Clean(target) == target &&
-			(target == u.mountPath || strings.HasPrefix(target, u.mountPath+"/"))
-	}
-	depth := 0
-	for d := path.Dir(name); d != "."; d = path.Dir(d) {
-		depth++
-	}
-	descended := false
-	for element := range strings.SplitSeq(target, "/") {
-		switch {
-		case element == "..":
-			if depth--; descended || depth < 0 {
-				return false
+func (u *unpacker) setAttributes(name string, h *tar.Header) error {
+	for key, value := range h.PAXRecords {
+		if attribute, ok := strings.CutPrefix(key, recordAttribute); ok {
+			data := []byte(strings.TrimPrefix(value, "="))
+			if err := unix.Lsetxattr(filepath.Join(u.root.Name(), name), attribute, data, 0); err != nil {
+				return fmt.Errorf("failed to set attribute %s on %s: %w", attribute, name, err)
 			}
-		case element != "" && element != ".":
-			descended = true
 		}
 	}
-	return true
+	return nil
 }
 
 // finish applies directory ownership, modes and timestamps bottom-up, then syncs the file system.
@@ -269,11 +263,6 @@ func (u *unpacker) finish(dir string) error {
 			return err
 		}
 		if err := u.setModeAndTime(name, u.dirs[name]); err != nil {
-			return err
-		}
-	}
-	if !u.exact {
-		if err := os.Chmod(dir, 0o777); err != nil { // the umask may have removed permissions
 			return err
 		}
 	}

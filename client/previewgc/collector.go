@@ -1,5 +1,5 @@
-// Package previewgc removes the sticky disks and image volumes of deleted previews. For other jobs, a node keeps those
-// for a while in case the servers are wrong.
+// Package previewgc removes the allocation directories and image volumes of deleted previews. For other jobs, a node
+// keeps those for a while.
 package previewgc
 
 import (

@@ -3,15 +3,13 @@ package runner
 import (
 	"time"
 
-	"cube/api"
 	"cube/client/instance"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // ApplyAssignments applies the assignments and job specs returned by a poll.
-func (r *Loop) ApplyAssignments(assignments []model.Assignment, specs []rpc.JobSpec, stickyDisks []api.ID) {
-	r.stickyDisks = &stickyDisks
+func (r *Loop) ApplyAssignments(assignments []model.Assignment, specs []rpc.JobSpec) {
 	arrived := make(map[string]bool, len(specs))
 	for i := range specs {
 		r.addSpec(&specs[i])

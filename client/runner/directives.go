@@ -83,13 +83,13 @@ func (r *Loop) reportReady() {
 }
 
 // LeaveClusterIfIdle deletes the ended allocations and releases the drivers. It returns false and changes nothing if an
-// instance may still be running, or if an allocation has the only copy of its sticky data.
+// instance may still be running.
 func (r *Loop) LeaveClusterIfIdle() bool {
 	if !r.allDriversListed() {
 		return false
 	}
 	for _, a := range r.allocs {
-		if !a.Ended() || !a.IsCleanedUp() || r.isSticky(a) && !a.DataTaken() {
+		if !a.Ended() || !a.IsCleanedUp() {
 			return false
 		}
 	}

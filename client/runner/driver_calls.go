@@ -85,9 +85,6 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		}
 		return false
 	}
-	if do == instance.OpStart && !r.dataReady(a) {
-		return false
-	}
 	if do == instance.OpStart {
 		if orphans := r.orphansBlocking(a); len(orphans) > 0 {
 			r.StopOrphans(orphans)
@@ -241,14 +238,13 @@ func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Req
 	return instance.Started{Handle: h, At: at}
 }
 
-// cancelObsolete cancels a start or data migration that is no longer needed.
+// cancelObsolete cancels a start that is no longer needed.
 func (r *Loop) cancelObsolete(a *instance.Allocation) {
 	cancel := r.cancels[a.Ref()]
 	if cancel == nil {
 		return
 	}
-	if a.Stage() == instance.StageStopping && a.Busy() == instance.OpStart ||
-		a.Stage() != instance.StagePending && a.Data() == instance.DataFetching {
+	if a.Stage() == instance.StageStopping && a.Busy() == instance.OpStart {
 		cancel()
 	}
 }
@@ -266,7 +262,7 @@ func (r *Handle) progress(ref instance.Ref) driver.Progress {
 			return
 		}
 		r.Post(func(r *Loop) {
-			if a := r.find(ref); a != nil && (a.Busy() == instance.OpStart || a.Data() == instance.DataFetching) {
+			if a := r.find(ref); a != nil && a.Busy() == instance.OpStart {
 				r.Send(ref, instance.Progress{Message: instance.TextReason(reason.Progress, message)})
 			}
 		})

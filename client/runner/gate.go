@@ -108,7 +108,7 @@ func enter(g *Gate[api.ID], a, m *instance.Allocation) bool {
 // allocations were dequeued. A dequeued allocation may no longer need the gate, which leaves room for the next one. The
 // caller must therefore process the dirty allocations and call wakeQueued again until it returns false.
 func (r *Loop) wakeQueued() bool {
-	woken := r.wakeNext(&r.migrations)
+	woken := false
 	for _, d := range r.drivers {
 		woken = r.wakeNext(&d.starts) || woken
 		woken = r.wakeNext(&d.stops) || woken

@@ -15,9 +15,6 @@ type Handle struct{ *shared }
 // Done returns a channel that is closed when the runner has stopped.
 func (r *Handle) Done() <-chan struct{} { return r.done }
 
-// Migrating reports whether an allocation is fetching its sticky data.
-func (r *Handle) Migrating() bool { return r.transfers.Load() > 0 }
-
 // Post queues f to run on the runner goroutine and returns immediately. Functions run in the order they were posted.
 func (r *Handle) Post(f func(*Loop)) { r.mail.put(f) }
 

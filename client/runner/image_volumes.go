@@ -47,6 +47,16 @@ func (r *Loop) endedInSlot(a *instance.Allocation) (ended []*instance.Allocation
 	return ended
 }
 
+// sharesData reports whether two allocations have the same slot. A preview starts empty, even if it has the name
+// of a deleted one.
+func (r *Loop) sharesData(a, o *instance.Allocation) bool {
+	if !o.SameSlot(a) {
+		return false
+	}
+	own, other := r.Job(a), r.Job(o)
+	return own == nil || other == nil || !api.IsPreview(own.Namespace()) || own.CreateIndex == other.CreateIndex
+}
+
 // predecessors returns the value for driver.Config.Previous.
 func (r *Loop) predecessors(a *instance.Allocation) (ids []api.ID) {
 	if t := r.Task(a); t == nil || len(t.Volumes) == 0 {

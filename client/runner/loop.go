@@ -20,26 +20,24 @@ type Loop struct {
 	*shared
 	ops sync.WaitGroup // tracks the goroutines of Go
 
-	allocs     map[api.ID]*instance.Allocation
-	specs      map[state.SpecKey]*spec
-	drivers    map[string]*managedDriver
-	text       model.IDText
-	dirty      []api.ID     // allocations that may need a driver call; see advanceAll
-	timers     timerHeap    // when to check allocations again
-	migrations Gate[api.ID] // limits concurrent data migrations from other nodes
+	allocs  map[api.ID]*instance.Allocation
+	specs   map[state.SpecKey]*spec
+	drivers map[string]*managedDriver
+	text    model.IDText
+	dirty   []api.ID  // allocations that may need a driver call; see advanceAll
+	timers  timerHeap // when to check allocations again
 
-	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts and data migrations
+	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts
 
 	// registered is set once the node has registered since agent startup. See mayStart.
-	registered  bool
-	refused     bool      // a server has rejected the node, which may be a clone of another
-	offlineAt   time.Time // when the wait for a server is over
-	closing     bool      // set during shutdown to prevent new instances from starting
-	pending     pendingStops
-	stickyDisks *[]api.ID                // see rpc.PollAnswer.StickyDisks; nil until the servers have sent it
-	ended       []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
-	unsaved     state.Changes            // changes not yet handed to the saver
-	watchers    map[api.ID]chan struct{} // each channel is closed when its allocation changes
+	registered bool
+	refused    bool      // a server has rejected the node, which may be a clone of another
+	offlineAt  time.Time // when the wait for a server is over
+	closing    bool      // set during shutdown to prevent new instances from starting
+	pending    pendingStops
+	ended      []api.ID                 // terminal allocations that are kept for their logs and data, oldest first
+	unsaved    state.Changes            // changes not yet handed to the saver
+	watchers   map[api.ID]chan struct{} // each channel is closed when its allocation changes
 }
 
 // Go runs f in a goroutine that the runner waits for before it exits. Give f's parameter the name of the Loop, so that

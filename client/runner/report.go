@@ -23,9 +23,6 @@ func (r *Loop) Acknowledged(statuses []model.AllocationStatus, unknown []api.ID)
 		if slices.Contains(unknown, s.ID) && !a.Ended() {
 			register = true
 		}
-		if a.Status().HasDisk && !a.EverStarted() {
-			r.MarkDirty(a) // See dataReady.
-		}
 		r.saveAllocation(a)
 		r.retain(a)
 	}

@@ -2,7 +2,6 @@ package runner
 
 import (
 	"slices"
-	"time"
 
 	"cube/api"
 	"cube/client/instance"
@@ -10,12 +9,10 @@ import (
 	"cube/internal/lib/dirtree"
 )
 
-// Terminal allocations are kept for their logs and sticky data.
+// Terminal allocations are kept for their logs, and so that a successor finds their image volumes.
 const (
 	KeepPerSlot = 3 // KeepPerSlot matches the retention limit on the servers.
 	KeepTotal   = 32
-	// StickyDataRetention is how long sticky data stays although the servers don't list it. Their list may be stale.
-	StickyDataRetention = time.Hour
 )
 
 // retain adds a terminal allocation to the retention list once it has been cleaned up, and garbage collects older
@@ -34,33 +31,23 @@ func (r *Loop) retain(a *instance.Allocation) {
 	for i := len(r.ended) - 1; i >= 0; i-- {
 		if r.allocs[r.ended[i]].SameSlot(a) {
 			same++
-			if same > KeepPerSlot && !r.mustKeepData(r.allocs[r.ended[i]]) {
+			if same > KeepPerSlot {
 				r.forget(i)
 			}
 		}
 	}
-	if len(r.ended) <= KeepTotal {
-		return
-	}
-	// Sticky disks don't count, or they would push out all logs.
-	spare := slices.DeleteFunc(slices.Clone(r.ended), func(id api.ID) bool { return r.mustKeepData(r.allocs[id]) })
-	for range len(spare) - KeepTotal {
-		if i := r.leastNeeded(); i >= 0 {
-			r.forget(i)
-		}
+	for len(r.ended) > KeepTotal {
+		r.forget(r.leastNeeded())
 	}
 }
 
 // leastNeeded returns the position of the oldest terminal allocation of the job that has the most, in the namespace
-// that has the most, or -1. This way, a busy job doesn't push out the logs of the others.
+// that has the most. This way, a busy job doesn't push out the logs of the others.
 func (r *Loop) leastNeeded() int {
 	namespaces, jobs := map[string]int{}, map[string]int{}
 	owners := make([]string, len(r.ended)) // Runs count toward the job that has launched them.
 	for i, id := range r.ended {
 		a := r.allocs[id]
-		if r.mustKeepData(a) {
-			continue
-		}
 		owners[i] = a.Job()
 		if j := r.Job(a); j != nil && j.Parent != "" {
 			owners[i] = j.Parent
@@ -68,34 +55,16 @@ func (r *Loop) leastNeeded() int {
 		namespaces[api.RootNamespaceOf(owners[i])]++
 		jobs[owners[i]]++
 	}
-	best, most := -1, []int{0, 0}
+	best, most := 0, []int{0, 0}
 	for i, job := range owners {
-		if n := []int{namespaces[api.RootNamespaceOf(job)], jobs[job]}; job != "" && slices.Compare(n, most) > 0 {
+		if n := []int{namespaces[api.RootNamespaceOf(job)], jobs[job]}; slices.Compare(n, most) > 0 {
 			best, most = i, n
 		}
 	}
 	return best
 }
 
-// mustKeepData reports whether a successor may still ask for the terminal allocation's data.
-func (r *Loop) mustKeepData(a *instance.Allocation) bool {
-	if !a.Status().HasDisk {
-		return false
-	}
-	if r.stickyDisks == nil {
-		return !a.DataTaken()
-	}
-	listed := slices.ContainsFunc(*r.stickyDisks, func(id api.ID) bool {
-		return id == a.ID() || id < a.ID() && !a.DataTaken() && r.allocs[id] != nil && r.allocs[id].SameSlot(a)
-	})
-	retention := StickyDataRetention
-	if sp := r.spec(a); sp.task(a.Task()) != nil && sp.task(a.Task()).MovesData() && !sp.job.Type.Completes() {
-		retention = api.TrashRetention // The servers may never have heard that the disk has come here.
-	}
-	return listed || !a.DataTaken() && time.Since(time.UnixMilli(a.Status().FinishedAt)) < retention
-}
-
-// Forget deletes a retained allocation with its directory, even if that has a sticky disk. It ignores all others.
+// Forget deletes a retained allocation with its directory. It ignores all others.
 func (r *Loop) Forget(id api.ID) {
 	if i := slices.Index(r.ended, id); i >= 0 {
 		r.forget(i)

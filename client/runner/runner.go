@@ -8,8 +8,6 @@ package runner
 
 import (
 	"context"
-	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,12 +21,10 @@ import (
 	"cube/client/launch"
 	"cube/client/outbox"
 	"cube/client/state"
-	"cube/internal/lib/rpc"
 )
 
 // Config holds what a Runner needs. DecodeJob and Resync are called on its goroutine, so they must not block.
 type Config struct {
-	NodeID   string
 	NodeName string
 	Node     *fingerprint.Node
 	Drivers  *driverset.Set
@@ -48,20 +44,17 @@ type Config struct {
 	Start func(context.Context, *launch.Request, *driver.Config) (driver.Handle, time.Time, error)
 	// Probe looks for an instance whose engine is down; see check.Prober.
 	Probe func(context.Context, *api.Check, check.Target) (failure string)
-	// Fetch streams sticky data from another node.
-	Fetch func(context.Context, rpc.FetchRequest) (io.ReadCloser, error)
 	// Resync makes the node register and fetch all assignments again.
 	Resync func()
 }
 
 // shared is what both the Loop and its handles may use. It is safe for concurrent use.
 type shared struct {
-	cfg       Config
-	features  []*Feature // set before the loop starts
-	mail      mailbox
-	done      chan struct{}   // closed when the runner goroutine exits
-	calls     context.Context // parent context for driver calls and watches; set before the first one
-	transfers atomic.Int32    // data migrations in flight
+	cfg      Config
+	features []*Feature // set before the loop starts
+	mail     mailbox
+	done     chan struct{}   // closed when the runner goroutine exits
+	calls    context.Context // parent context for driver calls and watches; set before the first one
 }
 
 // Runner starts the loop, and says what it has left behind.
@@ -72,8 +65,7 @@ func New(cfg Config) *Runner {
 	return &Runner{Loop{
 		shared: &shared{cfg: cfg, mail: mailbox{wake: make(chan struct{}, 1)}, done: make(chan struct{})},
 		allocs: map[api.ID]*instance.Allocation{}, specs: map[state.SpecKey]*spec{},
-		drivers: map[string]*managedDriver{}, migrations: Gate[api.ID]{Limit: MaxTransfers},
-		cancels: map[instance.Ref]context.CancelFunc{},
+		drivers: map[string]*managedDriver{}, cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
 	}}
 }

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/client/migrate"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 )
@@ -103,9 +102,6 @@ func (d *Dir) Sweep(keep map[string]bool, now time.Time) (removed int, err error
 		info, statErr := e.Info()
 		if keep[e.Name()] || statErr != nil || now.Sub(info.ModTime()) < time.Minute {
 			continue
-		}
-		if migrate.Owner(d.Allocation(e.Name())) != "" {
-			continue // The node has lost its state or its identity, and this may be a sticky disk's only copy.
 		}
 		if e := dirtree.Remove(d.Allocation(e.Name())); e != nil {
 			err = errors.Join(err, e)

@@ -1,5 +1,5 @@
-// Package storage creates, moves, backs up and restores volumes, and sends sticky disks to other nodes. It checks each
-// step against the running instances. Packages volume and migrate do the work on the disk.
+// Package storage creates, moves, backs up and restores volumes. It checks each step against the running instances.
+// Packages volume and migrate do the work on the disk.
 package storage
 
 import (
@@ -43,10 +43,9 @@ type Config struct {
 	Redactor func(*runner.Loop, api.ID) func(string) string
 }
 
-// Service carries out the servers' orders for volumes and sticky disks. It is safe for concurrent use.
+// Service carries out the servers' orders for volumes. It is safe for concurrent use.
 type Service struct {
 	cfg       Config
-	sends     share.Pool     // outgoing transfers, by namespace
 	backups   share.Pool     // by volume
 	transfers atomic.Int32   // data transfers in either direction
 	running   sync.WaitGroup // tracks the goroutines of outgoing transfers and of the sweep

@@ -64,7 +64,7 @@ func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, e
 	in, out := io.Pipe()
 	s.running.Go(func() {
 		defer s.transfers.Add(-1)
-		out.CloseWithError(migrate.PackExact(ctx, out, v.Path)) // never fails
+		out.CloseWithError(migrate.Pack(ctx, out, v.Path)) // never fails
 	})
 	return in, nil
 }

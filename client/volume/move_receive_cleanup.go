@@ -49,7 +49,7 @@ func (s *Store) accept(name string) error {
 	return api.CheckVolumes([]api.NodeVolume{{Name: name, Path: s.path(name)}})
 }
 
-// Receive creates a volume from a stream written by migrate.PackExact. c.Request is the move ID. Receive returns
+// Receive creates a volume from a stream written by migrate.Pack. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
 	t, err := s.beginTransfer(c, func() error { return cmp.Or(s.accept(c.Name), s.checkShare(c)) })
@@ -58,7 +58,7 @@ func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
 	}
 	partial := s.path(incomingPrefix + c.Name)
 	if err = errors.Join(os.RemoveAll(partial), os.MkdirAll(s.dir, 0o711)); err == nil {
-		err = migrate.UnpackExact(connection{data}, partial, func(done, all int64) {
+		err = migrate.Unpack(connection{data}, partial, func(done, all int64) {
 			t.total.Store(all)
 			t.copied.Store(done)
 		})

@@ -39,7 +39,7 @@ func oddFiles(t *testing.T) (dir string, stream []byte) {
 	}
 	var b bytes.Buffer
 	succeed(t, syscall.Chmod(dir, 0o750), syscall.Chmod(dir+"/sub", 0o3770), syscall.Chmod(dir+"/hard", 0o4711),
-		migrate.PackExact(t.Context(), &b, dir))
+		migrate.Pack(t.Context(), &b, dir))
 	return dir, b.Bytes()
 }
 
@@ -79,7 +79,7 @@ func TestReceive(t *testing.T) {
 	}
 	fails(bytes.Replace(stream, []byte("precious"), []byte("previous"), 1), api.CodeConflict)
 	var unreadable bytes.Buffer
-	succeed(t, migrate.PackExact(t.Context(), &unreadable, original+"/missing"))
+	succeed(t, migrate.Pack(t.Context(), &unreadable, original+"/missing"))
 	fails(unreadable.Bytes(), api.CodeConflict)
 
 	succeed(t, s.Receive(move, bytes.NewReader(stream)))

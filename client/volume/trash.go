@@ -141,9 +141,9 @@ func copyTree(from, to string) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		out.CloseWithError(migrate.PackExact(context.Background(), out, from))
+		out.CloseWithError(migrate.Pack(context.Background(), out, from))
 	}()
-	err := migrate.UnpackExact(in, to, func(_, _ int64) {})
+	err := migrate.Unpack(in, to, func(_, _ int64) {})
 	in.Close()
 	<-done
 	return err

@@ -179,7 +179,6 @@ func (o *operator) repair(m *Agent) {
 
 func (o *operator) rejoin(m *Agent) {
 	o.tell("%s joins again with -new-identity", m.Name)
-	o.strandStickyDisks(m)
 	o.excuseImageVolumes(m)
 	_ = m.Stop() // It may have been refused.
 	m.cfg.Client.NewIdentity = true
@@ -207,7 +206,7 @@ func (o *operator) awaitNode(m *Agent) (connected bool) {
 func (o *operator) wipeVolume(a *app) {
 	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.inImage })
 	o.pause(15) // A node takes some seconds to notice a volume's first file.
-	if len(writers) == 0 || a.sticky || !writers[0].driver.Alive(writers[0].handle) {
+	if len(writers) == 0 || !writers[0].driver.Alive(writers[0].handle) {
 		return
 	}
 	p := writers[0]
@@ -301,10 +300,6 @@ func (o *operator) excuseForgottenCopies() {
 		copies = append(copies, dataset{datasetKey: p.dataset, place: p.place})
 	}
 	for _, t := range copies {
-		if t.sticky {
-			o.forgetStickyDisk(t)
-			continue
-		}
 		m, then := o.named(t.machine), o.saved.places[t.datasetKey]
 		if first := o.saved.rows[t.datasetKey]; t.rows != nil && first != nil && t.rows[0] != first[0] {
 			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.

@@ -30,10 +30,9 @@ func (k datasetKey) String() string { return fmt.Sprintf("%s of %s #%d", k.path,
 
 // place is where a program keeps a dataset.
 type place struct {
-	name    string // what consent must name: the volume, or the job for an image's VOLUME or a sticky disk
+	name    string // what consent must name: the volume, or the job for an image's VOLUME
 	machine string
 	inImage bool
-	sticky  bool
 }
 
 func (p place) String() string { return p.name + " on " + p.machine }
@@ -61,7 +60,7 @@ type dataset struct {
 
 // mayLose reports whether a program may find other rows than the dataset's.
 func (t *dataset) mayLose(found []string) bool {
-	justStarted := len(t.rows) <= 2 && !t.sticky // A node takes a few seconds to notice the first file.
+	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
 	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
 	return t.excused || justStarted || returned || t.reported && len(found) > 0
 }
@@ -107,7 +106,7 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	t := m.datasets[k]
 	if t == nil {
 		first := m.datasets[datasetKey{k.app, k.path, 0}]
-		if first != nil && !first.excused && !at.inImage && !at.sticky && len(first.rows) > 1 {
+		if first != nil && !first.excused && !at.inImage && len(first.rows) > 1 {
 			m.failLocked("split without consent: %s is in %s, beside %s", k, at, first.place)
 		}
 		t = &dataset{datasetKey: k}
@@ -132,7 +131,7 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	}
 	t.wiped, t.reported = false, false
 	t.rows = append(found, row)
-	if !at.inImage && !at.sticky {
+	if !at.inImage {
 		m.stored[row] = at
 	}
 	return row
@@ -168,9 +167,6 @@ func (m *dataModel) update(k datasetKey, change func(*dataset)) {
 func (m *dataModel) addWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if (first.sticky || second.sticky) && m.datasets[k].excused {
-		return // The first one has a disk that the operator has given up.
-	}
 	if first.name == second.name && !second.inImage && !m.datasets[k].forgotten {
 		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
 	}

@@ -26,7 +26,6 @@ type operator struct {
 	setting
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
 	together    bool // the apps run together with a second task, like Compose projects
-	sticky      bool // the apps have sticky disks instead of volumes
 
 	consents bool     // its mood in this step
 	accepted []string // the losses that it has accepted in this step
@@ -61,7 +60,6 @@ type app struct {
 	taskFile           // what the cluster last had
 	volume      string // the full name of its latest volume
 	settled     bool   // it runs as its file says, and nothing is under way
-	sticky      bool
 	together    bool
 }
 
@@ -82,9 +80,6 @@ func (a *app) render(f taskFile) string {
 		volume = `backup { every = "1m" }`
 	}
 	volume = fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source, f.destination, volume)
-	if a.sticky {
-		volume = fmt.Sprintf("ephemeral_disk {\nsticky = true\ndestination = %q\n}", f.destination)
-	}
 	if f.destination == "" {
 		volume = ""
 	}
@@ -121,9 +116,6 @@ type action struct {
 }
 
 func (o *operator) commands() []action {
-	if o.sticky {
-		return o.stickyCommands()
-	}
 	return slices.Concat(o.jobCommands(), o.volumeCommands(), o.clusterCommands())
 }
 

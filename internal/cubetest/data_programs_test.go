@@ -155,9 +155,6 @@ func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string
 		dir = d.imageVolume(c.ImageVolumesOf) + path
 		return place{name: c.Job, machine: d.machine, inImage: true}, dir, os.MkdirAll(dir, 0o700)
 	}
-	if c.Volumes[i].Name == "ephemeral_disk" {
-		return place{name: c.Job, machine: d.machine, sticky: true}, c.Volumes[i].Path, nil
-	}
 	at, dir := place{name: c.Volumes[i].Source, machine: d.machine}, c.Volumes[i].Path
 	for _, id := range c.Previous { // An empty volume takes over the files of the image's VOLUME.
 		rows, err := os.ReadFile(filepath.Join(d.imageVolume(id), path, rowsFile))

@@ -221,8 +221,5 @@ func (o *operator) allIsWell(orDown bool) bool {
 // mayType reports whether the operator agrees with all that a suggested line says. It doesn't tell Cube that a renamed
 // job is another app, which is what creating a volume for that job would mean.
 func (o *operator) mayType(line string) bool {
-	if o.sticky && strings.HasPrefix(line, "task restart -instance") {
-		return o.consents
-	}
 	return !strings.HasPrefix(line, "volume create") && !consentFlag.MatchString(line)
 }

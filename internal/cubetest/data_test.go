@@ -115,9 +115,6 @@ func (o *operator) setUp() {
 		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
 			backup: o.r.IntN(4) > 0, count: 1, edit: "v"}
 		a.together = o.together
-		if o.sticky {
-			a.useStickyDisk()
-		}
 		o.tell("%s.hcl says %+v", a.name, a.taskFile)
 		o.changeSecret(a)
 		if s := o.enter(o.unchanged(a)); s.code != 0 {
@@ -210,9 +207,6 @@ func (o *operator) readFile(a *app, j *api.Job) {
 	}
 	a.destination = ""
 	a.backup = false
-	if t.Sticky() {
-		a.destination = t.EphemeralDisk.Destination
-	}
 	for _, v := range t.Volumes {
 		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
 		a.source, _, _ = strings.Cut(v.Source, "_")

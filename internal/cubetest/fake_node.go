@@ -184,13 +184,6 @@ func (FakeWorker) Logs(_ context.Context, id api.ID, _ api.LogRequest) (io.ReadC
 	return io.NopCloser(strings.NewReader(fmt.Sprintf("log of %d\n", id))), nil
 }
 
-func (FakeWorker) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCloser, error) {
-	if taken {
-		return nil, nil
-	}
-	return io.NopCloser(strings.NewReader(fmt.Sprintf("data of %d", id))), nil
-}
-
 func (FakeWorker) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

@@ -81,7 +81,7 @@ func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
 
 func TestInstancesWithDataOutliveTheirAgent(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := runOnFirst(t, 3, map[string]string{"blog": "", "cache": "", "queue": "ephemeral_disk {\nsticky = true\n}"})
+		c := runOnFirst(t, 3, map[string]string{"blog": "", "cache": ""})
 		home, other := c.Clients[0], c.Clients[1]
 		c.eligible(c.Clients[2], false)
 		home.writeUploads()
@@ -96,10 +96,9 @@ func TestInstancesWithDataOutliveTheirAgent(t *testing.T) {
 		home.check(home.Stop())
 		time.Sleep(4 * time.Minute)
 		c.hasProblem(c.Leader(), "error job blog", "node n1 is down", "after 5m")
-		c.hasProblem(c.Leader(), "error job queue", "node n1 is down", "to start empty")
 		home.Start()
 		time.Sleep(10 * time.Minute)
-		if after := runs(); len(after) != 3 || !maps.Equal(before, after) {
+		if after := runs(); len(after) != 2 || !maps.Equal(before, after) {
 			t.Fatalf("the node ran %v, and now runs %v", before, after)
 		}
 
@@ -109,7 +108,7 @@ func TestInstancesWithDataOutliveTheirAgent(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		home.Return()
-		c.awaitJobsOn(home, time.Minute, "blog", "cache", "queue")
+		c.awaitJobsOn(home, time.Minute, "blog", "cache")
 		time.Sleep(2 * time.Minute)
 
 		home.Crash()

@@ -118,16 +118,9 @@ func TestRecoveryKeepsMachineWithTheOnlyCopy(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", writingTask("plain", "", ""))
-		o.runOn(m, "default", `task "cache" {
-			driver = "fake"
-			ephemeral_disk {
-				sticky      = true
-				destination = "/cache"
-			}
-		}`)
 		o.lose(m)
 		s := o.expect(2, "node recover "+m.Name, "Restored volume db-data_db", "plain_plain is not recovered",
-			"sticky disk of cache[0]", "stays in the cluster")
+			"stays in the cluster")
 		o.Runs("db", 1, time.Minute)
 		o.expect(0, s.suggestions()[0], "Released")
 		s = o.expect(2, "node recover "+m.Name)

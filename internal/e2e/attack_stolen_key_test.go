@@ -237,9 +237,6 @@ func (c tokenCluster) callsForAnotherNode(t *testing.T) {
 		"relay":    func() error { return errorOf(streams.Download(ctx, "/v1/relay/"+n1+"/v1/metrics")) },
 
 		"commit-audit": func() error { return errorOf(peer.CommitAudit(ctx, &api.AuditEntry{Who: "root"})) },
-		"ephemeral-disk": func() error {
-			return errorOf(rpc.NewDataMigrator(s.Transport()).Fetch(ctx, n1, rpc.FetchRequest{Allocation: victim}))
-		},
 	} {
 		c.refused(t, api.CodeForbidden, "machine.call", "client/"+n2+" "+call+" ", attack)
 	}

@@ -127,28 +127,17 @@ func TestExamples(t *testing.T) {
 	c.cutPower()
 	stage("power cut", func(*trio, *example) {})
 	t.Run("shop/release, console and dump", func(t *testing.T) { c.in(t).checkShop(all[0]) })
-	t.Run("drain", func(t *testing.T) { c.in(t).drain(all[2], all[4]) })
+	t.Run("etcd/drain", func(t *testing.T) { c.in(t).drain(all[2]) })
+	t.Run("redis/move", func(t *testing.T) { c.in(t).move(all[4]) })
 }
 
-// drain moves a member of the Redis Cluster to another node. The member of etcd stops, because it has a volume there.
-func (c *trio) drain(etcd, redis *example) {
-	defer c.explainFailure(redis)
+// drain stops a member of etcd, because it has a volume on the node. The other two must go on.
+func (c *trio) drain(etcd *example) {
+	defer c.explainFailure(etcd)
 	for _, job := range []string{"shop", "blog", "patroni"} {
-		c.does("task", "stop", "-detach", job)
+		c.cube("task", "stop", "-detach", job) // It is missing if only this example runs.
 	}
-	node := c.of(redis.job)[0].NodeName
-	failures := c.whileWriting(redis, func() {
-		c.does("node", "drain", "-detach", node)
-		waittest.Eventually(c.t, "the member has moved", generous, func() error {
-			if now := c.of(redis.job); len(now) != 3 || len(placedOn(now, node)) > 0 {
-				return errors.New(names(now))
-			}
-			return nil
-		})
-	})
-	c.t.Log("writes that failed during the move:", failures)
-	c.verify(redis)
-	c.cube("node", "drain", "-force", node)
+	c.cube("node", "drain", "-force", "n1")
 	waittest.Eventually(c.t, "etcd has two members left", generous, func() error {
 		if now := c.of(etcd.job); len(now) != 2 {
 			return errors.New(names(now))
@@ -156,6 +145,31 @@ func (c *trio) drain(etcd, redis *example) {
 		return nil
 	})
 	c.verify(etcd)
+	c.does("node", "eligibility", "-enable", "n1")
+}
+
+// move takes a member of the Redis Cluster to a fourth machine. The others must find it at its old address.
+func (c *trio) move(redis *example) {
+	defer c.explainFailure(redis)
+	c.verify(redis)
+	invitation := strings.TrimSpace(c.does("node", "invite", "-t", "{{.Invitation}}"))
+	n4 := &process{name: "n4", dir: filepath.Join(c.t.TempDir(), "n4"), log: &lockedBuffer{},
+		args: []string{"-client", "-join", "10.77.0.1", "-invite", invitation}}
+	c.bootOne(n4, 4)
+	c.loadImages([]*process{n4}, "redis")
+	waittest.Eventually(c.t, "n4 is ready", generous, func() error { return c.nodesReady(4) })
+
+	failures := c.whileWriting(redis, func() {
+		c.does("volume", "move", "-from", "n1", "-to", "n4", "data_redis")
+		waittest.Eventually(c.t, "the member has moved", generous, func() error {
+			if now := c.of(redis.job); len(now) != 3 || len(placedOn(now, "n4")) != 1 {
+				return errors.New(names(now))
+			}
+			return nil
+		})
+	})
+	c.t.Log("writes that failed during the move:", failures)
+	c.verify(redis)
 }
 
 // deploy runs an example. The variables for which updated returns true name version 2 of their images.
@@ -311,7 +325,7 @@ func newTrio(t *testing.T) *trio {
 	}
 	t.Cleanup(c.logFailure)
 	c.boot()
-	c.loadImages()
+	c.loadImages(c.servers, "shop", "postgres", "redis", "wordpress", "mariadb", "etcd", "patroni")
 	return c
 }
 
@@ -323,12 +337,17 @@ func (c *trio) in(t *testing.T) *trio {
 func (c *trio) boot() {
 	c.t.Helper()
 	for i, p := range c.servers {
-		p.host = c.router.attach(c.t, p.name, i+1)
-		p.host.disk, p.bind = p.dir+"-docker", p.host.ip
-		awaitText(c.t, "Docker's log", "API listen on", p.host.startDocker(c.t).String)
-		p.start(c.t)
+		c.bootOne(p, i+1)
 	}
 	waittest.Eventually(c.t, "all nodes are ready", generous, func() error { return c.nodesReady(3) })
+}
+
+func (c *trio) bootOne(p *process, number int) {
+	c.t.Helper()
+	p.host = c.router.attach(c.t, p.name, number)
+	p.host.disk, p.bind = p.dir+"-docker", p.host.ip
+	awaitText(c.t, "Docker's log", "API listen on", p.host.startDocker(c.t).String)
+	p.start(c.t)
 }
 
 func (c *trio) cutPower() {
@@ -341,10 +360,9 @@ func (c *trio) cutPower() {
 	c.boot()
 }
 
-// loadImages copies the images of .ci/example-images to all machines, and adds a version 2 of each.
-func (c *trio) loadImages() {
+// loadImages copies images of .ci/example-images to the machines, and adds a version 2 of each.
+func (c *trio) loadImages(machines []*process, names ...string) {
 	c.t.Helper()
-	names := []string{"shop", "postgres", "redis", "wordpress", "mariadb", "etcd", "patroni"}
 	archive := filepath.Join(c.t.TempDir(), "images.tar")
 	save := exec.Command("docker", "save", "-o", archive)
 	for _, name := range names {
@@ -354,8 +372,8 @@ func (c *trio) loadImages() {
 		c.t.Fatalf("%v: %s\nTo build the images, run: make tools", err, out)
 	}
 	var loading sync.WaitGroup
-	errs := make([]error, len(c.servers))
-	for i, p := range c.servers {
+	errs := make([]error, len(machines))
+	for i, p := range machines {
 		loading.Go(func() {
 			_, errs[i] = p.host.try(`docker load -i %s
 				for name in %s; do printf 'FROM cube/%%s:1\nENV VERSION=2' $name | docker build -qt cube/$name:2 -; done`,

@@ -11,7 +11,7 @@ import (
 	"cube/internal/lib/model"
 )
 
-// In addition to CPU and memory, instances use ports, volumes and sticky disks.
+// In addition to CPU and memory, instances use ports and volumes.
 
 // sharedPort is a static port that several jobs compete for. Only one instance per node can have it.
 const sharedPort = 8080
@@ -25,7 +25,7 @@ func volumesOf(machine int) []api.NodeVolume {
 	return []api.NodeVolume{{Name: "data", Path: "/data", SingleWriter: machine == 2, ReadOnly: machine == 3}}
 }
 
-// drawClaims adds random ports, volumes or a sticky disk to a task.
+// drawClaims adds random ports or volumes to a task, or makes it stop first.
 func (w *world) drawClaims(job *api.Job, task *api.Task) {
 	if !job.Type.EveryNode() && w.pick("static port", 3) == 0 {
 		task.Ports = append(task.Ports, api.Port{Label: "http", Static: sharedPort})
@@ -45,8 +45,6 @@ func (w *world) drawClaims(job *api.Job, task *api.Task) {
 		if job.Type != api.JobService {
 			return
 		}
-		task.EphemeralDisk = &api.EphemeralDisk{Sticky: true,
-			Move: rapid.SampledFrom([]string{api.DiskMoveMust, api.DiskMoveNever}).Draw(w.t, "move data")}
 		task.Update.Order, task.Migrate.Order = api.OrderStopFirst, api.OrderStopFirst
 		task.Update.Canary, task.Update.AutoPromote = 0, false
 	}
@@ -113,9 +111,8 @@ func (w *world) checkOwnData(m *machine, job *api.Job, row *model.AllocationRow,
 	w.written[slot] = m.id
 }
 
-// checkClaims checks a placement. It must have the required ports and volumes, and be on the node with the slot's
-// data if there is room.
-func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *model.Placement, p *model.Plan) {
+// checkClaims checks a placement. It must have the required ports and volumes.
+func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *model.Placement) {
 	t := s.JobVersion(job.Name, a.Version).Task(a.Task)
 	for i, want := range t.Ports {
 		if len(a.Ports) != len(t.Ports) || a.Ports[i].Label != want.Label || a.Ports[i].Host == 0 ||
@@ -128,41 +125,4 @@ func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *model.Placement, p
 			w.fatalf("%s[%d] was placed on %s: %s", t.Name, a.Slot, a.Node, lack)
 		}
 	}
-	last, ok := s.Row(a.Replaces)
-	if ok && t.Sticky() && !a.Beside && last.Phase != api.PhaseFailed && last.Node != a.Node &&
-		w.hasRoom(s, last.Node, t, p) {
-		w.fatalf("%s[%d] was placed on %s, although its data is on %s, which has room", t.Name,
-			a.Slot, a.Node, last.Node)
-	}
-}
-
-// hasRoom reports whether a node is guaranteed to have room for one more instance after a plan. If room is reserved, it
-// returns false.
-func (w *world) hasRoom(s *fsm.Snapshot, node string, t *api.Task, p *model.Plan) bool {
-	for e := range s.WithReservations() {
-		if len(e.Reservations) > 0 {
-			return false
-		}
-	}
-	for i := range p.Jobs {
-		if len(p.Jobs[i].Reservations) > 0 {
-			return false
-		}
-	}
-	for n, held := range s.Nodes() {
-		if n.ID != node || !n.Ready() {
-			continue
-		}
-		free := n.Resources.Sub(held)
-		for i := range p.Jobs {
-			for _, a := range p.Jobs[i].Placements {
-				if a.Node == node {
-					free = free.Sub(a.Held)
-				}
-			}
-		}
-		static := slices.ContainsFunc(t.Ports, func(p api.Port) bool { return p.Static != 0 })
-		return t.Reserved().Fits(free) && !static
-	}
-	return false
 }

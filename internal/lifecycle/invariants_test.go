@@ -66,7 +66,7 @@ func (w *world) checkPlan(s *fsm.Snapshot, p *model.Plan) {
 			w.fatalf("%s only launches other jobs, but was placed itself", job.Name)
 		}
 		for i := range j.Placements {
-			w.checkClaims(s, job, &j.Placements[i], p)
+			w.checkClaims(s, job, &j.Placements[i])
 		}
 		for _, t := range job.Tasks {
 			w.checkStops(s, job, t, j)

@@ -29,7 +29,7 @@ func (w *world) move(b api.RebalanceBudget) bool {
 	for _, m := range moves {
 		row, _ := s.Row(m.Allocation)
 		t := s.Job(m.Job).Task(m.Task)
-		if row.Health != api.HealthHealthy || row.Disconnected || t.Sticky() || len(t.Volumes) > 0 ||
+		if row.Health != api.HealthHealthy || row.Disconnected || len(t.Volumes) > 0 ||
 			t.Migrate.Order == api.OrderStopFirst || !s.Node(m.To).Ready() {
 			w.fatalf("%s[%d] #%d must not move to %s: %s, %+v", m.Task, m.Slot, m.Allocation, m.To, row.Health, t)
 		}

@@ -248,7 +248,7 @@ func keyOrder() []string {
 		route path method headers body attempts interval timeout start_period success_before_passing
 		failures_before_critical restart_after unlimited delay delay_function max_delay mode
 		max_parallel order min_healthy_time healthy_deadline progress_deadline canary auto_promote auto_revert
-		source destination access read_only sticky move
+		source destination access read_only
 		attribute operator value weight cpu memory disk device
 		build artifact env network resources volume ephemeral_disk dispatch_payload restart reschedule update migrate check
 		depends_on constraint affinity spread config periodic parameterized meta task`)

@@ -1,8 +1,6 @@
 package convert
 
-import (
-	"github.com/hashicorp/hcl/v2/hclsyntax"
-)
+import "github.com/hashicorp/hcl/v2/hclsyntax"
 
 // group represents a Nomad task group. Cube has no groups, so group settings are copied to each task.
 type group struct {
@@ -17,7 +15,6 @@ type group struct {
 	// listeners maps port labels to the tasks that are assumed to listen on them. It only covers ports that are not
 	// listed in any driver config.
 	listeners map[string]*hclsyntax.Block
-	disk      *node                       // the ephemeral_disk block, if any
 	claims    map[string]*hclsyntax.Block // volumes, by name
 }
 

@@ -87,9 +87,6 @@ func (t *nomadTask) groupSettings() {
 			t.out.children = append(t.out.children, s.clone())
 		}
 	}
-	if t.group.disk != nil {
-		t.out.children = append(t.out.children, t.group.disk.clone())
-	}
 }
 
 // readPayload converts the dispatch_payload block.

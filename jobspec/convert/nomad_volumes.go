@@ -119,19 +119,17 @@ func (t *nomadTask) readClaims() {
 	})
 }
 
-// readDisk reads the group's ephemeral disk. If the disk is sticky, Nomad preserves the data in /alloc/data.
+// readDisk reads the group's ephemeral disk. Nomad can hand /alloc/data to the next instance. In Cube, that takes a
+// volume, which also ties the instance to its node, so the user has to choose it.
 func (r *reader) readDisk(g *group) {
 	r.copyAs("size", g.settings, "disk")
-	sticky, _ := r.constant("sticky")
-	migrate, _ := r.constant("migrate")
-	if sticky != "true" && migrate != "true" {
-		return
-	}
-	g.disk = &node{key: "ephemeral_disk", origin: r.line, isBlock: true, what: r.path}
-	g.disk.attr("destination", `"/alloc/data"`, r.line)
-	g.disk.attr("sticky", "true", r.line)
-	if migrate != "true" {
-		g.disk.attr("move", `"never"`, r.line)
+	for _, key := range []string{"sticky", "migrate"} {
+		if a := r.attr(key); a != nil {
+			if value, _ := plainText(a.Expr); value != "false" {
+				r.drop(a.NameRange.Start.Line, r.path+"."+key, "a new instance starts without the files in /alloc/data",
+					`to keep them, add volume "data" { destination = "/alloc/data" }`)
+			}
+		}
 	}
 }
 

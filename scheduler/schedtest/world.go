@@ -514,11 +514,6 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	}))
 }
 
-// StickyDisk implements State. A World keeps no record of disks.
-func (w *World) StickyDisk(*model.AllocationRow) model.PreviousAllocation {
-	return model.PreviousAllocation{}
-}
-
 // AllVolumeBindings implements State.
 func (w *World) AllVolumeBindings() []api.VolumeBinding { return w.bindings }
 

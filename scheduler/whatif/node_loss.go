@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"cube/api"
-	"cube/api/reason"
 	"cube/internal/lib/model"
 	"cube/scheduler"
 )
@@ -79,8 +78,7 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 			if t.Missing > 0 && out.Missing == 0 {
 				slot := m.firstMissing(p, t.Task)
 				out.Instance, out.Lacks = api.InstanceName(p.Job, t.Task, slot), nearestFilter(t.Explanation)
-				sticky := t.Explanation != nil && reason.Has(t.Explanation.Note, reason.AwaitsDataNode)
-				if volume := volumeOnNode(d, d.Job(p.Job), t.Task, slot, out.ID); volume != "" || sticky {
+				if volume := volumeOnNode(d, d.Job(p.Job), t.Task, slot, out.ID); volume != "" {
 					// The closest match is the lost node itself, so its filter would hide the real reason.
 					out.Lacks = api.Filter{Kind: api.FilterVolumeData, Name: volume}
 				}
@@ -253,7 +251,7 @@ func (c *census) provablyFits(room *scheduler.Headroom, node int) bool {
 	var jobs []string
 	for _, at := range c.on[node] {
 		job := c.tasks[at].job.Name
-		if c.updating[job] || c.tasks[at].job.Together || c.tasks[at].task.MovesData() {
+		if c.updating[job] || c.tasks[at].job.Together {
 			return false
 		}
 		if !slices.Contains(jobs, job) {

@@ -185,7 +185,7 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cu
 		if address := snapshot.ServiceAddress(slot); address.IsValid() {
 			assignment.Address = address.String()
 		}
-		assignPrevious(snapshot, row, &assignment)
+		assignment.Moved = isMoved(snapshot, row)
 		assignment.HadVolumes = hadVolumes(snapshot, row)
 		resp.Assignments = append(resp.Assignments, assignment)
 		size += assignmentBytes(&assignment)
@@ -199,15 +199,24 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cu
 			size += len(spec.Body)
 		}
 	}
-	if len(resp.Assignments) > 0 {
-		resp.StickyDisks = snapshot.StickyDisksOn(r.Node)
-	}
 	return resp, nil
+}
+
+// isMoved returns the value of model.Assignment.Moved.
+func isMoved(s *fsm.Snapshot, row *model.AllocationRow) bool {
+	if row.Desired != api.DesiredRun {
+		return false
+	}
+	previous, ok := s.Row(row.Replaces)
+	if !ok || previous.Version != row.Version || previous.Node == row.Node {
+		return false
+	}
+	return previous.Live() || previous.Desired == api.DesiredStop
 }
 
 // assignmentBytes estimates the encoded size of an assignment whose names are long.
 func assignmentBytes(a *model.Assignment) int {
-	return 128 * (2 + len(a.Ports) + len(a.Devices) + int(min(a.Previous.Allocation, 1)) + len(a.HadVolumes))
+	return 128 * (2 + len(a.Ports) + len(a.Devices) + len(a.HadVolumes))
 }
 
 // hadVolumes returns the allocation's volumes that its node must not create, because it has reported them before.

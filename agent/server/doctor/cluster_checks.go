@@ -169,17 +169,14 @@ func checkNodeLoss(f *Facts, found *findings) {
 		return
 	}
 	for _, n := range loss.Critical {
-		if n.Lacks.Kind == api.FilterVolumeData && n.Lacks.Name == "" {
-			found.add(warning("Some instances need their sticky disks",
-				"If the node fails, they stay down until it returns or you let them start empty.",
-				`If the program can rebuild its data, set move = "never". Otherwise, use a volume with backups.`),
-				n.Name, "%s keeps its data in a sticky disk", n.Instance)
-			continue
-		}
 		if n.Lacks.Kind == api.FilterVolumeData {
 			if !slices.ContainsFunc(f.Data, func(d api.VolumeData) bool { return d.NodeID == n.ID && d.Job != "" }) {
+				volume := "a volume"
+				if n.Lacks.Name != "" {
+					volume = "volume " + n.Lacks.Name
+				}
 				found.add(boundInstance("Add backup {} to the volume block, or have the program replicate its data."),
-					n.Name, "%s keeps its data in volume %s", n.Instance, n.Lacks.Name)
+					n.Name, "%s keeps its data in %s", n.Instance, volume)
 			}
 			continue
 		}

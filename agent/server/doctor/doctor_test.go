@@ -270,10 +270,6 @@ func faults() []fault {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo,
 				Critical: []api.NodeLoss{{ID: "0123abcd4567", Name: "n1", Missing: 3, Instance: "web[2]"}}}
 		}},
-		{"warning node-loss n1", "queue[0] keeps its data in a sticky disk", `move = "never"`, func(c cluster) {
-			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
-				{Name: "n1", Missing: 1, Instance: "queue[0]", Lacks: api.Filter{Kind: api.FilterVolumeData}}}}
-		}},
 		{"warning node-loss n1", "1, such as ml[0]", "requirement (device gpu)", func(c cluster) {
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{
 				{Name: "n1", Missing: 1, Instance: "ml[0]", Lacks: api.Filter{Kind: api.FilterDevice, Name: "gpu"}}}}

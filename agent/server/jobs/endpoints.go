@@ -111,8 +111,7 @@ func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequ
 		return nil, err
 	}
 	keep := s.volumes.KeptByRestart(ctx, name, r, w.Consent)
-	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep,
-		StartEmpty: slices.Contains(w.Consent.Loss, name)}, w)
+	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
 }
 
 // ListJobs implements api.Jobs.

@@ -45,7 +45,7 @@ func (s *Service) PurgeJob(_ context.Context, name string, w api.WriteMeta) erro
 		}
 		ended = ended[purgeBatchSize:]
 	}
-	command := &fsm.Reap{Allocations: ended, Jobs: []string{name}, Purge: true}
+	command := &fsm.Reap{Allocations: ended, Jobs: []string{name}}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return err
 	}

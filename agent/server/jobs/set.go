@@ -88,9 +88,6 @@ func freshPaths(snapshot *fsm.Snapshot, j *api.Job) map[string]bool {
 		if snapshot.Job(j.Name) != nil {
 			break
 		}
-		if t.Sticky() {
-			fresh[t.EphemeralDisk.Destination] = true
-		}
 		for _, r := range t.Volumes { // Of a host volume, it would get another node's directory.
 			fresh[r.Destination] = fresh[r.Destination] || r.Access == api.AccessSingleWriter
 		}
@@ -101,9 +98,6 @@ func freshPaths(snapshot *fsm.Snapshot, j *api.Job) map[string]bool {
 // replacedData says which data the old job has at one of the fresh paths, or returns "".
 func replacedData(old *api.Job, fresh map[string]bool) string {
 	for _, t := range old.Tasks {
-		if t.Sticky() && fresh[t.EphemeralDisk.Destination] {
-			return "would start without its data in the sticky disk of " + t.Name
-		}
 		for _, v := range t.Volumes {
 			if !v.Reads() && fresh[v.Destination] {
 				return "would start without its data in volume " + v.Source

@@ -149,8 +149,7 @@ func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 		if err := check.NewVersion(j); err != nil {
 			return explainRouteError(ctx, err, j)
 		}
-		// Also authorize the current version. The new version inherits its sticky disks, and the job can later be
-		// reverted to the current version.
+		// Also authorize the current version, because the job can later be reverted to it.
 		if err := cmp.Or(check.ReplacedVersion(j.Name), s.authorizePriority(check.Permissions, j)); err != nil {
 			return err
 		}

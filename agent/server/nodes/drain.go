@@ -84,8 +84,7 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 			continue
 		}
 		expired := !now.Before(n.Drain.Deadline)
-		if s.DrainDue(n, now.UnixNano()) &&
-			(expired || len(pendingDataMigrations(s, n))+len(leavingVolumes(s, n)) == 0) {
+		if s.DrainDue(n, now.UnixNano()) && (expired || len(leavingVolumes(s, n)) == 0) {
 			due = append(due, n.ID)
 			continue
 		}
@@ -100,25 +99,6 @@ func DueDrains(s *fsm.Snapshot, now time.Time) (due []string, deadline time.Time
 		}
 	}
 	return due, deadline
-}
-
-// pendingDataMigrations returns the instances that have moved off n but whose data hasn't been fetched by their
-// replacements yet. The drain waits for these migrations because a drained machine is likely to be shut down.
-func pendingDataMigrations(s *fsm.Snapshot, n *api.Node) (out []api.DrainingInstance) {
-	for holder, row := range s.WantedStickyDisks(n.ID) {
-		if row.Node == n.ID && (row.Live() || row.Desired != api.DesiredStop) {
-			continue
-		}
-		i := api.DrainingInstance{Allocation: s.Text().Format(holder),
-			Name: api.InstanceName(row.Job, row.Task, row.Slot), Desired: api.DesiredStop, Phase: api.PhaseComplete}
-		i.Waits = i.Name + " has no replacement yet, and its data is still on this node"
-		if row.Live() {
-			i.Successor, i.Node, i.Health = s.Text().Format(row.ID), s.NodeName(row.Node), row.Health
-			i.Waits = i.Name + " is starting on " + i.Node + " and still has to copy its data from this node"
-		}
-		out = append(out, i)
-	}
-	return out
 }
 
 // leavingVolumes returns the volumes that are being copied off n. The drain also waits for these copies to finish.

@@ -34,9 +34,6 @@ func DrainStatus(s *fsm.Snapshot, n *api.Node) *api.DrainStatus {
 			out.Left = append(out.Left, drainProgress(s, job, &row))
 		}
 	}
-	if stage := n.Drain.Stage; stage == api.DrainMoving || stage == api.DrainSystem {
-		out.Left = append(out.Left, pendingDataMigrations(s, n)...)
-	}
 	out.Volumes = leavingVolumes(s, n)
 	slices.SortStableFunc(out.Left, func(a, b api.DrainingInstance) int {
 		return cmp.Or(cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name)) // web[9] before web[10]

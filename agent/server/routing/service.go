@@ -111,7 +111,7 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 }
 
 func lostState(j *api.Job, task string) model.EndpointState {
-	if t := j.Task(task); t.Sticky() || len(j.BoundVolumes(t)) > 0 {
+	if len(j.BoundVolumes(j.Task(task))) > 0 {
 		return model.EndpointLostWriter
 	}
 	return model.EndpointLost

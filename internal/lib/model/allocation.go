@@ -64,7 +64,6 @@ type AllocationStatus struct {
 	// min_healthy_time. The field is 0 unless the task is Reloadable.
 	ProvenVersion uint64         `json:",omitempty"`
 	ImageVolumes  ImageVolumeUse `json:",omitempty"`
-	HasDisk       bool           `json:",omitempty"` // the allocation has taken over its slot's sticky disk
 }
 
 // ProgressLess reports whether progress (r1, p1) comes before (r2, p2). Restarts are compared first, then phases. A

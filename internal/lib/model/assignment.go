@@ -1,8 +1,6 @@
 package model
 
-import (
-	"cube/api"
-)
+import "cube/api"
 
 // Assignment is an allocation as sent to its node.
 type Assignment struct {
@@ -17,9 +15,7 @@ type Assignment struct {
 	// SkipDrain tells the node not to wait for open connections. It applies only to DesiredStop.
 	SkipDrain bool
 	// Moved is set if the allocation replaces an instance that is migrating from another node (see Task.MigrateTimes).
-	Moved bool
-	// Previous is the allocation that has the slot's sticky disk. It is zero if the slot has none yet.
-	Previous PreviousAllocation
+	Moved    bool
 	Ports    []api.PortBinding
 	Devices  []api.DeviceClaim
 	Restarts uint32 // last recorded restart count; the node resumes counting from here
@@ -28,14 +24,6 @@ type Assignment struct {
 	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
 	HadVolumes []string
 	Address    string // the address of the slot; empty if it has none
-}
-
-// PreviousAllocation describes an earlier allocation in the same slot.
-type PreviousAllocation struct {
-	Allocation api.ID
-	Node       string // node ID
-	NodeName   string
-	Abandoned  bool `json:",omitempty"` // a user has given up its data
 }
 
 // Directive tells a node what to do with an instance in its inventory.

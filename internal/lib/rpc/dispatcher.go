@@ -104,7 +104,6 @@ type PollAnswer struct {
 	Register    bool // the node must register before it can receive assignments
 	Assignments []model.Assignment
 	Specs       []JobSpec // job specs for the instances that should be running
-	StickyDisks []api.ID  // all allocations whose data the node must keep; only set along with Assignments
 	Servers     []string  // RPC addresses of the servers
 	NoLeader    bool      // this server has no known leader; the node may try another server
 	Excess      float64   // fraction of this server's sessions that should move to other servers

@@ -48,10 +48,6 @@ func encodePollAnswer(p *PollAnswer) []byte {
 		w.Bytes(p.Specs[i].Body)
 	}
 	w.assignments(p.Assignments)
-	w.Uvarint(uint64(len(p.StickyDisks)))
-	for _, id := range p.StickyDisks {
-		w.Uvarint(uint64(id))
-	}
 	return w.B
 }
 
@@ -65,10 +61,6 @@ func decodePollAnswer(b []byte) (*PollAnswer, error) {
 		p.Specs[i] = JobSpec{Job: r.String(), Version: r.Uvarint(), Body: r.Bytes()}
 	}
 	p.Assignments = r.assignments()
-	p.StickyDisks = wire.Slice[api.ID](r.Count(1))
-	for i := range p.StickyDisks {
-		p.StickyDisks[i] = api.ID(r.Uvarint())
-	}
 	return p, r.done()
 }
 
@@ -76,7 +68,7 @@ func decodePollAnswer(b []byte) (*PollAnswer, error) {
 // together. They are delta-encoded to save space.
 func (w *layoutWriter) assignments(list []model.Assignment) {
 	w.Uvarint(uint64(len(list)))
-	var job, task, label, kind, node, nodeName string
+	var job, task, label, kind string
 	last := api.ID(0)
 	for i := range list {
 		a := &list[i]
@@ -107,12 +99,6 @@ func (w *layoutWriter) assignments(list []model.Assignment) {
 			w.String(d.ID)
 			w.Varint(int64(d.Share))
 		}
-		w.Uvarint(uint64(a.Previous.Allocation))
-		if a.Previous.Allocation != 0 {
-			w.name(&node, a.Previous.Node)
-			w.name(&nodeName, a.Previous.NodeName)
-			w.Bool(a.Previous.Abandoned)
-		}
 		w.Uvarint(uint64(len(a.HadVolumes)))
 		for _, volume := range a.HadVolumes {
 			w.String(volume)
@@ -126,7 +112,7 @@ func (r *layoutReader) assignments() []model.Assignment {
 		return nil
 	}
 	list := make([]model.Assignment, n)
-	var job, task, label, kind, node, nodeName string
+	var job, task, label, kind string
 	last := api.ID(0)
 	for i := range list {
 		a := &list[i]
@@ -146,10 +132,6 @@ func (r *layoutReader) assignments() []model.Assignment {
 		a.Devices = wire.Slice[api.DeviceClaim](r.Count(3))
 		for k := range a.Devices {
 			a.Devices[k] = api.DeviceClaim{Type: r.name(&kind), ID: r.String(), Share: int(r.Varint())}
-		}
-		if id := api.ID(r.Uvarint()); id != 0 {
-			a.Previous = model.PreviousAllocation{Allocation: id, Node: r.name(&node), NodeName: r.name(&nodeName),
-				Abandoned: r.Bool()}
 		}
 		a.HadVolumes = wire.Slice[string](r.Count(1))
 		for k := range a.HadVolumes {

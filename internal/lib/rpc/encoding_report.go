@@ -33,7 +33,6 @@ func (w *layoutWriter) report(p *Report) {
 		w.Uvarint(s.ProvenVersion)
 		w.Uint8(uint8(s.Routing))
 		w.Uint8(uint8(s.ImageVolumes))
-		w.Bool(s.HasDisk)
 	}
 }
 
@@ -52,7 +51,6 @@ func (r *layoutReader) report(p *Report) {
 		s.ProvenVersion = r.Uvarint()
 		s.Routing = model.RoutingState(r.Uint8())
 		s.ImageVolumes = model.ImageVolumeUse(r.Uint8())
-		s.HasDisk = r.Bool()
 	}
 }
 

@@ -44,9 +44,6 @@ type Worker interface {
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)
 	// SetEdgeMode returns once the node has saved the mode and opened its ports. The node then registers again.
 	SetEdgeMode(ctx context.Context, mode api.EdgeMode) error
-	// EphemeralDisk streams a terminal allocation's sticky directory. If the taken argument is true, it deletes the
-	// directory instead and returns nil. See DataMigrator.
-	EphemeralDisk(ctx context.Context, allocation api.ID, taken bool) (io.ReadCloser, error)
 	// Volume performs one step of creating, moving or deleting a volume.
 	Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error)
 	// SendVolume streams the contents of the named volume in the format defined by package client/migrate. The volume

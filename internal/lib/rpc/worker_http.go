@@ -18,20 +18,16 @@ import (
 )
 
 const (
-	pathPing          = "/v1/worker/ping"
-	pathStats         = "/v1/worker/stats"
-	pathUsage         = "/v1/worker/usage"
-	pathImageData     = "/v1/worker/image-data"
-	pathTag           = "/v1/worker/tag"
-	pathRequests      = "/v1/worker/requests"
-	pathEdgeMode      = "/v1/worker/edge-mode"
-	pathVolume        = "/v1/worker/volume"
-	pathLogs          = "/v1/worker/logs/"           // followed by the numeric ID of the allocation
-	pathExec          = "/v1/worker/exec/"           // followed by the numeric ID of the allocation
-	pathEphemeralDisk = "/v1/worker/ephemeral-disk/" // followed by the numeric ID of the allocation
-	// pathFetch is a path prefix. It is followed by the IDs of the requesting node, the new allocation and the previous
-	// allocation.
-	pathFetch = "/v1/dispatch/ephemeral-disk/"
+	pathPing      = "/v1/worker/ping"
+	pathStats     = "/v1/worker/stats"
+	pathUsage     = "/v1/worker/usage"
+	pathImageData = "/v1/worker/image-data"
+	pathTag       = "/v1/worker/tag"
+	pathRequests  = "/v1/worker/requests"
+	pathEdgeMode  = "/v1/worker/edge-mode"
+	pathVolume    = "/v1/worker/volume"
+	pathLogs      = "/v1/worker/logs/" // followed by the numeric ID of the allocation
+	pathExec      = "/v1/worker/exec/" // followed by the numeric ID of the allocation
 )
 
 type requestTotals = map[string]RequestTotal
@@ -94,13 +90,6 @@ func NewWorkerHandler(worker Worker) http.Handler {
 			return worker.Exec(ctx, id, req)
 		})
 	}))
-	serveData := withAllocID(func(w http.ResponseWriter, r *http.Request, id api.ID) {
-		serveDirectory(w, r, func(ctx context.Context, copied bool) (io.ReadCloser, error) {
-			return worker.EphemeralDisk(ctx, id, copied)
-		})
-	})
-	r.Get(pathEphemeralDisk+"{id}", serveData)
-	r.Delete(pathEphemeralDisk+"{id}", serveData)
 	volumeDataRoutes(r, worker)
 	volumeBackupRoutes(r, worker)
 	return r
@@ -211,10 +200,6 @@ func (w worker) Volume(ctx context.Context, c model.VolumeChange) (*model.Volume
 // maxSeedBody has room for two listings in base64.
 const maxSeedBody = 3 * seed.MaxListingBytes
 
-func (w worker) EphemeralDisk(ctx context.Context, allocation api.ID, copied bool) (io.ReadCloser, error) {
-	return fetch(ctx, w.http, pathEphemeralDisk+strconv.FormatUint(uint64(allocation), 10), "the node", copied)
-}
-
 const pathFacts = "/v1/worker/facts"
 
 // maxFactsBody is the maximum size of a node's facts, in bytes. The limit is low because the leader decodes responses
@@ -231,9 +216,17 @@ const pathVolumeData = "/v1/worker/volume-data/"
 // volumeDataRoutes registers the routes that the leader uses to copy volumes between nodes.
 func volumeDataRoutes(r chi.Router, worker Worker) {
 	r.Get(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
-		serveDirectory(w, r, func(ctx context.Context, _ bool) (io.ReadCloser, error) {
-			return worker.SendVolume(ctx, chi.URLParam(r, "name"))
-		})
+		in, err := worker.SendVolume(r.Context(), chi.URLParam(r, "name"))
+		if err != nil {
+			httpio.WriteError(w, err)
+			return
+		}
+		defer in.Close()
+		w.Header().Set("Content-Type", "application/x-tar")
+		w.WriteHeader(http.StatusOK)
+		if _, err := io.CopyBuffer(struct{ io.Writer }{w}, in, make([]byte, 128<<10)); err != nil {
+			panic(http.ErrAbortHandler) // Abort the response so that the client knows the archive is incomplete.
+		}
 	})
 	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
@@ -248,7 +241,19 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 }
 
 func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
-	return fetch(ctx, w.http, pathVolumeData+name, "the node", false)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cube"+pathVolumeData+name, nil)
+	if err != nil {
+		return nil, fmt.Errorf("failed to create volume request: %w", err)
+	}
+	resp, err := w.http.Do(req)
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "no response from the node: %w", err)
+	}
+	if resp.StatusCode/100 != 2 {
+		defer resp.Body.Close()
+		return nil, httpio.ResponseError(resp, "the node")
+	}
+	return resp.Body, nil
 }
 
 func (w worker) ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error {

@@ -101,8 +101,14 @@ func (*node) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error
 
 func (*node) ImageData(context.Context, []api.ID) ([]model.ImageData, error) { return nil, nil }
 
-func (*node) SendVolume(context.Context, string) (io.ReadCloser, error) {
-	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+func (*node) SendVolume(_ context.Context, name string) (io.ReadCloser, error) {
+	switch name {
+	case "missing":
+		return nil, api.Errorf(api.CodeNotFound, "no such volume")
+	case "broken":
+		return io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrClosedPipe))), nil
+	}
+	return io.NopCloser(strings.NewReader("files of " + name)), nil
 }
 
 func (*node) ReceiveVolume(context.Context, model.VolumeChange, io.Reader) error {
@@ -114,17 +120,7 @@ func (*node) Volume(_ context.Context, c model.VolumeChange) (*model.VolumeDone,
 	return &model.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
 		Made: &made}, Kept: c.NoUndo}, nil
 }
-func (*node) EphemeralDisk(_ context.Context, id api.ID, taken bool) (io.ReadCloser, error) {
-	switch {
-	case id == 0:
-		return nil, api.Errorf(api.CodeNotFound, "no such allocation")
-	case taken:
-		return nil, nil
-	case id == 1: // simulate a broken stream
-		return io.NopCloser(io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrClosedPipe))), nil
-	}
-	return io.NopCloser(strings.NewReader(fmt.Sprint("of ", id))), nil
-}
+
 func (*node) Logs(_ context.Context, id api.ID, r api.LogRequest) (io.ReadCloser, error) {
 	if id == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "no such allocation")
@@ -148,3 +144,25 @@ func (*node) SearchLogs(context.Context, LogSearch) (iter.Seq[api.LogEntry], err
 }
 
 func (*node) History(context.Context, HistoryQuery) (*History, error) { return &History{}, nil }
+
+func TestSendVolume(t *testing.T) {
+	server := httptest.NewServer(NewWorkerHandler(&node{}))
+	defer server.Close()
+	fetch := func(name string) ([]byte, error) {
+		in, err := NewWorker(redirect{server.URL}).SendVolume(t.Context(), name)
+		if err != nil {
+			return nil, err
+		}
+		defer in.Close()
+		return io.ReadAll(in)
+	}
+	if got, err := fetch("db"); string(got) != "files of db" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+	if _, err := fetch("missing"); api.CodeOf(err) != api.CodeNotFound {
+		t.Errorf("missing volume: %v", err)
+	}
+	if got, err := fetch("broken"); err == nil {
+		t.Errorf("an interrupted stream succeeded: %q", got)
+	}
+}

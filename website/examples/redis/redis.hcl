@@ -16,13 +16,11 @@ task "redis" {
     "--appendonly", "yes", "--appendfsync", "always",
   ]
 
-  ephemeral_disk {
+  volume "data" {
     destination = "/data"
-    sticky      = true
-    move        = "must" # a drain takes the data along, and a member never starts without it
+    replicated  = true # each member gets its own
   }
-
-  spread { attribute = "node.name" }
+  constraint { distinct_hosts = true }
 
   port "db" { to = 6379 }
 

@@ -38,39 +38,27 @@ func (c *reconciler) restartsWithData(slots []slot) bool {
 	})
 }
 
-// fillSticky fills vacant slots whose previous instance left data on a node. That node is reused if the new instance
-// fits and the previous instance did not fail on it.
-func (c *reconciler) fillSticky(r *request, slots []slot, vacant slotState) (placed int) {
+// fillOnSameNodes fills vacant slots whose previous instance left data on a node. That node is reused if the new
+// instance fits and the previous instance did not fail on it.
+func (c *reconciler) fillOnSameNodes(r *request, slots []slot, vacant slotState) (placed int) {
 	for i := range slots {
 		s := &slots[i]
 		if s.state != vacant || s.last == nil || c.budget == 0 || !c.withinQuota(r, s) {
 			continue
 		}
-		for _, node := range c.nodesWithData(r.task, s) {
-			if !r.forSlot(s.number).feasible.has(node) {
-				continue
-			}
-			if given, ok := r.grantOn(node); ok {
-				c.put(r, s, node, given)
-				placed++
-				break
-			}
+		node := s.last.NodeOrdinal
+		if node < 0 || slices.Contains(s.retry.avoid(c.view), int32(node)) {
+			continue
+		}
+		if !r.forSlot(s.number).feasible.has(node) {
+			continue
+		}
+		if given, ok := r.grantOn(node); ok {
+			c.put(r, s, node, given)
+			placed++
 		}
 	}
 	return placed
-}
-
-// nodesWithData returns the nodes that a slot prefers, best first. If its last instance never got the sticky disk, the
-// disk's node comes first: the disk may be too large to move.
-func (c *reconciler) nodesWithData(t *api.Task, s *slot) (nodes []int) {
-	disk := c.state.StickyDisk(s.last)
-	if t.Sticky() && !disk.Abandoned && disk.Node != s.last.Node && c.view.node(disk.Node) != nil {
-		nodes = append(nodes, c.view.ordinal(disk.Node))
-	}
-	if last := s.last.NodeOrdinal; last >= 0 && !slices.Contains(s.retry.avoid(c.view), int32(last)) {
-		nodes = append(nodes, last)
-	}
-	return nodes
 }
 
 // leftImageData reports whether an instance has ended by a fault, and left data in its image's VOLUME on a living node.
@@ -136,18 +124,15 @@ func (c *reconciler) awaitNodesWithData(t *api.Task, slots []slot) (first api.Re
 }
 
 func (c *reconciler) whyAwaited(t *api.Task, row *model.AllocationRow) api.Reason {
-	if row.Phase != api.PhaseLost || row.Desired != api.DesiredRun || !c.down(row) {
+	if !c.lostWithImageData(row) || !c.down(row) {
 		return ""
 	}
 	n := c.view.nodes[row.NodeOrdinal]
-	waits := reason.AwaitsDataNode.New(api.InstanceName(c.job.Name, t.Name, row.Slot), n.Name)
-	if disk := c.state.StickyDisk(row); t.MovesData() && disk.Allocation == row.ID && !disk.Abandoned {
-		return reason.Join(waits, reason.DataRequired.New(c.job.Name, t.Name, row.Slot))
-	}
 	due := n.StatusAt.Add(imageDataWait)
-	if !c.lostWithImageData(row) || !due.After(time.Unix(0, c.options.Now)) {
+	if !due.After(time.Unix(0, c.options.Now)) {
 		return ""
 	}
 	c.wake(due)
+	waits := reason.AwaitsDataNode.New(api.InstanceName(c.job.Name, t.Name, row.Slot), n.Name)
 	return reason.Join(waits, reason.ImageDataExpires.New(imageDataWait, c.job.Name, t.Name, row.Slot))
 }
