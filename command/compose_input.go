@@ -97,9 +97,6 @@ func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file 
 	if err != nil {
 		return api.Submission{}, failed(err, "reading the Compose project")
 	}
-	for _, f := range job.Findings {
-		fmt.Fprintln(s.Stderr, printable(f.String()))
-	}
 	v.project.secret = p.SecretFiles
 	s.compose = &composeInput{p, job}
 	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil

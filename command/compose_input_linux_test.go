@@ -1,6 +1,9 @@
 package command
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestComposeProjectsStayApart(t *testing.T) {
 	withCluster(t, 0, func(u user) {
@@ -32,5 +35,28 @@ func TestComposeProjectsStayApart(t *testing.T) {
 		run(1, "web", "", "")
 		u.follows("first run")
 		run(0, "web", "", "")
+	})
+}
+
+func TestFirstRunWithProxyLabelsSaysWhatMakesRoutes(t *testing.T) {
+	withCluster(t, 0, func(u user) {
+		d := seedDir{u, u.t.TempDir()}
+		for _, run := range []struct {
+			project, label string
+			hints          int
+		}{
+			{"wiki", "traefik.enable=true", 1},
+			{"wiki", "traefik.enable=true", 0},
+			{"wiki", "traefik.docker.network=proxy", 0},
+			{"shop", "team=shop", 0},
+			{"shop", "traefik.enable=true", 1},
+		} {
+			service := "{image: a, labels: [" + run.label + "]}"
+			d.write("compose.yaml", "{name: "+run.project+", services: {a: "+service+", b: "+service+"}}")
+			u.types(0, "run", "-detach", d.dir)
+			if got := u.stderr.String(); strings.Count(got, "x-cube") != run.hints {
+				u.t.Errorf("%+v: got %q", run, got)
+			}
+		}
 	})
 }

@@ -54,13 +54,28 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 				"To open it, add public = true to port %q. To hide this warning, add public = false.", p.Label))
 		}
 	}
-	labels, _ := t.Config["labels"].(map[string]any)
-	for name := range labels {
-		if strings.HasPrefix(name, "traefik.") {
-			warn("Cube's edge ignores traefik.* labels", "Unless you run Traefik, use a route block.")
-			return
+}
+
+// LabelWarnings says what makes routes when a job first gets Traefik's labels. It says so only once, because the labels
+// are right for those who run Traefik. current is nil for a new job.
+func LabelWarnings(current, j *api.Job) []api.Problem {
+	if !hasTraefikLabels(j) || (current != nil && hasTraefikLabels(current)) {
+		return nil
+	}
+	return []api.Problem{JobWarning(j.Name, fmt.Sprintf("job %q: Cube makes no routes from traefik.* labels", j.Name),
+		"Unless you run Traefik, add routes under x-cube in a Compose file, or a route block in a task file.")}
+}
+
+func hasTraefikLabels(j *api.Job) bool {
+	for _, t := range j.Tasks {
+		labels, _ := api.OptionStringMap(t.Config["labels"])
+		for name := range labels {
+			if strings.HasPrefix(name, "traefik.") {
+				return true
+			}
 		}
 	}
+	return false
 }
 
 func warnAboutHooks(t *api.Task, warn func(summary, hint string)) {

@@ -21,8 +21,6 @@ func TestTaskWarnings(t *testing.T) {
 	for _, c := range [][2]string{
 		{route, "no effect"},
 		{route + "update { canary = 1 }", ""},
-		{`config { labels = { "traefik.enable" = "true" } }`, "ignores traefik.*"},
-		{`config { labels = { team = "shop" } }`, ""},
 		{"count = 3\nprestart \"db\" { args = [\"rails\", \"db:migrate\"] }", "use a release block"},
 		{"count = 3\nprestart \"warm-cache\" {}", ""},
 		{`port "sql" { static = 5432 }`, "add public = true"},

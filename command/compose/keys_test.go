@@ -32,7 +32,7 @@ func honoredKeys() map[string]string {
 		"services.*.configs.[].":                    fileUse,
 		"services.*.secrets.[].":                    fileUse,
 		"services.*.depends_on.*.":                  "condition required restart",
-		"services.*.deploy.":                        "labels replicas resources restart_policy restart_policy.condition restart_policy.max_attempts",
+		"services.*.deploy.":                        "replicas resources restart_policy restart_policy.condition restart_policy.max_attempts",
 		"services.*.deploy.resources.":              "limits limits.cpus limits.memory limits.pids reservations",
 		"services.*.deploy.resources.reservations.": "memory devices devices.[].capabilities devices.[].count devices.[].driver",
 		"services.*.devices.[].":                    "permissions source target",
@@ -56,7 +56,8 @@ func keysWithoutEffect() map[string]string {
 			services.*.ports.[].app_protocol services.*.ports.[].mode services.*.ports.[].name
 			services.*.build.secrets.[].gid services.*.build.secrets.[].mode services.*.build.secrets.[].uid`,
 		"they are for Swarm": `networks.*.attachable services.*.deploy.endpoint_mode services.*.deploy.mode
-			services.*.deploy.placement services.*.deploy.resources.reservations.generic_resources
+			services.*.deploy.labels services.*.deploy.placement
+			services.*.deploy.resources.reservations.generic_resources
 			services.*.deploy.restart_policy.delay services.*.deploy.restart_policy.window
 			services.*.deploy.rollback_config services.*.deploy.update_config
 			services.*.deploy.resources.reservations.cpus`,

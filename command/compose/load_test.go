@@ -88,7 +88,7 @@ func TestGolden(t *testing.T) {
 				t.Errorf("a secret is visible in:\n%s", got)
 			}
 			if err == nil {
-				got += fmt.Sprintf("\nvariables: %q\nvolumes: %v\nfindings: %v\n", job.Variables, job.Volumes, job.Findings)
+				got += fmt.Sprintf("\nvariables: %q\nvolumes: %v\n", job.Variables, job.Volumes)
 			}
 			golden := strings.TrimSuffix(path, ".txtar") + ".golden"
 			if *rewrite {
@@ -219,6 +219,6 @@ func TestGuides(t *testing.T) {
 	want := jobspec.Outline([]byte(shown), "", nil)[0].Tasks[0]
 	diff := cmp.Diff(want.Routes, task.Routes, cmpopts.IgnoreFields(api.Route{}, "Port"))
 	if diff != "" || task.Ports[0].To != want.Ports[0].To {
-		t.Errorf("Traefik's labels give the ports %v, and these differences in the routes:\n%s", task.Ports, diff)
+		t.Errorf("x-cube gives the ports %v, and these differences in the routes:\n%s", task.Ports, diff)
 	}
 }

@@ -69,7 +69,7 @@ type compose struct {
 }
 
 // Compose writes the task file that means the same as the project. If there is none, the error has a line for each key
-// that is in the way. Findings only inform.
+// that is in the way.
 func Compose(p *Project, o Options) (*ComposeJob, error) {
 	c := &compose{conversion: conversion{Options: o, draft: &node{isBlock: true}}, project: p,
 		variables: map[int]string{}, owners: map[string]string{}}
@@ -105,10 +105,6 @@ func (c *compose) validate() (_ *ComposeJob, err error) {
 	}
 	if len(c.refusals) > 0 {
 		return nil, api.Errorf(api.CodeInvalid, "%s", strings.Join(c.refusals[:min(len(c.refusals), 20)], "\n"))
-	}
-	for _, f := range c.findings {
-		f.File, f.Line = c.project.Position(f.What)
-		c.out.Findings = append(c.out.Findings, f)
 	}
 	c.out.Outside = c.outside
 	c.out.HCL, err = jobspec.Format(text, c.FileName)

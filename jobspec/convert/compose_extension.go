@@ -52,7 +52,7 @@ func (s *service) writeRoute(route any, key string) {
 	}
 	b := s.task.block("route", take("host")+take("path"), 0).named(key)
 	if port := take("port"); settings["redirect"] == nil {
-		b.attr("port", s.routePort(port, key, "write it as in {host: example.com, port: 80}"), 0)
+		b.attr("port", s.routePort(port, key), 0)
 	}
 	if _, found := settings["password_secret"]; found {
 		b.attr("password", "secret("+quote(take("password_secret"))+")", 0)

@@ -29,8 +29,6 @@ func (c *compose) writeNetwork(name, label string) {
 	n, key := c.project.Networks[name], "networks."+name
 	b := &node{key: "network", label: label, isBlock: true, what: key}
 	switch {
-	case slices.ContainsFunc(c.services, func(s *service) bool { return s.proxyNetwork == name }):
-		c.warn(0, key, "Cube's routes replace Traefik, so this network only connects the project's services", "")
 	case bool(n.External):
 		b.attr("external", quote(n.Name), 0)
 	case cmp.Or(n.Driver, "bridge") != "bridge", cmp.Or(n.Ipam.Driver, "default") != "default":
@@ -97,7 +95,7 @@ func (s *service) writeNetworkMode() {
 	case mode == "bridge", mode == "default":
 		s.add("network", s.claim("network", "docker-bridge", "network_mode", s.key), "network_mode")
 	case shared && s.task.find("route") != nil:
-		s.refuse(s.key+".network_mode", "the network belongs to service %s: move the routes or Traefik labels there", short(other))
+		s.refuse(s.key+".network_mode", "the network belongs to service %s: move the routes there", short(other))
 	case shared:
 		s.set(s.config(), "network_mode", quote("task:"+s.out.Tasks[other]), "network_mode")
 	default:

@@ -92,8 +92,8 @@ func (s *service) addPort(p *portRange) *node {
 }
 
 // routePort returns the quoted label of a port in the container. An empty number means the service's only TCP port. If
-// there is no such port, it refuses the key with the advice.
-func (s *service) routePort(number, key, advice string) string {
+// there is no such port, it refuses the key.
+func (s *service) routePort(number, key string) string {
 	known := map[string]bool{}
 	for _, p := range s.ports {
 		if p.protocol == "tcp" {
@@ -108,7 +108,7 @@ func (s *service) routePort(number, key, advice string) string {
 	}
 	to, err := strconv.Atoi(number)
 	if err != nil {
-		s.refuse(key, "a route needs the number of the port in the container: %s", advice)
+		s.refuse(key, "a route needs the number of the port in the container: write it as in {host: example.com, port: 80}")
 		return ""
 	}
 	for _, p := range s.ports {

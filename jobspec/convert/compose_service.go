@@ -18,12 +18,11 @@ import (
 // service translates one service to a task.
 type service struct {
 	*compose
-	spec         types.ServiceConfig
-	key          string // such as services.web
-	task         *node
-	ports        []*portRange
-	backups      map[string]map[string]any // by the path in the container
-	proxyNetwork string                    // the external network that led to Traefik, which routes have replaced
+	spec    types.ServiceConfig
+	key     string // such as services.web
+	task    *node
+	ports   []*portRange
+	backups map[string]map[string]any // by the path in the container
 }
 
 func (s *service) write() {
@@ -38,7 +37,6 @@ func (s *service) write() {
 	s.set(s.task, "kill_timeout", duration(s.spec.StopGracePeriod, 10*time.Second), "stop_grace_period")
 	s.setMap(s.task, "env", s.spec.Environment.ToMapping(), "environment")
 	s.writePorts()
-	s.writeLabels()
 	s.writeExtension()
 	s.writeResources()
 	s.writeRestart()

@@ -28,6 +28,29 @@ func (t *nomadTask) readServices() {
 	})
 }
 
+// reportRoutingTags reports the tags with which a service asks a proxy for traffic.
+func reportRoutingTags(r *reader) {
+	a := r.attr("tags")
+	if a == nil {
+		return
+	}
+	line, what := a.NameRange.Start.Line, r.path+".tags"
+	tags, constant := plainTexts(a.Expr)
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(tags, func(tag string) bool {
+			return strings.HasPrefix(strings.ToLower(tag), prefix)
+		})
+	}
+	switch {
+	case has("traefik."):
+		r.drop(line, what, "Traefik tags are not supported", "add a route block with the same restrictions")
+	case has("urlprefix-"):
+		r.drop(line, what, "Fabio tags are not supported", "add a route block")
+	case !constant:
+		r.drop(line, what, "services have no tags", "if these configure a proxy, add a route block")
+	}
+}
+
 func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	r := t.open(b, t.path+".service")
 	name, ok := plainAttribute(b, "name")
@@ -36,7 +59,7 @@ func (t *nomadTask) readService(b *hclsyntax.Block, taken nameSet) {
 	}
 	port, _ := r.constant("port")
 	port = t.portOf(port, r.line)
-	t.readTags(r, port)
+	reportRoutingTags(r)
 	restarts := r.blocks("check_restart")
 	for _, c := range r.blocks("check") {
 		own := t.open(c, r.path+".check")

@@ -21,6 +21,7 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 		found = append(found, slices.Concat(
 			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
+			wording.LabelWarnings(current, j),
 			envFileWarnings(current, j),
 			lostSecretFiles(current, j),
 			outdatedSecrets(before, j),

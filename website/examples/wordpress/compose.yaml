@@ -27,9 +27,10 @@ services:
       WORDPRESS_DB_PASSWORD_FILE: /run/secrets/blog-password
     secrets: [blog-password]
     volumes: [html:/var/www/html]
-    labels:
-      traefik.http.routers.blog.rule: Host(`${DOMAIN:-blog.localhost}`)
-      traefik.http.services.blog.loadbalancer.server.port: 80
+    x-cube:
+      routes:
+        - host: ${DOMAIN:-blog.localhost}
+          port: 80
 
 secrets:
   blog-password:

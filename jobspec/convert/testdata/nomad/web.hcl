@@ -52,10 +52,6 @@ job "shop-web" {
       public = true
     }
 
-    route "web.example.com" {
-      port = "http"
-    }
-
     env {
       DB_URL   = "postgres://shop:${var.db_password}@db/shop"
       ADDRESS  = "${CUBE_ADDR_admin_ui}"
