@@ -70,7 +70,7 @@ func (a *Agent) tunnelStage() stage {
 
 // tunnelSummary returns the tunnel's line in the startup banner.
 func (a *Agent) tunnelSummary() string {
-	n := &api.Node{Attributes: map[string]string{}, Network: a.tunnel.Network()}
+	n := &api.Node{Attributes: map[string]string{}}
 	a.tunnel.Fingerprint(n)
 	return wording.Tunnel(n)
 }

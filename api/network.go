@@ -14,8 +14,7 @@ const DefaultNetworkRange = "198.18.0.0/15"
 // The first quarter of the range is for the containers' own addresses, which are only valid on their machine. The
 // second quarter is for nodes, and the upper half for services and slots. Those mean the same on every node.
 type Network struct {
-	Range    netip.Prefix `json:",omitzero"`  // read it with Prefix
-	NoTunnel bool         `json:",omitempty"` // nodes reach each other at their own addresses, without encryption
+	Range netip.Prefix `json:",omitzero"` // read it with Prefix
 }
 
 // Complete validates the settings and removes a default range, so that equal settings compare as equal.
@@ -86,7 +85,7 @@ func AddressAt(p netip.Prefix, offset uint32) netip.Addr {
 // NodeNetwork is what the servers tell a node about the private network when it registers.
 type NodeNetwork struct {
 	Network
-	// Address is the node's private address. It is only set if the node has a tunnel and the cluster uses tunnels.
+	// Address is the node's private address. It is only set if the node has a tunnel.
 	Address netip.Addr `json:",omitzero"`
 }
 

@@ -14,15 +14,14 @@ func TestNetworkSettings(t *testing.T) {
 		}
 		set(1, "-range", "10.0.0.0/8")
 		u.complains("Choose a range that your machines don't use")
-		set(1, "-tunnel", "no")
-		u.complains("must be on or off")
+		set(1, "-tunnel", "off")
+		u.complains("unknown flag -tunnel", "cube operator doctor")
 
-		set(0, "-tunnel", "off")
 		set(0, "-range", "100.80.0.0/15")
 		u.runs(0, fakeTask("web"))
-		set(1, "-tunnel", "on")
+		set(1, "-range", "100.90.0.0/15")
 		u.complains("Stop all jobs")
 		u.types(0, "operator", "network", "status")
-		u.shows("= off", "100.80.0.0/17", "100.80.128.0/17", "100.81.0.0/16")
+		u.shows("100.80.0.0/17", "100.80.128.0/17", "100.81.0.0/16")
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"net/netip"
 	"reflect"
 	"testing"
 	"time"
@@ -172,7 +173,7 @@ func everyCommand() []*Command {
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},
 		&DeleteImage{api.ImageRemoval{Namespace: "shop", Image: "web:7"}},
 		&ExpireImages{},
-		&SetNetwork{api.Network{NoTunnel: true}},
+		&SetNetwork{api.Network{Range: netip.MustParsePrefix("100.80.0.0/15")}},
 		&RewindClock{To: 1},
 		&SetNotifyReceivers{Receivers: []string{"notify/ops"}},
 		&RecordBackupFailure{api.BackupError{To: "/b", Message: "full"}},

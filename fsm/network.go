@@ -19,9 +19,6 @@ func (b *SetNetwork) apply(s *state, _ string) Result {
 	if network == s.network {
 		return s.done()
 	}
-	if n := s.nodeThatNeedsTunnel(); n != nil && network.NoTunnel {
-		return refused(s.index, api.Errorf(api.CodeConflict, "node %s has the public address %s, so other nodes can only reach its instances through the tunnel. First set its -bind to a private address", n.Name, n.Address))
-	}
 	for row := range s.nodes.rows.Scan {
 		if row.live > 0 {
 			return refused(s.index, api.Errorf(api.CodeConflict, "node %s has instances, which would lose their addresses. Stop all jobs, change the setting, and run them again", row.node.Name))
@@ -41,24 +38,6 @@ func (b *SetNetwork) apply(s *state, _ string) Result {
 		s.touch(WatchKey{Table: TableNodes, Key: row.id})
 	}
 	return s.done()
-}
-
-// nodeThatNeedsTunnel returns a node that uses the tunnel on a public address, unless all nodes share one machine.
-func (t *tables) nodeThatNeedsTunnel() (found *api.Node) {
-	machines := map[string]bool{}
-	for row := range t.nodes.rows.Scan {
-		n := row.node
-		if own, _ := netip.ParseAddr(n.Address); own.IsGlobalUnicast() && n.Status != api.NodeDown {
-			machines[n.Address] = true
-			if n.Network.Address.IsValid() && !api.IsPrivate(own) {
-				found = n
-			}
-		}
-	}
-	if len(machines) < 2 {
-		return nil
-	}
-	return found
 }
 
 // Network returns the settings of the private network.
@@ -84,7 +63,7 @@ func (s *state) joinNetwork(n *api.Node) error {
 	if err := s.checkTunnel(n); err != nil {
 		return err
 	}
-	if s.network.NoTunnel || n.Tunnel == (api.NodeTunnel{}) {
+	if n.Tunnel == (api.NodeTunnel{}) {
 		return nil
 	}
 	pool := s.network.Nodes()

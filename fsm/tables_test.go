@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -123,8 +124,11 @@ func sharesMemory(a, b reflect.Value) bool {
 	case reflect.Array:
 		return sharesMemory(a.Index(0), b.Index(0))
 	case reflect.Struct:
+		if a.Type() == reflect.TypeFor[time.Time]() || a.Type() == reflect.TypeFor[netip.Addr]() {
+			return false // These point to values that never change.
+		}
 		for i := range a.NumField() {
-			if a.Type() != reflect.TypeFor[time.Time]() && sharesMemory(a.Field(i), b.Field(i)) {
+			if sharesMemory(a.Field(i), b.Field(i)) {
 				return true
 			}
 		}
@@ -154,7 +158,7 @@ func summary(v reflect.Value) string {
 func otherTablesStory(t failer) *cluster {
 	c := newCluster(t)
 	c.ok(&RaiseFSMVersion{Version: 1})
-	c.ok(&SetNetwork{api.Network{NoTunnel: true}})
+	c.ok(&SetNetwork{api.Network{Range: netip.MustParsePrefix("100.80.0.0/15")}})
 	c.ok(&SetNotifyReceivers{Receivers: []string{"notify/ops"}})
 	c.ok(&SetUIHost{api.UIHost{Host: "cube.test"}})
 	c.ok(&GrantRestartLock{Server: "s1", Boot: 7})

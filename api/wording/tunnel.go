@@ -14,11 +14,8 @@ func Tunnel(n *api.Node) string {
 	const exposed = ", so tasks' traffic between machines is not encrypted"
 	const open = ", and their ports are open to anyone who can reach the machine"
 	kind := api.TunnelKind(n.Attributes[api.AttributeTunnel])
-	switch {
-	case n.Network.NoTunnel:
-		return "none: it is turned off for the cluster" + exposed
-	case n.Attributes[api.AttributeTunnelTrouble] != "":
-		return "down: " + n.Attributes[api.AttributeTunnelTrouble]
+	if trouble := n.Attributes[api.AttributeTunnelTrouble]; trouble != "" {
+		return "down: " + trouble
 	}
 	return map[api.TunnelKind]string{
 		api.TunnelKernel:       fmt.Sprintf("WireGuard (kernel), UDP port %d", n.Tunnel.Port),
@@ -35,7 +32,7 @@ func TunnelDownProblem(n *api.Node) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
 		Reason: n.Name + " can't run its tunnel: " +
 			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
-		Hint: "Fix this on the machine. If your network is already private, see 'cube operator network set -h'."}
+		Hint: "Fix this on the machine."}
 }
 
 // NoTunnelProblem describes a node without a tunnel in a cluster whose other nodes have one.

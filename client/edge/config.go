@@ -36,7 +36,7 @@ type Config struct {
 type Settings struct {
 	NodeID   string
 	Dev      bool        // the process exits with the agent
-	Network  api.Network // only has the range; the Supervisor fills it in
+	Network  api.Network // the Supervisor fills it in
 	Ingress  IngressSettings
 	LogLevel string
 	LogJSON  bool

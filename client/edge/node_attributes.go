@@ -81,9 +81,6 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 
 // networkProblems returns what is wrong with the machine's network. s.mu must be held.
 func (s *Supervisor) networkProblems(latest *status) (problems []string) {
-	if network := s.table.network(); network.NoTunnel && !network.LAN.IsValid() && s.cfg.Address.IsGlobalUnicast() {
-		problems = append(problems, "other nodes can't reach this node's instances, because its address is public and the tunnel is off. Give the node a private address, or run 'cube operator network set -tunnel on'")
-	}
 	// The tunnel's routes can hide a part of another network before the node has a block, and a VPN can come up later.
 	if network := s.table.network(); s.blockErr == nil && (network.Address.IsValid() || latest.DNS.IsValid()) {
 		if err := vip.CheckUnused(network.Prefix()); err != nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
@@ -82,9 +81,7 @@ func Serve() int {
 		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
 		fixed: status{Settings: in.Settings, Build: in.Build},
 	}
-	p.table.IPOptions = &table.IPOptions{Naming: vip.RecipientOption, Direct: func(to netip.Addr) bool {
-		return in.Settings.Network.Nodes().Contains(to) || to.IsLoopback() || api.IsLoopbackAlias(to.String())
-	}}
+	p.table.IPOptions = vip.RecipientOption
 	stopped, stop := stopContext(in.Settings.Dev)
 	defer stop()
 	p.stopped = stopped

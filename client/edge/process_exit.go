@@ -140,7 +140,7 @@ func StopGuarded(dir string) (running, guarded bool, err error) {
 	var table savedTable
 	if call(context.Background(), dir, request{Method: methodTable}, &table) == nil {
 		n := table.network()
-		guarded = len(n.Members) > 0 && (n.Address.IsValid() || n.NoTunnel) && terminate(dir)
+		guarded = len(n.Members) > 0 && n.Address.IsValid() && terminate(dir)
 	}
 	running, err = Stop(dir)
 	return running || guarded, guarded, err

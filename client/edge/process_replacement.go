@@ -9,8 +9,6 @@ import (
 	"reflect"
 	"strings"
 	"syscall"
-
-	"cube/api"
 )
 
 // ensureProcess starts a process unless an up-to-date one is running. If the start fails, any outdated process keeps
@@ -24,7 +22,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	old, table, oldProblem := s.status, s.table, s.startProblem
 	s.mu.Unlock()
 	in := startup{Settings: s.cfg.Settings, Build: s.build, Table: table}
-	in.Settings.Network = api.Network{Range: table.network().Range}
+	in.Settings.Network = table.network().Network
 	if s.current != nil && old.Settings.Network != in.Settings.Network {
 		s.stopOutdated()
 		s.current.conn.Close()

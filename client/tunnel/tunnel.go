@@ -239,7 +239,7 @@ func (t *Tunnel) reconcile() error {
 	if _, err := os.Stat(t.cfg.Dir); errors.Is(err, os.ErrNotExist) {
 		return errors.Join(fmt.Errorf("%s was deleted. Restart the agent", t.cfg.Dir), t.close(baseRoutes(network)))
 	}
-	if t.removed || network.NoTunnel {
+	if t.removed {
 		return t.close(baseRoutes(network))
 	}
 	t.chooseEndpoints(time.Now())

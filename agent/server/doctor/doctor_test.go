@@ -155,10 +155,6 @@ func faults() []fault {
 			c.n2.Node.Network.Address = netip.MustParseAddr("198.18.128.2")
 			c.n1.Facts.SmallPaths = []model.PathMTU{{Peer: c.n2.Node.Network.Address, MTU: 1276}}
 		}},
-		{"warning encryption n1", "public address", "-tunnel on", func(c cluster) {
-			c.n1.Node.Address = "203.0.113.1"
-			c.n1.Node.Network.NoTunnel, c.n2.Node.Network.NoTunnel = true, true
-		}},
 		{"warning encryption n2", "without root", "as root", func(c cluster) {
 			c.n2.Node.Address = "10.0.0.2"
 			c.n2.Node.Attributes[api.AttributeTunnel] = string(api.TunnelUnprivileged)

@@ -52,16 +52,13 @@ func checkEncryption(f *Facts, found *findings) {
 	if !slices.ContainsFunc(f.Nodes, func(m Machine) bool { return m.Node.Address != f.Nodes[0].Node.Address }) {
 		return
 	}
-	shared := netip.MustParsePrefix("100.64.0.0/10") // used by VPNs such as Tailscale
 	for _, m := range f.Nodes {
 		n := m.Node
-		switch address, _ := netip.ParseAddr(n.Address); {
-		case !address.IsGlobalUnicast() || n.Status == api.NodeDown:
-		case n.Network.NoTunnel && !address.IsPrivate() && !shared.Contains(address):
-			found.add(warning(summary, reason, "Stop all jobs, and run 'cube operator network set -tunnel on'."),
-				m.Name, "the tunnel is off, but %s is a public address", address)
-		case !n.Network.NoTunnel && n.Tunnel == api.NodeTunnel{} && wording.Tunnel(n) != "":
-			found.add(warning(summary, reason, "Run the agent and Docker as root. If your network is already private, run 'cube operator network set -tunnel off'."), m.Name, "tunnel: %s", wording.Tunnel(n))
+		if address, _ := netip.ParseAddr(n.Address); !address.IsGlobalUnicast() || n.Status == api.NodeDown {
+			continue
+		}
+		if why := wording.Tunnel(n); n.Tunnel == (api.NodeTunnel{}) && why != "" {
+			found.add(warning(summary, reason, "Run the agent and Docker as root."), m.Name, "tunnel: %s", why)
 		}
 	}
 }

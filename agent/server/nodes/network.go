@@ -3,7 +3,6 @@ package nodes
 import (
 	"cmp"
 	"context"
-	"strconv"
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
@@ -24,7 +23,7 @@ func (s *Service) SetNetwork(_ context.Context, n api.Network, w api.WriteMeta) 
 	if err := cmp.Or(n.Complete(), s.replica.CheckWrite(w)); err != nil {
 		return nil, err
 	}
-	w = auditlog.About(w, n.Prefix().String(), auditlog.Fields("tunnel", strconv.FormatBool(!n.NoTunnel)))
+	w = auditlog.About(w, n.Prefix().String(), "")
 	if _, err := s.replica.Apply(&fsm.SetNetwork{Network: n}, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}

@@ -42,7 +42,7 @@ func versionOf(s *model.Service) uint64 {
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
 		address := e.Address.As16()
-		h = mix(mix(h, uint64(e.ID)), e.Version<<1|bit(e.Unnamed))
+		h = mix(mix(h, uint64(e.ID)), e.Version<<2|bit(e.Unprotected)<<1|bit(e.Unnamed))
 		h = mix(mix(h, binary.BigEndian.Uint64(address[:])), binary.BigEndian.Uint64(address[8:]))
 		h = mix(h, uint64(e.Slot)<<32|uint64(e.State)<<16|uint64(e.Distance)<<8|bit(e.Canary)<<1|bit(e.Alias.IsValid()))
 		for _, port := range e.Ports {

@@ -26,11 +26,12 @@ type endpoint struct {
 }
 
 type instance struct {
-	id      api.ID
-	version uint64
-	slot    uint32
-	state   model.EndpointState
-	early   bool // see model.RoutingEarly
+	id          api.ID
+	version     uint64
+	slot        uint32
+	state       model.EndpointState
+	early       bool // see model.RoutingEarly
+	unprotected bool // see model.Endpoint
 	location
 	address netip.Addr
 	alias   netip.Addr
@@ -84,6 +85,15 @@ func (c *Cache) patch(id api.ID, row *model.AllocationRow) {
 	}
 }
 
+func (c *Cache) isContainer(row *model.AllocationRow) bool {
+	job := c.snapshot.JobVersion(row.Job, row.Version)
+	if job == nil {
+		return false
+	}
+	task := job.Task(row.Task)
+	return task != nil && task.Driver == "docker"
+}
+
 func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	state, listed := row.EndpointState()
 	if !listed && row.Wanted() && row.Phase == api.PhaseRunning {
@@ -102,10 +112,16 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 	}
 	e := instance{id: row.ID, version: row.Version, slot: row.Slot, state: state, location: locationOf(node),
 		address: address.WithZone(""), early: row.Early()}
-	if job := c.snapshot.JobVersion(row.Job, row.Version); address.IsLoopback() && job != nil {
-		if task := job.Task(row.Task); task != nil && task.Driver == "docker" {
+	switch {
+	case node.Network.Address.IsValid(): // A node with a tunnel starts nothing without its rules.
+	case address.IsLoopback():
+		if c.isContainer(row) {
 			e.alias, _ = netip.ParseAddr(node.LoopbackAlias())
 		}
+	case node.Attributes[api.AttributeUnprotected] != "":
+		e.unprotected = true
+	case node.Attributes[api.AttributeTunnel] == string(api.TunnelRemoteEngine):
+		e.unprotected = c.isContainer(row)
 	}
 	return e, true
 }

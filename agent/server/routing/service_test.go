@@ -105,3 +105,26 @@ func TestSomeLostInstancesAreNoLastResort(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyPortsWithoutRulesAreUnprotected(t *testing.T) {
+	remote := map[string]string{api.AttributeTunnel: string(api.TunnelRemoteEngine)}
+	noRules := map[string]string{api.AttributeUnprotected: "true"}
+	for name, tt := range map[string]struct {
+		tunnel     api.NodeTunnel
+		attributes map[string]string
+		want       bool
+	}{
+		"tunnel":        {tunnel: databaseNode().Tunnel, attributes: noRules},
+		"dev":           {attributes: map[string]string{api.AttributeTunnel: string(api.TunnelDev)}},
+		"no root":       {attributes: noRules, want: true},
+		"remote engine": {attributes: remote, want: true},
+	} {
+		n := databaseNode()
+		n.Tunnel = tt.tunnel
+		n.Attributes = tt.attributes
+		_, c, _ := startDatabase(t, n, port("db", 5432))
+		if got := c.service().Endpoints[0].Unprotected; got != tt.want {
+			t.Errorf("%s: Unprotected is %t, want %t", name, got, tt.want)
+		}
+	}
+}

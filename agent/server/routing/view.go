@@ -146,7 +146,7 @@ func (c *Cache) render(v *view) (*model.Service, time.Duration) {
 			out.Endpoints = append(out.Endpoints, model.Endpoint{ID: e.id, Slot: e.slot, Address: e.address,
 				Alias: e.alias, Ports: s.layout.hostPorts(e), State: state,
 				Distance: v.follower.distance(e.location), Canary: e.version == s.canary,
-				Unnamed: int(e.slot) >= named, Version: e.version})
+				Unnamed: int(e.slot) >= named, Version: e.version, Unprotected: e.unprotected})
 		}
 	}
 	slices.SortFunc(out.Endpoints, func(a, b model.Endpoint) int { return cmp.Compare(a.ID, b.ID) })

@@ -15,13 +15,14 @@ type Backend struct {
 	ID   api.ID
 	Addr netip.AddrPort
 
-	label     string // of the port
-	ipOptions *IPOptions
-	service   *Service
-	active    atomic.Int64
-	version   atomic.Uint64
-	removed   event
-	givenUp   event
+	label       string // of the port
+	ipOptions   func(api.ID) string
+	service     *Service
+	active      atomic.Int64
+	version     atomic.Uint64
+	unprotected atomic.Bool // see model.Endpoint
+	removed     event
+	givenUp     event
 
 	// The fields below are guarded by service.mu.
 	state        model.EndpointState
@@ -47,6 +48,7 @@ func newEvent() event {
 }
 
 func (b *Backend) update(e model.Endpoint, port api.ServicePort, now time.Time) {
+	b.unprotected.Store(e.Unprotected)
 	if e.State.Lost() {
 		b.doubted.fire()
 	} else if b.state.Lost() {

@@ -23,7 +23,7 @@ const (
 // Dial opens a TCP connection. If that fails, it is safe to try another backend. This one is ejected, unless the
 // fault is this machine's.
 func (b *Backend) Dial(ctx context.Context) (*net.TCPConn, error) {
-	options := b.ipOptions.of(b)
+	options := b.options()
 	// Dialer.DialTCP would bind a local port first. Nothing else on the machine could use that port until TIME_WAIT
 	// ends, so about 470 connections per second would use up all ports.
 	conn, err := dialerWith(options, b.connectTimeout()).DialContext(ctx, "tcp", b.Addr.String())
@@ -68,7 +68,7 @@ func (b *Backend) HasAlternative() bool {
 
 // DialUDP returns a socket that sends to the backend.
 func (b *Backend) DialUDP() (*net.UDPConn, error) {
-	conn, err := dialerWith(b.ipOptions.of(b), 0).Dial("udp", b.Addr.String())
+	conn, err := dialerWith(b.options(), 0).Dial("udp", b.Addr.String())
 	if kind := b.shortageOf(err); kind != "" {
 		b.service.shortages.Record(kind)
 	}
@@ -78,7 +78,6 @@ func (b *Backend) DialUDP() (*net.UDPConn, error) {
 
 // Eject makes Service.Pick avoid the backend for a while. Other nodes and the servers are not notified.
 func (b *Backend) Eject() {
-	b.ipOptions.callFailed(b.Addr.Addr())
 	now := time.Now()
 	b.service.mu.Lock()
 	defer b.service.mu.Unlock()

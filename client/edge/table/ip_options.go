@@ -4,90 +4,17 @@ import (
 	"cmp"
 	"errors"
 	"net"
-	"net/netip"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
-
-	"cube/api"
 )
 
-const (
-	// probeTimeout lets the kernel repeat a lost packet once.
-	probeTimeout = 2 * time.Second
-	// probeWait is how long calls wait for the first probe of a machine. It is plenty for a private network.
-	probeWait = 250 * time.Millisecond
-	// probeInterval is how often a path that seems to drop options is tried again, while it is in use.
-	probeInterval = 10 * time.Second
-)
-
-// IPOptions decides which calls name their instance in an IPv4 option. Outside the tunnel, a router may drop such
-// packets, so it first probes the path to each machine. It is safe for concurrent use, and nil names nothing.
-type IPOptions struct {
-	// Naming returns the options that name an instance. A node must refuse every call that names the zero ID.
-	Naming func(api.ID) string
-	// Direct reports whether no router sees the packets to an address.
-	Direct func(netip.Addr) bool
-
-	paths sync.Map // a *path for each netip.Addr
-}
-
-// path is what the probes have found out about the way to a machine.
-type path struct {
-	carries  atomic.Bool
-	first    sync.Once
-	probedAt atomic.Pointer[time.Time]
-}
-
-// of returns the options for a call, or "". The first calls to a machine block for up to probeWait.
-func (o *IPOptions) of(b *Backend) string {
-	if to := b.Addr.Addr(); o == nil || !to.Is4() || !o.Direct(to) && !o.carried(b.Addr) {
+// options returns the IPv4 options that name the instance in a call, or "". A router may drop packets with options, so
+// they are left out where no firewall rule would read them.
+func (b *Backend) options() string {
+	if b.ipOptions == nil || !b.Addr.Addr().Is4() || b.unprotected.Load() {
 		return ""
 	}
-	return o.Naming(b.ID)
-}
-
-func (o *IPOptions) carried(to netip.AddrPort) bool {
-	known, _ := o.paths.LoadOrStore(to.Addr(), &path{})
-	p := known.(*path)
-	p.first.Do(func() {
-		select {
-		case <-o.probe(p, to):
-		case <-time.After(probeWait):
-		}
-	})
-	if !p.carries.Load() && time.Since(*p.probedAt.Load()) > probeInterval {
-		o.probe(p, to)
-	}
-	return p.carries.Load()
-}
-
-// probe calls nobody in the background. The channel is closed within probeTimeout.
-func (o *IPOptions) probe(p *path, to netip.AddrPort) <-chan struct{} {
-	p.probedAt.Store(new(time.Now()))
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		conn, err := dialerWith(o.Naming(0), probeTimeout).Dial("tcp", to.String())
-		if err == nil { // The node has no rules.
-			_ = conn.Close()
-		}
-		if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
-			p.carries.Store(true)
-		}
-	}()
-	return done
-}
-
-// callFailed forgets that a machine has ignored the probes, because it may just be down.
-func (o *IPOptions) callFailed(to netip.Addr) {
-	if o == nil {
-		return
-	}
-	if p, known := o.paths.Load(to); known && !p.(*path).carries.Load() {
-		o.paths.Delete(to)
-	}
+	return b.ipOptions(b.ID)
 }
 
 func dialerWith(options string, timeout time.Duration) *net.Dialer {

@@ -43,7 +43,7 @@ func newService(name string, now time.Time) *Service {
 func (s *Service) Spec() *model.Service { return s.spec.Load() }
 
 // update replaces the endpoints. Counters are preserved for existing backends.
-func (s *Service) update(spec *model.Service, ipOptions *IPOptions, now time.Time) {
+func (s *Service) update(spec *model.Service, ipOptions func(api.ID) string, now time.Time) {
 	type key struct {
 		label string
 		id    api.ID

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cube/api"
 	"cube/client/edge/outcome"
 	"cube/client/edge/shortage"
 	"cube/internal/lib/model"
@@ -18,9 +19,9 @@ import (
 
 // Table holds the latest routing data from the servers. The data never expires while the servers are unreachable.
 type Table struct {
-	// IPOptions go into the first packet of a connection to an instance, and into each datagram. The field is optional,
-	// and must be set before the first update.
-	IPOptions *IPOptions
+	// IPOptions returns the IPv4 options that name an instance. They go into the first packet of a connection, and into
+	// each datagram. The field is optional, and must be set before the first update.
+	IPOptions func(api.ID) string
 	// Outcomes records what the visitors of the ingress get.
 	Outcomes outcome.Recorder
 	// Shortages records what the proxies have run out of.

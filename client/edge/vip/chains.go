@@ -87,7 +87,7 @@ func (b *Block) chains(r Redirect) []chain {
 		hooked("local", filter, nftables.ChainHookOutput, filterPriority, []rule{checkRecipient()}),
 		plain(privateChain, privatePortRules(r.LAN)),
 		// A container must get its refusal before the guard of another client drops the packet.
-		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules(r.LAN)),
+		hooked("isolate", filter, nftables.ChainHookPrerouting, filterPriority-1, b.isolateRules()),
 		hooked("guard", filter, nftables.ChainHookPrerouting, filterPriority, b.guardRules(r.LAN)),
 		hooked("confine", filter, nftables.ChainHookInput, filterPriority, append(
 			[]rule{all.to(only(b.DNS())).protocol(unix.IPPROTO_UDP).port(r.DNS.UDP).accept()}, b.internalRules()...)),
@@ -156,7 +156,7 @@ func (b *Block) redirectRules(r Redirect) []rule {
 }
 
 // isolateRules decide what the block's containers and sandboxes may send.
-func (b *Block) isolateRules(lan netip.Addr) []rule {
+func (b *Block) isolateRules() []rule {
 	var all rule
 	ethernet := all.equals(meta(expr.MetaKeyIIFTYPE), binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...)
 	rules := []rule{b.foreign().accept(), neighborDiscovery().accept(), all.to(loopback()).drop()}
@@ -180,16 +180,6 @@ func (b *Block) isolateRules(lan netip.Addr) []rule {
 	for _, service := range metadataServices() {
 		users := versionOf(service.Addr()).memberSets(nil).metadata
 		rules = append(rules, all.to(service).listed(users).negated().goTo(refuseChain))
-	}
-	return append(rules, tagRules(lan)...)
-}
-
-// tagRules label an instance's calls into the LAN, because other nodes will see this node's address as the source.
-func tagRules(lan netip.Addr) (rules []rule) {
-	for _, network := range api.PrivateNetworks() {
-		if network.Contains(lan) {
-			rules = append(rules, rule{}.to(network).state(expr.CtStateBitNEW).tag(versionOf(lan)))
-		}
 	}
 	return rules
 }
@@ -239,7 +229,6 @@ func privatePortRules(lan netip.Addr) []rule {
 	if !lan.IsValid() {
 		return append(rules, all.drop())
 	}
-	rules = append(rules, all.tagged(versionOf(lan)).goTo(answerChain))
 	for _, bridge := range []string{"docker*", "podman*", "br-*"} {
 		rules = append(rules, all.in(bridge).toInterface().negated().drop())
 	}

@@ -178,7 +178,6 @@ func TestWithoutATunnelOnlyTheLANReachesPrivatePorts(t *testing.T) {
 	check(t, n.lan.Do(func() error { return other.Install(r, n.members) }))
 	n.expect(nil, nil, "10.0.0.2:20002")
 	n.expect(nil, n.web, "10.0.0.2:80")
-	n.expect(syscall.ECONNREFUSED, n.web, "10.0.0.2:20002")
 
 	n.sh(n.lan, "ip route add 10.0.0.1 dev eth0 src 45.0.0.1")
 	n.expect(nil, n.lan, "10.0.0.1:80")

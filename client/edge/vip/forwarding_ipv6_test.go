@@ -122,7 +122,7 @@ func TestForwardingKeepsRouterAdvertisements(t *testing.T) {
 	}
 }
 
-func TestWithoutATunnelContainersAreRecognizedOverIPv6(t *testing.T) {
+func TestWithoutATunnelTheLANReachesPrivatePortsOverIPv6(t *testing.T) {
 	if netnstest.Rerun(t) {
 		return
 	}
@@ -136,7 +136,7 @@ func TestWithoutATunnelContainersAreRecognizedOverIPv6(t *testing.T) {
 	netnstest.Sh(t, "(echo flush ruleset; nft list ruleset) >%s/rules; nft -f %[1]s/rules", t.TempDir())
 	n.expect(nil, nil, "[fd01::2]:20002")
 	n.expect(nil, n.web, "[fd01::2]:80")
-	n.expect(syscall.ECONNREFUSED, n.web, "[fd01::2]:20002")
+	n.expect(syscall.ECONNREFUSED, n.web, "[fd01::1]:20002")
 }
 
 func TestASandboxFollowsTheMachine(t *testing.T) {

@@ -61,7 +61,6 @@ func recipientRules() []rule {
 	ports, recipients := recipientSets(nil)
 	setPriority := &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: 1}
 	return []rule{
-		rule{}.equals(ipHeader(24, 4), recipientOf(0)...).toMachine().goTo(answerChain), // an edge's probe
 		{ipHeader(24, 4), setPriority},
 		rule{}.listed(ports).listed(recipients).negated().goTo(answerChain),
 		{&expr.Immediate{Register: 1, Data: native(0)}, setPriority},

@@ -30,15 +30,14 @@ func TestOldEntriesFailWithoutATunnel(t *testing.T) {
 		return other.Install(r, []driver.Member{{Key: driver.Key{Allocation: owner}, Hosts: []netip.Addr{r.LAN},
 			Ports: []driver.HostPort{{Number: 20002}}}})
 	}))
-	newEdge := func() *table.IPOptions {
-		return &table.IPOptions{Naming: RecipientOption, Direct: netip.Addr.IsLoopback}
-	}
-	call := func(options *table.IPOptions, id api.ID) error {
+	call := func(e model.Endpoint) error {
+		e.Address = r.LAN
+		e.Ports = []uint16{20002}
 		entries := table.New(false)
-		entries.IPOptions = options
+		entries.IPOptions = RecipientOption
 		entries.Apply(&rpc.RoutingUpdate{Services: []*model.Service{{Name: "db", Version: 1,
 			Ports:     []api.ServicePort{{Label: "sql"}},
-			Endpoints: []model.Endpoint{{ID: id, Address: r.LAN, Ports: []uint16{20002}}}}}})
+			Endpoints: []model.Endpoint{e}}}})
 		service, err := entries.Lookup(t.Context(), "db")
 		check(t, err)
 		backend, err := service.Pick(t.Context(), table.Request{Port: "sql"})
@@ -49,22 +48,16 @@ func TestOldEntriesFailWithoutATunnel(t *testing.T) {
 		}
 		return err
 	}
-	drop := func(match string) {
-		n.sh(n.lan, `nft 'add table ip router; add chain ip router in { type filter hook prerouting priority -300; }
-			flush chain ip router in; add rule ip router in `+match+` drop'`)
-	}
-
-	edge := newEdge()
-	drop("")
-	if call(edge, previous) == nil {
-		t.Fatal("the machine isn't down")
-	}
-	n.sh(n.lan, "nft delete table ip router")
-	if err := call(edge, previous); !errors.Is(err, syscall.ECONNREFUSED) {
+	if err := call(model.Endpoint{ID: previous}); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a call for the port's previous owner: got %v, want a refusal", err)
 	}
-	check(t, call(edge, owner))
+	check(t, call(model.Endpoint{ID: owner}))
 
-	drop("ip hdrlength gt 5") // as some clouds do
-	check(t, call(newEdge(), owner))
+	// Some clouds drop packets with options.
+	n.sh(n.lan, `nft 'add table ip router; add chain ip router in { type filter hook prerouting priority -300; }
+		add rule ip router in ip hdrlength gt 5 drop'`)
+	if call(model.Endpoint{ID: previous}) == nil {
+		t.Error("a call reached the port's next owner")
+	}
+	check(t, call(model.Endpoint{ID: owner, Unprotected: true}))
 }

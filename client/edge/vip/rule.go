@@ -132,35 +132,6 @@ func (r rule) admit() rule {
 
 func (r rule) admitted() rule { return r.hasBit(meta(expr.MetaKeyMARK), admittedMark) }
 
-// containerClass is a DSCP value that is reserved for local use (RFC 2474).
-const containerClass = 3
-
-// dscp returns the first two bytes of an IP header in which only the DSCP field is set.
-func (v ipVersion) dscp(value uint16) []byte {
-	if v == ip4 {
-		return binary.BigEndian.AppendUint16(nil, value<<2)
-	}
-	return binary.BigEndian.AppendUint16(nil, value<<6)
-}
-
-// tag labels a packet of the given version as a container's in a way that other machines can see.
-func (r rule) tag(v ipVersion) rule {
-	write := &expr.Payload{OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Len: 2,
-		SourceRegister: 1}
-	if v == ip4 {
-		write.CsumType, write.CsumOffset = expr.CsumTypeInet, 10
-	}
-	field := v.dscp(0x3f)
-	return r.and(ipHeader(0, 2), bitwise([]byte{^field[0], ^field[1]}, v.dscp(containerClass)), write)
-}
-
-func (r rule) tagged(v ipVersion) rule {
-	if v == ip4 { // nft only recognizes the field if no more bytes are loaded than it needs.
-		return r.version(v).masked(ipHeader(1, 1), v.dscp(0x3f)[1:], v.dscp(containerClass)[1:])
-	}
-	return r.version(v).masked(ipHeader(0, 2), v.dscp(0x3f), v.dscp(containerClass))
-}
-
 // clampMSS lowers the segment size that a new TCP connection announces to what fits its routes on this machine. A
 // task has one MTU, but the tunnel, a VPN or a second card may have a smaller one.
 func (r rule) clampMSS() rule {

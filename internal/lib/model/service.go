@@ -48,6 +48,8 @@ type Endpoint struct {
 	Canary   bool   `json:",omitempty"` // not yet promoted
 	Unnamed  bool   `json:",omitempty"` // the slot has no address, so its name doesn't resolve
 	Version  uint64 `json:",omitempty"` // of the job
+	// Unprotected says that the instance's node has no tunnel, and no firewall rules for the instance's ports.
+	Unprotected bool `json:",omitempty"`
 }
 
 // EndpointState determines when an endpoint receives traffic. The states are listed in order of preference. An endpoint

@@ -102,6 +102,7 @@ func (w *layoutWriter) service(s *model.Service) {
 		w.Uint8(uint8(e.Distance))
 		w.Bool(e.Canary)
 		w.Bool(e.Unnamed)
+		w.Bool(e.Unprotected)
 		w.Uvarint(e.Version)
 		w.Uvarint(uint64(len(e.Ports)))
 		for _, port := range e.Ports {
@@ -127,7 +128,7 @@ func (r *layoutReader) service() *model.Service {
 		last += api.ID(r.Varint())
 		e := model.Endpoint{ID: last, Slot: r.Uvarint32(), Address: r.address(), Alias: r.address(),
 			State: model.EndpointState(r.Uint8()), Distance: model.Distance(r.Uint8()), Canary: r.Bool(),
-			Unnamed: r.Bool()}
+			Unnamed: r.Bool(), Unprotected: r.Bool()}
 		e.Version = r.Uvarint()
 		e.Ports = wire.Slice[uint16](r.Count(2))
 		for k := range e.Ports {
