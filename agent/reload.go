@@ -84,10 +84,6 @@ func (a reloadTarget) ApplyLogLevel(c *config.Config) {
 
 func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.Notify.SetNotify(c.Server.Notify) }
 
-func (a reloadTarget) ApplyQuietHours(c *config.Config) {
-	_ = a.server.Rebalance.SetQuietHours(c.Server.QuietHours) // LoadConfig has already checked the value.
-}
-
 // ApplyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
 func (a reloadTarget) ApplyNodeSettings(c *config.Config) {
 	// LoadConfig has already validated the devices and volumes.

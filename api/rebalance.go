@@ -82,14 +82,10 @@ type SkipCount struct {
 type RebalanceStatus struct {
 	Stage     RebalanceStage `json:",omitempty"` // "" if no rebalance has ever run
 	By        string         `json:",omitempty"`
-	Automatic bool           `json:",omitempty"`
 	StartedAt time.Time      `json:",omitzero"`
 	EndedAt   time.Time      `json:",omitzero"`
 	Budget    RebalanceBudget
 	Moves     []MoveView // never nil
-	// QuietUntil is the end of the current quiet hours. It is only set while automatic rebalancing is paused for quiet
-	// hours.
-	QuietUntil time.Time `json:",omitzero"`
 }
 
 // MoveView is the API representation of a move.
@@ -154,18 +150,15 @@ const (
 // making room for a single small instance.
 func DefaultRebalanceBudget() RebalanceBudget { return RebalanceBudget{MaxMoves: 2, MinGain: 5} }
 
-// DefaultRebalancePer is the default rate limit interval for automatic rebalances.
-const DefaultRebalancePer = 10 * time.Minute
-
 // Check returns an error if the budget is invalid.
 func (b *RebalanceBudget) Check() error {
 	switch {
 	case b.MaxMoves < 1 || b.MaxMoves > MaxRebalanceMoves:
-		return Errorf(CodeInvalid, "%w", outOfRange("max_moves", 1, MaxRebalanceMoves, b.MaxMoves))
+		return Errorf(CodeInvalid, "%w", outOfRange("max-moves", 1, MaxRebalanceMoves, b.MaxMoves))
 	case b.Per < 0 || b.Per > MaxRebalancePer:
 		return Errorf(CodeInvalid, "%w", outOfRange("per", 0, MaxRebalancePer, b.Per))
 	case !(b.MinGain > 0) || b.MinGain > maxMinGain:
-		return Errorf(CodeInvalid, "min_gain must be positive and at most %d, got %g", maxMinGain, b.MinGain)
+		return Errorf(CodeInvalid, "min-gain must be positive and at most %d, got %g", maxMinGain, b.MinGain)
 	}
 	return nil
 }

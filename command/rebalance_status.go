@@ -19,9 +19,6 @@ func showRebalance(ctx context.Context, s *session, cluster api.Cluster, read *r
 		return err
 	}
 	s.print(printable(rebalanceText(status, s.Now())) + "\n")
-	if end := status.QuietUntil; !end.IsZero() {
-		s.print(fmt.Sprintf("Automatic rebalancing is paused for quiet hours, which end in %s. To rebalance now, run 'cube rebalance'\n", duration(end.Sub(s.Now()))))
-	}
 	if len(status.Moves) == 0 {
 		return nil
 	}
@@ -131,10 +128,7 @@ func rebalanceText(status *api.RebalanceStatus, now time.Time) string {
 		return "No rebalance has been run yet"
 	}
 	text := "Rebalance"
-	switch {
-	case status.Automatic:
-		text += " started automatically"
-	case status.By != "":
+	if status.By != "" {
 		text += " by " + status.By
 	}
 	text += ": " + movedText(status)

@@ -89,9 +89,9 @@ func TestRebalanceErrors(t *testing.T) {
 			"-status -min-gain 3":      "-status cannot be combined with -min-gain",
 			"-cancel -detach":          "-cancel cannot be combined with -detach",
 			"-json":                    "-json requires -plan or -status",
-			"-min-gain 0":              "min_gain must be positive",
-			"-max-moves 0":             "max_moves must be between 1 and 500, got 0",
-			"-max-moves 501":           "max_moves must be between 1 and 500, got 501",
+			"-min-gain 0":              "min-gain must be positive",
+			"-max-moves 0":             "max-moves must be between 1 and 500, got 0",
+			"-max-moves 501":           "max-moves must be between 1 and 500, got 501",
 			"-per -1m":                 `"per" must be between 0 and 168h, got -1m`,
 			"-plan -min-gain 1000.001": "at most 1000, got 1000.001",
 		} {

@@ -209,7 +209,7 @@ func rebalanceStory(t failer) *cluster {
 		c.report(id, api.PhaseRunning)
 	}
 	c.judge(model.StepSucceed, "")
-	c.ok(&Rebalance{Begin: &balance.Request{Budget: api.RebalanceBudget{MaxMoves: 3, MinGain: 0.5}, Automatic: true,
+	c.ok(&Rebalance{Begin: &balance.Request{Budget: api.RebalanceBudget{MaxMoves: 3, MinGain: 0.5},
 		Moves: append(c.moves("n2", web[0]), c.moves("n1", web[1], web[1])...)}})
 	c.ok(&Rebalance{})
 	return c

@@ -102,14 +102,6 @@ func (c *Config) completeScheduler() error {
 			return fmt.Errorf("preempt: invalid job type %q: must be one of %v", t, types)
 		}
 	}
-	if b := c.Server.Rebalance; b != nil {
-		if err := b.Check(); err != nil {
-			return fmt.Errorf("rebalance: %w", err)
-		}
-		if b.Per == 0 {
-			return fmt.Errorf(`rebalance: "per" must be a positive duration such as 10m, got 0`)
-		}
-	}
 	for _, a := range api.Algorithms() {
 		if a == c.Server.Scheduler {
 			return nil

@@ -74,17 +74,15 @@ type Config struct {
 // Server holds the server-specific configuration.
 type Server struct {
 	Enabled          bool
-	BootstrapExpect  int                  // number of servers to wait for before bootstrapping; 0 if unset
-	BootstrapKeyFile string               // see LoadBootstrapKey
-	Scheduler        string               // scheduling algorithm for jobs that do not set one
-	Preempt          []api.JobType        // job types that can preempt lower-priority instances
-	Rebalance        *api.RebalanceBudget // limits for automatic rebalancing; nil disables it
-	QuietHours       string               // weekly period without automatic rebalancing; may be empty
-	RaftMultiplier   int                  // multiplier for Raft's timeouts; 1 is suitable for a LAN
-	GracePeriods     server.GracePeriods  // how long a disconnected node has before it is marked as down
-	ImageStoreSize   int64                // bytes; 0 selects a default that depends on the disk
-	AfterApply       server.AfterApply    // test hook, called with the state after every log entry
-	Faults           server.Faults        // test hooks
+	BootstrapExpect  int                 // number of servers to wait for before bootstrapping; 0 if unset
+	BootstrapKeyFile string              // see LoadBootstrapKey
+	Scheduler        string              // scheduling algorithm for jobs that do not set one
+	Preempt          []api.JobType       // job types that can preempt lower-priority instances
+	RaftMultiplier   int                 // multiplier for Raft's timeouts; 1 is suitable for a LAN
+	GracePeriods     server.GracePeriods // how long a disconnected node has before it is marked as down
+	ImageStoreSize   int64               // bytes; 0 selects a default that depends on the disk
+	AfterApply       server.AfterApply   // test hook, called with the state after every log entry
+	Faults           server.Faults       // test hooks
 
 	ACME    certificates.Authority
 	Backups []backup.Target

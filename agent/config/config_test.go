@@ -103,9 +103,6 @@ join = ["10.0.0.1"]
 server {
   bootstrap_expect = 3
   node_grace       = "7s"
-  rebalance {
-    per = "20m"
-  }
 }`)
 	write("20-more.hcl", `
 datacenter = "fra"
@@ -125,9 +122,7 @@ client {
 }`)
 	write("30-kvm.hcl", `
 server {
-  rebalance {
-    min_gain = 2.5
-  }
+  raft_multiplier = 2
 }
 client {
   device "kvm" {
@@ -139,9 +134,8 @@ client {
 	if err := cfg.LoadConfig(dir); err != nil {
 		t.Fatal(err)
 	}
-	if b := cfg.Server.Rebalance; b == nil ||
-		*b != (api.RebalanceBudget{MaxMoves: 2, Per: 20 * time.Minute, MinGain: 2.5}) {
-		t.Errorf("rebalance is %+v", b)
+	if cfg.Server.RaftMultiplier != 2 {
+		t.Errorf("raft_multiplier is %d", cfg.Server.RaftMultiplier)
 	}
 	if cfg.Name != "n1" || cfg.Datacenter != "fra" || strings.Join(cfg.Join, " ") != "10.0.0.1 10.0.0.2" ||
 		!cfg.Server.Enabled || cfg.Server.BootstrapExpect != 3 || cfg.Server.GracePeriods.Node != 7*time.Second ||
@@ -159,6 +153,8 @@ client {
 	for _, test := range []struct{ text, says string }{
 		{"nmae = \"x\"", "bad.hcl:1:1"},
 		{"name = ", "bad.hcl:1:"},
+		{"server {\n  rebalance {}\n}", "run 'cube rebalance'"},
+		{"server {\n  quiet_hours = \"08:00-20:00\"\n}", "run 'cube rebalance'"},
 		{"server {\n  node_grace = \"7\"\n}", "server.node_grace"},
 		{"client {\n  reserved {\n    cpu = -1\n  }\n}", "must not be negative"},
 		{"client {\n  device {\n  }\n}", "bad.hcl:2:10: Missing type for device"},
@@ -200,14 +196,8 @@ func TestInvalidConfig(t *testing.T) {
 		"bootstrap-expect":         {Server: Server{Enabled: true, BootstrapExpect: -1}},
 		"scheduler":                {Server: Server{Enabled: true, Scheduler: "best"}},
 		"preempt":                  {Server: Server{Enabled: true, Preempt: []api.JobType{"daemon"}}},
-		"rebalance: max_moves must be": {Server: Server{Enabled: true,
-			Rebalance: &api.RebalanceBudget{Per: time.Minute, MinGain: 5}}},
-		"rebalance: min_gain must be": {Server: Server{Enabled: true,
-			Rebalance: &api.RebalanceBudget{MaxMoves: 1, Per: time.Minute, MinGain: -1}}},
-		`rebalance: "per" must`: {Server: Server{Enabled: true,
-			Rebalance: &api.RebalanceBudget{MaxMoves: 1, MinGain: 5}}},
-		"raft_multiplier": {Server: Server{Enabled: true, RaftMultiplier: 11}},
-		"invalid name":    {Server: Server{Enabled: true}, Name: "a\x1b[2J"},
+		"raft_multiplier":          {Server: Server{Enabled: true, RaftMultiplier: 11}},
+		"invalid name":             {Server: Server{Enabled: true}, Name: "a\x1b[2J"},
 	} {
 		cfg.Network = card{own: "10.0.0.5"}
 		if err := cfg.Complete(); err == nil || !strings.Contains(err.Error(), says) {

@@ -129,5 +129,13 @@ func newSyntaxError(path string, d *hcl.Diagnostic) error {
 	if d.Subject != nil {
 		path = fmt.Sprintf("%s:%d:%d", path, d.Subject.Start.Line, d.Subject.Start.Column)
 	}
-	return syntaxError(fmt.Sprintf("%s: %s: %s", path, d.Summary, d.Detail))
+	return syntaxError(fmt.Sprintf("%s: %s: %s", path, d.Summary, d.Detail) + unknownKeyHints[d.Detail])
+}
+
+const rebalanceHint = " To move instances to better nodes, run 'cube rebalance' at a time that suits you."
+
+// unknownKeyHints says what to use instead of a key. HCL only names the key in the text of its error.
+var unknownKeyHints = map[string]string{
+	`Blocks of type "rebalance" are not expected here.`:     rebalanceHint,
+	`An argument named "quiet_hours" is not expected here.`: rebalanceHint,
 }

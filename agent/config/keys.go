@@ -24,7 +24,6 @@ func reloadableKeys() []reloadableKey {
 	return []reloadableKey{
 		{"log_level", same(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
 		{"server.backup", sameBackups, Target.ApplyBackups},
-		{"server.quiet_hours", same(func(c *Config) any { return c.Server.QuietHours }), Target.ApplyQuietHours},
 		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
 		{"client.logs", sameLogs, Target.ApplyLogs},
 		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
@@ -70,7 +69,6 @@ func restartKeys() []restartKey {
 		{"server.node_grace", same(func(c *Config) any { return c.Server.GracePeriods.Node })},
 		{"server.disconnect_after", same(func(c *Config) any { return c.Server.GracePeriods.Disconnect })},
 		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
-		{"server.rebalance", same(func(c *Config) any { return c.Server.Rebalance })},
 		{"server.acme", sameACME},
 		{"server.oidc", sameOIDC},
 

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 
-	"cube/agent/server/rebalance"
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
@@ -74,8 +73,7 @@ func (c *Config) merge(path string, f *configFile) error {
 			"server.disconnect_after"); err != nil {
 			return err
 		}
-		if err := cmp.Or(s.Rebalance.apply(&c.Server, path), s.applyImageStoreSize(&c.Server, path),
-			s.applyQuietHours(&c.Server, path)); err != nil {
+		if err := s.applyImageStoreSize(&c.Server, path); err != nil {
 			return err
 		}
 		if err := s.ACME.apply(&c.Server.ACME); err != nil {
@@ -197,32 +195,6 @@ func (f *imageGCFile) apply(c *Client, path string) error {
 	if f.Interval != nil && c.ImageGCInterval < time.Second {
 		return fmt.Errorf("%s: client.image_gc.interval must be at least 1s, got %q", path, *f.Interval)
 	}
-	return nil
-}
-
-func (s *serverFile) applyQuietHours(c *Server, path string) error {
-	set(&c.QuietHours, s.QuietHours)
-	if err := rebalance.CheckQuietHours(c.QuietHours); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
-}
-
-func (r *rebalanceFile) apply(c *Server, path string) error {
-	if r == nil {
-		return nil
-	}
-	b := api.DefaultRebalanceBudget()
-	b.Per = api.DefaultRebalancePer
-	if c.Rebalance != nil {
-		b = *c.Rebalance
-	}
-	set(&b.MaxMoves, r.MaxMoves)
-	set(&b.MinGain, r.MinGain)
-	if err := setDuration(&b.Per, r.Per, path, "server.rebalance.per"); err != nil {
-		return err
-	}
-	c.Rebalance = &b
 	return nil
 }
 

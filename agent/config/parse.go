@@ -44,21 +44,12 @@ type serverFile struct {
 	RaftMultiplier   *int     `hcl:"raft_multiplier"`
 	NodeGrace        *string  `hcl:"node_grace"`
 	DisconnectAfter  *string  `hcl:"disconnect_after"`
-	QuietHours       *string  `hcl:"quiet_hours"`
 	ImageStoreSize   *string  `hcl:"image_store_size"`
 
-	Rebalance *rebalanceFile `hcl:"rebalance,block"`
-	ACME      *acmeFile      `hcl:"acme,block"`
-	Backups   []backupFile   `hcl:"backup,block"`
-	Notify    []notifyFile   `hcl:"notify,block"`
-	OIDC      []oidcFile     `hcl:"oidc,block"`
-}
-
-// rebalanceFile is the HCL form of api.RebalanceBudget.
-type rebalanceFile struct {
-	MaxMoves *int     `hcl:"max_moves"`
-	Per      *string  `hcl:"per"`
-	MinGain  *float64 `hcl:"min_gain"`
+	ACME    *acmeFile    `hcl:"acme,block"`
+	Backups []backupFile `hcl:"backup,block"`
+	Notify  []notifyFile `hcl:"notify,block"`
+	OIDC    []oidcFile   `hcl:"oidc,block"`
 }
 
 type clientFile struct {

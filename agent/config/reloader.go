@@ -13,7 +13,6 @@ import (
 type Target interface {
 	ApplyLogLevel(*Config)
 	ApplyBackups(*Config)
-	ApplyQuietHours(*Config)
 	ApplyNotify(*Config)
 	ApplyLogs(*Config)
 	ApplyNodeSettings(*Config)

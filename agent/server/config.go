@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/nodes"
 	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
+	"cube/agent/server/scheduling"
 	"cube/agent/server/sso"
 	"cube/api"
 	"cube/fsm"
@@ -72,14 +73,7 @@ type Faults struct {
 }
 
 // Policy holds the server's scheduler settings.
-type Policy struct {
-	Algorithm string        // default algorithm for jobs; binpack if empty
-	Preempt   []api.JobType // job types that can preempt lower-priority instances
-	// Rebalance limits automatic rebalancing. If nil, automatic rebalancing is disabled.
-	Rebalance *api.RebalanceBudget
-	// QuietHours is the initial value for rebalance.Service.SetQuietHours.
-	QuietHours string
-}
+type Policy = scheduling.Policy
 
 // GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.
 type GracePeriods = nodes.GracePeriods

@@ -109,9 +109,6 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	s.buildBeforeRaft()
-	if err := s.Rebalance.SetQuietHours(cfg.Policy.QuietHours); err != nil {
-		return nil, err
-	}
 	err := s.Replica.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
 		AfterApply: cfg.AfterApply, BeforeWrite: cfg.Faults.BeforeWrite})
 	if err != nil {
@@ -141,9 +138,8 @@ func (s *Server) buildBeforeRaft() {
 	s.Dispatcher = dispatcher.New(s.Replica, s.Peers, registry, c.Logger)
 	s.Events = events.New(s.Replica, s.Dispatcher)
 	s.Ingress = ingress.New(s.Replica, s.Keyring, s.Dispatcher, c.ACME, c.Logger)
-	s.Scheduling = scheduling.New(s.Replica, s.Dispatcher,
-		scheduling.Policy{Algorithm: c.Policy.Algorithm, Preempt: c.Policy.Preempt})
-	s.Rebalance = rebalance.New(s.Replica, s.Scheduling, c.Policy.Rebalance)
+	s.Scheduling = scheduling.New(s.Replica, s.Dispatcher, c.Policy)
+	s.Rebalance = rebalance.New(s.Replica, s.Scheduling)
 }
 
 // buildAfterRaft creates all other subsystems.
@@ -186,7 +182,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
 			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
-			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.Rebalance, s.EdgeDNS, s.SSO},
+			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.EdgeDNS, s.SSO},
 			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
 }
 

@@ -140,6 +140,8 @@ func (f field) value(text string) (int, error) {
 
 const everyDay, everyWeekday = 1<<32 - 2, 1<<7 - 1
 
+const minutesPerDay = 24 * 60
+
 // hasDate reports whether the schedule matches at least one calendar date.
 func (s *Schedule) hasDate() bool {
 	if s.weekdays != everyWeekday || s.days == everyDay {

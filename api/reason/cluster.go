@@ -77,7 +77,7 @@ const (
 	NodeDown    = Args2[string, Reason]("node-down")            // node, reason (optional)
 	NodeDrained = Args3[string, string, string]("node-drained") // node, user, message
 	DrainForced = Args3[string, string, string]("drain-forced") // node, user, message (used after the deadline)
-	Rebalanced  = Args3[string, string, string]("rebalanced")   // old node, new node, user ("" if automatic)
+	Rebalanced  = Args3[string, string, string]("rebalanced")   // old node, new node, user ("" if unknown)
 	FailedOn    = Args1[string]("failed-on")                    // node on which the previous instance failed
 	PortTakenOn = Args1[string]("port-taken-on")                // node on which the port was in use
 	CutOffOn    = Args1[string]("cut-off-on")                   // node whose client lost contact with all servers

@@ -36,9 +36,8 @@ func (f State) healthyBy(m *model.Move) time.Time {
 
 // Request is a request to start a rebalance. Each move's Stage field is ignored.
 type Request struct {
-	Budget    api.RebalanceBudget
-	Automatic bool `json:",omitempty"` // started automatically rather than by a user
-	Moves     []model.Move
+	Budget api.RebalanceBudget
+	Moves  []model.Move
 }
 
 // Begin starts a rebalance with the given moves. The first argument is the previous rebalance, which must no longer be
@@ -55,7 +54,7 @@ func Begin(last *model.Rebalance, o *Request, by string, now time.Time) (*model.
 		return nil, api.Errorf(api.CodeInvalid, "a rebalance must have between 1 and %d moves, got %d",
 			api.MaxRebalanceMoves, n)
 	}
-	r := &model.Rebalance{Stage: api.RebalanceMoving, By: by, Automatic: o.Automatic, StartedAt: now, Budget: o.Budget,
+	r := &model.Rebalance{Stage: api.RebalanceMoving, By: by, StartedAt: now, Budget: o.Budget,
 		Moves: slices.Clone(o.Moves)}
 	for i := range r.Moves {
 		r.Moves[i].Stage = api.MoveWaiting

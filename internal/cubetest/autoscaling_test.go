@@ -92,21 +92,3 @@ func TestAutoscaling(t *testing.T) {
 		wantJob("after raising the minimum", 4, 3)
 	})
 }
-
-func TestRebalanceStatusShowsQuietHours(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c := New(t, 1, 0)
-		server := c.Leader()
-		if err := server.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		end := time.Now().UTC().Add(2 * time.Hour).Truncate(time.Minute)
-		server.cfg.Server.Rebalance = &api.RebalanceBudget{MaxMoves: 1, Per: time.Minute, MinGain: 5}
-		server.cfg.Server.QuietHours = end.Add(-3*time.Hour).Format("15:04-") + end.Format("15:04")
-		server.Start()
-		status, _, err := c.Leader().API().Rebalance(t.Context(), api.Query{})
-		if err != nil || !status.QuietUntil.Equal(end) {
-			t.Errorf("status: %+v, %v; want quiet hours until %s", status, err, end)
-		}
-	})
-}

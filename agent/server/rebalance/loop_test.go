@@ -2,7 +2,6 @@ package rebalance
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -23,36 +22,24 @@ import (
 // rebalanceRig runs the loop in virtual time. With the spread algorithm, two of the instances belong on n2.
 type rebalanceRig struct {
 	*looptest.Cluster
-	loop  Loop
-	mu    sync.Mutex // guards the fields below
-	told  []string   // entries that the loop has written
-	first func()     // called before the loop's next entry is applied
+	loop Loop
+	mu   sync.Mutex // guards told
+	told []string   // entries that the loop has written
 }
 
-func newRebalanceRig(t *testing.T, auto *api.RebalanceBudget) *rebalanceRig {
+func newRebalanceRig(t *testing.T) *rebalanceRig {
 	r := &rebalanceRig{Cluster: looptest.New(t)}
 	r.loop = Loop{State: loop.State{Machine: r.Machine, Now: time.Now, Logger: hclog.NewNullLogger(),
-		Apply: r.commit}, Auto: auto, Quiet: new(QuietHours),
-		Options: func(time.Time) scheduler.Options { return scheduler.Options{Algorithm: api.AlgorithmSpread} }}
+		Apply: r.commit}}
 	return r
 }
 
 // commit applies an entry written by the loop.
 func (r *rebalanceRig) commit(body fsm.Body) error {
-	b := body.(*fsm.Rebalance)
-	what := "step"
-	if b.Begin != nil {
-		what = fmt.Sprintf("begin %d", len(b.Begin.Moves))
-	}
 	r.mu.Lock()
-	first := r.first
-	r.first = nil
-	r.told = append(r.told, what)
+	r.told = append(r.told, "step")
 	r.mu.Unlock()
-	if first != nil {
-		first()
-	}
-	return r.Write(b, "leader/balancer")
+	return r.Write(body, "leader/balancer")
 }
 
 // arrive places the moved instances, makes them healthy, and stops the old ones.
@@ -103,51 +90,52 @@ func (r *rebalanceRig) status(want ...string) {
 	}
 }
 
-var tenMinutes = api.RebalanceBudget{MaxMoves: 1, Per: 10 * time.Minute, MinGain: 5}
+// begin starts a rebalance as a user.
+func (r *rebalanceRig) begin(b api.RebalanceBudget) *api.RebalancePlan {
+	plan, moves := Plan(r.Machine.Snapshot(), b, scheduler.Options{Algorithm: api.AlgorithmSpread})
+	r.Apply(&fsm.Rebalance{Begin: &balance.Request{Budget: b, Moves: moves}})
+	return plan
+}
 
-// TestAutomaticRebalance checks that the servers make one move every ten minutes, as the budget allows, even if the
+// TestPacedRebalance checks that the servers make one move every ten minutes, as the budget allows, even if the
 // leader changes. When nothing is left to move, they must not write anything.
-func TestAutomaticRebalance(t *testing.T) {
+func TestPacedRebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRebalanceRig(t, &tenMinutes)
+		const waiting = "web[1] waiting for earlier moves to finish"
+		r := newRebalanceRig(t)
 		stop := r.run()
-		r.Sleep(10*time.Minute - time.Second)
-		r.want("a new leader waits")
-		r.Sleep(time.Second)
-		r.want("first rebalance starts within the budget", "begin 1", "step")
-		if s := Status(r.Machine.Snapshot()); !s.Automatic || s.By != "" {
-			t.Errorf("status = %+v, want an automatic rebalance", s)
-		}
-		r.status("moving", "web[0] not placed on n2 yet")
+		r.begin(api.RebalanceBudget{MaxMoves: 1, Per: 10 * time.Minute, MinGain: 5})
+		r.want("first move starts", "step")
+		r.status("moving", "web[0] not placed on n2 yet", waiting)
 		r.Schedule()
-		r.status("moving", "web[0] starting on n2")
+		r.status("moving", "web[0] starting on n2", waiting)
 		stop()
 		stop = r.run()
 		r.want("after a leader change")
 		r.Report(api.HealthHealthy)
 		r.arrive()
 		r.want("first move completes", "step")
-		r.status("complete", "web[0] moved")
+		r.status("moving", "web[0] moved", waiting)
 
 		r.Sleep(9 * time.Minute)
 		r.want("before the interval has passed")
 		r.Sleep(time.Minute)
-		r.want("second rebalance starts", "begin 1", "step")
+		r.want("second move starts", "step")
 		r.arrive()
 		r.want("second move completes", "step")
+		r.status("complete", "web[0] moved", "web[1] moved")
 		r.Sleep(72 * time.Hour)
 		r.want("nothing is left to move")
 		stop()
 	})
 }
 
-// TestCooldownAfterFailedMove checks that no automatic rebalance starts for an hour after a move has failed.
-func TestCooldownAfterFailedMove(t *testing.T) {
+func TestUnhealthyMovesAreRolledBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRebalanceRig(t, &tenMinutes)
+		r := newRebalanceRig(t)
 		stop := r.run()
-		r.Sleep(10 * time.Minute)
-		r.want("rebalance starts", "begin 1", "step")
+		r.begin(api.DefaultRebalanceBudget())
+		r.want("rebalance starts", "step")
 		r.Schedule()
 		r.Sleep(api.DefaultHealthyDeadline)
 		r.want("unhealthy move is rolled back", "step")
@@ -155,50 +143,24 @@ func TestCooldownAfterFailedMove(t *testing.T) {
 		r.Report(api.HealthHealthy)
 		r.Sleep(time.Second)
 		r.want("rollback completes", "step")
-		r.status("complete",
-			"web[0] the new instance did not become healthy on n2 within "+brief.Duration(api.DefaultHealthyDeadline))
-		r.Sleep(time.Hour - api.DefaultHealthyDeadline - 2*time.Second)
-		r.want("during the cooldown")
-		r.Sleep(2 * time.Second)
-		r.want("after the cooldown", "begin 1", "step")
+		why := "the new instance did not become healthy on n2 within " + brief.Duration(api.DefaultHealthyDeadline)
+		r.status("complete", "web[0] "+why, "web[1] "+why)
 		stop()
 	})
 }
 
-// TestUserRebalanceWins starts a rebalance as a user, just before the automatic one. The loop must continue the user's
-// rebalance.
-func TestUserRebalanceWins(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRebalanceRig(t, &tenMinutes)
-		r.first = func() {
-			_, moves := Plan(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.loop.Options(time.Now()))
-			r.Apply(&fsm.Rebalance{Begin: &balance.Request{Budget: api.DefaultRebalanceBudget(), Moves: moves}})
-		}
-		stop := r.run()
-		r.Sleep(10 * time.Minute)
-		r.want("the user's rebalance takes precedence", "begin 1", "step")
-		r.status("moving", "web[0] not placed on n2 yet", "web[1] not placed on n2 yet")
-		r.arrive()
-		r.want("rebalance completes", "step")
-		r.status("complete", "web[0] moved", "web[1] moved")
-		stop()
-	})
-}
-
-// TestRebalanceOnRequest checks that without a rebalance block, no rebalance starts automatically, but rebalances
-// started by users still complete.
+// TestRebalanceOnRequest checks that nothing moves until a user asks, and that cancelling lets started moves finish.
 func TestRebalanceOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRebalanceRig(t, nil)
+		r := newRebalanceRig(t)
 		stop := r.run()
 		r.Sleep(72 * time.Hour)
 		r.want("without a request")
-		plan, moves := Plan(r.Machine.Snapshot(), api.DefaultRebalanceBudget(), r.loop.Options(time.Now()))
+		plan := r.begin(api.DefaultRebalanceBudget())
 		if plan.Summary != "2 moves" || plan.Before.Used != 1 || plan.After.Used != 2 ||
 			plan.After.Fullest != plan.After.Emptiest {
 			t.Errorf("unexpected plan: %+v", plan)
 		}
-		r.Apply(&fsm.Rebalance{Begin: &balance.Request{Budget: api.DefaultRebalanceBudget(), Moves: moves}})
 		r.want("after a request", "step")
 		r.Apply(&fsm.Rebalance{Cancel: true})
 		r.arrive()

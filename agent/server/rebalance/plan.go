@@ -12,13 +12,13 @@ import (
 )
 
 // findMoves returns the moves that a rebalance would make, along with all nodes indexed by ordinal.
-func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
+func findMoves(s *fsm.Snapshot, b api.RebalanceBudget,
 	o scheduler.Options) (*scheduler.Relocations, []model.Move, []*api.Node) {
 	var nodes []*api.Node
 	for n := range s.Nodes() {
 		nodes = append(nodes, n)
 	}
-	found := scheduler.Rebalance(s, limit, b.MinGain, o)
+	found := scheduler.Rebalance(s, api.MaxRebalanceMoves, b.MinGain, o)
 	moves := make([]model.Move, len(found.Moves))
 	for i := range found.Moves {
 		f := &found.Moves[i]
@@ -31,7 +31,7 @@ func findMoves(s *fsm.Snapshot, b api.RebalanceBudget, limit int,
 
 // Plan reports what a rebalance would change and returns the initial set of moves.
 func Plan(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []model.Move) {
-	found, moves, nodes := findMoves(s, b, api.MaxRebalanceMoves, o)
+	found, moves, nodes := findMoves(s, b, o)
 	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.AlgorithmBinpack), Moves: []api.PlannedMove{},
 		More: found.More, Looked: found.Examined, Index: s.Index()}
 	for _, l := range found.Skipped {

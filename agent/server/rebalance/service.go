@@ -1,10 +1,8 @@
-// Package rebalance moves running instances to better nodes, on request or automatically. Package scheduler finds the
-// moves.
+// Package rebalance moves running instances to better nodes on request. Package scheduler finds the moves.
 package rebalance
 
 import (
 	"context"
-	"fmt"
 
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
@@ -19,30 +17,17 @@ import (
 type Service struct {
 	replica    *replica.Replica
 	scheduling *scheduling.Service
-	auto       *api.RebalanceBudget
-
-	quietHours QuietHours
 }
 
-// New returns the service. If auto is nil, it only rebalances on request.
-func New(r *replica.Replica, scheduling *scheduling.Service, auto *api.RebalanceBudget) *Service {
-	return &Service{replica: r, scheduling: scheduling, auto: auto}
+// New returns the service.
+func New(r *replica.Replica, scheduling *scheduling.Service) *Service {
+	return &Service{replica: r, scheduling: scheduling}
 }
 
-// Lead starts automatic rebalances, and advances all rebalances.
+// Lead advances the current rebalance.
 func (s *Service) Lead(l *replica.Leadership) {
-	moves := &Loop{State: s.replica.LoopState("balancer"), Auto: s.auto, Quiet: &s.quietHours,
-		Options: s.scheduling.LeaderOptions(l)}
+	moves := &Loop{State: s.replica.LoopState("balancer")}
 	l.Go(moves.Run)
-}
-
-// AddSettings implements status.Configured.
-func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
-	settings["quiet_hours"] = s.quietHours.String()
-	settings["rebalance"] = ""
-	if s.auto != nil {
-		settings["rebalance"] = fmt.Sprintf("%+v", *s.auto)
-	}
 }
 
 // PlanRebalance implements api.Rebalances.
@@ -106,23 +91,7 @@ func (s *Service) Rebalance(ctx context.Context, q api.Query) (*api.RebalanceSta
 			return keys, nil
 		},
 		Get: func(snapshot *fsm.Snapshot) (*api.RebalanceStatus, error) {
-			return s.rebalanceStatus(snapshot), nil
+			return Status(snapshot), nil
 		},
 	})
-}
-
-// CheckQuietHours returns the error that SetQuietHours would return.
-func CheckQuietHours(text string) error { return new(QuietHours).Set(text) }
-
-// SetQuietHours replaces the quiet hours, such as "mon-fri 08:00-20:00 Europe/Berlin", and takes effect immediately. An
-// empty string disables them. If the text is invalid, it returns an error and changes nothing.
-func (s *Service) SetQuietHours(text string) error { return s.quietHours.Set(text) }
-
-// rebalanceStatus reports the latest rebalance, and whether automatic rebalancing is waiting for quiet hours to end.
-func (s *Service) rebalanceStatus(snapshot *fsm.Snapshot) *api.RebalanceStatus {
-	status := Status(snapshot)
-	if s.auto != nil {
-		status.QuietUntil = s.quietHours.End(s.replica.Time())
-	}
-	return status
 }

@@ -17,7 +17,6 @@ func Status(s *fsm.Snapshot) *api.RebalanceStatus {
 	}
 	out.Stage = r.Stage
 	out.By = r.By
-	out.Automatic = r.Automatic
 	out.StartedAt = r.StartedAt
 	out.EndedAt = r.EndedAt
 	out.Budget = r.Budget

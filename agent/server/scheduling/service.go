@@ -44,7 +44,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 	commit := func(p *model.Plan) func() (fsm.Result, error) {
 		return s.replica.Begin(&fsm.CommitPlan{Plan: p}, replica.LoopOrigin("schedule")).Wait
 	}
-	planner := &Loop{State: s.replica.LoopState("schedule"), Begin: commit, Options: s.LeaderOptions(l),
+	planner := &Loop{State: s.replica.LoopState("schedule"), Begin: commit, Options: s.leaderOptions(l),
 		RecordMetrics: s.planned}
 	l.Go(planner.Run)
 }
@@ -57,8 +57,8 @@ func (s *Service) Options(loads map[string]api.NodeLoad) scheduler.Options {
 	return s.optionsAt(s.replica.Now(), loads)
 }
 
-// LeaderOptions returns a function that builds the scheduler's options with the nodes' current load.
-func (s *Service) LeaderOptions(l *replica.Leadership) func(now time.Time) scheduler.Options {
+// leaderOptions returns a function that builds the scheduler's options with the nodes' current load.
+func (s *Service) leaderOptions(l *replica.Leadership) func(now time.Time) scheduler.Options {
 	return func(now time.Time) scheduler.Options {
 		return s.optionsAt(now.UnixNano(), s.dispatcher.Directory(l).Loads(time.Now()))
 	}

@@ -12,7 +12,6 @@ import (
 type Rebalance struct {
 	Stage     api.RebalanceStage
 	By        string    `json:",omitempty"` // user who started the rebalance; "" if unknown
-	Automatic bool      `json:",omitempty"` // Automatic is true if the rebalance was not started by a user.
 	StartedAt time.Time // all timestamps use the leader's clock
 	EndedAt   time.Time // zero while moves are waiting or in progress
 	Budget    api.RebalanceBudget

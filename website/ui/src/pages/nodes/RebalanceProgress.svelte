@@ -41,7 +41,7 @@
       <strong>{done} of {plural(moves.length, 'instance')} moved</strong>
       <span class="muted small">
         Started <Time at={status.StartedAt} />
-        {status.Automatic ? 'automatically' : status.By && `by ${status.By}`}
+        {status.By && `by ${status.By}`}
       </span>
     </div>
     <Meter value={done} total={moves.length} tone="ok" />
