@@ -56,10 +56,11 @@ type Agent struct {
 	knownServers *peerCache       // used to rejoin the cluster after a restart
 	metrics      *metrics.Exporter
 
-	reloadMu sync.Mutex // held during a reload
-	reloader *config.Reloader
-	devices  atomic.Pointer[device.Finder] // nil on server-only agents
-	volumes  *volume.Store                 // nil on server-only agents
+	reloadMu  sync.Mutex // held during a reload
+	reloader  *config.Reloader
+	devices   atomic.Pointer[device.Finder] // nil on server-only agents
+	hostPaths *volume.Guard                 // nil on server-only agents
+	volumes   *volume.Store                 // nil on server-only agents
 
 	membersChanged    signal.Broadcast
 	showedCodeChanged signal.Broadcast

@@ -40,7 +40,7 @@ func (a *Agent) newClient() error {
 	if err != nil {
 		return err
 	}
-	volumes, err := volume.Static(a.cfg.Client.Volumes)
+	volumes, shared, err := volume.Static(a.cfg.Client.Volumes)
 	if err != nil {
 		return err
 	}
@@ -48,6 +48,8 @@ func (a *Agent) newClient() error {
 		givesUp: func(server string) bool { return a.client.LeavesSlowServer(server) },
 		Worker:  func() http.Handler { return httpserver.NodeHandler(a.client, a.metrics) }}
 	guard := volume.NewGuard(privatePaths(a.cfg.DataDir), volumes, filepath.Join(dir, "writable-volumes.json"))
+	guard.SetShared(shared)
+	a.hostPaths = guard
 	a.devices.Store(&device.Finder{Root: "/", Static: static})
 	a.volumes = volume.New(filepath.Join(dir, "volumes"), volumes, guard)
 	cfg := client.Config{
@@ -56,6 +58,7 @@ func (a *Agent) newClient() error {
 		Finders: client.Finders{
 			Devices: func() ([]api.DeviceGroup, error) { return a.devices.Load().Find() },
 			Volumes: a.volumes,
+			Shared:  func() ([]api.SharedDirectory, error) { return guard.FindShared(filepath.Join(dir, "mounts")) },
 		},
 		Access: a.cfg.Client.Access, HostPaths: guard, Edge: supervisor, EdgeProcess: supervisor,
 		NewIdentity: a.cfg.Client.NewIdentity, Dev: a.cfg.Dev, NewDrivers: drivers, Logs: a.cfg.Client.Logs,

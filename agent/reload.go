@@ -88,8 +88,9 @@ func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.Notify.SetNotify(
 func (a reloadTarget) ApplyNodeSettings(c *config.Config) {
 	// LoadConfig has already validated the devices and volumes.
 	devices, _ := device.Static(c.Client.Devices)
-	volumes, _ := volume.Static(c.Client.Volumes)
+	volumes, shared, _ := volume.Static(c.Client.Volumes)
 	a.devices.Store(&device.Finder{Root: "/", Static: devices})
+	a.hostPaths.SetShared(shared)
 	a.volumes.SetStatic(volumes)
 	a.client.SetNodeSettings(fingerprint.Settings{Meta: c.Client.Meta, Reserved: c.Client.Reserved,
 		Access: c.Client.Access})

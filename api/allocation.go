@@ -98,6 +98,7 @@ type Allocation struct {
 	Ports         []PortBinding         `json:",omitempty"`
 	Devices       []DeviceClaim         `json:",omitempty"`
 	Volumes       []VolumeRequest       `json:",omitempty"`
+	SharedMounts  []VolumeRequest       `json:",omitempty"`
 	Resources     Resources
 	Evaluation    string // ID of the evaluation that placed it
 	Replaces      string `json:",omitempty"` // allocation ID

@@ -111,7 +111,7 @@ func (t *Task) checkArtifactMount(a Artifact) error {
 		return errorAt("", "with the %s driver, only the agent's user can read artifacts: remove user, or use the exec driver", t.Driver)
 	}
 	var mounts []string
-	for _, v := range t.Volumes {
+	for _, v := range t.Mounts() {
 		mounts = append(mounts, v.Destination)
 	}
 	for _, inputs := range t.AllInputs() {

@@ -163,6 +163,7 @@ type Nodes interface {
 	SetNodeEligibility(ctx context.Context, id string, r EligibilityRequest, w WriteMeta) (*NodeView, error)
 	RenameNode(ctx context.Context, id string, r NodeRename, w WriteMeta) (*NodeView, error)
 	RemoveNode(ctx context.Context, id string, r NodeRemoval, w WriteMeta) (*NodeView, error)
+	ReleaseWriteLocks(ctx context.Context, id string, w WriteMeta) error
 	RefusedClients(ctx context.Context, q Query) ([]RefusedClient, ReadMeta, error)
 	SetEdgePermission(ctx context.Context, node string, r EdgePermission, w WriteMeta) (*NodeView, error)
 	DrainNode(ctx context.Context, id string, r DrainRequest, w WriteMeta) (*NodeView, error)

@@ -172,9 +172,6 @@ func (n *Node) KeepsForReboot(j *Job, task string) bool {
 		return false
 	}
 	return slices.ContainsFunc(j.Tasks, func(t *Task) bool {
-		return (t.Name == task || j.Together) && slices.ContainsFunc(j.BoundVolumes(t), func(name string) bool {
-			v := n.Volume(name)
-			return v == nil || !v.Shared
-		})
+		return (t.Name == task || j.Together) && len(j.BoundVolumes(t)) > 0
 	})
 }

@@ -34,8 +34,8 @@ func (t *Task) validateEphemeralDisk() error {
 			return in("ephemeral_disk", err)
 		}
 	}
-	for i := range t.Volumes {
-		if v := &t.Volumes[i]; v.Destination == d.Destination && d.Destination != "" {
+	for _, v := range t.Mounts() {
+		if v.Destination == d.Destination && d.Destination != "" {
 			return in("ephemeral_disk", errorAt("destination", "destination %.80q is already used by volume %q",
 				d.Destination, v.Name))
 		}

@@ -65,5 +65,5 @@ func (t *Task) ImageNames() []*string {
 
 // KeepsData reports whether the task writes to a volume.
 func (t *Task) KeepsData() bool {
-	return slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return !v.Reads() })
+	return slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return !v.Reads() })
 }

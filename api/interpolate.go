@@ -77,7 +77,7 @@ func (j *Job) Variables(t *Task) []string {
 		device := "CUBE_DEVICE_" + strings.ToUpper(VariableName(d.Type))
 		names = append(names, device, device+"_SHARE")
 	}
-	for _, v := range t.Volumes {
+	for _, v := range t.Mounts() {
 		names = append(names, "CUBE_VOLUME_"+VolumeKey(v.Name))
 	}
 	if t.EphemeralDisk != nil {

@@ -183,7 +183,7 @@ func (t *Task) validateOnOneNode() error {
 		exclusive = "a static port"
 	case slices.ContainsFunc(t.Constraints, func(c Constraint) bool { return c.Operator == OpDistinctHosts }):
 		exclusive = OpDistinctHosts
-	case slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return v.Access == AccessSingleWriter }):
+	case slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Access == AccessSingleWriter }):
 		exclusive = "a single-writer volume"
 	default:
 		return nil

@@ -17,7 +17,6 @@ const (
 	LossScaledDown  LossKind = "scaled-down"  // the count leaves no instance for this copy
 	LossSplit       LossKind = "split"        // the instances of one task would write to separate copies
 	LossScattered   LossKind = "scattered"    // the instances want to share a volume that has several copies
-	LossWriters     LossKind = "writers"      // single writers on several nodes would write to one shared volume
 	LossBackups     LossKind = "backups"      // the volume's backups end
 	LossContinuous  LossKind = "continuous"   // its backups go on, but without the database's log
 	LossDeleted     LossKind = "deleted"      // the volume goes to the trash
@@ -45,6 +44,7 @@ type Loss struct {
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
 	Part      string    `json:",omitempty"` // see ImageData
+	Directory string    `json:",omitempty"` // for a LossSecondWriter that is about a WriteLock
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup

@@ -42,6 +42,8 @@ type Node struct {
 	Edge       *EdgeInfo     `json:",omitempty"` // nil unless the node accepts traffic from outside the cluster
 	Tunnel     NodeTunnel    `json:",omitzero"`
 	Network    NodeNetwork   `json:",omitzero"` // set by the servers
+	// SharedDirectories is sorted by name, and includes those that are unmounted.
+	SharedDirectories []SharedDirectory `json:",omitempty"`
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.
 	Incarnation uint64
 	// BootID changes each time the machine boots. It is empty if the agent can't tell.

@@ -232,6 +232,12 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 			return errorAt(fmt.Sprintf("volume %q", v.Name), "namespace %s may not use volume %q: allow it in the node's configuration, or run 'cube volume create -namespace %[1]s <name>'", namespace, v.Source)
 		}
 	}
+	for _, m := range t.SharedMounts {
+		if denied(func(n *Node) bool { return n.SharedDirectory(m.Source) != nil },
+			func(n *Node) bool { return n.SharedDirectory(m.Source).Namespaces.Allows(namespace) }) {
+			return errorAt(fmt.Sprintf("volume %q", m.Name), "namespace %s may not use shared directory %q: allow it in the nodes' configuration, or choose another source", namespace, m.Source)
+		}
+	}
 	checkImage := func(image string) error {
 		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHostVolumes, image) }) {
 			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a node's configuration", j.RootNamespace(), image)

@@ -7,6 +7,8 @@ type NodeRecovery struct {
 	NodeID, NodeName string
 	Removed          bool           `json:",omitempty"` // the node is no longer in the cluster
 	Steps            []RecoveryStep // never nil
+	// Locked lists the shared directories that the node may still write to; see Nodes.ReleaseWriteLocks.
+	Locked []string `json:",omitempty"`
 }
 
 // RecoveryAction is what a recovery does about one volume.
@@ -17,7 +19,6 @@ const (
 	RecoverRestore RecoveryAction = "restore" // restore its latest backup
 	RecoverSeed    RecoveryAction = "seed"    // start over from the project's files
 	RecoverEmpty   RecoveryAction = "empty"   // start empty, because the node has never reported a file in it
-	RecoverShared  RecoveryAction = "shared"  // let its only writer start on another node that shares it
 	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because its job has one on every node
 	RecoverBlocked RecoveryAction = "blocked" // nothing: the user has to decide, and the machine stays until then
 )
@@ -42,5 +43,5 @@ type RecoveryStep struct {
 
 // Releases reports whether the step is carried out with Volumes.ReleaseVolume.
 func (s *RecoveryStep) Releases() bool {
-	return s.Action == RecoverSeed || s.Action == RecoverEmpty || s.Action == RecoverShared
+	return s.Action == RecoverSeed || s.Action == RecoverEmpty
 }

@@ -130,6 +130,7 @@ func (t *Task) oneOffTask() *Task {
 	for i, v := range t.Volumes { // A release step runs before any instance has created the volume.
 		c.Volumes[i].Bound = v.Bound
 	}
+	c.SharedMounts = slices.Clone(t.SharedMounts)
 	c.Constraints = slices.Clone(t.Constraints)
 	c.Affinities = t.Affinities
 	c.Resources = oneOffResources(max(t.Resources.MemoryLimit(), DefaultMemoryMax))

@@ -251,8 +251,8 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 	if TraitsOf(t.Driver).HostFiles && t.User != "" {
 		return errorAt("", "dispatch_payload is not supported for %s tasks that set user, because that user cannot read the agent's directory", t.Driver)
 	}
-	for i := range t.Volumes {
-		if v := &t.Volumes[i]; v.Destination == PayloadDirectory {
+	for _, v := range t.Mounts() {
+		if v.Destination == PayloadDirectory {
 			return errorAt("", "the payload is mounted at %s, which is already used by volume %q", PayloadDirectory,
 				v.Name)
 		}

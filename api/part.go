@@ -97,12 +97,9 @@ func (p *TaskPart) AsTask(t *Task) *Task {
 		c.Config = map[string]any{"runtime": runtime}
 		maps.Copy(c.Config, p.Config)
 	}
-	c.Volumes = nil
-	for _, v := range t.Volumes {
-		if slices.Contains(p.Volumes, v.Name) {
-			c.Volumes = append(c.Volumes, v)
-		}
-	}
+	unlisted := func(v VolumeRequest) bool { return !slices.Contains(p.Volumes, v.Name) }
+	c.Volumes = slices.DeleteFunc(slices.Clone(t.Volumes), unlisted)
+	c.SharedMounts = slices.DeleteFunc(slices.Clone(t.SharedMounts), unlisted)
 	return &c
 }
 
@@ -189,7 +186,7 @@ func (p *TaskPart) validate(t *Task) error {
 	}
 	for i, name := range p.Volumes {
 		switch {
-		case !slices.ContainsFunc(t.Volumes, func(v VolumeRequest) bool { return v.Name == name }):
+		case !slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Name == name }):
 			return errorAt("volumes", "volumes: the task does not define volume %.80q", name)
 		case i > 0 && p.Volumes[i-1] == name:
 			return errorAt("volumes", "volumes: %q is listed twice", name)

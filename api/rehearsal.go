@@ -89,6 +89,7 @@ func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
 	c.SensitiveValues = t.SensitiveValues
 	c.Config = isolatedConfig(t)
 	c.Volumes = nil
+	c.SharedMounts = nil
 	c.Networks = nil
 	c.Metadata = false
 	c.KillSignal = "SIGKILL" // Its data is of no further use.
@@ -110,7 +111,7 @@ func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
 	out.Priority = MinPriority // It must not preempt anything.
 	out.Together = false
 	out.OneOff = &OneOff{Console: true, Version: j.Version, Slot: o.Slot,
-		Rehearsal: &RehearsalVolumes{Mounts: onlyMounts(t.Volumes), Restored: o.Restored}}
+		Rehearsal: &RehearsalVolumes{Mounts: onlyMounts(t.Mounts()), Restored: o.Restored}}
 	return out
 }
 

@@ -91,12 +91,12 @@ func (t *Task) validateRelease(kind JobType) error {
 		return outOfRange("timeout", time.Second, maxTimeout, r.Timeout)
 	}
 	for _, name := range r.Volumes {
-		switch i := slices.IndexFunc(t.Volumes, func(v VolumeRequest) bool { return v.Name == name }); {
+		switch i := slices.IndexFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Name == name }); {
 		case i < 0:
 			return errorAt("volumes", "volumes: the task does not define volume %.80q", name)
-		case t.Volumes[i].Reads():
+		case t.Mounts()[i].Reads():
 			return errorAt("volumes", "volumes: volume %q is read-only", name)
-		case t.Volumes[i].Access == AccessSingleWriter && t.Count > 1:
+		case t.Mounts()[i].Access == AccessSingleWriter && t.Count > 1:
 			return errorAt("volumes", "volumes: each instance has its own volume %q, but the step only runs once: use a prestart hook", name)
 		}
 	}

@@ -99,10 +99,10 @@ func (t *Task) validateGuest() error {
 	case t.Resources.Memory < MinGuestMemory:
 		return errorAt("resources", `a virtual machine needs at least %d MiB, as in resources { memory = "1GiB" }`,
 			MinGuestMemory)
-	case o.Volume != "" && !slices.ContainsFunc(t.Volumes, keepsDisk):
+	case o.Volume != "" && !slices.ContainsFunc(t.Mounts(), keepsDisk):
 		return in("config", errorAt("volume", "the task has no writable volume %.80q: add a volume block", o.Volume))
 	}
-	for _, v := range t.Volumes {
+	for _, v := range t.Mounts() {
 		if !keepsDisk(v) {
 			return errorAt(`volume "`+v.Name+`"`, "a guest can't see volumes, so nothing would be stored here. To keep its disk in one, set config { volume = %q }", v.Name)
 		}

@@ -264,6 +264,9 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	if j.Tasks[index].Parallel > 0 && count > MaxArray {
 		return 0, Errorf(CodeInvalid, "%w", errLargeArray(count))
 	}
+	if err := j.checkOneWriter(j.Tasks[index], count); err != nil {
+		return 0, err
+	}
 	if !j.Together || count <= j.Tasks[index].Count {
 		return index, nil
 	}

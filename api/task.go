@@ -34,6 +34,10 @@ type Task struct {
 	Meta        map[string]string `json:",omitempty"`
 	Config      map[string]any    `json:",omitempty"` // driver-specific options (see DriverOptions)
 
+	// SharedMounts has the volume blocks whose source is a SharedDirectory, sorted by name. The servers move them here
+	// from Volumes at submission.
+	SharedMounts []VolumeRequest `json:",omitempty"`
+
 	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, or "" to follow it unless
 	// the task has data.
 	Pull string `json:",omitempty"`

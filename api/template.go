@@ -187,7 +187,7 @@ func (t *Task) checkFileMount(f Template) error {
 		}
 		return strings.HasPrefix(dir+"/", f.Destination+"/")
 	}
-	for _, v := range t.Volumes {
+	for _, v := range t.Mounts() {
 		switch {
 		case conflicts(v.Destination):
 			return fmt.Errorf("conflicts with volume %q, which is mounted at %s", v.Name, v.Destination)

@@ -182,6 +182,9 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 			return reason.OrderVolume.New(v.Source)
 		}
 	}
+	if locked := t.LockedDirectories(); len(locked) > 0 {
+		return reason.OrderShared.New(locked[0])
+	}
 	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
 	// address would then change with every update.
 	for _, p := range t.Ports {

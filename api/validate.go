@@ -60,6 +60,9 @@ func (j *Job) ValidateTasks() error {
 		err = cmp.Or(j.validateDependencies(), j.validateRouting(), j.validateVolumeBackups(), j.validateSeeds())
 	}
 	if err == nil {
+		err = j.validateSharedMounts()
+	}
+	if err == nil {
 		return nil
 	}
 	code := CodeInvalid

@@ -52,11 +52,12 @@ func checkDirectory(text string) error {
 }
 
 func (t *Task) validateVolumes() error {
-	if len(t.Volumes) > MaxTaskVolumes {
-		return tooMany("", "volumes", MaxTaskVolumes, len(t.Volumes))
+	mounts := t.Mounts()
+	if len(mounts) > MaxTaskVolumes {
+		return tooMany("", "volumes", MaxTaskVolumes, len(mounts))
 	}
-	for i := range t.Volumes {
-		v := &t.Volumes[i]
+	for i := range mounts {
+		v := &mounts[i]
 		block := fmt.Sprintf("volume %q", v.Name)
 		if err := CheckName(v.Name); err != nil {
 			return errorAt(block, "volume name %.80q %w", v.Name, err)
@@ -72,7 +73,7 @@ func (t *Task) validateVolumes() error {
 		if t.Update.Canary > 0 && v.Access == AccessSingleWriter {
 			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, because the canary and the old instance would both write to it", v.Name))
 		}
-		for _, o := range t.Volumes[:i] {
+		for _, o := range mounts[:i] {
 			switch {
 			case o.Name == v.Name:
 				return errorAt(block, "volume %q is defined twice", v.Name)

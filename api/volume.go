@@ -9,14 +9,12 @@ import (
 )
 
 // NodeVolume is a directory on a node that instances can mount. Volumes with the same name on different nodes contain
-// different data, unless they are shared.
+// different data.
 type NodeVolume struct {
 	Name string
 	Path string
 	CopyRecord
 	ReadOnly bool `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
-	// Shared means that the data is the same on all nodes that mark the volume as shared, as with an NFS mount.
-	Shared bool `json:",omitempty"`
 	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.
 	SingleWriter bool          `json:",omitempty"`
 	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
@@ -24,7 +22,7 @@ type NodeVolume struct {
 	Namespaces NamespaceList `json:",omitempty"`
 	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.
 	System bool `json:",omitempty"`
-	// Empty is set if the volume contained no files in the node's recent checks. It is never set for a shared volume.
+	// Empty is set if the volume contained no files in the node's recent checks.
 	Empty bool `json:",omitempty"`
 	// Size is roughly how many bytes the volume takes on its disk. It is 0 if the volume is empty or was not measured.
 	Size int64 `json:",omitempty"`
@@ -39,8 +37,7 @@ type VolumeOrigin struct {
 // Same reports whether two volumes are equal, ignoring their contents.
 func (v NodeVolume) Same(o NodeVolume) bool {
 	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
-		v.Shared == o.Shared && v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces) &&
-		v.equal(o.CopyRecord)
+		v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces) && v.equal(o.CopyRecord)
 	if v.Made == nil || o.Made == nil {
 		return equal && v.Made == o.Made
 	}
@@ -58,7 +55,7 @@ func (v *NodeVolume) Access() string {
 	return AccessMultiWriter
 }
 
-// VolumeRequest is a task's request to mount a volume. The task's instances run only on nodes that have the volume.
+// VolumeRequest is a task's request to mount a volume or a shared directory. It runs only on nodes that have it.
 type VolumeRequest struct {
 	Name        string // required; name within the task
 	Source      string // name of the volume on the node; defaults to Name
@@ -86,10 +83,10 @@ func (n *Node) Volume(name string) *NodeVolume {
 	return &n.Volumes[i]
 }
 
-func (t *Task) canonicalizeVolumes() {
-	slices.SortStableFunc(t.Volumes, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
-	for i := range t.Volumes {
-		v := &t.Volumes[i]
+func canonicalizeMounts(mounts []VolumeRequest) {
+	slices.SortStableFunc(mounts, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
+	for i := range mounts {
+		v := &mounts[i]
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
 		v.Backup = v.Backup.canonical()
 	}

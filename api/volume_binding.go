@@ -17,7 +17,6 @@ type VolumeBinding struct {
 	Volume   string
 	NodeID   string
 	NodeName string    // NodeName is stored so that it can still be displayed after the node is removed.
-	Shared   bool      `json:",omitempty"` // see NodeVolume.Shared
 	Borrowed bool      `json:",omitempty"` // see VolumeRequest.Borrowed
 	Copy     string    `json:",omitempty"` // see CopyRecord.ID
 	Use      VolumeUse `json:",omitzero"`
@@ -47,10 +46,7 @@ func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b
 // missing from n.
 func (b *VolumeBinding) Allows(n *Node) bool {
 	v := n.Volume(b.Volume)
-	if !b.Shared {
-		return n.ID == b.NodeID && (v == nil || b.Pending || v.ID == b.Copy && !v.Replaced && !v.Emptied)
-	}
-	return v != nil && v.Shared
+	return n.ID == b.NodeID && (v == nil || b.Pending || v.ID == b.Copy && !v.Replaced && !v.Emptied)
 }
 
 // Lacks returns the reason the slot cannot run on n, or "" if the binding allows it.
@@ -58,8 +54,6 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 	switch {
 	case b.Allows(n):
 		return ""
-	case b.Shared:
-		return reason.VolumeNotShared.New(b.Volume)
 	case n.ID != b.NodeID:
 		return reason.VolumeElsewhere.New(b.Volume, b.NodeName)
 	case n.Volume(b.Volume).Replaced:
@@ -68,12 +62,6 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 		return reason.VolumeEmptied.New(b.Volume)
 	}
 	return reason.VolumeRecreated.New(b.Volume)
-}
-
-// PassesTo reports whether the binding is to a shared volume, and its job may have been renamed to j. owner is the
-// binding's job, or nil if that was purged.
-func (b *VolumeBinding) PassesTo(j, owner *Job) bool {
-	return b.Shared && (owner == nil || owner.Stopped) && NamespaceOf(b.Job) == j.Namespace()
 }
 
 // Lost reports whether the slot had a volume on n that is gone, and that n would create again if it ran the slot.

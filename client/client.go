@@ -81,6 +81,7 @@ func New(cfg Config) (*Client, error) {
 	c.node = fingerprint.New(fingerprint.Config{
 		Drivers: c.drivers, Log: c.log, Saver: c.save, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		Devices: cfg.Devices, Volumes: cfg.Volumes, Restic: cfg.Restic, Interval: cfg.Tuning.Fingerprint,
+		Shared:   cfg.Shared,
 		Settings: fingerprint.Settings{Meta: cfg.Meta, Reserved: cfg.Reserved, Access: cfg.Access},
 		Complete: c.completeNode, Changed: c.nodeChanged,
 	})

@@ -121,6 +121,7 @@ type Config struct {
 type Finders struct {
 	Devices func() ([]api.DeviceGroup, error) // sorted by api.SortDevices
 	Volumes storage.Volumes
+	Shared  func() ([]api.SharedDirectory, error) // includes the unusable ones
 }
 
 // Edge is the node's routing table. The client only relays updates between the table and the servers.

@@ -29,7 +29,7 @@ func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.Machi
 		q.Dirs = append(q.Dirs, facts.Engine.Dir)
 	}
 	for _, v := range c.node.Describe().Volumes {
-		if !v.ReadOnly && !v.System && !v.Shared { // A network file system can block forever.
+		if !v.ReadOnly && !v.System {
 			q.Dirs = append(q.Dirs, v.Path)
 		}
 	}

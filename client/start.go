@@ -46,6 +46,7 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.storage.PrepareRehearsal(ctx, r, imageSource{c, r.Main.ID, r.Progress}); err != nil {
 		return nil, err
 	}
+	c.storage.RefreshShared(t)
 	if r.Inputs == nil {
 		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
 		return c.configureStart(r, t, p)

@@ -70,6 +70,8 @@ func (c *command) Run(args []string) int {
 	}
 	if err = c.run(ctx, s, positional); err == nil {
 		s.updateLoginServers(ctx)
+	} else if strings.HasPrefix(c.name, "volume ") && len(positional) > 0 {
+		err = s.explainShared(ctx, positional[0], err)
 	}
 	return s.report(err)
 }

@@ -202,7 +202,7 @@ func waitsForVolume(ctx context.Context, cluster api.Cluster, node *api.Node, st
 		if a, _, err := cluster.Allocation(ctx, left.Allocation, api.Query{}); err == nil {
 			return slices.ContainsFunc(a.Volumes, func(r api.VolumeRequest) bool {
 				v := node.Volume(r.Source)
-				return !r.Reads() && v != nil && !v.Shared
+				return !r.Reads() && v != nil
 			})
 		}
 	}

@@ -76,7 +76,8 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 	if !r.printsData() {
 		r.printPlan()
 	}
-	if !r.onlyPlan && (len(r.plan.Steps) == 0 || len(r.blocked()) < len(r.plan.Steps)) {
+	allBlocked := len(r.plan.Steps) > 0 && len(r.blocked()) == len(r.plan.Steps) && len(r.plan.Locked) == 0
+	if !r.onlyPlan && !allBlocked {
 		if err := r.ask(); err != nil {
 			return err
 		}
@@ -158,6 +159,9 @@ func (r *machineRecovery) find(ctx context.Context, name string) error {
 }
 
 func (r *machineRecovery) printPlan() {
+	for _, name := range r.plan.Locked {
+		r.s.print(printable("Shared directory "+name+" keeps its files, and another node may then write to it") + "\n")
+	}
 	t := newTable("Volume", "Instance", "Size", "Plan", "Lost")
 	t.noTruncate = []string{"Volume", "Plan", "Lost"}
 	for _, step := range r.plan.Steps {
@@ -185,8 +189,6 @@ func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 		return "start from " + step.Seed, "all that the program has changed"
 	case api.RecoverEmpty:
 		return "start empty", "it was empty when last seen"
-	case api.RecoverShared:
-		return "use from another node", "nothing, because it is shared"
 	case api.RecoverDrop:
 		return "leave behind", "this node's copy; each node has its own"
 	}
@@ -217,7 +219,7 @@ func (r *machineRecovery) ask() error {
 	}
 	var losses []string
 	for _, step := range r.plan.Steps {
-		if step.Action != api.RecoverBlocked && step.Action != api.RecoverShared && !consent.CoversVolume(step.Volume) {
+		if step.Action != api.RecoverBlocked && !consent.CoversVolume(step.Volume) {
 			flags = append(flags, "-accept-loss "+step.Volume)
 			losses = append(losses, step.Volume)
 		}
@@ -262,6 +264,9 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 			r.monitor.screen.log(true, printable("Released volume "+step.Volume))
 		}
 		failures[i] = cmp.Or(failures[i], err)
+	}
+	if err := r.releaseLocks(ctx); err != nil {
+		return err
 	}
 	if err := r.noteRemaining(ctx, failures); err != nil || len(r.blocked()) > 0 || r.plan.Removed {
 		return err
@@ -326,6 +331,16 @@ func (r *machineRecovery) release(ctx context.Context, step *api.RecoveryStep, w
 	if step.Releases() {
 		_, err = r.cluster.ReleaseVolume(ctx, step.Volume, api.VolumeLocation{Node: r.plan.NodeID}, w)
 	}
+	return err
+}
+
+func (r *machineRecovery) releaseLocks(ctx context.Context) error {
+	if len(r.plan.Locked) == 0 {
+		return nil
+	}
+	_, err := write(ctx, r.s, func(ctx context.Context, w api.WriteMeta) (struct{}, error) {
+		return struct{}{}, r.cluster.ReleaseWriteLocks(ctx, r.plan.NodeID, w)
+	})
 	return err
 }
 

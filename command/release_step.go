@@ -34,7 +34,7 @@ func (m *runMonitor) noteReleases(c *runCondition) {
 // unplacedRelease says why no node can run a release step. It returns "" if there is no such problem. Waiting for the
 // instance to give up its volume is none.
 func unplacedRelease(r *api.ReleaseStatus) string {
-	inUse := func(f api.FilterCount) bool { return f.Kind == api.FilterFreeVolume }
+	inUse := func(f api.FilterCount) bool { return f.Kind == api.FilterFreeVolume || f.Kind == api.FilterWriteLock }
 	if len(r.Explanations) == 0 || slices.ContainsFunc(r.Explanations[0].Filters, inUse) {
 		return ""
 	}

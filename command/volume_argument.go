@@ -66,3 +66,21 @@ func usableIn(v *api.VolumeView, namespace string) bool {
 		slices.ContainsFunc(v.Trash, func(t api.TrashedCopy) bool { return t.Namespaces.Allows(namespace) }) ||
 		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
 }
+
+// explainShared replaces the error of a volume command that was given the name of a shared directory.
+func (s *session) explainShared(ctx context.Context, name string, failure error) error {
+	if api.CodeOf(failure) != api.CodeNotFound {
+		return failure
+	}
+	cluster, err := s.cluster()
+	if err != nil {
+		return failure
+	}
+	nodes, _, _ := cluster.ListNodes(ctx, api.Query{}) // Without them, the first error will do.
+	for _, n := range nodes {
+		if d := n.SharedDirectory(api.ShortName(name)); d != nil {
+			return api.Errorf(api.CodeNotFound, "%s is a shared directory, which Cube doesn't own, move or back up: its files are in %s on node %s", d.Name, d.Path, n.Name)
+		}
+	}
+	return failure
+}

@@ -40,7 +40,7 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 	names []string) error {
 	moved, left := map[string]bool{}, map[string][]string{} // by job
 	for _, v := range all {
-		if v.Shared || v.Move != nil || v.NodeStatus != api.NodeReady || v.NodeName == r.To ||
+		if v.Move != nil || v.NodeStatus != api.NodeReady || v.NodeName == r.To ||
 			strings.HasPrefix(v.NodeID, r.To) {
 			continue
 		}
@@ -73,7 +73,7 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 // leftBehind returns an error if any allocation being moved writes to a volume that is not part of the move.
 func leftBehind(all []*api.VolumeView, moving map[string]bool, to string, names []string) error {
 	for _, v := range all {
-		stays := !slices.Contains(names, v.Name) && !v.Shared && v.Move == nil
+		stays := !slices.Contains(names, v.Name) && v.Move == nil
 		for _, c := range v.Claims {
 			if stays && moving[c.Allocation] && c.Access != api.AccessMultiReader {
 				return api.Errorf(api.CodeConflict, "%s also writes to volume %s. To move the volumes together, run 'cube volume move -from %s -to %s %s %s'", c.Name, v.Name, v.NodeName, to,

@@ -9,7 +9,7 @@ import (
 	"cube/api/wording"
 )
 
-// printNodeVolumes lists the node's volumes.
+// printNodeVolumes lists the node's volumes and shared directories.
 func printNodeVolumes(s *session, f format, n *api.NodeView) {
 	t := newTable("Name", "Access", "Used By", "Path")
 	t.noTruncate, t.optional = []string{"Name"}, []string{"Path"}
@@ -26,17 +26,34 @@ func printNodeVolumes(s *session, f format, n *api.NodeView) {
 		s.section("Volumes")
 		s.printTable(f, t)
 	}
+	shared := newTable("Name", "Status", "Path")
+	for _, d := range n.SharedDirectories {
+		status := "writable"
+		if d.Unavailable {
+			status = "unavailable"
+		} else if d.ReadOnly {
+			status = "read-only"
+		}
+		shared.add(d.Name, status, d.Path)
+	}
+	if len(shared.rows) > 0 {
+		s.section("Shared Directories")
+		s.printTable(f, shared)
+	}
 }
 
 // printAllocVolumes lists the instance's volumes.
 func printAllocVolumes(s *session, f format, a *api.Allocation) {
-	if len(a.Volumes) == 0 {
+	if len(a.Volumes)+len(a.SharedMounts) == 0 {
 		return
 	}
 	s.section("Volumes")
 	t := newTable("Name", "Volume", "Access", "Destination")
 	for _, v := range a.Volumes {
 		t.add(v.Name, v.Source, v.Access, v.Destination)
+	}
+	for _, m := range a.SharedMounts {
+		t.add(m.Name, m.Source+" (shared directory)", m.Access, m.Destination)
 	}
 	s.printTable(f, t)
 }

@@ -52,9 +52,6 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 			if len(v.Bindings) == 0 || v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil {
 				effect = "the next job that asks for it gets its files"
 			}
-			if len(v.Bindings) > 0 && v.Bindings[0].Shared {
-				effect = boundTo(v) + " can now start on another node"
-			}
 			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+effect) + "\n")
 			return nil
 		},

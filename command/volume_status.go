@@ -76,9 +76,6 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 		b.add("Created", "%s", f.ago(v.Made.At))
 	}
 	b.add("Used By", "%s", v.Hold)
-	if v.Shared {
-		b.add("Shared", "yes")
-	}
 	if len(v.Bindings) > 0 {
 		b.add("Data Of", "%s", printable(boundTo(v)))
 	}

@@ -206,6 +206,7 @@ func (s *state) change(j *job, old, a allocation) {
 	if ended {
 		s.freePorts(a)
 		s.freeDevices(a)
+		s.unlockEnded(a.id, a.phase)
 		s.chargeQuota(j, a.held, -1)
 		s.updateSurplus(a)
 		s.resourcesFreed()

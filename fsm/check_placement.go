@@ -88,6 +88,9 @@ func (s *state) checkNode(p *model.Placement, j *api.Job, task *api.Task) api.Re
 	case len(p.Ports) > 255:
 		return reason.RejectManyPorts.New()
 	}
+	if why := s.checkSharedMounts(n.node, j, task); why != "" {
+		return why
+	}
 	return s.checkFit(n, p, j, task)
 }
 
@@ -144,6 +147,9 @@ func (s *state) place(j *job, task uint32, evaluation api.ID, p *model.Placement
 		version:  uint32(p.Version), desiredState: desiredState{desired: api.DesiredRun}, phase: api.PhasePending,
 	}, p.Ports, p.Devices)
 	s.bind(j.version(p.Version).job, p)
+	for _, directory := range j.version(p.Version).job.Task(p.Task).LockedDirectories() {
+		s.lock(p.Node, api.WriteLock{Directory: directory, Allocation: id, Job: j.name})
+	}
 	if p.Tracker != (model.RescheduleTracker{}) {
 		s.allocations.trackers.Set(tracker{id, p.Tracker})
 	}

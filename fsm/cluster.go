@@ -40,6 +40,8 @@ type RaiseEpoch struct {
 	// the state comes from may still be running.
 	InPlace  bool         `json:",omitempty"`
 	Ancestry api.Ancestry `json:",omitempty"`
+	// WriteLocks replaces those in the snapshot if InPlace is set.
+	WriteLocks []api.WriteLock `json:",omitempty"`
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
 	Tokens *[]StoredToken `json:",omitempty"`
@@ -65,6 +67,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	if b.Audit != nil {
 		s.audit = *b.Audit
 	}
+	s.lockAfterRestore(b)
 	s.doubtNodes(b.Bindings)
 	s.abandonMoves()
 	s.keepBindings(b.Bindings, b.Replaced)
@@ -83,21 +86,18 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 }
 
 // doubtNodes sets api.Node.Restored. Servers that were never rebuilt keep their bindings, so they only need it where an
-// instance that they have forgotten may write to a shared volume, or to a copy that the snapshot doesn't know.
+// instance that they have forgotten may write to a shared directory, or to a copy that the snapshot doesn't know.
 func (s *state) doubtNodes(recent []api.VolumeBinding) {
 	hasNewCopy := map[string]bool{}
 	for _, b := range recent {
 		hasNewCopy[b.NodeID] = hasNewCopy[b.NodeID] || s.controls(b.NodeID) && !s.intact(b)
 	}
 	for _, n := range s.nodes.rows.Items() {
-		if len(s.ancestry) > 0 || sharesVolumes(n.node) || hasNewCopy[n.id] {
+		shares := len(n.node.SharedDirectories) > 0 || len(s.LockedBy(n.id)) > 0
+		if len(s.ancestry) > 0 || shares || hasNewCopy[n.id] {
 			n.node = new(*n.node)
 			n.node.Restored = true
 			s.putNode(n)
 		}
 	}
-}
-
-func sharesVolumes(n *api.Node) bool {
-	return slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool { return v.Shared })
 }

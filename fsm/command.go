@@ -103,6 +103,7 @@ var commandTypes = [...]commandType{
 	82: command[RecordVolumeLog]("record-volume-log"),
 	85: command[SetSecrets]("set-secrets"),
 	90: command[DeletePreview]("delete-preview"),
+	91: command[ReleaseWriteLocks]("release-write-locks"),
 }
 
 // commandType describes an implementation of Body.

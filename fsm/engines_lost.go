@@ -63,7 +63,7 @@ func (t *tables) hasLocalVolume(a *allocation) bool {
 	j := t.jobs.get(t.names[a.job]).version(uint64(a.version)).job
 	return slices.ContainsFunc(j.BoundVolumes(task), func(volume string) bool {
 		b, ok := t.volumes.of(j, task.Name, a.slot, volume)
-		return ok && !b.Shared && b.NodeID == t.names[a.node]
+		return ok && b.NodeID == t.names[a.node]
 	})
 }
 

@@ -302,6 +302,7 @@ func goldenStories() map[string]func(failer) *cluster {
 		"restart": restartStory,
 		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
 		"recover":     recoverStory,
+		"write-lock":  writeLockStory,
 		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,
 	}
 }

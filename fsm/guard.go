@@ -56,7 +56,7 @@ func (r *Refusal) Without(c *Clearance) *Refusal {
 
 // unguarded lists the commands that decide nothing about data.
 func unguarded(b Body) bool {
-	switch b := b.(type) {
+	switch b.(type) {
 	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes:
 		return true // They record what has already happened.
 	case *CommitPlan:
@@ -90,6 +90,9 @@ func (s *state) guard(c *Command) Result {
 	}
 	if d, ok := c.Body.(*DeleteVolume); ok {
 		diff.deletion(d)
+	}
+	if r, ok := c.Body.(*ReleaseWriteLocks); ok {
+		diff.unlocked(r.Node)
 	}
 	refusal := diff.Without(c.Clearance)
 	if refusal == nil {

@@ -45,13 +45,8 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 		if !r.Creates() && !alone || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
 			continue
 		}
-		nodes, sharing := t.nodesWith(r.Source), t.nodesSharing(r.Source)
-		if sharing != nil {
-			nodes = append(nodes, sharing[0])
-		}
-		for _, n := range nodes {
-			free := n.Volume(r.Source).Shared || t.volumes.unbound(n.ID, r.Source)
-			if free && (r.Creates() || n.LacksVolume(j, r) == "") {
+		for _, n := range t.nodesWith(r.Source) {
+			if t.volumes.unbound(n.ID, r.Source) && (r.Creates() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
 					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: r.Use()}})
 			}
@@ -64,7 +59,7 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
 		v := n.node.Volume(volume)
-		if v != nil && !v.Shared && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
+		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
 			nodes = append(nodes, n.node)
 		}
 		return true
@@ -101,8 +96,6 @@ func (c *comparison) splits(old, next *api.Job) {
 		switch {
 		case copies < 2:
 			continue
-		case r.Access == api.AccessSingleWriter && c.before.nodesSharing(r.Source) != nil:
-			kind, copies = api.LossWriters, 2 // A third writer is nothing new.
 		case r.Replicated:
 			continue
 		case r.Access == api.AccessMultiWriter:
@@ -127,17 +120,6 @@ func (c *comparison) splits(old, next *api.Job) {
 	}
 }
 
-// nodesSharing returns the nodes that share a volume through a network file system.
-func (t *tables) nodesSharing(volume string) (nodes []*api.Node) {
-	t.nodes.rows.Scan(func(n nodeRow) bool {
-		if v := n.node.Volume(volume); v != nil && v.Shared {
-			nodes = append(nodes, n.node)
-		}
-		return true
-	})
-	return nodes
-}
-
 // sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
 // configurations of several nodes offer, such as one for logs, may be meant to be separate on each. The user is asked
 // about that once, and not again for each further instance.
@@ -154,21 +136,15 @@ func (t *tables) sharedCopies(j *api.Job, r *api.VolumeRequest) int {
 
 // newMounts judges the volumes that a job begins to write to. Their data may come from another job.
 func (c *comparison) newMounts(old, next *api.Job) {
-	known, written := map[string]bool{}, map[string]bool{}
-	for task, r := range writtenVolumes(old) {
+	known := map[string]bool{}
+	for _, r := range writtenVolumes(old) {
 		known[r.Source] = true
 		c.endedLogs(r, next)
-		written[r.Source] = written[r.Source] || task.Count > 0 && !old.Stopped
 	}
-	for task, r := range writtenVolumes(next) {
+	for _, r := range writtenVolumes(next) {
 		if !known[r.Source] && !r.Borrowed && !next.Type.EveryNode() &&
 			len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
 			c.adoption(next, r)
-		}
-		if !written[r.Source] && !next.Stopped && next.WritesAlone(task, r.Source) &&
-			c.before.nodesSharing(r.Source) != nil && c.after.hasSoleWriter(r.Source, next) {
-			c.Losses = append(c.Losses,
-				api.Loss{Kind: api.LossWriters, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
 		}
 	}
 }
@@ -192,23 +168,15 @@ func (c *comparison) endedLogs(old *api.VolumeRequest, next *api.Job) {
 	}
 }
 
-// adoption finds the backups that end when a job takes over a released volume or a stopped job's shared one, and the
-// data that the job left behind when it still ran on every node.
+// adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
+// when it still ran on every node.
 func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
 	backedUp := c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp
-	for _, n := range append(c.before.nodesWith(r.Source), c.before.nodesSharing(r.Source)...) {
+	for _, n := range c.before.nodesWith(r.Source) {
 		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
 		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&
 			n.Volume(r.Source).Namespaces.Allows(j.Namespace()) {
 			c.lose(api.LossBackups, n.ID, r.Source)
-		}
-	}
-	if !backedUp && !r.Creates() && r.Access == api.AccessSingleWriter {
-		for _, b := range c.before.volumes.bySlot.Items() {
-			if b.Volume == r.Source && b.Use.BackedUp && b.PassesTo(j, c.after.currentJob(b.Job)) {
-				c.lose(api.LossBackups, b.NodeID, b.Volume)
-				break
-			}
 		}
 	}
 	earlier := (&api.Job{Name: j.Name, Type: api.JobSystem}).OwnVolume(api.PlainVolumeName(r.Source))
@@ -217,19 +185,6 @@ func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
 			c.lose(api.LossRetyped, n.ID, earlier).Data.Job = j.Name
 		}
 	}
-}
-
-// hasSoleWriter reports whether another running job of j's namespace needs to be a volume's only writer.
-func (t *tables) hasSoleWriter(volume string, j *api.Job) bool {
-	for _, row := range t.jobs.all() {
-		for task := range writtenVolumes(row.current()) {
-			if o := row.current(); o.Name != j.Name && o.Namespace() == j.Namespace() && !o.Stopped &&
-				o.WritesAlone(task, volume) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // highestCount includes what the autoscaler may choose, because nobody could consent then.
@@ -250,7 +205,7 @@ func (c *comparison) releases() {
 			return true
 		}
 		last = k
-		if c.before.mayHoldData(b) && (!b.Shared && !c.before.intact(b) || c.before.hasRival(b)) {
+		if c.before.mayHoldData(b) && (!c.before.intact(b) || c.before.hasRival(b)) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
 		if n, _ := c.before.nodes.get(b.NodeID); !c.before.controls(b.NodeID) || n.node.Restored {
@@ -266,7 +221,7 @@ func (c *comparison) releases() {
 // hasRival reports whether another node has data that an unbound slot could take in place of the binding's, or whether
 // another slot could take the binding's.
 func (t *tables) hasRival(b api.VolumeBinding) bool {
-	if !b.Shared && t.VolumeData(b.NodeID, b.Volume).Several {
+	if t.VolumeData(b.NodeID, b.Volume).Several {
 		return true
 	}
 	return slices.ContainsFunc(t.nodesWith(b.Volume), func(n *api.Node) bool {
@@ -305,7 +260,7 @@ func (c *comparison) restores() {
 // mayHaveMoved reports whether a binding comes from a snapshot, and its node has not confirmed that it has the copy.
 func (t *tables) mayHaveMoved(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
-	if !ok || n.node.Restored || b.Shared {
+	if !ok || n.node.Restored {
 		return b.Restored
 	}
 	v := n.node.Volume(b.Volume)
@@ -350,7 +305,7 @@ func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
 		bound := c.before.volumes.on(n.ID, v.Name)
 		switch {
-		case v.Shared, n.Status != api.NodeReady && slices.Contains(n.ReplacedVolumes, v.Name):
+		case n.Status != api.NodeReady && slices.Contains(n.ReplacedVolumes, v.Name):
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
 			!v.Empty && (v.Made != nil || c.before.awaited(n, v)):
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)

@@ -64,8 +64,15 @@ func (c *checker) devices() {
 	})
 }
 
-// volumes checks that single-writer volumes have at most one writer.
+// volumes checks that single-writer volumes and shared directories have at most one writer.
 func (c *checker) volumes() {
+	holders := map[string]api.ID{}
+	for _, l := range c.s.writeLocks {
+		if l.Allocation != 0 {
+			c.that(holders[l.Directory] == 0, "shared directory %s has two single writers", l.Directory)
+			holders[l.Directory] = l.Allocation
+		}
+	}
 	c.s.nodes.rows.Scan(func(n nodeRow) bool {
 		for name, hold := range c.s.volumeUsers(n.handle) {
 			c.that(!hold.Single || hold.Writers == 1, "volume %s on node %s allows a single writer but is used by %s",

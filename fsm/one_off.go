@@ -94,33 +94,39 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 	taken := o.Console && slices.ContainsFunc(s.OneOffs(parent.Name), func(r model.OneOffRun) bool {
 		return r.Active && r.Job.OneOff.Exclusive && r.Task() == task.Name && r.Job.OneOff.Slot == o.Slot
 	})
-	var shared []int // positions of the volumes that an instance keeps writing to
-	for i, v := range task.Volumes {
+	var busy []string // the names of the mounts that an instance keeps writing to
+	for _, v := range task.Mounts() {
 		if v.Access != api.AccessSingleWriter {
 			continue
 		}
 		switch writer := s.writerAmong(instances, v); {
 		case taken || writer != nil && !yields(writer, v):
-			shared = append(shared, i)
+			busy = append(busy, v.Name)
 		case writer != nil || !slices.ContainsFunc(instances, func(a allocation) bool { return a.wanted() }):
 			o.Exclusive = true
 		}
 	}
-	if o.Exclusive { // The instance is stopped anyway.
-		shared = nil
-	}
-	for _, i := range shared {
-		task.Volumes[i].Access = api.AccessMultiReader
-		o.ReadOnly = append(o.ReadOnly, task.Volumes[i].Name)
+	if !o.Exclusive { // Otherwise, the instance is stopped anyway.
+		o.ReadOnly = busy
+		makeReadOnly(task.Volumes, busy)
+		makeReadOnly(task.SharedMounts, busy)
 	}
 	return s.pinToData(parent, child, instances)
+}
+
+func makeReadOnly(mounts []api.VolumeRequest, names []string) {
+	for i := range mounts {
+		if slices.Contains(names, mounts[i].Name) {
+			mounts[i].Access = api.AccessMultiReader
+		}
+	}
 }
 
 // writerAmong returns the instance that writes to the volume and is not being stopped, or nil.
 func (t *tables) writerAmong(instances []allocation, v api.VolumeRequest) *allocation {
 	same := func(o api.VolumeRequest) bool { return o.Source == v.Source && !o.Reads() }
 	for i := range instances {
-		if a := &instances[i]; a.wanted() && slices.ContainsFunc(t.volumesOf(a), same) {
+		if a := &instances[i]; a.wanted() && slices.ContainsFunc(t.taskOf(a).Mounts(), same) {
 			return a
 		}
 	}
@@ -136,7 +142,7 @@ func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error
 	}
 	node := ""
 	for _, volume := range parent.BoundVolumes(parent.Task(task.Name)) {
-		if b, ok := t.volumes.of(parent, task.Name, o.Slot, volume); ok && (node == "" || !b.Shared) {
+		if b, ok := t.volumes.of(parent, task.Name, o.Slot, volume); ok {
 			node = b.NodeID
 		}
 	}

@@ -58,7 +58,7 @@ func (t *tables) stillAwaited(a *allocation) bool {
 	if n.node.Drain != nil && n.node.Drain.Drains(version.Type) && !n.node.KeepsForReboot(version, task.Name) {
 		return false
 	}
-	return t.ownsItsData(n.node, version, task, a.slot)
+	return t.hasItsLocks(a) && t.ownsItsData(n.node, version, task, a.slot)
 }
 
 // lostItsTurn reports whether a lost allocation's run has been given up, or others have used up api.Task.Parallel.
@@ -77,7 +77,7 @@ func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 func (t *tables) ownsItsData(n *api.Node, j *api.Job, task *api.Task, slot uint32) bool {
 	for _, volume := range j.BoundVolumes(task) {
 		b, ok := t.volumes.of(j, task.Name, slot, volume)
-		if !ok || b.NodeID != n.ID || b.Restored && b.Shared || !b.Allows(n) || b.Lost(n) {
+		if !ok || b.NodeID != n.ID || !b.Allows(n) || b.Lost(n) {
 			return false
 		}
 	}

@@ -108,12 +108,13 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.syncDevices(&row)
 	s.putNode(s.withStatus(row, status, ""))
 	if !known {
-		s.followShared(&node)
+		s.inheritLocks(&node)
 	}
 	s.followCopies(&node, !known)
 	s.refreshBindings(&node)
 	s.stopRevivedWriters(old, b.Running)
 	s.recoverLost(old, b.Running)
+	s.unlockLeftovers(node.ID)
 	s.endLastResortsOn(old)
 	s.queueVolumeProblems(&node, old)
 	if engineBack {
@@ -130,9 +131,10 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 
 // staysReady reports whether a registration only reports a change, so that there are no leftover instances to stop. A
 // restart of the agent may leave some, and so may a restore of the cluster. Other nodes must then wait for those that
-// write to a volume.
+// write to a volume or a shared directory.
 func staysReady(old, n *api.Node) bool {
-	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && len(n.Volumes) > 0)
+	hasData := len(n.Volumes)+len(n.SharedDirectories) > 0
+	return old.Status == api.NodeReady && old.Incarnation == n.Incarnation && !(old.Restored && hasData)
 }
 
 // NodeReady marks a node as ready after it has cleaned up its leftover instances. The command is rejected if the node
@@ -156,6 +158,7 @@ func (b *NodeReady) apply(s *state, _ string) Result {
 	case n.node.Status == api.NodeInitializing:
 		ready := s.withStatus(n, api.NodeReady, "")
 		s.putNode(s.reconnected(ready))
+		s.unlockLeftovers(b.Node)
 		s.emit(model.Event{Type: model.EventReady, Node: b.Node})
 		if n.node.Disconnected() {
 			s.evaluateKept(ready)

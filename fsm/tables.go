@@ -51,6 +51,7 @@ type tables struct {
 	notifications notificationQueue
 
 	refusedUploads []model.RefusedUpload
+	writeLocks     []api.WriteLock // copy-on-write
 }
 
 // tableSchema says how a part of tables is created, isolated from snapshots, persisted and restored.
@@ -275,6 +276,11 @@ var schema = []tableSchema{
 		section: 34,
 		persist: (*tables).persistPreviews,
 		restore: func(l *loader, r *reader) { r.json(&l.previews) },
+	},
+	{
+		section: 35,
+		persist: (*tables).persistWriteLocks,
+		restore: (*loader).restoreWriteLock,
 	},
 }
 

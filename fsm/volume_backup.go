@@ -11,20 +11,17 @@ import (
 	"cube/internal/lib/model"
 )
 
-// VolumeKey names a node's volume. NodeID is empty for a shared volume, which has the same data on all nodes.
+// VolumeKey names a node's volume.
 type VolumeKey struct{ NodeID, Volume string }
 
 // VolumeCopy tells a volume from those that had its name on the same node earlier or later.
 type VolumeCopy struct {
 	VolumeKey
-	ID string `json:",omitempty"` // see api.CopyRecord; empty for a shared volume
+	ID string `json:",omitempty"` // see api.CopyRecord
 }
 
 // CopyOf returns the identity of a node's volume.
 func CopyOf(node string, v *api.NodeVolume) VolumeCopy {
-	if v.Shared {
-		return VolumeCopy{VolumeKey: VolumeKey{Volume: v.Name}}
-	}
 	return VolumeCopy{VolumeKey{node, v.Name}, v.ID}
 }
 
@@ -52,8 +49,7 @@ type BackedUpVolume struct {
 type VolumeWriter struct {
 	Job, Task string
 	Slot      uint32
-	Node      string `json:",omitempty"` // only for a shared volume
-	Host      bool   `json:",omitempty"` // the data is reserved for users with api.CapHost
+	Host      bool `json:",omitempty"` // the data is reserved for users with api.CapHost
 	Keep      int
 }
 
@@ -116,7 +112,7 @@ func (t *tables) backedUp(c VolumeCopy) (BackedUpVolume, bool) {
 	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.Is(c) {
 		return v, true
 	}
-	return BackedUpVolume{VolumeCopy: c, Lineage: cmp.Or(c.ID, "shared")}, false
+	return BackedUpVolume{VolumeCopy: c, Lineage: c.ID}, false
 }
 
 func (s *state) putBackedUp(v BackedUpVolume) {
@@ -234,7 +230,7 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 			store.finishLast(c.LastFor, s.time())
 		}
 	})
-	if (r.LastID != old.LastID || r.Damage != old.Damage) && c.NodeID != "" && s.VolumeData(c.NodeID, c.Volume).Lost {
+	if (r.LastID != old.LastID || r.Damage != old.Damage) && s.VolumeData(c.NodeID, c.Volume).Lost {
 		s.resourcesFreed() // The advice in the slot's blocked evaluation depends on whether there is a good backup.
 	}
 	return s.done()
@@ -287,8 +283,7 @@ func (s *state) releaseBackups(node, volume string) {
 	if !ok {
 		return
 	}
-	shared := c.NodeID == "" // It is released to let its writer go on with the same data.
-	if n, ok := s.nodes.get(node); ok && !shared && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
+	if n, ok := s.nodes.get(node); ok && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
 		// Nothing tells whether a configured directory still has the same data.
 		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
 	}
@@ -335,9 +330,6 @@ func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
 		return CopyOf(node, n.node.Volume(volume)), true
 	}
 	for _, b := range t.volumes.on(node, volume) {
-		if b.Shared {
-			node, b.Copy = "", ""
-		}
 		if !b.Pending {
 			return VolumeCopy{VolumeKey{node, volume}, b.Copy}, true
 		}
@@ -347,7 +339,7 @@ func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
 
 func (t *tables) hasCopy(c VolumeCopy) bool {
 	current, ok := t.currentCopy(c.NodeID, c.Volume)
-	return c.NodeID == "" || ok && current.Is(c)
+	return ok && current.Is(c)
 }
 
 // VolumeCopy returns the volume that a node has under a name, or else the lost one that a slot is still bound to.
@@ -355,7 +347,7 @@ func (s *Snapshot) VolumeCopy(nodeID, volume string) (VolumeCopy, bool) {
 	return s.currentCopy(nodeID, volume)
 }
 
-// HasVolumeCopy reports whether VolumeCopy would return c. It is always true for a shared volume.
+// HasVolumeCopy reports whether VolumeCopy would return c.
 func (s *Snapshot) HasVolumeCopy(c VolumeCopy) bool { return s.hasCopy(c) }
 
 // BackedUpVolume returns the row of a volume.

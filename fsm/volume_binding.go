@@ -133,18 +133,6 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 	return ""
 }
 
-// checkSoleWriter returns the reason to stop an instance of a restored snapshot, if its slot has since gone on to write
-// to a shared volume from another node.
-func (t *tables) checkSoleWriter(job *api.Job, task string, slot uint32, node string) api.Reason {
-	for _, volume := range job.BoundVolumes(job.Task(task)) {
-		b, ok := t.volumes.of(job, task, slot, volume)
-		if ok && b.Shared && b.NodeID != node && job.WritesAlone(job.Task(task), volume) {
-			return reason.MayStillWrite.New(volume, b.NodeName)
-		}
-	}
-	return ""
-}
-
 // checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
 func (t *tables) checkLostVolumes(job *api.Job, p *model.Placement) api.Reason {
 	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
@@ -171,7 +159,6 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
 			NodeName: n.node.Name, Pending: true}
 		if v := n.node.Volume(volume); v != nil {
-			b.Shared = v.Shared
 			b.Copy = v.ID
 			b.Pending = false
 		}
@@ -186,30 +173,13 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 				b.Use = use
 			}
 		}
-		b.Restored = old.Restored && !old.Shared
-		if b.Shared && job.Parent == "" {
-			s.dropPredecessors(job, b)
-		}
+		b.Restored = old.Restored
 		s.volumes.put(b)
 	}
 }
 
-// dropPredecessors deletes the bindings that a slot had to a shared volume before its task or job was renamed. If the
-// old name came back, they would point at the wrong node.
-func (s *state) dropPredecessors(job *api.Job, b api.VolumeBinding) {
-	if old, bound := s.volumes.of(job, b.Task, b.Slot, b.Volume); bound {
-		s.volumes.remove(old)
-	} else if job.WritesAlone(job.Task(b.Task), b.Volume) {
-		for _, o := range s.volumes.bySlot.Items() {
-			if o.Volume == b.Volume && o.PassesTo(job, s.currentJob(o.Job)) {
-				s.volumes.remove(o)
-			}
-		}
-	}
-}
-
-// refreshBindings updates a node's bindings when it registers. The node may have been renamed or may have marked a
-// volume as shared. After a restore, it may also have replaced a volume since the snapshot was taken.
+// refreshBindings updates a node's bindings when it registers. The node may have been renamed. After a restore, it
+// may also have replaced a volume since the snapshot was taken.
 func (s *state) refreshBindings(n *api.Node) {
 	replaced := false
 	for _, v := range n.Volumes {
@@ -221,9 +191,8 @@ func (s *state) refreshBindings(n *api.Node) {
 			}
 			if v.ID != b.Copy || v.Replaced || v.Emptied {
 				replaced = true
-			} else if b.NodeName != n.Name || b.Shared != v.Shared {
+			} else if b.NodeName != n.Name {
 				b.NodeName = n.Name
-				b.Shared = v.Shared
 				s.volumes.put(b)
 				s.resourcesFreed()
 			}
@@ -245,8 +214,7 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 		s.volumes.put(b)
 		j := s.currentJob(b.Job)
 		if slices.ContainsFunc(recent, func(r api.VolumeBinding) bool {
-			return r.Job == b.Job && r.Volume == b.Volume &&
-				(b.Shared || r.Slot == b.Slot && j != nil && j.Task(r.Task) == nil)
+			return r.Job == b.Job && r.Volume == b.Volume && r.Slot == b.Slot && j != nil && j.Task(r.Task) == nil
 		}) {
 			s.volumes.remove(b) // Its task may have been renamed, and the slot must inherit the recent binding.
 		}
@@ -296,34 +264,13 @@ func (s *state) stopWithoutData(node string) {
 	for _, a := range s.liveAllocations(s.handles[node]) {
 		j := s.jobs.get(s.names[a.job])
 		version, task := j.version(uint64(a.version)).job, s.names[a.task]
-		stop := model.Stop{Allocation: a.id, Reason: cmp.Or(s.checkBindings(version, task, a.slot, node),
-			s.checkSoleWriter(version, task, a.slot, node))}
+		stop := model.Stop{Allocation: a.id, Reason: s.checkBindings(version, task, a.slot, node)}
 		if stop.Reason != "" && a.imageVolumes == model.ImageVolumesWritten {
 			stop.Reason = reason.Join(stop.Reason, reason.ImageDataLost.New())
 		}
 		if stop.Reason != "" && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
 			s.evaluate(j, api.CauseVolumeMove, "", nil)
-		}
-	}
-}
-
-// stopRevivedWriters keeps a node from starting a snapshot's instance again, if that must write alone to a shared
-// volume. Its successor may still run on another node, and only a new placement waits for that.
-func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
-	if n == nil || !n.Restored {
-		return
-	}
-	for _, a := range s.liveAllocations(s.handles[n.ID]) {
-		j := s.jobs.get(s.names[a.job])
-		version := j.version(uint64(a.version)).job
-		alone := slices.ContainsFunc(n.Volumes, func(v api.NodeVolume) bool {
-			return v.Shared && version.WritesAlone(version.Task(s.names[a.task]), v.Name)
-		})
-		stop := model.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
-		if alone && !slices.Contains(running, a.id) && s.stop(j, stop) {
-			s.emitStopping(nil, stop)
-			s.evaluate(j, api.CauseRestore, "", nil)
 		}
 	}
 }
@@ -383,7 +330,7 @@ func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	var jobs []string
 	for _, b := range s.volumes.on(c.Node, c.Volume) {
 		n, _ := s.nodes.get(c.Node)
-		if !c.Deleted && !b.Shared && (!s.controls(c.Node) || n.node.Volume(c.Volume) == nil) {
+		if !c.Deleted && (!s.controls(c.Node) || n.node.Volume(c.Volume) == nil) {
 			s.markReplaced(c.Node, b.Copy)
 		}
 		s.volumes.remove(b)

@@ -28,7 +28,7 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		v := &n.Volumes[i]
 		here := s.volumes.on(n.ID, v.Name)
 		taken := slices.ContainsFunc(here, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
-		if v.ID == "" || v.Shared || taken || !isNew && v.Made == nil && len(v.Replaces) == 0 {
+		if v.ID == "" || taken || !isNew && v.Made == nil && len(v.Replaces) == 0 {
 			continue
 		}
 		var from api.VolumeBinding
@@ -43,25 +43,6 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 			s.follow(from, n, v)
 		} else if isNew && v.Made != nil {
 			s.forgetEarlierIdentity(n, v)
-		}
-	}
-}
-
-// followShared gives a new node the bindings to shared volumes that its machine had as another node. The rejoin has
-// ended their instances, so nobody has to state that the machine is off.
-func (s *state) followShared(n *api.Node) {
-	if !sharesVolumes(n) {
-		return
-	}
-	for _, b := range s.volumes.bySlot.Items() {
-		if v := n.Volume(b.Volume); b.Shared && v != nil && v.ID != "" && v.ID == b.Copy && s.rejoins(n, b, true) {
-			b.NodeID, b.NodeName = n.ID, n.Name
-			s.volumes.put(b)
-		}
-	}
-	for _, v := range n.Volumes {
-		if v.Shared && v.ID != "" { // The old node looks ready for a while, and must not get the next instance.
-			s.forgetEarlierIdentity(n, &v)
 		}
 	}
 }

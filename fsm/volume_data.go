@@ -67,18 +67,18 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 // bound to.
 func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 	for _, v := range n.Volumes {
-		if !v.Shared && !v.System && !v.Empty && (v.Made != nil || !s.volumes.unbound(n.ID, v.Name)) {
+		if !v.System && !v.Empty && (v.Made != nil || !s.volumes.unbound(n.ID, v.Name)) {
 			out = append(out, s.VolumeData(n.ID, v.Name))
 		}
 	}
 	return out
 }
 
-// HasBoundVolumes reports whether any slot is bound to a volume on the node.
-func (s *Snapshot) HasBoundVolumes(node string) (found bool) {
+// NeedsRecovery reports whether instances would wait for the node if it were lost, for its volumes or its locks.
+func (s *Snapshot) NeedsRecovery(node string) (found bool) {
 	s.volumes.byNode.Ascend(api.VolumeBinding{NodeID: node}, func(b api.VolumeBinding) bool {
 		found = b.NodeID == node
 		return false
 	})
-	return found
+	return found || len(s.LockedBy(node)) > 0
 }

@@ -31,7 +31,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 			}
 			own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
 				o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
-				return ok && o.NodeID != b.NodeID && !b.Shared
+				return ok && o.NodeID != b.NodeID
 			})
 			m.requested = m.requested || len(own) > 0
 			if hasInstance(task, own) {
@@ -47,7 +47,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 // hasInstance reports whether a task's count reaches one of the slots. Zero is a stop, which leaves the data as it is.
 func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 	return slices.ContainsFunc(bound, func(b api.VolumeBinding) bool {
-		return int(b.Slot) < t.Count || t.Count == 0 && !b.Use.Unused || b.Shared
+		return int(b.Slot) < t.Count || t.Count == 0 && !b.Use.Unused
 	})
 }
 

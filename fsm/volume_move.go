@@ -240,9 +240,6 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	case other != nil && other.Namespaces.String() != v.Namespaces.String():
 		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace",
 			to.node.Name, c.Volume)
-	case v.Shared:
-		return api.Errorf(api.CodeConflict, "volume %s is shared: add it to the agent configuration on node %s instead",
-			c.Volume, to.node.Name)
 	case !to.node.Ready():
 		return api.Errorf(api.CodeConflict,
 			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)

@@ -81,8 +81,8 @@ func (t *tables) checkOverwrite(c *RestoreVolume, to *api.Node) error {
 	case !v.Namespaces.Allows(api.NamespaceOf(c.Backup.Job)):
 		return api.Errorf(api.CodeConflict, "node %s already has a volume named %s for another namespace", to.Name,
 			name)
-	case v.Shared || v.System || v.ReadOnly:
-		return api.Errorf(api.CodeConflict, "volume %s on node %s is shared, read-only or a system path: fetch its files with 'cube volume backup get'", name, to.Name)
+	case v.System || v.ReadOnly:
+		return api.Errorf(api.CodeConflict, "volume %s on node %s is read-only or a system path: fetch its files with 'cube volume backup get'", name, to.Name)
 	}
 	return nil
 }

@@ -20,6 +20,10 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	slot := c.slotToDiagnose(t)
 	c.whole = c.findWholeJob()
 	r := c.request(job, t).forSlot(slot)
+	advice := r.volumeAdvice(slot)
+	if l := r.awaitedLock(); l != nil {
+		r, advice = r.behind(l)
+	}
 	r.count(c.rows, nil)
 	d := api.TaskDiagnosis{Task: task, Wanted: t.Count, Algorithm: c.algorithmName(), Filters: r.filterNames()}
 	if job.Type.EveryNode() {
@@ -47,7 +51,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		d.Nodes = append(d.Nodes, nd)
 	}
 	d.Nearest = r.nearest(d.Nodes)
-	d.RawAdvice = r.volumeAdvice(slot)
+	d.RawAdvice = advice
 	r.diagnoseQuota(&d, s.Quota(job.Namespace()))
 	return d
 }

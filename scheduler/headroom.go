@@ -86,6 +86,9 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 		if w.Count == 0 {
 			continue
 		}
+		if len(w.Task.LockedDirectories()) > 0 {
+			return false // It waits for its lost node.
+		}
 		if len(w.Job.BoundVolumes(w.Task)) > 0 {
 			// Volumes tie instances to specific nodes, but this check assumes that all of a task's instances can use
 			// the same nodes.

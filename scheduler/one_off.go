@@ -34,7 +34,7 @@ const borrowerRecheck = 10 * time.Second
 
 // borrowers returns the one-off jobs that write to the volumes of the task's slots.
 func (c *reconciler) borrowers(t *api.Task) (jobs []*api.Job) {
-	if len(t.Volumes) == 0 {
+	if len(t.Mounts()) == 0 {
 		return nil
 	}
 	for _, run := range c.state.OneOffs(c.job.Name) {

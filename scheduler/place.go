@@ -75,6 +75,12 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 		c.reclaimQuota(r)
 		return
 	}
+	if l := as.awaitedLock(); l != nil {
+		waiting, advice := as.behind(l)
+		waiting.explain(e)
+		e.Note = reason.Join(e.Note, advice)
+		return
+	}
 	r.explainSlot(e, left[0])
 	c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
 	c.unplaced = append(c.unplaced, r.forSlot(left[0]))
@@ -112,6 +118,9 @@ const manyPlacements = 16
 // fill places instances in the vacant slots that are in the given state. It stops when all of those slots are filled,
 // no node has room, or the plan is full.
 func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed int) {
+	if r.awaitedLock() != nil {
+		return 0
+	}
 	r.count(c.rows, c.result.Placements)
 	if c.gainsVolume(r.task, slots) || c.restartsWithData(slots) {
 		placed = c.fillOnSameNodes(r, slots, vacant)
@@ -120,7 +129,7 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 	nodes := placer{c: c}
 	for i := range slots {
 		s := &slots[i]
-		if s.state != vacant || !c.withinQuota(r, s) {
+		if s.state != vacant || !c.withinQuota(r, s) || r.awaitedLock() != nil {
 			continue
 		}
 		if c.budget == 0 {
@@ -144,6 +153,7 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 // put adds a placement to the plan and returns the placement. The plan must not be full.
 func (c *reconciler) put(r *request, s *slot, node int, given grant) *model.Placement {
 	c.takeBudget()
+	r.takeLocks(c.view.nodes[node])
 	p := model.Placement{Task: r.task.Name, Slot: s.number, Version: r.job.Version, Node: c.view.nodes[node].ID,
 		Held: r.task.Reserved(), Ports: given.ports, Devices: given.devices}
 	if s.last != nil {
@@ -188,7 +198,8 @@ func (r *request) grantOn(node int) (given grant, ok bool) {
 func (c *reconciler) placeOn(r *request, id string) func() (node int, given grant, ok bool) {
 	return func() (node int, given grant, ok bool) {
 		node = c.view.ordinal(id)
-		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id || !r.feasible.has(node) {
+		if node >= len(c.view.nodes) || c.view.nodes[node].ID != id || !r.feasible.has(node) ||
+			r.awaitedLock() != nil {
 			return 0, grant{}, false
 		}
 		r.count(c.rows, c.result.Placements)

@@ -275,6 +275,8 @@ func (h *search) pinned(t *api.Task, row *model.AllocationRow) api.Reason {
 		return reason.StopFirst.New()
 	case len(t.Volumes) > 0:
 		return reason.UsesVolumes.New()
+	case len(t.LockedDirectories()) > 0:
+		return reason.OrderShared.New(t.LockedDirectories()[0])
 	case row.ImageVolumes.Pins():
 		return reason.ImageData.New()
 	case len(t.Devices) > 0:

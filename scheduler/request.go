@@ -85,6 +85,9 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	for _, claim := range api.VolumeClaims(t.Volumes) {
 		r.requireVolume(claim)
 	}
+	for _, m := range api.VolumeClaims(t.SharedMounts) {
+		r.requireSharedDirectory(m)
+	}
 	r.loadBindings()
 	return r
 }

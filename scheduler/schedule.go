@@ -52,8 +52,8 @@ type State interface {
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	// VolumeBindingsOn returns the bindings of all jobs for a volume on the node with the given ID.
 	VolumeBindingsOn(node, volume string) []api.VolumeBinding
-	// AllVolumeBindings returns the bindings of all jobs, including those to nodes that were removed.
-	AllVolumeBindings() []api.VolumeBinding
+	// WriteLocks returns the locks on all shared directories.
+	WriteLocks() []api.WriteLock
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
 	VolumeData(node, volume string) api.VolumeData
 	// JobRows yields the job's live allocations plus the most recent allocation in each slot, sorted by task, slot and

@@ -172,9 +172,12 @@ func (s *story) node(words []string) error {
 			n.Meta[sub] = value
 		case "device":
 			addDevices(n, sub, value)
+		case "shared":
+			n.SharedDirectories = append(n.SharedDirectories,
+				api.SharedDirectory{Name: sub, ReadOnly: value == "ro", Unavailable: value == "unmounted"})
 		case "volume":
 			v := api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro",
-				SingleWriter: value == "one", Shared: value == "shared", Empty: value == "empty"}
+				SingleWriter: value == "one", Empty: value == "empty"}
 			if value == "created" {
 				v.Made = &api.VolumeOrigin{}
 			}

@@ -105,6 +105,8 @@ func taskLine(t *api.Task, words []string) error {
 	case "route":
 		t.Ports = append(t.Ports, api.Port{Label: "http"})
 		t.Routes = append(t.Routes, api.NewRoute(at(1)))
+	case "shared":
+		t.SharedMounts = append(t.SharedMounts, api.VolumeRequest{Name: at(1), Source: at(1), Access: at(2)})
 	case "volume":
 		v := api.VolumeRequest{Name: at(1), Source: at(1), Access: api.AccessSingleWriter}
 		if at(2) != "" {

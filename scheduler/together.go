@@ -301,7 +301,6 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 		for _, volume := range r.job.BoundVolumes(t) {
 			for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
 				switch n := r.view.node(b.NodeID); {
-				case b.Shared:
 				case n == from:
 					volumes = append(volumes, volume)
 				case n == nil || !n.Ready() || n.ID == latest.Node:

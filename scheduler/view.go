@@ -33,6 +33,7 @@ type view struct {
 	counts      counts                             // counts for the task that is being placed
 	devices     *devices                           // nil if no node has devices
 	volumeHomes map[string]int                     // the node on which this batch has put each volume that Cube creates
+	newLocks    []api.WriteLock                    // of the instances that this batch has placed
 	held        map[int]map[string]api.VolumeUsers // volume users by node; loaded on demand
 	scratch     []candidate                        // scratch buffer shared by rankings
 	lastRotated int                                // last node used by round-robin in this batch; -1 if none
@@ -82,6 +83,7 @@ func (v *view) begin(s State, o Options) {
 	clear(v.ports.own)
 	v.held = nil
 	v.volumeHomes = nil
+	v.newLocks = nil
 	clear(v.planned)
 	clear(v.portCursor)
 	v.counts.clear()

@@ -28,8 +28,8 @@ type bindings struct {
 	unclaimed []*unclaimedVolumes
 	// common holds the volumes that all slots share.
 	common []commonVolume
-	// earlier is set while the task's only instance has to wait for a shared volume.
-	earlier *earlierWriter
+	// forgotten is set while the task's only instance has to wait; see forgottenWriter.
+	forgotten api.Reason
 }
 
 // loadBindings loads the task's volume bindings.
@@ -45,7 +45,7 @@ func (r *request) loadBindings() {
 			}
 			if b, ok := r.job.BindingOf(r.task.Name, rest[:end]); ok {
 				set(&r.bound.bySlot, b.Slot, append(r.bound.bySlot[b.Slot], b))
-				if single && !b.Shared {
+				if single {
 					set(&r.bound.taken, b.NodeID, volume)
 				}
 			}
@@ -54,7 +54,7 @@ func (r *request) loadBindings() {
 		if single && !r.job.Type.Completes() {
 			r.loadOtherTasksVolumes(volume)
 		}
-		r.bound.earlier = cmp.Or(r.bound.earlier, r.findEarlierWriter(volume))
+		r.bound.forgotten = cmp.Or(r.bound.forgotten, r.forgottenWriter(volume))
 		r.loadForeignVolumes(volume)
 		if u := r.findUnclaimed(volume); u != nil {
 			r.bound.unclaimed = append(r.bound.unclaimed, u)
@@ -69,12 +69,32 @@ func (r *request) loadBindings() {
 	}
 }
 
+// forgottenWriter looks for a node that the task's only instance may have moved to after a restored snapshot was taken.
+// A node that is down doesn't count: its copy is kept, and is a problem when it returns.
+func (r *request) forgottenWriter(volume string) api.Reason {
+	for _, b := range r.bound.bySlot[0] {
+		if b.Volume != volume || !b.Restored || !r.job.WritesAlone(r.task, volume) {
+			continue
+		}
+		for _, n := range r.view.nodes {
+			awaited := (n.Restored || n.Status == api.NodeInitializing) && reconnecting(n)
+			if awaited && n.ID != b.NodeID && n.Volume(volume) != nil {
+				return reason.MayStillWrite.New(volume, n.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// reconnecting reports whether a node that has yet to account for its instances will soon be either ready or down.
+func reconnecting(n *api.Node) bool { return n != nil && n.Status != api.NodeDown && !n.EngineDown() }
+
 // loadOtherTasksVolumes keeps the task out of a directory that another task of the job writes to, even while that task
 // is restarting.
 func (r *request) loadOtherTasksVolumes(volume string) {
 	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
 		t := r.job.Task(b.Task)
-		if t != nil && t.Name != r.task.Name && !b.Shared && t.Writes(volume) {
+		if t != nil && t.Name != r.task.Name && t.Writes(volume) {
 			set(&r.bound.taken, b.NodeID, volume)
 		}
 	}
@@ -85,14 +105,12 @@ func (r *request) loadOtherTasksVolumes(volume string) {
 func (r *request) forSlot(slot uint32) *request {
 	own := r.bound.bySlot[slot]
 	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 &&
-		r.bound.earlier == nil {
+		r.bound.forgotten == "" {
 		return r
 	}
 	key := ""
 	for _, b := range own {
-		if key += " " + b.Volume; !b.Shared {
-			key += "@" + b.NodeID
-		}
+		key += " " + b.Volume + "@" + b.NodeID
 	}
 	if r.bound.requests[key] == nil {
 		set(&r.bound.requests, key, r.narrow(own))
@@ -104,11 +122,11 @@ func (r *request) forSlot(slot uint32) *request {
 func (r *request) narrow(own []api.VolumeBinding) *request {
 	nodes := r.view.nodes
 	allowed := newBitmap(len(nodes))
-	if i := slices.IndexFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }); i < 0 {
+	if len(own) == 0 {
 		for node, n := range nodes {
 			allowed.put(node, r.lacksData(own, n) == "")
 		}
-	} else if node := r.view.ordinal(own[i].NodeID); node < len(nodes) {
+	} else if node := r.view.ordinal(own[0].NodeID); node < len(nodes) {
 		allowed.put(node, r.lacksData(own, nodes[node]) == "")
 	}
 	seen := func(node int) api.Reason { return r.lacksData(own, nodes[node]) }
@@ -150,8 +168,8 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 			return reason.VolumeMissing.New(b.Volume)
 		}
 	}
-	if w := r.bound.earlier; w != nil {
-		return reason.MayStillWrite.New(w.Volume, w.suspect)
+	if r.bound.forgotten != "" {
+		return r.bound.forgotten
 	}
 	for _, c := range r.bound.common {
 		if len(c.homes) > 0 && !c.homes[n.ID] {
@@ -161,7 +179,7 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 	if f, ok := r.bound.foreign[n.ID]; ok {
 		return reason.VolumeOfJob.New(f.volume, f.owner)
 	}
-	if slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return !b.Shared }) {
+	if len(own) > 0 {
 		return ""
 	}
 	for _, u := range r.bound.unclaimed {
@@ -176,7 +194,7 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 // has the same name. If so, it returns the old node's short ID and status. Otherwise, it returns empty values.
 func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeStatus) {
 	old := r.view.node(b.NodeID)
-	if b.Shared || old != nil && old.Status != api.NodeDown ||
+	if (old != nil && old.Status != api.NodeDown) ||
 		!slices.ContainsFunc(r.view.nodes, func(n *api.Node) bool { return n != old && n.Name == b.NodeName }) {
 		return "", ""
 	}
@@ -198,14 +216,13 @@ func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
 	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
-	if w := r.bound.earlier; w != nil {
-		return r.writerAdvice(name, w)
+	if r.bound.forgotten != "" {
+		return "" // The wait ends by itself.
 	}
 	var home *api.Node
 	var volumes []string
 	for _, b := range own {
 		switch n := r.view.node(b.NodeID); {
-		case b.Shared:
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
 			return reason.BoundMoving.New(name, b.Volume)
 		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
@@ -216,9 +233,6 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		}
 	}
 	if home == nil {
-		if len(own) > 0 {
-			return r.unclaimedAdvice()
-		}
 		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.scaledDownAdvice(),
 			r.perInstanceAdvice(), r.downAdvice())
 	}

@@ -17,11 +17,10 @@ type foreignVolume struct {
 	left   bool   // the owner is stopped or purged
 }
 
-// loadForeignVolumes records the nodes on which the named volume belongs to another job. Volumes that the
-// node's configuration marks as shared have no owner.
+// loadForeignVolumes records the nodes on which the named volume belongs to another job.
 func (r *request) loadForeignVolumes(volume string) {
 	for node, n := range r.view.nodes {
-		if v := n.Volume(volume); v == nil || v.Shared || !r.allowed.has(node) ||
+		if v := n.Volume(volume); v == nil || !r.allowed.has(node) ||
 			!v.Namespaces.Allows(r.job.Namespace()) {
 			continue
 		}

@@ -27,7 +27,7 @@ func (r *request) findUnclaimed(volume string) *unclaimedVolumes {
 	i := slices.IndexFunc(claims, func(v api.VolumeRequest) bool { return v.Source == volume })
 	for node, n := range r.view.nodes {
 		switch v := n.Volume(volume); {
-		case v == nil || v.Shared || slices.Contains(n.ReplacedVolumes, volume):
+		case v == nil || slices.Contains(n.ReplacedVolumes, volume):
 		case n.LacksVolume(r.job, &claims[i]) != "" && !slices.Contains(n.MovingVolumes, volume):
 		case r.passesOver(node, v):
 		case len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0 || r.view.volumes(node)[volume].Writers > 0:
@@ -65,7 +65,7 @@ func (u *unclaimedVolumes) rulesOut(n *api.Node) api.Reason {
 		return reason.SeveralCopies.New(u.volume)
 	case v == nil && len(u.all) > 0 && api.HasOwnerInName(u.volume):
 		return reason.VolumeMissing.New(u.volume)
-	case v != nil && v.Empty && !v.Shared && len(u.withData) > 0:
+	case v != nil && v.Empty && len(u.withData) > 0:
 		return reason.VolumeEmpty.New(u.volume, u.withData[0].Name)
 	}
 	return ""
@@ -122,7 +122,7 @@ func (r *request) downAdvice() api.Reason {
 			continue
 		}
 		n := r.view.nodes[i]
-		if v := n.Volume(wanted.Source); !v.Empty && !v.Shared && !v.System {
+		if v := n.Volume(wanted.Source); !v.Empty && !v.System {
 			return reason.ReleasedLost.New(v.Name, n.Name, fmt.Sprintf("%.8s", n.ID))
 		}
 	}

@@ -91,7 +91,7 @@ func (c *Config) merge(path string, f *configFile) error {
 		for _, v := range s.Volumes {
 			c.Client.Volumes = append(c.Client.Volumes, volume.Block(v))
 		}
-		if _, err := volume.Static(c.Client.Volumes); err != nil {
+		if _, _, err := volume.Static(c.Client.Volumes); err != nil {
 			return fmt.Errorf("%s: client: %w", path, err)
 		}
 		c.Client.Enabled = s.Enabled == nil || *s.Enabled

@@ -55,6 +55,13 @@ func (h *handler) nodeRoutes(service api.Nodes) []Route {
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.remove",
 		handler: writeOptions("id", service.RemoveNode),
 	}, {
+		Pattern: "POST /v1/nodes/{id}/unlock", summary: "Release a lost node's locks on shared directories",
+		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.unlock",
+		handler: writeOptions("id",
+			func(ctx context.Context, id string, _ struct{}, m api.WriteMeta) (struct{}, error) {
+				return struct{}{}, service.ReleaseWriteLocks(ctx, id, m)
+			}),
+	}, {
 		Pattern: "GET /v1/nodes/{id}/drain", summary: "Show the progress of a drain",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.read",
 		handler: read(h, "id", service.NodeDrain),

@@ -348,6 +348,19 @@ func TestAttackHoldingAllEventStreams(t *testing.T) {
 	})
 }
 
+func TestAttackSharedDirectory(t *testing.T) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		eve, j := w.Granted("eve", api.RoleDeveloper, "shop"), cubetest.TenantJob("shop:files", 1, "nfs")
+		eve.Expect(403, "the shared directory nfs", "POST /v1/jobs", api.Submission{Job: j})
+		w.Deploy(j)
+		eve.Expect(403, "the shared directory nfs", "POST /v1/jobs",
+			api.Submission{Job: cubetest.TenantJob("shop:files", 1)})
+		claimed := cubetest.TenantJob("shop:claimed", 1)
+		claimed.Tasks[0].SharedMounts = []api.VolumeRequest{{Name: "later", Destination: "/later"}}
+		eve.Expect(403, "the shared directory later", "POST /v1/jobs", api.Submission{Job: claimed})
+	})
+}
+
 // TestAttackHostVolumeWithSameName submits jobs that wait for a node that has a host volume with the same name as
 // theirs.
 func TestAttackHostVolumeWithSameName(t *testing.T) {

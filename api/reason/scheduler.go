@@ -46,7 +46,6 @@ const (
 	VolumeRestoring = Args1[string]("volume-restoring")               // volume
 	VolumeMoving    = Args1[string]("volume-moving")                  // volume
 	VolumeElsewhere = Args2[string, string]("volume-elsewhere")       // volume, node
-	VolumeNotShared = Args1[string]("volume-not-shared")              // volume
 	VolumeRecreated = Args1[string]("volume-recreated")               // volume
 	VolumeOfOther   = Args1[string]("volume-of-other")                // volume
 	CreateVolume    = Args2[string, string]("create-volume")          // volume (with namespace), node
@@ -54,16 +53,14 @@ const (
 	Bound           = Args3[string, string, string]("bound")          // instance, volumes, node
 	BoundToLost     = Args3[string, string, string]("bound-to-lost")  // instance, volume, node
 	// instance, volume, node, other node, its copy
-	BoundToCopy   = Args5[string, string, string, string, string]("bound-to-copy")
-	SeveralCopies = Args1[string]("several-copies")                // volume
-	ReleasedData  = Args2[string, string]("released-data")         // volume, node
-	ReleasedLost  = Args3[string, string, string]("released-lost") // volume, node, short node ID
-	MayStillWrite = Args2[string, string]("may-still-write")       // volume, node
-	// instance, volume, node, bound node
-	AwaitsWriter    = Args4[string, string, string, string]("awaits-writer")
-	BoundMoving     = Args2[string, string]("bound-moving")    // instance, volume
-	VolumeMovesTo   = Args2[string, string]("volume-moves-to") // volume, node
-	VolumeCancelled = Args1[string]("volume-cancelled")        // user
+	BoundToCopy     = Args5[string, string, string, string, string]("bound-to-copy")
+	SeveralCopies   = Args1[string]("several-copies")                // volume
+	ReleasedData    = Args2[string, string]("released-data")         // volume, node
+	ReleasedLost    = Args3[string, string, string]("released-lost") // volume, node, short node ID
+	MayStillWrite   = Args2[string, string]("may-still-write")       // volume, node
+	BoundMoving     = Args2[string, string]("bound-moving")          // instance, volume
+	VolumeMovesTo   = Args2[string, string]("volume-moves-to")       // volume, node
+	VolumeCancelled = Args1[string]("volume-cancelled")              // user
 	VolumeRestored  = Plain("volume-restored")
 	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
 
@@ -285,4 +282,16 @@ const (
 	NodeRemoved    = Plain("node-removed")
 	ConnectionLost = Args1[time.Duration]("connection-lost") // time since the connection was lost
 	NoConnection   = Args1[time.Duration]("no-connection")   // time without a reported connection
+)
+
+// Reasons about shared directories. The first argument is the directory.
+const (
+	SharedMissing   = Args1[string]("shared-missing")
+	SharedDenied    = Args1[string]("shared-denied")
+	SharedUnmounted = Args1[string]("shared-unmounted")
+	SharedReadOnly  = Args1[string]("shared-read-only")
+	OrderShared     = Args1[string]("order-shared")
+	WriteLocked     = Args2[string, string]("write-locked")        // node
+	OtherWriter     = Args2[string, string]("other-writer")        // job
+	LostWriter      = Args3[string, string, string]("lost-writer") // node, short node ID
 )

@@ -35,6 +35,13 @@ func (c *Client) RemoveNode(ctx context.Context, id string, r api.NodeRemoval, w
 	return post[*api.NodeView](ctx, c, expand("/v1/nodes/{id}/remove", id), r, w)
 }
 
+// ReleaseWriteLocks lets other nodes write to the shared directories that a lost or removed node may be writing to. It
+// needs the node's full ID, and the statement that its machine is off; see [api.Consent].
+func (c *Client) ReleaseWriteLocks(ctx context.Context, id string, w api.WriteMeta) error {
+	_, err := post[struct{}](ctx, c, expand("/v1/nodes/{id}/unlock", id), struct{}{}, w)
+	return err
+}
+
 // SetNodeEligibility sets whether a node gets new instances. Those that it has keep running.
 func (c *Client) SetNodeEligibility(ctx context.Context, id string, r api.EligibilityRequest,
 	w api.WriteMeta) (*api.NodeView, error) {

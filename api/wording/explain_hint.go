@@ -39,6 +39,8 @@ func remedy(d *api.NodeDiagnosis) string {
 			without = append(without, "device "+f.Name)
 		case api.FilterQuota:
 			conditions = append(conditions, "namespace "+f.Name+" had enough quota")
+		case api.FilterWriteLock:
+			conditions = append(conditions, "shared directory "+f.Name+" had no other writer")
 		case api.FilterFreeVolume:
 			conditions = append(conditions, "volume "+f.Name+" were free")
 		case api.FilterVolume:

@@ -38,9 +38,6 @@ func Loss(l *api.Loss) string {
 				d.Job, d.Volume)
 		}
 		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
-	case api.LossWriters:
-		return fmt.Sprintf(`with job %q, several instances would write to the files in shared volume %s, which corrupts a database. If the program is made for that, set access = "multi-writer" in the volume block`,
-			d.Job, d.Volume)
 	case api.LossBackups, api.LossContinuous:
 		return endedBackups(l, volume)
 	case api.LossDeleted:
@@ -88,15 +85,22 @@ func secondWriter(l *api.Loss) string {
 		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,
 			l.Data.Volume)
 	}
-	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to volume %s. Make sure that the machine is switched off", l.Data.NodeName, l.Data.Volume)
+	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to %s. Make sure that the machine is switched off", l.Data.NodeName, writtenTo(l))
+}
+
+func writtenTo(l *api.Loss) string {
+	if l.Directory != "" {
+		return "shared directory " + l.Directory
+	}
+	return "volume " + l.Data.Volume
 }
 
 // MachineAlive is the message of an api.LossSecondWriter that no statement can settle.
-func MachineAlive(d *api.VolumeData, n *api.Node, sign string) string {
+func MachineAlive(l *api.Loss, n *api.Node, sign string) string {
 	if n.Restored {
-		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be writing to volume %s. If these servers replace the old ones, reconnect the machine or switch it off. If they are only a rehearsal, run 'cube node remove -force %[1]s' on them", d.NodeName, sign, d.Volume)
+		return fmt.Sprintf("%s is still on (%s), but has not connected since the servers were rebuilt, so it may be writing to %s. If these servers replace the old ones, reconnect the machine or switch it off. If they are only a rehearsal, run 'cube node remove -force %[1]s' on them", l.Data.NodeName, sign, writtenTo(l))
 	}
-	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to volume %s there. Repair its agent and its network, or switch the machine off", d.NodeName, sign, d.Volume)
+	return fmt.Sprintf("%s is still on (%s), so an instance may still be writing to %s there. Repair its agent and its network, or switch the machine off", l.Data.NodeName, sign, writtenTo(l))
 }
 
 func endedBackups(l *api.Loss, volume string) string {

@@ -85,10 +85,6 @@ func filterCount(e *api.Explanation, i int) string {
 		have = " has "
 	}
 	seen := Seen(&f.FilterResult)
-	amounts := fmt.Sprintf("%s requested, %s", Wanted(&f.FilterResult), seen)
-	if !one && e.Nearest != nil && e.Nearest.Filter == f.Filter {
-		amounts += ", most available on " + e.Nearest.Node
-	}
 	switch f.Kind {
 	case api.FilterReady:
 		return nodes + are + "not ready (" + seen + ")"
@@ -118,7 +114,9 @@ func filterCount(e *api.Explanation, i int) string {
 		return "the whole job can't run on " + nodes + " (" + seen + ")"
 	case api.FilterVolumeData:
 		return nodes + are + "ruled out (" + seen + ")"
-	case api.FilterVolume:
+	case api.FilterWriteLock:
+		return seen
+	case api.FilterVolume, api.FilterShared:
 		return fmt.Sprintf("%s on %s", seen, nodes)
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use on %s (%s)", f.Name, nodes, seen)
@@ -127,7 +125,17 @@ func filterCount(e *api.Explanation, i int) string {
 	case api.FilterOther:
 		return nodes + are + "excluded for other reasons"
 	}
-	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts)
+	return fmt.Sprintf("not enough %s on %s (%s)", resource(f.Filter), nodes, amounts(e, i))
+}
+
+// amounts compares what a task requests with what the nodes that filter i excluded have left.
+func amounts(e *api.Explanation, i int) string {
+	f := &e.Filters[i]
+	text := fmt.Sprintf("%s requested, %s", Wanted(&f.FilterResult), Seen(&f.FilterResult))
+	if f.Nodes != 1 && e.Nearest != nil && e.Nearest.Filter == f.Filter {
+		text += ", most available on " + e.Nearest.Node
+	}
+	return text
 }
 
 const cannotEnforceAllow = `can't enforce a port's "allow" (it needs root, a local Docker that runs as root, nftables and br_netfilter)`
@@ -167,7 +175,7 @@ func failure(f api.Filter, wanted, seen string) string {
 		return "the run must go to node " + f.Name
 	case api.FilterTogether:
 		return "can't take the whole job (" + seen + ")"
-	case api.FilterVolume, api.FilterVolumeData:
+	case api.FilterVolume, api.FilterVolumeData, api.FilterShared, api.FilterWriteLock:
 		return seen
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use (%s)", f.Name, seen)

@@ -151,16 +151,6 @@ func LastCopyProblem(node string, v *api.NodeVolume) api.Problem {
 	return p
 }
 
-// UnreachableWriterProblem describes a shared volume whose only writer ran on a node that is down or removed.
-func UnreachableWriterProblem(b *api.VolumeBinding) api.Problem {
-	return api.Problem{Kind: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
-		Summary: "Job " + b.Job + " waits for its last writer",
-		Reason: fmt.Sprintf("%s must be the only writer of volume %s, and may still be running on %s.", b.Instance(),
-			b.Volume, b.NodeName),
-		Hint: fmt.Sprintf("Once that machine is switched off, run 'cube volume release -node %.8s %s'.", b.NodeID,
-			b.Volume)}
-}
-
 // UnreachableDataProblem describes a volume that a job needs, and whose node is down or removed.
 func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,

@@ -28,8 +28,9 @@ type Config struct {
 	Saver    *state.Saver // nil if the client has no data directory
 	Machine  Machine
 	DataDir  string
-	Devices  func() ([]api.DeviceGroup, error) // optional
-	Volumes  VolumeFinder                      // optional
+	Devices  func() ([]api.DeviceGroup, error)     // optional
+	Volumes  VolumeFinder                          // optional
+	Shared   func() ([]api.SharedDirectory, error) // optional
 	Restic   restic.Twin
 	Settings Settings      // as of the start
 	Interval time.Duration // how often healthy drivers are checked
@@ -232,6 +233,7 @@ func (n *Node) Update() {
 	node := &api.Node{
 		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
+		SharedDirectories: volumes.shared,
 	}
 	n.cfg.Complete(node)
 	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {

@@ -2,6 +2,8 @@ package fingerprint
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -22,13 +24,14 @@ type VolumeFinder interface {
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume
+	shared  []api.SharedDirectory
 	trash   []api.TrashedCopy
 	restic  string   // the path of the program, if it is installed
 	missing []string // configured volumes that are unavailable
 	problem string   // which volumes are unavailable, and why
 }
 
-// FingerprintVolumes detects the node's volumes. The result is published by the next call to Update.
+// FingerprintVolumes detects the node's volumes and shared directories. The next call to Update publishes the result.
 func (n *Node) FingerprintVolumes() {
 	if n.cfg.Volumes == nil {
 		return
@@ -37,9 +40,13 @@ func (n *Node) FingerprintVolumes() {
 	n.findingVolumes.Lock()
 	defer n.findingVolumes.Unlock()
 	var found foundVolumes
-	var err error
-	if found.list, err = n.cfg.Volumes.Find(); err != nil {
-		found.problem = err.Error()
+	var unusable, unmounted error
+	found.list, unusable = n.cfg.Volumes.Find()
+	if n.cfg.Shared != nil {
+		found.shared, unmounted = n.cfg.Shared()
+	}
+	if err := errors.Join(unusable, unmounted); err != nil {
+		found.problem = strings.ReplaceAll(err.Error(), "\n", "; ")
 	}
 	found.restic, _ = restic.Find(n.cfg.Restic)
 	found.trash = n.cfg.Volumes.Trash()

@@ -93,7 +93,7 @@ func needsServer(j *api.Job, t *api.Task) reason.Plain {
 }
 
 func writesToVolume(t *api.Task) bool {
-	return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return !v.Reads() })
+	return slices.ContainsFunc(t.Mounts(), func(v api.VolumeRequest) bool { return !v.Reads() })
 }
 
 // hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.

@@ -70,6 +70,13 @@ func Environment(a *instance.State, t *api.Task, n *api.Node, id string) map[str
 		}
 		env["CUBE_VOLUME_"+api.VolumeKey(t.Volumes[i].Name)] = path
 	}
+	for _, m := range t.SharedMounts {
+		path := m.Destination
+		if d := n.SharedDirectory(m.Source); d != nil && api.TraitsOf(t.Driver).HostFiles {
+			path = d.Path
+		}
+		env["CUBE_VOLUME_"+api.VolumeKey(m.Name)] = path
+	}
 	// Set the device IDs last so that they take precedence if variable names collide. For example, CUBE_DEVICE_X_SHARE
 	// could refer to the share for device type "x" or to the IDs for type "x-share".
 	maps.Copy(env, devices)

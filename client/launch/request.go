@@ -193,5 +193,12 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: v.MountedPath(),
 			NoCopy: !v.CopiesImage(), Own: !configured && (written || v.Bound), NoWriter: !written && v.Bound})
 	}
+	for _, m := range t.SharedMounts {
+		if why := n.LacksSharedDirectory(j, &m); why != "" {
+			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
+		}
+		out = append(out, driver.Volume{Name: m.Name, Path: n.SharedDirectory(m.Source).Path,
+			Destination: m.Destination, ReadOnly: m.Reads(), Source: m.Source, Configured: true, NoCopy: true})
+	}
 	return out, nil
 }

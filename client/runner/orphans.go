@@ -77,7 +77,7 @@ func (r *Loop) StopOrphans(orphans []*instance.Allocation) {
 
 func (r *Loop) volumesOf(a *instance.Allocation) []api.VolumeRequest {
 	if t := r.Task(a); t != nil {
-		return t.Volumes
+		return t.Mounts()
 	}
 	return nil
 }

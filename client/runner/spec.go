@@ -128,5 +128,5 @@ func (r *Loop) Policy(a *instance.Allocation) *instance.Policy {
 func (r *Loop) WritesTo(a *instance.Allocation, volume string) bool {
 	writes := func(v api.VolumeRequest) bool { return v.Source == volume && !v.Reads() }
 	t := r.Task(a)
-	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Volumes, writes))
+	return !a.Ended() && (t == nil || slices.ContainsFunc(t.Mounts(), writes))
 }

@@ -31,7 +31,7 @@ func (s *Service) BackUpVolume(ctx context.Context, o rpc.BackupOrder, repositor
 	defer s.backups.Release(o.Volume, 1)
 	s.registerVolumes() // Check the path again before reading from it.
 	v := s.cfg.Node.Describe().Volume(o.Volume)
-	if v == nil || v.System || !v.Shared && v.ID != o.Copy {
+	if v == nil || v.System || v.ID != o.Copy {
 		return nil, api.Errorf(api.CodeNotFound,
 			"volume %.80s is not available on node %s: see 'cube node status %[2]s'", o.Volume, s.cfg.NodeName)
 	}

@@ -92,6 +92,13 @@ func (s *Service) registerVolumes() {
 	s.cfg.Register(s.cfg.Node.Describe())
 }
 
+// RefreshShared looks at the shared directories before a task starts on one. It may have just been unmounted.
+func (s *Service) RefreshShared(t *api.Task) {
+	if len(t.SharedMounts) > 0 {
+		s.registerVolumes()
+	}
+}
+
 // CreateVolumes creates the task's own volumes if the node doesn't have them yet. It fails instead if such a volume has
 // disappeared, because a program that finds an empty directory starts over and looks healthy.
 func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) error {

@@ -20,20 +20,26 @@ type Block struct {
 	Namespaces []string
 }
 
-// Static returns the volumes defined by the given configuration blocks. Checking that their directories exist is left
-// to Find.
-func Static(blocks []Block) ([]api.NodeVolume, error) {
-	var volumes []api.NodeVolume
-	for _, b := range blocks {
+// Static returns the volumes and the shared directories that the given configuration blocks define. It doesn't check
+// that they exist.
+func Static(blocks []Block) (volumes, shared []api.NodeVolume, _ error) {
+	var all []api.NodeVolume
+	byName := func(a, b Block) int { return cmp.Compare(a.Name, b.Name) }
+	for _, b := range slices.SortedFunc(slices.Values(blocks), byName) {
 		if b.Namespaces != nil && len(b.Namespaces) == 0 {
-			return nil, fmt.Errorf("volume %.80q: namespaces must not be empty", b.Name)
+			return nil, nil, fmt.Errorf("volume %.80q: namespaces must not be empty", b.Name)
 		}
 		system := isSystem(b.Path)
-		volumes = append(volumes, api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: *cmp.Or(b.ReadOnly, &system),
-			Shared: b.Shared, Namespaces: b.Namespaces, System: system})
+		v := api.NodeVolume{Name: b.Name, Path: b.Path, ReadOnly: *cmp.Or(b.ReadOnly, &system),
+			Namespaces: b.Namespaces, System: system}
+		all = append(all, v)
+		if b.Shared {
+			shared = append(shared, v)
+		} else {
+			volumes = append(volumes, v)
+		}
 	}
-	slices.SortStableFunc(volumes, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
-	return volumes, api.CheckVolumes(volumes)
+	return volumes, shared, api.CheckVolumes(all)
 }
 
 // Find returns the volumes whose directories exist. If some are missing, the error explains why.

@@ -20,7 +20,7 @@ func TestFind(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "srv/file"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	static, err := Static([]Block{
+	static, _, err := Static([]Block{
 		{Name: "gone", Path: root + "/srv/gone"}, {Name: "b", Path: root + "/srv/b"}, {Name: "a", Path: root +
 			"/srv/a", ReadOnly: new(true)}, {Name: "file", Path: root + "/srv/file"},
 	})
@@ -40,7 +40,7 @@ func TestFind(t *testing.T) {
 	if found, err := Find(nil); len(found) != 0 || err != nil {
 		t.Errorf("of nothing: %v, %v", found, err)
 	}
-	if _, err := Static([]Block{{Name: "a", Path: "/x"}, {Name: "a", Path: "/y"}}); err == nil {
+	if _, _, err := Static([]Block{{Name: "a", Path: "/x"}, {Name: "a", Path: "/y"}}); err == nil {
 		t.Error("duplicate volume names were accepted")
 	}
 }

@@ -20,7 +20,7 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	switch {
 	case r.Replaced:
 		return fmt.Errorf("volume %[1]s is an old copy that was replaced: see 'cube volume status %[1]s'", name)
-	case !r.Filled || r.Drains && !backedUp || v.Shared || !isEmpty(v.Path):
+	case !r.Filled || r.Drains && !backedUp || !isEmpty(v.Path):
 		return nil
 	}
 	r.Emptied = true
@@ -51,7 +51,7 @@ func (s *Store) WatchWriters(running []string) {
 // WatchStop calls stop, which ends a program that may write to the volumes.
 func (s *Store) WatchStop(volumes []api.NodeVolume, stop func()) {
 	filled := slices.DeleteFunc(slices.Clone(volumes), func(v api.NodeVolume) bool {
-		return v.Shared || v.System || isEmpty(v.Path)
+		return v.System || isEmpty(v.Path)
 	})
 	stop()
 	s.mu.Lock()

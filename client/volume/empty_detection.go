@@ -25,9 +25,8 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	now, hadData := time.Now(), map[volumeID]time.Time{}
 	for i := range volumes {
 		v := &volumes[i]
-		local := !v.Shared && !v.System
-		empty := local && isEmpty(v.Path)
-		s.noteFiles(v.Name, local && !empty)
+		empty := !v.System && isEmpty(v.Path)
+		s.noteFiles(v.Name, !v.System && !empty)
 		v.CopyRecord = s.record(v.Name).CopyRecord
 		id := idOf(v)
 		hadData[id] = s.hadData[id]

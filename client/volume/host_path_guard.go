@@ -11,11 +11,13 @@ import (
 	"cube/client/driver"
 )
 
-// Guard keeps configured volumes from exposing more of the host than their paths suggest. It is safe for concurrent
-// use.
+// Guard keeps configured volumes and shared directories from exposing more of the host than their paths suggest. It is
+// safe for concurrent use.
 type Guard struct {
 	private []string
 	static  atomic.Pointer[[]api.NodeVolume]
+	shared  atomic.Pointer[[]api.NodeVolume]
+	fstab   string
 	history writableHistory
 }
 
@@ -23,9 +25,14 @@ type Guard struct {
 // remain inaccessible to tasks. The last element of each path can be a pattern. The Guard records the directories that
 // tasks have had write access to in historyFile.
 func NewGuard(private []string, static []api.NodeVolume, historyFile string) *Guard {
-	g := &Guard{private: private, history: writableHistory{file: historyFile}}
+	g := &Guard{private: private, fstab: "/etc/fstab", history: writableHistory{file: historyFile}}
 	g.static.Store(&static)
+	g.SetShared(nil)
 	return g
+}
+
+func (g *Guard) configured() []api.NodeVolume {
+	return slices.Concat(*g.static.Load(), *g.shared.Load())
 }
 
 // Mounts checks a volume's path and returns the mounts for it, with symbolic links resolved. If the mount is writable,
@@ -64,7 +71,7 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 func (g *Guard) Release(inUse func(volume string) bool) error {
 	return g.history.release(func(d writableDir) bool {
 		// Skip volumes that are still writable, so that short-lived instances don't cause disk writes.
-		return !slices.ContainsFunc(*g.static.Load(), func(v api.NodeVolume) bool {
+		return !slices.ContainsFunc(g.configured(), func(v api.NodeVolume) bool {
 			return v.Name == d.Volume && !v.ReadOnly && resolve(v.Path) == d.Path
 		}) && !inUse(d.Volume)
 	})
@@ -116,7 +123,7 @@ func (g *Guard) check(h *host, path string) error {
 // checkParents rejects a path that passes through a writable volume. A task could replace part of such a path with a
 // symbolic link just before Docker mounts it.
 func (g *Guard) checkParents(h *host, path string, steps []lookup) error {
-	for _, outer := range *g.static.Load() {
+	for _, outer := range g.configured() {
 		writable := resolve(outer.Path)
 		if outer.ReadOnly || outer.System || exposed(writable, h.privateFor(outer.Path)) != "" {
 			continue // Tasks either can't write to this volume, or are trusted with the whole host.

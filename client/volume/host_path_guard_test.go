@@ -71,7 +71,7 @@ func TestRootVolumeOmitsPrivateDirectories(t *testing.T) {
 
 func TestSystemPathsDefaultToReadOnly(t *testing.T) {
 	for _, path := range []string{"/", "/etc", "/proc", "/sys/fs/cgroup", "/var/run/docker.sock"} {
-		v, err := Static([]Block{{Name: "a", Path: path}, {Name: "b", Path: path, ReadOnly: new(bool)}})
+		v, _, err := Static([]Block{{Name: "a", Path: path}, {Name: "b", Path: path, ReadOnly: new(bool)}})
 		if err != nil || !v[0].ReadOnly || v[1].ReadOnly {
 			t.Errorf("%s: %+v, %v", path, v, err)
 		}

@@ -107,7 +107,7 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 		}
 	}
 	if dir == "" {
-		return r, cmp.Or(s.checkMounted(c.Name, resolve(s.dir)), s.accept(c.Name), s.checkShare(c),
+		return r, cmp.Or(checkMounted(resolve(s.dir), s.path(mountPrefix+c.Name)), s.accept(c.Name), s.checkShare(c),
 			os.MkdirAll(s.dir, 0o711))
 	}
 	if err := s.acceptReplacement(o, dir); err != nil || c.NoUndo {
@@ -199,12 +199,12 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 		usable, _ := s.configured()
 		usable, _ = s.guard.filter(usable)
 		if !slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
-			return v.Name == name && !v.System && !v.ReadOnly && !v.Shared
+			return v.Name == name && !v.System && !v.ReadOnly
 		}) {
-			return fmt.Errorf("volume %s in the node's configuration is read-only, shared or unavailable: restore to another node", name)
+			return fmt.Errorf("volume %s in the node's configuration is read-only or unavailable: restore to another node", name)
 		}
 	}
-	err := cmp.Or(s.finishReplacement(name), s.checkMounted(name, dir), checkNoMountsIn(dir), checkMovable(dir))
+	err := cmp.Or(s.finishReplacement(name), checkMounted(dir, s.path(mountPrefix+name)), checkNoMountsIn(dir), checkMovable(dir))
 	if err != nil {
 		return err
 	}

@@ -164,15 +164,3 @@ func TestUnmountedDisk(t *testing.T) {
 	wantError(t, s.ExpectMounted(s.static[0]), "not mounted")
 	wantError(t, s.restore(nil), "not mounted")
 }
-
-func TestUnmountedSharedVolumeIsMissing(t *testing.T) {
-	s := newRestoreScene(t)
-	s.static[0].Shared = true
-	_, err := s.Find()
-	record := s.path(mountPrefix + "data")
-	noError(t, err, os.Remove(record), os.WriteFile(record, []byte(resolve(s.data)), 0o600))
-	found, err := s.Find()
-	if wantError(t, err, "not mounted"); len(found) > 0 {
-		t.Errorf("the node offers %+v", found)
-	}
-}

@@ -43,7 +43,7 @@ func (s *Sizes) Fill(volumes []api.NodeVolume) {
 	defer s.mu.Unlock()
 	known := map[volumeID]measurement{}
 	for i := range volumes {
-		if v := &volumes[i]; !v.Empty && !v.System && !v.Shared { // A network file system can block forever.
+		if v := &volumes[i]; !v.Empty && !v.System {
 			known[idOf(v)] = s.known[idOf(v)]
 			v.Size = known[idOf(v)].reported
 		}

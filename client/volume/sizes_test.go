@@ -23,7 +23,7 @@ func TestSizesOnlyCountTheVolume(t *testing.T) {
 	}
 	var s Sizes
 	volumes := []api.NodeVolume{{Name: "db", Path: filepath.Join(outside, "in")},
-		{Name: "nfs", Path: dir, Shared: true}}
+		{Name: "proc", Path: dir, System: true}}
 	s.Fill(volumes)
 	s.Measure(t.Context(), volumes)
 	if s.Fill(volumes); volumes[0].Size>>20 != 1 || volumes[1].Size != 0 {

@@ -90,9 +90,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	slices.SortStableFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
 	all, unfinished := s.finishReplacements(all)
 	found, problem := Find(all)
-	found, unmounted := s.withoutUnmounted(found)
 	s.markEmpty(found)
-	if err = errors.Join(err, unfinished, problem, unmounted); err != nil {
+	if err = errors.Join(err, unfinished, problem); err != nil {
 		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	return found, err

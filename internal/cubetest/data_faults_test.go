@@ -211,7 +211,7 @@ func (o *operator) wipeVolume(a *app) {
 	}
 	p := writers[0]
 	m := o.named(p.place.machine)
-	if !m.Running() || o.shared && p.place.name == "db-data" { // No node watches a shared volume.
+	if !m.Running() || o.shared && p.place.name == "db-data" { // No node watches a shared directory.
 		return
 	}
 	o.tell("FAULT: %s is wiped", p.place)
@@ -316,7 +316,7 @@ func (o *operator) excuseReleasedCopies() {
 	usable := map[string]int{}
 	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{}) // There may be no leader.
 	for _, v := range volumes {
-		if !v.Shared && !v.Empty && (!v.Replaced || v.NodeStatus == api.NodeDown) { // That node has no record yet.
+		if !v.Empty && (!v.Replaced || v.NodeStatus == api.NodeDown) { // That node has no record yet.
 			usable[v.Name]++
 		}
 	}

@@ -33,6 +33,7 @@ type place struct {
 	name    string // what consent must name: the volume, or the job for an image's VOLUME
 	machine string
 	inImage bool
+	shared  bool // it is a shared directory
 }
 
 func (p place) String() string { return p.name + " on " + p.machine }
@@ -113,6 +114,8 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 		m.datasets[k] = t
 	}
 	switch lost := !continues(found, t.rows); {
+	case t.shared && at.name != t.name:
+		m.tellLocked("    %s has left its shared directory, which Cube doesn't own, for %s", k, at)
 	case lost && !t.mayLose(found):
 		m.failLocked("lost without consent: %s had %d rows in %s, and now has %d in %s", k, len(t.rows), t.place,
 			len(found), at)

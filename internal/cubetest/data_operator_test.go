@@ -123,6 +123,9 @@ func (o *operator) commands() []action {
 func (o *operator) edit(a *app, change func(*taskFile)) string {
 	f := a.taskFile
 	change(&f)
+	if o.shared && f.source == "db-data" {
+		f.backup = false // Cube would refuse it.
+	}
 	if f.source != a.source || f.destination != a.destination {
 		o.excuseOwnerless(a)
 	}

@@ -156,6 +156,7 @@ func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string
 		return place{name: c.Job, machine: d.machine, inImage: true}, dir, os.MkdirAll(dir, 0o700)
 	}
 	at, dir := place{name: c.Volumes[i].Source, machine: d.machine}, c.Volumes[i].Path
+	at.shared = filepath.Base(dir) == "nfs"
 	for _, id := range c.Previous { // An empty volume takes over the files of the image's VOLUME.
 		rows, err := os.ReadFile(filepath.Join(d.imageVolume(id), path, rowsFile))
 		if err == nil && len(rowsBelow(dir)) == 0 {

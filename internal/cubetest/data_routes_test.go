@@ -46,6 +46,13 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 		o.importRows(db)
 		requests += o.requests.String()
 	})
+	withOperator(t, 5, func(o *operator) { // Only a shared directory has locks.
+		o.consents = true
+		m := o.machineOf("db")
+		o.lose(m)
+		o.insist("node recover " + m.Name)
+		requests += o.requests.String()
+	})
 	irrelevant := map[string]bool{}
 	for _, paths := range irrelevantRoutes() {
 		for path := range strings.FieldsSeq(paths) {

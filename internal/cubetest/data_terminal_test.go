@@ -27,7 +27,7 @@ var (
 	instanceName  = regexp.MustCompile(`[\w/]+\[\d\]`)
 	restoreForJob = regexp.MustCompile(`^volume restore .*-to (\S+) .*-instance (\w+)`)
 	startEmpty    = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)
-	permanentLoss = regexp.MustCompile(`can't be undone|corrupts a database`)
+	permanentLoss = regexp.MustCompile(`can't be undone`)
 	emptySize     = regexp.MustCompile(`Size += empty`)
 	usageError    = regexp.MustCompile(`For help, run|Usage: cube`)
 )

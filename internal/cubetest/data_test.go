@@ -207,7 +207,7 @@ func (o *operator) readFile(a *app, j *api.Job) {
 	}
 	a.destination = ""
 	a.backup = false
-	for _, v := range t.Volumes {
+	for _, v := range t.Mounts() {
 		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
 		a.source, _, _ = strings.Cut(v.Source, "_")
 		a.backup = v.Backup != nil

@@ -197,12 +197,12 @@ func TestRecoveryCountsRoom(t *testing.T) {
 	})
 }
 
-func TestRecoveryOfSharedVolume(t *testing.T) {
+func TestRecoveryOfSharedDirectory(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		o.consents = true
 		m := o.machineOf("db")
 		o.lose(m)
-		o.expect(0, "node recover "+m.Name, "because it is shared")
+		o.expect(0, "node recover "+m.Name, "Shared directory db-data keeps its files")
 		o.Runs("db", 1, time.Minute)
 	}, func(o *operator) { o.hosts, o.shared = []string{"n1", "n2", "n3"}, true })
 }

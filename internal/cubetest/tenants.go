@@ -92,6 +92,10 @@ func WithTenants(t *testing.T, test func(*testing.T, Tenants)) {
 		})))
 		n := c.FakeNode(1)
 		n.Row.Drivers["raw_exec"] = api.DriverInfo{Detected: true, Healthy: true}
+		n.Row.SharedDirectories = []api.SharedDirectory{
+			{Name: "hidden-nfs", Path: "/mnt/hidden", Namespaces: api.NamespaceList{"hidden"}},
+			{Name: "nfs", Path: "/mnt/nfs", Namespaces: api.NamespaceList{"hidden", "shop"}},
+		}
 		n.Row.Volumes = []api.NodeVolume{
 			{Name: "etc", Path: "/etc", System: true, Namespaces: api.NamespaceList{"hidden", "shop"}},
 			{Name: "hidden-data", Path: "/a", Made: &api.VolumeOrigin{}, Namespaces: api.NamespaceList{"hidden"}},

@@ -496,7 +496,6 @@ func (w *World) bind(job *api.Job, p *model.Placement) {
 		n := w.nodes[i]
 		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: n.ID,
 			NodeName: n.Name, Pending: n.Volume(volume) == nil}
-		b.Shared = !b.Pending && n.Volume(volume).Shared
 		at, found := slices.BinarySearchFunc(w.bindings, b, func(a, b api.VolumeBinding) int {
 			return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Job, b.Job),
 				cmp.Compare(a.Volume, b.Volume))
@@ -514,8 +513,23 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	}))
 }
 
-// AllVolumeBindings implements State.
-func (w *World) AllVolumeBindings() []api.VolumeBinding { return w.bindings }
+// WriteLocks implements State. In a World, a lost writer keeps its lock forever.
+func (w *World) WriteLocks() (locks []api.WriteLock) {
+	for _, rows := range w.rows {
+		for _, row := range rows {
+			j := w.JobVersion(row.Job, row.Version)
+			if j == nil || (!row.Live() && row.Phase != api.PhaseLost) {
+				continue
+			}
+			i, _ := w.ordinal(row.Node)
+			for _, directory := range j.Task(row.Task).LockedDirectories() {
+				locks = append(locks, api.WriteLock{Directory: directory, Allocation: row.ID, Job: row.Job,
+					NodeID: row.Node, NodeName: w.nodes[i].Name})
+			}
+		}
+	}
+	return locks
+}
 
 // VolumeBindingsOn implements State.
 func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {

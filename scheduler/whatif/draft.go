@@ -189,6 +189,14 @@ func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *model.Allocati
 	}
 }
 
+// WriteLocks implements scheduler.State.
+func (d *draft) WriteLocks() []api.WriteLock {
+	return slices.DeleteFunc(slices.Clone(d.State.WriteLocks()), func(l api.WriteLock) bool {
+		row, changed := d.rows[l.Allocation]
+		return changed && !row.Live() && row.Phase != api.PhaseLost
+	})
+}
+
 // JobRows implements scheduler.State.
 func (d *draft) JobRows(job string) iter.Seq[model.AllocationRow] {
 	return d.overlay(d.State.JobRows(job))

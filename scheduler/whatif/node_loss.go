@@ -114,7 +114,7 @@ func volumeOnNode(d *draft, job *api.Job, task string, slot uint32, nodeID strin
 	for _, volume := range job.BoundVolumes(t) {
 		candidates := slices.DeleteFunc(slices.Collect(d.VolumeBindings(job.VolumeOwner(), volume)),
 			func(b api.VolumeBinding) bool { return b.Slot != slot })
-		if b, ok := job.BindingOf(task, candidates); ok && !b.Shared && b.NodeID == nodeID {
+		if b, ok := job.BindingOf(task, candidates); ok && b.NodeID == nodeID {
 			return volume
 		}
 	}

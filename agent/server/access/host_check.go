@@ -192,6 +192,9 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 			return c.refusal(j.Name, "the host volume "+v.Source)
 		}
 	}
+	if len(t.SharedMounts) > 0 {
+		return c.refusal(j.Name, "the shared directory "+t.SharedMounts[0].Source)
+	}
 	return checkTokens(c.Permissions, j, t)
 }
 
@@ -215,6 +218,9 @@ func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume stri
 	for _, t := range tasks {
 		if use := t.HostUse(); use != "" {
 			return c.refusal(j.Name, use)
+		}
+		if len(t.SharedMounts) > 0 {
+			return c.refusal(j.Name, "the shared directory "+t.SharedMounts[0].Source)
 		}
 		for _, v := range t.Volumes {
 			// The scheduler and the nodes enforce NoHostVolumes, so it doesn't matter what a node claims to have.

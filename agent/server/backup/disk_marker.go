@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/fstab"
 	"cube/internal/lib/signal"
 )
 
@@ -76,24 +77,10 @@ func (m *diskMarker) checkMounted(directory string) error {
 	if resolved, err := filepath.EvalSymlinks(directory); err == nil {
 		directory = resolved
 	}
-	if want := mountPoint(m.fstab, directory); len(want) > len(mountPoint(m.mounts, directory)) {
+	if want := fstab.MountPoint(m.fstab, directory); len(want) > len(fstab.MountPoint(m.mounts, directory)) {
 		return fmt.Errorf("the directory's disk is not mounted: mount %s, or remove it from %s", want, m.fstab)
 	}
 	return nil
-}
-
-// mountPoint returns the innermost mount point of a directory in a file like fstab(5), or "" for the root.
-func mountPoint(table, directory string) (found string) {
-	text, _ := os.ReadFile(table) // A container has no fstab.
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) > 1 && fields[0][0] != '#' {
-			point := filepath.Clean(strings.ReplaceAll(fields[1], `\040`, " "))
-			if strings.HasPrefix(directory+"/", point+"/") && len(point) > len(found) {
-				found = point
-			}
-		}
-	}
-	return found
 }
 
 // create gives the directory an ID, unless it has one. The directory must have passed check.

@@ -157,6 +157,7 @@ func sameNode(known, claimed *api.Node) bool {
 		maps.Equal(known.Meta, claimed.Meta) && sameDrivers(known.Drivers, claimed.Drivers) &&
 		slices.EqualFunc(known.Devices, claimed.Devices, api.DeviceGroup.Equal) &&
 		slices.EqualFunc(known.Volumes, claimed.Volumes, sameVolume) && known.Access.Equal(&claimed.Access) &&
+		reflect.DeepEqual(known.SharedDirectories, claimed.SharedDirectories) &&
 		slices.EqualFunc(known.Trash, claimed.Trash, sameTrashed)
 }
 

@@ -180,9 +180,12 @@ func checkNodeLoss(f *Facts, found *findings) {
 			}
 			continue
 		}
+		if n.Lacks.Kind == api.FilterWriteLock { // More capacity wouldn't help, and the wait is what the task asks for.
+			continue
+		}
 		node := "a node"
 		if kind := n.Lacks.Kind; kind == api.FilterConstraint || kind == api.FilterVolume || kind == api.FilterDriver ||
-			kind == api.FilterDevice || kind == api.FilterDatacenter {
+			kind == api.FilterDevice || kind == api.FilterDatacenter || kind == api.FilterShared {
 			node = "a node that meets the task's requirement (" + wording.Filter(n.Lacks) + ")"
 		}
 		found.add(warning("Not enough capacity to survive a node failure",

@@ -88,7 +88,7 @@ func freshPaths(snapshot *fsm.Snapshot, j *api.Job) map[string]bool {
 		if snapshot.Job(j.Name) != nil {
 			break
 		}
-		for _, r := range t.Volumes { // Of a host volume, it would get another node's directory.
+		for _, r := range t.Mounts() { // Of a host volume, it would get another node's directory.
 			fresh[r.Destination] = fresh[r.Destination] || r.Access == api.AccessSingleWriter
 		}
 	}

@@ -56,7 +56,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 		i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
 	}
 	n := s.Node(row.Node)
-	switch volumes := localVolumes(s, n, row); {
+	switch volumes := localVolumes(s, row); {
 	case row.Desired == api.DesiredStop:
 		i.Waits = i.Name + " is stopping"
 	case placed:
@@ -75,12 +75,9 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 }
 
 // localVolumes returns a space-separated list of the volumes that pin a live instance to its node.
-func localVolumes(s *fsm.Snapshot, n *api.Node, row *model.AllocationRow) string {
+func localVolumes(s *fsm.Snapshot, row *model.AllocationRow) string {
 	job := s.JobVersion(row.Job, row.Version)
-	return strings.Join(slices.DeleteFunc(job.BoundVolumes(job.Task(row.Task)), func(name string) bool {
-		v := n.Volume(name)
-		return v != nil && v.Shared
-	}), " ")
+	return strings.Join(job.BoundVolumes(job.Task(row.Task)), " ")
 }
 
 // ReplacementProgress describes the progress of a replacement that is not healthy yet.

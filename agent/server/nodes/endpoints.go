@@ -113,6 +113,16 @@ func (s *Service) SetNodeEligibility(_ context.Context, id string, r api.Eligibi
 	})
 }
 
+// ReleaseWriteLocks implements api.Nodes.
+func (s *Service) ReleaseWriteLocks(_ context.Context, id string, w api.WriteMeta) error {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return err
+	}
+	w = auditlog.About(w, s.replica.Snapshot().NodeName(id), auditlog.Fields("id", id))
+	_, err := s.replica.Apply(&fsm.ReleaseWriteLocks{Node: id}, replica.UserOrigin(w))
+	return err
+}
+
 // RemoveNode implements api.Nodes.
 func (s *Service) RemoveNode(_ context.Context, id string, r api.NodeRemoval, w api.WriteMeta) (*api.NodeView, error) {
 	if err := s.replica.CheckWrite(w); err != nil {
@@ -187,6 +197,11 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.VolumeUse = use
 	for i := range v.Volumes {
 		v.Volumes[i].Namespaces = view.FilterNamespaces(p, v.Volumes[i].Namespaces)
+	}
+	v.SharedDirectories = slices.DeleteFunc(slices.Clone(v.SharedDirectories),
+		func(d api.SharedDirectory) bool { return !view.SeesAnyOf(p, d.Namespaces) })
+	for i, d := range v.SharedDirectories {
+		v.SharedDirectories[i].Namespaces = view.FilterNamespaces(p, d.Namespaces)
 	}
 	v.Access.Sandbox = view.FilterNamespaces(p, v.Access.Sandbox)
 	v.Access.RawExec = view.FilterNamespaces(p, v.Access.RawExec)

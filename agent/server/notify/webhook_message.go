@@ -92,7 +92,7 @@ func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
 		text += "\nFor the other volumes, run 'cube status'."
 	}
 	for _, id := range nodes {
-		if n := s.Node(id); n != nil && n.Status == api.NodeDown && s.HasBoundVolumes(id) {
+		if n := s.Node(id); n != nil && n.Status == api.NodeDown && s.NeedsRecovery(id) {
 			text += wording.RecoveryAdvice(n)
 		}
 	}

@@ -72,6 +72,10 @@ func inPreview(j *api.Job) bool { return api.IsPreview(j.Namespace()) }
 func CheckVolumes(jobs []*api.Job) error {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
+			if inPreview(j) && len(t.SharedMounts) > 0 {
+				m := t.SharedMounts[0]
+				return refusal(j, t, fmt.Sprintf("volume %q", m.Name), "the shared directory "+m.Source)
+			}
 			for _, v := range t.Volumes {
 				if inPreview(j) && api.NamespaceOfVolume(v.Source) != j.Namespace() {
 					return refusal(j, t, fmt.Sprintf("volume %q", v.Name), "the existing volume "+v.Source)

@@ -127,7 +127,7 @@ func (c *Cache) instanceOf(row *model.AllocationRow) (_ instance, listed bool) {
 }
 
 func lostState(j *api.Job, task string) model.EndpointState {
-	if len(j.BoundVolumes(j.Task(task))) > 0 {
+	if t := j.Task(task); len(j.BoundVolumes(t))+len(t.LockedDirectories()) > 0 {
 		return model.EndpointLostWriter
 	}
 	return model.EndpointLost

@@ -120,6 +120,7 @@ func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api
 		raise.Replaced = now.ReplacedCopies()
 		raise.InPlace, raise.Ancestry = true, now.Ancestry()
 		raise.Bindings = now.AllVolumeBindings()
+		raise.WriteLocks = now.WriteLocks()
 		raise.BackedUp = now.BackedUpVolumes()
 	} else {
 		// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that

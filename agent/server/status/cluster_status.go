@@ -173,7 +173,7 @@ func downProblems(s *fsm.Snapshot) (problems []api.Problem) {
 		}
 	}
 	for _, n := range down {
-		problems = append(problems, wording.NodeDownProblem(n, named[n.Name] > 1, s.HasBoundVolumes(n.ID)))
+		problems = append(problems, wording.NodeDownProblem(n, named[n.Name] > 1, s.NeedsRecovery(n.ID)))
 	}
 	return problems
 }

@@ -13,9 +13,6 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 	seen := map[fsm.VolumeKey]bool{}
 	for _, b := range bindings {
 		key := fsm.VolumeKey{NodeID: b.NodeID, Volume: b.Volume}
-		if p.Sees(b.Job) && awaitsWriter(s, &b) {
-			out = append(out, wording.UnreachableWriterProblem(&b))
-		}
 		if seen[key] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
 			continue
 		}
@@ -36,7 +33,7 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 // isNeeded reports whether a binding ties a slot that should run to its node.
 func isNeeded(s *fsm.Snapshot, b *api.VolumeBinding) bool {
 	j := s.Job(b.Job)
-	if j == nil || j.Stopped || b.Shared || b.Pending || b.Use.Unused {
+	if j == nil || j.Stopped || b.Pending || b.Use.Unused {
 		return false
 	}
 	t := j.Task(b.Task) // nil if it was renamed
@@ -67,14 +64,4 @@ func stoppedByDrain(s *fsm.Snapshot, n *api.Node, b *api.VolumeBinding) bool {
 		}
 	}
 	return true
-}
-
-// awaitsWriter reports whether the only writer of a shared volume can't start, because its last node is lost.
-func awaitsWriter(s *fsm.Snapshot, b *api.VolumeBinding) bool {
-	j, n := s.Job(b.Job), s.Node(b.NodeID)
-	return b.Shared && b.Slot == 0 && (n == nil || n.Status == api.NodeDown) && j != nil && !j.Stopped &&
-		slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
-			_, bound := j.BindingOf(t.Name, []api.VolumeBinding{*b})
-			return bound && j.WritesAlone(t, b.Volume)
-		})
 }

@@ -106,13 +106,13 @@ func (f *follower) find() (v fsm.BackedUpVolume, from *source, ok bool) {
 	for _, v := range state.BackedUpVolumes() {
 		if _, ok := v.Store(f.key.to); ok && logKeyOf(v, f.key.to) == f.key {
 			found := sources{}
-			for _, b := range state.VolumeBindingsOn(cmp.Or(v.NodeID, v.Writer.Node), v.Volume) {
+			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
 				found.addJob(state, state.Job(b.Job))
 			}
 			if from = found[v.VolumeKey]; from == nil || from.policy.Continuous == "" {
 				return v, nil, true
 			}
-			from.row = runningWriter(state, from.node, v.Volume, from.task.Name)
+			from.row = runningWriter(state, from.NodeID, v.Volume, from.task.Name)
 			return v, from, true
 		}
 	}
@@ -271,9 +271,7 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 		slots = append(slots, to.slotFor(address))
 	}
 	switch {
-	case from.NodeID == "":
-		return walarchive.RefusedError("a shared volume can't be restored with its log: remove continuous from the backup block")
-	case from.row.ID == 0 || !f.service.dispatcher.Reaches(f.service.replica.Snapshot().Node(from.node)):
+	case from.row.ID == 0 || !f.service.dispatcher.Reaches(f.service.replica.Snapshot().Node(from.NodeID)):
 		return errNotRunning
 	case f.database != nil && slices.Equal(slots, f.slots):
 		return f.checkAgain(ctx)
@@ -334,7 +332,7 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 		directory, longest := path.Clean(directory)+"/", 0
 		for _, r := range task.Volumes {
 			mount, part := path.Clean(r.Destination)+"/", r.MountedPath()
-			n := state.Node(from.node)
+			n := state.Node(from.NodeID)
 			if api.TraitsOf(task.Driver).HostFiles && n != nil && n.Volume(r.Source) != nil {
 				mount, part = n.Volume(r.Source).Path+"/", ""
 			}

@@ -41,11 +41,12 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	}
 	seen := map[string]bool{}
 	for _, b := range r.state.AllVolumeBindings() {
-		if b.NodeID == r.plan.NodeID && !seen[b.Volume] && (!b.Shared || r.awaitsWriter(b)) {
+		if b.NodeID == r.plan.NodeID && !seen[b.Volume] {
 			seen[b.Volume] = true
 			r.plan.Steps = append(r.plan.Steps, r.stepFor(ctx, b))
 		}
 	}
+	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
 	// A restore marks the node as down, but a release has to wait for that.
@@ -56,11 +57,14 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	return &r.plan, s.replica.VerifyLeadership(ctx, l)
 }
 
-// findNode also finds a removed node that slots are still bound to. A name means the lost machine, not its successor.
+// findNode also finds a removed node that slots still wait for. A name means the lost machine, not its successor.
 func (r *nodeRecovery) findNode(text string) error {
 	names := map[string]string{}
 	for _, b := range r.state.AllVolumeBindings() {
 		names[b.NodeID] = b.NodeName
+	}
+	for _, l := range r.state.WriteLocks() {
+		names[l.NodeID] = l.NodeName
 	}
 	for n := range r.state.Nodes() {
 		names[n.ID] = n.Name
@@ -114,20 +118,9 @@ func checkStillLost(c *fsm.RestoreVolume, node string) error {
 	return nil
 }
 
-// awaitsWriter reports whether a slot can't use its shared volume elsewhere while the node may be writing to it.
-func (r *nodeRecovery) awaitsWriter(b api.VolumeBinding) bool {
-	j := r.state.Job(b.Job)
-	t := writerOf(j, b.Task, b.Volume)
-	return t != nil && j.WritesAlone(t, b.Volume)
-}
-
 func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.RecoveryStep {
 	d := r.state.VolumeData(b.NodeID, b.Volume)
 	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed}
-	if b.Shared {
-		step.Action = api.RecoverShared
-		return step
-	}
 	name := api.QualifiedName(api.NamespaceOf(d.Job), b.Volume)
 	if n := r.spareCopy(b); n != nil {
 		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",

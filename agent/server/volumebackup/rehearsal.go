@@ -187,8 +187,8 @@ func (r *rehearsal) addVolume(ctx context.Context, stores []store, j *api.Job, v
 }
 
 func (r *rehearsal) addBackup(m *manifest) error {
-	if m.Dump || m.Source.Shared {
-		return api.Errorf(api.CodeNotSupported, "Cube can't restore a dump or a shared volume by itself, so it can't rehearse that. To read the backup back, run 'cube volume backup verify %s'", m.fullName())
+	if m.Dump {
+		return api.Errorf(api.CodeNotSupported, "Cube can't restore a dump by itself, so it can't rehearse that. To read the backup back, run 'cube volume backup verify %s'", m.fullName())
 	}
 	r.backups = append(r.backups, m)
 	r.order.Restored = append(r.order.Restored, m.Volume)

@@ -115,12 +115,10 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
 	home := homeOf(state, m)
-	switch n := state.Node(home.NodeID); {
-	case m.Dump:
+	if m.Dump {
+		n := state.Node(home.NodeID)
 		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
 		return nil, dumpAdvice(state, m, home, homeWorks)
-	case m.Source.Shared || home.Shared:
-		return nil, api.Errorf(api.CodeInvalid, "volume %[1]s is shared between nodes: stop its jobs, and unpack the output of 'cube volume backup get %[1]s %.8[2]s' in its directory", m.fullName(), m.ID)
 	}
 	to, err := s.destination(state, r.To, home.NodeID)
 	if err != nil {

@@ -94,8 +94,8 @@ func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source
 		} else if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
 			return err
 		}
-		s.dispatcher.AwaitNode(ctx, from.node)
-		if _, away := s.dispatcher.WorkerOf(from.node); away != nil && r.now().Before(nextBackup(r.status, false)) {
+		s.dispatcher.AwaitNode(ctx, from.NodeID)
+		if _, away := s.dispatcher.WorkerOf(from.NodeID); away != nil && r.now().Before(nextBackup(r.status, false)) {
 			return away // The node may be restarting.
 		}
 		if refused := r.checkLimit(from); refused != nil {
@@ -123,7 +123,7 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	if err := from.check(state); err != nil {
 		return nil, r.blocked(err)
 	}
-	node := state.Node(from.node)
+	node := state.Node(from.NodeID)
 	s.dispatcher.AwaitNode(ctx, node.ID)
 	worker, err := s.dispatcher.WorkerOf(node.ID)
 	if err != nil {
@@ -363,7 +363,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
 			Time: r.now().UTC(), Dump: from.dump(), Missed: from.missed,
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
-		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter, Shared: v.Shared,
+		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter,
 			Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job: from.job.Name, Task: from.task.Name, Slot: from.slot, EveryNode: from.job.Type.EveryNode(),
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,

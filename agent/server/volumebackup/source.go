@@ -1,7 +1,6 @@
 package volumebackup
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -17,7 +16,6 @@ type source struct {
 	task   *api.Task
 	slot   uint32
 	policy api.VolumeBackupPolicy
-	node   string              // ID; also set for a shared volume
 	row    model.AllocationRow // the slot's running instance; zero if it has none
 	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
 	active bool                // the job may still change the data
@@ -64,13 +62,13 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 		return
 	}
 	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
-		slot: w.Slot, policy: atRest(every, w.Keep), node: cmp.Or(v.NodeID, w.Node), host: w.Host}
+		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host}
 	found[v.VolumeKey].noteBorrowers(s)
 }
 
 // noteBorrowers keeps up the schedule of a stopped job for as long as another job writes to its volume.
 func (v *source) noteBorrowers(s *fsm.Snapshot) {
-	v.lent = !v.active && slices.ContainsFunc(s.VolumeBindingsOn(v.node, v.Volume), func(b api.VolumeBinding) bool {
+	v.lent = !v.active && slices.ContainsFunc(s.VolumeBindingsOn(v.NodeID, v.Volume), func(b api.VolumeBinding) bool {
 		j := s.Job(b.Job)
 		return b.Borrowed && !b.Use.Unused && j != nil && !j.Stopped
 	})
@@ -100,17 +98,13 @@ func atRest(every time.Duration, keep int) api.VolumeBackupPolicy {
 }
 
 func (v *source) writer() fsm.VolumeWriter {
-	w := fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.onHost(), Keep: v.policy.Keep}
-	if v.NodeID == "" {
-		w.Node = v.node
-	}
-	return w
+	return fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.onHost(), Keep: v.policy.Keep}
 }
 
 // stopped reports whether the job has made its last write.
 func (v *source) stopped(s *fsm.Snapshot) bool {
 	for row := range s.JobRows(v.job.Name) {
-		if row.Live() && row.Task == v.task.Name && (row.Node == v.node || v.NodeID == "") && mounts(s, row, v.Volume) {
+		if row.Live() && row.Task == v.task.Name && row.Node == v.NodeID && mounts(s, row, v.Volume) {
 			return false
 		}
 	}
@@ -119,7 +113,7 @@ func (v *source) stopped(s *fsm.Snapshot) bool {
 
 // empty reports whether the node has found no files in the volume.
 func (v *source) empty(s *fsm.Snapshot) bool {
-	n := s.Node(v.node)
+	n := s.Node(v.NodeID)
 	return n != nil && n.Volume(v.Volume) != nil && n.Volume(v.Volume).Empty
 }
 
@@ -144,7 +138,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
 	for row := range s.JobRows(j.Name) {
 		if row.Task == task.task.Name && row.Wanted() && mounts(s, row, volume) {
 			v := task
-			v.slot, v.node = row.Slot, row.Node
+			v.slot, v.NodeID = row.Slot, row.Node
 			v.active = !j.Stopped
 			if row.Phase == api.PhaseRunning {
 				v.row = row
@@ -158,9 +152,9 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
 	}
 	for slot, candidates := range bySlot {
 		b, ok := j.BindingOf(task.task.Name, candidates)
-		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && (c.ID == b.Copy || b.Shared) {
+		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && c.ID == b.Copy {
 			v := task
-			v.slot, v.node = slot, b.NodeID
+			v.slot, v.NodeID = slot, b.NodeID
 			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
 			found.add(s, v, volume)
 		}
@@ -177,10 +171,10 @@ func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
 
 func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	var exists bool
-	if v.VolumeCopy, exists = s.VolumeCopy(v.node, volume); !exists {
+	if v.VolumeCopy, exists = s.VolumeCopy(v.NodeID, volume); !exists {
 		return
 	}
-	if n := s.Node(v.node); n != nil && n.Volume(volume) != nil {
+	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
 		v.host = n.Volume(volume).Made == nil
 	}
 	if !v.active && v.dump() {
@@ -195,7 +189,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 
 // check returns the reason why the volume can't be backed up right now.
 func (v *source) check(s *fsm.Snapshot) error {
-	switch n := s.Node(v.node); {
+	switch n := s.Node(v.NodeID); {
 	case n == nil:
 		return failure("the volume's node was removed")
 	case n.Status != api.NodeReady:
@@ -211,22 +205,11 @@ func (v *source) check(s *fsm.Snapshot) error {
 		return failure("the volume is being moved or restored")
 	case v.dump() && v.row.ID == 0:
 		return failure("%s is not running, so it cannot run the backup command", v.instance())
-	case v.NodeID == "" && !v.dump() && !v.policy.NoPause && v.writtenElsewhere(s):
-		return failure("the writers of a shared volume cannot be paused on several nodes: set a command or pause = false")
 	}
 	return nil
 }
 
 func (v *source) dump() bool { return len(v.policy.Command) > 0 }
-
-func (v *source) writtenElsewhere(s *fsm.Snapshot) bool {
-	for n := range s.Nodes() {
-		if o := n.Volume(v.Volume); o != nil && o.Shared && n.ID != v.node && s.NodeVolumes(n.ID)[o.Name].Writers > 0 {
-			return true
-		}
-	}
-	return false
-}
 
 // ready reports whether a backup is likely to succeed.
 func (v *source) ready(s *fsm.Snapshot) bool {

@@ -59,7 +59,7 @@ func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api
 func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) (names []string) {
 	homes, slots := map[string]bool{}, map[uint32]bool{}
 	for b := range state.VolumeBindings(j.Name, r.Source) {
-		if int64(b.Slot) < int64(t.Count) && !b.Shared {
+		if int64(b.Slot) < int64(t.Count) {
 			homes[b.NodeID] = true
 			slots[b.Slot] = true
 		}

@@ -103,7 +103,7 @@ func (r *nodeRecovery) groupOf(volume string) *volumeGroup {
 func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
 	byUnit := map[string][]api.VolumeBinding{}
 	for _, b := range r.state.AllVolumeBindings() {
-		if key, _ := r.unitOf(b); key != "" && !b.Shared {
+		if key, _ := r.unitOf(b); key != "" {
 			byUnit[key] = append(byUnit[key], b)
 		}
 	}

@@ -25,6 +25,9 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 	if slices.Contains(n.MovingVolumes, o.Name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", o.Name, n.Name)
 	}
+	if n.SharedDirectory(o.Name) != nil {
+		return nil, api.Errorf(api.CodeConflict, "%s is the name of a shared directory on node %s", o.Name, n.Name)
+	}
 	worker, err := c.connected(n, "create volume "+o.Name)
 	if err != nil {
 		return nil, err

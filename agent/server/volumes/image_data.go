@@ -106,7 +106,7 @@ func staysInPlace(snapshot *fsm.Snapshot, next *api.Job, row *model.AllocationRo
 func boundElsewhere(snapshot *fsm.Snapshot, next *api.Job, row *model.AllocationRow) bool {
 	for _, volume := range next.BoundVolumes(next.Task(row.Task)) {
 		for b := range snapshot.VolumeBindings(next.VolumeOwner(), volume) {
-			if b.Slot == row.Slot && b.NodeID != row.Node && !b.Shared {
+			if b.Slot == row.Slot && b.NodeID != row.Node {
 				return true
 			}
 		}

@@ -127,12 +127,9 @@ func replacedByImport(name string, at api.VolumeLocation, all []*api.VolumeView)
 		copies = slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return v.Replaced })
 	}
 	selected := slices.IndexFunc(copies, func(v *api.VolumeView) bool { return at.Matches(v.NodeID, v.NodeName) })
-	shared := func(v *api.VolumeView) bool {
-		return v.Shared || v.System || len(v.Bindings) > 0 && v.Bindings[0].Shared
-	}
 	switch {
-	case slices.ContainsFunc(all, shared):
-		return nil, api.Errorf(api.CodeInvalid, "volume %s is shared between nodes or a system path: stop its jobs, and copy the files to its directory", name)
+	case slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.System }):
+		return nil, api.Errorf(api.CodeInvalid, "volume %s is a system path: stop its jobs, and copy the files to its directory", name)
 	case len(copies) == 0 && !api.HasOwnerInName(name):
 		return nil, api.Errorf(api.CodeNotFound, "volume %[1]s not found. For a job that has not run yet, add the job's name, as in %[1]s_myjob", api.PlainVolumeName(name))
 	case len(copies) == 0, selected < 0 && api.IsEveryNodeVolume(name):
@@ -173,7 +170,7 @@ func homeOfJob(s *fsm.Snapshot, job string) string {
 		}
 	}
 	for _, b := range s.AllVolumeBindings() {
-		if b.Job == job && !b.Shared && s.Node(b.NodeID) != nil {
+		if b.Job == job && s.Node(b.NodeID) != nil {
 			return b.NodeID
 		}
 	}

@@ -75,7 +75,7 @@ func (s *Service) mayStillWrite(ctx context.Context, snapshot *fsm.Snapshot, l *
 		sign = "it answers at " + s.probeHost(snapshot, n)
 	}
 	if sign != "" {
-		l.Name, l.Message = "", wording.MachineAlive(&l.Data, n, sign)
+		l.Name, l.Message = "", wording.MachineAlive(l, n, sign)
 	}
 	return sign != "" || !c.SaysOff(l.Data.NodeID, l.Data.NodeName)
 }

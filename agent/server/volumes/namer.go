@@ -23,6 +23,9 @@ type namer struct {
 // Name replaces each source in the submitted jobs with the name of the volume that it stands for. References to
 // other jobs' volumes are resolved last, so that the order of the jobs doesn't matter.
 func Name(state *fsm.Snapshot, jobs []*api.Job) error {
+	if err := separateShared(state, jobs); err != nil {
+		return err
+	}
 	type reference struct {
 		job     *api.Job
 		request *api.VolumeRequest
@@ -51,7 +54,7 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 	}
 	for _, r := range references {
 		namer := namer{state, r.job, jobs}
-		name, err := namer.nameShared(r.request.Source)
+		name, err := namer.nameOthers(r.request.Source)
 		if err != nil {
 			return err
 		}
@@ -63,7 +66,7 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 		if err := cmp.Or(CheckNotAdopted(state, j), checkSingleWriters(j)); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 0 }) {
+		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Mounts()) > 0 }) {
 			if err := j.Validate(); err != nil { // Sources may have turned out to be the same volume, or another job's.
 				return err
 			}
@@ -239,9 +242,9 @@ func (v namer) unowned(source string) string {
 	return api.VolumeNameIn(v.job.Namespace(), source)
 }
 
-// nameShared resolves a source that names another job's volume, which is how jobs share a volume. The result differs
+// nameOthers resolves a source that names another job's volume, which is how jobs share a volume. The result differs
 // from source if that job uses a volume that it adopted or that a user created.
-func (v namer) nameShared(source string) (string, error) {
+func (v namer) nameOthers(source string) (string, error) {
 	plain, name := api.PlainVolumeName(source), ""
 	if v.exists(source) || v.inUse(plain) == source ||
 		len(slices.Collect(v.state.VolumeBindings(v.job.VolumeOwner(), source))) > 0 {
@@ -348,7 +351,7 @@ func (v namer) leftData(source string) []api.VolumeBinding {
 		return j != nil && !j.Stopped
 	}
 	return slices.DeleteFunc(v.state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
-		return b.Shared || b.Borrowed || b.Job == v.job.VolumeOwner() || api.NamespaceOf(b.Job) != v.job.Namespace() ||
+		return b.Borrowed || b.Job == v.job.VolumeOwner() || api.NamespaceOf(b.Job) != v.job.Namespace() ||
 			api.PlainVolumeName(b.Volume) != source ||
 			slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), running)
 	})

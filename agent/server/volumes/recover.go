@@ -48,7 +48,7 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 	var found []spareCopy
 	for _, v := range views {
 		used := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
-		if v.ID != "" && !v.Shared && !v.Empty && (!used || v.Replaced) {
+		if v.ID != "" && !v.Empty && (!used || v.Replaced) {
 			found = append(found, spareCopy{id: v.ID, in: v})
 		}
 		for i, t := range v.Trash {

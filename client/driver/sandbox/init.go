@@ -19,7 +19,7 @@ import (
 const (
 	// initFlag makes `cube supervise` act as a sandbox's first process.
 	initFlag = "-init"
-	// sandboxUmask lets the jobs of a namespace write to each other's files in a shared volume.
+	// sandboxUmask lets the jobs of a namespace write to each other's files in a volume that they share.
 	sandboxUmask = 0o002
 )
 

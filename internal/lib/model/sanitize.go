@@ -67,6 +67,7 @@ func (s *AllocationStatus) Sanitize() {
 // SanitizeNode repairs the description that a node has sent of itself.
 func SanitizeNode(n *api.Node) {
 	Sanitize(n)
+	n.SharedDirectories = n.SharedDirectories[:min(len(n.SharedDirectories), api.MaxNodeVolumes)]
 	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
 	for i, v := range n.Volumes {
 		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), api.MaxReplaces)]

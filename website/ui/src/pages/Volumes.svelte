@@ -31,7 +31,6 @@
             <a href={volumeURL(fullName(volume))}>{volume.Name}</a>
             {#if volume.ReadOnly}<span class="tag">read-only</span>{/if}
             {#if volume.SingleWriter}<span class="tag">single writer</span>{/if}
-            {#if volume.Shared}<span class="tag">shared</span>{/if}
           </th>
           <td data-label="Node">
             {#if volume.NodeStatus}<a href={nodeURL(volume.NodeID)}>{volume.NodeName}</a>{:else}{volume.NodeName}{/if}

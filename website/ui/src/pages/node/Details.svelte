@@ -48,6 +48,12 @@
       {:else}
         <dd class="muted">None</dd>
       {/each}
+      {#if node.SharedDirectories}
+        <dt>Shared directories</dt>
+        {#each node.SharedDirectories as directory (directory.Name)}
+          <dd>{directory.Name}{directory.Unavailable ? ' (unavailable)' : ''}</dd>
+        {/each}
+      {/if}
       <dt>Volumes</dt>
       {#each node.Volumes ?? [] as volume (volume.Name)}
         {const { Readers, Writers } = $derived(node.VolumeUse?.[volume.Name] ?? { Readers: 0, Writers: 0 })}

@@ -1,0 +1,46 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"cube/api"
+	"cube/internal/lib/fstab"
+)
+
+// SetShared replaces the shared directories of the node's configuration.
+func (g *Guard) SetShared(directories []api.NodeVolume) { g.shared.Store(&directories) }
+
+// FindShared returns all shared directories of the configuration. The error says why some are unavailable. It records
+// in dir where they were mounted, and blocks for as long as a file server does.
+func (g *Guard) FindShared(dir string) (all []api.SharedDirectory, problems error) {
+	for _, v := range *g.shared.Load() {
+		err := g.checkShared(v.Path, filepath.Join(dir, v.Name))
+		if err != nil {
+			problems = errors.Join(problems, fmt.Errorf("shared directory %s: %w", v.Name, err))
+		}
+		all = append(all, api.SharedDirectory{Name: v.Name, Path: v.Path, ReadOnly: v.ReadOnly,
+			Namespaces: v.Namespaces, Unavailable: err != nil})
+	}
+	return all, problems
+}
+
+// checkShared keeps tasks out of a bare mount point, where they would start over.
+func (g *Guard) checkShared(path, record string) error {
+	if _, err := os.Stat(path + "/."); err != nil { // The dot makes an automounter mount it.
+		return err
+	}
+	h, err := inspectHost(g.private)
+	if err != nil {
+		return err
+	}
+	if err := g.check(h, path); err != nil {
+		return err
+	}
+	if want := fstab.MountPoint(g.fstab, resolve(path)); len(want) > len(h.mountOf(resolve(path)).point) {
+		return fmt.Errorf("its file system is not mounted: mount %s, or remove it from %s", want, g.fstab)
+	}
+	return expectMounted(resolve(path), record)
+}

@@ -1,0 +1,195 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/internal/lib/model"
+)
+
+// All nodes that offer a shared directory see the same files, so none of them can keep a second writer out. The servers
+// do that with an api.WriteLock, which a single writer gets when it is placed.
+
+// WriteLocks returns all locks, oldest first.
+func (s *Snapshot) WriteLocks() []api.WriteLock { return s.writeLocks }
+
+// LockedBy returns the shared directories for which a node has locks. The node may have been removed.
+func (t *tables) LockedBy(node string) (directories []string) {
+	for _, l := range t.writeLocks {
+		if l.NodeID == node && !slices.Contains(directories, l.Directory) {
+			directories = append(directories, l.Directory)
+		}
+	}
+	return directories
+}
+
+// checkSharedMounts returns a rejection reason if a new instance can't have its shared directories on the node.
+func (t *tables) checkSharedMounts(n *api.Node, j *api.Job, task *api.Task) api.Reason {
+	for _, m := range task.SharedMounts {
+		if why := n.LacksSharedDirectory(j, &m); why != "" {
+			return why
+		}
+		for _, l := range t.writeLocks {
+			if l.Directory == m.Source && m.Access == api.AccessSingleWriter {
+				return reason.WriteLocked.New(l.Directory, l.NodeName)
+			}
+		}
+	}
+	return ""
+}
+
+func (s *state) lock(node string, l api.WriteLock) {
+	n, _ := s.nodes.get(node)
+	l.NodeID, l.NodeName = n.id, n.node.Name
+	l.Machine = machineOf(n.node)
+	s.writeLocks = append(slices.Clip(s.writeLocks), l)
+}
+
+func machineOf(n *api.Node) string {
+	return strings.Join([]string{n.Name, n.Address, n.ExternalAddress(), n.HTTPAddr}, " ")
+}
+
+func (s *state) unlock(selects func(api.WriteLock) bool) {
+	if slices.ContainsFunc(s.writeLocks, selects) {
+		s.writeLocks = slices.DeleteFunc(slices.Clone(s.writeLocks), selects)
+		s.resourcesFreed()
+	}
+}
+
+// accountedFor reports whether a node runs nothing but its live allocations.
+func (t *tables) accountedFor(node string) bool {
+	n, _ := t.nodes.get(node)
+	return t.controls(node) && !n.node.Restored
+}
+
+// unlockEnded is called when an allocation ends. One that is lost may well be running.
+func (s *state) unlockEnded(id api.ID, phase api.Phase) {
+	s.unlock(func(l api.WriteLock) bool {
+		return l.Allocation == id && (phase != api.PhaseLost || s.accountedFor(l.NodeID))
+	})
+}
+
+// unlockLeftovers is called when a node may have become ready, which means that its lost instances have stopped.
+func (s *state) unlockLeftovers(node string) {
+	s.unlock(func(l api.WriteLock) bool {
+		a, known := s.allocations.get(l.Allocation)
+		live := known && a.live()
+		return l.NodeID == node && !live && s.accountedFor(node)
+	})
+}
+
+func (t *tables) sharedMountsOf(a *allocation) []api.VolumeRequest {
+	if task := t.taskOf(a); task != nil {
+		return task.SharedMounts
+	}
+	return nil
+}
+
+// hasItsLocks is true for an allocation that needs none.
+func (t *tables) hasItsLocks(a *allocation) bool {
+	return len(t.taskOf(a).LockedDirectories()) == 0 ||
+		slices.ContainsFunc(t.writeLocks, func(l api.WriteLock) bool { return l.Allocation == a.id })
+}
+
+// inheritLocks gives a new node the locks that its machine had under another identity. A rejoin ends the earlier
+// instances, so nobody has to state that the machine is off.
+func (s *state) inheritLocks(n *api.Node) {
+	if len(n.SharedDirectories) == 0 {
+		return
+	}
+	s.writeLocks = slices.Clone(s.writeLocks)
+	for i, l := range s.writeLocks {
+		if l.Machine == machineOf(n) {
+			s.writeLocks[i].NodeID = n.ID
+		}
+	}
+	for _, old := range s.nodes.rows.Items() { // The old node looks ready for a while, and must not get a lock.
+		if old.id != n.ID && old.node.Name == n.Name && machineOf(old.node) == machineOf(n) {
+			old.node = new(*old.node)
+			old.node.SharedDirectories = nil
+			s.putNode(old)
+		}
+	}
+}
+
+// lockAfterRestore covers the writers that were placed after the snapshot. Rebuilt servers have to suspect every node.
+func (s *state) lockAfterRestore(b *RaiseEpoch) {
+	if b.InPlace {
+		s.writeLocks = b.WriteLocks
+		return
+	}
+	for _, n := range s.nodes.rows.Items() {
+		for _, d := range n.node.SharedDirectories {
+			if !d.ReadOnly {
+				s.lock(n.id, api.WriteLock{Directory: d.Name})
+			}
+		}
+	}
+}
+
+// stopRevivedWriters keeps a node from starting a snapshot's single writer again. Its successor may still run on
+// another node, and only a new placement waits for that.
+func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
+	if n == nil || !n.Restored {
+		return
+	}
+	for _, a := range s.liveAllocations(s.handles[n.ID]) {
+		neverLeft := slices.Contains(running, a.id) && s.hasItsLocks(&a)
+		if neverLeft || len(s.taskOf(&a).LockedDirectories()) == 0 {
+			continue
+		}
+		j := s.jobs.get(s.names[a.job])
+		stop := model.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
+		if s.stop(j, stop) {
+			s.emitStopping(nil, stop)
+			s.evaluate(j, api.CauseRestore, "", nil)
+		}
+	}
+}
+
+// ReleaseWriteLocks ends the locks of a node that is down or removed. The guard asks whether its machine is off.
+type ReleaseWriteLocks struct{ Node string }
+
+func (b *ReleaseWriteLocks) apply(s *state, _ string) Result {
+	if n, ok := s.nodes.get(b.Node); ok {
+		if n.node.Status != api.NodeDown {
+			return refused(s.index, api.Errorf(api.CodeConflict, "node %s is not down", n.node.Name))
+		}
+		for _, a := range s.liveAllocations(n.handle) { // These tolerate a disconnect, and would go on after it.
+			if len(s.taskOf(&a).LockedDirectories()) > 0 {
+				j := s.jobs.get(s.names[a.job])
+				s.markLost(j, a, whyLost(n.node))
+				s.evaluate(j, api.CauseNodeDown, n.id, nil)
+			}
+		}
+	}
+	s.unlock(func(l api.WriteLock) bool { return l.NodeID == b.Node })
+	return s.done()
+}
+
+// unlocked finds the writers that ReleaseWriteLocks takes for stopped.
+func (c *comparison) unlocked(node string) {
+	for _, l := range c.before.writeLocks {
+		if l.NodeID == node {
+			c.Losses = append(c.Losses, api.Loss{Kind: api.LossSecondWriter, Name: l.NodeName, Directory: l.Directory,
+				Data: api.VolumeData{NodeID: node, NodeName: l.NodeName}})
+		}
+	}
+}
+
+func (t *tables) persistWriteLocks(k *snapshotWriter) {
+	for _, l := range t.writeLocks {
+		k.json(l)
+		if !k.row() {
+			return
+		}
+	}
+}
+
+func (s *state) restoreWriteLock(r *reader) {
+	var l api.WriteLock
+	r.json(&l)
+	s.writeLocks = append(s.writeLocks, l)
+}

@@ -1,0 +1,69 @@
+package fsm
+
+import (
+	"bytes"
+	"testing"
+
+	"cube/api"
+	"cube/api/reason"
+)
+
+func (c *cluster) sharingNodes(ids ...string) {
+	for _, id := range ids {
+		n := testNode(id)
+		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
+		c.ok(&RegisterNode{Node: n, Ready: true})
+	}
+}
+
+// lockedCluster returns a cluster in which the job "next" waits for the lock of "db", which was lost with n1.
+func lockedCluster(t failer) (*cluster, api.ID) {
+	c := newCluster(t)
+	c.sharingNodes("n1", "n2")
+	for _, name := range []string{"db", "next"} {
+		j := testJob(name, api.JobService, 1)
+		j.Tasks[0].SharedMounts = []api.VolumeRequest{{Name: "nfs", Source: "nfs", Access: api.AccessSingleWriter}}
+		c.register(j)
+	}
+	id := c.run("db", 1, "n1")[0]
+	c.report(id, api.PhaseRunning)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	return c, id
+}
+
+func writeLockStory(t failer) *cluster {
+	c, _ := lockedCluster(t)
+	c.losing(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
+	c.run("next", 1, "n2")
+	return c
+}
+
+func TestWriteLockOutlivesItsNode(t *testing.T) {
+	c, _ := lockedCluster(t)
+	locked := reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n1"))
+	c.ok(&RemoveNode{Node: "n1"})
+	if err := c.m.Restore(bytes.NewReader(persisted(t, c.m.Snapshot()))); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, "before the release", c.try("next", 0, "n2"), locked)
+	c.losing(&ReleaseWriteLocks{Node: "n1"}, api.LossSecondWriter)
+	equal(t, "after the release", c.try("next", 0, "n2"), "")
+	c.refused(api.CodeConflict, &ReleaseWriteLocks{Node: "n2"})
+}
+
+func TestLostWriterOnlyGoesOnWithItsLock(t *testing.T) {
+	c, id := lockedCluster(t)
+	equal(t, "with the lock", c.returns(id, nil), api.PhaseRunning)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	c.consenting(&ReleaseWriteLocks{Node: "n1"})
+	equal(t, "without it", c.returns(id, nil), api.PhaseLost)
+}
+
+func TestRebuiltServersWaitForEveryNodeThatShares(t *testing.T) {
+	c, _ := lockedCluster(t)
+	c.ok(&RaiseEpoch{})
+	c.sharingNodes("n1")
+	equal(t, "without n2", c.try("next", 0, "n1"), reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n2")))
+	c.sharingNodes("n2")
+	equal(t, "with n2", c.try("next", 0, "n1"), "")
+}
