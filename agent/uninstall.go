@@ -281,7 +281,8 @@ func (i *Installation) removeInstances(ctx context.Context, volumes []string) er
 	if i.noDocker {
 		return err
 	}
-	return cmp.Or(err, i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, volumes) }))
+	dockerErr := i.withDocker(func(d *docker.Driver) error { return d.RemoveFootprint(ctx, volumes) })
+	return cmp.Or(err, dockerErr)
 }
 
 func (i *Installation) removeNetwork(ctx context.Context) error {
@@ -326,7 +327,8 @@ func (i *Installation) removeClientState(volumes []string) error {
 	entries, err := os.ReadDir(i.path("client"))
 	for _, e := range entries {
 		if e.Name() != removedIDFile && e.Name() != "volumes" {
-			err = cmp.Or(err, dirtree.Remove(i.path("client", e.Name())))
+			removeErr := dirtree.Remove(i.path("client", e.Name()))
+			err = cmp.Or(err, removeErr)
 		}
 	}
 	kept := func(name string) bool { return !slices.Contains(volumes, name) }

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
@@ -20,7 +19,10 @@ func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
 	maps.Copy(all, deleted)
 	for name, text := range all {
 		path := i.path("client", name)
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +31,10 @@ func TestUninstallOnlyDeletesDataThatIsNamed(t *testing.T) {
 		t.Errorf("consent for the trash: got %v", err)
 	}
 	names := []string{"logs"}
-	if err := cmp.Or(i.CheckConsent(names), i.removeState(names)); err != nil {
+	if err := i.CheckConsent(names); err != nil {
+		t.Fatal(err)
+	}
+	if err := i.removeState(names); err != nil {
 		t.Fatal(err)
 	}
 	for name := range all {

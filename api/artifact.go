@@ -95,7 +95,10 @@ func (t *Task) validateArtifacts() error {
 		return tooMany("", "artifacts", maxArtifacts, len(t.Artifacts))
 	}
 	for i, a := range t.Artifacts {
-		err := cmp.Or(a.Check(), t.checkArtifactMount(a))
+		err := a.Check()
+		if err == nil {
+			err = t.checkArtifactMount(a)
+		}
 		if t.Artifact(a.Name) != &t.Artifacts[i] {
 			err = errorAt("", "the task has two artifacts with this name")
 		}

@@ -57,12 +57,21 @@ func canonicalNetworks(from []string) []string {
 
 func (t *Task) validateExposes() error {
 	for _, e := range t.Exposes {
-		err := cmp.Or(checkPortLabel("expose", e.Port, t.Ports), e.validateNumber(t), e.validateOptions(t))
-		if err != nil {
+		if err := e.validate(t); err != nil {
 			return in(e.Block(), err)
 		}
 	}
 	return nil
+}
+
+func (e *Expose) validate(t *Task) error {
+	if err := checkPortLabel("expose", e.Port, t.Ports); err != nil {
+		return err
+	}
+	if err := e.validateNumber(t); err != nil {
+		return err
+	}
+	return e.validateOptions(t)
 }
 
 func (e *Expose) validateNumber(t *Task) error {

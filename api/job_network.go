@@ -251,7 +251,10 @@ func (t *Task) validateNetwork(j *Job, i int) error {
 			return errorAt("aliases", "invalid alias %.80q: %s", alias, networkNameRule)
 		}
 	}
-	if err := cmp.Or(n.ValidateSettings(), n.checkAddresses("addresses", n.Addresses)); err != nil {
+	if err := n.ValidateSettings(); err != nil {
+		return err
+	}
+	if err := n.checkAddresses("addresses", n.Addresses); err != nil {
 		return err
 	}
 	for _, text := range n.Subnets {
@@ -268,7 +271,10 @@ func (n JobNetwork) ValidateSettings() error {
 	case !isNetworkName(n.Name):
 		return errorAt("", "invalid name: %s", networkNameRule)
 	case n.External == "":
-		return cmp.Or(n.checkSubnets(), n.checkAddresses("gateways", n.Gateways))
+		if err := n.checkSubnets(); err != nil {
+			return err
+		}
+		return n.checkAddresses("gateways", n.Gateways)
 	case !isNetworkName(n.External) || slices.Contains([]string{"host", "none", "bridge", "default"}, n.External):
 		return errorAt("external", "external must name a network from 'docker network create', got %.80q", n.External)
 	case n.Internal || n.IPv6 || len(n.Subnets)+len(n.Gateways) > 0:

@@ -244,10 +244,14 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 		}
 		return nil
 	}
-	err := checkImage(t.Image)
+	if err := checkImage(t.Image); err != nil {
+		return err
+	}
 	for i := range t.Parts {
 		p := &t.Parts[i]
-		err = cmp.Or(err, in(fmt.Sprintf("%s %q", p.Kind, p.Name), checkImage(p.ImageIn(t))))
+		if err := checkImage(p.ImageIn(t)); err != nil {
+			return in(fmt.Sprintf("%s %q", p.Kind, p.Name), err)
+		}
 	}
-	return err
+	return nil
 }

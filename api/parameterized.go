@@ -289,7 +289,10 @@ func (r *DispatchRequest) Check() error {
 // CheckDispatch validates r against the job. It runs when log entries are applied, so any request accepted today must
 // also be accepted by future versions of Cube.
 func (j *Job) CheckDispatch(r *DispatchRequest) error {
-	if err := cmp.Or(r.Check(), j.checkRunSize(r.Resources)); err != nil {
+	if err := r.Check(); err != nil {
+		return err
+	}
+	if err := j.checkRunSize(r.Resources); err != nil {
 		return err
 	}
 	p := j.Parameterized

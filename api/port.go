@@ -168,8 +168,7 @@ func (t *Task) validatePorts() error {
 		if i > 0 && t.Ports[i-1].Label == p.Label {
 			return errorAt(fmt.Sprintf("port %q", p.Label), "port %q is defined twice", p.Label)
 		}
-		if err := cmp.Or(p.validate(), p.validateAt(t.Ports), p.Allow.validate(), p.validateIn(t), p.validateAddress(),
-			p.validateCount()); err != nil {
+		if err := t.validatePort(p); err != nil {
 			return in(fmt.Sprintf("port %q", p.Label), err)
 		}
 		if k := slices.IndexFunc(t.Ports[:i], p.Collides); k >= 0 {
@@ -178,6 +177,25 @@ func (t *Task) validatePorts() error {
 		}
 	}
 	return nil
+}
+
+func (t *Task) validatePort(p Port) error {
+	if err := p.validate(); err != nil {
+		return err
+	}
+	if err := p.validateAt(t.Ports); err != nil {
+		return err
+	}
+	if err := p.Allow.validate(); err != nil {
+		return err
+	}
+	if err := p.validateIn(t); err != nil {
+		return err
+	}
+	if err := p.validateAddress(); err != nil {
+		return err
+	}
+	return p.validateCount()
 }
 
 func (p Port) validate() error {

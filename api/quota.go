@@ -40,7 +40,10 @@ func (q Quota) CheckChange() error {
 			return Errorf(CodeInvalid, "quota limits must be non-negative, or -1 for no limit, got %d", *limit)
 		}
 	}
-	return cmp.Or(checkHostLimit(q.Hosts), q.checkPreviews())
+	if err := checkHostLimit(q.Hosts); err != nil {
+		return err
+	}
+	return q.checkPreviews()
 }
 
 // With returns the result of applying a change to q.

@@ -101,8 +101,16 @@ func (t *Task) validateRelease(kind JobType) error {
 		}
 	}
 	c := t.releaseTask()
-	return cmp.Or(c.validateProgram(), c.validateEnvironment(), c.validateSecretReferences(),
-		in("resources", c.Resources.validate(t.Driver)))
+	if err := c.validateProgram(); err != nil {
+		return err
+	}
+	if err := c.validateEnvironment(); err != nil {
+		return err
+	}
+	if err := c.validateSecretReferences(); err != nil {
+		return err
+	}
+	return in("resources", c.Resources.validate(t.Driver))
 }
 
 // sameRelease reports whether two versions of a task have the same code and release step. The values of secrets and

@@ -105,7 +105,10 @@ func (r Resources) validate(driver string) error {
 			return errorAt(amount.key, "%s must be at most %s, got %s", amount.key, amount.format(maxResource), got)
 		}
 	}
-	return cmp.Or(r.validateMemoryMax(driver), r.validateCPUMax(driver))
+	if err := r.validateMemoryMax(driver); err != nil {
+		return err
+	}
+	return r.validateCPUMax(driver)
 }
 
 func (r Resources) validateMemoryMax(driver string) error {

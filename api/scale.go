@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,8 +166,13 @@ func (t *Task) validateScale(kind JobType) error {
 }
 
 func (s *Scale) validate() error {
-	if err := cmp.Or(checkTarget("cpu", s.CPU, maxCPUTarget), checkTarget("memory", s.Memory, maxMemoryTarget),
-		s.checkLimits(s.Min, s.Max)); err != nil {
+	if err := checkTarget("cpu", s.CPU, maxCPUTarget); err != nil {
+		return err
+	}
+	if err := checkTarget("memory", s.Memory, maxMemoryTarget); err != nil {
+		return err
+	}
+	if err := s.checkLimits(s.Min, s.Max); err != nil {
 		return err
 	}
 	switch {
@@ -191,7 +195,10 @@ func (s *Scale) validate() error {
 		if len(at.Cron) > maxKey || !printable(at.Cron) || strings.TrimSpace(at.Cron) == "" {
 			return errorAt("at", `invalid cron expression %.40q: use a schedule such as "0 8 * * mon-fri"`, at.Cron)
 		}
-		if err = cmp.Or(err, s.checkLimits(at.Min, at.Max)); err != nil {
+		if err == nil {
+			err = s.checkLimits(at.Min, at.Max)
+		}
+		if err != nil {
 			return in(fmt.Sprintf("at %q", at.Cron), err)
 		}
 	}

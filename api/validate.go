@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,11 +19,19 @@ func (j *Job) Validate() error {
 		return err
 	}
 	for _, t := range j.Tasks {
-		if err := cmp.Or(j.validateStableAddress(t), j.validateVariables(t)); err != nil {
+		err := j.validateStableAddress(t)
+		if err == nil {
+			err = j.validateVariables(t)
+		}
+		if err != nil {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
 		}
 	}
-	if err := cmp.Or(j.validateSize(), j.validateTogether()); err != nil {
+	err := j.validateSize()
+	if err == nil {
+		err = j.validateTogether()
+	}
+	if err != nil {
 		return Errorf(CodeInvalid, "job %q: %w", j.Name, err)
 	}
 	return nil
@@ -50,14 +57,11 @@ func (j *Job) ValidateTasks() error {
 		} else if i > 0 && j.Tasks[i-1].Name == t.Name {
 			err = fmt.Errorf("task %q is defined twice", t.Name)
 		} else {
-			err = in(fmt.Sprintf("task %q", t.Name),
-				cmp.Or(t.validateRestartCondition(j.Type), t.validate(), t.validateScale(j.Type),
-					t.validateKind(j.Type),
-					in("update", t.Update.validateFor(j.Type)), in("release", t.validateRelease(j.Type))))
+			err = in(fmt.Sprintf("task %q", t.Name), j.validateTask(t))
 		}
 	}
 	if err == nil {
-		err = cmp.Or(j.validateDependencies(), j.validateRouting(), j.validateVolumeBackups(), j.validateSeeds())
+		err = j.validateAcrossTasks()
 	}
 	if err == nil {
 		err = j.validateSharedMounts()
@@ -70,6 +74,38 @@ func (j *Job) ValidateTasks() error {
 		code = CodeNotSupported
 	}
 	return Errorf(code, "job %q: %w", j.Name, err)
+}
+
+func (j *Job) validateAcrossTasks() error {
+	if err := j.validateDependencies(); err != nil {
+		return err
+	}
+	if err := j.validateRouting(); err != nil {
+		return err
+	}
+	if err := j.validateVolumeBackups(); err != nil {
+		return err
+	}
+	return j.validateSeeds()
+}
+
+func (j *Job) validateTask(t *Task) error {
+	if err := t.validateRestartCondition(j.Type); err != nil {
+		return err
+	}
+	if err := t.validate(); err != nil {
+		return err
+	}
+	if err := t.validateScale(j.Type); err != nil {
+		return err
+	}
+	if err := t.validateKind(j.Type); err != nil {
+		return err
+	}
+	if err := t.Update.validateFor(j.Type); err != nil {
+		return in("update", err)
+	}
+	return in("release", t.validateRelease(j.Type))
 }
 
 func (j *Job) validateSettings() error {
@@ -102,7 +138,13 @@ func (j *Job) validateSettings() error {
 	if len(j.Tasks) > MaxJobTasks {
 		return tooMany("", "tasks", MaxJobTasks, len(j.Tasks))
 	}
-	return cmp.Or(checkPairs("meta", j.Meta), j.validateLaunches(), j.validateParameterized())
+	if err := checkPairs("meta", j.Meta); err != nil {
+		return err
+	}
+	if err := j.validateLaunches(); err != nil {
+		return err
+	}
+	return j.validateParameterized()
 }
 
 func (t *Task) validate() error {
@@ -121,11 +163,25 @@ func (t *Task) validate() error {
 			return err
 		}
 	}
-	return cmp.Or(in("resources", t.Resources.validate(t.Driver)), in("resources", t.validateDevices()),
-		in("restart", t.Restart.validate()),
-		in("reschedule", t.Reschedule.validate(t)), in("update", t.Update.validate()),
-		in("migrate", t.validateMigrate()),
-		in("disconnect", t.Disconnect.validate()))
+	if err := t.Resources.validate(t.Driver); err != nil {
+		return in("resources", err)
+	}
+	if err := t.validateDevices(); err != nil {
+		return in("resources", err)
+	}
+	if err := t.Restart.validate(); err != nil {
+		return in("restart", err)
+	}
+	if err := t.Reschedule.validate(t); err != nil {
+		return in("reschedule", err)
+	}
+	if err := t.Update.validate(); err != nil {
+		return in("update", err)
+	}
+	if err := t.validateMigrate(); err != nil {
+		return in("migrate", err)
+	}
+	return in("disconnect", t.Disconnect.validate())
 }
 
 // validateProgram checks the driver, its options, and the program.
@@ -159,8 +215,19 @@ func (t *Task) validateProgram() error {
 			return err
 		}
 	}
-	return cmp.Or(checkText("command", t.Command), checkText("user", t.User), checkText("work_dir", t.WorkDir),
-		t.SensitiveValues.validate(), checkPull(t.Pull))
+	if err := checkText("command", t.Command); err != nil {
+		return err
+	}
+	if err := checkText("user", t.User); err != nil {
+		return err
+	}
+	if err := checkText("work_dir", t.WorkDir); err != nil {
+		return err
+	}
+	if err := t.SensitiveValues.validate(); err != nil {
+		return err
+	}
+	return checkPull(t.Pull)
 }
 
 func checkText(key, text string) error { return checkTextUpTo(maxText, key, text) }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"net/url"
 	"path"
 	"slices"
@@ -27,14 +26,33 @@ func (j *Job) validateRouting() error {
 func (t *Task) validateRoutes() error {
 	for i := range t.Routes {
 		r := &t.Routes[i]
-		err := cmp.Or(r.validatePattern(), r.validateOptions(), r.validateAccess(), r.validateDestination(t),
-			r.validateGateway(), checkRouteHeaders("headers", r.Headers),
-			checkRouteHeaders("request_headers", r.RequestHeaders))
-		if err != nil {
+		if err := t.validateRoute(r); err != nil {
 			return in(r.Block(), err)
 		}
 	}
 	return nil
+}
+
+func (t *Task) validateRoute(r *Route) error {
+	if err := r.validatePattern(); err != nil {
+		return err
+	}
+	if err := r.validateOptions(); err != nil {
+		return err
+	}
+	if err := r.validateAccess(); err != nil {
+		return err
+	}
+	if err := r.validateDestination(t); err != nil {
+		return err
+	}
+	if err := r.validateGateway(); err != nil {
+		return err
+	}
+	if err := checkRouteHeaders("headers", r.Headers); err != nil {
+		return err
+	}
+	return checkRouteHeaders("request_headers", r.RequestHeaders)
 }
 
 func (r *Route) validatePattern() error {

@@ -62,7 +62,10 @@ func (t *Task) validateVolumes() error {
 		if err := CheckName(v.Name); err != nil {
 			return errorAt(block, "volume name %.80q %w", v.Name, err)
 		}
-		if err := cmp.Or(v.validate(t.Driver), v.validateFiles(t.Driver)); err != nil {
+		if err := v.validate(t.Driver); err != nil {
+			return in(block, err)
+		}
+		if err := v.validateFiles(t.Driver); err != nil {
 			return in(block, err)
 		}
 		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {

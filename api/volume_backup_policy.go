@@ -101,7 +101,10 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 		return errorAt("command", "command needs a running instance, but a %s job ends: remove it to back up the files",
 			kind)
 	}
-	return cmp.Or(r.Backup.validate(), r.validateContinuous(kind))
+	if err := r.Backup.validate(); err != nil {
+		return err
+	}
+	return r.validateContinuous(kind)
 }
 
 func (r *VolumeRequest) validateContinuous(kind JobType) error {

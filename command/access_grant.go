@@ -41,7 +41,10 @@ $ cube access grant work:groups=dev developer -namespace shop`,
 		run: func(ctx context.Context, s *session, args []string) error {
 			r.Who, r.Role = args[0], api.AccessRole(args[1])
 			r.Namespace = s.roleNamespace(r.Namespace)
-			if err := cmp.Or(read.check(), r.Check()); err != nil {
+			if err := read.check(); err != nil {
+				return err
+			}
+			if err := r.Check(); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()

@@ -36,7 +36,10 @@ $ cube access revoke alice developer -namespace shop`,
 			if r.Who = args[0]; len(args) > 1 {
 				r.Role = api.AccessRole(args[1])
 			}
-			if err := cmp.Or(read.check(), r.Check()); err != nil {
+			if err := read.check(); err != nil {
+				return err
+			}
+			if err := r.Check(); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -38,9 +37,12 @@ $ cube certificate set shop -cert-secret tls.crt -key-secret tls.key`,
 		},
 		run: readAndShow(&read, "setting certificate %q",
 			func(ctx context.Context, s *session, c api.Cluster, args []string) (*api.Certificate, error) {
-				name, nameErr := api.CheckCertificateName(args[0])
+				name, err := api.CheckCertificateName(args[0])
+				if err != nil {
+					return nil, err
+				}
 				request, err := source.request()
-				if err := cmp.Or(nameErr, err); err != nil {
+				if err != nil {
 					return nil, err
 				}
 				stored, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Certificate, error) {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -92,7 +91,10 @@ func (o *logFlags) search(r api.LogRequest, now time.Time) (q api.LogSearch, err
 	case o.until != "":
 		q.Until, err = parseTimeFlag("-until", o.until, now)
 	}
-	return q, cmp.Or(err, q.Check())
+	if err != nil {
+		return q, err
+	}
+	return q, q.Check()
 }
 
 // parseSince parses the value of -since, which can be a duration, a time of day, or a date with an optional time and

@@ -105,7 +105,8 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
 	for _, step := range r.plan.Steps {
 		if step.Move != nil {
-			err = cmp.Or(err, awaitReplay(ctx, r.s, r.monitor, r.cluster, step.Move))
+			failure := awaitReplay(ctx, r.s, r.monitor, r.cluster, step.Move)
+			err = cmp.Or(err, failure)
 		}
 	}
 	return err

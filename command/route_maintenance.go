@@ -77,7 +77,10 @@ func maintenanceRequest(state, file string) (r api.MaintenanceRequest, _ error) 
 	defer f.Close()
 	page, err := io.ReadAll(io.LimitReader(f, api.MaxMaintenancePage+1))
 	r.Page = string(page)
-	if err = cmp.Or(err, r.Check()); err == nil && (len(page) == 0 || !utf8.Valid(page)) {
+	if err == nil {
+		err = r.Check()
+	}
+	if err == nil && (len(page) == 0 || !utf8.Valid(page)) {
 		err = fmt.Errorf("%s must contain HTML in UTF-8", file)
 	}
 	return r, err

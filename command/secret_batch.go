@@ -36,7 +36,10 @@ func (b *secretBatchFlags) given() bool { return len(b.envFiles)+len(b.files) > 
 
 func (b *secretBatchFlags) set(ctx context.Context, s *session, o *runFlags) error {
 	batch, err := b.read(s)
-	if err := cmp.Or(err, batch.Complete()); err != nil {
+	if err == nil {
+		err = batch.Complete()
+	}
+	if err != nil {
 		return failed(err, "setting secrets")
 	}
 	return changeSecret(ctx, s, o, "setting secrets",
@@ -57,11 +60,13 @@ func (b *secretBatchFlags) read(s *session) (api.SecretBatch, error) {
 	}
 	for _, path := range b.envFiles {
 		values, err := readSecretLines(s, path)
-		for _, name := range sortedKeys(values) {
-			err = cmp.Or(err, add(name, []byte(values[name])))
-		}
 		if err != nil {
 			return batch, fmt.Errorf("%s: %w", path, err)
+		}
+		for _, name := range sortedKeys(values) {
+			if err := add(name, []byte(values[name])); err != nil {
+				return batch, fmt.Errorf("%s: %w", path, err)
+			}
 		}
 	}
 	for _, pair := range b.files {
@@ -70,7 +75,10 @@ func (b *secretBatchFlags) read(s *session) (api.SecretBatch, error) {
 			return batch, errors.New("-from-file must have the form name=path")
 		}
 		value, err := readSecretsFile(s, path)
-		if err := cmp.Or(err, add(name, value)); err != nil {
+		if err == nil {
+			err = add(name, value)
+		}
+		if err != nil {
 			return batch, fmt.Errorf("the file for %q: %w", name, err) // The "path" may be the value.
 		}
 	}

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -79,10 +78,12 @@ func TestStatusShowsAVolumeProblemOnce(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("db", dataVolume))
 		rows := filepath.Join(u.volumesAre("data_db")[0].Path, "rows")
-		written := os.WriteFile(rows, []byte("order"), 0o600)
+		if err := os.WriteFile(rows, []byte("order"), 0o600); err != nil {
+			u.t.Fatal(err)
+		}
 		u.waits(time.Minute)
 		u.types(0, "task", "stop", "db")
-		if err := cmp.Or(written, os.Remove(rows)); err != nil {
+		if err := os.Remove(rows); err != nil {
 			u.t.Fatal(err)
 		}
 		u.runs(0, fakeTask("db", dataVolume), "-detach")

@@ -45,8 +45,14 @@ $ cube task cp ./uploads shop/web:/data`,
 			f.StringVar(&c.part, "part", "", "Use the sidecar or hook with this `name` instead of the main container.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
+			if err := read.check(); err != nil {
+				return err
+			}
+			if err := c.parse(s, args[0], args[1]); err != nil {
+				return err
+			}
 			cluster, err := s.cluster()
-			if err := cmp.Or(read.check(), c.parse(s, args[0], args[1]), err); err != nil {
+			if err != nil {
 				return err
 			}
 			a, err := s.instanceFor(ctx, cluster, c.name, c.slot, "")

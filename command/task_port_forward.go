@@ -41,8 +41,11 @@ $ cube task port-forward web 9000:8080`,
 			f.StringVar(&bind, "bind", "127.0.0.1", "Listen on this `address`. It has no authentication.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
+			if err := read.check(); err != nil {
+				return err
+			}
 			cluster, err := s.cluster()
-			if err := cmp.Or(read.check(), err); err != nil {
+			if err != nil {
 				return err
 			}
 			f := &portForwarder{s: s, cluster: cluster, name: args[0], slot: instance}

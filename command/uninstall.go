@@ -3,7 +3,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -51,8 +50,11 @@ $ cube uninstall -accept-loss data_db -yes`,
 			f.BoolVar(&u.yes, "yes", false, "Do not ask for confirmation.")
 		},
 		run: func(ctx context.Context, s *session, _ []string) (err error) {
-			u.Installation, err = agent.FindInstallation(ctx, dataDir)
-			if err = cmp.Or(read.check(), err); err == nil {
+			err = read.check()
+			if err == nil {
+				u.Installation, err = agent.FindInstallation(ctx, dataDir)
+			}
+			if err == nil {
 				if printed, err := read.emit(s, u.Installation); printed || err != nil {
 					return err
 				}

@@ -54,7 +54,10 @@ func onVolumeBackups(read *readFlags, action string,
 ) func(context.Context, *session, []string) error {
 	return func(ctx context.Context, s *session, args []string) error {
 		name, err := s.backupVolumeName(args[0])
-		if err = cmp.Or(err, read.check()); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := read.check(); err != nil {
 			return err
 		}
 		cluster, err := s.cluster()
@@ -323,7 +326,10 @@ func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster
 
 func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume string) error {
 	name, err := s.backupVolumeName(volume)
-	if err = cmp.Or(err, o.key.readKey(s)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := o.key.readKey(s); err != nil {
 		return err
 	}
 	key, err := seal.ParseRecoveryKey(o.key.options.RecoveryKey)

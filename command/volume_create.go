@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -34,8 +33,11 @@ $ cube volume create -node n1 -access single-writer queue`,
 				return err
 			}
 			namespace, name, err := s.volumeName(args[0])
+			if err != nil {
+				return err
+			}
 			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node, Access: access}
-			if err := cmp.Or(err, order.Check()); err != nil {
+			if err := order.Check(); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()

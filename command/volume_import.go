@@ -66,7 +66,10 @@ func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg stri
 		return names[0], err
 	}
 	namespace, name, err := s.volumeName(arg)
-	return api.VolumeNameIn(namespace, name), cmp.Or(err, (&api.VolumeOrder{Name: name, Namespace: namespace}).Check())
+	if err != nil {
+		return "", err
+	}
+	return api.VolumeNameIn(namespace, name), (&api.VolumeOrder{Name: name, Namespace: namespace}).Check()
 }
 
 const (
@@ -174,7 +177,13 @@ func (v *volumeImport) pack(ctx context.Context, w io.Writer) error {
 	if err := v.source.refuseWriter(ctx); err != nil { // One may have started in the meantime.
 		return err
 	}
-	return cmp.Or(archive.Close(), compressor.Close(), buffer.Flush())
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	if err := compressor.Close(); err != nil {
+		return err
+	}
+	return buffer.Flush()
 }
 
 // Write counts the content of the files, and shows the progress.

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"os"
@@ -30,7 +29,10 @@ type cutUpload struct{ api.Cluster }
 
 func (c cutUpload) UploadVolume(ctx context.Context, move string, r io.Reader, w api.WriteMeta) error {
 	all, err := io.ReadAll(r)
-	return cmp.Or(err, c.Cluster.UploadVolume(ctx, move, strings.NewReader(string(all[:len(all)-1])), w))
+	if err != nil {
+		return err
+	}
+	return c.Cluster.UploadVolume(ctx, move, strings.NewReader(string(all[:len(all)-1])), w)
 }
 
 // onlyCopy returns a volume, whose file "a" must have the content.
@@ -49,9 +51,22 @@ func (u user) onlyCopy(name, content string) *api.VolumeView {
 func TestVolumeImport(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	modified := time.Unix(1e9, 5000)
-	if err := cmp.Or(os.WriteFile(first+"/a", []byte("one"), 0o600), os.Link(first+"/a", first+"/hard"),
-		os.Symlink("/etc", first+"/soft"), os.Chtimes(first+"/a", modified, modified), os.Chmod(first, 0o710),
-		os.WriteFile(second+"/a", []byte("two"), 0o600)); err != nil {
+	if err := os.WriteFile(first+"/a", []byte("one"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Link(first+"/a", first+"/hard"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink("/etc", first+"/soft"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chtimes(first+"/a", modified, modified); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(first, 0o710); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(second+"/a", []byte("two"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	withCluster(t, 3, func(u user) {
@@ -117,11 +132,15 @@ func TestExternalVolumeNeedsConsentOnce(t *testing.T) {
 		if err := check(); err == nil || !strings.HasSuffix(err.Error(), "-accept-loss rows_app") {
 			u.t.Errorf("without consent: %v", err)
 		}
-		accepted := check("rows_app")
+		if err := check("rows_app"); err != nil {
+			u.t.Error(err)
+		}
 		u.runs(0, rowsJob)
-		later := check()
+		if err := check(); err != nil {
+			u.t.Error(err)
+		}
 		u.types(0, "stop", "-purge", "app")
-		if err := cmp.Or(accepted, later, check()); err != nil {
+		if err := check(); err != nil {
 			u.t.Error(err)
 		}
 	})

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"strconv"
 
 	"cube/api"
@@ -44,7 +43,10 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 	if reason := s.checkQuota(j, p); reason != "" {
 		return 0, reason
 	}
-	return task, cmp.Or(s.checkBindings(planned.job, p.Task, p.Slot, p.Node), s.checkLostVolumes(planned.job, p))
+	if reason := s.checkBindings(planned.job, p.Task, p.Slot, p.Node); reason != "" {
+		return task, reason
+	}
+	return task, s.checkLostVolumes(planned.job, p)
 }
 
 // checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is

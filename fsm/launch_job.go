@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"cube/api"
@@ -31,7 +30,12 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 		if jobs.Released == nil && parent.Launches() {
 			return refused(s.index, errHeld(parent))
 		}
-		jobs.NoRoom = cmp.Or(jobs.NoRoom, s.checkRoomForResults(parent), s.checkAddresses(parent))
+		if jobs.NoRoom == nil {
+			jobs.NoRoom = s.checkRoomForResults(parent)
+		}
+		if jobs.NoRoom == nil {
+			jobs.NoRoom = s.checkAddresses(parent)
+		}
 		return s.dispatchJob(b, parent, jobs, who)
 	}
 	if err := b.CheckDue(parent, s.time()); err != nil {

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-
 	"cube/api"
 	"cube/fsm/rowtree"
 	"cube/internal/lib/model"
@@ -56,7 +54,10 @@ type SetQuota struct {
 }
 
 func (b *SetQuota) apply(s *state, _ string) Result {
-	if err := cmp.Or(api.CheckRootNamespace(b.Namespace), b.Change.CheckChange()); err != nil {
+	if err := api.CheckRootNamespace(b.Namespace); err != nil {
+		return refused(s.index, err)
+	}
+	if err := b.Change.CheckChange(); err != nil {
 		return refused(s.index, err)
 	}
 	status := s.namespace(b.Namespace).QuotaStatus

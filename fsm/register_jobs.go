@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -47,7 +46,13 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	for _, j := range b.Jobs {
-		if err := cmp.Or(s.checkType(j), s.checkImages(j), s.CheckPreviews(j.Namespace())); err != nil {
+		if err := s.checkType(j); err != nil {
+			return refused(s.index, err)
+		}
+		if err := s.checkImages(j); err != nil {
+			return refused(s.index, err)
+		}
+		if err := s.CheckPreviews(j.Namespace()); err != nil {
 			return refused(s.index, err)
 		}
 	}
@@ -62,7 +67,10 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 		}
 	}
 	pinned = api.WithReleaseHolds(pinned, s.Versions)
-	if err := cmp.Or(s.CheckStoredJobs(pinned...), s.CheckAddresses(pinned...)); err != nil {
+	if err := s.CheckStoredJobs(pinned...); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.CheckAddresses(pinned...); err != nil {
 		return refused(s.index, err)
 	}
 	r := s.done()

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"time"
 
 	"cube/api"
@@ -33,7 +32,11 @@ func (s *state) checkNewNode(n *api.Node) error {
 	if err := api.CheckDevices(n.Devices); err != nil {
 		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
 	}
-	if err := cmp.Or(api.CheckVolumes(n.Volumes), n.Access.Check()); err != nil {
+	err := api.CheckVolumes(n.Volumes)
+	if err == nil {
+		err = n.Access.Check()
+	}
+	if err != nil {
 		return api.Errorf(api.CodeInvalid, "failed to register node %s: %w", n.ID, err)
 	}
 	return nil

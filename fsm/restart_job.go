@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 
 	"cube/api"
@@ -24,7 +23,10 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if old == nil {
 		return refused(s.index, noJob(b.Name))
 	}
-	if err := cmp.Or(s.checkIndex(b.CheckIndex, old), s.checkRunnable(old)); err != nil {
+	if err := s.checkIndex(b.CheckIndex, old); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.checkRunnable(old); err != nil {
 		return refused(s.index, err)
 	}
 	slots, err := old.CheckRestart(b.RestartRequest)

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -28,7 +27,10 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if row.current() == nil {
 		return refused(s.index, noJob(b.Name))
 	}
-	if err := cmp.Or(s.checkIndex(b.CheckIndex, row.current()), row.current().CheckNotOneOff()); err != nil {
+	if err := s.checkIndex(b.CheckIndex, row.current()); err != nil {
+		return refused(s.index, err)
+	}
+	if err := row.current().CheckNotOneOff(); err != nil {
 		return refused(s.index, err)
 	}
 	pos, err := row.revertTarget(b.To)
@@ -45,9 +47,16 @@ func (b *RevertJob) apply(s *state, who string) Result {
 	if _, err := s.PinSecrets(&spec); err != nil {
 		return refused(s.index, err)
 	}
-	err = cmp.Or(s.checkRunnable(&spec), s.CheckRoutes(&spec), s.checkStoredCopy(row.name, row.versions[pos].bytes),
-		s.CheckAddresses(&spec))
-	if err != nil {
+	if err := s.checkRunnable(&spec); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.CheckRoutes(&spec); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.checkStoredCopy(row.name, row.versions[pos].bytes); err != nil {
+		return refused(s.index, err)
+	}
+	if err := s.CheckAddresses(&spec); err != nil {
 		return refused(s.index, err)
 	}
 	tag := ""

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"encoding/json"
 	"iter"
 	"reflect"
@@ -148,13 +147,19 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 		if err := t.checkAllowedHosts(claims, held.claims); err != nil {
 			return api.Errorf(api.CodeForbidden, "%w", err)
 		}
-		if err := cmp.Or(t.checkUIHost(claims), wanted.Add(claims...)); err != nil {
+		if err := t.checkUIHost(claims); err != nil {
+			return api.Errorf(api.CodeConflict, "%w", err)
+		}
+		if err := wanted.Add(claims...); err != nil {
 			return api.Errorf(api.CodeConflict, "%w", err)
 		}
 		submitted[j.Name] = true
 		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
 	}
-	if err := cmp.Or(t.checkRouteSize(jobs), t.checkStaticPorts(jobs)); err != nil {
+	if err := t.checkRouteSize(jobs); err != nil {
+		return api.Errorf(api.CodeConflict, "%w", err)
+	}
+	if err := t.checkStaticPorts(jobs); err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)
 	}
 	if !changed {

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +16,10 @@ func (t *tables) checkStaticPorts(jobs []*api.Job) error {
 		exposed := slices.DeleteFunc(j.RouteClaims(), func(c api.RouteClaim) bool {
 			return c.Host != "" || slices.Contains(held.claims, c)
 		})
-		if err := cmp.Or(t.checkNotExposed(j), t.checkNotStatic(exposed, jobs)); err != nil {
+		if err := t.checkNotExposed(j); err != nil {
+			return err
+		}
+		if err := t.checkNotStatic(exposed, jobs); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package jobspec
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -146,17 +145,21 @@ func refusePlaceholders(v cty.Value) error {
 }
 
 // refusePlaceholderKeys is like refusePlaceholders, but only looks at the keys of maps.
-func refusePlaceholderKeys(v cty.Value) (err error) {
+func refusePlaceholderKeys(v cty.Value) error {
 	if v, _ = v.Unmark(); v.IsNull() || !v.CanIterateElements() {
 		return nil
 	}
 	for key, element := range v.Elements() {
 		if key.Type() == cty.String {
-			err = cmp.Or(err, refusePlaceholder(key.AsString()))
+			if err := refusePlaceholder(key.AsString()); err != nil {
+				return err
+			}
 		}
-		err = cmp.Or(err, refusePlaceholderKeys(element))
+		if err := refusePlaceholderKeys(element); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func refusePlaceholder(text string) error {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
@@ -99,7 +98,13 @@ func (f *acmeFile) apply(a *certificates.Authority) error {
 			return fmt.Errorf("dns %.80q: %w", block.Domain, err)
 		}
 	}
-	return cmp.Or(f.applyResolvers(a), f.loadRoots(a), f.loadBinding(a))
+	if err := f.applyResolvers(a); err != nil {
+		return err
+	}
+	if err := f.loadRoots(a); err != nil {
+		return err
+	}
+	return f.loadBinding(a)
 }
 
 func (f *acmeFile) applyResolvers(a *certificates.Authority) error {

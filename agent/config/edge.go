@@ -55,7 +55,10 @@ func (f *edgeFile) apply(agent *Config) error {
 	if len(c.PublicAddresses) > api.MaxPublicAddresses {
 		return fmt.Errorf("edge.public_addresses must contain at most %d addresses", api.MaxPublicAddresses)
 	}
-	return cmp.Or(checkPort("edge.http_port", f.HTTPPort), checkPort("edge.https_port", f.HTTPSPort))
+	if err := checkPort("edge.http_port", f.HTTPPort); err != nil {
+		return err
+	}
+	return checkPort("edge.https_port", f.HTTPSPort)
 }
 
 func checkPort(key string, port *int) error {

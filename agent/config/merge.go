@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -104,7 +103,10 @@ func (c *Config) merge(path string, f *configFile) error {
 			}
 			c.Client.Meta[k] = v
 		}
-		return cmp.Or(mergeReserved(&c.Client.Reserved, s.Reserved, path), s.ImageGC.apply(&c.Client, path))
+		if err := mergeReserved(&c.Client.Reserved, s.Reserved, path); err != nil {
+			return err
+		}
+		return s.ImageGC.apply(&c.Client, path)
 	}
 	return nil
 }
@@ -125,8 +127,10 @@ func applyDriverSetting(a *hcl.Attribute, enabled *bool, allowed *api.NamespaceL
 }
 
 func (f *clientFile) applyAccess(c *Client) error {
-	if err := cmp.Or(applyDriverSetting(f.RawExec, &c.RawExec, &c.Access.RawExec),
-		applyDriverSetting(f.Sandbox, &c.Sandbox, &c.Access.Sandbox)); err != nil {
+	if err := applyDriverSetting(f.RawExec, &c.RawExec, &c.Access.RawExec); err != nil {
+		return err
+	}
+	if err := applyDriverSetting(f.Sandbox, &c.Sandbox, &c.Access.Sandbox); err != nil {
 		return err
 	}
 	var host bool

@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -126,11 +125,26 @@ func (c *Config) mergeSource(s source) error {
 	if diags := gohcl.DecodeBody(s.body, nil, &f); diags.HasErrors() {
 		return newSyntaxError(path, diags[0])
 	}
-	if err := cmp.Or(f.Edge.apply(c), f.Client.applyLogs(&c.Client), f.Server.applyOIDC(&c.Server),
-		f.Server.applyBackups(&c.Server), f.Server.applyNotify(&c.Server.Notify)); err != nil {
+	if err := f.applyBlocks(c); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	return c.merge(path, &f)
+}
+
+func (f *configFile) applyBlocks(c *Config) error {
+	if err := f.Edge.apply(c); err != nil {
+		return err
+	}
+	if err := f.Client.applyLogs(&c.Client); err != nil {
+		return err
+	}
+	if err := f.Server.applyOIDC(&c.Server); err != nil {
+		return err
+	}
+	if err := f.Server.applyBackups(&c.Server); err != nil {
+		return err
+	}
+	return f.Server.applyNotify(&c.Server.Notify)
 }
 
 // readConfig reads a configuration file. It never reads much more than maxConfigBytes, even if path is a device or a

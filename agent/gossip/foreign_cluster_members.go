@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/hashicorp/memberlist"
@@ -19,7 +18,10 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if own := d.p.cluster(); otherCluster(own, m.ClusterID) {
 		return d.reject(n, m.ClusterID, own)
 	}
-	return cmp.Or(api.CheckAgentName(m.ID), api.CheckAgentName(m.Name))
+	if err := api.CheckAgentName(m.ID); err != nil {
+		return err
+	}
+	return api.CheckAgentName(m.Name)
 }
 
 // NotifyMerge rejects the entire state exchange if it includes a member of another cluster.

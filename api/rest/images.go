@@ -2,7 +2,6 @@ package rest
 
 import (
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -32,7 +31,11 @@ func (c *Client) UploadBlob(ctx context.Context, namespace string, at api.BlobUp
 	chunk io.Reader) (*api.BlobUpload, error) {
 	var body bytes.Buffer
 	compressor, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed) // only fails for an invalid level
-	if _, err := io.Copy(compressor, chunk); cmp.Or(err, compressor.Close()) != nil {
+	_, err := io.Copy(compressor, chunk)
+	if err == nil {
+		err = compressor.Close()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("failed to read layer %s: %w", api.ShortDigest(at.Digest), err)
 	}
 	query := url.Values{"namespace": {namespace}, "size": {fmt.Sprint(at.Size)}, "offset": {fmt.Sprint(at.Offset)}}

@@ -117,7 +117,10 @@ func (c *Cache) link(ctx context.Context, r Request, dir string) error {
 		return nil
 	}
 	_ = os.Remove(link) // It only exists if the data directory was moved.
-	return cmp.Or(os.MkdirAll(dir, 0o755), os.Symlink(entry, link))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Symlink(entry, link)
 }
 
 // fetchUnlessFailed repeats a recent failure, or else each instance of a job would download the same wrong file.
@@ -222,8 +225,13 @@ func (c *Cache) RemoveImage(_ context.Context, key string) error {
 	// Half a directory must never be found under its key.
 	entry := filepath.Join(c.cfg.Dir, key)
 	trash := filepath.Join(c.cfg.Dir, scratchDir, rand.Text())
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(trash), 0o700), os.Rename(entry, trash),
-		syncPath(filepath.Dir(entry))); err != nil {
+	if err := os.MkdirAll(filepath.Dir(trash), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(entry, trash); err != nil {
+		return err
+	}
+	if err := syncPath(filepath.Dir(entry)); err != nil {
 		return err
 	}
 	return dirtree.Remove(trash)

@@ -114,9 +114,12 @@ func withoutQuotes(err error) error {
 // byName tries a host's addresses in turn. The agent's proxy is a host like any other.
 func (d Dial) byName(ctx context.Context, _, address string) (net.Conn, error) {
 	host, service, _ := net.SplitHostPort(address) // Package http has built it.
-	port, invalid := net.LookupPort("tcp", service)
+	port, err := net.LookupPort("tcp", service)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Err: err}
+	}
 	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err = cmp.Or(invalid, err); err != nil {
+	if err != nil {
 		return nil, &net.OpError{Op: "dial", Err: err}
 	}
 	for _, a := range addresses {

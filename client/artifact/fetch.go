@@ -64,8 +64,19 @@ func (c *Cache) fetch(ctx context.Context, r Request) error {
 	if err := syncTree(result); err != nil {
 		return err
 	}
-	return cmp.Or(os.MkdirAll(parent, 0o700), os.Rename(result, entry), syncPath(parent), syncPath(c.cfg.Dir),
-		syncPath(filepath.Dir(c.cfg.Dir)))
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(result, entry); err != nil {
+		return err
+	}
+	if err := syncPath(parent); err != nil {
+		return err
+	}
+	if err := syncPath(c.cfg.Dir); err != nil {
+		return err
+	}
+	return syncPath(filepath.Dir(c.cfg.Dir))
 }
 
 // build lets fill write a tree in a new directory, and returns the path of the tree's top.
@@ -142,7 +153,10 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 func (f *fetch) watch(ctx context.Context, verb string, r io.Reader, size int64) io.Reader {
 	var done int64
 	return readerFunc(func(p []byte) (int, error) {
-		if err := cmp.Or(context.Cause(ctx), checkSize(done)); err != nil {
+		if err := context.Cause(ctx); err != nil {
+			return 0, err
+		}
+		if err := checkSize(done); err != nil {
 			return 0, err
 		}
 		n, err := r.Read(p)
@@ -185,7 +199,8 @@ func syncTree(path string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(unix.Syncfs(int(dir.Fd())), dir.Close())
+	defer dir.Close()
+	return unix.Syncfs(int(dir.Fd()))
 }
 
 func syncPath(path string) error {
@@ -193,5 +208,6 @@ func syncPath(path string) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(f.Sync(), f.Close())
+	defer f.Close()
+	return f.Sync()
 }

@@ -118,12 +118,17 @@ func (t *tree) addZip(file *os.File, watch func(io.Reader) io.Reader) error {
 		if current, err = entry.Open(); err == nil && entry.Mode().Type() == fs.ModeSymlink {
 			target, err = io.ReadAll(io.LimitReader(content, maxPath+1))
 		}
-		h, headerErr := tar.FileInfoHeader(entry.FileInfo(), string(target))
-		if err := cmp.Or(err, headerErr); err != nil {
+		if err != nil {
+			return err
+		}
+		h, err := tar.FileInfoHeader(entry.FileInfo(), string(target))
+		if err != nil {
 			return err
 		}
 		h.Name = entry.Name
-		if err := cmp.Or(t.add(top, h, content), current.Close()); err != nil {
+		addErr := t.add(top, h, content)
+		closeErr := current.Close()
+		if err := cmp.Or(addErr, closeErr); err != nil {
 			return err
 		}
 	}
@@ -141,7 +146,10 @@ func (t *tree) add(dir string, h *tar.Header, content io.Reader) error {
 	case max(len(h.Name), len(h.Linkname)) > maxPath || strings.Count(name, "/") > maxDepth:
 		return refuse("the archive's entry %.80q has a path that is too long", h.Name)
 	}
-	err := cmp.Or(t.count(), t.addDir(path.Dir(name)))
+	err := t.count()
+	if err == nil {
+		err = t.addDir(path.Dir(name))
+	}
 	if err == nil {
 		err = t.create(dir, name, h, content)
 	}
@@ -178,7 +186,7 @@ func (t *tree) create(dir, name string, h *tar.Header, content io.Reader) error 
 }
 
 // setPermissions only sets the owner if the agent is root. The agent must stay able to sync and remove the entry.
-func (t *tree) setPermissions(name string, h *tar.Header) (err error) {
+func (t *tree) setPermissions(name string, h *tar.Header) error {
 	mode := fs.FileMode(h.Mode)&0o755 | 0o400
 	switch h.Typeflag {
 	case tar.TypeSymlink:
@@ -187,9 +195,11 @@ func (t *tree) setPermissions(name string, h *tar.Header) (err error) {
 		mode |= 0o700
 	}
 	if os.Geteuid() == 0 {
-		err = t.root.Lchown(name, h.Uid, h.Gid)
+		if err := t.root.Lchown(name, h.Uid, h.Gid); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, t.root.Chmod(name, mode))
+	return t.root.Chmod(name, mode)
 }
 
 func badLink(name string) error {
@@ -208,15 +218,24 @@ func (t *tree) addDir(name string) error {
 	if _, err := t.root.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := cmp.Or(t.count(), t.addDir(path.Dir(name))); err != nil {
+	if err := t.count(); err != nil {
 		return err
 	}
-	return cmp.Or(t.root.Mkdir(name, 0o700), t.root.Chmod(name, 0o755)) // Chmod ignores the umask.
+	if err := t.addDir(path.Dir(name)); err != nil {
+		return err
+	}
+	if err := t.root.Mkdir(name, 0o700); err != nil {
+		return err
+	}
+	return t.root.Chmod(name, 0o755) // Chmod ignores the umask.
 }
 
 // addFile only uses the announced size to fail early.
 func (t *tree) addFile(name string, content io.Reader, announced int64) error {
-	if err := cmp.Or(checkSize(t.size+announced), t.disk.fits(announced)); err != nil {
+	if err := checkSize(t.size + announced); err != nil {
+		return err
+	}
+	if err := t.disk.fits(announced); err != nil {
 		return err
 	}
 	file, err := t.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -226,9 +245,19 @@ func (t *tree) addFile(name string, content io.Reader, announced int64) error {
 	_, err = io.Copy(file, readerFunc(func(p []byte) (int, error) {
 		n, err := content.Read(p)
 		t.size += int64(n)
-		return n, cmp.Or(checkSize(t.size), t.disk.take(int64(n)), err)
+		if err := checkSize(t.size); err != nil {
+			return n, err
+		}
+		if err := t.disk.take(int64(n)); err != nil {
+			return n, err
+		}
+		return n, err
 	}))
-	return cmp.Or(err, file.Chmod(0o555), file.Close())
+	if err == nil {
+		err = file.Chmod(0o555)
+	}
+	closeErr := file.Close()
+	return cmp.Or(err, closeErr)
 }
 
 // finish creates the symbolic links. It follows them once all exist, because harmless links can add up to an escape.

@@ -125,11 +125,17 @@ func (n *serviceNames) reconcile() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state := n.Network()
-	if err := cmp.Or(n.Block.AddRoutes(), n.Block.FilterBridge()); err != nil {
+	// The bridge must be filtered even if the routes can't be added.
+	routesErr := n.Block.AddRoutes()
+	filterErr := n.Block.FilterBridge()
+	if err := cmp.Or(routesErr, filterErr); err != nil {
 		return err
 	}
 	local := n.Block.DNS()
-	if err := cmp.Or(n.listen(&n.dns, "dns", local), n.listen(&n.proxy, "names", local)); err != nil {
+	if err := n.listen(&n.dns, "dns", local); err != nil {
+		return err
+	}
+	if err := n.listen(&n.proxy, "names", local); err != nil {
 		return err
 	}
 	noRouter, err := vip.EnsureForwarding(state.hasSandbox())

@@ -117,7 +117,10 @@ func bindControl(dir string) (*os.File, error) {
 	}
 	f := os.NewFile(uintptr(fd), nextSocketFile)
 	err = withShortPath(dir, nextSocketFile, func(path string) error {
-		return cmp.Or(unix.Fchmod(fd, 0o600), unix.Bind(fd, &unix.SockaddrUnix{Name: path}))
+		if err := unix.Fchmod(fd, 0o600); err != nil {
+			return err
+		}
+		return unix.Bind(fd, &unix.SockaddrUnix{Name: path})
 	})
 	if err != nil {
 		f.Close()

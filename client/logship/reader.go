@@ -128,7 +128,10 @@ func (r *reader) read(ctx context.Context, before uint64) error {
 	if err := r.eachRecord(ctx, request, r.addRecord); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.endSearch(stdout), r.endSearch(stderr)); err != nil {
+	// Both searches must end before the next attempt.
+	stdoutErr := r.endSearch(stdout)
+	stderrErr := r.endSearch(stderr)
+	if err := cmp.Or(stdoutErr, stderrErr); err != nil {
 		return err
 	}
 	if err := r.reportGap(ctx, time.Now()); err != nil {

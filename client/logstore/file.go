@@ -75,7 +75,10 @@ func readHeader(path string) (*file, error) {
 	}
 	f := &file{}
 	f.bytes, err = in.Seek(0, io.SeekEnd)
-	return f, cmp.Or(err, json.Unmarshal(header[frameStart:], f))
+	if err != nil {
+		return f, err
+	}
+	return f, json.Unmarshal(header[frameStart:], f)
 }
 
 func (f *file) writeHeader(to io.WriterAt) error {
@@ -112,10 +115,19 @@ func (s *Store) write(ctx context.Context, c Container) (*file, error) {
 			return err
 		}
 		f.span = log.span
-		if err := cmp.Or(packer.Close(), f.writeHeader(out), out.Sync()); err != nil {
+		if err := packer.Close(); err != nil {
+			return err
+		}
+		if err := f.writeHeader(out); err != nil {
+			return err
+		}
+		if err := out.Sync(); err != nil {
 			return err
 		}
 		f.bytes, err = out.Seek(0, io.SeekEnd)
-		return cmp.Or(err, os.MkdirAll(s.dirOf(c.Job), 0o700))
+		if err != nil {
+			return err
+		}
+		return os.MkdirAll(s.dirOf(c.Job), 0o700)
 	})
 }

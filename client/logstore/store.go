@@ -246,7 +246,10 @@ func (j *jobLogs) lose(l loss) {
 
 func (s *Store) saveLoss(job string) error {
 	text, err := json.Marshal(s.jobs[job].lost)
-	if err := cmp.Or(err, os.MkdirAll(s.dirOf(job), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.dirOf(job), 0o700); err != nil {
 		return err
 	}
 	return atomicfile.Write(filepath.Join(s.dirOf(job), lossFile), text)

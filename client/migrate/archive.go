@@ -66,7 +66,10 @@ func (a *Archive) readAll(u *unpacker) error {
 		if err != nil {
 			return unexpectedEnd(err)
 		}
-		if err := cmp.Or(checkPath(h.Name), checkRemembered(u.dirBytes)); err != nil {
+		if err := checkPath(h.Name); err != nil {
+			return err
+		}
+		if err := checkRemembered(u.dirBytes); err != nil {
 			return err
 		}
 		kept := &tar.Header{Typeflag: h.Typeflag, Name: path.Clean(h.Name), Size: h.Size, Mode: h.Mode & 0o7777,

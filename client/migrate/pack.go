@@ -4,7 +4,6 @@ package migrate
 import (
 	"archive/tar"
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,10 +99,16 @@ func (p *packer) writeRecord(key, value string) error {
 // walk calls visit for the root and everything below it, parents first. It does not follow symbolic links.
 func (p *packer) walk(visit func(name string, info fs.FileInfo, stat *syscall.Stat_t) error) error {
 	return fs.WalkDir(p.root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil {
-			err = cmp.Or(p.ctx.Err(), checkPath(name), checkRemembered(p.linkBytes))
-		}
 		if err != nil {
+			return err
+		}
+		if err := p.ctx.Err(); err != nil {
+			return err
+		}
+		if err := checkPath(name); err != nil {
+			return err
+		}
+		if err := checkRemembered(p.linkBytes); err != nil {
 			return err
 		}
 		info, err := entry.Info()

@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -94,7 +93,10 @@ func (u *unpacker) readAll() error {
 		case h.Typeflag == tar.TypeXGlobalHeader && h.PAXRecords[recordEnd] != "":
 			return nil
 		}
-		if err := cmp.Or(checkPath(path.Clean(h.Name)), checkRemembered(u.dirBytes)); err != nil {
+		if err := checkPath(path.Clean(h.Name)); err != nil {
+			return err
+		}
+		if err := checkRemembered(u.dirBytes); err != nil {
 			return err
 		}
 		if err := u.createEntry(h); err != nil {

@@ -203,7 +203,8 @@ func (p *volumePause) each(ctx context.Context, f func(driver.Pauser, context.Co
 	var err error
 	for name, handles := range p.Instances {
 		for _, h := range handles {
-			err = cmp.Or(err, f(p.drivers[name], ctx, h))
+			failure := f(p.drivers[name], ctx, h)
+			err = cmp.Or(err, failure)
 		}
 	}
 	return err

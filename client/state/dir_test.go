@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,7 +11,10 @@ func TestSweepRemovesUnknownDirectories(t *testing.T) {
 	d := &Dir{path: t.TempDir()}
 	for _, file := range []string{"known/data/said", "unknown/data/said"} {
 		path := d.Allocation(file)
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte("web"), 0o600)); err != nil {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte("web"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -118,7 +118,10 @@ func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill func(str
 	query := o.Change
 	query.Step = model.VolumeProgress
 	done, err := s.Volume(ctx, query)
-	if err = cmp.Or(err, s.checkNameUnmounted(ctx, query.Name)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.checkNameUnmounted(ctx, query.Name); err != nil {
 		return err
 	}
 	if done.NeedsStop {

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -86,7 +85,10 @@ func (s *Service) PrepareRehearsal(ctx context.Context, r *launch.Request, image
 		v := &api.NodeVolume{Name: request.Source, Path: filepath.Join(dir, request.Source), Made: &api.VolumeOrigin{}}
 		var err error
 		if !slices.Contains(volumes.Restored, v.Name) {
-			err = cmp.Or(os.MkdirAll(v.Path, 0o711), os.Chmod(v.Path, 0o777)) // Containers can run as any user.
+			err = os.MkdirAll(v.Path, 0o711)
+			if err == nil {
+				err = os.Chmod(v.Path, 0o777) // Containers can run as any user.
+			}
 		}
 		if err == nil && request.SeedDigest() != "" {
 			err = seeder.Apply(ctx, v, r.Job, request.Seed.Digest, seedSource{r, request, images})

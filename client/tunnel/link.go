@@ -1,7 +1,6 @@
 package tunnel
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -63,7 +62,10 @@ func claimLink(dir string, last slot) (link, error) {
 	if err != nil || found && l.ready {
 		return l, err
 	}
-	err = cmp.Or(netlink.LinkSetAlias(l.device(), ownerName(dir)), netlink.LinkSetUp(l.device()))
+	err = netlink.LinkSetAlias(l.device(), ownerName(dir))
+	if err == nil {
+		err = netlink.LinkSetUp(l.device())
+	}
 	if err != nil {
 		return l, fmt.Errorf("failed to bring up %s: %w", l.slot, err)
 	}

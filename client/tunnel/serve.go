@@ -34,7 +34,10 @@ func serve(args []string) error {
 		return errors.New("only the agent runs this command")
 	}
 	number, err := strconv.ParseUint(args[1], 10, 8)
-	if err := cmp.Or(err, os.Chdir(args[0])); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.Chdir(args[0]); err != nil {
 		return err
 	}
 	fd, err := openTUN(slot(number), 0)
@@ -51,7 +54,10 @@ func serve(args []string) error {
 		return err
 	}
 	socket, err := os.Stat(socketFile)
-	if err := cmp.Or(err, os.Chmod(".", 0o711)); err != nil { // lets the process see its socket without privileges
+	if err != nil {
+		return err
+	}
+	if err := os.Chmod(".", 0o711); err != nil { // lets the process see its socket without privileges
 		return err
 	}
 	if err := dropPrivileges(); err != nil {
@@ -86,11 +92,18 @@ func startDevice(fd int, port uint16) (*wireguard.Device, error) {
 	out := newWindow()
 	d := wireguard.NewDevice(windowedTUN{packets, in, out}, windowedBind{conn.NewDefaultBind(), in, out},
 		wireguard.NewLogger(wireguard.LogLevelSilent, ""))
-	return d, cmp.Or(d.IpcSet(fmt.Sprintf("listen_port=%d\n", port)), d.Up())
+	if err := d.IpcSet(fmt.Sprintf("listen_port=%d\n", port)); err != nil {
+		return d, err
+	}
+	return d, d.Up()
 }
 
 // dropPrivileges gives up root and all capabilities. The open interface and sockets are all that the process needs.
 func dropPrivileges() error {
 	_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0) // not supported with cgo
-	return cmp.Or(syscall.Setgroups(nil), syscall.Setgid(unprivilegedID), syscall.Setuid(unprivilegedID))
+	// The process runs on after an error, so give up as much as possible.
+	groupsErr := syscall.Setgroups(nil)
+	groupErr := syscall.Setgid(unprivilegedID)
+	userErr := syscall.Setuid(unprivilegedID)
+	return cmp.Or(groupsErr, groupErr, userErr)
 }

@@ -260,8 +260,10 @@ func (t *Tunnel) reconcile() error {
 		t.saveSoon()
 	}
 	// A removed peer must lose access even if the routes can't be changed.
-	return cmp.Or(t.link.setMTU(t.wantedMTU(peers)),
-		t.link.slot.setRoutes(wantedRoutes(network, t.link, subnet, peers)), t.syncDevice(peers))
+	mtuErr := t.link.setMTU(t.wantedMTU(peers))
+	routesErr := t.link.slot.setRoutes(wantedRoutes(network, t.link, subnet, peers))
+	peersErr := t.syncDevice(peers)
+	return cmp.Or(mtuErr, routesErr, peersErr)
 }
 
 // close removes the process, the interface and all routes except the given ones.

@@ -52,7 +52,12 @@ func (s *Store) accept(name string) error {
 // Receive creates a volume from a stream written by migrate.Pack. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
-	t, err := s.beginTransfer(c, func() error { return cmp.Or(s.accept(c.Name), s.checkShare(c)) })
+	t, err := s.beginTransfer(c, func() error {
+		if err := s.accept(c.Name); err != nil {
+			return err
+		}
+		return s.checkShare(c)
+	})
 	if err != nil {
 		return err
 	}
@@ -161,7 +166,9 @@ func (s *Store) discard(c model.VolumeChange) (*model.VolumeDone, error) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
 	}
 	delete(s.incoming, c.Name)
-	if err := cmp.Or(os.RemoveAll(s.path(incomingPrefix+c.Name)), s.discardStaged(c)); err != nil {
+	incomingErr := os.RemoveAll(s.path(incomingPrefix + c.Name))
+	stagedErr := s.discardStaged(c)
+	if err := cmp.Or(incomingErr, stagedErr); err != nil {
 		return nil, err
 	}
 	if s.createdBy(c) {

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -90,11 +89,14 @@ func (s *Store) record(name string) record {
 func (s *Store) write(name string, r record) error {
 	all, file := s.records(name)
 	r.unsaved = false
-	err := cmp.Or(os.MkdirAll(s.dir, 0o711), writeJSON(file, r))
-	if err == nil {
-		all[name] = r
+	if err := os.MkdirAll(s.dir, 0o711); err != nil {
+		return err
 	}
-	return err
+	if err := writeJSON(file, r); err != nil {
+		return err
+	}
+	all[name] = r
+	return nil
 }
 
 // note is like write for what the node has observed. That holds even if the disk is full, so Find writes it later.

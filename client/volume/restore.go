@@ -107,8 +107,16 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 		}
 	}
 	if dir == "" {
-		return r, cmp.Or(checkMounted(resolve(s.dir), s.path(mountPrefix+c.Name)), s.accept(c.Name), s.checkShare(c),
-			os.MkdirAll(s.dir, 0o711))
+		if err := s.checkMounted(c.Name, resolve(s.dir)); err != nil {
+			return r, err
+		}
+		if err := s.accept(c.Name); err != nil {
+			return r, err
+		}
+		if err := s.checkShare(c); err != nil {
+			return r, err
+		}
+		return r, os.MkdirAll(s.dir, 0o711)
 	}
 	if err := s.acceptReplacement(o, dir); err != nil || c.NoUndo {
 		return r, err
@@ -124,7 +132,10 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 	inside := filepath.Dir(r.Work) == dir
 	if inside && r.Trash != "" {
 		r.Old = s.trashPath(r.Trash, "old")
-		if err := cmp.Or(dirtree.Remove(r.Work), copyToTrash(dir, r.Old)); err != nil {
+		if err := dirtree.Remove(r.Work); err != nil {
+			return err
+		}
+		if err := copyToTrash(dir, r.Old); err != nil {
 			return err
 		}
 	}
@@ -136,7 +147,10 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 	}
 	kept := resolve(s.trashPath(r.Source, trashData))
 	r.Root, err = readRoot(kept)
-	if err = cmp.Or(err, makeWorkDir(r.Work)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := makeWorkDir(r.Work); err != nil {
 		return err
 	}
 	if inside || !within(kept, resolve(s.dir)) { // A deleted volume may have been a link to another disk.
@@ -150,7 +164,10 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := cmp.Or(checkMovable(r.New), os.MkdirAll(s.dir, 0o711)); err != nil {
+	if err := checkMovable(r.New); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.dir, 0o711); err != nil {
 		return err
 	}
 	err := writeJSON(s.path(phaseStaged+c.Name), r)
@@ -180,8 +197,16 @@ func (s *Store) restoresInside(name string) bool {
 	}
 	var inner, outer unix.Stat_t
 	h, err := inspectHost(nil)
-	return cmp.Or(err, unix.Stat(dir, &inner), unix.Stat(s.dir, &outer)) != nil || inner.Dev != outer.Dev ||
-		h.mountOf(dir) != h.mountOf(resolve(s.dir))
+	if err != nil {
+		return true
+	}
+	if err := unix.Stat(dir, &inner); err != nil {
+		return true
+	}
+	if err := unix.Stat(s.dir, &outer); err != nil {
+		return true
+	}
+	return inner.Dev != outer.Dev || h.mountOf(dir) != h.mountOf(resolve(s.dir))
 }
 
 // workDir returns where a restore keeps its files.
@@ -204,8 +229,16 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 			return fmt.Errorf("volume %s in the node's configuration is read-only or unavailable: restore to another node", name)
 		}
 	}
-	err := cmp.Or(s.finishReplacement(name), checkMounted(dir, s.path(mountPrefix+name)), checkNoMountsIn(dir), checkMovable(dir))
-	if err != nil {
+	if err := s.finishReplacement(name); err != nil {
+		return err
+	}
+	if err := s.checkMounted(name, dir); err != nil {
+		return err
+	}
+	if err := checkNoMountsIn(dir); err != nil {
+		return err
+	}
+	if err := checkMovable(dir); err != nil {
 		return err
 	}
 	if !o.Replace && !isEmpty(dir) {
@@ -216,7 +249,10 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 
 // makeWorkDir creates an empty directory that only the agent can enter, with "old" in it.
 func makeWorkDir(work string) error {
-	if err := cmp.Or(dirtree.Remove(work), os.Mkdir(work, 0o700)); err != nil {
+	if err := dirtree.Remove(work); err != nil {
+		return err
+	}
+	if err := os.Mkdir(work, 0o700); err != nil {
 		return err
 	}
 	_ = unix.Removexattr(work, "system.posix_acl_default") // if there is one, all files would inherit it
@@ -226,7 +262,10 @@ func makeWorkDir(work string) error {
 // stage fills work/new and writes it to disk.
 func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error {
 	fresh := filepath.Join(work, "new")
-	if err := cmp.Or(makeWorkDir(work), os.Mkdir(fresh, 0o700)); err != nil {
+	if err := makeWorkDir(work); err != nil {
+		return err
+	}
+	if err := os.Mkdir(fresh, 0o700); err != nil {
 		return err
 	}
 	if err := fill(fresh); err != nil {
@@ -242,7 +281,13 @@ func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error 
 		}
 		return nil
 	})
-	return cmp.Or(err, writeRoot(fresh, root), flush(work))
+	if err != nil {
+		return err
+	}
+	if err := writeRoot(fresh, root); err != nil {
+		return err
+	}
+	return flush(work)
 }
 
 // ownEntries returns the entries of dir that are a volume's data.
@@ -261,17 +306,29 @@ func checkMovable(dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkWritable(dir, entries); err != nil {
+		return fmt.Errorf("the agent can't replace the files in %s: %w", dir, err)
+	}
+	return nil
+}
+
+func checkWritable(dir string, entries []fs.DirEntry) error {
 	var stat unix.Stat_t
-	if err = cmp.Or(unix.Stat(dir, &stat), unix.Access(dir, unix.W_OK)); err == nil {
-		err = unix.Chmod(dir, stat.Mode&0o7777)
+	if err := unix.Stat(dir, &stat); err != nil {
+		return err
+	}
+	if err := unix.Access(dir, unix.W_OK); err != nil {
+		return err
+	}
+	if err := unix.Chmod(dir, stat.Mode&0o7777); err != nil {
+		return err
 	}
 	for _, e := range entries {
 		if e.IsDir() {
-			err = cmp.Or(err, unix.Access(filepath.Join(dir, e.Name()), unix.W_OK))
+			if err := unix.Access(filepath.Join(dir, e.Name()), unix.W_OK); err != nil {
+				return err
+			}
 		}
-	}
-	if err != nil {
-		return fmt.Errorf("the agent can't replace the files in %s: %w", dir, err)
 	}
 	return nil
 }
@@ -316,7 +373,10 @@ func (s *Store) replaceFiles(c model.VolumeChange) error {
 		if entries, _ := ownEntries(r.New); len(entries) == 0 {
 			return fmt.Errorf("the restored files of volume %s are missing: check that its disk is mounted", c.Name)
 		}
-		if err := cmp.Or(os.Rename(s.path(phaseStaged+c.Name), s.path(phaseClearing+c.Name)), s.sync()); err != nil {
+		if err := os.Rename(s.path(phaseStaged+c.Name), s.path(phaseClearing+c.Name)); err != nil {
+			return err
+		}
+		if err := s.sync(); err != nil {
 			return err
 		}
 	}
@@ -329,7 +389,11 @@ func (s *Store) finishReplacement(name string) error {
 		if _, err := os.Stat(s.path(phase + name)); err != nil && !errors.Is(err, unix.EIO) {
 			continue
 		}
-		if err := cmp.Or(s.runPhase(phase, name), s.sync()); err != nil {
+		err := s.runPhase(phase, name)
+		if err == nil {
+			err = s.sync()
+		}
+		if err != nil {
 			return fmt.Errorf("failed to finish the restore of volume %s: %w", name, err)
 		}
 	}
@@ -351,7 +415,10 @@ func (s *Store) runPhase(phase, name string) error {
 			return err
 		}
 		_ = dirtree.Remove(r.Work) // What can't be deleted must not keep the task down.
-		if err := cmp.Or(writeRoot(dir, r.Root), flush(dir)); err != nil {
+		if err := writeRoot(dir, r.Root); err != nil {
+			return err
+		}
+		if err := flush(dir); err != nil {
 			return err
 		}
 		return os.Remove(s.path(phase + name))
@@ -373,8 +440,11 @@ func (s *Store) keepOldFiles(r replacement, dir string) error {
 		return nil
 	}
 	root, err := readRoot(dir)
+	if err != nil {
+		return err
+	}
 	kept := s.trashPath(r.Trash, trashData)
-	if err = cmp.Or(err, os.Rename(r.Old, kept)); err != nil {
+	if err := os.Rename(r.Old, kept); err != nil {
 		return err
 	}
 	_ = writeRoot(kept, root) // The files matter more than the mode of their directory.
@@ -384,10 +454,15 @@ func (s *Store) keepOldFiles(r replacement, dir string) error {
 // moveEntries moves all data between two directories, and writes that to disk.
 func moveEntries(from, to string) error {
 	entries, err := ownEntries(from)
-	for _, e := range entries {
-		err = cmp.Or(err, os.Rename(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())))
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, flush(to)) // fails for an unmounted disk, which otherwise looks as if all files had moved
+	for _, e := range entries {
+		if err := os.Rename(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+			return err
+		}
+	}
+	return flush(to) // fails for an unmounted disk, which otherwise looks as if all files had moved
 }
 
 // finishReplacements returns the volumes that are whole, after finishing what a crash has interrupted.
@@ -408,7 +483,10 @@ func (s *Store) discardStaged(c model.VolumeChange) error {
 	if err == nil && r.Move != c.Request {
 		return nil
 	}
-	if err := cmp.Or(s.finishReplacement(c.Name), os.RemoveAll(s.path(phaseStaged+c.Name))); err != nil {
+	if err := s.finishReplacement(c.Name); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(s.path(phaseStaged + c.Name)); err != nil {
 		return err
 	}
 	s.dropTrash(r.Trash)

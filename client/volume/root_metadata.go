@@ -50,7 +50,8 @@ func readRoot(dir string) (rpc.VolumeRoot, error) {
 func writeRoot(dir string, root rpc.VolumeRoot) error {
 	old, err := readRoot(dir)
 	if os.Geteuid() == 0 {
-		err = cmp.Or(err, unix.Chown(dir, int(root.UID), int(root.GID)))
+		ownerErr := unix.Chown(dir, int(root.UID), int(root.GID))
+		err = cmp.Or(err, ownerErr)
 	}
 	for name := range old.Xattrs {
 		if _, keep := root.Xattrs[name]; !keep {
@@ -59,10 +60,14 @@ func writeRoot(dir string, root rpc.VolumeRoot) error {
 	}
 	for name, value := range root.Xattrs {
 		if name != selinuxLabel {
-			err = cmp.Or(err, unix.Setxattr(dir, name, value, 0))
+			attributeErr := unix.Setxattr(dir, name, value, 0)
+			err = cmp.Or(err, attributeErr)
 		}
 	}
-	if err = cmp.Or(err, unix.Chmod(dir, root.Mode), os.Chtimes(dir, time.Time{}, root.Modified)); err != nil {
+	// Set as much as possible, because keepOldFiles continues after an error.
+	modeErr := unix.Chmod(dir, root.Mode)
+	timeErr := os.Chtimes(dir, time.Time{}, root.Modified)
+	if err = cmp.Or(err, modeErr, timeErr); err != nil {
 		return fmt.Errorf("failed to set the owner, mode and attributes of the volume's directory: %w", err)
 	}
 	return nil

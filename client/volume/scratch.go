@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -14,7 +13,10 @@ import (
 // a volume. It is refused if it would take the room that the real ones need.
 func RestoreScratch(dir string, o rpc.RestoreOrder, fill FillFunc) error {
 	var disk unix.Statfs_t
-	if err := cmp.Or(os.MkdirAll(dir, 0o711), unix.Statfs(dir, &disk)); err != nil {
+	if err := os.MkdirAll(dir, 0o711); err != nil {
+		return api.Errorf(api.CodeInternal, "%w", err)
+	}
+	if err := unix.Statfs(dir, &disk); err != nil {
 		return api.Errorf(api.CodeInternal, "%w", err)
 	}
 	free, total := int64(disk.Bavail)*int64(disk.Bsize), int64(disk.Blocks)*int64(disk.Bsize)

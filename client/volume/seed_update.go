@@ -53,7 +53,11 @@ func planSeedUpdate(ctx context.Context, dir string, bases []seed.Listing, next 
 	slices.Sort(names)
 	needed := map[string]bool{} // the directories that get new entries
 	for _, name := range slices.Backward(slices.Compact(names)) {
-		if err := cmp.Or(ctx.Err(), u.planEntry(name, needed[name])); err != nil {
+		err := ctx.Err()
+		if err == nil {
+			err = u.planEntry(name, needed[name])
+		}
+		if err != nil {
 			root.Close()
 			return nil, err
 		}
@@ -184,7 +188,8 @@ func (u *seedUpdate) holds(name string, entries ...seed.Entry) (bool, error) {
 				return false, err
 			}
 			has.Content, err = seed.Sum(io.NewSectionReader(f, 0, e.Size+1), e.Salt)
-			if err = cmp.Or(err, f.Close()); err != nil {
+			closeErr := f.Close()
+			if err = cmp.Or(err, closeErr); err != nil {
 				return false, err
 			}
 		}
@@ -204,12 +209,20 @@ func holdsOnly(ctx context.Context, dir string, l seed.Listing) bool {
 	defer root.Close()
 	u := &seedUpdate{root: root, found: map[string]seed.Entry{}}
 	err = fs.WalkDir(root.FS(), ".", func(name string, _ fs.DirEntry, walkErr error) error {
-		_, lookErr := u.look(name)
-		same, err := u.holds(name, l.Entries[name])
-		if !same {
-			err = errors.New("the entry differs")
+		if walkErr != nil {
+			return walkErr
 		}
-		return cmp.Or(walkErr, lookErr, err, ctx.Err())
+		if _, err := u.look(name); err != nil {
+			return err
+		}
+		same, err := u.holds(name, l.Entries[name])
+		if err != nil {
+			return err
+		}
+		if !same {
+			return errors.New("the entry differs")
+		}
+		return ctx.Err()
 	})
 	return err == nil && len(u.found) == len(l.Entries)
 }
@@ -219,7 +232,10 @@ func (u *seedUpdate) stage(ctx context.Context, digest string, source SeedSource
 	if len(u.create) == 0 {
 		return nil
 	}
-	if err := cmp.Or(u.root.RemoveAll(seed.StagingDir), u.root.Mkdir(seed.StagingDir, 0o700)); err != nil {
+	if err := u.root.RemoveAll(seed.StagingDir); err != nil {
+		return err
+	}
+	if err := u.root.Mkdir(seed.StagingDir, 0o700); err != nil {
 		return err
 	}
 	missing := map[string]bool{}
@@ -228,7 +244,10 @@ func (u *seedUpdate) stage(ctx context.Context, digest string, source SeedSource
 		u.staged[name] = path.Join(seed.StagingDir, strconv.Itoa(len(u.staged)))
 		switch {
 		case e.Kind == seed.Link:
-			err = cmp.Or(u.root.Symlink(e.Content, u.staged[name]), u.setMetadata(u.staged[name], e, true))
+			if err := u.root.Symlink(e.Content, u.staged[name]); err != nil {
+				return err
+			}
+			err = u.setMetadata(u.staged[name], e, true)
 		case e.Kind == seed.File && e.Salt != "":
 			var content []byte
 			if content, err = source.Secret(ctx, name); err == nil {
@@ -275,24 +294,32 @@ func (u *seedUpdate) stageFile(name string, content io.Reader) error {
 		return err
 	}
 	sum, err := seed.Sum(io.TeeReader(io.LimitReader(content, e.Size), f), e.Salt)
-	if err = cmp.Or(err, f.Close()); err == nil && sum != e.Content {
-		err = fmt.Errorf("%.80q has the wrong checksum", name)
+	closeErr := f.Close()
+	if err := cmp.Or(err, closeErr); err != nil {
+		return err
 	}
-	return cmp.Or(err, u.setMetadata(u.staged[name], e, true))
+	if sum != e.Content {
+		return fmt.Errorf("%.80q has the wrong checksum", name)
+	}
+	return u.setMetadata(u.staged[name], e, true)
 }
 
 // setMetadata only sets the owner if the agent is root, like a restore.
-func (u *seedUpdate) setMetadata(name string, e seed.Entry, withTime bool) (err error) {
+func (u *seedUpdate) setMetadata(name string, e seed.Entry, withTime bool) error {
 	if os.Geteuid() == 0 {
-		err = u.root.Lchown(name, e.UID, e.GID)
+		if err := u.root.Lchown(name, e.UID, e.GID); err != nil {
+			return err
+		}
 	}
 	if e.Kind == seed.Link {
-		return err
+		return nil
 	}
 	if withTime && e.Modified != 0 {
-		err = cmp.Or(err, u.root.Chtimes(name, time.Time{}, time.Unix(0, e.Modified)))
+		if err := u.root.Chtimes(name, time.Time{}, time.Unix(0, e.Modified)); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(err, u.root.Chmod(name, e.Mode))
+	return u.root.Chmod(name, e.Mode)
 }
 
 // commit changes the volume. After each step, every entry is as in one of the seeds, so a new plan can go on.

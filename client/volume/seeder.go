@@ -62,7 +62,10 @@ func readSeedRecord(dir string) (r seedRecord, err error) {
 
 func (r seedRecord) write(dir string) error {
 	text, err := json.Marshal(r)
-	if err = cmp.Or(err, unix.Setxattr(dir, seedAttribute, text, 0)); err != nil {
+	if err == nil {
+		err = unix.Setxattr(dir, seedAttribute, text, 0)
+	}
+	if err != nil {
 		return fmt.Errorf("failed to set an extended attribute on %s: %w", dir, err)
 	}
 	return syncDir(dir)
@@ -200,11 +203,16 @@ func (s *Seeder) Check(ctx context.Context, v *api.NodeVolume, q model.SeedQuery
 	case q.Next != nil:
 		if saved == nil && q.Base != nil && r.Digest != "" {
 			saved = q.Base
-			err = s.save(v.Name, r.Digest, saved)
+			if err := s.save(v.Name, r.Digest, saved); err != nil {
+				return a, err
+			}
 		}
-		base, baseErr := seed.Parse(saved)
-		next, nextErr := seed.Parse(q.Next)
-		if err := cmp.Or(err, baseErr, nextErr); err != nil {
+		base, err := seed.Parse(saved)
+		if err != nil {
+			return a, err
+		}
+		next, err := seed.Parse(q.Next)
+		if err != nil {
 			return a, err
 		}
 		u, err := s.plan(ctx, v, r, base, next)
@@ -259,7 +267,10 @@ func (s *Seeder) save(volume, digest string, data []byte) error {
 	for _, f := range files[min(len(files), keptListings):] {
 		_ = os.Remove(filepath.Join(dir, f.Name())) // It only takes space.
 	}
-	return cmp.Or(os.MkdirAll(dir, 0o700), atomicfile.Write(s.listingPath(volume, digest), data))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(s.listingPath(volume, digest), data)
 }
 
 // Forget removes the listings of the volumes that the node no longer has, not even in its trash.

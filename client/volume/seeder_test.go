@@ -3,7 +3,6 @@ package volume
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -67,7 +66,8 @@ func (s *seeded) upload(files string) (digest string) {
 		fmt.Fprint(archive, text)
 	}
 	listing, err := json.Marshal(l)
-	s.ok(cmp.Or(err, archive.Close()))
+	s.ok(err)
+	s.ok(archive.Close())
 	digest = fmt.Sprintf("sha256:%x", sha256.Sum256(listing))
 	s.listings[digest], s.contents[digest] = listing, content.Bytes()
 	return digest
@@ -140,7 +140,8 @@ func TestSeedMerge(t *testing.T) {
 				_, err = s.seeder.Check(t.Context(), &s.volume, model.SeedQuery{Accept: next})
 			}
 			s.has(before)
-			s.ok(cmp.Or(err, s.apply(2, next)))
+			s.ok(err)
+			s.ok(s.apply(2, next))
 			s.has(c.want)
 		})
 	}
@@ -165,7 +166,9 @@ func TestSeedInterrupted(t *testing.T) {
 func TestSeedHistory(t *testing.T) {
 	s := newSeeded(t)
 	one, two := s.upload("a=1"), s.upload("a=2")
-	s.ok(cmp.Or(s.apply(1, one), s.apply(2, two), s.apply(1, one)))
+	s.ok(s.apply(1, one))
+	s.ok(s.apply(2, two))
+	s.ok(s.apply(1, one))
 	s.has("a=2") // An old instance has restarted.
 
 	delete(s.listings, two) // The job was purged.
@@ -183,13 +186,15 @@ func TestSeedHistory(t *testing.T) {
 
 	move()
 	clear(s.listings) // Nobody knows the base.
-	s.ok(cmp.Or(s.apply(5, s.upload("a=5")), s.apply(6, s.upload("a=5 b=6"))))
+	s.ok(s.apply(5, s.upload("a=5")))
+	s.ok(s.apply(6, s.upload("a=5 b=6")))
 	s.has("a=4 b=6")
 }
 
 func TestSeedLeavesOtherDataAlone(t *testing.T) {
 	s := newSeeded(t)
 	s.programWrites("imported=1")
-	s.ok(cmp.Or(s.apply(1, s.upload("a=1")), s.apply(2, s.upload("a=2"))))
+	s.ok(s.apply(1, s.upload("a=1")))
+	s.ok(s.apply(2, s.upload("a=2")))
 	s.has("imported=1")
 }

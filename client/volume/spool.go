@@ -67,7 +67,10 @@ func newSpool(next http.Handler, path string, abort func(error)) *spool {
 // during makes the spool available while work runs. It aborts the backup if others come to need the disk.
 func (s *spool) during(ctx context.Context, work func() error) error {
 	listing, err := s.request(ctx, http.MethodGet, "/index/", http.NoBody, 0)
-	if err = cmp.Or(err, json.Unmarshal(listing, &s.stored)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(listing, &s.stored); err != nil {
 		return err
 	}
 	var watching sync.WaitGroup
@@ -148,7 +151,9 @@ func (s *spool) add(name string, body io.Reader) error {
 	}
 	if s.disk == nil {
 		s.disk, err = os.OpenFile(s.path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-		err = cmp.Or(err, os.Remove(s.path))
+		if err == nil {
+			err = os.Remove(s.path)
+		}
 	}
 	if err == nil {
 		_, err = s.disk.WriteAt(content, s.onDisk)

@@ -115,7 +115,10 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	case model.VolumeMake:
 		return s.create(c)
 	case model.VolumeAccept:
-		return &model.VolumeDone{}, cmp.Or(s.accept(c.Name), s.checkShare(c))
+		if err := s.accept(c.Name); err != nil {
+			return nil, err
+		}
+		return &model.VolumeDone{}, s.checkShare(c)
 	case model.VolumeProgress:
 		return s.progress(c)
 	case model.VolumeDiscard:
@@ -333,7 +336,10 @@ func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
 	}
 	err := os.Rename(s.path(c.Name), to)
 	if err == nil || !s.exists(c.Name) {
-		err = cmp.Or(syncDir(filepath.Dir(to)), os.RemoveAll(s.path(c.Name)+".json"))
+		err = syncDir(filepath.Dir(to))
+		if err == nil {
+			err = os.RemoveAll(s.path(c.Name) + ".json")
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("failed to delete volume %s: %w", c.Name, err)

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,12 +88,26 @@ func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 	if !share.Hard(api.MaxNodeVolumes)(own, int64(len(all)), 1) {
 		return t, noRoom(fmt.Errorf("it already has %d copies of this namespace", own))
 	}
-	err := cmp.Or(os.MkdirAll(s.dir, 0o711), os.MkdirAll(s.trashPath(t.ID), 0o700),
-		writeJSON(s.trashPath(t.ID, trashRecord), t), syncDir(s.path(trashDir)), s.sync())
-	if err != nil {
+	if err := s.writeTrashEntry(t); err != nil {
 		return t, noRoom(err)
 	}
 	return t, nil
+}
+
+func (s *Store) writeTrashEntry(t api.TrashedCopy) error {
+	if err := os.MkdirAll(s.dir, 0o711); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.trashPath(t.ID), 0o700); err != nil {
+		return err
+	}
+	if err := writeJSON(s.trashPath(t.ID, trashRecord), t); err != nil {
+		return err
+	}
+	if err := syncDir(s.path(trashDir)); err != nil {
+		return err
+	}
+	return s.sync()
 }
 
 func noRoom(cause error) error {

@@ -39,7 +39,9 @@ func (s Stored) Erase() error {
 	if err := dirtree.Remove(s.Path); err != nil {
 		return err
 	}
-	return cmp.Or(os.RemoveAll(s.Path+".json"), os.RemoveAll(filepath.Join(parent, mountPrefix+s.Volume)))
+	recordErr := os.RemoveAll(s.Path + ".json")
+	mountErr := os.RemoveAll(filepath.Join(parent, mountPrefix+s.Volume))
+	return cmp.Or(recordErr, mountErr)
 }
 
 // RemoveIfEmpty removes a store's directory, unless it has any data or records.

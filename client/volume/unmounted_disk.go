@@ -31,6 +31,10 @@ func expectMounted(dir, record string) error {
 	return err
 }
 
+func (s *Store) checkMounted(name, dir string) error {
+	return checkMounted(dir, s.path(mountPrefix+name))
+}
+
 func checkMounted(dir, record string) error {
 	point, _ := os.ReadFile(record) // missing until the first expectMounted
 	h, err := inspectHost(nil)

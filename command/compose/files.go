@@ -59,7 +59,10 @@ func (f *files) guard(check func(path string) error) interpolation.Cast {
 		}
 		for _, base := range slices.Sorted(maps.Keys(f.bases)) {
 			if path := absolute(base, name); f.refusal == nil && exists(path) && name != os.DevNull {
-				f.refusal = cmp.Or(check(path), f.addBases(base, path))
+				f.refusal = check(path)
+				if f.refusal == nil {
+					f.refusal = f.addBases(base, path)
+				}
 			}
 		}
 		return name, f.refusal
@@ -87,7 +90,10 @@ func (f *files) checkCompose(path string) error {
 }
 
 func (f *files) checkIncluded(path string) error {
-	return cmp.Or(f.checkCompose(path), f.checkDirectory(filepath.Dir(path)))
+	if err := f.checkCompose(path); err != nil {
+		return err
+	}
+	return f.checkDirectory(filepath.Dir(path))
 }
 
 func (f *files) checkDirectory(dir string) error {

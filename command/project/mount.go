@@ -57,7 +57,13 @@ func (r *Root) PackMount(ctx context.Context, source string,
 	p := &mountPacker{inner: inner, secrets: secretFiles{marked: r.secret}}
 	archive, err := ociarchive.Pack(ctx, func(w io.Writer) error {
 		p.archive = tar.NewWriter(w)
-		return cmp.Or(r.walk(ctx, source, inner, p.add), p.addMountPoints(), p.archive.Close())
+		if err := r.walk(ctx, source, inner, p.add); err != nil {
+			return err
+		}
+		if err := p.addMountPoints(); err != nil {
+			return err
+		}
+		return p.archive.Close()
 	})
 	if err != nil {
 		return nil, nil, err
@@ -85,9 +91,12 @@ func (p *mountPacker) add(file, name string, info fs.FileInfo) error {
 		return p.archive.WriteHeader(h)
 	case info.Mode()&fs.ModeSymlink != 0:
 		target, err := os.Readlink(file)
+		if err != nil {
+			return err
+		}
 		h.Typeflag = tar.TypeSymlink
 		h.Linkname = filepath.ToSlash(target)
-		return cmp.Or(err, p.archive.WriteHeader(h))
+		return p.archive.WriteHeader(h)
 	}
 	switch secret, err := p.secrets.take(file, name, info); {
 	case err != nil:

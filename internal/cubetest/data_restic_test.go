@@ -1,7 +1,6 @@
 package cubetest
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -52,11 +51,17 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 		return r.backUp(ctx, send, dir, out)
 	case args[0] == "dump":
 		rows, err := r.read(ctx, send, args[last-1])
-		_, unwritten := out.Write(rows)
-		return cmp.Or(err, unwritten)
+		if err != nil {
+			return err
+		}
+		_, err = out.Write(rows)
+		return err
 	case args[0] == "restore":
 		rows, err := r.read(ctx, send, args[last])
-		return cmp.Or(err, os.WriteFile(filepath.Join(dir, rowsFile), rows, 0o600))
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(filepath.Join(dir, rowsFile), rows, 0o600)
 	}
 	return fmt.Errorf("the twin of restic doesn't know %q", args)
 }
@@ -81,6 +86,9 @@ func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, o
 func (resticTwin) read(ctx context.Context, send restic.Request, id string) ([]byte, error) {
 	var s twinSnapshot
 	text, err := send(ctx, http.MethodGet, "snapshots/"+id, nil)
-	err = cmp.Or(err, json.Unmarshal(text, &s))
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(text, &s)
 	return []byte(s.Rows), err
 }

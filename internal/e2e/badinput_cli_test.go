@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -117,7 +116,10 @@ func (v *victim) commands(t *testing.T) {
 	path := func(name string) string { return filepath.Join(dir, name) }
 	good := write(t, "good.hcl", task(""))
 	for name, size := range map[string]int64{"empty": 0, "5 GB": 5 << 30} {
-		if err := cmp.Or(os.WriteFile(path(name), nil, 0o600), os.Truncate(path(name), size)); err != nil {
+		if err := os.WriteFile(path(name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Truncate(path(name), size); err != nil {
 			t.Fatal(err)
 		}
 	}

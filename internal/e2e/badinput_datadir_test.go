@@ -239,7 +239,8 @@ func newerState(t *testing.T, dir string) {
 		sum := crc32.Checksum(value, crc32.MakeTable(crc32.Castagnoli))
 		return tx.Bucket([]byte("meta")).Put([]byte("format"), append(bits.BigEndian.AppendUint32(nil, sum), value...))
 	})
-	if err := cmp.Or(err, db.Close()); err != nil {
+	closeErr := db.Close()
+	if err := cmp.Or(err, closeErr); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -5,7 +5,6 @@ package e2e
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"errors"
@@ -203,7 +202,10 @@ func emptyEntries(n int, header func(i int) tar.Header) func(io.Writer) error {
 func gzipBomb(t *testing.T, mib int) []byte {
 	var member bytes.Buffer
 	w := gzip.NewWriter(&member)
-	if _, err := w.Write(make([]byte, 1<<20)); cmp.Or(err, w.Close()) != nil {
+	if _, err := w.Write(make([]byte, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
 	return bytes.Repeat(member.Bytes(), mib)

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -26,7 +25,10 @@ import (
 func buildScheduler(t *testing.T) string {
 	dir := t.TempDir()
 	root, err := filepath.Abs("../..")
-	if err := cmp.Or(err, os.CopyFS(dir, os.DirFS(root+"/website/examples/scheduler"))); err != nil {
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.CopyFS(dir, os.DirFS(root+"/website/examples/scheduler")); err != nil {
 		t.Fatal(err)
 	}
 	// Cube's requirements stand in for 'go mod tidy', which needs the network.

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,8 +20,16 @@ func TestImportDockerVolume(t *testing.T) {
 	docker(t, "run", "-d", "--name=old", "--network=none", "-v", "old_rows:/v", "cube/hello:1", "-listen", "none")
 	dir := strings.TrimSpace(docker(t, "volume", "inspect", "--format={{.Mountpoint}}", "old_rows"))
 	file := filepath.Join(dir, name)
-	if err := cmp.Or(os.WriteFile(file, []byte("kept\n"), 0o644), os.Chown(file, 999, 998), os.Chown(dir, 999, 998),
-		os.Link(file, dir+"/link")); err != nil {
+	if err := os.WriteFile(file, []byte("kept\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(file, 999, 998); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(dir, 999, 998); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Link(file, dir+"/link"); err != nil {
 		t.Fatal(err)
 	}
 	f.says(1, "docker stop old", "volume", "import", "rows_db", "old_rows")

@@ -258,7 +258,8 @@ func (s *suite) runForeignImages(m *machine, e engine) {
 func (s *suite) compareDigests(m *machine) {
 	const push, digest = `cube image push -name same:1 -t '{{.Config.Digest}}' `, `sha256:[0-9a-f]{64}`
 	archive := "/shared/" + s.first + "/1.tar"
-	s.digest = cmp.Or(s.digest, m.expect(push+"- <"+archive, digest))
+	pushed := m.expect(push+"- <"+archive, digest)
+	s.digest = cmp.Or(s.digest, pushed)
 	name := m.expect("docker load -q -i "+archive, `Loaded image: (\S+)`)
 	m.expect(push+name, s.digest)
 }

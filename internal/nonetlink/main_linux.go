@@ -5,7 +5,6 @@
 package main
 
 import (
-	"cmp"
 	"log"
 	"os"
 	"runtime"
@@ -26,11 +25,13 @@ func main() {
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
 	}
 	runtime.LockOSThread() // The filter belongs to a thread.
-	err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		log.Fatal(err)
+	}
 	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0,
 		uintptr(unsafe.Pointer(&unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]})))
-	if err != nil || errno != 0 {
-		log.Fatal(cmp.Or[error](err, errno))
+	if errno != 0 {
+		log.Fatal(errno)
 	}
 	os.Args[0] = os.Getenv("PROGRAM")
 	log.Fatal(unix.Exec(os.Args[0], os.Args, os.Environ()))

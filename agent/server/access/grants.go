@@ -45,7 +45,10 @@ func (s *Service) ListGrants(ctx context.Context, q api.Query) ([]api.Grant, api
 
 // newGrant validates and authorizes a request, and returns the requested grant.
 func (s *Service) newGrant(ctx context.Context, r api.GrantRequest, w api.WriteMeta) (api.Grant, error) {
-	if err := cmp.Or(r.Check(), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Check(); err != nil {
+		return api.Grant{}, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return api.Grant{}, err
 	}
 	to, err := s.resolveGrantee(ctx, r.Who)
@@ -88,7 +91,10 @@ func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.Write
 
 // RevokeRoles implements api.Access.
 func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.WriteMeta) (*api.Revocation, error) {
-	if err := cmp.Or(r.Check(), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	subjects, err := s.subjectsToRevoke(ctx, r.Who)

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,7 +43,10 @@ func (c *HostCheck) CurrentVersion(name string) error {
 		return nil
 	}
 	if launched := c.snapshot().LaunchedVersion(name); launched != nil && j.Held() {
-		return cmp.Or(c.Tasks(j, j.Tasks...), c.Tasks(launched, launched.Tasks...))
+		if err := c.Tasks(j, j.Tasks...); err != nil {
+			return err
+		}
+		return c.Tasks(launched, launched.Tasks...)
 	}
 	return c.Tasks(j, j.Tasks...)
 }
@@ -108,7 +110,13 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 			}
 		}
 	}
-	return cmp.Or(c.Tasks(j, j.Tasks...), c.routes(j), c.staticPorts(j))
+	if err := c.Tasks(j, j.Tasks...); err != nil {
+		return err
+	}
+	if err := c.routes(j); err != nil {
+		return err
+	}
+	return c.staticPorts(j)
 }
 
 // staticPorts keeps a task from posing as one of the node's own services, such as SSH, and a tenant from opening

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 
 	"cube/agent/server/replica"
@@ -12,7 +11,10 @@ import (
 
 // InviteUser implements api.Tokens.
 func (s *Service) InviteUser(ctx context.Context, r api.TokenRequest, w api.WriteMeta) (*api.IssuedToken, error) {
-	if err := cmp.Or(r.Complete(api.TokenInvitation), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Complete(api.TokenInvitation); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	// An invitation gives access to all of a user's roles, and that access could outlast the caller's own role.
@@ -79,7 +81,10 @@ func (s *Service) Logout(ctx context.Context, w api.WriteMeta) error {
 
 // CreateCode implements api.Tokens.
 func (s *Service) CreateCode(ctx context.Context, r api.CodeRequest, w api.WriteMeta) (*api.IssuedToken, error) {
-	if err := cmp.Or(r.Complete(), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Complete(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	caller, _ := api.CallerFrom(ctx)

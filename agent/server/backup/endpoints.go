@@ -30,7 +30,10 @@ func (s *Service) ListBackups(ctx context.Context) (*api.BackupList, error) {
 // BackUp implements api.Backups.
 func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, error) {
 	set, err := s.leaderBackups()
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
@@ -71,7 +74,10 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 		return err
 	}
 	own, err := s.keyring.ClusterKey()
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
 	keys := []*seal.Key{own}

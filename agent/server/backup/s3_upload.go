@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -70,7 +69,10 @@ func (s *s3) upload(ctx context.Context, name string, content io.ReaderAt, size 
 	md5Sum := md5.New()
 	shaSum := sha256.New()
 	_, err := io.Copy(io.MultiWriter(md5Sum, shaSum), open())
-	if err = cmp.Or(err, checkName(name)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := checkName(name); err != nil {
 		return err
 	}
 	return s.do(ctx, uploadTransport{limitedTransport{s.transport, maxResponse}, open}, func(client *minio.Core) error {

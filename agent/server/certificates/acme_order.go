@@ -32,7 +32,8 @@ func (a *attempt) obtain(ctx context.Context) (*fsm.KeyPair, *acme.RenewalInfo, 
 	err := a.signIn(ctx)
 	if err == nil && !resuming {
 		if err = a.placeOrder(ctx); accountIsGone(err) {
-			a.writeErr = cmp.Or(a.writeErr, a.forgetAccount())
+			forgetErr := a.forgetAccount()
+			a.writeErr = cmp.Or(a.writeErr, forgetErr)
 			err = fmt.Errorf("%w: %w", errRetryable, err)
 		}
 	}

@@ -1,7 +1,6 @@
 package certificates
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -25,10 +24,13 @@ func NewCustom(name string, r api.CertificateRequest, read SecretReader, cluster
 		if r.Chain != "" || r.Key != "" || r.ChainSecret == "" || r.KeySecret == "" {
 			return nil, errors.New("specify either a chain and a key, or the two secrets that contain them")
 		}
-		var chainErr, keyErr error
-		chain, chainErr = read.in(api.NamespaceOf(name), r.ChainSecret)
-		key, keyErr = read.in(api.NamespaceOf(name), r.KeySecret)
-		if err := cmp.Or(chainErr, keyErr); err != nil {
+		var err error
+		chain, err = read.in(api.NamespaceOf(name), r.ChainSecret)
+		if err != nil {
+			return nil, err
+		}
+		key, err = read.in(api.NamespaceOf(name), r.KeySecret)
+		if err != nil {
 			return nil, err
 		}
 	}

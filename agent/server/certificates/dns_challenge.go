@@ -37,9 +37,11 @@ func (a *attempt) startDNSChallenge(ctx context.Context, offered []acme.Challeng
 		return nil
 	}
 	name := cmp.Or(a.dns.Alias, "_acme-challenge."+strings.TrimPrefix(a.row.Host, "*."))
-	client, clientErr := a.dns.Open()
-	zone, zoneErr := dnszone.Find(ctx, a.loop.Authority.Resolvers, name)
-	err := cmp.Or(clientErr, zoneErr)
+	client, err := a.dns.Open()
+	if err != nil {
+		return a.checkLater(reason.DNSUpdateFailed.New(name, err))
+	}
+	zone, err := dnszone.Find(ctx, a.loop.Authority.Resolvers, name)
 	if err == nil {
 		err = a.createRecord(ctx, client, fsm.DNSRecord{Zone: zone.Name, Name: name, Value: c.DNS01KeyAuthorization()})
 	}

@@ -96,7 +96,10 @@ func forgetOtherNames(state loop.State, names []string) error {
 // AdoptEdgeName implements api.EdgeDNS.
 func (s *Service) AdoptEdgeName(ctx context.Context, n api.EdgeName, w api.WriteMeta) (*api.EdgeName, error) {
 	l, err := s.replica.CurrentLeadership()
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	n.Name = strings.ToLower(strings.TrimSuffix(n.Name, "."))

@@ -54,12 +54,18 @@ func (s *Service) checkImageWrite(ctx context.Context, namespace string, w api.W
 	if err := api.CheckRootNamespace(namespace); err != nil {
 		return err
 	}
-	return cmp.Or(api.PermissionsFrom(ctx).Require(api.CapRun, namespace), s.replica.CheckWrite(w))
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, namespace); err != nil {
+		return err
+	}
+	return s.replica.CheckWrite(w)
 }
 
 // BeginImagePush implements api.Images.
 func (s *Service) BeginImagePush(ctx context.Context, p api.ImagePush) ([]api.BlobUpload, error) {
-	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, api.WriteMeta{}), p.Check()); err != nil {
+	if err := s.checkImageWrite(ctx, p.Namespace, api.WriteMeta{}); err != nil {
+		return nil, err
+	}
+	if err := p.Check(); err != nil {
 		return nil, err
 	}
 	set := rpc.BlobSet{Namespace: p.Namespace, Blobs: p.Blobs()}
@@ -110,7 +116,10 @@ func howToFreeSpace(snapshot *fsm.Snapshot, namespace string) string {
 // UploadBlob implements api.Images.
 func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobUpload,
 	chunk io.Reader) (*api.BlobUpload, error) {
-	if err := cmp.Or(s.checkImageWrite(ctx, namespace, api.WriteMeta{}), at.Check()); err != nil {
+	if err := s.checkImageWrite(ctx, namespace, api.WriteMeta{}); err != nil {
+		return nil, err
+	}
+	if err := at.Check(); err != nil {
 		return nil, err
 	}
 	end, err := s.transfers.Begin(ctx, "namespace/"+namespace)
@@ -126,7 +135,10 @@ func (s *Service) UploadBlob(ctx context.Context, namespace string, at api.BlobU
 
 // CommitImage implements api.Images.
 func (s *Service) CommitImage(ctx context.Context, p api.ImagePush, w api.WriteMeta) (*api.Image, error) {
-	if err := cmp.Or(s.checkImageWrite(ctx, p.Namespace, w), p.Check()); err != nil {
+	if err := s.checkImageWrite(ctx, p.Namespace, w); err != nil {
+		return nil, err
+	}
+	if err := p.Check(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, imagestore.MaxCommitTime)

@@ -1,7 +1,6 @@
 package images
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,7 +35,10 @@ type pinner struct {
 // pinJob modifies j, which must not be a stored job. It also restricts each task to nodes that can run its images.
 func (p pinner) pinJob(j *api.Job) error {
 	for _, t := range j.Tasks {
-		if err := cmp.Or(p.pinArtifacts(j, t), p.pinSeeds(j, t)); err != nil {
+		if err := p.pinArtifacts(j, t); err != nil {
+			return err
+		}
+		if err := p.pinSeeds(j, t); err != nil {
 			return err
 		}
 		for field := range t.ClusterImages() {

@@ -76,12 +76,13 @@ func (s *Service) onMajority(ctx context.Context, call func(context.Context, rpc
 
 // ReplicateBlobs implements rpc.ImagePeer.
 func (s *Service) ReplicateBlobs(ctx context.Context, set rpc.BlobSet) error {
-	err := api.CheckNamespace(set.Namespace)
-	for _, b := range set.Blobs {
-		err = cmp.Or(err, b.Check())
-	}
-	if err != nil {
+	if err := api.CheckNamespace(set.Namespace); err != nil {
 		return err
+	}
+	for _, b := range set.Blobs {
+		if err := b.Check(); err != nil {
+			return err
+		}
 	}
 	missing, err := s.leaseBlobs(ctx, set)
 	for _, b := range missing {

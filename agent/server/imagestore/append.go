@@ -1,7 +1,6 @@
 package imagestore
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"hash"
@@ -25,7 +24,10 @@ func (s *Store) Append(namespace string, at api.BlobUpload, chunk io.Reader, max
 // because they arrive in another order than the uploads did.
 func (s *Store) Upload(namespace string, at api.BlobUpload, chunk io.Reader) (int64, error) {
 	return s.append(Key{namespace, at.Digest}, at, chunk, api.MaxBlobChunk, func(needed int64) error {
-		return cmp.Or(s.checkSpace(needed), s.checkShare(namespace, needed))
+		if err := s.checkSpace(needed); err != nil {
+			return err
+		}
+		return s.checkShare(namespace, needed)
 	})
 }
 
@@ -142,7 +144,12 @@ func (s *Store) publish(f *os.File, path string) error {
 		return diskError(err)
 	}
 	// Sync the parent directories too, since they may have just been created.
-	return diskError(cmp.Or(syncDir(filepath.Dir(path)), syncDir(s.dir), syncDir(filepath.Dir(s.dir))))
+	for _, dir := range []string{filepath.Dir(path), s.dir, filepath.Dir(s.dir)} {
+		if err := syncDir(dir); err != nil {
+			return diskError(err)
+		}
+	}
+	return nil
 }
 
 func syncDir(path string) error {

@@ -51,7 +51,10 @@ func (s *Service) certificateView(snapshot *fsm.Snapshot, key *seal.Key, c *fsm.
 func (s *Service) SetCertificate(_ context.Context, name string, r api.CertificateRequest,
 	w api.WriteMeta) (*api.Certificate, error) {
 	name, err := api.CheckCertificateName(name)
-	if err := cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	key, err := s.keyring.ClusterKey()
@@ -72,7 +75,10 @@ func (s *Service) SetCertificate(_ context.Context, name string, r api.Certifica
 // DeleteCertificate implements api.Certificates.
 func (s *Service) DeleteCertificate(_ context.Context, name string, w api.WriteMeta) error {
 	name, err := api.CheckCertificateName(name)
-	if err := cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
 	_, err = s.replica.Apply(&fsm.DeleteCertificate{Name: name}, replica.UserOrigin(w))

@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"cmp"
 	"context"
 	"strconv"
 
@@ -15,7 +14,10 @@ import (
 // SetMaintenance implements api.Routing.
 func (s *Service) SetMaintenance(_ context.Context, job string, r api.MaintenanceRequest,
 	w api.WriteMeta) ([]api.Maintenance, error) {
-	if err := cmp.Or(r.Check(), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	r.Host = brief.Text(api.CanonicalHost(r.Host), maxHost)

@@ -1,7 +1,6 @@
 package ingress
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -24,7 +23,10 @@ const edgeKeyLabel = "edge key"
 
 // SetUIHost implements api.Routing.
 func (s *Service) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
-	if err := cmp.Or(u.Complete(), s.replica.CheckWrite(w)); err != nil {
+	if err := u.Complete(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	if err := checkFirstRoute(ctx, s.replica.Snapshot(), nil); err != nil && u.Host != "" {

@@ -18,8 +18,14 @@ import (
 // DispatchJob implements api.Dispatches. Malformed requests are rejected before anything is written to the log.
 func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRequest,
 	w api.WriteMeta) (*api.Registered, error) {
+	if err := r.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
 	// The payload and metadata can control what the job executes.
-	if err := cmp.Or(r.Check(), s.replica.CheckWrite(w), s.access.NewHostCheck(ctx).CurrentVersion(name)); err != nil {
+	if err := s.access.NewHostCheck(ctx).CurrentVersion(name); err != nil {
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()

@@ -38,8 +38,10 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(ingress.CheckWebPorts(ctx, s.replica.Snapshot(), jobs...),
-		checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic)); err != nil {
+	if err := ingress.CheckWebPorts(ctx, s.replica.Snapshot(), jobs...); err != nil {
+		return nil, err
+	}
+	if err := checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic); err != nil {
 		return nil, err
 	}
 	limited := limitMemory(s.replica.Snapshot(), jobs)

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -47,7 +46,10 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 				return nil, err
 			}
 			jobs = api.WithReleaseHolds(jobs, snapshot.Versions)
-			if err := cmp.Or(snapshot.CheckStoredJobs(jobs...), snapshot.CheckAddresses(jobs...)); err != nil {
+			if err := snapshot.CheckStoredJobs(jobs...); err != nil {
+				return nil, err
+			}
+			if err := snapshot.CheckAddresses(jobs...); err != nil {
 				return nil, err
 			}
 			f := whatif.Plan(snapshot, jobs, o)

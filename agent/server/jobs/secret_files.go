@@ -17,8 +17,10 @@ func (s *Service) addSecretFiles(jobs []*api.Job, built []api.BuiltImage) error 
 		current := s.replica.Snapshot().Job(j.Name)
 		for _, t := range j.Tasks {
 			t.SecretFiles = nil
-			err := cmp.Or(s.addArtifactSecrets(j, current, t, built), s.addSeedSecrets(j, current, t, built))
-			if err != nil {
+			if err := s.addArtifactSecrets(j, current, t, built); err != nil {
+				return err
+			}
+			if err := s.addSeedSecrets(j, current, t, built); err != nil {
 				return err
 			}
 			slices.SortFunc(t.SecretFiles, func(a, b api.SecretFile) int { return cmp.Compare(a.Name, b.Name) })

@@ -129,16 +129,32 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 		return out, err
 	}
 	out = parsed{jobs: jobs, previewChanges: preview.Changes, orphans: orphans(ctx, snapshot, sub, jobs)}
-	if err := cmp.Or(api.CheckReleaseSteps(jobs), volumes.Name(snapshot, jobs), previews.CheckVolumes(jobs),
-		s.authorizeHosts(ctx, jobs), checkRenamed(snapshot, jobs, out.orphans)); err != nil {
+	if err := api.CheckReleaseSteps(jobs); err != nil {
+		return out, err
+	}
+	if err := volumes.Name(snapshot, jobs); err != nil {
+		return out, err
+	}
+	if err := previews.CheckVolumes(jobs); err != nil {
+		return out, err
+	}
+	if err := s.authorizeHosts(ctx, jobs); err != nil {
+		return out, err
+	}
+	if err := checkRenamed(snapshot, jobs, out.orphans); err != nil {
 		return out, err
 	}
 	if out.warnings, err = s.pinImages(ctx, sub, jobs, p); err != nil || sub.OnlySeeds && p == images.ForSimulate {
 		return out, err
 	}
 	out.warnings = append(out.warnings, preview.Warnings...)
-	return out, cmp.Or(s.addSecretFiles(jobs, sub.Built), s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs),
-		s.ingress.CheckCertificates(jobs))
+	if err := s.addSecretFiles(jobs, sub.Built); err != nil {
+		return out, err
+	}
+	if err := s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs); err != nil {
+		return out, err
+	}
+	return out, s.ingress.CheckCertificates(jobs)
 }
 
 // authorizeHosts checks what the jobs may do on their nodes.
@@ -150,7 +166,10 @@ func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 			return explainRouteError(ctx, err, j)
 		}
 		// Also authorize the current version, because the job can later be reverted to it.
-		if err := cmp.Or(check.ReplacedVersion(j.Name), s.authorizePriority(check.Permissions, j)); err != nil {
+		if err := check.ReplacedVersion(j.Name); err != nil {
+			return err
+		}
+		if err := s.authorizePriority(check.Permissions, j); err != nil {
 			return err
 		}
 	}

@@ -128,7 +128,10 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		if err := s.authorizePriority(check.Permissions, target); err != nil {
 			return nil, err
 		}
-		if err := cmp.Or(checkNodeAccess(snapshot, target), ingress.CheckWebPorts(ctx, snapshot, target)); err != nil {
+		if err := checkNodeAccess(snapshot, target); err != nil {
+			return nil, err
+		}
+		if err := ingress.CheckWebPorts(ctx, snapshot, target); err != nil {
 			return nil, err
 		}
 		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {

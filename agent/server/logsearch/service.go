@@ -51,7 +51,10 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 	if job == nil {
 		return nil, view.JobNotFound(name)
 	}
-	if err := cmp.Or(q.Check(), checkNames(job, q)); err != nil {
+	if err := q.Check(); err != nil {
+		return nil, err
+	}
+	if err := checkNames(job, q); err != nil {
 		return nil, err
 	}
 	query := rpc.LogSearch{LogSearch: q, Job: cmp.Or(job.Parent, name), Created: job.CreateIndex}

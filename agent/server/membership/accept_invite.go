@@ -20,7 +20,13 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 	w api.WriteMeta) (*api.WaitingMachine, error) {
 	role := cmp.Or(r.Role, api.RoleClient)
 	l, err := s.replica.CurrentLeadership()
-	if err = cmp.Or(err, role.Check(), authorizeAdmission(ctx, role)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := role.Check(); err != nil {
+		return nil, err
+	}
+	if err := authorizeAdmission(ctx, role); err != nil {
 		return nil, err
 	}
 	code, err := identity.EnterCode(r.Code, s.keyring.RootPin())
@@ -107,7 +113,13 @@ func (s *Service) WaitingMachines(ctx context.Context, q api.Query) ([]api.Waiti
 // InviteMachines implements api.Admissions.
 func (s *Service) InviteMachines(ctx context.Context, r api.NodeInvitationRequest,
 	w api.WriteMeta) (*api.NewNodeInvitation, error) {
-	if err := cmp.Or(r.Complete(), s.replica.CheckWrite(w), authorizeAdmission(ctx, r.Role)); err != nil {
+	if err := r.Complete(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	if err := authorizeAdmission(ctx, r.Role); err != nil {
 		return nil, err
 	}
 	secret := identity.NewInvitation(s.keyring.RootPin())

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -100,7 +99,10 @@ func (s *Service) WatchMembers(ctx context.Context) error {
 func (s *Service) checkConnection(ctx context.Context, c *memberConn) {
 	m, err := s.memberWithKey(c.Peer.Role, c.Peer.ID, c.Peer.PublicKey)
 	if m == nil && c.Peer.Role == api.RoleServer { // the peer may have been admitted while there was no leader
-		err = cmp.Or(s.authenticateServer(c.Peer), s.checkInConfiguration(c.Peer.ID))
+		err = s.authenticateServer(c.Peer)
+		if err == nil {
+			err = s.checkInConfiguration(c.Peer.ID)
+		}
 	}
 	switch {
 	case c.Peer.Role == api.RoleClient && m != nil:

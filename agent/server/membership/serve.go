@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -134,8 +133,10 @@ func (s *Service) CheckHello(h session.Hello) error {
 			return api.Errorf(api.CodeConflict, "address mismatch: this server advertises %s, not %s",
 				s.replica.Address(), h.TargetAddress)
 		}
-		return cmp.Or(s.peers.CheckCompatible(h.Sender, h.Name, h.StateVersions, h.FSMVersion),
-			s.checkInConfiguration(h.Sender))
+		if err := s.peers.CheckCompatible(h.Sender, h.Name, h.StateVersions, h.FSMVersion); err != nil {
+			return err
+		}
+		return s.checkInConfiguration(h.Sender)
 	case api.RoleClient:
 		if h.Protocol == session.Raft {
 			return api.Errorf(api.CodeForbidden, "clients cannot open Raft connections")

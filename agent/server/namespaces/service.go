@@ -2,7 +2,6 @@
 package namespaces
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -44,7 +43,10 @@ func (s *Service) ListNamespaces(ctx context.Context, q api.Query) ([]*api.Names
 
 // Namespace implements api.Namespaces.
 func (s *Service) Namespace(ctx context.Context, name string, q api.Query) (*api.Namespace, api.ReadMeta, error) {
-	if err := cmp.Or(api.CheckNamespace(name), api.PermissionsFrom(ctx).Require(api.CapRead, name)); err != nil {
+	if err := api.CheckNamespace(name); err != nil {
+		return nil, api.ReadMeta{}, err
+	}
+	if err := api.PermissionsFrom(ctx).Require(api.CapRead, name); err != nil {
 		return nil, api.ReadMeta{}, err
 	}
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.Namespace]{
@@ -64,7 +66,13 @@ func (s *Service) Namespace(ctx context.Context, name string, q api.Query) (*api
 
 // SetQuota implements api.Namespaces.
 func (s *Service) SetQuota(_ context.Context, name string, change api.Quota, w api.WriteMeta) (*api.Namespace, error) {
-	if err := cmp.Or(api.CheckNamespace(name), change.CheckChange(), s.replica.CheckWrite(w)); err != nil {
+	if err := api.CheckNamespace(name); err != nil {
+		return nil, err
+	}
+	if err := change.CheckChange(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	if _, err := s.replica.Apply(&fsm.SetQuota{Namespace: name, Change: change}, replica.UserOrigin(w)); err != nil {

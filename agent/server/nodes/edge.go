@@ -1,7 +1,6 @@
 package nodes
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -43,9 +42,14 @@ func (s *Service) SetEdgePermission(ctx context.Context, id string, r api.EdgePe
 }
 
 func (s *Service) setEdgeMode(ctx context.Context, id string, mode api.EdgeMode, w api.WriteMeta) error {
-	_, notLeader := s.replica.CurrentLeadership()
+	if err := mode.Check(); err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return err
+	}
 	n, err := s.dispatcher.FindNode(s.replica.Snapshot(), id)
-	if err := cmp.Or(mode.Check(), notLeader, s.replica.CheckWrite(w), err); err != nil {
+	if err != nil {
 		return err
 	}
 	worker, err := s.dispatcher.WorkerOf(n.ID)

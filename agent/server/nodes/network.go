@@ -1,7 +1,6 @@
 package nodes
 
 import (
-	"cmp"
 	"context"
 
 	"cube/agent/server/auditlog"
@@ -20,7 +19,10 @@ func (s *Service) Network(ctx context.Context, q api.Query) (*api.Network, api.R
 
 // SetNetwork implements api.Nodes.
 func (s *Service) SetNetwork(_ context.Context, n api.Network, w api.WriteMeta) (*api.Network, error) {
-	if err := cmp.Or(n.Complete(), s.replica.CheckWrite(w)); err != nil {
+	if err := n.Complete(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, n.Prefix().String(), "")

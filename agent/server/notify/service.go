@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -51,7 +50,10 @@ func (s *Service) SetNotify(c Config) { s.settings.Set(c) }
 func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequest,
 	w api.WriteMeta) ([]api.NotifyTestResult, error) {
 	l, err := s.replica.CurrentLeadership()
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {

@@ -33,8 +33,13 @@ func New(r *replica.Replica, volumes *volumes.Service) *Service {
 
 // DeletePreview implements api.Previews.
 func (s *Service) DeletePreview(ctx context.Context, namespace string, w api.WriteMeta) error {
-	if err := cmp.Or(api.CheckNamespace(namespace), api.PermissionsFrom(ctx).Require(api.CapRun, namespace),
-		s.replica.CheckWrite(w)); err != nil {
+	if err := api.CheckNamespace(namespace); err != nil {
+		return err
+	}
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, namespace); err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
 	if !api.IsPreview(namespace) {

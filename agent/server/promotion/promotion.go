@@ -38,8 +38,11 @@ func Apply(ctx context.Context, snapshot *fsm.Snapshot, sub api.Submission, jobs
 	if sub.From == "" {
 		return p, nil
 	}
+	if err := api.CheckNamespace(sub.From); err != nil {
+		return nil, err
+	}
 	// An image can hold credentials, so it isn't enough to see the jobs.
-	if err := cmp.Or(api.CheckNamespace(sub.From), api.PermissionsFrom(ctx).Require(api.CapRun, sub.From)); err != nil {
+	if err := api.PermissionsFrom(ctx).Require(api.CapRun, sub.From); err != nil {
 		return nil, err
 	}
 	for _, j := range jobs {
@@ -105,7 +108,9 @@ func (p *Promotion) promoteTask(j *api.Job, t *api.Task, source *api.Job) error 
 		if k < 0 {
 			return differs(fmt.Sprintf("%s %q", part.Kind, part.Name))
 		}
-		err = cmp.Or(err, p.promoteImage(j, t, source, &part.Image, tested.Parts[k].Image))
+		if err == nil {
+			err = p.promoteImage(j, t, source, &part.Image, tested.Parts[k].Image)
+		}
 	}
 	p.warnAboutFiles(j, tested)
 	for _, a := range t.Artifacts {
@@ -117,7 +122,9 @@ func (p *Promotion) promoteTask(j *api.Job, t *api.Task, source *api.Job) error 
 			return differs(fmt.Sprintf("artifact %q", a.Name))
 		}
 		built := api.BuiltImage{Job: j.Name, Task: t.Name, Artifact: a.Name}
-		err = cmp.Or(err, p.take(j, source, api.ImageRef{Digest: old.Digest}, built))
+		if err == nil {
+			err = p.take(j, source, api.ImageRef{Digest: old.Digest}, built)
+		}
 	}
 	return err
 }
@@ -164,7 +171,10 @@ func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image
 	}
 	*image = tested
 	ref, err := api.ParseImageRef(tested)
-	return cmp.Or(err, p.take(j, source, ref, built))
+	if err != nil {
+		return err
+	}
+	return p.take(j, source, ref, built)
 }
 
 // keepsPin follows the rule for moved tags: a database is only upgraded, or downgraded, when the user asks for it.

@@ -93,7 +93,9 @@ func (n *Node) takeSnapshots(ctx context.Context, took func(time.Duration)) erro
 		}
 		start := time.Now()
 		index := n.AppliedIndex()
-		err := cmp.Or(n.setTrailingLogs(history.trailing(index)), n.Raft.Snapshot().Error())
+		configErr := n.setTrailingLogs(history.trailing(index))
+		snapshotErr := n.Raft.Snapshot().Error() // The log must shrink even with the old setting.
+		err := cmp.Or(configErr, snapshotErr)
 		switch {
 		case err == nil:
 			history.add(index)

@@ -128,7 +128,13 @@ func (s *Service) SecretValue(ctx context.Context, name string, version uint64) 
 func (s *Service) SetSecret(ctx context.Context, name string, value []byte,
 	w api.WriteMeta) (*api.SecretChange, error) {
 	name, err := api.CheckSecretName(name)
-	if err := cmp.Or(err, api.CheckSecretValue(value), s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := api.CheckSecretValue(value); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	key, err := s.keyring.ClusterKey()
@@ -140,7 +146,10 @@ func (s *Service) SetSecret(ctx context.Context, name string, value []byte,
 
 // SetSecrets implements api.Secrets.
 func (s *Service) SetSecrets(ctx context.Context, r api.SecretBatch, w api.WriteMeta) (*api.SecretChange, error) {
-	if err := cmp.Or(r.Complete(), s.replica.CheckWrite(w)); err != nil {
+	if err := r.Complete(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	key, err := s.keyring.ClusterKey()
@@ -258,7 +267,10 @@ func dataWarnings(j *api.Job, secret string) (found []api.Problem) {
 // DeleteSecret implements api.Secrets.
 func (s *Service) DeleteSecret(ctx context.Context, name string, w api.WriteMeta) error {
 	name, err := api.CheckSecretName(name)
-	if err := cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
 	if err := s.access.NewHostCheck(ctx).SecretUsers(name); err != nil {

@@ -37,7 +37,10 @@ type attempt struct {
 // StartSSO implements api.SSO.
 func (s *Service) StartSSO(ctx context.Context, r api.SSOStart) (*api.SSOAttempt, error) {
 	key, err := s.keyring.ClusterKey()
-	if err := cmp.Or(err, s.checkOrigin(r)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkOrigin(r); err != nil {
 		return nil, err
 	}
 	a := attempt{Provider: r.Provider, Redirect: r.Origin + "/sso/" + r.Provider, State: rand.Text(),
@@ -133,9 +136,15 @@ func (s *Service) openAttempt(verifier string) (a attempt, _ error) {
 	if err != nil {
 		return a, err
 	}
-	sealed, invalid := base64.RawURLEncoding.DecodeString(verifier)
+	sealed, err := base64.RawURLEncoding.DecodeString(verifier)
+	if err != nil {
+		return a, errOtherAttempt()
+	}
 	encoded, err := key.Open(attemptLabel, sealed)
-	if cmp.Or(invalid, err, json.Unmarshal(encoded, &a)) != nil || s.replica.Time().After(a.Expires) {
+	if err != nil {
+		return a, errOtherAttempt()
+	}
+	if err := json.Unmarshal(encoded, &a); err != nil || s.replica.Time().After(a.Expires) {
 		return a, errOtherAttempt()
 	}
 	return a, nil

@@ -26,7 +26,10 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 	}
 	defer end()
 	selected, err := s.selectSources(api.PermissionsFrom(ctx), name, of.Instance)
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, selected[0].fullName(), auditlog.Fields("instance", of.Instance))
@@ -62,15 +65,20 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add 'backup {}' to the task's volume block, and run the job", strings.TrimRight(" "+instance, " "), name)
 	}
 	name, err := resolve(name, names)
+	if err != nil {
+		return nil, err
+	}
 	selected = slices.DeleteFunc(selected, func(v *source) bool { return v.fullName() != name })
 	if slices.ContainsFunc(selected, func(v *source) bool { return v.active }) { // Skip the slots above the count.
 		selected = slices.DeleteFunc(selected, func(v *source) bool { return !v.active })
 	}
 	slices.SortFunc(selected, func(a, b *source) int { return cmp.Compare(a.instance(), b.instance()) })
 	for _, v := range selected {
-		err = cmp.Or(err, authorizeJob(p, api.CapRun, v.job.Name, v.onHost()))
+		if err := authorizeJob(p, api.CapRun, v.job.Name, v.onHost()); err != nil {
+			return nil, err
+		}
 	}
-	return selected, err
+	return selected, nil
 }
 
 func (s *Service) backUpNow(ctx context.Context, from *source, to store,
@@ -144,7 +152,10 @@ func (s *Service) VerifyVolumeBackups(ctx context.Context, name string, of api.V
 	}
 	defer end()
 	f, err := s.findFor(ctx, stores, api.CapRun, name, of)
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
 	if past := where(f.backups, func(m *manifest) bool { return !m.Foreign }); len(past) > 0 {

@@ -61,7 +61,13 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 	}
 	defer end()
 	f, err := s.findFor(ctx, stores, api.CapOperator, name, r.VolumeBackupSelector)
-	if err = cmp.Or(err, f.storeError(), s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := f.storeError(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	own := where(f.backups, (*manifest).own)
@@ -74,11 +80,12 @@ func (s *Service) ExpireVolumeBackups(ctx context.Context, name string, r api.Vo
 	}
 	changed = []api.VolumeBackup{}
 	for _, m := range newestOfEachRepository(own) {
-		err = cmp.Or(err, s.withRunOf(ctx, m, func(run *run) error {
+		failed := s.withRunOf(ctx, m, func(run *run) error {
 			done, err := run.expire(ctx, where(own, m.repository.holds), r.After)
 			changed = append(changed, done...)
 			return err
-		}))
+		})
+		err = cmp.Or(err, failed)
 	}
 	err = orLeaderChange(ctx, stores, err)
 	s.audit.RecordFailure(ctx, w.Audit, err)

@@ -273,10 +273,14 @@ func (s *Service) beginFor(ctx context.Context, c api.Capability,
 func (s *Service) findFor(ctx context.Context, stores []store, c api.Capability, name string,
 	of api.VolumeBackupSelector) (found, error) {
 	f, err := s.find(ctx, stores, name, of.Instance)
-	if err == nil {
-		f.backups, err = f.selected(of.Backup)
+	if err != nil {
+		return f, err
 	}
-	return f, cmp.Or(err, authorize(api.PermissionsFrom(ctx), c, f.backups))
+	f.backups, err = f.selected(of.Backup)
+	if err != nil {
+		return f, err
+	}
+	return f, authorize(api.PermissionsFrom(ctx), c, f.backups)
 }
 
 // newestOfEachRepository returns one backup for each repository.

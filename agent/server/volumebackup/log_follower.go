@@ -282,7 +282,10 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 	f.database, err = walarchive.Connect(ctx, walarchive.Config{Instance: f.service.instance(from.row),
 		Locate: locator(f.service.replica.Snapshot(), from), Slot: to.slotFor(to.to), AllSlots: slots,
 		Accepted: func(ctx context.Context) error {
-			return cmp.Or(to.leads(ctx), f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false }))
+			if err := to.leads(ctx); err != nil {
+				return err
+			}
+			return f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false })
 		}})
 	f.mu.Lock()
 	defer f.mu.Unlock()

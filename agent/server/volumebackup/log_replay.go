@@ -36,7 +36,10 @@ func (f found) data(ctx context.Context, of api.VolumeBackupSelector) (m *manife
 		id = ""
 	}
 	selected, err := f.selected(id)
-	if err = cmp.Or(err, authorize(p, api.CapExec, selected)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := authorize(p, api.CapExec, selected); err != nil {
 		return nil, err
 	}
 	switch {

@@ -62,7 +62,10 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 		return nil, err
 	}
 	defer end()
-	if err := cmp.Or(request.Check(), s.replica.CheckWrite(w)); err != nil {
+	if err := request.Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	request.Backup = cmp.Or(request.Backup, "latest")
@@ -93,7 +96,13 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 			m.Job, m.Volume)
 	}
 	err = authorizeJob(api.PermissionsFrom(ctx), api.CapExec, j.Name, t.ReachesHost())
-	if err = cmp.Or(err, r.addBackup(m), r.checkTask(j, t)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := r.addBackup(m); err != nil {
+		return err
+	}
+	if err := r.checkTask(j, t); err != nil {
 		return err
 	}
 	r.parent = j.Name

@@ -165,10 +165,17 @@ func (r repository) accept(ctx context.Context, h *backup.Handler, m *manifest) 
 		}
 		return p.VerifyIndexes(ctx, h.IncomingIndexes(ctx), h.Stored("data"))
 	})
-	if err = cmp.Or(h.Err(), err, r.leads(ctx)); err != nil {
+	err = cmp.Or(h.Err(), err)
+	if err == nil {
+		err = r.leads(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("failed to verify the data from node %s: %w", m.NodeName, err)
 	}
-	return cmp.Or(h.Accept(ctx, m.ID), r.tidy(ctx))
+	if err := h.Accept(ctx, m.ID); err != nil {
+		return err
+	}
+	return r.tidy(ctx)
 }
 
 // rollBack deletes what was added since the files were listed. At no point does a file refer to a deleted one.

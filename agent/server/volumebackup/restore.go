@@ -31,7 +31,10 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	r.Backup = cmp.Or(r.Backup, "latest")
 	// Anyone who can restore a backup can run a job that reads it.
 	m, err := s.findData(ctx, stores, name, r.VolumeBackupSelector)
-	if err = cmp.Or(err, s.replica.CheckWrite(w)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
@@ -43,7 +46,10 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	c, err := s.planRestore(state, m, r)
 	if err == nil {
-		err = cmp.Or(authorizeRestore(api.PermissionsFrom(ctx), state, c), checkStillLost(c, r.LostNode))
+		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
+	}
+	if err == nil {
+		err = checkStillLost(c, r.LostNode)
 	}
 	if err == nil && r.Backup == "latest" && !c.Backup.Off {
 		err = checkChangesData(state, m, c.From)
@@ -197,8 +203,8 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
-			if !foreign && reachesHost(b.Job) {
-				err = cmp.Or(err, authorizeJob(p, api.CapRun, b.Job, true))
+			if err == nil && !foreign && reachesHost(b.Job) {
+				err = authorizeJob(p, api.CapRun, b.Job, true)
 			}
 		}
 		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {

@@ -55,7 +55,8 @@ func (s *Service) withRun(ctx context.Context, v fsm.BackedUpVolume, namespace s
 				s.logger.Error("volume backup failed", "volume", v.Volume, "to", to.to, "error", problem)
 			}
 		}
-		return cmp.Or(err, r.save(ctx))
+		saveErr := r.save(ctx)
+		return cmp.Or(err, saveErr)
 	})
 }
 
@@ -340,10 +341,13 @@ func (r *run) open(ctx context.Context, namespace string) (repository, []string,
 		own := where(r.backups, repo.holds)
 		if len(own) > 0 && !own[0].Damaged {
 			files, err := repo.files(ctx, "")
-			if err == nil && len(files) == 0 { // A rollback to this listing would delete everything.
-				err = failure("the repository has disappeared from the store")
+			if err != nil {
+				return repo, nil, err
 			}
-			return repo, files, cmp.Or(err, repo.tidy(ctx))
+			if len(files) == 0 { // A rollback to this listing would delete everything.
+				return repo, nil, failure("the repository has disappeared from the store")
+			}
+			return repo, files, repo.tidy(ctx)
 		}
 		// An interrupted first backup can go. Snapshots stay, in case somebody has only deleted their manifests.
 		if snapshots, err := repo.files(ctx, "snapshots"); err != nil {
@@ -441,7 +445,8 @@ func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) er
 	empty := make(chan error, 1)
 	go func() { empty <- m.repository.checkNotEmpty(ctx, m) }()
 	err := m.repository.check(ctx, append(earlier, m), "")
-	return cmp.Or(err, <-empty)
+	emptyErr := <-empty
+	return cmp.Or(err, emptyErr)
 }
 
 // undo deletes what a failed attempt has added, so that failures don't fill the store. It returns the error to report.

@@ -19,7 +19,10 @@ import (
 // ImportVolume implements api.Volumes. An import is a restore whose files come from UploadVolume.
 func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLocation,
 	w api.WriteMeta) (*api.VolumeMove, error) {
-	if err := cmp.Or((&api.VolumeOrder{Name: name}).Check(), s.replica.CheckWrite(w)); err != nil {
+	if err := (&api.VolumeOrder{Name: name}).Check(); err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
 	if api.IsPreview(api.NamespaceOfVolume(name)) {
@@ -65,13 +68,17 @@ func (s *Service) currentCopies(p *api.Permissions, snapshot *fsm.Snapshot, name
 }
 
 // authorizeImport checks that the caller may give files to every job that has the volume or waits for it.
-func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []*api.VolumeView) (err error) {
+func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []*api.VolumeView) error {
 	namespace := api.NamespaceOfVolume(name)
 	if len(copies) == 0 {
-		err = p.Require(api.CapExec, namespace)
+		if err := p.Require(api.CapExec, namespace); err != nil {
+			return err
+		}
 	}
 	for _, v := range copies {
-		err = cmp.Or(err, authorizeSwap(p, s, v))
+		if err := authorizeSwap(p, s, v); err != nil {
+			return err
+		}
 	}
 	mounts := func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == name })
@@ -79,10 +86,12 @@ func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []
 	for j := range s.Jobs() {
 		if j.Namespace() == namespace && slices.ContainsFunc(j.Tasks, mounts) &&
 			slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-			err = cmp.Or(err, p.RequireFor(api.CapHost, j.Name))
+			if err := p.RequireFor(api.CapHost, j.Name); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *Service) planImport(snapshot *fsm.Snapshot, name string, at api.VolumeLocation,

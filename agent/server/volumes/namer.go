@@ -63,7 +63,10 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 			!namer.adopts(name)
 	}
 	for _, j := range jobs {
-		if err := cmp.Or(CheckNotAdopted(state, j), checkSingleWriters(j)); err != nil {
+		if err := CheckNotAdopted(state, j); err != nil {
+			return err
+		}
+		if err := checkSingleWriters(j); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Mounts()) > 0 }) {

@@ -138,7 +138,13 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 		return nil, err
 	}
 	from, err := placeFor(snapshot, spare, views, r.Instance)
-	if err = cmp.Or(err, authorizeSpare(p, spare), authorizeSwap(p, snapshot, cmp.Or(from, spare.in))); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := authorizeSpare(p, spare); err != nil {
+		return nil, err
+	}
+	if err := authorizeSwap(p, snapshot, cmp.Or(from, spare.in)); err != nil {
 		return nil, err
 	}
 	if m := spare.in.Move; m != nil && m.Backup != nil && m.Backup.ID == spare.id {
@@ -194,19 +200,25 @@ func (s *Service) takePlaceOf(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, from
 
 // authorizeSpare checks that the caller may recover or erase a copy. That is as much as restoring a backup.
 func authorizeSpare(p *api.Permissions, c spareCopy) error {
-	return cmp.Or(authorizeVolume(p, api.CapExec, &api.VolumeView{NodeVolume: c.volume()}),
-		authorizeVolume(p, api.CapExec, c.in))
+	if err := authorizeVolume(p, api.CapExec, &api.VolumeView{NodeVolume: c.volume()}); err != nil {
+		return err
+	}
+	return authorizeVolume(p, api.CapExec, c.in)
 }
 
 // authorizeSwap checks that the caller may give the jobs of a volume other files, which they may run.
 func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error {
-	err := authorizeVolume(p, api.CapExec, v)
+	if err := authorizeVolume(p, api.CapExec, v); err != nil {
+		return err
+	}
 	for _, name := range volumeJobs(v) {
 		if j := s.Job(name); j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-			err = cmp.Or(err, p.RequireFor(api.CapHost, name))
+			if err := p.RequireFor(api.CapHost, name); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // erase deletes a copy from a node's trash.
@@ -221,9 +233,12 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 		return nil, api.Errorf(api.CodeConflict, "copy %.8s is not in the trash: run 'cube volume delete -node %s %s'",
 			spare.id, spare.in.NodeName, name)
 	}
+	if err := authorizeSpare(p, spare); err != nil {
+		return nil, err
+	}
 	n := snapshot.Node(spare.in.NodeID)
 	worker, err := s.catalog().connected(n, "delete a copy of volume "+name)
-	if err = cmp.Or(authorizeSpare(p, spare), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	w = auditlog.About(w, name, auditlog.Fields("node", n.Name, "copy", spare.id))

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -181,12 +180,15 @@ func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job
 	if a, err = s.askAboutSeed(ctx, n, r.Source, q); err != nil || a.Digest == "" || a.Digest == r.Seed.Digest {
 		return a, err
 	}
-	var baseErr error
 	if !a.HasListing {
-		q.Base, baseErr = store.SeedListing(ctx, j.RootNamespace(), a.Digest)
+		q.Base, err = store.SeedListing(ctx, j.RootNamespace(), a.Digest)
+		if err != nil {
+			return a, err
+		}
 	}
-	if q.Next, err = store.SeedListing(ctx, j.RootNamespace(), r.Seed.Digest); cmp.Or(err, baseErr) != nil {
-		return a, cmp.Or(err, baseErr)
+	q.Next, err = store.SeedListing(ctx, j.RootNamespace(), r.Seed.Digest)
+	if err != nil {
+		return a, err
 	}
 	return s.askAboutSeed(ctx, n, r.Source, q)
 }

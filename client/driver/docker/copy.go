@@ -54,11 +54,16 @@ func programUser(proc string, hasInit bool) (uid, gid int, _ error) {
 	if ids := strings.Fields(string(children)); len(ids) > 0 && hasInit {
 		status, err = os.ReadFile(path.Dir(proc) + "/" + ids[0] + "/status")
 	}
+	if err != nil {
+		return 0, 0, err
+	}
 	_, uids, _ := strings.Cut(string(status), "\nUid:")
 	_, gids, _ := strings.Cut(string(status), "\nGid:")
-	_, noUser := fmt.Sscan(uids, &uid)
-	_, noGroup := fmt.Sscan(gids, &gid)
-	return uid, gid, cmp.Or(err, noUser, noGroup)
+	if _, err := fmt.Sscan(uids, &uid); err != nil {
+		return 0, 0, err
+	}
+	_, err = fmt.Sscan(gids, &gid)
+	return uid, gid, err
 }
 
 // openProc opens a file in /proc of a container's first process. It returns CodeNotSupported if the agent can't.
@@ -166,7 +171,10 @@ func (c containerFiles) adopt(dir *os.Root, temporary, name string) error {
 	defer f.Close()
 	var fs unix.Statfs_t
 	var own, source unix.Stat_t
-	if err := cmp.Or(unix.Fstatfs(int(f.Fd()), &fs), unix.Fstat(int(f.Fd()), &own)); err != nil {
+	if err := unix.Fstatfs(int(f.Fd()), &fs); err != nil {
+		return err
+	}
+	if err := unix.Fstat(int(f.Fd()), &own); err != nil {
 		return err
 	}
 	holds := func(m container.MountPoint) bool { return unix.Stat(m.Source, &source) == nil && source.Dev == own.Dev }
@@ -196,7 +204,9 @@ func (c containerFiles) write(out io.Writer, name string) error {
 	}
 	defer f.Close()
 	buffered := bufio.NewWriterSize(out, 32<<10)
-	return cmp.Or(filecopy.Write(buffered, f, filecopy.Name(name), openEntry), buffered.Flush())
+	writeErr := filecopy.Write(buffered, f, filecopy.Name(name), openEntry)
+	flushErr := buffered.Flush()
+	return cmp.Or(writeErr, flushErr)
 }
 
 // openEntry is a filecopy.Opener.
@@ -214,7 +224,10 @@ func openEntry(dir *os.File, name string) (*os.File, string, error) {
 func openOrdinary(fd int) (f *os.File, link string, err error) {
 	var fs unix.Statfs_t
 	var stat unix.Stat_t
-	if err := cmp.Or(unix.Fstatfs(fd, &fs), unix.Fstat(fd, &stat)); err != nil {
+	if err := unix.Fstatfs(fd, &fs); err != nil {
+		return nil, "", err
+	}
+	if err := unix.Fstat(fd, &stat); err != nil {
 		return nil, "", err
 	}
 	switch kind := stat.Mode & unix.S_IFMT; {

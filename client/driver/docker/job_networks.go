@@ -297,10 +297,13 @@ func (d *Driver) isInTheWay(other network.Summary, job driver.JobNetworks, n api
 // evictNetwork doesn't wait for the network's outdated containers, because their update may depend on this start.
 func (d *Driver) evictNetwork(ctx context.Context, id string) error {
 	found, err := d.engine.NetworkInspect(ctx, id, network.InspectOptions{})
+	if err != nil {
+		return err
+	}
 	for container := range found.Containers {
 		_ = d.engine.NetworkDisconnect(ctx, id, container, true) // It may just have exited. If not, the removal fails.
 	}
-	return cmp.Or(err, d.engine.NetworkRemove(ctx, id))
+	return d.engine.NetworkRemove(ctx, id)
 }
 
 // removeUnusedNetworks removes the job networks that no container is on. What it misses is left for the next call.

@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"cmp"
 	"os"
 	"path"
 	"path/filepath"
@@ -32,11 +31,21 @@ func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
 	}
 	file := resolvConfOf(c)
 	content := []byte(driver.ResolvConf(h.DNS[0], h.DNSSearch, h.DNSOptions))
-	// An earlier container may still have the old file, and could stall a write with a lease.
-	if err := cmp.Or(os.RemoveAll(file), os.WriteFile(file, content, 0o644), os.Chmod(file, 0o644)); err != nil {
+	if err := writeResolvConf(file, content); err != nil {
 		d.log.Warn("failed to write resolv.conf", "container", d.name(c.Key), "error", err)
 		return
 	}
 	h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: file, Target: resolvConf,
 		ReadOnly: h.ReadonlyRootfs})
+}
+
+func writeResolvConf(file string, content []byte) error {
+	// An earlier container may still have the old file, and could stall a write with a lease.
+	if err := os.RemoveAll(file); err != nil {
+		return err
+	}
+	if err := os.WriteFile(file, content, 0o644); err != nil {
+		return err
+	}
+	return os.Chmod(file, 0o644)
 }

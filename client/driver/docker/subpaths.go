@@ -75,7 +75,10 @@ func openSubpath(volume, name string) (_ *os.File, isDir bool, err error) {
 	}
 	defer root.Close()
 	if _, err := root.Lstat(name); errors.Is(err, fs.ErrNotExist) {
-		if err := cmp.Or(root.MkdirAll(name, 0o755), root.Chmod(name, 0o777)); err != nil {
+		if err := root.MkdirAll(name, 0o755); err != nil {
+			return nil, false, err
+		}
+		if err := root.Chmod(name, 0o777); err != nil {
 			return nil, false, err
 		}
 	}
@@ -95,7 +98,10 @@ func openSubpath(volume, name string) (_ *os.File, isDir bool, err error) {
 // instead of giving the container an empty directory.
 func mountOpened(opened string, isDir bool, pin string) (string, error) {
 	target := filepath.Join(pin, "mount")
-	err := cmp.Or(os.MkdirAll(pin, 0o711), unix.Mount("tmpfs", pin, "tmpfs", 0, "size=4k,mode=0711"))
+	if err := os.MkdirAll(pin, 0o711); err != nil {
+		return "", err
+	}
+	err := unix.Mount("tmpfs", pin, "tmpfs", 0, "size=4k,mode=0711")
 	if err != nil {
 		return "", err
 	}
@@ -104,7 +110,10 @@ func mountOpened(opened string, isDir bool, pin string) (string, error) {
 	} else {
 		err = os.WriteFile(target, nil, 0o600)
 	}
-	return target, cmp.Or(err, unix.Mount(opened, target, "", unix.MS_BIND, ""))
+	if err != nil {
+		return target, err
+	}
+	return target, unix.Mount(opened, target, "", unix.MS_BIND, "")
 }
 
 // linkOpened is for agents that may not mount.

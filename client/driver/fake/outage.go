@@ -1,7 +1,6 @@
 package fake
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -46,7 +45,10 @@ func (e *Engine) takeTurn(ctx context.Context, turn driver.Turn) error {
 	if e.startTime.Load() == 0 {
 		return nil
 	}
-	if err := cmp.Or(turn.Take(ctx), turn.Commit(ctx)); err != nil {
+	if err := turn.Take(ctx); err != nil {
+		return err
+	}
+	if err := turn.Commit(ctx); err != nil {
 		return err
 	}
 	signal.Pause(ctx, time.Duration(e.startTime.Load()))

@@ -1,7 +1,6 @@
 package netns
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -36,10 +35,23 @@ func connect(namespace *os.File, a driver.Attachment) error {
 	if err := netlink.LinkAdd(outer); err != nil {
 		return err
 	}
+	if err := enable(a.Link, "forwarding"); err != nil {
+		return err
+	}
 	// With route_localnet, a port can be published on a loopback address. The firewall closes the opposite direction.
-	return cmp.Or(enable(a.Link, "forwarding"), enable(a.Link, "route_localnet"), netlink.LinkSetUp(outer),
-		Do(namespace, func() error { return configureInside(a, outer.HardwareAddr) }),
-		addNeighbor(outer, a.Address, a.MAC()), FollowSandbox(namespace, a))
+	if err := enable(a.Link, "route_localnet"); err != nil {
+		return err
+	}
+	if err := netlink.LinkSetUp(outer); err != nil {
+		return err
+	}
+	if err := Do(namespace, func() error { return configureInside(a, outer.HardwareAddr) }); err != nil {
+		return err
+	}
+	if err := addNeighbor(outer, a.Address, a.MAC()); err != nil {
+		return err
+	}
+	return FollowSandbox(namespace, a)
 }
 
 // configureInside gives the inner interface its IPv4 address, and a default route.
@@ -49,18 +61,27 @@ func configureInside(a driver.Attachment, gatewayMAC net.HardwareAddr) error {
 		return err
 	}
 	own := &netlink.Addr{IPNet: netlink.NewIPNet(a.Address.AsSlice())}
-	return cmp.Or(netlink.LinkSetUp(inner), netlink.AddrAdd(inner, own), addNeighbor(inner, a.Gateway, gatewayMAC),
-		netlink.RouteAdd(&netlink.Route{LinkIndex: inner.Attrs().Index, Gw: a.Gateway.AsSlice()}))
+	if err := netlink.LinkSetUp(inner); err != nil {
+		return err
+	}
+	if err := netlink.AddrAdd(inner, own); err != nil {
+		return err
+	}
+	if err := addNeighbor(inner, a.Gateway, gatewayMAC); err != nil {
+		return err
+	}
+	return netlink.RouteAdd(&netlink.Route{LinkIndex: inner.Attrs().Index, Gw: a.Gateway.AsSlice()})
 }
 
 // addNeighbor makes an address reachable through a link. The outer end has no address, and might not answer ARP.
 func addNeighbor(link netlink.Link, address netip.Addr, mac net.HardwareAddr) error {
 	index := link.Attrs().Index
-	return cmp.Or(
-		netlink.NeighSet(&netlink.Neigh{LinkIndex: index, IP: address.AsSlice(), HardwareAddr: mac,
-			State: netlink.NUD_PERMANENT}),
-		netlink.RouteReplace(&netlink.Route{LinkIndex: index, Dst: netlink.NewIPNet(address.AsSlice()),
-			Scope: netlink.SCOPE_LINK}))
+	neighbor := &netlink.Neigh{LinkIndex: index, IP: address.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT}
+	if err := netlink.NeighSet(neighbor); err != nil {
+		return err
+	}
+	return netlink.RouteReplace(&netlink.Route{LinkIndex: index, Dst: netlink.NewIPNet(address.AsSlice()),
+		Scope: netlink.SCOPE_LINK})
 }
 
 func enable(link, setting string) error {

@@ -2,7 +2,6 @@ package netns
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"net"
 	"net/netip"
@@ -36,8 +35,13 @@ func FollowSandbox(namespace *os.File, a driver.Attachment) error {
 	}
 	if !u.IPv6 || !a.Address6.IsValid() {
 		_ = SetIPv6(a.Link, "disable_ipv6", "1") // The kernel may have no IPv6.
-	} else if err := cmp.Or(enableIPv6(a.Link), addNeighbor(outer, a.Address6, a.MAC())); err != nil {
-		return err
+	} else {
+		if err := enableIPv6(a.Link); err != nil {
+			return err
+		}
+		if err := addNeighbor(outer, a.Address6, a.MAC()); err != nil {
+			return err
+		}
 	}
 	return follow(namespace, a, u, outer.Attrs().HardwareAddr)
 }
@@ -54,10 +58,15 @@ func FollowBridge(b *driver.Bridge, u Uplink) error {
 	network := func(address netip.Addr, bits int) *net.IPNet {
 		return &net.IPNet{IP: address.AsSlice(), Mask: net.CIDRMask(bits, 128)}
 	}
-	return cmp.Or(enableIPv6(b.Name),
-		unlessExists(netlink.AddrAdd(bridge, &netlink.Addr{IPNet: network(gateway6(), 64), Flags: unix.IFA_F_NODAD})),
-		unlessExists(netlink.RouteAdd(&netlink.Route{LinkIndex: bridge.Attrs().Index, Priority: BridgeRouteMetric,
-			Dst: network(b.Subnet6.Addr(), b.Subnet6.Bits())})))
+	if err := enableIPv6(b.Name); err != nil {
+		return err
+	}
+	address := &netlink.Addr{IPNet: network(gateway6(), 64), Flags: unix.IFA_F_NODAD}
+	if err := unlessExists(netlink.AddrAdd(bridge, address)); err != nil {
+		return err
+	}
+	return unlessExists(netlink.RouteAdd(&netlink.Route{LinkIndex: bridge.Attrs().Index, Priority: BridgeRouteMetric,
+		Dst: network(b.Subnet6.Addr(), b.Subnet6.Bits())}))
 }
 
 // FollowContainer applies u to a container on that bridge. Its connections stay open. Without an Address6, its IPv6 is
@@ -103,16 +112,29 @@ func switchIPv6(inner netlink.Link, address netip.Addr, on bool, gatewayMAC net.
 		return nil
 	}
 	// Before version 26, Docker turns IPv6 off for lo too. Calls to ::1 would then take the default route.
-	err := cmp.Or(enableIPv6("lo"), enableIPv6(innerName))
-	if gatewayMAC != nil {
-		err = cmp.Or(err, addNeighbor(inner, gateway6(), gatewayMAC))
+	if err := enableIPv6("lo"); err != nil {
+		return err
 	}
-	return cmp.Or(err, unlessExists(netlink.AddrAdd(inner, own)), unlessExists(netlink.RouteAdd(route)))
+	if err := enableIPv6(innerName); err != nil {
+		return err
+	}
+	if gatewayMAC != nil {
+		if err := addNeighbor(inner, gateway6(), gatewayMAC); err != nil {
+			return err
+		}
+	}
+	if err := unlessExists(netlink.AddrAdd(inner, own)); err != nil {
+		return err
+	}
+	return unlessExists(netlink.RouteAdd(route))
 }
 
 // enableIPv6 is for the interfaces between tasks and the node, where nobody may advertise a router.
 func enableIPv6(link string) error {
-	return cmp.Or(SetIPv6(link, "accept_ra", "0"), SetIPv6(link, "disable_ipv6", "0"))
+	if err := SetIPv6(link, "accept_ra", "0"); err != nil {
+		return err
+	}
+	return SetIPv6(link, "disable_ipv6", "0")
 }
 
 func setMTU(link netlink.Link, mtu int) error {

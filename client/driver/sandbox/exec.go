@@ -43,9 +43,15 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 func (i *isolation) Enter(ctx context.Context, run *supervised.Run, e *supervised.ExecSpec, streams []*os.File,
 ) (*exec.Cmd, error) {
 	var s settings
-	runc, missing := findRunc()
+	runc, err := findRunc()
+	if err != nil {
+		return nil, err
+	}
 	in, err := json.Marshal(e)
-	if err = cmp.Or(missing, err, json.Unmarshal(run.Sandbox, &s)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(run.Sandbox, &s); err != nil {
 		return nil, err
 	}
 	if streams[0] == nil {

@@ -31,10 +31,20 @@ var systemPaths = [...]string{
 // writeRoot creates a sandbox's root directory. runc adds the mount points.
 func writeRoot(root string, user sandboxUser, c *driver.Config) error {
 	etc := filepath.Join(root, "etc")
-	err := cmp.Or(os.MkdirAll(etc, 0o755), os.Chmod(root, 0o755), os.Chmod(etc, 0o755))
+	if err := os.MkdirAll(etc, 0o755); err != nil {
+		return err
+	}
+	if err := os.Chmod(root, 0o755); err != nil {
+		return err
+	}
+	if err := os.Chmod(etc, 0o755); err != nil {
+		return err
+	}
 	for _, dir := range mergedDirs {
 		if target, notLink := os.Readlink(dir); notLink == nil {
-			err = cmp.Or(err, os.Symlink(target, root+dir))
+			if err := os.Symlink(target, root+dir); err != nil {
+				return err
+			}
 		}
 	}
 	host, _ := os.Hostname() // programs only need it to look up their own address
@@ -47,9 +57,14 @@ func writeRoot(root string, user sandboxUser, c *driver.Config) error {
 		"resolv.conf":   driver.ResolvConf(c.Attachment.Gateway.String(), c.Attachment.Search, c.Attachment.Options),
 	} {
 		file := filepath.Join(etc, name)
-		err = cmp.Or(err, os.WriteFile(file, []byte(text), 0o644), os.Chmod(file, 0o644))
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			return err
+		}
+		if err := os.Chmod(file, 0o644); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func bind(source, destination string, options ...string) specs.Mount {

@@ -45,7 +45,10 @@ func runcError(output []byte) error {
 func launch(dir string, spec *supervised.Spec, stdout, stderr *os.File) (*supervised.Launched, error) {
 	var s settings
 	envFD, err := holdEnvironment(spec.Env)
-	if err = cmp.Or(err, json.Unmarshal(spec.Sandbox, &s)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(spec.Sandbox, &s)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("failed to keep the sandbox's settings: %w", err)
 	}
 	ports, err := holdPorts(s.Attachment.Member)

@@ -141,7 +141,10 @@ func (i *isolation) Prepare(ctx context.Context, dir string, c *driver.Config, s
 	}
 	home := filepath.Join(dir, homeName)
 	user, err := i.users.of(c)
-	if err = cmp.Or(err, os.Mkdir(home, 0o700)); err != nil {
+	if err != nil {
+		return retryable(err)
+	}
+	if err := os.Mkdir(home, 0o700); err != nil {
 		return retryable(err)
 	}
 	command, err := i.program.Command(ctx, c, home)
@@ -159,7 +162,10 @@ func (i *isolation) Prepare(ctx context.Context, dir string, c *driver.Config, s
 		return err
 	}
 	text, err := json.Marshal(config)
-	if err = cmp.Or(err, os.WriteFile(filepath.Join(dir, bundleFile), text, 0o600)); err != nil {
+	if err != nil {
+		return retryable(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, bundleFile), text, 0o600); err != nil {
 		return retryable(err)
 	}
 	env := map[string]string{"PATH": supervised.DefaultPath, "HOME": HomeDir, "USER": userName, "LANG": "C.UTF-8"}

@@ -73,8 +73,12 @@ func (u sandboxUsers) reserve(holder string) (int, error) {
 		if err := os.Symlink(holder, link); !errors.Is(err, fs.ErrExist) {
 			return id, err
 		}
-		if have, err := os.Readlink(link); err != nil || have == holder {
-			return id, cmp.Or(err, unix.Lutimes(link, nil))
+		have, err := os.Readlink(link)
+		if err != nil {
+			return id, err
+		}
+		if have == holder {
+			return id, unix.Lutimes(link, nil)
 		}
 	}
 }

@@ -23,7 +23,8 @@ func EnsureForwarding(needed bool) (noRouter string, err error) {
 	}
 	for _, name := range machineInterfaces() {
 		if needed && forwardingOf(name) == "0" {
-			err = cmp.Or(err, setForwarding(name, forwardingForCube))
+			failure := setForwarding(name, forwardingForCube)
+			err = cmp.Or(err, failure)
 		}
 		if forwardingOf(name) == forwardingForCube {
 			noRouter += name + " "
@@ -42,7 +43,8 @@ func Forwards() bool {
 func endForwarding() (err error) {
 	for _, name := range machineInterfaces() {
 		if forwardingOf(name) == forwardingForCube {
-			err = cmp.Or(err, setForwarding(name, "0"))
+			failure := setForwarding(name, "0")
+			err = cmp.Or(err, failure)
 		}
 	}
 	return err

@@ -41,9 +41,11 @@ func (b *Block) deleteRoutes() (err error) {
 	for bits := 8; bits <= 16; bits++ {
 		guess := NewBlock(b.Prefix(), api.Network{Range: netip.PrefixFrom(b.first, bits).Masked()})
 		for _, route := range guess.routes() {
-			err = cmp.Or(err, except(netlink.RouteDel(route), unix.ESRCH))
+			failure := except(netlink.RouteDel(route), unix.ESRCH)
+			err = cmp.Or(err, failure)
 		}
-		err = cmp.Or(err, except(netlink.AddrDel(guess.address6()), unix.EADDRNOTAVAIL, unix.EOPNOTSUPP, unix.ENXIO))
+		failure := except(netlink.AddrDel(guess.address6()), unix.EADDRNOTAVAIL, unix.EOPNOTSUPP, unix.ENXIO)
+		err = cmp.Or(err, failure)
 	}
 	if err != nil {
 		return fmt.Errorf("failed to delete the routes for %s: %w", b.Prefix(), err)

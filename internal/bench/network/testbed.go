@@ -2,7 +2,6 @@ package network
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,10 +58,16 @@ func (b *testbed) start(ctx context.Context, cfg Config) (err error) {
 	if b.dir, err = os.MkdirTemp("", "cube-bench-"); err != nil {
 		return err
 	}
-	self, selfErr := os.Executable()
-	cube, cubeErr := filepath.Abs(cfg.Cube)
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	cube, err := filepath.Abs(cfg.Cube)
+	if err != nil {
+		return err
+	}
 	wireguard, err := filepath.Abs(cfg.WireGuard)
-	if err := cmp.Or(err, selfErr, cubeErr); err != nil {
+	if err != nil {
 		return err
 	}
 	b.machines = map[int]*machine.Machine{}

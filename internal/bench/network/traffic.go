@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +52,11 @@ func Traffic(ctx context.Context, args []string) error {
 	var samples []float64
 	for range roundTrips {
 		start := time.Now()
-		_, writeErr := io.WriteString(conn, echoRequest)
+		if _, err := io.WriteString(conn, echoRequest); err != nil {
+			return err
+		}
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
-			return cmp.Or(writeErr, err)
+			return err
 		}
 		samples = append(samples, time.Since(start).Seconds()*1e6)
 	}

@@ -3,7 +3,6 @@
 package proxies
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -91,10 +90,15 @@ func (b *testbed) compare(ctx context.Context, w workload, r *result.Result) err
 	var ratios []float64
 	for round := range b.cfg.Rounds {
 		for i, p := range programs {
-			before, beforeErr := p.cpuTime()
-			loadErr := w.load(ctx, p, n)
-			after, afterErr := p.cpuTime()
-			if err := cmp.Or(beforeErr, loadErr, afterErr); err != nil {
+			before, err := p.cpuTime()
+			if err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
+			if err := w.load(ctx, p, n); err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
+			after, err := p.cpuTime()
+			if err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
 			}
 			micros[i] = append(micros[i], (after-before).Seconds()*1e6/float64(n))

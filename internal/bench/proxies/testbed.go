@@ -117,13 +117,19 @@ func (b *testbed) start(ctx context.Context) (err error) {
 	b.haproxy = &program{name: "HAProxy", ip: haproxyIP}
 	b.coreDNS = &program{name: "CoreDNS", ip: coreDNSIP}
 	b.coreDNS.dns = netip.MustParseAddrPort(b.coreDNS.address(dnsPort))
-	return cmp.Or(
-		b.startPeer(ctx, backend, httpPort, "nginx", "-p", b.dir, "-c", "backend.conf"),
-		b.startPeer(ctx, b.nginx, httpPort, "nginx", "-p", b.dir, "-c", "nginx.conf"),
-		b.startPeer(ctx, b.haproxy, httpPort, "haproxy", "-f", "haproxy.cfg"),
-		b.startPeer(ctx, b.coreDNS, dnsPort, b.cfg.CoreDNS),
-		b.startEdge(ctx, keyPair),
-	)
+	if err := b.startPeer(ctx, backend, httpPort, "nginx", "-p", b.dir, "-c", "backend.conf"); err != nil {
+		return err
+	}
+	if err := b.startPeer(ctx, b.nginx, httpPort, "nginx", "-p", b.dir, "-c", "nginx.conf"); err != nil {
+		return err
+	}
+	if err := b.startPeer(ctx, b.haproxy, httpPort, "haproxy", "-f", "haproxy.cfg"); err != nil {
+		return err
+	}
+	if err := b.startPeer(ctx, b.coreDNS, dnsPort, b.cfg.CoreDNS); err != nil {
+		return err
+	}
+	return b.startEdge(ctx, keyPair)
 }
 
 func (b *testbed) startPeer(ctx context.Context, p *program, port int, binary string, args ...string) error {
@@ -227,8 +233,14 @@ func newKeyPair() ([]byte, error) {
 		return nil, err
 	}
 	template := &x509.Certificate{DNSNames: []string{host}, NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)}
-	certificate, certificateErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
 	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), cmp.Or(certificateErr, keyErr)
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), nil
 }

@@ -87,7 +87,9 @@ func write(files fileSystem, path string, content []byte) error {
 
 // publish fills and closes f, and renames it from temp to path. If any of this fails, it removes the file.
 func publish(files fileSystem, f *os.File, temp, path string, fill func(*os.File) error) error {
-	err := cmp.Or(fill(f), f.Close())
+	fillErr := fill(f)
+	closeErr := f.Close()
+	err := cmp.Or(fillErr, closeErr)
 	if err == nil {
 		err = files.Rename(temp, path)
 	}

@@ -130,7 +130,11 @@ func (d Destination) create(root *os.Root, name string, h *tar.Header, content i
 		if err == nil {
 			_, err = io.Copy(file, content)
 		}
-		err = cmp.Or(err, file.Close(), dir.Chtimes(temporary, h.ModTime, h.ModTime))
+		closeErr := file.Close()
+		if err := cmp.Or(err, closeErr); err != nil {
+			return err
+		}
+		err = dir.Chtimes(temporary, h.ModTime, h.ModTime)
 	}
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"encoding/hex"
 
 	"cube/api"
@@ -32,7 +31,10 @@ func (r *JoinRequest) Check() error {
 	case len(r.Invitation) > maxProof || len(r.Ticket) > maxProof:
 		return api.Errorf(api.CodeInvalid, "the invitation or ticket is too long")
 	}
-	return cmp.Or(api.CheckAgentName(r.Name), r.Role.Check())
+	if err := api.CheckAgentName(r.Name); err != nil {
+		return err
+	}
+	return r.Role.Check()
 }
 
 // Applicant combines a JoinRequest with what the receiving server knows about the sender.

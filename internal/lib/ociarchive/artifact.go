@@ -3,7 +3,6 @@ package ociarchive
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,7 +87,10 @@ func writeArtifact(w io.Writer, source string, omit func(string) bool) error {
 		}
 		return writeArtifactEntry(archive, file, name, info)
 	})
-	return cmp.Or(err, archive.Close())
+	if err != nil {
+		return err
+	}
+	return archive.Close()
 }
 
 func writeArtifactEntry(archive *tar.Writer, file, name string, info fs.FileInfo) error {

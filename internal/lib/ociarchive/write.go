@@ -2,7 +2,6 @@ package ociarchive
 
 import (
 	"archive/tar"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -73,12 +72,17 @@ func writeContents(files *tar.Writer, name string, m api.ImageManifest) error {
 	image.Annotations = map[string]string{annotationImageName: name}
 	index := map[string]any{"schemaVersion": 2, "mediaType": ocispec.MediaTypeImageIndex,
 		"manifests": []descriptor{image}}
-	return cmp.Or(
-		writeJSON(files, blobPath(blob), manifest),
-		writeJSON(files, ocispec.ImageLayoutFile, ocispec.ImageLayout{Version: ocispec.ImageLayoutVersion}),
-		writeJSON(files, ocispec.ImageIndexFile, index),
-		writeJSON(files, dockerManifestFile, []dockerManifest{docker}),
-	)
+	if err := writeJSON(files, blobPath(blob), manifest); err != nil {
+		return err
+	}
+	layout := ocispec.ImageLayout{Version: ocispec.ImageLayoutVersion}
+	if err := writeJSON(files, ocispec.ImageLayoutFile, layout); err != nil {
+		return err
+	}
+	if err := writeJSON(files, ocispec.ImageIndexFile, index); err != nil {
+		return err
+	}
+	return writeJSON(files, dockerManifestFile, []dockerManifest{docker})
 }
 
 func blobPath(b api.Blob) string { return "blobs/" + strings.Replace(b.Digest, ":", "/", 1) }

@@ -3,7 +3,6 @@ package pgwal
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"io"
 	"io/fs"
 	"os"
@@ -33,12 +32,17 @@ func (s Span) AddToDirectory(volume string, log io.Reader) error {
 		return err
 	}
 	slots, err := fs.ReadDir(root.FS(), s.slotDirectory())
+	if err != nil {
+		return err
+	}
 	for _, slot := range slots {
 		if strings.HasPrefix(slot.Name(), SlotPrefix) {
-			err = cmp.Or(err, root.RemoveAll(path.Join(s.slotDirectory(), slot.Name())))
+			if err := root.RemoveAll(path.Join(s.slotDirectory(), slot.Name())); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 func (s Span) replaceSegment(root *os.Root, at LSN, directory fs.FileInfo, log io.Reader) error {
@@ -59,6 +63,16 @@ func (s Span) replaceSegment(root *os.Root, at LSN, directory fs.FileInfo, log i
 	if err != nil {
 		return err
 	}
+	defer f.Close()
 	out, owner := bufio.NewWriterSize(f, buffer), directory.Sys().(*syscall.Stat_t)
-	return cmp.Or(s.writeSegment(out, at, own, log), out.Flush(), f.Chown(int(owner.Uid), int(owner.Gid)), f.Close())
+	if err := s.writeSegment(out, at, own, log); err != nil {
+		return err
+	}
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	if err := f.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+		return err
+	}
+	return f.Close()
 }

@@ -7,7 +7,6 @@ package pgwal
 import (
 	"archive/tar"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -143,9 +142,11 @@ func (a *archiveWriter) add(h *tar.Header, content io.Reader) error {
 			return err
 		}
 	}
-	written := a.tar.WriteHeader(h)
+	if err := a.tar.WriteHeader(h); err != nil {
+		return err
+	}
 	_, err := io.Copy(a.tar, content)
-	return cmp.Or(written, err)
+	return err
 }
 
 var errNoLogDirectory = errors.New("the backup has no directory pg_wal")

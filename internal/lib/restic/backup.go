@@ -180,8 +180,10 @@ func (b *Backup) readError(m message, start time.Time) error {
 	name := strings.TrimPrefix(m.Item, b.session.dir+"/")
 	path := filepath.Join(b.dir, name)
 	var stat unix.Statx_t
-	err := cmp.Or(unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME|unix.STATX_CTIME, &stat),
-		unix.Access(path, unix.R_OK))
+	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME|unix.STATX_CTIME, &stat)
+	if err == nil {
+		err = unix.Access(path, unix.R_OK)
+	}
 	created := cmp.Or(stat.Btime, stat.Ctime) // not every file system knows
 	switch text := m.Error.Message; {
 	case strings.HasSuffix(text, syscall.ENOENT.Error()), err == syscall.ENOTDIR:

@@ -48,7 +48,10 @@ func (r Repository) VerifyIndexes(ctx context.Context, indexes iter.Seq2[[]byte,
 		var text bytes.Buffer
 		var key masterKey
 		err := s.run(ctx, command{args: []string{"cat", "--quiet", "--no-lock", "masterkey"}, stdout: &text})
-		if err = cmp.Or(err, json.Unmarshal(text.Bytes(), &key)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal(text.Bytes(), &key); err != nil {
 			return err
 		}
 		read := func(id string) ([]byte, error) { return s.relay.request(ctx, http.MethodGet, "data/"+id, nil) }

@@ -143,7 +143,8 @@ func (w bulkResponse) ReadFrom(r io.Reader) (int64, error) {
 	}
 	out := bufio.NewWriterSize(struct{ io.Writer }{w}, int(size))
 	n, err := out.ReadFrom(r)
-	return n, cmp.Or(err, out.Flush())
+	flushErr := out.Flush()
+	return n, cmp.Or(err, flushErr)
 }
 
 // bulkBuffers is an httputil.BufferPool.
@@ -175,7 +176,10 @@ func borrow[Order any](operation func(context.Context, Order, http.Handler,
 	return func(w http.ResponseWriter, r *http.Request) {
 		var order Order
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxInternalBody))
-		if err = cmp.Or(err, json.Unmarshal(body, &order)); err != nil {
+		if err == nil {
+			err = json.Unmarshal(body, &order)
+		}
+		if err != nil {
 			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "invalid order: %w", err))
 			return
 		}
