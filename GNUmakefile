@@ -4,18 +4,25 @@
 
 # All targets compile with the same settings, so that they share Go's build cache.
 export CGO_ENABLED := 0
-export GOFLAGS += -trimpath
+# The binaries are stripped, so the compiler needn't write debug information.
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+# Property tests get a fixed seed, so that a change only fails because of what it changes.
+export RAPID_SEED ?= 1
 GO ?= go
+# Less garbage collection saves a fifth of the time. Benchmarks and end-to-end tests measure memory, so they go without.
+FAST_GO := GOGC=400 $(GO)
 BIN := bin/cube
 LDFLAGS := -s -w
+# Go starts packages in the given order, so the slowest come first.
+SLOWEST := ./internal/cubetest ./command ./api/rest
 # The tests of the benchmark programs link and start Cube several more times, so they are part of test-all.
-PKGS ?= $$($(GO) list ./... | grep -v ^cube/internal/bench)
+PKGS ?= $(SLOWEST) $$($(GO) list ./... | grep -v ^cube/internal/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
-TEST := $(GO) test -vet=off -count=1 -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
+TEST := $(FAST_GO) test -vet=off -timeout 60m -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
+# $(call packages_with,PATTERN) lists the packages whose tests contain the pattern.
+packages_with = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules --exclude-dir=bin '$(1)' .)))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
-# The end-to-end tests that only test-long runs, although they share their files with faster ones.
-SLOW := TestExamples|TestShipCode|TestImageGC|TestScaleOnRealUsage|TestRouting(UnderAttack|AfterRestore|AcrossRenames|BesideNodeSoftware)
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
 
 .PHONY: help
@@ -27,48 +34,22 @@ quickstart: build ## build Cube, start an agent, run an example task and stop ag
 	@$(GO) run ./internal/quickstart $(BIN)
 
 .PHONY: test
-test: ## run the tests that need no privileges and no other program, or some: PKGS=./fsm
-	@trap 'echo "Left out: the tests that need root, Docker or a browser, and those of the benchmarks. To run them, as root: make test-all"' EXIT; \
-		$(TEST) -timeout 30m $(PKGS)
+test: ## run the quick tests, which need no privileges and no other program, or some: PKGS=./fsm
+	@echo "Testing, the slowest packages first. Later runs only repeat what a change affects."
+	@trap 'echo "Left out: slow tests, and those that need root, Docker or a browser. To run them, as root: make test-all"' EXIT; \
+		$(TEST) -short $(PKGS)
 
 .PHONY: test-all
-test-all: tools test ## also test with Docker, machines in namespaces and a browser; needs root, installs packages
-	@status=0; $(TEST) ./internal/bench/... || status=1; \
-		$(MAKE) --no-print-directory integration || status=1; \
-		$(MAKE) --no-print-directory browser || status=1; \
-		.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"; \
-		$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."; \
-		echo "Left out: the slowest tests. To run them: make test-long"; exit $$status
+test-all: tools ## also run the slow tests, and those with Docker and a browser; needs root, installs packages
+	@$(MAKE) --no-print-directory --keep-going test test-slow integration browser
+
+.PHONY: test-slow
+test-slow: ## run what 'make test' leaves out or shortens to save time
+	@$(TEST) $(SLOWEST) $(call packages_with,tier\.S(low|earch)|pgregory.net/rapid) ./internal/bench/...
 
 .PHONY: test-long
-test-long: TOOLS := valgrind:valgrind gcc:gcc docker-registry:docker-registry
-test-long: tools build $(UI_PACKAGES) ## run the slowest tests; needs root, an idle machine, 15 GB of disk space and two hours
-	$(MAKE) --no-print-directory test-race PKGS='./command/... ./internal/bench/... ./internal/cubetest'
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestNemesis$$' -seeds 500
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestSlowMachines$$' -seeds 200
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessOperator$$' -seeds 500
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessTogether$$' -seeds 100
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessReleases$$' -seeds 200
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -run '^TestCarelessBatchWork$$' -seeds 200
-	$(GO) test -tags long -count=1 ./api/rest -run '^TestFailover$$'
-	$(MAKE) --no-print-directory test-kernel
-	GOBIN=$(abspath bin) $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
-	cd website/ui && node --test --test-reporter=spec tests/long/*.test.mjs
-	.ci/package-machine
-	.ci/engine-machines
-	$(GO) test -tags long -count=1 -timeout 60m ./internal/release ./internal/bench/micro
-	$(GO) test -tags long -count=1 -timeout 40m -v ./internal/engines -cube $(abspath $(BIN))
-	$(GO) test -count=1 -timeout 90m ./internal/cubetest -v -full \
-		-run '^(TestRevertAfterAMonth|TestReplacingInstancesAddsNoSeries)$$'
-	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -run '^TestEdgeDNS'
-	$(GO) test -tags integration,long -count=1 -timeout 20m ./internal/e2e -v -run '^TestLogHistory$$'
-	$(GO) test -tags integration,long -count=1 -timeout 40m ./internal/e2e -v -full -run '^(TestOwnScheduler|TestJobArray)$$'
-	$(GO) test -tags integration,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestResumeImagePush|TestBadImagesAreRefused|TestRollingUpgrade|TestRoutingDuringUpdates|$(SLOW))$$'
-	$(GO) test -tags integration,long -count=1 -timeout 60m ./internal/e2e -v -parallel 1 \
-		-run '^(TestImageTags|TestChangeDatabasePassword|TestRolloutsUnderErrors|TestDriverExamples|TestRecoveryDrill|TestPreviews)$$'
-	$(GO) test -tags integration,rclone,long -count=1 -timeout 90m ./internal/e2e -v -full -parallel 1 \
-		-run '^(TestContinuousBackups|TestRehearseAndRecoverPostgres|TestProductionLosesAMachine)$$'
+test-long: ## search for faults; needs root, an idle machine, 15 GB of disk space and hours. Or some: PARTS="searches fuzz"
+	@.ci/long $(PARTS)
 
 .PHONY: test-kernel
 test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an emulated machine; needs root, installs packages
@@ -79,11 +60,11 @@ test-kernel: ## test the tunnel and the firewall rules on Debian's kernel, in an
 SEQUENTIAL := fsm|jobspec|scheduler|internal/(lifecycle|floors|bench/micro|bench/packing)
 
 .PHONY: test-race
-test-race: ## run the concurrent tests of 'make test' under the race detector; needs a C compiler
+test-race: ## run the concurrent tests under the race detector; needs a C compiler
 	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
 	@# The timers of a synctest bubble share one context in the detector, which crashes if two threads fire them at once
 	@# (Go issue 78156). It finds races by missing synchronization, so one thread will do.
-	CGO_ENABLED=1 $(TEST) -race -cpu 1 -timeout 60m $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
+	CGO_ENABLED=1 $(TEST) -race -cpu 1 $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
@@ -94,29 +75,31 @@ tools:
 	@.ci/guest-disk
 
 integration:
+	@.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"
+	@$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."
 	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
-		-count=1 -timeout 60m -skip '^($(SLOW))$$' \
-		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
+		-count=1 -timeout 60m ./internal/e2e $(call packages_with,^//go:build (integration|rclone))
+
+BROWSER_TESTS ?= tests
 
 browser: build $(UI_PACKAGES)
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./internal/nonetlink
-	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec tests/*.test.mjs
+	cd website/ui && node --test --test-concurrency=2 --test-reporter=spec $(BROWSER_TESTS)/*.test.mjs
 
 .PHONY: build
 build: ## build bin/cube
 	@[ -e $(BIN) ] || echo "Building Cube. The first build takes a few minutes."
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
+	$(FAST_GO) build -ldflags '$(LDFLAGS)' -o $(BIN) .
 
 .PHONY: generate
 generate: ## update the state machine's checksums and golden files, openapi.json, and the generated parts of the docs
-	$(GO) test -vet=off ./fsm ./agent/httpapi ./command -run '^Test(GoldenHistory|VersionSum|OpenAPIDocument|RouteDocs|Docs)$$' -rewrite
-	$(GO) test -vet=off ./website -run '^TestIndex$$' -rewrite
+	$(FAST_GO) generate ./...
 
 .PHONY: cross
 cross: PLATFORMS ?= darwin/arm64 windows/amd64
 cross: ## build the command line, without the agent, for macOS and Windows
 	for platform in $(PLATFORMS); do \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} $(FAST_GO) build -ldflags '$(LDFLAGS)' -o bin/$$platform/ .; \
 	done
 
 .PHONY: release
@@ -136,17 +119,22 @@ $(UI_PACKAGES): website/ui/package-lock.json
 		{ echo "The web UI needs Node.js 20.19 or later, with npm: https://nodejs.org/en/download" >&2; exit 1; }
 	cd website/ui && npm ci --no-audit --no-fund
 
-.PHONY: check
-check: check-ui ## check formatting, run vet and staticcheck, and check that openapi.json and website/dist are up to date
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi
-	$(GO) vet -tags integration,rclone,compose,long ./...
-	for tags in integration integration,rclone,compose integration,long; do $(GO) vet -tags $$tags ./internal/e2e; done
-	$(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
+.PHONY: check check-source check-vet check-static
+check: check-source check-ui check-vet check-static ## check formatting, structure and the web UI, and run vet and staticcheck
+
+check-source:
+	@status=0; $(TEST) ./internal/floors || status=1; unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
+		if [ -n "$$unformatted" ]; then echo "run gofmt -w on: $$unformatted"; exit 1; fi; exit $$status
+
+check-vet:
+	$(FAST_GO) vet -tags integration,rclone,compose,long ./...
+	for tags in integration integration,rclone,compose integration,long; do $(FAST_GO) vet -tags $$tags ./internal/e2e; done
+
+check-static:
+	GOGC=200 $(GO) run $(STATICCHECK) -tags integration,rclone,compose,long ./...
 
 .PHONY: check-ui
 check-ui: $(UI_PACKAGES) # check the web UI's types and formatting, and that website/dist is up to date
-	@# The UI's types come from openapi.json, so that must match the Go source.
-	$(GO) test -count=1 ./agent/httpapi -run '^TestOpenAPIDocument$$'
 	cd website/ui && npm run --silent check && npx vite build --logLevel warn --outDir ../../bin/dist
 	@# Compare the uncompressed files, because different versions of gzip may produce different bytes.
 	@rm -rf bin/committed; cp -R website/dist bin/committed; gzip -dr bin/committed/assets
@@ -166,12 +154,6 @@ bench: build ## run the benchmarks of website/docs/performance.md (an hour; need
 	@trap 'exit 130' INT; failed=; \
 		for scenario in $(SCENARIOS); do bin/bench $$scenario -cube $(BIN) || failed="$$failed $$scenario"; echo; done; \
 		[ -z "$$failed" ] || { echo "Failed scenarios:$$failed" >&2; exit 1; }
-
-MEMBERS ?= 100,200,400
-
-.PHONY: bench-gossip
-bench-gossip: ## measure gossip on virtual time, in pools of several sizes: MEMBERS=100,200
-	$(GO) test ./agent/gossip -run TestScale -count=1 -v -timeout=0 -members $(MEMBERS)
 
 .PHONY: ratios
 ratios: build ## run small benchmarks, which fail if a ratio exceeds its limit; needs root and Docker

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+//go:generate go test -vet=off -run ^TestDocs${DOLLAR} -rewrite
+
 const docsFile = "../website/docs/commands.md"
 
 // marked matches the parts of the documentation that tests generate: a marker comment and the code blocks after it.

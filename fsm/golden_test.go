@@ -16,6 +16,8 @@ import (
 	"cube/internal/lib/model"
 )
 
+//go:generate go test -vet=off -run ^Test(GoldenHistory|VersionSum)${DOLLAR} -rewrite
+
 var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // story returns a cluster with nearly every kind of row.

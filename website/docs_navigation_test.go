@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+//go:generate go test -vet=off -run ^TestIndex${DOLLAR} -rewrite
+
 var rewrite = flag.Bool("rewrite", false, "update the index of the documentation")
 
 // indexFile takes the place of the site's start page for those who read the documentation in the repository.

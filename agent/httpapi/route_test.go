@@ -13,6 +13,8 @@ import (
 	"cube/api/rest"
 )
 
+//go:generate go test -vet=off -run ^Test(OpenAPIDocument|RouteDocs)${DOLLAR} -rewrite
+
 func TestRoutesAreComplete(t *testing.T) {
 	seen := map[string]bool{}
 	for _, r := range Routes() {

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"
+	"cube/internal/tier"
 )
 
 // counter is a cluster with one job. Reads return the job's version, and take some time, as on a real leader.
@@ -207,8 +208,10 @@ func TestPanicReachesAllSharedRequests(t *testing.T) {
 
 // TestSharedReadsAreCurrent checks that no response is older than its request.
 func TestSharedReadsAreCurrent(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 200}, searchForStaleReads)
+}
+
+func searchForStaleReads(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var guard sync.Mutex

@@ -11,11 +11,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"cube/internal/tier"
 )
 
 // TestGuide builds the guide's program as a module of its own, and runs it.
 func TestGuide(t *testing.T) {
 	t.Parallel()
+	tier.DependsOn(t, "cube") // the agent of TestMain
 	root := must(filepath.Abs("../.."))
 	read := func(name string) string { return string(must(os.ReadFile(filepath.Join(root, name)))) }
 	blocks := regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(read("website/docs/go-client.md"), 2)

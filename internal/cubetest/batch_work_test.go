@@ -15,6 +15,7 @@ import (
 	"cube/api/rest"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestCarelessBatchWork searches for ways to lose, repeat or hold up pieces of work. An operator changes a job array
@@ -28,7 +29,9 @@ import (
 //
 // See TestCarelessOperator for the seeds.
 func TestCarelessBatchWork(t *testing.T) {
-	search(t, 3, func(t *testing.T, seed uint64) { withBatchOperator(t, seed, (*batchOperator).history) })
+	tier.Search(t, tier.Seeds{Short: 1, CI: 3, Long: 200}, func(t *testing.T, seed uint64) {
+		withBatchOperator(t, seed, (*batchOperator).history)
+	})
 }
 
 // batchOperator is an operator who runs the array "frames", and dispatches the job "piece".

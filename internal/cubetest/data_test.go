@@ -16,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 var verbose = flag.Bool("screens", false, "show all screens and the agents' logs if TestCarelessOperator fails")
@@ -31,38 +32,17 @@ const operatorSteps = 25 // The story of a longer history is hard to read.
 //   - backups don't end without consent;
 //   - harmless commands are not refused, and suggested ones work;
 //   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
-//
-// It runs fixed seeds, unless -seeds asks for new ones. A seed fixes the operator's choices, but not the nodes' IDs or
-// the order of goroutines, so a failure may take a few runs to repeat.
 func TestCarelessOperator(t *testing.T) {
-	search(t, 8, func(t *testing.T, seed uint64) { withOperator(t, seed, (*operator).history) })
+	tier.Search(t, tier.Seeds{Short: 2, CI: 8, Long: 500}, func(t *testing.T, seed uint64) {
+		withOperator(t, seed, (*operator).history)
+	})
 }
 
 // TestCarelessTogether is like TestCarelessOperator for jobs that only move as a whole.
 func TestCarelessTogether(t *testing.T) {
-	search(t, 2, func(t *testing.T, seed uint64) {
+	tier.Search(t, tier.Seeds{Short: 1, CI: 2, Long: 100}, func(t *testing.T, seed uint64) {
 		withOperator(t, seed, (*operator).history, func(o *operator) { o.together = true })
 	})
-}
-
-// search runs a history for each of the first count seeds, or for those that the flags ask for.
-func search(t *testing.T, count uint64, history func(t *testing.T, seed uint64)) {
-	name := t.Name()
-	first := uint64(1)
-	flag.Visit(func(f *flag.Flag) {
-		if f.Name == "seeds" {
-			first, count = 1+rand.Uint64N(1e9), *seeds
-		}
-	})
-	if *firstSeed != 0 {
-		first = *firstSeed
-	}
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			t.Logf("to repeat: go test ./internal/cubetest -run %s -count 5 -seeds 1 -seed %d", name, seed)
-			history(t, seed)
-		})
-	}
 }
 
 func withOperator(t *testing.T, seed uint64, work func(*operator), options ...func(*operator)) {

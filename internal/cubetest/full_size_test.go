@@ -1,13 +1,10 @@
+//go:build long
+
 package cubetest
 
-import "flag"
+import "testing"
 
-var fullSize = flag.Bool("full", false, "run the long tests at full size; see 'make test-long'")
+// 'make test-long' runs these tests again, at their full size and alone on the machine. See tier.Size.
 
-// edition chooses between the short and full sizes for a long-running test.
-func edition[T any](short, full T) T {
-	if *fullSize {
-		return full
-	}
-	return short
-}
+func TestFullSizeRevertAfterAMonth(t *testing.T)              { TestRevertAfterAMonth(t) }
+func TestFullSizeReplacingInstancesAddsNoSeries(t *testing.T) { TestReplacingInstancesAddsNoSeries(t) }

@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestRevertAfterAMonth reverts to the oldest of the ten retained versions. Its image has no tag, so only that version
@@ -34,8 +35,8 @@ func TestRevertAfterAMonth(t *testing.T) {
 		// Only the server runs during the month, because heartbeats take long to simulate. In the short test, the
 		// server is also off for all but two hours.
 		c.Clients[0].Crash()
-		time.Sleep(edition(2*time.Hour, 30*24*time.Hour))
-		if !*fullSize {
+		time.Sleep(tier.Size(2*time.Hour, 30*24*time.Hour))
+		if !tier.Long {
 			c.powerOff(30)
 		}
 		c.Clients[0].Return()

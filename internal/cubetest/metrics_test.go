@@ -19,6 +19,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // scraped holds the values of all targets. A key is the target's name, a space and the series.
@@ -136,7 +137,7 @@ func (s scraped) withoutNodes() []string {
 
 func TestReplacingInstancesAddsNoSeries(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		nodes, count := edition(1, 20), edition(20, 5000)
+		nodes, count := tier.Size(1, 20), tier.Size(20, 5000)
 		c := New(t, 1, nodes)
 		c.NodesReady(nodes, time.Minute)
 		client := c.Up()
@@ -166,7 +167,7 @@ func TestReplacingInstancesAddsNoSeries(t *testing.T) {
 				t.Fatalf("round %d changed the series:\n%s", round, cmp.Diff(first, got))
 			}
 			// Each round adds two minutes at 0.01 cores, but a counter starts over if its slot moves to another node.
-			atLeast := edition(round+1, 1)
+			atLeast := tier.Size(round+1, 1)
 			for _, cpu := range now.matching("cube_instance_cpu_seconds_total") {
 				if now[cpu] < float64(atLeast) {
 					t.Fatalf("round %d: %s is %v", round, cpu, now[cpu])

@@ -1,11 +1,9 @@
 package cubetest
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -22,11 +20,7 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/model"
 	"cube/internal/memnet"
-)
-
-var (
-	seeds     = flag.Uint64("seeds", 3, "number of random histories in TestNemesis and the searches for lost data")
-	firstSeed = flag.Uint64("seed", 0, "seed of the first history; by default, every run tries new ones")
+	"cube/internal/tier"
 )
 
 const (
@@ -41,16 +35,12 @@ const (
 // changes and stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost,
 // all servers must have the same state and the right time, and exactly the expected instances must be running.
 func TestNemesis(t *testing.T) {
-	first := cmp.Or(*firstSeed, 1+rand.Uint64N(1e9))
-	for seed := first; seed < first+*seeds; seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
-		})
-	}
+	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
+		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
+	})
 }
 
 func history(t *testing.T, seed uint64) {
-	t.Logf("to repeat: go test ./internal/cubetest -run Nemesis -seeds 1 -seed %d", seed)
 	var c *Cluster
 	if seed%3 == 0 {
 		c = NewBoth(t, 3, 1)

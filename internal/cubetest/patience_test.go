@@ -1,7 +1,6 @@
 package cubetest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // The limits that promises.md documents.
@@ -26,16 +26,12 @@ const (
 // TestSlowMachines pauses and slows machines at random, within the documented limits, while new versions roll out. No
 // healthy instance may be replaced, and no deployment may fail. With even seeds, the leader may not change either.
 func TestSlowMachines(t *testing.T) {
-	first := cmp.Or(*firstSeed, 1+rand.Uint64N(1e9))
-	for seed := first; seed < first+*seeds; seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			memnet.Bubble(t, func(t *testing.T) { slowHistory(t, seed) })
-		})
-	}
+	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 200}, func(t *testing.T, seed uint64) {
+		memnet.Bubble(t, func(t *testing.T) { slowHistory(t, seed) })
+	})
 }
 
 func slowHistory(t *testing.T, seed uint64) {
-	t.Logf("to repeat: go test ./internal/cubetest -run SlowMachines -seeds 1 -seed %d", seed)
 	var c *Cluster
 	switch seed % 3 {
 	case 0:

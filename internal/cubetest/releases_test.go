@@ -12,6 +12,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestCarelessReleases searches for ways to run other code than a version names. Tags move, some of them to broken
@@ -26,7 +27,9 @@ import (
 //
 // See TestCarelessOperator for the seeds.
 func TestCarelessReleases(t *testing.T) {
-	search(t, 4, func(t *testing.T, seed uint64) { withReleaser(t, seed, (*releaser).history) })
+	tier.Search(t, tier.Seeds{Short: 1, CI: 4, Long: 200}, func(t *testing.T, seed uint64) {
+		withReleaser(t, seed, (*releaser).history)
+	})
 }
 
 // releaser is an operator who ships the job shop.

@@ -22,6 +22,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -178,7 +179,7 @@ func (c tokenCluster) liveHeap(t *testing.T) int {
 
 func (c tokenCluster) joinFlood(t *testing.T) {
 	const from, senders, kept = "127.0.131.4", 4, 10
-	count, before := edition(2000, 10_000), c.liveHeap(t)
+	count, before := tier.Size(2000, 10_000), c.liveHeap(t)
 	var flood sync.WaitGroup
 	var busy atomic.Int64
 	for range senders {

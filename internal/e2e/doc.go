@@ -5,7 +5,5 @@
 // of Linux namespaces and have their own Docker engines. With -v, the routing tests print the measured latencies. To
 // run them at full length:
 //
-//	go test -tags integration ./internal/e2e -run TestRouting -v -timeout 1h -parallel 1 -full
-//
-// 'make test-long' runs the other tests that have a full size.
+//	go test -tags integration,long ./internal/e2e -run TestRouting -v -timeout 1h -parallel 1
 package e2e

@@ -26,6 +26,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/ociarchive/archivetest"
+	"cube/internal/tier"
 )
 
 // maxPushMemory limits the memory of the CLI and the agent during a push, whatever the size of the archive.
@@ -122,7 +123,7 @@ func randomImage(t *testing.T, size int64) (layer api.Blob, archive func(io.Writ
 // TestResumeImagePush cuts the connection after 60% of a layer. Only the interrupted chunk may be sent again.
 func TestResumeImagePush(t *testing.T) {
 	t.Parallel()
-	layer, archive := randomImage(t, edition[int64](36<<20, 2<<30))
+	layer, archive := randomImage(t, tier.Size[int64](36<<20, 2<<30))
 	node := bootMachine(t, "vm")
 	agent := newSoloAgent(t, node, "127.0.0.1", "-config",
 		write(t, "agent.hcl", "server {\nimage_store_size = \"3GiB\"\n}")).boot()
@@ -237,8 +238,8 @@ func TestBadImagesAreRefused(t *testing.T) {
 			return tar.Header{Name: fmt.Sprint(i)}
 		})},
 		// The short bomb exceeds maxPushMemory, but not the size limit for archives.
-		{"gzip bomb", edition("is corrupt", "expands to more than 10"),
-			fromBytes(archivetest.Tar(t, "layer", string(gzipBomb(t, edition(200, 20<<10))),
+		{"gzip bomb", tier.Size("is corrupt", "expands to more than 10"),
+			fromBytes(archivetest.Tar(t, "layer", string(gzipBomb(t, tier.Size(200, 20<<10))),
 				"config", string(image.Content[image.Digest()]),
 				"manifest.json", `[{"Config": "config", "RepoTags": ["web:1"]}]`))},
 	} {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 )
 
 // binary and helloBinary are the paths of the programs that TestMain builds.
@@ -25,16 +26,6 @@ var binary, helloBinary string
 // programsVariable is set in the copies of this process that onOwnMachine starts. It names the directory with the
 // programs.
 const programsVariable = "CUBE_TEST_PROGRAMS"
-
-var fullSize = flag.Bool("full", false, "run the long tests at full size; see 'make test-long'")
-
-// edition chooses between the short and full sizes for a long-running test.
-func edition[T any](short, full T) T {
-	if *fullSize {
-		return full
-	}
-	return short
-}
 
 func TestMain(m *testing.M) {
 	if err := runTests(m); err != nil {
@@ -103,8 +94,7 @@ func onOwnMachine(t *testing.T) bool {
 	defer m.halt()
 	// A shell starts background jobs with SIGINT ignored, and the programs under test would inherit that.
 	cmd := m.command("env", "--default-signal", "--chdir", dir, self, "-test.v", "-test.run", selectTest(t),
-		"-test.parallel=100", fmt.Sprint("-test.timeout=", edition(20*time.Minute, time.Hour)),
-		fmt.Sprint("-full=", *fullSize))
+		"-test.parallel=100", fmt.Sprint("-test.timeout=", tier.Size(20*time.Minute, time.Hour)))
 	cmd.Env = append(cmd.Env, programsVariable+"="+filepath.Dir(binary), cgroupVariable+"="+m.cgroup, "TMPDIR="+temp)
 	out := &lockedBuffer{}
 	cmd.Stdout, cmd.Stderr = out, out

@@ -18,6 +18,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -59,7 +60,7 @@ func TestOwnScheduler(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	pieces := edition(30, 100)
+	pieces := tier.Size(30, 100)
 	file, f := buildScheduler(t), newFleet(t)
 	f.does("run", "-detach", "-namespace", "lab", "-var", fmt.Sprint("pieces=", pieces), file)
 	f.awaitRuns("lab:piece", pieces/3, api.JobComplete)
@@ -87,7 +88,7 @@ func TestJobArray(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	count, f := edition(12, 50), newAlone(t, "127.0.0.1")
+	count, f := tier.Size(12, 50), newAlone(t, "127.0.0.1")
 	events := exec.CommandContext(t.Context(), "docker", "events", "--since", "1", "--filter", "label=cube.task=array",
 		"--filter", "event=start", "--filter", "event=die", "--format", "{{.Action}}")
 	var actions lockedBuffer

@@ -14,6 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -42,7 +43,7 @@ func TestProductionLosesAMachine(t *testing.T) {
 	leader := func() string {
 		return ask("operator", "raft", "list-peers", "-t", "{{range .}}{{if .Leader}}{{.Name}}{{end}}{{end}}")
 	}
-	ask("task", "exec", "shop/db", "--", "pgbench", "-U", "postgres", "-iq", "-s", edition("2", "68"), "shop")
+	ask("task", "exec", "shop/db", "--", "pgbench", "-U", "postgres", "-iq", "-s", tier.Size("2", "68"), "shop")
 	t.Log(ask("volume", "backup", "now", "data"))
 	victim := leader()
 	if ask("volume", "list", "-t", "{{range .}}{{if .Claims}}{{.NodeName}}{{end}}{{end}}") != victim {

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && long
 
 package e2e
 
@@ -19,6 +19,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"cube/internal/tier"
 )
 
 // TestRoutingUnderAttack sends hostile requests to an edge. Other clients of the same route must not notice.
@@ -137,7 +139,7 @@ func (r *routing) hugeHeaders(t *testing.T, to *target) {
 func (r *routing) slowHeaders(t *testing.T, to *target) {
 	edge := r.edgeOn(r.edges[0])
 	before := edge.memory(t)
-	conns := make([]net.Conn, edition(2000, 5000))
+	conns := make([]net.Conn, tier.Size(2000, 5000))
 	for i := range conns {
 		conns[i] = r.router.connect(t, "tcp", to.address)
 		fmt.Fprintf(conns[i], "GET /work HTTP/1.1\r\nHost: %s\r\nX-Slow: ", to.host)

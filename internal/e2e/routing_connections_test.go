@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"cube/api"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -86,7 +87,7 @@ func (r *routing) streamDuringDrain(t *testing.T) {
 	transport := &http.Transport{DialContext: r.router.dial, Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(t.Context(), edition(5*time.Minute, 15*time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Size(5*time.Minute, 15*time.Minute))
 	defer cancel()
 	open := func() (io.WriteCloser, *http.Response) {
 		body, input := io.Pipe()
@@ -114,7 +115,7 @@ func (r *routing) streamDuringDrain(t *testing.T) {
 			echoes(t, input, response.Body)
 		}
 	}
-	talk(edition(time.Millisecond, 10*time.Minute))
+	talk(tier.Size(time.Millisecond, 10*time.Minute))
 
 	r.does("node", "drain", "-detach", old.NodeName)
 	r.awaitInstance(old, "told to stop", func(now *api.Allocation) bool { return now.Desired == api.DesiredStop })

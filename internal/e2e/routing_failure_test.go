@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -156,11 +157,11 @@ func TestRoutingWithoutServers(t *testing.T) {
 	r.responds(http.StatusOK, 20*time.Second, byName)
 	r.servers[0].end(t, syscall.SIGKILL)
 
-	r.withoutLoss(append(r.outside(w, loadPath), byName), func(l *load) { l.next(loadRate * edition(2, 300)) })
+	r.withoutLoss(append(r.outside(w, loadPath), byName), func(l *load) { l.next(loadRate * tier.Size(2, 300)) })
 	var d death
 	r.underLoad(r.outside(w, loadPath), func(l *load) {
 		d = r.killUnderLoad(l, placedOn(instances, "n1")[0])
-		l.next(loadRate * edition(5, 330))
+		l.next(loadRate * tier.Size(5, 330))
 	}, func(a *answer) bool { return r.lostIn(d, a) })
 	byName.must(t, http.MethodPost)
 
@@ -175,29 +176,6 @@ func TestRoutingWithoutServers(t *testing.T) {
 		r.awaitNodes()
 		r.deploy(workload{name: "later"})
 	})
-}
-
-// TestRoutingAfterRestore checks that the edges accept a state that is older than their tables.
-func TestRoutingAfterRestore(t *testing.T) {
-	t.Parallel()
-	r := newRouting(t)
-	w, later := workload{name: "web", count: 2}, workload{name: "later"}
-	r.deploy(w)
-	caller := r.deploy(workload{name: "caller", task: on("n3")})[0]
-	snapshot := filepath.Join(t.TempDir(), "cube.snap")
-	r.does("operator", "backup", "save", snapshot)
-	r.replace(&w)
-	r.deploy(later)
-	r.responds(http.StatusOK, 20*time.Second, r.calling(caller, w.name), r.calling(caller, later.name))
-
-	r.does("operator", "backup", "restore", "-yes", snapshot)
-	r.responds(http.StatusNotFound, 50*time.Second, r.outside(later, "/work?")...)
-	r.awaitUnknown(caller, later.name)
-	instances := r.serving(w)
-	answers := r.withoutLoss(append(r.outside(w, loadPath), r.calling(caller, w.name)), func(l *load) { l.next(100) })
-	if stray := those(answers, func(a *answer) bool { return !includes(instances, a.Instance) }); len(stray) > 0 {
-		t.Errorf("the restored state doesn't know this instance: %s", stray[0])
-	}
 }
 
 // TestRoutingDuringAgentRestart restarts and upgrades the agent of an edge node. Routes and names must keep working.

@@ -17,6 +17,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -303,14 +304,14 @@ func (g guest) memory(t *testing.T) int {
 	return kib
 }
 
-// measured logs a measurement, and fails the test if it is ten times the goal. Only the full edition has the machine to
+// measured logs a measurement, and fails the test if it is ten times the goal. Only a long test has the machine to
 // itself. Beside other tests, a process may not run for seconds, so there a time only shows whether something hangs.
 func measured[T int | time.Duration](t *testing.T, what string, got, goal T) {
 	t.Helper()
 	t.Logf("%s: %v (goal: %v)", what, got, goal)
 	limit := 10 * goal
 	if _, isTime := any(got).(time.Duration); isTime {
-		limit = max(limit, T(edition(30*time.Second, 0)))
+		limit = max(limit, T(tier.Size(30*time.Second, 0)))
 	}
 	if got > limit {
 		t.Errorf("%s is over its limit of %v", what, limit)

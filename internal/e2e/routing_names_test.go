@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"cube/api"
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -214,7 +214,7 @@ func (r *routing) externalNames(t *testing.T) {
 	caller := r.deploy(workload{name: "crawler"})[0]
 	lookup := r.direct(caller, "")
 	defer lookup.closeIdle()
-	for i := range edition(1000, 5000) {
+	for i := range tier.Size(1000, 5000) {
 		lookup.path = fmt.Sprintf("/lookup?name=host%d.example.com", i)
 		if a := lookup.send(http.MethodGet, ""); a.text != "192.0.2.1" {
 			t.Fatalf("%s: %q, %v", lookup.path, a.text, a.err)
@@ -257,33 +257,4 @@ func (r *routing) randomNames(t *testing.T) {
 		t.Error("that is more than 100 a second")
 	}
 	measured(t, "growth of the edge in KiB", edge.memory(t)-before, 5000)
-}
-
-// TestRoutingBesideNodeSoftware runs nodes alongside other software: a resolver at systemd-resolved's address, a DNS
-// server listening on all addresses, and a firewall.
-func TestRoutingBesideNodeSoftware(t *testing.T) {
-	t.Parallel()
-	r := newRouting(t)
-	for i, listen := range []string{"127.0.0.53:53", "0.0.0.0:53"} {
-		r.scenario("DNS server on "+listen, func(r *routing, t *testing.T) {
-			node := r.clients[i]
-			node.end(t, syscall.SIGTERM)
-			node.host.sh(t, "%s edge stop -data-dir %s", binary, node.dir)
-			startUpstreamDNS(t, node.host, listen, "192.0.2.53")
-			node.host.sh(t, "echo nameserver 127.0.0.53 >/run/resolv.test")
-			node.start(t)
-			r.awaitNodes()
-			caller := r.deploy(workload{name: node.name, task: on(node.name)})[0]
-			if got := r.resolve(caller, "intranet.example.com"); got != "192.0.2.53" {
-				t.Errorf("the external name leads to %s", got)
-			}
-			r.responds(http.StatusOK, 20*time.Second, r.calling(caller, caller.Job))
-		})
-	}
-	r.scenario("firewall", func(r *routing, t *testing.T) {
-		node := r.clients[2]
-		node.host.sh(t, "iptables -A INPUT -i cube0 -m conntrack --ctstate NEW -j DROP")
-		caller := r.deploy(workload{name: "blocked", task: on(node.name)})[0]
-		r.responds(http.StatusOK, 20*time.Second, r.calling(caller, caller.Job))
-	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"cube/agent/server/certificates/certtest"
 	"cube/api"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -153,7 +154,7 @@ func (r *routing) canaryShare(t *testing.T) {
 		// After a stall, an edge may briefly avoid the canary, so take another sample. Retrying can't hide a share that
 		// is really wrong.
 		waittest.Eventually(r.t, "the canary gets its share", time.Minute, func() error {
-			sample := l.next(edition(3000, 20000))
+			sample := l.next(tier.Size(3000, 20000))
 			n := float64(len(sample))
 			share := float64(len(those(sample, toCanary))) / n
 			t.Logf("the canary got %.2f%% of %d requests", 100*share, len(sample))

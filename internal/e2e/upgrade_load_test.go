@@ -16,6 +16,7 @@ import (
 	"cube/api/rest"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -55,7 +56,7 @@ func upgradeUnderLoad(t *testing.T, next string, serversFirst bool) {
 
 	t.Logf("%d writes, the slowest took %s (goal: %s)", len(w.acknowledged), w.slowest.Round(time.Millisecond),
 		slowestWriteGoal)
-	if len(w.acknowledged) == 0 || w.slowest >= edition(10*slowestWriteGoal, slowestWriteGoal) {
+	if len(w.acknowledged) == 0 || w.slowest >= tier.Size(10*slowestWriteGoal, slowestWriteGoal) {
 		t.Errorf("writes stalled, most recently with: %v", w.lastErr)
 	}
 	for i, p := range u.servers {

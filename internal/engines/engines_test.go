@@ -4,8 +4,9 @@ package engines
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,7 +16,17 @@ import (
 	"cube/internal/hello/helloimage"
 )
 
-var cubeBinary = flag.String("cube", "", "absolute `path` of the binary to test")
+// cubeBinary returns the absolute path of the binary to test.
+func cubeBinary(t *testing.T) string {
+	path, err := filepath.Abs("../../bin/cube")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(path); err != nil {
+		t.Fatalf("%v: run 'make build'", err)
+	}
+	return path
+}
 
 const (
 	classicStore    = `exec dockerd --host=$DOCKER_HOST`
@@ -49,9 +60,6 @@ type suite struct {
 }
 
 func TestEngines(t *testing.T) {
-	if *cubeBinary == "" {
-		t.Fatal("missing flag -cube: run 'make test-long'")
-	}
 	s := &suite{shared: t.TempDir()}
 	if _, err := helloimage.Binary(t.Context(), s.shared); err != nil {
 		t.Fatal(err)

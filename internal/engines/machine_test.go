@@ -60,7 +60,8 @@ func boot(t *testing.T, e engine, shared string) *machine {
 		"--security-opt=apparmor=unconfined", "--security-opt=seccomp=unconfined",
 		"--security-opt=systempaths=unconfined", "--cgroupns=private", "--tmpfs=/run:exec",
 		"--volume=/var/lib/docker", "--volume=/var/lib/containers", "--volume="+shared+":/shared",
-		"--volume="+*cubeBinary+":/usr/local/bin/cube:ro", "--workdir=/src", "--env=DOCKER_HOST=unix:///shared"+socket,
+		"--volume="+cubeBinary(t)+":/usr/local/bin/cube:ro", "--workdir=/src",
+		"--env=DOCKER_HOST=unix:///shared"+socket,
 		"cube/engine-machine:"+e.release, "sh", "-ec", nestCgroups+e.start)
 	if err != nil {
 		t.Fatal(err)

@@ -184,9 +184,12 @@ func TestSleeps(t *testing.T) {
 // TestSkips finds tests that can skip themselves, because a skipped test looks as if it had passed.
 func TestSkips(t *testing.T) {
 	for _, s := range tree(t) {
+		if s.pkg == "internal/tier" {
+			continue
+		}
 		for _, call := range slices.Concat(selectors(s, "t"), selectors(s, "b"), selectors(s, "tb")) {
 			if slices.Contains([]string{"Skip", "Skipf", "SkipNow"}, call.Sel.Name) {
-				t.Errorf("%s:%d: a test may not skip itself: give its file a build tag (see .github/CONTRIBUTING.md)",
+				t.Errorf("%s:%d: a test may not skip itself: call tier.Slow, or give its file a build tag (see .github/CONTRIBUTING.md)",
 					s.path, s.line(call))
 			}
 		}

@@ -3,5 +3,5 @@
 // does I/O. A simulated day takes milliseconds, so one run can cover thousands of days. If the test finds a bug, add a
 // regression test to the affected package.
 //
-//	go test ./internal/lifecycle -seeds 10000 -seed 2
+//	go test ./internal/lifecycle -rapid.checks 10000
 package lifecycle

@@ -14,12 +14,6 @@ import (
 	"cube/fsm"
 )
 
-var (
-	seeds = flag.Int("seeds", 200, "number of histories in TestAnyLife")
-	seed  = flag.Uint64("seed", 1,
-		"seed of the histories; fixed, so that a build only fails because of a change")
-)
-
 // TestAnyLife runs random histories through the state, the scheduler and the leader's loops. They include submissions,
 // scaling, user requests, failures, health changes, lost nodes, drains, preemptions, rebalances, launches, late reports
 // and leader changes.
@@ -28,7 +22,8 @@ var (
 // interrupt more than it is allowed to. An idle leader must not have missed any work. At the end, all jobs must be in
 // their desired state.
 func TestAnyLife(t *testing.T) {
-	checkHistories(t, *seeds, func(t *rapid.T) {
+	doubleChecks(t)
+	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		w.runWithoutFaults(3, time.Second) // the nodes register
 		w.begin()
@@ -47,15 +42,17 @@ func TestAnyLife(t *testing.T) {
 	})
 }
 
-func checkHistories(t *testing.T, count int, history func(*rapid.T)) {
-	t.Logf("to repeat: go test ./internal/lifecycle -seeds %d -seed %d", *seeds, *seed)
-	for name, value := range map[string]string{"rapid.checks": strconv.Itoa(count),
-		"rapid.seed": strconv.FormatUint(*seed, 10)} {
-		if err := flag.Set(name, value); err != nil {
+// doubleChecks gives a test twice as many random cases as the other property tests.
+func doubleChecks(t *testing.T) {
+	checks := flag.Lookup("rapid.checks").Value.(flag.Getter)
+	set := func(n int) {
+		if err := checks.Set(strconv.Itoa(n)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	rapid.Check(t, history)
+	usual := checks.Get().(int)
+	set(2 * usual)
+	t.Cleanup(func() { set(usual) })
 }
 
 // converge ends all faults and checks that all jobs reach their desired state.

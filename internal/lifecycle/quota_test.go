@@ -13,7 +13,7 @@ import (
 // TestAnyLifeWithQuota is like TestAnyLife, with a small quota that changes now and then. Once the quota is removed,
 // all jobs must reach their desired state.
 func TestAnyLifeWithQuota(t *testing.T) {
-	checkHistories(t, max(1, *seeds/2), func(t *rapid.T) {
+	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		w.runWithoutFaults(3, time.Second)
 		w.begin()

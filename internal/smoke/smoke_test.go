@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
@@ -23,6 +24,7 @@ const patience = 2 * time.Minute
 // TestFourCommands uses a configuration file for each agent. It gives the agent an address and a directory of its own,
 // because the developer may be running a cluster on this machine.
 func TestFourCommands(t *testing.T) {
+	tier.DependsOn(t, "cube", "cube/internal/hello")
 	network := fmt.Sprintf("127.%d.%d.", 1+rand.N(254), rand.N(256))
 	s := newShell(t, network+"1")
 	hello, err := helloimage.Binary(t.Context(), s.dir)

@@ -15,6 +15,7 @@ import (
 	"cube/client/driver/cgroup"
 	"cube/client/driver/drivertest"
 	"cube/internal/hello/helloimage"
+	"cube/internal/tier"
 )
 
 // helloVariable is the environment variable that contains the path of the program that test instances run.
@@ -79,6 +80,7 @@ func command(p drivertest.Program) []string {
 }
 
 func TestContract(t *testing.T) {
+	tier.DependsOn(t, "cube/internal/hello")
 	drivertest.Run(t, drivertest.Harness{
 		Engine: func(t *testing.T) drivertest.Open {
 			dir := t.TempDir()

@@ -4,8 +4,6 @@ package web
 
 import (
 	"bufio"
-	"cmp"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -22,13 +20,12 @@ import (
 	"time"
 
 	"cube/internal/lib/model"
+	"cube/internal/tier"
 	"cube/internal/waittest"
 )
 
-var (
-	seedFlag   = flag.Uint64("seed", 0, "the seed of TestRealBackends; 0 picks one")
-	probesFlag = flag.Int("probes", 1200, "the number of requests that TestRealBackends generates for each backend")
-)
+// probesPerSeed is the number of requests that TestRealBackends generates for each backend.
+const probesPerSeed = 1200
 
 // The programs in testdata/backends answer /admin and /api/staff with the restricted page.
 const (
@@ -37,18 +34,19 @@ const (
 )
 
 func TestRealBackends(t *testing.T) {
-	seed := cmp.Or(*seedFlag, rand.Uint64())
-	t.Logf("to repeat: go test -tags integration ./client/edge/web -run TestRealBackends -seed %d -probes %d", seed,
-		*probesFlag)
-	for i, b := range startBackends(t) {
-		t.Run(b.name, func(t *testing.T) { searchForBypass(t, b, generator{rand.New(rand.NewPCG(seed, uint64(i)))}) })
-	}
+	backends := startBackends(t)
+	tier.Search(t, tier.Seeds{Short: 1, CI: 1, Long: 20}, func(t *testing.T, seed uint64) {
+		for i, b := range backends {
+			g := generator{rand.New(rand.NewPCG(seed, uint64(i)))}
+			t.Run(b.name, func(t *testing.T) { searchForBypass(t, b, g) })
+		}
+	})
 }
 
 func searchForBypass(t *testing.T, b backend, g generator) {
 	edges := edgesFor(t, b)
 	var disguised, served, bypasses int
-	for range *probesFlag {
+	for range probesPerSeed {
 		p := g.probe()
 		if p.sendHTTP1(t, b.address) == restrictedPage && !strings.HasPrefix(p.target, "/admin") &&
 			!strings.HasPrefix(p.target, "/api/staff") {
@@ -70,7 +68,7 @@ func searchForBypass(t *testing.T, b backend, g generator) {
 	}
 	t.Logf("without an edge, %d disguised requests got the restricted page; with one, %d got the open page",
 		disguised, served)
-	if min(disguised, served) < *probesFlag/50 {
+	if min(disguised, served) < probesPerSeed/50 {
 		t.Error("that is too few to prove anything")
 	}
 }
