@@ -131,7 +131,7 @@ func (a *Agent) learnAsServer(ctx context.Context) {
 		}
 		asked = slices.Clone(servers)
 		due = time.Now().Add(sourceInterval)
-		if newcomer || !led && !a.askSource(ctx, servers) { // By now, a stranger may have the address in -join.
+		if newcomer || (!led && !a.askSource(ctx, servers)) { // By now, a stranger may have the address in -join.
 			for _, ip := range gossip.Resolve(ctx, a.cfg.Join) {
 				servers = append(servers, netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
 			}

@@ -122,7 +122,7 @@ func probeWrites(dir string, sync bool) (time.Duration, error) {
 	block := make([]byte, 4096)
 	rand.Read(block) // Some file systems don't store zeros.
 	var samples []time.Duration
-	for began := time.Now(); len(samples) == 0 || len(samples) < syncSamples && time.Since(began) < syncBudget; {
+	for began := time.Now(); len(samples) == 0 || (len(samples) < syncSamples && time.Since(began) < syncBudget); {
 		start := time.Now()
 		if _, err := file.WriteAt(block, 0); err != nil || !sync {
 			return 0, writeFailure(dir, err)

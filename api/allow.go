@@ -18,14 +18,14 @@ const maxAllowEntries = 64
 // Allows reports whether a caller may connect to a port that has this list. owner is the port's job.
 func (l AllowList) Allows(owner string, caller SlotName) bool {
 	own, callers := NamespaceOf(owner), NamespaceOf(caller.Job)
-	if caller.Job == owner || l == nil && callers == own {
+	if caller.Job == owner || (l == nil && callers == own) {
 		return true
 	}
 	return slices.ContainsFunc(l, func(entry string) bool {
 		job, task := ResolveAllowEntry(owner, entry)
 		return entry == "*" || job == QualifiedName(callers, "*") ||
 			job == QualifiedName(RootNamespace(callers), "*") ||
-			job == caller.Job && (task == "" || task == caller.Task)
+			(job == caller.Job && (task == "" || task == caller.Task))
 	})
 }
 
@@ -81,7 +81,7 @@ func validAllowEntry(entry string) bool {
 		return CheckName(namespace) == nil
 	}
 	job, task, hasTask := strings.Cut(entry, "/")
-	return entry == "*" || CheckQualifiedName(job) == nil && (!hasTask || CheckName(task) == nil)
+	return entry == "*" || (CheckQualifiedName(job) == nil && (!hasTask || CheckName(task) == nil))
 }
 
 // SlotName identifies the caller of a port. A run that another job has launched has the name of that job.

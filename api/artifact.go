@@ -173,7 +173,7 @@ func (a Artifact) Check() error {
 
 func (a Artifact) checkURL() error {
 	switch u, err := url.Parse(a.Source); {
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "":
+	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "":
 		return errorAt("source", "source must be a local path, or a valid http:// or https:// URL")
 	case u.User != nil:
 		return errorAt("source", "source must not contain a login, which every reader of the job would see: download the file, and use its local path")

@@ -97,7 +97,7 @@ func (l *BackupList) newestOfEach(selected func(cluster string) bool) (found []B
 	var seen []Backup
 	for _, b := range l.Backups {
 		own := b.Cluster == l.Cluster
-		if !selected(b.Cluster) || own && b.Foreign {
+		if !selected(b.Cluster) || (own && b.Foreign) {
 			continue
 		}
 		same := func(f Backup) bool { return f.Cluster == b.Cluster && (own || f.Ancestry.Equal(b.Ancestry)) }
@@ -119,5 +119,5 @@ const takeoverPeriod = 24 * time.Hour
 // outlives reports whether b's cluster is the real one, given the last backup of a copy that stopped writing earlier.
 func (b Backup) outlives(last Backup) bool {
 	forked := b.Ancestry.ForkedAt(last.Ancestry)
-	return forked.IsZero() || !last.Verified.After(forked) && b.Verified.Sub(forked) >= takeoverPeriod
+	return forked.IsZero() || (!last.Verified.After(forked) && b.Verified.Sub(forked) >= takeoverPeriod)
 }

@@ -22,7 +22,7 @@ func TestLatestBackup(t *testing.T) {
 			list.Backups = append(list.Backups, Backup{Name: name, Cluster: name[:3], Jobs: strings.Count(name, "*")})
 		}
 		b, err := list.Latest()
-		if err == nil && b.Name != want || err != nil && !strings.HasPrefix(err.Error(), want) {
+		if (err == nil && b.Name != want) || (err != nil && !strings.HasPrefix(err.Error(), want)) {
 			t.Errorf("%q: got %q, %v, want %q", names, b.Name, err, want)
 		}
 	}
@@ -44,7 +44,7 @@ func TestLatestBackupAmongCopiesOfACluster(t *testing.T) {
 		"two successors":             {[]Backup{by("a", 99, at(5)), by("b", 98, at(6)), by("old", 4)}, ""},
 	} {
 		b, err := (&BackupList{Cluster: "new", Backups: c.backups}).Latest()
-		if b.Name != c.want || c.want == "" && CodeOf(err) != CodeAmbiguous {
+		if b.Name != c.want || (c.want == "" && CodeOf(err) != CodeAmbiguous) {
 			t.Errorf("%s: got %q, %v, want %q", story, b.Name, err, c.want)
 		}
 	}

@@ -279,7 +279,7 @@ func (c *Check) validateTimes() error {
 //
 // For a task with an image check, they apply if the image has no HEALTHCHECK, and only to routed or exposed ports.
 func (t *Task) DefaultChecks(jobType JobType) (checks []Check) {
-	if len(t.Checks) > 0 && !t.HasImageCheck() || jobType.Completes() {
+	if (len(t.Checks) > 0 && !t.HasImageCheck()) || jobType.Completes() {
 		return nil
 	}
 	ports := t.tcpPorts()

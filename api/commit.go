@@ -20,7 +20,7 @@ type Commit struct {
 func (c *Commit) Check() error {
 	switch {
 	case c == nil:
-	case len(c.Hash) != 40 && len(c.Hash) != 64 || strings.Trim(c.Hash, "0123456789abcdef") != "":
+	case (len(c.Hash) != 40 && len(c.Hash) != 64) || strings.Trim(c.Hash, "0123456789abcdef") != "":
 		return Errorf(CodeInvalid, "invalid commit hash %.80q: use the output of 'git rev-parse HEAD'", c.Hash)
 	case len(c.Subject) > MaxCommitSubject || strings.ContainsFunc(c.Subject, unicode.IsControl):
 		return Errorf(CodeInvalid, "the commit's subject must be one line of at most %d bytes", MaxCommitSubject)

@@ -198,7 +198,7 @@ func (d differ) pairs(field, name string, a, b reflect.Value) *Diff {
 	for _, k := range slices.Compact(keys) {
 		old, new := x[k], y[k]
 		differs := old != new
-		if field == "Env" && d.secrets[k] || field == "SensitiveValues" {
+		if (field == "Env" && d.secrets[k]) || field == "SensitiveValues" {
 			old, new = redact(old), redact(new)
 		}
 		d.value(out, k, old, new, differs)
@@ -290,7 +290,7 @@ func isHeaderField(t reflect.Type, field string) bool {
 	case reflect.TypeFor[Expose]():
 		return field == "Listen"
 	}
-	return labelField(t) == field && field != "" || t == reflect.TypeFor[TaskPart]() && field == "Kind"
+	return (labelField(t) == field && field != "") || (t == reflect.TypeFor[TaskPart]() && field == "Kind")
 }
 
 // labelField returns the name of the field that holds the block's label, or "" if the block has no label.
@@ -501,8 +501,8 @@ func fieldName(name string) string {
 	var b strings.Builder
 	runes := []rune(strings.ReplaceAll(name, "IPv6", "Ipv6"))
 	for i, r := range runes {
-		if unicode.IsUpper(r) && i > 0 && (unicode.IsLower(runes[i-1]) || i+1 < len(runes) &&
-			unicode.IsLower(runes[i+1])) {
+		if unicode.IsUpper(r) && i > 0 && (unicode.IsLower(runes[i-1]) || (i+1 < len(runes) &&
+			unicode.IsLower(runes[i+1]))) {
 			b.WriteByte('_')
 		}
 		b.WriteRune(unicode.ToLower(r))
@@ -541,5 +541,5 @@ func firstValid(a, b reflect.Value) reflect.Value {
 }
 
 func isStruct(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct || t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct
+	return t.Kind() == reflect.Struct || (t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct)
 }

@@ -65,7 +65,7 @@ func (d Disconnect) validate() error {
 	switch {
 	case d.IsZero():
 		return nil
-	case d.LostAfter < 0 || d.LostAfter > 0 && d.LostAfter < time.Second || d.LostAfter > MaxLostAfter:
+	case d.LostAfter < 0 || (d.LostAfter > 0 && d.LostAfter < time.Second) || d.LostAfter > MaxLostAfter:
 		return errorAt("lost_after", "lost_after must be between 1s and 1 year, got %s; remove it to replace instances as soon as their node goes down", brief.Duration(d.LostAfter))
 	case !slices.Contains(ReconcileModes(), d.Reconcile):
 		return notOneOf("reconcile", d.Reconcile, ReconcileModes()...)

@@ -70,7 +70,8 @@ func hasDockerForm(option, entry string) (form string, ok bool) {
 	switch option {
 	case "network_mode":
 		task, shares := strings.CutPrefix(entry, modeTask)
-		return `"host", "none" or "task:NAME"`, entry == ModeHost || entry == ModeNone || shares && CheckName(task) == nil
+		return `"host", "none" or "task:NAME"`, entry == ModeHost || entry == ModeNone ||
+			(shares && CheckName(task) == nil)
 	case "pid_mode", "userns_mode", "uts_mode":
 		return oneOf(ModeHost)
 	case "cgroupns_mode":

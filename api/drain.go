@@ -159,7 +159,7 @@ func (n *Node) Evicts(t JobType) bool {
 
 // Drains reports whether the drain applies to jobs of type t.
 func (d *Drain) Drains(t JobType) bool {
-	return !d.IgnoreSystem || t != JobSystem && t != JobSysbatch
+	return !d.IgnoreSystem || (t != JobSystem && t != JobSysbatch)
 }
 
 // AwaitsReboot reports whether the node's drain ends when its machine next boots.

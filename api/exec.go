@@ -34,7 +34,7 @@ const maxCopyPath = 4096
 
 func (r *ExecRequest) checkBuiltIn() error {
 	switch {
-	case len(r.Command) > 0 || r.Fresh || r.TTY || r.Port != 0 && r.Copy != nil:
+	case len(r.Command) > 0 || r.Fresh || r.TTY || (r.Port != 0 && r.Copy != nil):
 		return Errorf(CodeInvalid, "Port and Copy cannot be combined with each other, or with Command, Fresh or TTY")
 	case r.User != "":
 		return Errorf(CodeInvalid, "User is only allowed with Command")

@@ -33,7 +33,7 @@ func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now
 // Allows reports whether the grant includes capability c in the given namespace, which may be AllNamespaces.
 func (g *Grant) Allows(c Capability, namespace string) bool {
 	within := g.Namespace == RootNamespace(namespace) || g.Namespace == namespace // A task can be limited to a preview.
-	return g.Role.Has(c) && (g.Namespace == AllNamespaces || within && !c.ClusterWide())
+	return g.Role.Has(c) && (g.Namespace == AllNamespaces || (within && !c.ClusterWide()))
 }
 
 // Summary returns a phrase such as "viewer in namespace shop".

@@ -52,7 +52,7 @@ func ParseImageRef(image string) (ImageRef, error) {
 	name, digest, pinned := strings.Cut(strings.TrimPrefix(image, ClusterImagePrefix), "@")
 	name, tag, tagged := strings.Cut(name, ":")
 	r.Name, r.Tag, r.Digest = name, tag, digest
-	if tagged && tag == "" || pinned && digest == "" {
+	if (tagged && tag == "") || (pinned && digest == "") {
 		return r, invalidImageName(image)
 	}
 	if !tagged && !pinned {

@@ -15,7 +15,8 @@ func RuntimeRoots() []string { return []string{"node", "attr", "meta", "CUBE_"} 
 // IsRuntimeName reports whether name is a variable or secret that only the client can resolve.
 func IsRuntimeName(name string) bool {
 	for _, r := range RuntimeRoots() {
-		if name == r && r != "CUBE_" || strings.HasPrefix(name, r+".") || r == "CUBE_" && strings.HasPrefix(name, r) {
+		if (name == r && r != "CUBE_") || strings.HasPrefix(name, r+".") ||
+			(r == "CUBE_" && strings.HasPrefix(name, r)) {
 			return true
 		}
 	}

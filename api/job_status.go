@@ -79,7 +79,7 @@ func (j *Job) IsArray() bool {
 func (s *JobSummary) endedStatus(j *Job, live int, open bool) string {
 	switch c := &s.Counts; {
 	case j.Type.Completes() && c.Complete == s.Desired &&
-		(s.Desired > 0 || live == 0 && !open): // a job with a count of 0 is also complete
+		(s.Desired > 0 || (live == 0 && !open)): // a job with a count of 0 is also complete
 		return JobComplete
 	case j.Type == JobService && c.Complete > 0 && c.Complete == s.Desired && live == 0:
 		return JobComplete

@@ -67,7 +67,7 @@ type Consent struct {
 // Covers reports whether the user has accepted the loss. A volume's name may have its namespace in front.
 func (c Consent) Covers(l *Loss) bool {
 	return l.Kind != LossSecondWriter && slices.ContainsFunc(c.Loss, func(name string) bool {
-		return name == l.Name || l.Data.Volume != "" && ShortName(name) == l.Name
+		return name == l.Name || (l.Data.Volume != "" && ShortName(name) == l.Name)
 	})
 }
 

@@ -23,7 +23,7 @@ func (n *Network) Complete() error {
 	usable := r.Addr().Is4() && r.Addr().IsPrivate() && AddressAt(r, PrefixSize(r)-1).IsPrivate()
 	for _, text := range []string{DefaultNetworkRange, "100.64.0.0/10"} {
 		p := netip.MustParsePrefix(text)
-		usable = usable || p.Contains(r.Addr()) && p.Bits() <= r.Bits()
+		usable = usable || (p.Contains(r.Addr()) && p.Bits() <= r.Bits())
 	}
 	if !usable || r != r.Masked() || r.Bits() > 16 {
 		return Errorf(CodeInvalid,

@@ -311,7 +311,7 @@ func (n *Node) Attribute(name string) (value string, ok bool) {
 // CheckAttribute validates the name of a node attribute.
 func CheckAttribute(name string) error {
 	root, key, dotted := strings.Cut(name, ".")
-	if len(name) > maxKey || !printable(name) || dotted && key == "" {
+	if len(name) > maxKey || !printable(name) || (dotted && key == "") {
 		return fmt.Errorf("invalid attribute %.80q: use a name such as node.name, attr.KEY or meta.KEY", name)
 	}
 	switch {

@@ -83,7 +83,7 @@ func TestCheckDispatch(t *testing.T) {
 		if err != nil {
 			got = fmt.Sprintf("%s %s", CodeOf(err), err)
 		}
-		if c.want == "" && got != "" || !strings.HasPrefix(got, c.want) || strings.Contains(got, "\n") {
+		if (c.want == "" && got != "") || !strings.HasPrefix(got, c.want) || strings.Contains(got, "\n") {
 			t.Errorf("%.80q: got %.120q, want %q", fmt.Sprint(c.request), got, c.want)
 		}
 	}

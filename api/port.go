@@ -59,7 +59,7 @@ func (t *Task) PublicPorts() (labels []string) {
 
 // Privileged reports whether the port is static, and one on which clients expect the machine's own services or Cube.
 func (p Port) Privileged() bool {
-	return p.Static > 0 && p.Static < 1024 || p.lastStatic() >= firstAgentPort && p.Static <= lastAgentPort
+	return (p.Static > 0 && p.Static < 1024) || (p.lastStatic() >= firstAgentPort && p.Static <= lastAgentPort)
 }
 
 // ServicePort returns the number that other tasks connect to, or 0 if the port has no fixed number.
@@ -108,7 +108,7 @@ func (p Port) lastStatic() int { return p.Static + max(p.Count, 1) - 1 }
 // Collides reports whether two ports of one task need the same static port. They may share it on different addresses,
 // if it leads to the same port in the container, because both are also on the node's private address.
 func (p Port) Collides(o Port) bool {
-	if p.UDP() != o.UDP() || !p.Holds(o.Static) && !o.Holds(p.Static) {
+	if p.UDP() != o.UDP() || (!p.Holds(o.Static) && !o.Holds(p.Static)) {
 		return false
 	}
 	return p.Address == "" || o.Address == "" || p.Address == o.Address ||

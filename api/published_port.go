@@ -50,7 +50,7 @@ const AttributeEdgeYielded = "edge.yielded"
 func (p Port) WebPorts(bind string) (ports []int) {
 	address, _ := netip.ParseAddr(bind)
 	meets := bind == "" || address.IsUnspecified() || p.Address == "" || p.Address == bind ||
-		bind == "127.0.0.1" && p.Address == "::1"
+		(bind == "127.0.0.1" && p.Address == "::1")
 	for _, number := range []int{80, 443} {
 		if meets && p.Published() && !p.UDP() && p.Holds(number) {
 			ports = append(ports, number)
@@ -83,7 +83,7 @@ func (p Port) validateIn(t *Task) error {
 	switch mode := NetworkModeOf(t.Config); {
 	case mode == ModeNone:
 		return errorAt("", `a task with network_mode = "none" cannot have ports`)
-	case mode == ModeHost && (p.Address != "" || p.Public != nil && !*p.Public):
+	case mode == ModeHost && (p.Address != "" || (p.Public != nil && !*p.Public)):
 		return errorAt("", `with network_mode = "host", the program chooses where it listens: remove "address" and "public"`)
 	case mode == ModeHost && p.To != 0 && p.To != p.Static:
 		return errorAt("static", `with network_mode = "host", a port cannot have another number on the node: remove "static"`)

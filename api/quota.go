@@ -177,7 +177,7 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 		return nil
 	}
 	for _, allowed := range *q.Hosts {
-		if allowed == c.Host || IsWildcardHost(allowed) && strings.HasSuffix(c.Host, allowed[1:]) {
+		if allowed == c.Host || (IsWildcardHost(allowed) && strings.HasSuffix(c.Host, allowed[1:])) {
 			return nil
 		}
 	}

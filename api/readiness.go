@@ -51,7 +51,7 @@ const CrashMemory = time.Minute
 
 // Failing reports whether the instance has failed, is unhealthy or keeps restarting.
 func (a *Allocation) Failing(now time.Time) bool {
-	return a.Crashing(now) || !a.Unknown && a.Health == HealthUnhealthy && a.Desired == DesiredRun
+	return a.Crashing(now) || (!a.Unknown && a.Health == HealthUnhealthy && a.Desired == DesiredRun)
 }
 
 // Crashing reports whether the instance has failed or keeps restarting.
@@ -70,7 +70,7 @@ func (s *JobStatus) Instances() []*Allocation {
 	return slices.DeleteFunc(OnePerSlot(s.Allocations, s.Job.Version), func(a *Allocation) bool {
 		task := s.Job.Task(a.Task)
 		return task == nil || a.Slot >= s.Job.Slots(task) ||
-			a.Phase.Terminal() && (a.Desired == DesiredStop || a.Phase == PhaseLost && s.Job.Type.EveryNode())
+			(a.Phase.Terminal() && (a.Desired == DesiredStop || (a.Phase == PhaseLost && s.Job.Type.EveryNode())))
 	})
 }
 
@@ -78,7 +78,7 @@ func (s *JobStatus) Instances() []*Allocation {
 func (s *JobStatus) Surplus() []*Allocation {
 	return slices.DeleteFunc(slices.Clone(s.Allocations), func(a *Allocation) bool {
 		task := s.Job.Task(a.Task)
-		return a.Phase.Terminal() || task != nil && a.Slot < s.Job.Slots(task)
+		return a.Phase.Terminal() || (task != nil && a.Slot < s.Job.Slots(task))
 	})
 }
 

@@ -14,7 +14,7 @@ func (t *Task) MayEnd() bool { return t.Restart.Condition != "" }
 
 // MayComplete reports whether exit code 0 completes an instance of the task. It never does if visitors rely on it.
 func (j *Job) MayComplete(t *Task) bool {
-	return j.Type.Completes() || t.MayEnd() && len(t.Routes)+len(t.Exposes) == 0
+	return j.Type.Completes() || (t.MayEnd() && len(t.Routes)+len(t.Exposes) == 0)
 }
 
 // Awaited reports whether another task depends on the named one with the given condition.

@@ -99,7 +99,8 @@ func (t *Task) RestrictionsHiddenBy(r *Route) (hidden []Route) {
 }
 
 func (r *Route) admitsMoreThan(o *Route) bool {
-	return o.Password != "" && r.Password == "" || o.Auth != "" && r.Auth == "" || len(o.From) > 0 && len(r.From) == 0
+	return (o.Password != "" && r.Password == "") || (o.Auth != "" && r.Auth == "") ||
+		(len(o.From) > 0 && len(r.From) == 0)
 }
 
 func (r *Route) validateAccess() error {

@@ -132,7 +132,7 @@ func (s *RouteClaimSet) Add(claims ...RouteClaim) error {
 		}
 		s.byHost[c.Host] = c
 		wildcard := WildcardFor(c.Host)
-		if have := s.byWildcard[wildcard]; len(have) == 0 || len(have) == 1 && c.foreignTo(have[0]) {
+		if have := s.byWildcard[wildcard]; len(have) == 0 || (len(have) == 1 && c.foreignTo(have[0])) {
 			s.byWildcard[wildcard] = append(have, c)
 		}
 	}

@@ -36,7 +36,7 @@ func (g Gateway) Service(j *Job) string {
 // route's task. An edge can reach every port, so a route could otherwise read from another namespace.
 func (g Gateway) FindPort(ports []ServicePort, owner string, caller SlotName) (label string, ok bool) {
 	for _, p := range ports {
-		if !p.UDP && (p.Label == g.Port || p.At != 0 && strconv.Itoa(int(p.At)) == g.Port) {
+		if !p.UDP && (p.Label == g.Port || (p.At != 0 && strconv.Itoa(int(p.At)) == g.Port)) {
 			return p.Label, p.Allow.Allows(owner, caller)
 		}
 	}
@@ -53,7 +53,7 @@ func (r *Route) validateGateway() error {
 	g := r.Gateway()
 	labels := strings.Split(strings.TrimSuffix(g.Host, "."+Zone), ".")
 	_, err := url.ParseRequestURI(g.Target)
-	validHost := (len(labels) <= 2 || len(labels) <= 5 && strings.HasSuffix(g.Host, "."+Zone)) &&
+	validHost := (len(labels) <= 2 || (len(labels) <= 5 && strings.HasSuffix(g.Host, "."+Zone))) &&
 		!slices.ContainsFunc(labels, func(l string) bool { return CheckName(l) != nil })
 	validPort := g.Port != "" && strings.Trim(g.Port, alphanumerics+"-_") == ""
 	validTarget := err == nil && printable(g.Target) && !strings.ContainsAny(g.Target, " #")

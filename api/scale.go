@@ -121,7 +121,7 @@ func (t *Task) CheckCount(count int, now time.Time) error {
 		return nil
 	}
 	limits, err := t.Scale.LimitsAt(now)
-	if err != nil || count >= limits.Min && count <= limits.Max {
+	if err != nil || (count >= limits.Min && count <= limits.Max) {
 		return err
 	}
 	allowed := fmt.Sprintf("between %d and %d", limits.Min, limits.Max)
@@ -206,7 +206,7 @@ func (s *Scale) validate() error {
 }
 
 func checkTarget(key string, percent, limit float64) error {
-	if percent == 0 || percent >= 1 && percent <= limit {
+	if percent == 0 || (percent >= 1 && percent <= limit) {
 		return nil
 	}
 	return errorAt(key, "%s must be between 1%% and %v%%, got %v%%", key, limit, percent)

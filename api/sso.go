@@ -89,7 +89,7 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 		if err != nil || name == "" || name != escapeClaim(name) || value == "" {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: use CLAIM=VALUE, as in %.40s:groups=dev. In a value, write a comma as %%2C", part, provider)
 		}
-		if strings.Contains(escaped, "*") || name == "email" && value[0] == '@' {
+		if strings.Contains(escaped, "*") || (name == "email" && value[0] == '@') {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards",
 				part)
 		}

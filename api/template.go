@@ -136,7 +136,7 @@ func (t *Task) checkPermissions(f Template) error {
 	switch {
 	case f.Mode != "" && !valid:
 		return errorAt("mode", `invalid mode %.40q: use octal permissions such as "0400"`, f.Mode)
-	case f.Owner != "" && (!isAccount(user) || hasGroup && !isAccount(group)):
+	case f.Owner != "" && (!isAccount(user) || (hasGroup && !isAccount(group))):
 		return errorAt("owner", `invalid owner %.80q: use a user such as "postgres", "999" or "999:999"`, f.Owner)
 	case TraitsOf(t.Driver).Program && f.Owner != "":
 		return errorAt("owner", "the %s driver does not support owner: files belong to the task's user", t.Driver)

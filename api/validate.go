@@ -305,7 +305,7 @@ func (r Restart) validate() error {
 // printable reports whether s is free of control characters that a terminal would interpret.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
-		return r < 0x20 || r == 0x7f || r >= 0x80 && r < 0xa0 ||
+		return r < 0x20 || r == 0x7f || (r >= 0x80 && r < 0xa0) ||
 			r == 0x202e || r == 0xfffd
 	})
 }

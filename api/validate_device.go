@@ -66,7 +66,7 @@ func (c Constraint) validateDevice() error {
 func CheckDeviceAttribute(name string) error {
 	key, ok := strings.CutPrefix(name, "device.")
 	switch {
-	case len(name) > maxKey || !printable(name) || ok && key == "":
+	case len(name) > maxKey || !printable(name) || (ok && key == ""):
 		return fmt.Errorf("invalid attribute %.80q", name)
 	case !ok && !strings.Contains(name, "."):
 		return fmt.Errorf("unknown attribute %.80q; did you mean device.%.80s?", name, name)

@@ -24,7 +24,7 @@ func CheckName(name string) error {
 	}
 	for i := range len(name) {
 		c := name[i]
-		alphanumeric := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
+		alphanumeric := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
 		if !alphanumeric && (c != '-' || i == 0 || i == len(name)-1) {
 			return fmt.Errorf(
 				"must contain only lowercase letters, digits and hyphens, and must not start or end with a hyphen")

@@ -95,7 +95,7 @@ func (r *Route) validateDestination(t *Task) error {
 	if r.Redirect != "" {
 		return r.validateRedirect()
 	}
-	if t.IsUDP(r.Port) || len(t.Ports) > 0 && len(t.tcpPorts()) == 0 {
+	if t.IsUDP(r.Port) || (len(t.Ports) > 0 && len(t.tcpPorts()) == 0) {
 		return errorAt("port", "a route requires a TCP port: use expose for UDP")
 	}
 	return checkPortLabel("a route", r.Port, t.tcpPorts())
@@ -111,7 +111,7 @@ func (r *Route) validateRedirect() error {
 		}
 	}
 	u, err := url.Parse(r.Redirect)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
 		len(r.Redirect) > maxText || strings.ContainsAny(r.Redirect, "?# ") || !printable(r.Redirect) {
 		return errorAt("redirect", "invalid redirect %.80q: use a URL without a query, such as https://example.com",
 			r.Redirect)

@@ -118,7 +118,7 @@ func (r *VolumeRequest) validate(driver string) error {
 
 // agreesWith reports whether one task can have both mounts of a volume.
 func (r *VolumeRequest) agreesWith(o VolumeRequest) bool {
-	return r.Reads() || o.Reads() || r.Access == o.Access && r.Replicated == o.Replicated
+	return r.Reads() || o.Reads() || (r.Access == o.Access && r.Replicated == o.Replicated)
 }
 
 func (r *VolumeRequest) validateFiles(driver string) error {

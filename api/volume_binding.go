@@ -46,7 +46,7 @@ func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b
 // missing from n.
 func (b *VolumeBinding) Allows(n *Node) bool {
 	v := n.Volume(b.Volume)
-	return n.ID == b.NodeID && (v == nil || b.Pending || v.ID == b.Copy && !v.Replaced && !v.Emptied)
+	return n.ID == b.NodeID && (v == nil || b.Pending || (v.ID == b.Copy && !v.Replaced && !v.Emptied))
 }
 
 // Lacks returns the reason the slot cannot run on n, or "" if the binding allows it.

@@ -33,7 +33,7 @@ type VolumeLocation struct {
 // prefixes don't match, because they could collide with other nodes' names.
 func (l VolumeLocation) Matches(id, name string) bool {
 	const shortID = 8
-	return l.Node == "" || l.Node == name || len(l.Node) >= shortID && strings.HasPrefix(id, l.Node)
+	return l.Node == "" || l.Node == name || (len(l.Node) >= shortID && strings.HasPrefix(id, l.Node))
 }
 
 // VolumeOrder is a request to create a volume.
@@ -176,6 +176,6 @@ func (m *VolumeMove) Locks(node string) bool {
 	if m.Backup != nil && m.Stage == MoveSwitched {
 		return node == m.To // The other copy is among its node's ReplacedVolumes.
 	}
-	return node == m.From && (m.Undecided() || m.Stage == MoveSwitched) ||
-		node == m.To && (m.Undecided() || m.Stage == MoveReverting)
+	return (node == m.From && (m.Undecided() || m.Stage == MoveSwitched)) ||
+		(node == m.To && (m.Undecided() || m.Stage == MoveReverting))
 }

@@ -47,7 +47,7 @@ func TestCheckVolumes(t *testing.T) {
 		{"at most 256 volumes are allowed, got 257", make([]NodeVolume, MaxNodeVolumes+1)},
 	} {
 		err := CheckVolumes(c.volumes)
-		if (err == nil) != (c.fault == "") || err != nil && !strings.Contains(err.Error(), c.fault) {
+		if (err == nil) != (c.fault == "") || (err != nil && !strings.Contains(err.Error(), c.fault)) {
 			t.Errorf("%+v: got %v, want %q", c.volumes[:min(2, len(c.volumes))], err, c.fault)
 		}
 	}
@@ -109,7 +109,7 @@ func TestVolumeOrderCheck(t *testing.T) {
 		"must be one of single-w":             {Name: "data", Node: "n1", Access: "rw"},
 	} {
 		if err := o.Check(); (err == nil) != (want == "") ||
-			err != nil && (CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), want)) {
+			(err != nil && (CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%+v: got %v, want %q", o, err, want)
 		}
 	}

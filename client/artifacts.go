@@ -63,7 +63,7 @@ func (c *Client) fetchArtifacts(ctx context.Context, r *launch.Request, t *api.T
 
 // releaseArtifacts removes the links of an ended allocation, whose directory may be kept for months.
 func (c *Client) releaseArtifacts(r *runner.Loop, a *instance.Allocation) {
-	if t := r.Task(a); c.dir == nil || t != nil && len(t.Artifacts) == 0 {
+	if t := r.Task(a); c.dir == nil || (t != nil && len(t.Artifacts) == 0) {
 		return
 	}
 	links := launch.ArtifactLinks(c.dir.Allocation(r.FormatID(a.ID())))

@@ -92,7 +92,7 @@ func (s *session) applyPoll(resp *rpc.PollAnswer, from uint64) {
 	if len(resp.Assignments) > 0 || len(resp.Specs) > 0 {
 		s.runner.Post(func(r *runner.Loop) { r.ApplyAssignments(resp.Assignments, resp.Specs) })
 	}
-	if len(resp.Assignments) > 0 || len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers) {
+	if len(resp.Assignments) > 0 || (len(resp.Servers) > 0 && !reflect.DeepEqual(resp.Servers, servers)) {
 		s.updateClusterState(func(c *state.Cluster) {
 			c.Index = max(c.Index, resp.Index)
 			if len(resp.Servers) > 0 {

@@ -240,7 +240,7 @@ func (c *Client) HasInstances() bool {
 		return true
 	}
 	node := c.node.Describe()
-	return node == nil || node.Drivers[api.DefaultDriver].Detected && c.HasContainers()
+	return node == nil || (node.Drivers[api.DefaultDriver].Detected && c.HasContainers())
 }
 
 // InstanceMetrics measures all instances that have not ended; see metering.Service.InstanceMetrics.

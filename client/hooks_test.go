@@ -131,7 +131,7 @@ func TestHookOrder(t *testing.T) {
 		got := calls()
 		for i, c := range []string{"start migrate", "start seed", "start", "start proxy"} {
 			at := slices.Index(got, c)
-			if at < 0 || i > 0 && at < slices.Index(got, "start migrate") {
+			if at < 0 || (i > 0 && at < slices.Index(got, "start migrate")) {
 				t.Errorf("%q is out of order in %q", c, got)
 			}
 		}
@@ -303,7 +303,7 @@ func TestAgentCrashWithHooks(t *testing.T) {
 						counts[c]++
 					}
 					if counts["start"] != 1 || counts["start migrate"] != 1 || counts["start proxy"] != 1 ||
-						counts["start tidy"] > 1 || !forgetful && counts["start tidy"] != 1 {
+						counts["start tidy"] > 1 || (!forgetful && counts["start tidy"] != 1) {
 						t.Errorf("the calls were %v", counts)
 					}
 				})

@@ -318,7 +318,7 @@ func (s *servers) news(r *rpc.PollRequest) *rpc.PollAnswer {
 	a := &rpc.PollAnswer{Epoch: s.epoch, Index: s.index}
 	sent := map[state.SpecKey]bool{}
 	for _, w := range s.rows {
-		if w.node != r.Node || w.index <= r.Index || r.Index == 0 && w.status.Phase.Terminal() {
+		if w.node != r.Node || w.index <= r.Index || (r.Index == 0 && w.status.Phase.Terminal()) {
 			continue
 		}
 		x := w.Assignment
@@ -355,8 +355,8 @@ func (c *memConn) Report(ctx context.Context, r *rpc.Report) (*rpc.ReportAnswer,
 		switch {
 		case w == nil || w.node != r.Node:
 			a.Unknown = append(a.Unknown, st.ID)
-		case st.Seq > w.status.Seq && (w.status.Phase == st.Phase && w.status.Restarts == st.Restarts &&
-			!st.Phase.Terminal() ||
+		case st.Seq > w.status.Seq && ((w.status.Phase == st.Phase && w.status.Restarts == st.Restarts &&
+			!st.Phase.Terminal()) ||
 			model.ProgressLess(w.status.Restarts, w.status.Phase, st.Restarts, st.Phase)):
 			w.status = st
 			s.seen = append(s.seen, st)

@@ -136,12 +136,12 @@ func (c *Client) checkEdgePorts(t *api.Task, ports []api.PortBinding) error {
 	for _, b := range ports {
 		p, _ := t.Port(b.Label)
 		address := c.node.Describe().PortAddress()
-		if p.IsPublic() || api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address {
+		if p.IsPublic() || (api.TraitsOf(t.Driver).HostNetwork() && address != c.cfg.Address) {
 			address = ""
 		}
 		for port := range b.HostPorts() {
 			if c.cfg.EdgeProcess.UsesPort(address, port, p.UDP()) ||
-				p.Address != "" && c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP()) {
+				(p.Address != "" && c.cfg.EdgeProcess.UsesPort(p.Address, port, p.UDP())) {
 				return &driver.StartError{Failure: model.FailurePortTaken, Port: port, Holder: reason.PortEdge.New(),
 					Err: fmt.Errorf("port %d on %s is in use", port, c.cfg.Address)}
 			}

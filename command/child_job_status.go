@@ -126,7 +126,7 @@ func addSchedule(b *block, status *api.JobStatus) {
 		zone = "UTC"
 	}
 	b.add("Schedule", "%s (%s)", strings.Join(j.Periodic.Crons, "; "), zone)
-	if at := j.Launched; at != nil && (at.Note != "" || l != nil && len(l.Children) > 0) {
+	if at := j.Launched; at != nil && (at.Note != "" || (l != nil && len(l.Children) > 0)) {
 		note := ""
 		if at.Note != "" {
 			note = ", not started: " + wording.Reason(at.Note)

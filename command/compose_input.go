@@ -25,7 +25,7 @@ type composeInput struct {
 
 // isCompose reports whether the file is a Compose file, or the directory of a Compose project.
 func (f sourceFile) isCompose() bool {
-	return fileFormat(f.path) == formatCompose || isDirectory(f.path) && compose.Find(f.path) != ""
+	return fileFormat(f.path) == formatCompose || (isDirectory(f.path) && compose.Find(f.path) != "")
 }
 
 // loadCompose reads a Compose project. Like Compose's -f, naming a file leaves out the override file.

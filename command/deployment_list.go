@@ -28,7 +28,7 @@ $ cube deployment list web`,
 				}
 				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListDeployments)
 				return slices.DeleteFunc(all, func(d *api.DeploymentView) bool {
-					return len(args) > 0 && d.Job != args[0] || len(args) == 0 && !s.inNamespace(d.Job)
+					return (len(args) > 0 && d.Job != args[0]) || (len(args) == 0 && !s.inNamespace(d.Job))
 				}), err
 			}, printDeployments),
 	}

@@ -62,7 +62,7 @@ func printFieldDiff(s *session, f api.FieldDiff, indent string) {
 func lineDiff(f api.FieldDiff) string {
 	before, beforeOK := unquote(f.Old)
 	after, afterOK := unquote(f.New)
-	if !beforeOK || !afterOK || !hasSeveralLines(before) && !hasSeveralLines(after) {
+	if !beforeOK || !afterOK || (!hasSeveralLines(before) && !hasSeveralLines(after)) {
 		return ""
 	}
 	diff, err := udiff.ToUnified("", "", before, udiff.Lines(before, after), udiff.DefaultContextLines)

@@ -65,7 +65,7 @@ func filling(t *testing.T, name string) string {
 	commands := m.commands()
 	helps, uses := map[string][]string{}, map[string]int{}
 	for name, c := range commands {
-		if _, isNoun := c.(*commandGroup); isNoun || !strings.Contains(name, " ") && commands["task "+name] != nil {
+		if _, isNoun := c.(*commandGroup); isNoun || (!strings.Contains(name, " ") && commands["task "+name] != nil) {
 			continue
 		}
 		helps[name] = strings.Split(ownHelp(c.Help()), "\n\n")

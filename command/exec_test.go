@@ -96,7 +96,7 @@ func TestExecExitCodes(t *testing.T) {
 		}
 		p := newTerminal(t, cluster)
 		p.cube(c.exit, append([]string{"task", "exec"}, strings.Fields(c.args)...)...)
-		if got := p.stderr.String(); !strings.HasPrefix(got, c.stderr) || c.stderr == "" && got != "" {
+		if got := p.stderr.String(); !strings.HasPrefix(got, c.stderr) || (c.stderr == "" && got != "") {
 			t.Errorf("%s: stderr is %q, want %q", c.args, got, c.stderr)
 		}
 	}

@@ -150,7 +150,7 @@ func (d *existingData) checkAnonymous(ctx context.Context, c *localContainer, m 
 	i := slices.IndexFunc(t.Volumes, func(r api.VolumeRequest) bool {
 		return path.Clean(r.Destination) == path.Clean(m.Destination)
 	})
-	if i < 0 && !d.newTasks[t.Name] || i >= 0 && !d.newSources[t.Volumes[i].Source] {
+	if (i < 0 && !d.newTasks[t.Name]) || (i >= 0 && !d.newSources[t.Volumes[i].Source]) {
 		return nil
 	}
 	// As on the nodes, neither empty files nor those of the image are data. If the image can't be read, all files are.

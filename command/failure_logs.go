@@ -69,7 +69,7 @@ func failingInSlot(slot []*api.Allocation, now time.Time) *api.Allocation {
 		switch {
 		case (i == 0 || a.Phase == api.PhaseFailed) && a.Failing(now) && logmerge.MayHaveLogs(a, a.Part):
 			return a
-		case a.Phase == api.PhaseComplete || a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy:
+		case a.Phase == api.PhaseComplete || (a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy):
 			return nil
 		}
 	}

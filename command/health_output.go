@@ -22,7 +22,7 @@ func showsHealth(t *api.Task, instances []*api.Allocation) bool {
 
 // healthNote explains why a running instance is not healthy yet. It returns "" if there is nothing to wait for.
 func healthNote(t *api.Task, a *api.Allocation) string {
-	if a.Phase != api.PhaseRunning || t == nil || !awaitsHealth(t) && !wording.FailsDefaultCheck(t, a) {
+	if a.Phase != api.PhaseRunning || t == nil || (!awaitsHealth(t) && !wording.FailsDefaultCheck(t, a)) {
 		return ""
 	}
 	note := ""

@@ -70,7 +70,7 @@ func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.Im
 func (u *imageUpload) shouldRetry(err error) bool {
 	code := api.CodeOf(err)
 	resumable := code == api.CodeConflict || code == api.CodeUnknown || code == api.CodeUnavailable
-	return (api.NothingWritten(err) || resumable && u.begun) && u.s.Now().Sub(u.progressAt) < uploadPatience
+	return (api.NothingWritten(err) || (resumable && u.begun)) && u.s.Now().Sub(u.progressAt) < uploadPatience
 }
 
 func (u *imageUpload) attempt(ctx context.Context) (*api.Image, error) {

@@ -40,8 +40,8 @@ func openImportSource(ctx context.Context, s *session, name string) (*importSour
 		return nil, err
 	}
 	reaches := func(m localMount) bool {
-		return m.Name == v.Name || v.Mountpoint != "" && m.overlaps(v.Mountpoint) ||
-			filepath.IsAbs(v.Options.Device) && m.overlaps(v.Options.Device)
+		return m.Name == v.Name || (v.Mountpoint != "" && m.overlaps(v.Mountpoint)) ||
+			(filepath.IsAbs(v.Options.Device) && m.overlaps(v.Options.Device))
 	}
 	name = "Docker volume " + name
 	return &importSource{name: name,

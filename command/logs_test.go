@@ -160,7 +160,7 @@ func TestFollowSurvivesInterruptions(t *testing.T) {
 				strings.Contains(said, "some lines will be missing") != single {
 				t.Errorf("%v says:\n%s", args, said)
 			}
-			if single && last.Tail != 0 || !single && (last.Tail != -1 || last.Since.Unix() != 2) {
+			if (single && last.Tail != 0) || (!single && (last.Tail != -1 || last.Since.Unix() != 2)) {
 				t.Errorf("%v resumed with %+v", args, last)
 			}
 		})

@@ -18,14 +18,15 @@ type machine struct {
 }
 
 func (m machine) running() bool {
-	return m.NodeView != nil && m.Connected || m.Server != nil && m.Server.Alive
+	return (m.NodeView != nil && m.Connected) || (m.Server != nil && m.Server.Alive)
 }
 
 func (m machine) named(name string) bool {
 	if name == "" {
 		return false
 	}
-	return m.NodeView != nil && m.Name == name || m.Server != nil && (m.Server.Name == name || m.Server.Address == name)
+	return (m.NodeView != nil && m.Name == name) ||
+		(m.Server != nil && (m.Server.Name == name || m.Server.Address == name))
 }
 
 func (m machine) ids() (ids []string) {
@@ -116,7 +117,7 @@ func nodeOfServer(server api.RaftPeer, nodes []*api.NodeView, members []api.Memb
 			return n
 		}
 		// Any node can claim an external address, so that only counts together with the name.
-		there := n.Address == host || n.Address == "" || host != "" && n.ExternalAddress() == host
+		there := n.Address == host || n.Address == "" || (host != "" && n.ExternalAddress() == host)
 		if n.Name == server.Name && there && n.Connected == server.Alive {
 			found = append(found, n)
 		}

@@ -12,7 +12,7 @@ import (
 
 // noteReleases says when the release steps for the version being deployed start and succeed.
 func (m *runMonitor) noteReleases(c *runCondition) {
-	if c.status == nil || c.unchanged && !c.deploying() {
+	if c.status == nil || (c.unchanged && !c.deploying()) {
 		return
 	}
 	for _, r := range c.status.Releases {

@@ -197,7 +197,7 @@ func routeTarget(v *api.RouteView) string {
 }
 
 func routeHealth(v *api.RouteView) string {
-	if v.UI || v.Route != nil && v.Route.Redirect != "" {
+	if v.UI || (v.Route != nil && v.Route.Redirect != "") {
 		return ""
 	}
 	if v.Failure != nil {

@@ -159,7 +159,7 @@ func siteRoutes(ctx context.Context, s *session, c api.Cluster, name string) ([]
 		job = api.QualifiedName(api.SplitName(name))
 	}
 	routes = slices.DeleteFunc(routes, func(v *api.RouteView) bool {
-		return v.Route == nil || v.UI || v.Job != job && (v.Route.Host != target.Host || !s.inNamespace(v.Job))
+		return v.Route == nil || v.UI || (v.Job != job && (v.Route.Host != target.Host || !s.inNamespace(v.Job)))
 	})
 	if err == nil && len(routes) == 0 {
 		err = fmt.Errorf("no route has the host or job %.80q. To list all routes, run 'cube route'", name)

@@ -148,9 +148,9 @@ func (c *runCondition) ready(now time.Time) outcome {
 // own deadlines, and a batch job takes as long as it takes.
 func (c *runCondition) outlastsTimeout() bool {
 	counts := &c.status.Summary.Counts
-	return c.deploying() || c.wasHeld || c.status.Job.IsArray() && c.status.Summary.Status != api.JobPending ||
-		c.awaitsBatch && c.status.Job.Type.Completes() &&
-			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0
+	return c.deploying() || c.wasHeld || (c.status.Job.IsArray() && c.status.Summary.Status != api.JobPending) ||
+		(c.awaitsBatch && c.status.Job.Type.Completes() &&
+			counts.Pending+counts.Preparing+counts.Running+counts.Unknown > 0)
 }
 
 // current returns the readiness of the awaited version. It is empty if the job has another one.
@@ -248,7 +248,7 @@ func (c *runCondition) line(a *api.Allocation) instanceLine {
 			line.note += fmt.Sprintf(" (attempt %d of %d)", retry.Attempt, retry.Attempts)
 		}
 	}
-	line.done = line.phase == "running" && line.note == "" || line.phase == "complete"
+	line.done = (line.phase == "running" && line.note == "") || line.phase == "complete"
 	return line
 }
 

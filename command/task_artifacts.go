@@ -58,7 +58,7 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 		return err == nil && !info.IsDir()
 	}
 	for _, a := range t.Artifacts {
-		add(a.Path(), a.Extract || a.IsLocal() && !isFile(a.Source, ""))
+		add(a.Path(), a.Extract || (a.IsLocal() && !isFile(a.Source, "")))
 	}
 	for _, v := range t.Volumes {
 		single := slices.ContainsFunc(built, func(b api.BuiltImage) bool {

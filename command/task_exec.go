@@ -111,7 +111,7 @@ func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name stri
 		return nil, errNoTerminal()
 	}
 	o.stdin = true
-	o.tty = o.tty || typed && s.isTerminal() // A terminal would garble output that goes to a file.
+	o.tty = o.tty || (typed && s.isTerminal()) // A terminal would garble output that goes to a file.
 	return s.openConsole(ctx, cluster, name, o)
 }
 

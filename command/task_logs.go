@@ -109,7 +109,7 @@ func streamLogs(ctx context.Context, cluster api.Cluster, r logmerge.Request, gr
 		return err
 	}
 	hasEnded := func(a *api.Allocation) bool {
-		return a.Restarts > 0 || a.Phase.Terminal() && !a.FinishedAt.Before(r.Since)
+		return a.Restarts > 0 || (a.Phase.Terminal() && !a.FinishedAt.Before(r.Since))
 	}
 	if (r.Tail < 0 || r.Tail > defaultLogTail) && slices.ContainsFunc(reader.Instances(), hasEnded) {
 		out.Notify(logmerge.Notice{Kind: logmerge.NoticeArchived,

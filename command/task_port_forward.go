@@ -125,7 +125,7 @@ func portNumber(ports []api.PortBinding, port string) (uint16, error) {
 	}
 	var labels []string
 	for _, p := range ports {
-		if p.Label == port || port == "" && len(ports) == 1 {
+		if p.Label == port || (port == "" && len(ports) == 1) {
 			return uint16(cmp.Or(p.To, p.Host)), nil
 		}
 		labels = append(labels, p.Label)

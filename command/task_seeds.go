@@ -98,8 +98,8 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
 	}
-	usable := p.status.HasData || p.built.Digest != "" && base.Complete()
-	if usable && (local.Dir == "" || !local.HasFiles(".") && (base.HasFiles(".") || p.status.Forgotten)) {
+	usable := p.status.HasData || (p.built.Digest != "" && base.Complete())
+	if usable && (local.Dir == "" || (!local.HasFiles(".") && (base.HasFiles(".") || p.status.Forgotten))) {
 		if base.HasFiles(".") {
 			p.s.logStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source,
 				p.built.Seed)
@@ -114,7 +114,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 // read lists the source. A preview only gets what a fresh clone would have, because the rest may be real data.
 func (p *seedPacker) read(ctx context.Context, source string, base seed.Listing) (*project.Seed, error) {
 	if entries, err := os.ReadDir(source); !api.IsPreview(p.job.Namespace()) || errors.Is(err, fs.ErrNotExist) ||
-		err == nil && len(entries) == 0 {
+		(err == nil && len(entries) == 0) {
 		return p.root.ReadSeed(ctx, source, base, nil)
 	}
 	absolute, err := p.root.Resolve(source)

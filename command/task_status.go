@@ -113,7 +113,7 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 	for _, p := range status.Problems {
 		degrades := func(j *api.JobSummary) bool { return j.Name == p.Name && j.Status == api.JobDegraded }
 		shown := slices.Contains(kinds, p.Kind) || p.Check == api.EdgeDNSCheck ||
-			p.Kind == api.ProblemJob && slices.ContainsFunc(jobs, degrades)
+			(p.Kind == api.ProblemJob && slices.ContainsFunc(jobs, degrades))
 		if shown && !slices.ContainsFunc(problems, p.Same) {
 			problems = append(problems, p)
 		}

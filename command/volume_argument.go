@@ -62,7 +62,7 @@ func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []
 
 // usableIn reports whether the namespace is allowed to use the volume or already has data stored there.
 func usableIn(v *api.VolumeView, namespace string) bool {
-	return !v.Gone && v.Namespaces.Allows(namespace) ||
+	return (!v.Gone && v.Namespaces.Allows(namespace)) ||
 		slices.ContainsFunc(v.Trash, func(t api.TrashedCopy) bool { return t.Namespaces.Allows(namespace) }) ||
 		slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return api.NamespaceOf(b.Job) == namespace })
 }

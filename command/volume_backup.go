@@ -318,7 +318,7 @@ func (o *backupGetFlags) download(ctx context.Context, s *session, c api.Cluster
 	d := &backupDownload{s: s, volume: name, printed: s.Now(), sum: sha256.New()}
 	d.open = func() (io.ReadCloser, error) {
 		return retry(ctx, s, func(err error, try int) bool {
-			return shouldRetryWrite(err, try) || d.size > 0 && serversAway(err, try)
+			return shouldRetryWrite(err, try) || (d.size > 0 && serversAway(err, try))
 		}, func() (io.ReadCloser, error) { return c.ReadVolumeBackup(ctx, name, o.VolumeBackupSelector, o.Path) })
 	}
 	return d.copyTo(s.Stdout)

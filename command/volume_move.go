@@ -132,7 +132,7 @@ func followVolumeMove(ctx context.Context, m *monitor, cluster api.Cluster, move
 	for index := uint64(0); !move.Ended(); {
 		q := api.Query{Index: index, Wait: cleanupWait}
 		// A restored volume is only in place once the restore has ended.
-		working := move.Undecided() || move.Backup != nil && move.Stage == api.MoveSwitched
+		working := move.Undecided() || (move.Backup != nil && move.Stage == api.MoveSwitched)
 		if working && index > 0 {
 			q.Wait = watchWait
 			// Print one line per 5% of progress, regardless of how long the copy takes.

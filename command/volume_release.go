@@ -49,7 +49,7 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 				return err
 			}
 			effect := released(v)
-			if len(v.Bindings) == 0 || v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil {
+			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {
 				effect = "the next job that asks for it gets its files"
 			}
 			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+effect) + "\n")

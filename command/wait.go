@@ -113,7 +113,7 @@ func (m *monitor) wait(ctx context.Context, conditions map[string]condition, obs
 			return result{outcomes: outcomes}
 		}
 		// A deployment may have used up the timeout long ago, so an outage gets one of its own.
-		if !m.timeout.explicit && (len(reached) > before || offline && !wasOffline && haveDeadlines(outcomes)) {
+		if !m.timeout.explicit && (len(reached) > before || (offline && !wasOffline && haveDeadlines(outcomes))) {
 			timeout.Reset(m.timeout.Duration)
 			late = false
 		}

@@ -58,7 +58,7 @@ func (a *allocation) wanted() bool { return a.live() && a.desired == api.Desired
 // keepsFailing reports whether restarting the instance has not helped. One that runs again after one restart doesn't
 // count, because a reboot has the same effect.
 func (a *allocation) keepsFailing() bool {
-	return a.failure != model.FailureEngine && (a.restarts > 1 || a.restarts == 1 && a.phase != api.PhaseRunning)
+	return a.failure != model.FailureEngine && (a.restarts > 1 || (a.restarts == 1 && a.phase != api.PhaseRunning))
 }
 
 // proven reports whether the instance is healthy and not reloading, so that a rolling update can proceed (see
@@ -192,11 +192,11 @@ func (s *state) change(j *job, old, a allocation) {
 		t.ended = s.index
 	}
 	stuck := a.failure != old.failure && (a.failure == model.FailureImage || a.failure == model.FailureEngine)
-	if ended || stuck || old.countsHealthy() && !a.countsHealthy() {
+	if ended || stuck || (old.countsHealthy() && !a.countsHealthy()) {
 		t.degraded = s.index
 	}
-	if ended || a.phase == api.PhaseRunning && old.phase != api.PhaseRunning || a.health == api.HealthHealthy &&
-		!old.proven() || s.endsOptionalWait(j, &old, &a) {
+	if ended || (a.phase == api.PhaseRunning && old.phase != api.PhaseRunning) || (a.health == api.HealthHealthy &&
+		!old.proven()) || s.endsOptionalWait(j, &old, &a) {
 		t.progress = s.index
 		s.jobProgressed(t.open)
 	}
@@ -216,7 +216,7 @@ func (s *state) change(j *job, old, a allocation) {
 
 // endsOptionalWait reports whether a change may let an optional dependent start; see model.AllocationRow.EndsWait.
 func (s *state) endsOptionalWait(j *job, old, a *allocation) bool {
-	troubled := old.restarts == 0 && a.restarts > 0 || a.health != old.health && a.health == api.HealthUnhealthy
+	troubled := (old.restarts == 0 && a.restarts > 0) || (a.health != old.health && a.health == api.HealthUnhealthy)
 	optional := func(d api.Dependency) bool { return d.Optional && d.Task == s.names[a.task] }
 	return troubled && slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool {
 		return slices.ContainsFunc(t.DependsOn, optional)

@@ -52,7 +52,7 @@ func (s *Snapshot) NodeRows(node string, since uint64) iter.Seq[model.Allocation
 			return
 		}
 		s.eachOfNode(n.handle, since, func(a allocation) bool {
-			return since == 0 && !a.live() || yield(s.row(&a))
+			return (since == 0 && !a.live()) || yield(s.row(&a))
 		})
 	}
 }

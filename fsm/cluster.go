@@ -90,7 +90,7 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 func (s *state) doubtNodes(recent []api.VolumeBinding) {
 	hasNewCopy := map[string]bool{}
 	for _, b := range recent {
-		hasNewCopy[b.NodeID] = hasNewCopy[b.NodeID] || s.controls(b.NodeID) && !s.intact(b)
+		hasNewCopy[b.NodeID] = hasNewCopy[b.NodeID] || (s.controls(b.NodeID) && !s.intact(b))
 	}
 	for _, n := range s.nodes.rows.Items() {
 		shares := len(n.node.SharedDirectories) > 0 || len(s.LockedBy(n.id)) > 0

@@ -53,7 +53,7 @@ func (t *tables) completesSlot(j *job, a *allocation, message api.Reason) bool {
 	}
 	task := t.taskOf(a)
 	return j.current().Type.Completes() ||
-		task != nil && j.current().MayComplete(task) && reason.Has(message, reason.Exit)
+		(task != nil && j.current().MayComplete(task) && reason.Has(message, reason.Exit))
 }
 
 // reopenRestarted makes the completed slots that a service's new renewals select run again. They are in j's current

@@ -25,7 +25,7 @@ func (s *state) beginDeployment(j, before *api.Job, r registration) {
 		for i := range d.Tasks {
 			// An automatic revert restores a stable version, so it doesn't need canaries. Nor does a return to what is
 			// still running because a release step has held the update back.
-			if r.automatic || before != nil && before.Held() && s.alreadyRuns(j, d.Tasks[i].Task) {
+			if r.automatic || (before != nil && before.Held() && s.alreadyRuns(j, d.Tasks[i].Task)) {
 				d.Tasks[i].Canaries = 0
 			}
 		}

@@ -23,7 +23,7 @@ type claim struct {
 
 func newClaims() rowtree.Dense[claim] {
 	return rowtree.NewDense(func(a, b claim) bool {
-		return a.owner < b.owner || a.owner == b.owner && a.index < b.index
+		return a.owner < b.owner || (a.owner == b.owner && a.index < b.index)
 	})
 }
 

@@ -47,7 +47,7 @@ func (a *allocation) silent() bool {
 // volume waits for the engine until it is told to stop, because the node can't look for recent writes. So does one
 // that has run with a local volume, which nothing could replace.
 func (t *tables) stranded(a *allocation) bool {
-	if !a.silent() || a.wanted() && a.imageVolumes != model.ImageVolumesNone {
+	if !a.silent() || (a.wanted() && a.imageVolumes != model.ImageVolumesNone) {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])

@@ -46,13 +46,13 @@ func newEvaluationTables() evaluationTables {
 	return evaluationTables{
 		rows: rowtree.NewDense(func(a, b evaluationRow) bool { return a.id < b.id }),
 		byJob: rowtree.NewDense(func(a, b evaluationKey) bool {
-			return a.job < b.job || a.job == b.job && a.id < b.id
+			return a.job < b.job || (a.job == b.job && a.id < b.id)
 		}),
 		pending:    rowtree.NewDense(queuedLess),
 		blocked:    rowtree.NewDense(queuedLess),
 		progressed: rowtree.NewDense(queuedLess),
 		reserving:  rowtree.NewDense(queuedLess),
-		timers:     rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || a.at == b.at && a.id < b.id }),
+		timers:     rowtree.NewDense(func(a, b timer) bool { return a.at < b.at || (a.at == b.at && a.id < b.id) }),
 		overLimit:  rowtree.NewDense(func(a, b uint32) bool { return a < b }),
 	}
 }
@@ -140,7 +140,7 @@ func (s *state) putEvaluation(j *job, old, e *api.Evaluation) {
 // schedule.
 func (t *tables) fullyStopped(j *job) bool {
 	current := j.current()
-	return current == nil || current.Stopped && t.counters(j.handle).wanted == 0
+	return current == nil || (current.Stopped && t.counters(j.handle).wanted == 0)
 }
 
 // evaluateAfterEnd evaluates a job after one of its allocations terminates, unless the job already has an open

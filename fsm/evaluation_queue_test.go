@@ -123,8 +123,9 @@ func TestRunnableMatchesFullScan(t *testing.T) {
 			for e := range s.Evaluations() {
 				progress := s.counters(s.jobs.get(e.Job).handle).progress
 				due := e.Status.Open() && !e.WakeAt.IsZero() && e.WakeAt.UnixNano() <= s.Now()
-				if e.Status == api.EvalPending || e.Status == api.EvalBlocked && e.SeenIndex < max(s.freed, progress) ||
-					e.Status == api.EvalWaiting && e.SeenIndex < progress || due {
+				if e.Status == api.EvalPending ||
+					(e.Status == api.EvalBlocked && e.SeenIndex < max(s.freed, progress)) ||
+					(e.Status == api.EvalWaiting && e.SeenIndex < progress) || due {
 					want = append(want, e)
 				}
 			}

@@ -195,9 +195,9 @@ func (s *state) credentialsOf(subject string, keepTokens bool) (tokens []StoredT
 		case api.TokenInvitation, api.TokenCode:
 			own = own || sponsored
 		case api.TokenBrowser:
-			own = own || sponsored && t.Parent != "" // signed in with one of the person's service tokens
+			own = own || (sponsored && t.Parent != "") // signed in with one of the person's service tokens
 		}
-		if own || slices.Contains(t.Matched, subject) && !slices.ContainsFunc(t.Matched, s.hasRole) {
+		if own || (slices.Contains(t.Matched, subject) && !slices.ContainsFunc(t.Matched, s.hasRole)) {
 			tokens = append(tokens, t)
 		}
 	}

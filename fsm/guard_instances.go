@@ -38,7 +38,7 @@ func (c *comparison) instance(a *allocation, next *api.Job) {
 	t := c.before
 	current, task := t.currentJob(t.names[a.job]), t.names[a.task]
 	earlier, causes := t.stopCauses(a.id, current), c.after.stopCauses(a.id, next)
-	if current.Stopped || c.automatic && earlier != 0 {
+	if current.Stopped || (c.automatic && earlier != 0) {
 		return // A user has already decided.
 	}
 	added := causes &^ earlier
@@ -118,7 +118,7 @@ func (t *tables) stopCauses(id api.ID, j *api.Job) (causes stopCauses) {
 
 func (t *tables) jobCauses(a *allocation, j *api.Job) (causes stopCauses) {
 	task, version := j.Task(t.names[a.task]), uint64(a.version)
-	if j.Stopped || task == nil || !j.Type.EveryNode() && int(a.slot) >= task.Count {
+	if j.Stopped || task == nil || (!j.Type.EveryNode() && int(a.slot) >= task.Count) {
 		return stopUnwanted
 	}
 	if j.Renews(task.Name, a.slot, version) && !j.RenewsWithData(task.Name, a.slot, version) {

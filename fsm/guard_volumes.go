@@ -41,8 +41,8 @@ func (c *comparison) mounts(old, next *api.Job) {
 // or recovered, or the job runs on every node. A directory of the host only counts for a job that writes to it alone.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range writtenVolumes(j) {
-		alone := j.WritesAlone(task, r.Source) || task.Count == 0 && r.Access == api.AccessSingleWriter
-		if !r.Creates() && !alone || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
+		alone := j.WritesAlone(task, r.Source) || (task.Count == 0 && r.Access == api.AccessSingleWriter)
+		if (!r.Creates() && !alone) || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
 			continue
 		}
 		for _, n := range t.nodesWith(r.Source) {
@@ -238,7 +238,7 @@ func (c *comparison) restores() {
 		name := m.Volume.Name
 		c.strays(m)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
-			if node == "" || node == m.To && m.Backup.Source == api.FromVolume {
+			if node == "" || (node == m.To && m.Backup.Source == api.FromVolume) {
 				continue
 			}
 			away := node != m.To && (m.Backup.Off || !c.before.controls(node))
@@ -251,7 +251,7 @@ func (c *comparison) restores() {
 			}
 		}
 		if bound := c.before.volumes.on(m.From, name); slices.ContainsFunc(bound, c.before.mayHaveMoved) ||
-			len(bound) == 0 && m.Backup.Bind && len(c.before.ancestry) > 0 {
+			(len(bound) == 0 && m.Backup.Bind && len(c.before.ancestry) > 0) {
 			c.unknownWriters(name)
 		}
 	}

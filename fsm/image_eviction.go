@@ -11,7 +11,7 @@ import (
 // current one, those that still run, the stable version before it, and tagged ones. A finished child job has none.
 func (t *tables) EssentialVersions(name string) map[uint64]bool {
 	j := t.jobs.get(name)
-	if j.current() == nil || j.current().Parent != "" && t.finished(name) {
+	if j.current() == nil || (j.current().Parent != "" && t.finished(name)) {
 		return nil
 	}
 	essential := map[uint64]bool{j.current().Version: true}
@@ -52,8 +52,8 @@ func (t *tables) SpareImages(now time.Time) []*api.Image {
 		}
 	}
 	spare := slices.DeleteFunc(t.images.Items(), func(i *api.Image) bool {
-		return essential[KeyOf(i)] || len(i.Tags) > 0 && used[KeyOf(i)].IsZero() ||
-			i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace
+		return essential[KeyOf(i)] || (len(i.Tags) > 0 && used[KeyOf(i)].IsZero()) ||
+			(i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace)
 	})
 	slices.SortStableFunc(spare, func(a, b *api.Image) int {
 		return laterTime(used[KeyOf(a)], a.PushedAt).Compare(laterTime(used[KeyOf(b)], b.PushedAt))

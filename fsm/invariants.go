@@ -55,7 +55,7 @@ func (c *checker) devices() {
 	c.s.claims.Scan(func(d claim) bool {
 		_, ok := c.s.allocations.get(d.owner)
 		c.that(ok, "device claim refers to unknown allocation %d", d.owner)
-		follows := d.owner == last.owner && d.index == last.index+1 || d.owner != last.owner && d.index == 0
+		follows := (d.owner == last.owner && d.index == last.index+1) || (d.owner != last.owner && d.index == 0)
 		c.that(follows, "claim %d for allocation %d is out of order", d.index, d.owner)
 		c.that(d.share > 0 && d.share <= api.WholeDevice, "allocation %d claims %d thousandths of a device", d.owner,
 			d.share)
@@ -241,7 +241,7 @@ func (c *checker) allocation(a *allocation) {
 	n, ok := c.s.nodes.get(c.s.names[a.node])
 	c.that(ok && n.handle == a.node, "allocation %d is on node %q, but that node does not exist", a.id,
 		c.s.names[a.node])
-	c.that(!ok || n.node.Status != api.NodeDown || !a.live() || n.node.Disconnected() && a.desired == api.DesiredRun,
+	c.that(!ok || n.node.Status != api.NodeDown || !a.live() || (n.node.Disconnected() && a.desired == api.DesiredRun),
 		"allocation %d is live, but node %s is down", a.id, n.id)
 	c.that(n.touched >= a.modify,
 		"node %s was last modified at index %d, but its allocation %d was modified at index %d", n.id,
@@ -502,7 +502,7 @@ func (c *checker) deployments() {
 		j := c.s.Job(d.Job)
 		c.that(c.issued(d.ID) && j != nil, "deployment ID %d was never issued, or job %q does not exist",
 			d.ID, d.Job)
-		c.that(!d.Status.Active() || c.s.Deployment(d.Job) == d && !j.Stopped,
+		c.that(!d.Status.Active() || (c.s.Deployment(d.Job) == d && !j.Stopped),
 			"deployment %d for job %q is %s, but version %d is not the current version",
 			d.ID, d.Job, d.Status, d.Version)
 		c.that(d.Status != api.DeploymentSuccessful || !deployment.Proven(d) ||

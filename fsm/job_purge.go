@@ -11,7 +11,7 @@ import (
 func (t *tables) finished(name string) bool {
 	j := t.jobs.get(name)
 	sum := t.counters(j.handle)
-	return sum.live == 0 && (sum.open == 0 && !j.current().Run.Queued || j.current().Stopped)
+	return sum.live == 0 && ((sum.open == 0 && !j.current().Run.Queued) || j.current().Stopped)
 }
 
 // expiredChildren returns a parent's finished children that exceed the retention limit, oldest first.

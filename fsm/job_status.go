@@ -72,7 +72,7 @@ func (s *Snapshot) scheduleBlocked(j *api.Job) bool {
 		return s.unplacedRun(j.Name) != ""
 	}
 	run := j.Launched.Blocker()
-	return run == "" || j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run)
+	return run == "" || (j.Periodic.ProhibitOverlap && s.isJob(run) && !s.finished(run))
 }
 
 // lastRunFailed reports whether the latest of a periodic job's runs that came to a result has failed.
@@ -111,7 +111,7 @@ func (t *tables) desired(j *api.Job, sum *counters) (n int) {
 // because no node matches.
 func (t *tables) nodesUndecided(sum *counters, desired int) bool {
 	e := t.evaluations.get(sum.open)
-	return desired == 0 || e != nil && e.Status == api.EvalPending
+	return desired == 0 || (e != nil && e.Status == api.EvalPending)
 }
 
 // updateStatus returns the status of a job whose update has not finished, or "" for any other job.
@@ -130,7 +130,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 		}
 	case d.Status == api.DeploymentFailed && leftUnfinished(d, t, desired):
 		return api.JobUpdateFailed
-	case !d.Status.Active() || d.Before == 0 || !outdated && t.counts[api.PhaseRunning] == 0:
+	case !d.Status.Active() || d.Before == 0 || (!outdated && t.counts[api.PhaseRunning] == 0):
 		return ""
 	case d.Status == api.DeploymentPaused:
 		return api.JobUpdatePaused
@@ -145,7 +145,7 @@ func (s *Snapshot) updateStatus(j *api.Job, t *counters, desired int) string {
 
 // leftUnfinished reports whether a failed deployment still matters. It doesn't if all its instances have come to work.
 func leftUnfinished(d *model.Deployment, t *counters, desired int) bool {
-	return t.wanted > t.current || d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired ||
+	return t.wanted > t.current || (d.Before != 0 && int(t.currentHealthy+t.counts[api.PhaseComplete]) < desired) ||
 		reason.Has(d.Reason, reason.MoreErrors)
 }
 

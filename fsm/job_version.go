@@ -84,7 +84,7 @@ func (j *job) find(text string) (int, error) {
 	}
 	number, err := strconv.ParseUint(text, 10, 64)
 	for i, v := range j.versions {
-		if text == api.VersionCurrent || err == nil && v.job.Version == number || slices.Contains(v.job.Tags, text) {
+		if text == api.VersionCurrent || (err == nil && v.job.Version == number) || slices.Contains(v.job.Tags, text) {
 			return i, nil
 		}
 	}

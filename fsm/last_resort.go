@@ -27,12 +27,12 @@ func (s *Snapshot) IsLastResort(id api.ID) bool {
 // are left out, because only their checks could tell that an instance is no longer the primary.
 func (t *tables) mayBeLastResort(a *allocation) bool {
 	task := t.taskOf(a)
-	if task == nil || !a.countsHealthy() && !a.lastResort || task.HasStandbys() ||
+	if task == nil || (!a.countsHealthy() && !a.lastResort) || task.HasStandbys() ||
 		slices.ContainsFunc(task.Ports, func(p api.Port) bool { return p.OnUnhealthy == api.PortClose }) {
 		return false
 	}
 	return !slices.ContainsFunc(t.allocations.ofSlot(a.job, a.task, a.slot), func(o allocation) bool {
-		return o.id > a.id || o.id < a.id && o.live()
+		return o.id > a.id || (o.id < a.id && o.live())
 	})
 }
 

@@ -101,7 +101,7 @@ func (t *tables) checkTunnel(n *api.Node) error {
 		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to another address, or change the range with 'cube operator network set'", own)
 	}
 	key := n.Tunnel.PublicKey
-	if row, known := t.nodes.get(n.ID); key == "" || known && row.node.Tunnel.PublicKey == key {
+	if row, known := t.nodes.get(n.ID); key == "" || (known && row.node.Tunnel.PublicKey == key) {
 		return nil
 	}
 	for row := range t.nodes.rows.Scan {

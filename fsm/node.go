@@ -102,7 +102,7 @@ func (s *state) putNode(n nodeRow) {
 	case known && old.node.Status == api.NodeDown:
 		s.resourcesFreed() // A slot may be waiting for its data on this node.
 	}
-	if len(n.node.Volumes)+len(n.node.SharedDirectories) > 0 || known && len(old.node.Volumes) > 0 {
+	if len(n.node.Volumes)+len(n.node.SharedDirectories) > 0 || (known && len(old.node.Volumes) > 0) {
 		// Wake blocked evaluations. This node's volumes may have prevented their jobs from using volumes on other
 		// nodes.
 		s.resourcesFreed()

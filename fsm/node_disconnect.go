@@ -22,7 +22,7 @@ func (t *tables) keptWhileDisconnected(j *job, a *allocation) bool {
 // disconnects again before reporting its allocations, the original time is preserved.
 func (s *state) updateDisconnection(id string, kept bool) {
 	n, _ := s.nodes.get(id)
-	if n.node.Disconnection == nil && !kept || n.node.Disconnected() && kept {
+	if (n.node.Disconnection == nil && !kept) || (n.node.Disconnected() && kept) {
 		return
 	}
 	changed := *n.node

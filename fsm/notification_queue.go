@@ -239,7 +239,7 @@ func (q *notificationQueue) persist(k *snapshotWriter) {
 func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
-		if n == nil || n.Seq > q.Last || i > 0 && n.Seq <= q.Pending[i-1].Seq ||
+		if n == nil || n.Seq > q.Last || (i > 0 && n.Seq <= q.Pending[i-1].Seq) ||
 			(n.Entry == nil) == (n.Backup == nil && n.Volume == nil && n.Upload == nil) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return

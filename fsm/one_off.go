@@ -100,7 +100,7 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 			continue
 		}
 		switch writer := s.writerAmong(instances, v); {
-		case taken || writer != nil && !yields(writer, v):
+		case taken || (writer != nil && !yields(writer, v)):
 			busy = append(busy, v.Name)
 		case writer != nil || !slices.ContainsFunc(instances, func(a allocation) bool { return a.wanted() }):
 			o.Exclusive = true

@@ -31,7 +31,7 @@ type quarantine struct {
 }
 
 func quarantineLess(a, b quarantine) bool {
-	return a.node < b.node || a.node == b.node && a.port < b.port
+	return a.node < b.node || (a.node == b.node && a.port < b.port)
 }
 
 func (t *portTables) isQuarantined(node uint32, port uint16) bool {

@@ -230,7 +230,7 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 		p = &api.Preview{Namespace: b.Namespace}
 	}
 	switch {
-	case b.IfExpired && (p == nil || !p.Deleting && p.Expires.After(s.time())):
+	case b.IfExpired && (p == nil || (!p.Deleting && p.Expires.After(s.time()))):
 		return s.done()
 	case p == nil && !s.isStray(b.Namespace):
 		return refused(s.index, api.Errorf(api.CodeInvalid, "%.80q is not a preview: see 'cube namespace list'", b.Namespace))

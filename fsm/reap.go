@@ -79,7 +79,7 @@ func (t *tables) confirmedGone(a *allocation) bool {
 		return !a.live()
 	}
 	n, _ := t.nodes.get(t.names[a.node])
-	return n.node.Status == api.NodeReady && !n.node.EngineLost() || t.expired(&n)
+	return (n.node.Status == api.NodeReady && !n.node.EngineLost()) || t.expired(&n)
 }
 
 // reapable reports whether an allocation can be deleted. Its container must be gone, and one of the following must

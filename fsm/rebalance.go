@@ -68,7 +68,7 @@ func (t *tables) moveState(m *model.Move) (f balance.State) {
 	f.Running, f.Ended = a.wanted() && !current.Stopped, !a.live()
 	_, f.Deadline = current.Task(m.Task).MigrateTimes()
 	e := t.evaluations.get(t.counters(j.handle).open)
-	f.Evaluated = e == nil || e.Status != api.EvalPending && e.SeenIndex >= m.Begun
+	f.Evaluated = e == nil || (e.Status != api.EvalPending && e.SeenIndex >= m.Begun)
 	for _, other := range t.allocations.ofSlot(a.job, a.task, a.slot) {
 		switch {
 		case other.replaces != a.id || other.desired == api.DesiredStop:

@@ -70,7 +70,7 @@ func (t *tables) lostItsTurn(j *job, a *allocation) bool {
 		}
 		return live < limit
 	})
-	return !j.current().Run.HasTurn() || limit > 0 && live >= limit
+	return !j.current().Run.HasTurn() || (limit > 0 && live >= limit)
 }
 
 // ownsItsData reports whether a slot's data is still that on the node, and nothing else can have written to it.

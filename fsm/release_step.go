@@ -93,7 +93,7 @@ func (j *job) launchedVersion() *api.Job {
 		return nil
 	}
 	i := slices.IndexFunc(j.versions, func(v version) bool { return !v.job.Held() })
-	if i < 0 || i > 0 && j.versions[i].job.Stopped {
+	if i < 0 || (i > 0 && j.versions[i].job.Stopped) {
 		return nil
 	}
 	return j.versions[i].job
@@ -126,7 +126,7 @@ func (s *state) continueAfterRelease(row *job) {
 // been stopped, a step that may have begun is left to finish, because nobody wants half a migration.
 func (s *state) stopReleases(job string, failed bool) {
 	for _, run := range s.OneOffs(job) {
-		unwanted := s.currentJob(job).Stopped || run.Allocation == 0 || failed && run.Status == api.OneOffPending
+		unwanted := s.currentJob(job).Stopped || run.Allocation == 0 || (failed && run.Status == api.OneOffPending)
 		if unwanted && run.Active && !run.Job.IsConsole() {
 			s.stopJob(&StopJob{Name: run.Job.Name}, s.by)
 		}

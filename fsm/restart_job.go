@@ -40,7 +40,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 	if err != nil {
 		return refused(s.index, err)
 	}
-	if completed && (len(slots) > 0 || b.Task != "" && len(old.Tasks) > 1) {
+	if completed && (len(slots) > 0 || (b.Task != "" && len(old.Tasks) > 1)) {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the selected instances of job %.80q have completed. Once the whole job is complete, 'cube task restart %s' runs it again", row.name, row.name))
 	}
 	if err := s.checkStoredCopy(row.name, row.versions[0].bytes); err != nil {

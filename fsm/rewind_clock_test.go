@@ -92,7 +92,7 @@ func fillTimes(v reflect.Value, now time.Time) {
 	timeType := reflect.TypeFor[time.Time]()
 	holdsTime := func(t reflect.Type) bool {
 		isTime := func(f reflect.StructField) bool { return f.Type == timeType }
-		return t == timeType || t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isTime)
+		return t == timeType || (t.Kind() == reflect.Struct && slices.ContainsFunc(reflect.VisibleFields(t), isTime))
 	}
 	switch {
 	case !v.IsZero():

@@ -29,7 +29,7 @@ func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task,
 				continue
 			}
 			vital := r.Private() // A rate limit is not worth a site that stays down.
-			if !addRoute(next.Tasks, task.Name, r) && vital ||
+			if (!addRoute(next.Tasks, task.Name, r) && vital) ||
 				new(api.RouteClaimSet).Add(next.RouteClaims()...) != nil {
 				return nil, r.Pattern()
 			}
@@ -72,7 +72,7 @@ func addRoute(tasks []*api.Task, name string, r api.Route) (ok bool) {
 // inherited reports whether a route of j, or of another job, would get requests of r if r were removed.
 func (t *tables) inherited(r *api.Route, j *api.Job) (found bool) {
 	inherits := func(c api.RouteClaim) bool {
-		return c.Host != "" && (c.Host == api.WildcardFor(r.Host) && c.Host != r.Host ||
+		return c.Host != "" && ((c.Host == api.WildcardFor(r.Host) && c.Host != r.Host) ||
 			strings.HasPrefix(r.Pattern(), c.Name+"/"))
 	}
 	t.routes.Scan(func(row routeRow) bool {

@@ -92,7 +92,7 @@ func (s *Snapshot) Routes() iter.Seq[model.JobRoute] {
 func (s *Snapshot) ServesRoutes(except ...string) bool {
 	found := s.UIHost().Host != ""
 	s.routes.Scan(func(row routeRow) bool {
-		found = found || len(row.routes) > 0 && !slices.Contains(except, row.job)
+		found = found || (len(row.routes) > 0 && !slices.Contains(except, row.job))
 		return !found
 	})
 	return found
@@ -154,7 +154,7 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 			return api.Errorf(api.CodeConflict, "%w", err)
 		}
 		submitted[j.Name] = true
-		changed = changed || len(claims) > 0 && !slices.Equal(claims, held.claims)
+		changed = changed || (len(claims) > 0 && !slices.Equal(claims, held.claims))
 	}
 	if err := t.checkRouteSize(jobs); err != nil {
 		return api.Errorf(api.CodeConflict, "%w", err)

@@ -109,7 +109,7 @@ func (s *state) siteIsDown(j *api.Job) bool {
 		}
 		healthy := false
 		s.eachOfJob(row.handle, func(a allocation) bool {
-			healthy = healthy || s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy
+			healthy = healthy || (s.names[a.task] == t.Name && a.wanted() && a.health == api.HealthHealthy)
 			return !healthy
 		})
 		return !healthy || !slices.ContainsFunc(t.Routes, works)

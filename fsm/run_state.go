@@ -16,7 +16,7 @@ func (s *state) advanceRuns() {
 	var parents []string
 	last := ""
 	for _, k := range s.changes {
-		if k.Key == last || k.Table != TableJobs && k.Table != TableJobAllocations && k.Table != TableJobEvaluations {
+		if k.Key == last || (k.Table != TableJobs && k.Table != TableJobAllocations && k.Table != TableJobEvaluations) {
 			continue
 		}
 		last = k.Key

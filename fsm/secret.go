@@ -104,7 +104,7 @@ func (s *state) restoreSecret(r *reader) {
 	if r.json(c); r.Err != nil {
 		return
 	}
-	if _, twice := s.secrets.Set(c); twice || len(c.Versions) > 0 && c.Versions[0].Version != c.Last {
+	if _, twice := s.secrets.Set(c); twice || (len(c.Versions) > 0 && c.Versions[0].Version != c.Last) {
 		r.Fail("secret %q is invalid", c.Name)
 	}
 }
@@ -274,7 +274,7 @@ func (s *state) secretUsers(name string) (users []*job, pinned map[uint64]bool) 
 // instance that uses it.
 func (s *state) needsSecret(j *job, name string) bool {
 	current := j.current()
-	done := current.Stopped || current.Type == api.JobBatch && !current.Launches() && s.finished(j.name)
+	done := current.Stopped || (current.Type == api.JobBatch && !current.Launches() && s.finished(j.name))
 	if !done && slices.Contains(current.PasswordSecrets(), name) {
 		return true
 	}
@@ -337,7 +337,7 @@ func rotated(j *api.Job, secrets []*Secret) *api.Job {
 			changed = append(changed, c.Name)
 		}
 	}
-	if len(changed) == 0 || j.Stopped || j.Type.Completes() && !j.Launches() {
+	if len(changed) == 0 || j.Stopped || (j.Type.Completes() && !j.Launches()) {
 		return nil
 	}
 	spec := *j.WithSecretVersions(versions)

@@ -156,7 +156,8 @@ func (s *Snapshot) SkipsDrain(row *model.AllocationRow) bool {
 		return false
 	}
 	t := j.Task(row.Task)
-	if t == nil || t.Drain != nil || len(t.Routes) > 0 || int(row.Slot) >= t.Count || t.Count > 1 && !t.HasStandbys() {
+	if t == nil || t.Drain != nil || len(t.Routes) > 0 || int(row.Slot) >= t.Count ||
+		(t.Count > 1 && !t.HasStandbys()) {
 		return false
 	}
 	a, _ := s.allocations.get(row.ID)

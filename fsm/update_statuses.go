@@ -101,8 +101,8 @@ func startAdvanced(old, a *allocation, before, message api.Reason) bool {
 	if old.phase == api.PhasePending && a.phase == api.PhasePreparing && old.progressAt == 0 {
 		return true // It may have waited long for its predecessor to stop.
 	}
-	return a.started != 0 || a.phase == api.PhasePreparing && message != before &&
-		reason.Has(reason.Join(before, message), reason.Progress, reason.AwaitTurn, reason.Hook)
+	return a.started != 0 || (a.phase == api.PhasePreparing && message != before &&
+		reason.Has(reason.Join(before, message), reason.Progress, reason.AwaitTurn, reason.Hook))
 }
 
 // encodeReports encodes the statuses column by column, because grouping similar values improves compression.

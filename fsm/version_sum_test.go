@@ -206,7 +206,7 @@ func (c *sourceCode) sums() (lines []string) {
 	for found := true; found; {
 		found = false
 		c.declarations = slices.DeleteFunc(c.declarations, func(d declaration) bool {
-			if !used[d.name] || d.method != "" && !used[d.method] {
+			if !used[d.name] || (d.method != "" && !used[d.method]) {
 				return false
 			}
 			for _, name := range d.uses {

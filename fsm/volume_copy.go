@@ -28,13 +28,13 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		v := &n.Volumes[i]
 		here := s.volumes.on(n.ID, v.Name)
 		taken := slices.ContainsFunc(here, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
-		if v.ID == "" || taken || !isNew && v.Made == nil && len(v.Replaces) == 0 {
+		if v.ID == "" || taken || (!isNew && v.Made == nil && len(v.Replaces) == 0) {
 			continue
 		}
 		var from api.VolumeBinding
 		s.volumes.bySlot.Scan(func(b api.VolumeBinding) bool {
 			if b.Volume == v.Name && b.Copy != "" && v.Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(s.succeeds(n, v, b) || b.Copy == v.ID && s.rejoins(n, b, isNew)) {
+				(s.succeeds(n, v, b) || (b.Copy == v.ID && s.rejoins(n, b, isNew))) {
 				from = b
 			}
 			return from.Copy == ""
@@ -50,7 +50,7 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 // succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
 // may have missed that, or any node could claim a volume.
 func (t *tables) succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
-	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || b.Restored && !t.settled(b))
+	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || (b.Restored && !t.settled(b)))
 }
 
 // reconnectPeriod is how long the nodes get to report newer copies to servers that were rebuilt.

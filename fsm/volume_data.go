@@ -54,8 +54,8 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	if row, ok := t.nodes.get(node); ok {
 		v := row.node.Volume(volume)
 		d.NodeName = row.node.Name
-		d.Lost = row.node.Status == api.NodeDown || v == nil && !pending ||
-			len(bindings) > 0 && !bindings[0].Allows(row.node)
+		d.Lost = row.node.Status == api.NodeDown || (v == nil && !pending) ||
+			(len(bindings) > 0 && !bindings[0].Allows(row.node))
 		if v != nil {
 			d.Size = v.Size
 		}

@@ -38,7 +38,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 				m.paths = append(m.paths, r.Destination)
 				m.subpaths = append(m.subpaths, r.MountedPath())
 			}
-			m.spare = m.spare || r.Replicated || r.Access == api.AccessMultiWriter && t.onHost(bound[0])
+			m.spare = m.spare || r.Replicated || (r.Access == api.AccessMultiWriter && t.onHost(bound[0]))
 		}
 	}
 	return m
@@ -47,7 +47,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 // hasInstance reports whether a task's count reaches one of the slots. Zero is a stop, which leaves the data as it is.
 func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 	return slices.ContainsFunc(bound, func(b api.VolumeBinding) bool {
-		return int(b.Slot) < t.Count || t.Count == 0 && !b.Use.Unused
+		return int(b.Slot) < t.Count || (t.Count == 0 && !b.Use.Unused)
 	})
 }
 
@@ -58,7 +58,7 @@ func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
 		if !b.Use.Unused {
 			used = true
 			samePath = samePath || b.Use.Path == "" || slices.Contains(m.paths, b.Use.Path)
-			samePart = samePart || m.subpaths != nil && m.subpaths[m.indexOf(b.Use)] == b.Use.Subpath
+			samePart = samePart || (m.subpaths != nil && m.subpaths[m.indexOf(b.Use)] == b.Use.Subpath)
 			backedUp = backedUp || b.Use.BackedUp
 		}
 	}

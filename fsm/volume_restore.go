@@ -54,7 +54,7 @@ func (t *tables) checkRestore(c *RestoreVolume) error {
 			continue // It has failed, and only waits to delete its temporary files on a lost node.
 		}
 		sameData := m.Backup != nil && m.Backup.Lineage == c.Backup.Lineage && m.Undecided()
-		if m.Volume.Name == name && (sameData || m.Locks(c.To) || c.From != "" && m.Locks(c.From)) {
+		if m.Volume.Name == name && (sameData || m.Locks(c.To) || (c.From != "" && m.Locks(c.From))) {
 			return t.moveInTheWay(m)
 		}
 	}
@@ -93,7 +93,7 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 	if !ok || n.node.Status == api.NodeDown {
 		return nil
 	}
-	if v := n.node.Volume(volume); v == nil || v.Emptied || v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0 {
+	if v := n.node.Volume(volume); v == nil || v.Emptied || (v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0) {
 		return nil
 	}
 	return api.Errorf(api.CodeConflict, "volume %s on node %s now has data or is in use: run the command again",
@@ -139,7 +139,7 @@ func restoredSlot(m *api.VolumeMove) api.VolumeBinding {
 func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool {
 	name := m.Volume.Name
 	to, _ := t.nodes.get(m.To)
-	if !t.controls(m.To) || t.CheckDisplaced(m) != nil || m.From != "" && !m.Backup.Off && !t.controls(m.From) {
+	if !t.controls(m.To) || t.CheckDisplaced(m) != nil || (m.From != "" && !m.Backup.Off && !t.controls(m.From)) {
 		return false
 	}
 	if stage == api.MoveStopping {

@@ -96,7 +96,7 @@ func (p *parser) checkOperands(e *expression, ctx *hcl.EvalContext) bool {
 		return true
 	}
 	number := func(v cty.Value) bool { return v.Type() == cty.Number && inRange(v.AsBigFloat()) }
-	key := func(v cty.Value) bool { return number(v) || v.Type() == cty.String && len(v.AsString()) <= maxIndex }
+	key := func(v cty.Value) bool { return number(v) || (v.Type() == cty.String && len(v.AsString()) <= maxIndex) }
 	// Check inner operands first, so that it is safe to evaluate the outer ones.
 	for _, x := range slices.Backward(e.numbers) {
 		if !check(x, number, "must be a number within the supported range") {
@@ -138,7 +138,7 @@ func checkDeep(v cty.Value, depth int) error {
 }
 
 func inRange(f *big.Float) bool {
-	return !f.IsInf() && (f.Sign() == 0 || f.MantExp(nil) <= maxExponent && f.MantExp(nil) >= -maxExponent)
+	return !f.IsInf() && (f.Sign() == 0 || (f.MantExp(nil) <= maxExponent && f.MantExp(nil) >= -maxExponent))
 }
 
 // countValues returns the number of values in v, including v itself and all nested values.

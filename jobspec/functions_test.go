@@ -216,7 +216,7 @@ func TestFunctionsCannotAmplify(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			start, before := time.Now(), allocated()
-			if got, _ := evaluated(c.expression); c.want == "" && strings.HasPrefix(got, "error: ") ||
+			if got, _ := evaluated(c.expression); (c.want == "" && strings.HasPrefix(got, "error: ")) ||
 				!strings.Contains(got, c.want) {
 				t.Errorf("got %.300q, want %q", got, cmp.Or(c.want, "no error"))
 			}

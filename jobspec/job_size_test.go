@@ -29,7 +29,7 @@ func TestSmallFileCannotDescribeHugeJobs(t *testing.T) {
 			src += "}\n}\n"
 		}
 		_, err := ParseSubmission(api.Submission{Source: src, FileName: "big.hcl"})
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}

@@ -552,8 +552,8 @@ func TestGivenVariables(t *testing.T) {
 	for _, c := range cases {
 		src := fmt.Sprintf("variable \"v\" { type = %s }\n", c.kind) + inTask("")
 		_, err := Parse([]byte(src), "f.hcl", map[string]string{"v": c.value})
-		if c.want == "" && err != nil || c.want != "" &&
-			(err == nil || !strings.Contains(err.Error(), c.want) || !strings.HasPrefix(err.Error(), "f.hcl:1:10: ")) {
+		if (c.want == "" && err != nil) || (c.want != "" &&
+			(err == nil || !strings.Contains(err.Error(), c.want) || !strings.HasPrefix(err.Error(), "f.hcl:1:10: "))) {
 			t.Errorf("%s = %q: %v; want %q", c.kind, c.value, err, c.want)
 		}
 	}

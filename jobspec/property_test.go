@@ -122,7 +122,7 @@ func FuzzParse(f *testing.F) {
 		_, _ = ParseVariables(src, "f.vars")
 		if err != nil {
 			var e *api.Error
-			if !errors.As(err, &e) || e.Code != api.CodeInvalid && e.Code != api.CodeNotSupported ||
+			if !errors.As(err, &e) || (e.Code != api.CodeInvalid && e.Code != api.CodeNotSupported) ||
 				!strings.HasPrefix(e.Message, "f.hcl:") {
 				t.Fatalf("%T %v", err, err)
 			}

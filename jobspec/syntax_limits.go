@@ -55,7 +55,7 @@ func (p *parser) checkLimits() bool {
 func firstInvalidByte(src []byte) int {
 	for i := 0; i < len(src); {
 		r, n := utf8.DecodeRune(src[i:])
-		if r == 0 || r == utf8.RuneError && n == 1 {
+		if r == 0 || (r == utf8.RuneError && n == 1) {
 			return i
 		}
 		i += n
@@ -69,9 +69,9 @@ func estimateTokens(src []byte) int {
 	n := 0
 	inWord := false
 	for _, c := range src {
-		word := c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+		word := c == '_' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
 		switch {
-		case c == ' ' || c == '\t' || c == '\r' || c >= 0x80 && c < 0xc0: // white space, or a UTF-8 continuation byte
+		case c == ' ' || c == '\t' || c == '\r' || (c >= 0x80 && c < 0xc0): // white space, or a UTF-8 continuation byte
 		case !word || !inWord:
 			n++
 		}
@@ -146,8 +146,8 @@ func numberError(digits []byte) string {
 }
 
 func endsLine(t hclsyntax.Token) bool {
-	return t.Type == hclsyntax.TokenNewline || t.Type == hclsyntax.TokenComment &&
-		bytes.HasSuffix(t.Bytes, []byte("\n"))
+	return t.Type == hclsyntax.TokenNewline || (t.Type == hclsyntax.TokenComment &&
+		bytes.HasSuffix(t.Bytes, []byte("\n")))
 }
 
 func opens(t hclsyntax.TokenType) bool { return closer(t) != hclsyntax.TokenNil }

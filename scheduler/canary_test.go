@@ -76,8 +76,8 @@ func TestDrainWithCanaries(t *testing.T) {
 				if c.order == api.OrderStartFirst {
 					healthy := map[uint32]bool{}
 					for row := range w.Allocations("web") {
-						healthy[row.Slot] = healthy[row.Slot] || row.Wanted() &&
-							row.Health == api.HealthHealthy
+						healthy[row.Slot] = healthy[row.Slot] || (row.Wanted() &&
+							row.Health == api.HealthHealthy)
 					}
 					for slot, ok := range healthy {
 						if !ok {

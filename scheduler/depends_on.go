@@ -80,7 +80,7 @@ func (c *reconciler) unmet(t *api.Task) wait {
 		if first == nil {
 			first, ready = &d, n
 		}
-		if due.IsZero() || !timeout.IsZero() && timeout.Before(due) {
+		if due.IsZero() || (!timeout.IsZero() && timeout.Before(due)) {
 			due = timeout
 		}
 	}
@@ -111,14 +111,14 @@ func (c *reconciler) isFirstStart(r *request, last *model.AllocationRow) bool {
 	if c.whole != nil && last != nil && last.NodeOrdinal != c.whole.placesOn() {
 		return true // The whole job has moved.
 	}
-	if last != nil && r.task.MayEnd() && (!r.waitFailed || last.Version != c.job.Version && endedByItself(last)) {
+	if last != nil && r.task.MayEnd() && (!r.waitFailed || (last.Version != c.job.Version && endedByItself(last))) {
 		return true
 	}
 	if last == nil || last.Version == c.job.Version {
 		return last == nil
 	}
 	old := c.state.JobVersion(c.job.Name, last.Version)
-	return old != nil && old.Stopped || !c.unchanged(r, last)
+	return (old != nil && old.Stopped) || !c.unchanged(r, last)
 }
 
 // endedByItself reports whether an instance has completed or failed, and was neither stopped nor lost.
@@ -162,11 +162,11 @@ func (c *reconciler) countReady(t *api.Task, d api.Dependency) (n int) {
 		if c.completed(t, uint32(slot)) {
 			n++ // A completed slot counts as ready, even if a later attempt failed.
 		} else if slices.ContainsFunc(rows, func(row model.AllocationRow) bool {
-			current := row.Version == c.job.Version || row.Live() && c.unchanged(r, &row)
+			current := row.Version == c.job.Version || (row.Live() && c.unchanged(r, &row))
 			running := !row.Disconnected && row.Phase == api.PhaseRunning && row.Desired == api.DesiredRun
 			healthy := running && row.Health == api.HealthHealthy
-			return current && (d.Condition == api.DependRunning && running ||
-				d.Condition == api.DependHealthy && healthy || row.EndsWait(d, t))
+			return current && ((d.Condition == api.DependRunning && running) ||
+				(d.Condition == api.DependHealthy && healthy) || row.EndsWait(d, t))
 		}) {
 			n++
 		}

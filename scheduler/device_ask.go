@@ -109,8 +109,8 @@ func (a *deviceAsk) largest(d *devices, node int) int {
 // that the node has a large enough matching group. The per-node totals in deviceType are checked first. They rule out
 // most full nodes, and they are conclusive if the node has only one group.
 func (a *deviceAsk) fits(d *devices, node int) bool {
-	if a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share ||
-		a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count {
+	if (a.Share < api.WholeDevice && int(a.typ.maxFree[node]) < a.Share) ||
+		(a.Share == api.WholeDevice && int(a.typ.whole[node]) < a.Count) {
 		return false
 	}
 	from, to := d.groups[node], d.groups[node+1]

@@ -13,7 +13,7 @@ import (
 // until its node has reconnected and reported its status. Once the node is back up, the mark is ignored if the instance
 // is outdated or being drained.
 func (c *reconciler) disconnected(row *model.AllocationRow) bool {
-	return row.Disconnected && (c.down(row) || row.Version == c.job.Version && c.evicting(row) == nil)
+	return row.Disconnected && (c.down(row) || (row.Version == c.job.Version && c.evicting(row) == nil))
 }
 
 // disconnectedSlot returns the state of a slot whose current instance is disconnected.
@@ -66,7 +66,7 @@ func (c *reconciler) down(row *model.AllocationRow) bool {
 		return false
 	}
 	n := c.view.nodes[row.NodeOrdinal]
-	return n.Status == api.NodeDown || row.Disconnected && n.EngineLost()
+	return n.Status == api.NodeDown || (row.Disconnected && n.EngineLost())
 }
 
 // describeDisconnected returns a reason listing the task's disconnected instances and how long they will be kept. It
@@ -167,7 +167,7 @@ func preferred(reconcile string, original, replacement contender) choice {
 	case api.ReconcileReplacement:
 		return keepReplacement
 	case api.ReconcileLongest:
-		return keepIf(replacement.started == 0 || original.started != 0 && original.started <= replacement.started)
+		return keepIf(replacement.started == 0 || (original.started != 0 && original.started <= replacement.started))
 	}
 	return keepOriginal
 }

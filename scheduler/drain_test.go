@@ -90,8 +90,8 @@ func TestDrainWhileUpdateIsHeldBack(t *testing.T) {
 					wording.Reason(p.Stops[0].Reason) == "node n1 drained by ada"
 				places := len(p.Placements) == 1 && p.Placements[0].Version == 1 && p.Placements[0].Node == "n2" &&
 					p.Placements[0].Beside == (c.order == api.OrderStartFirst)
-				if stops != step.stops || places != step.places || !stops && len(p.Stops) > 0 || !places &&
-					len(p.Placements) > 0 {
+				if stops != step.stops || places != step.places || (!stops && len(p.Stops) > 0) || (!places &&
+					len(p.Placements) > 0) {
 					t.Fatalf("%s, %s, when web[%d] %s: %+v", c.status, c.order, slot, step.when, p)
 				}
 				if step.then != nil {

@@ -113,7 +113,7 @@ func (c *reconciler) awaitNodesWithData(t *api.Task, slots []slot) (first api.Re
 	}
 	for i := range slots {
 		s := &slots[i]
-		if s.state != slotVacant && s.state != slotPrevious || s.last == nil {
+		if (s.state != slotVacant && s.state != slotPrevious) || s.last == nil {
 			continue
 		}
 		if why := c.whyAwaited(t, s.last); why != "" {

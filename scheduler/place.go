@@ -38,7 +38,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 			vacant -= c.fill(r.before, slots, slotPrevious)
 		}
 	}
-	if c.full || vacant+len(failed)+later == 0 && awaited == "" {
+	if c.full || (vacant+len(failed)+later == 0 && awaited == "") {
 		return nil
 	}
 	e := &api.Explanation{Task: r.task.Name, Wanted: wanted, Placed: wanted - vacant - waiting - later - len(failed)}

@@ -387,7 +387,7 @@ func (h *history) devicesLeft(n *api.Node, task *api.Task) bool {
 					enough++
 				}
 			}
-			found = found || g.Type == d.Type && (len(d.Constraints) == 0 || g.Model == "A") && enough >= d.Count
+			found = found || (g.Type == d.Type && (len(d.Constraints) == 0 || g.Model == "A") && enough >= d.Count)
 		}
 		if !found {
 			return false
@@ -412,7 +412,7 @@ func (h *history) checkWorld(t *rapid.T) {
 			}
 			slot := api.InstanceName(row.Job, row.Task, row.Slot)
 			slots[slot] = append(slots[slot], row)
-			if in := slots[slot]; len(in) > 2 || len(in) == 2 && in[1].Replaces != in[0].ID {
+			if in := slots[slot]; len(in) > 2 || (len(in) == 2 && in[1].Replaces != in[0].ID) {
 				t.Fatalf("%s may only have one instance and its replacement, but it has %+v", slot, in)
 			}
 			held[row.Node] = held[row.Node].Add(row.Held)
@@ -492,7 +492,7 @@ func (h *history) emptySlots(job *api.Job, task *api.Task) (empty int, vacant bo
 				newest, live = row, live || row.Live()
 			}
 		}
-		if live || job.Type == api.JobBatch && h.world.Completed(job.Name, task.Name, job.Version, uint32(slot)) {
+		if live || (job.Type == api.JobBatch && h.world.Completed(job.Name, task.Name, job.Version, uint32(slot))) {
 			continue
 		}
 		empty++

@@ -23,7 +23,7 @@ func (c *reconciler) withinQuota(r *request, s *slot) bool {
 	}
 	ask, old := r.task.Reserved(), s.last
 	return c.quota.Fits(ask) ||
-		old != nil && old.NodeOrdinal >= 0 && old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal])
+		(old != nil && old.NodeOrdinal >= 0 && old.IsMovedBy(r.job.Version, ask, c.view.nodes[old.NodeOrdinal]))
 }
 
 // quotaAllowsMove reports whether the quota allows a drain to replace the slot's instance using the given update order.
@@ -120,7 +120,7 @@ func quotaFreedAt(s State, evaluations []*api.Evaluation) (freed map[string]uint
 func lastVacated(s State, name string) (index uint64) {
 	job := s.Job(name)
 	for row := range s.JobRows(name) {
-		if job == nil || row.Live() || row.Phase == api.PhaseComplete && row.Desired == api.DesiredRun {
+		if job == nil || row.Live() || (row.Phase == api.PhaseComplete && row.Desired == api.DesiredRun) {
 			continue
 		}
 		if t := job.Task(row.Task); t != nil && int(row.Slot) < job.Slots(t) {

@@ -69,7 +69,7 @@ func TestRankingIsExact(t *testing.T) {
 				from = from[:len(from)-1]
 				want, wantOK = slow.nextByScan(from)
 			}
-			if ok != wantOK || ok && node != want {
+			if ok != wantOK || (ok && node != want) {
 				t.Fatalf("step %d: the heaps say node %d (%v), a scan says node %d (%v)", step, node, ok, want, wantOK)
 			}
 			checkDevices(t, fast.request.view)

@@ -51,7 +51,7 @@ func (c *reconciler) rank(r *request) *ranking {
 	k.scansLeft = maxScans
 	ok := false
 	if k.ratings, ok = v.ratings.get(string(key)); !ok {
-		reusable := algorithm == api.AlgorithmSpread || algorithm == api.AlgorithmBinpack && v.devices == nil
+		reusable := algorithm == api.AlgorithmSpread || (algorithm == api.AlgorithmBinpack && v.devices == nil)
 		k.ratings = &ratings{scores: make([]float64, len(v.nodes)), seen: -1, reusable: reusable}
 		v.ratings.put(string(key), k.ratings)
 	}

@@ -132,7 +132,7 @@ func sameChoices(t *rapid.T, job *api.Job, o Options, rows []model.AllocationRow
 	for step := range rapid.IntRange(1, 3).Draw(t, "instances") {
 		node, _, ok := quick.next()
 		want, wantOK := scan.nextByScan(nil)
-		if ok != wantOK || ok && node != want {
+		if ok != wantOK || (ok && node != want) {
 			t.Fatalf("%s, instance %d: the ratings say node %d (%v), a scan says node %d (%v)", job.Name, step, node,
 				ok, want, wantOK)
 		}

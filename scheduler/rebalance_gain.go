@@ -40,7 +40,7 @@ func (h *search) findBest(t *movableTask) {
 	seen := map[int]bool{}
 	for _, i := range t.movable {
 		s := &(*t.instances)[i]
-		if seen[s.node] && !s.moved || !r.feasible.has(s.node) {
+		if (seen[s.node] && !s.moved) || !r.feasible.has(s.node) {
 			// Skip nodes that were already checked for another instance, or that have no score because they aren't
 			// accepting instances.
 			continue

@@ -71,9 +71,9 @@ func (r *request) failedFilters(node int) iter.Seq[refusal] {
 			}
 		}
 		ask, free := r.task.Reserved(), r.view.free[node]
-		if ask.CPU > free.CPU && !yield(amountRefusal(rank, api.FilterCPU, ask.CPU, free.CPU)) ||
-			ask.Memory > free.Memory && !yield(amountRefusal(rank+1, api.FilterMemory, ask.Memory, free.Memory)) ||
-			ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk)) {
+		if (ask.CPU > free.CPU && !yield(amountRefusal(rank, api.FilterCPU, ask.CPU, free.CPU))) ||
+			(ask.Memory > free.Memory && !yield(amountRefusal(rank+1, api.FilterMemory, ask.Memory, free.Memory))) ||
+			(ask.Disk > free.Disk && !yield(amountRefusal(rank+2, api.FilterDisk, ask.Disk, free.Disk))) {
 			return
 		}
 		ports := r.view.freeDynamicPorts(node, min(r.dynamic, r.portShare(node)))
@@ -108,8 +108,8 @@ func (r *request) explainAmong(e *api.Explanation, nodes iter.Seq[int]) {
 			// consistent.
 			continue
 		}
-		e.Outage = e.Outage || f.Kind == api.FilterDriver && r.fitsButForFault(node)
-		if nearest < 0 || f.rank > miss.rank || f.rank == miss.rank && f.shortfall() < miss.shortfall() {
+		e.Outage = e.Outage || (f.Kind == api.FilterDriver && r.fitsButForFault(node))
+		if nearest < 0 || f.rank > miss.rank || (f.rank == miss.rank && f.shortfall() < miss.shortfall()) {
 			nearest, miss = node, f
 		}
 		s := sums[f.rank]

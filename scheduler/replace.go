@@ -237,7 +237,7 @@ func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.Alloc
 			if in.holder == nil || in.holder.Version == c.job.Version {
 				continue
 			}
-			if replaced[in.holder.ID] || in.successor != nil && in.successor.Version == c.job.Version {
+			if replaced[in.holder.ID] || (in.successor != nil && in.successor.Version == c.job.Version) {
 				set(&holders, in.holder.NodeOrdinal, append(holders[in.holder.NodeOrdinal], in.holder))
 			}
 		}

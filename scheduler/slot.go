@@ -66,7 +66,7 @@ func (s *slot) missing() bool {
 // broken reports whether a slot has no healthy instance and is not expected to recover soon.
 func (s *slot) broken() bool {
 	return s.state == slotFailed || s.state == slotRetry ||
-		s.state == slotDisconnected && s.last.Health != api.HealthHealthy
+		(s.state == slotDisconnected && s.last.Health != api.HealthHealthy)
 }
 
 // occupants holds a slot's instances by role. Any field may be nil.
@@ -142,7 +142,7 @@ func (c *reconciler) slot(r *request, number uint32, rows []model.AllocationRow)
 		s.beside, s.next = in.outgoing(), slotStopping
 	case in.ended != nil && in.ended.Replaces == in.holder.ID:
 		if c.endedState(in.ended, c.job.Version) == slotFailed ||
-			in.ended.FailedPermanently() && c.movedAtOldVersion(r, in.holder, in.ended) {
+			(in.ended.FailedPermanently() && c.movedAtOldVersion(r, in.holder, in.ended)) {
 			s.beside, s.next = in.ended, slotFailed
 		} else if in.ended.Desired == api.DesiredStop {
 			s.beside = in.ended

@@ -45,7 +45,8 @@ func (c *reconciler) stopSurplus(r *request) {
 		h, successor := in.holder, in.successor
 		switch {
 		case h == nil:
-		case (h.Replaces != 0 || in.ended != nil && in.ended.Phase == api.PhaseComplete) && c.completed(r.task, number):
+		case (h.Replaces != 0 ||
+			(in.ended != nil && in.ended.Phase == api.PhaseComplete)) && c.completed(r.task, number):
 			c.stop(h, reason.CompletedBefore.New()) // another instance in this slot has completed
 		case c.disconnected(h):
 			c.stopDisconnected(r, h, successor)

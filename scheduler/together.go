@@ -80,7 +80,7 @@ func (w *wholeJob) add(row *model.AllocationRow) {
 	if row.Live() {
 		w.held[row.NodeOrdinal] = w.held[row.NodeOrdinal].Add(row.Held)
 	}
-	if l := w.latest; l == nil || row.Live() && !l.Live() || row.Live() == l.Live() && row.ID > l.ID {
+	if l := w.latest; l == nil || (row.Live() && !l.Live()) || (row.Live() == l.Live() && row.ID > l.ID) {
 		w.latest = row
 	}
 }
@@ -118,7 +118,7 @@ func (w *wholeJob) mustLeave(node int) bool {
 	}
 	return slices.ContainsFunc(w.requests, func(r *request) bool {
 		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, func(f filter) bool {
-			return (f.Kind == api.FilterVolumeData || f.Kind == api.FilterVolume && !w.creates(f.Name)) &&
+			return (f.Kind == api.FilterVolumeData || (f.Kind == api.FilterVolume && !w.creates(f.Name))) &&
 				!f.passes(node)
 		})
 	})

@@ -92,8 +92,8 @@ func (c *reconciler) successorFailed(s *slot) bool {
 
 // oldIsStopping reports whether an outdated instance in the slot is stopping.
 func (c *reconciler) oldIsStopping(s *slot) bool {
-	return s.state == slotStopping && s.last.Version != c.job.Version || s.next == slotStopping &&
-		s.beside.Version != c.job.Version
+	return (s.state == slotStopping && s.last.Version != c.job.Version) || (s.next == slotStopping &&
+		s.beside.Version != c.job.Version)
 }
 
 // replaceOlder replaces as many outdated instances as the limit allows. Unhealthy instances are replaced first to
@@ -248,14 +248,14 @@ func (c *reconciler) previous(r *request) *request {
 	d := c.state.Deployment(c.job.Name)
 	// A migration can take long, and the old version has to keep serving until then.
 	migrating := d != nil && d.Before != 0 && c.heldByRelease(r.task)
-	if !d.OnHold(r.task.Name) && !migrating || d.Automatic {
+	if (!d.OnHold(r.task.Name) && !migrating) || d.Automatic {
 		return nil
 	}
 	failed := map[uint64]bool{} // for each older version, whether one of its instances failed
 	for _, rows := range c.bySlot(r.task) {
 		in := c.occupants(rows)
 		if last := in.last(); c.outdated(r, last) {
-			failed[last.Version] = failed[last.Version] || last.FailedPermanently() && last.Desired == api.DesiredRun
+			failed[last.Version] = failed[last.Version] || (last.FailedPermanently() && last.Desired == api.DesiredRun)
 		}
 	}
 	var before *api.Job

@@ -62,8 +62,8 @@ func TestUpdateRespectsMaxParallel(t *testing.T) {
 		without := func() (slots int) {
 			well := map[uint32]bool{}
 			for row := range w.Allocations("web") {
-				well[row.Slot] = well[row.Slot] || row.Wanted() &&
-					row.Health == api.HealthHealthy
+				well[row.Slot] = well[row.Slot] || (row.Wanted() &&
+					row.Health == api.HealthHealthy)
 			}
 			for slot := range uint32(count) {
 				if !well[slot] && !was[slot] {

@@ -225,7 +225,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 		switch n := r.view.node(b.NodeID); {
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
 			return reason.BoundMoving.New(name, b.Volume)
-		case n == nil || n.Status == api.NodeDown || n.Volume(b.Volume) == nil && !b.Pending || !b.Allows(n):
+		case n == nil || n.Status == api.NodeDown || (n.Volume(b.Volume) == nil && !b.Pending) || !b.Allows(n):
 			return r.lostAdvice(name, b)
 		case home == nil || home == n:
 			home = n

@@ -58,7 +58,8 @@ func (r *request) findCommonVolume(volume string) commonVolume {
 	for _, n := range r.view.nodes {
 		bound := len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0
 		v := n.Volume(volume)
-		if bound || v != nil && !slices.Contains(n.ReplacedVolumes, volume) && (n.Status != api.NodeDown || !v.Empty) {
+		if bound ||
+			(v != nil && !slices.Contains(n.ReplacedVolumes, volume) && (n.Status != api.NodeDown || !v.Empty)) {
 			homes[n.ID] = true
 		}
 	}

@@ -26,7 +26,7 @@ func codeBlock(language, code string) string {
 	code = strings.TrimSuffix(code, "\n")
 	var body string
 	switch {
-	case language == "console" || language == "" && strings.HasPrefix(code, "$ "):
+	case language == "console" || (language == "" && strings.HasPrefix(code, "$ ")):
 		body = highlightTranscript(code)
 	case language == "hcl":
 		body = highlight(hclTokens(), code)

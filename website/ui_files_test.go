@@ -45,7 +45,7 @@ func TestUIPaths(t *testing.T) {
 		"/ui/exec.html": "", "/ui/assets/index.js.gz": "", "/ui/assets/../../other.txt": "",
 	} {
 		w := request(s, "GET", path)
-		if want == "" && w.Code != 404 || want != "" && w.Body.String() != want {
+		if (want == "" && w.Code != 404) || (want != "" && w.Body.String() != want) {
 			t.Errorf("%s: got %d %s, want %q", path, w.Code, w.Body, want)
 		}
 		policy := w.Header().Get("Content-Security-Policy")

@@ -68,8 +68,8 @@ func (c *Config) completeAddresses() error {
 	if c.Bind == "" {
 		c.Bind = "0.0.0.0"
 		ip := net.ParseIP(own)
-		onlyOwn := c.Advertise == own || c.Advertise == "" && !c.Server.Enabled
-		if onlyOwn && (public != "" && !isPublic(ip) || ip.To4() == nil) {
+		onlyOwn := c.Advertise == own || (c.Advertise == "" && !c.Server.Enabled)
+		if onlyOwn && ((public != "" && !isPublic(ip)) || ip.To4() == nil) {
 			// A client on a private network has no reason to listen on a public address. A server does: it can't know
 			// by which address people will join it or log in.
 			c.Bind = own

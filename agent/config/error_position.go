@@ -117,7 +117,7 @@ func (p *positionSearch) try() (gone, valid bool) {
 		return false, false
 	}
 	err := p.check()
-	return err == nil || !errors.Is(err, errIncomplete) && err.Error() != p.message, err == nil
+	return err == nil || (!errors.Is(err, errIncomplete) && err.Error() != p.message), err == nil
 }
 
 // syntaxError is an error from the HCL library. Its text includes the position.

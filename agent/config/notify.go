@@ -75,7 +75,7 @@ func parseNotifyEvents(names []string, limited bool) (events []api.NotifyEvent, 
 	var known []string
 	for _, e := range api.NotifyEvents() {
 		known = append(known, string(e))
-		if slices.Contains(names, string(e)) || all && (e.Namespaced() || !limited) {
+		if slices.Contains(names, string(e)) || (all && (e.Namespaced() || !limited)) {
 			events = append(events, e)
 		}
 	}

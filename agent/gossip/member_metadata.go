@@ -62,7 +62,7 @@ func encodeMeta(m api.Member, incarnation uint64) ([]byte, error) {
 func decodeNode(n *memberlist.Node) (m api.Member, incarnation uint64, err error) {
 	role, id, ok := strings.Cut(n.Name, ":")
 	m = api.Member{ID: id, Role: api.Role(role), Status: api.MemberAlive, GossipAddr: n.Address()}
-	if !ok || id == "" || m.Role != api.RoleServer && m.Role != api.RoleClient {
+	if !ok || id == "" || (m.Role != api.RoleServer && m.Role != api.RoleClient) {
 		return m, 0, fmt.Errorf("invalid member name %.80q", n.Name)
 	}
 	b := n.Meta

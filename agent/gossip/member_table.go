@@ -183,8 +183,8 @@ func (t *memberTable) reap(now time.Time) {
 	defer t.mu.Unlock()
 	for name, e := range t.known {
 		age := now.Sub(e.since)
-		if e.member.Status == api.MemberLeft && age > leftRetention ||
-			e.member.Status == api.MemberFailed && age > failedRetention {
+		if (e.member.Status == api.MemberLeft && age > leftRetention) ||
+			(e.member.Status == api.MemberFailed && age > failedRetention) {
 			delete(t.known, name)
 		}
 	}

@@ -89,7 +89,7 @@ type Pool struct {
 // New opens the gossip port and creates a pool with this agent as its only member. If the port is in use, the error
 // wraps syscall.EADDRINUSE. The caller must call Run or Close.
 func New(c Config) (*Pool, error) {
-	if c.Self.ID == "" || c.Self.Role != api.RoleServer && c.Self.Role != api.RoleClient {
+	if c.Self.ID == "" || (c.Self.Role != api.RoleServer && c.Self.Role != api.RoleClient) {
 		return nil, api.Errorf(api.CodeInvalid, "gossip configuration requires a role and an ID")
 	}
 	if c.Logger == nil {

@@ -62,7 +62,7 @@ func TestAttackUnguardedRoute(t *testing.T) {
 		}
 		row := routes[i]
 		if row.Action == "" || (row.Capability.Check() != nil) != (row.Scope == ScopeCaller) ||
-			row.Scope == ScopeName && row.parameter() != "name" {
+			(row.Scope == ScopeName && row.parameter() != "name") {
 			t.Errorf("invalid row %+v", row)
 		}
 		w := httptest.NewRecorder()

@@ -22,7 +22,7 @@ func TestRoutesAreComplete(t *testing.T) {
 			t.Errorf("%s is declared twice", r.Pattern)
 		}
 		seen[r.Pattern] = true
-		if _, typed := r.handler.(typedHandler); r.summary == "" || !typed && r.signature == nil {
+		if _, typed := r.handler.(typedHandler); r.summary == "" || (!typed && r.signature == nil) {
 			t.Fatalf("%s needs a summary and a signature for the OpenAPI document", r.Pattern)
 		}
 		if r.forwarding != 0 && r.parameter() != "" {

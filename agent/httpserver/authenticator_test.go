@@ -141,7 +141,7 @@ func TestAttackDNSRebinding(t *testing.T) {
 		} {
 			got := send(atAddress, overTCP, "GET", "http://"+host+"/v1/health", "Origin: http://"+host,
 				"Sec-Fetch-Site: same-origin")
-			if !strings.HasPrefix(got, want) || want != "200" && !strings.Contains(got, "host name") {
+			if !strings.HasPrefix(got, want) || (want != "200" && !strings.Contains(got, "host name")) {
 				t.Errorf("host %s at %s: got %s, want %s", host, address, got, want)
 			}
 		}

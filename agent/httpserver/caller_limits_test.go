@@ -45,7 +45,7 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 		expect := func(who string, want int) {
 			t.Helper()
 			w := httptest.NewRecorder()
-			if l.ServeHTTP(w, request(who)); w.Code != want || want == http.StatusOK && w.Body.Len() != len(body) {
+			if l.ServeHTTP(w, request(who)); w.Code != want || (want == http.StatusOK && w.Body.Len() != len(body)) {
 				t.Errorf("%s got status %d and %d bytes, want status %d", who, w.Code, w.Body.Len(), want)
 			}
 		}

@@ -71,11 +71,11 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 					for _, namespace := range []string{"hidden", "shop"} {
 						request, body, namespaced := requestFor(w, r, namespace)
 						foreign := scope == "shop" &&
-							(r.Scope == httpapi.ScopeCluster || namespaced && namespace != scope)
-						allowed := r.Scope == httpapi.ScopeCaller || role.Has(r.Capability) && !foreign
+							(r.Scope == httpapi.ScopeCluster || (namespaced && namespace != scope))
+						allowed := r.Scope == httpapi.ScopeCaller || (role.Has(r.Capability) && !foreign)
 						before := w.Snapshot().AuditTail().Head
 						status, text := u.Send(request, body)
-						if status == 403 || r.Public && status == 401 {
+						if status == 403 || (r.Public && status == 401) {
 							denied++
 						}
 						refused := status == 403 && strings.Contains(text, "cube access grant eve ")
@@ -83,7 +83,7 @@ func TestAttackEveryRouteWithEveryRole(t *testing.T) {
 						unseen := foreign && r.Scope == httpapi.ScopeFiltered &&
 							(status == 404 || strings.Contains(text, "is not being moved"))
 						if allowed == (refused || unseen) || status == 500 ||
-							!allowed && w.Snapshot().AuditTail().Head != before {
+							(!allowed && w.Snapshot().AuditTail().Head != before) {
 							t.Errorf("%s in %q: %s: allowed is %v, got %d %.200s", role, scope, request, allowed,
 								status,
 								text)

@@ -90,7 +90,7 @@ func (f *feed) runUntilLeaderChanges(ctx context.Context) {
 			// next time without blocking.
 			r, _ = f.read(ctx, 0, true)
 		}
-		if r.body != nil || ctx.Err() == nil && r.code != api.CodeRoleEnded {
+		if r.body != nil || (ctx.Err() == nil && r.code != api.CodeRoleEnded) {
 			f.publish(r)
 		}
 		signal.Pause(ctx, f.pause(r.code, next != index, time.Since(started)))

@@ -227,7 +227,7 @@ func TestClientNoticesLostNode(t *testing.T) {
 				client, end := net.Pipe()
 				go node(end)
 				code, err := (&Client{Stdout: io.Discard, Stderr: io.Discard}).Run(t.Context(), client)
-				if code != -1 || !errors.Is(err, ErrConnectionLost) && !errors.Is(err, errProtocol) {
+				if code != -1 || (!errors.Is(err, ErrConnectionLost) && !errors.Is(err, errProtocol)) {
 					t.Errorf("got exit code %d and error %v", code, err)
 				}
 			})

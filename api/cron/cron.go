@@ -188,7 +188,7 @@ func (s *Schedule) Next(after time.Time, zone *time.Location) time.Time {
 			continue
 		}
 		for hour := range 24 {
-			if s.hours>>hour&1 == 0 || n == 0 && hour*60+59 < now {
+			if s.hours>>hour&1 == 0 || (n == 0 && hour*60+59 < now) {
 				continue
 			}
 			for minute := range 60 {

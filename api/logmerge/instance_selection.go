@@ -33,7 +33,7 @@ func (r *Reader) replaced(status *api.JobStatus) []*api.Allocation {
 
 // MayHaveLogs reports whether an instance may have logs. Hooks and sidecars can write before the main container starts.
 func MayHaveLogs(a *api.Allocation, part string) bool {
-	return !a.StartedAt.IsZero() || part != "" && (a.Phase != api.PhasePending || a.Restarts > 0)
+	return !a.StartedAt.IsZero() || (part != "" && (a.Phase != api.PhasePending || a.Restarts > 0))
 }
 
 // allocsToFollow returns all running allocations. For slots with no running allocation, it includes the most recent
@@ -43,7 +43,7 @@ func allocsToFollow(allocs []*api.Allocation, part string) []*api.Allocation {
 	have := map[api.SlotKey]bool{}
 	for _, live := range []bool{true, false} {
 		for _, a := range allocs {
-			if !MayHaveLogs(a, part) || a.Phase.Terminal() == live || !live && have[a.SlotKey()] {
+			if !MayHaveLogs(a, part) || a.Phase.Terminal() == live || (!live && have[a.SlotKey()]) {
 				continue
 			}
 			have[a.SlotKey()] = true

@@ -263,7 +263,7 @@ func (r *Reader) status(ctx context.Context, index uint64) (*api.JobStatus, uint
 	if slot, id := r.request.Instance, r.request.Allocation; slot >= 0 || id != "" {
 		one := *status
 		one.Allocations = slices.DeleteFunc(slices.Clone(status.Allocations), func(a *api.Allocation) bool {
-			return slot >= 0 && a.Slot != slot || id != "" && a.ID != id
+			return (slot >= 0 && a.Slot != slot) || (id != "" && a.ID != id)
 		})
 		status = &one
 	}

@@ -85,7 +85,7 @@ func parseAddress(address, defaultPort string) (*url.URL, error) {
 		full = "http://" + address
 	}
 	u, err := url.Parse(full)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
 		return nil, api.Errorf(api.CodeInvalid, "address must be http://host:port, host:port or unix:///path, got %q",
 			address)
 	}

@@ -43,7 +43,7 @@ func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error))
 			return v, err
 		}
 		interrupted := api.CodeOf(err) == api.CodeUnknown
-		if try == 0 || interrupted && interruptions < MaxInterruptions {
+		if try == 0 || (interrupted && interruptions < MaxInterruptions) {
 			giveUp = time.Now().Add(p.Timeout)
 			if p.Waiting != nil {
 				p.Waiting(err)
@@ -70,7 +70,7 @@ func Retry[T any](ctx context.Context, p RetryPolicy, request func() (T, error))
 // has answered before. If none has, an unreachable address is probably a mistake, and should be reported at once.
 func Retryable(err error, reached bool) bool {
 	code := api.CodeOf(err)
-	return api.NothingWritten(err) || code == api.CodeUnknown || code == api.CodeUnavailable && reached
+	return api.NothingWritten(err) || code == api.CodeUnknown || (code == api.CodeUnavailable && reached)
 }
 
 // retrying makes a request, and repeats it if the client retries and that is safe.
@@ -79,7 +79,7 @@ func retrying[T any](ctx context.Context, c *Client, method, target string, requ
 		return request()
 	}
 	return Retry(ctx, RetryPolicy{Timeout: retryTimeout, Retryable: func(err error, try int) bool {
-		return api.NothingWritten(err) || repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load())
+		return api.NothingWritten(err) || (repeatable(method, target) && Retryable(err, try > 0 || c.reached.Load()))
 	}}, request)
 }
 

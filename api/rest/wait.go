@@ -114,7 +114,7 @@ func WatchJob(ctx context.Context, client api.Jobs, name string) iter.Seq2[*api.
 		var q api.Query
 		for {
 			status, meta, err := client.Job(ctx, name, q)
-			if ctx.Err() != nil || !yield(status, err) || err != nil && !signal.Pause(ctx, retryPause) {
+			if ctx.Err() != nil || !yield(status, err) || (err != nil && !signal.Pause(ctx, retryPause)) {
 				return
 			}
 			q = api.Query{} // After an error, the next query returns at once.

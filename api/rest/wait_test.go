@@ -14,7 +14,7 @@ func wantWait(t *testing.T, c *Client, job api.RegisteredJob, want error, words 
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := c.Wait(ctx, job); !errors.Is(err, want) || err != nil && !strings.Contains(err.Error(), words) {
+	if err := c.Wait(ctx, job); !errors.Is(err, want) || (err != nil && !strings.Contains(err.Error(), words)) {
 		t.Fatalf("got %v, want %v with %q", err, want, words)
 	}
 }

@@ -99,7 +99,7 @@ func StoredDataProblem(n *api.Namespace) api.Problem {
 func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 	var missing []string
 	for _, s := range c.Servers {
-		if s.Healthy || s.Trouble == "" && c.Leader == "" {
+		if s.Healthy || (s.Trouble == "" && c.Leader == "") {
 			continue
 		}
 		missing = append(missing, s.Name)

@@ -33,7 +33,7 @@ func TestDriverNeeds(t *testing.T) {
 	} {
 		task := &api.Task{Driver: c.driver, Config: map[string]any{c.option: c.value}}
 		got := Reason(api.DriverNeedOf(c.namespace, task).Lacks(n))
-		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%v: got %q", c, got)
 		}
 	}

@@ -33,7 +33,7 @@ func TestTaskWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := warningsAbout(file.Jobs[0].Tasks[0])
-		if !strings.Contains(got, c[1]) || c[1] == "" && got != "" {
+		if !strings.Contains(got, c[1]) || (c[1] == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", c[0], got, c[1])
 		}
 	}
@@ -77,7 +77,7 @@ func TestAnExactHostThatHidesARestrictionGetsAWarning(t *testing.T) {
 			task.Routes = append(task.Routes, api.NewRoute(pattern))
 		}
 		got := warningsAbout(task)
-		if warns && !strings.Contains(got, "a.shop.test/admin lacks") || !warns && got != "" {
+		if (warns && !strings.Contains(got, "a.shop.test/admin lacks")) || (!warns && got != "") {
 			t.Errorf("with the open routes %s, the warnings are %q", open, got)
 		}
 	}

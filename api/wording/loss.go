@@ -157,7 +157,7 @@ func LossError(losses []api.Loss) *api.Error {
 	accept := ". To go ahead, add "
 	for i, l := range losses {
 		alike := func(o api.Loss) bool {
-			return o.Kind == l.Kind && (o.Name == l.Name || o.Guessed && l.Guessed && o.Name != "" && l.Name != "")
+			return o.Kind == l.Kind && (o.Name == l.Name || (o.Guessed && l.Guessed && o.Name != "" && l.Name != ""))
 		}
 		if slices.IndexFunc(losses, alike) == i {
 			lines = append(lines, l.Message+alsoLost(&l, losses[i+1:], alike))

@@ -23,7 +23,7 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 		d := n.Drivers[name]
 		// Ignore drivers that are not installed, except for the default one on a node that isn't made for sandboxes.
 		expected := name == api.DefaultDriver && (d.Fault != "" || !n.Drivers[api.DriverExec].Healthy)
-		if d.Healthy || d.Reason == "" || !d.Detected && !expected {
+		if d.Healthy || d.Reason == "" || (!d.Detected && !expected) {
 			continue
 		}
 		out = append(out, "driver "+name+": "+d.Reason)

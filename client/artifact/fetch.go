@@ -131,7 +131,7 @@ func (f *fetch) fits(n int64) error {
 		return err
 	}
 	usable := free - min(size/10, 1<<30)
-	if n > usable || f.sharesDisk() && !share.Hard(f.held+usable)(f.held, f.held, n) {
+	if n > usable || (f.sharesDisk() && !share.Hard(f.held+usable)(f.held, f.held, n)) {
 		return refuse("%w (%s free)", errNoSpace, api.FormatBytes(free))
 	}
 	return nil

@@ -142,7 +142,7 @@ func TestHTTP(t *testing.T) {
 	} {
 		c.check.Type = api.CheckHTTP
 		first := probe(c.check, c.address)
-		if !strings.HasPrefix(first, c.want) || c.want == "" && first != "" || len(first) > 160 ||
+		if !strings.HasPrefix(first, c.want) || (c.want == "" && first != "") || len(first) > 160 ||
 			strings.ContainsAny(first, "\n\t\x1b") {
 			t.Errorf("%s: %q, want %q", name, first, c.want)
 		}

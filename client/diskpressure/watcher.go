@@ -121,7 +121,7 @@ func (p *diskPressure) update(d Space, areas []diskArea) []diskArea {
 	}
 	blocked := map[string]api.Reason{}
 	for namespace, n := range own {
-		if namespace == worst || p.blocked[namespace] != "" && d.overShare(namespace, n, total) {
+		if namespace == worst || (p.blocked[namespace] != "" && d.overShare(namespace, n, total)) {
 			blocked[namespace] = reason.DiskShare.New(namespace, n>>20)
 		}
 	}

@@ -16,7 +16,7 @@ func (s *Supervisor) Subscription() (*rpc.Subscription, <-chan struct{}) {
 	changed := s.resubscribed.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.running || !s.status.Subscription.Edge && len(s.status.Subscription.Names) == 0 {
+	if !s.running || (!s.status.Subscription.Edge && len(s.status.Subscription.Names) == 0) {
 		return nil, changed
 	}
 	subscription := s.status.Subscription

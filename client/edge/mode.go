@@ -66,7 +66,7 @@ func (s *Supervisor) SetMode(ctx context.Context, mode api.EdgeMode) (err error)
 func (s *Supervisor) switchMode(mode api.EdgeMode) error {
 	s.updating.Lock()
 	defer s.updating.Unlock()
-	if mode == s.mode || mode == api.EdgeModeLocal && s.mode != "" {
+	if mode == s.mode || (mode == api.EdgeModeLocal && s.mode != "") {
 		return nil
 	}
 	next := &Supervisor{cfg: s.cfg, log: s.log, listeners: socketFiles{}, yielded: s.yielded}

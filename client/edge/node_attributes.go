@@ -68,7 +68,7 @@ func (s *Supervisor) Fingerprint(n *api.Node) {
 		n.Attributes["edge.trouble"] = fmt.Sprintf("%.500s", strings.Join(problems, "; "))
 	}
 	// The process only starts with the first instance, but the scheduler must know before it places that one.
-	if os.Geteuid() != 0 && !latest.DNS.IsValid() || unsupported(s.blockErr) || latest.NamesError != "" {
+	if (os.Geteuid() != 0 && !latest.DNS.IsValid()) || unsupported(s.blockErr) || latest.NamesError != "" {
 		n.Attributes[api.AttributeUnprotected] = "true"
 	}
 	if problem := cmp.Or(s.driverProblem, s.blockProblem, latest.NamesError); problem != "" {
@@ -96,7 +96,7 @@ func (s *Supervisor) networkProblems(latest *status) (problems []string) {
 // UsesPort reports whether the edge accepts traffic on the given IP address and port. An empty address means any.
 func (s *Supervisor) UsesPort(address string, port int, udp bool) bool {
 	in := s.Ingress()
-	if !in.Enabled || in.Bind != "" && address != "" && in.Bind != address {
+	if !in.Enabled || (in.Bind != "" && address != "" && in.Bind != address) {
 		return false
 	}
 	if !udp && (port == in.HTTPPort || port == in.HTTPSPort) {

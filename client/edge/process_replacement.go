@@ -40,7 +40,7 @@ func (s *Supervisor) ensureProcess(ctx context.Context) {
 	case old.Stopping:
 		err = s.replace(ctx, in)
 	case old.Build != s.build || !reflect.DeepEqual(old.Settings, in.Settings) ||
-		in.Block.IsValid() && !in.Block.Contains(old.DNS):
+		(in.Block.IsValid() && !in.Block.Contains(old.DNS)):
 		problem = "the edge process will keep its old version and settings until the agent restarts, because its replacement failed to start"
 		in.RequireNames = old.DNS.IsValid()
 		err = s.replace(ctx, in)

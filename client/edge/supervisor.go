@@ -151,7 +151,7 @@ func (s *Supervisor) Run(ctx context.Context, hasContainers func() bool) {
 	}
 	background.Wait()
 	s.Close()
-	if s.removed.Err() != nil || s.cfg.Dev || !s.Public() && !hasContainers() {
+	if s.removed.Err() != nil || s.cfg.Dev || (!s.Public() && !hasContainers()) {
 		if err := s.remove(); err != nil {
 			s.log.Error("failed to stop the edge process", "error", err)
 		}

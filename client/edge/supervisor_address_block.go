@@ -41,7 +41,7 @@ func (s *Supervisor) claimBlock(network api.Network) (prefix netip.Prefix) {
 func unsupported(err error) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EACCES, syscall.EPROTONOSUPPORT, syscall.EOPNOTSUPP,
-		syscall.EAFNOSUPPORT, syscall.EINVAL}, errno) || err != nil && os.Geteuid() != 0
+		syscall.EAFNOSUPPORT, syscall.EINVAL}, errno) || (err != nil && os.Geteuid() != 0)
 }
 
 // describeNamesError adds a suggested fix to kernel errors.

@@ -175,7 +175,7 @@ func (s *Supervisor) merge(running []driver.Member, containers bool, began time.
 		_, listed := missing[m.Key]
 		delete(missing, m.Key)
 		at, attached := s.settled[m.Key]
-		if listed || m.Container != containers || attached && (at.IsZero() || !at.Before(began)) {
+		if listed || m.Container != containers || (attached && (at.IsZero() || !at.Before(began))) {
 			members = append(members, m)
 		} else {
 			delete(s.settled, m.Key)

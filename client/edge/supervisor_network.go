@@ -49,7 +49,7 @@ func (n *networkState) hasSandbox() bool {
 // forwardedByCube returns a test for the members that send packets for which Docker has no rules.
 func forwardedByCube() func(driver.Member) bool {
 	ipv6 := netns.MachineHasIPv6()
-	return func(m driver.Member) bool { return m.Sandbox || m.Container && ipv6 }
+	return func(m driver.Member) bool { return m.Sandbox || (m.Container && ipv6) }
 }
 
 // lacksForwarding reports whether the machine has containers, but doesn't forward their packets.
@@ -80,7 +80,7 @@ func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
 // outdated reports whether the running process lacks the block that it should have. s.mu must be held.
 func (s *Supervisor) outdated() bool {
 	return s.status.Settings.Network.Prefix() != s.table.network().Prefix() ||
-		s.blockErr == nil && s.startProblem == "" && !s.status.DNS.IsValid() && s.status.NamesError == ""
+		(s.blockErr == nil && s.startProblem == "" && !s.status.DNS.IsValid() && s.status.NamesError == "")
 }
 
 // Bridge implements driver.PrivateNetwork. It starts the process if necessary, and waits for it.

@@ -162,7 +162,7 @@ func (n *Node) fingerprintDrivers(ctx context.Context, all bool) {
 		mu.Lock()
 		latest := infos[d.Name()]
 		mu.Unlock()
-		if _, down := outages[d.Name()]; down || latest.Healthy && !all {
+		if _, down := outages[d.Name()]; down || (latest.Healthy && !all) {
 			continue
 		}
 		checks.Go(func() {
@@ -259,7 +259,7 @@ func (n *Node) fingerprintDevices(all bool) {
 	n.mu.Lock()
 	before := n.devices.problem
 	n.mu.Unlock()
-	if n.cfg.Devices == nil || !all && before == "" {
+	if n.cfg.Devices == nil || (!all && before == "") {
 		return
 	}
 	var found foundDevices

@@ -23,7 +23,7 @@ func (n *Node) fingerprintOrphans(ctx context.Context) {
 	drivers, _ := n.cfg.Drivers.All()
 	before := n.orphans
 	n.mu.Unlock()
-	if before.searched && before.problem == "" || len(drivers) == 0 {
+	if (before.searched && before.problem == "") || len(drivers) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)

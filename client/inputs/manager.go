@@ -110,7 +110,7 @@ func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *insta
 			s.waiting = true
 			s.source.logWaitingForSecrets(new(a.State()), errors.New("not connected to a server"))
 		}
-	case !a.Settled() || s.version == a.Version() && s.node == m.cfg.Node.Describe():
+	case !a.Settled() || (s.version == a.Version() && s.node == m.cfg.Node.Describe()):
 	case now.Before(s.retryAt):
 		r.WakeAt(a, s.retryAt)
 	default:

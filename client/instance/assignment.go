@@ -198,5 +198,5 @@ func applyDirective(a State, v model.Directive, p *Policy, restored bool, now ti
 // IsOrphan reports whether the allocation has not ended yet, although a restored state doesn't know it.
 func (a *State) IsOrphan() bool {
 	return !a.Ended() &&
-		(!a.OrphanDeadline.IsZero() || a.StopReason != "" && a.StopReason == reason.Orphan.New())
+		(!a.OrphanDeadline.IsZero() || (a.StopReason != "" && a.StopReason == reason.Orphan.New()))
 }

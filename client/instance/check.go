@@ -88,7 +88,7 @@ func (a *State) probed(e Probed, p *Policy, now time.Time) {
 	early := a.inFirstInterval(check, e.Began)
 	c.record(check, e.Failure, starting || early)
 	// Asking more often could release the dependents while a database only runs to set itself up.
-	starting = starting || early && !p.HealthAwaited
+	starting = starting || (early && !p.HealthAwaited)
 	c.began = e.Began
 
 	failing := func(c checkState) bool { return c.health != api.HealthHealthy && !c.routingOnly }

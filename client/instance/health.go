@@ -58,7 +58,7 @@ func (a *State) sidecarsRunningSince(p *Policy) (since time.Time, ok bool) {
 			continue
 		}
 		h := a.Hook(p.Hooks[i].Name, a.Status.Restarts)
-		if h == nil || h.Stage != StageRunning && !(h.Ended() && h.Status.Phase == api.PhaseComplete) {
+		if h == nil || (h.Stage != StageRunning && !(h.Ended() && h.Status.Phase == api.PhaseComplete)) {
 			return time.Time{}, false
 		}
 		if at := time.UnixMilli(h.Status.StartedAt); at.After(since) {
@@ -123,7 +123,7 @@ func (a *State) findFailure(p *Policy) (critical bool, failure api.Reason) {
 			continue
 		}
 		failed := c.health == api.HealthUnhealthy
-		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || failed && !critical) {
+		if c.health != api.HealthHealthy && c.output != "" && (failure == "" || (failed && !critical)) {
 			failure = reason.Check.New(p.Checks[i].Name, c.output)
 		}
 		critical = critical || failed

@@ -69,7 +69,7 @@ func TestHealth(t *testing.T) {
 			}
 			before := a
 			a = step(a, Probed{Key: before.Key(), Version: 1, Began: at(i + 1), Failure: failure}, p, at(i+1))
-			if before.health == a.health || before.health.checks[0] == a.health.checks[0] && i == 0 {
+			if before.health == a.health || (before.health.checks[0] == a.health.checks[0] && i == 0) {
 				t.Errorf("%s: step modified its input", c.name)
 			}
 			if a.Stage == StagePending {

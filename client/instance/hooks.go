@@ -85,7 +85,7 @@ func (a *State) IsCleanedUp() bool {
 // syncHooks determines which hooks to start or stop and propagates hook failures to the allocation. It performs no I/O.
 // It runs after every change to the allocation. New poststop hooks are only started if mayStart is true.
 func (a *State) syncHooks(p *Policy, now time.Time, mayStart bool) {
-	if a.Part != "" || !a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks() {
+	if a.Part != "" || (!a.HasHooks && len(a.Hooks) == 0 && !p.hasHooks()) {
 		return
 	}
 	a.HasHooks = a.HasHooks || p.hasHooks()

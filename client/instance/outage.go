@@ -164,14 +164,14 @@ func (a *State) retryStart(err error, now time.Time) {
 // MayOverlap reports whether it is harmless if the engine briefly runs the instance beside its replacement.
 func (a *State) MayOverlap(p *Policy) bool {
 	// What the node knows about an image's VOLUME lags behind the program's writes.
-	imageData := a.Status.ImageVolumes.Pins() || a.Status.ImageVolumes != model.ImageVolumesNone && a.EverStarted()
+	imageData := a.Status.ImageVolumes.Pins() || (a.Status.ImageVolumes != model.ImageVolumesNone && a.EverStarted())
 	return p != nil && !p.Exclusive && !imageData
 }
 
 // mayStartElsewhere reports whether nothing is lost if another node takes the allocation.
 func (a *State) mayStartElsewhere(p *Policy) bool {
 	untouched := a.Stage == StagePending && a.Status.StartedAt == 0 && len(a.Hooks) == 0
-	return a.MayOverlap(p) || untouched && p != nil && !p.RunsOnce
+	return a.MayOverlap(p) || (untouched && p != nil && !p.RunsOnce)
 }
 
 // apply hands the allocation back to the servers if it can. During an outage, the leader decides that.

@@ -53,7 +53,7 @@ func TestAdopt(t *testing.T) {
 	} {
 		a := adopt(c.known, 7, c.found, p, at(10))
 		if a.Stage != c.stage || a.Status.Restarts != c.restarts || a.Instance.Data != c.run || len(a.Old) != c.old ||
-			a.Job == "" && len(c.found) > 0 {
+			(a.Job == "" && len(c.found) > 0) {
 			t.Errorf("%s: stage %d, %d restarts, runs %q, old %v; want stage %d, %d restarts, runs %q, %d old", c.name,
 				a.Stage, a.Status.Restarts, a.Instance.Data, a.Old, c.stage, c.restarts, c.run, c.old)
 		}

@@ -42,7 +42,7 @@ func (a *State) runsPrestart() bool {
 // MayHaveProcesses reports whether one of the allocation's containers may be running, or a poststop hook is to come.
 func (a *Allocation) MayHaveProcesses() bool {
 	active := func(s State) bool {
-		return s.Stage != StageExited && s.HasInstance() || s.waitsForOld() || s.Stage == StageCleanup
+		return (s.Stage != StageExited && s.HasInstance()) || s.waitsForOld() || s.Stage == StageCleanup
 	}
 	return active(a.s) || slices.ContainsFunc(a.s.Hooks, active)
 }

@@ -201,7 +201,7 @@ func (a *State) setStatus(change func(*model.AllocationStatus)) {
 	s.Health = model.HealthOf(s.Phase, s.Health)
 	s.Routing = model.RoutingOf(s.Phase, s.Routing)
 	sameRun := s.Phase == api.PhaseRunning && s.Restarts == a.Status.Restarts
-	a.WasHealthy = s.Health == api.HealthHealthy || a.WasHealthy && sameRun
+	a.WasHealthy = s.Health == api.HealthHealthy || (a.WasHealthy && sameRun)
 	if s != a.Status {
 		s.Seq++
 		a.Status = s

@@ -152,7 +152,7 @@ func nextEvent(t *rapid.T, a *State, exists map[driver.Handle]bool, now int) any
 		return Exited{Key: a.Key(), Exit: driver.Exit{Code: rapid.IntRange(0, 2).Draw(t, "code"),
 			FinishedAt: at(now)}}
 	}
-	if a.Stage == StageStarting || a.Stage == StageStopping && !a.HasInstance() {
+	if a.Stage == StageStarting || (a.Stage == StageStopping && !a.HasInstance()) {
 		if rapid.Bool().Draw(t, "starts") {
 			h := driver.Handle{Key: a.Key(), Data: fmt.Sprintf("i%d", len(exists)+now*100)}
 			exists[h] = true
@@ -193,11 +193,11 @@ func TestRandomEvents(t *testing.T) {
 			before := a
 			ev := nextEvent(t, &a, exists, now)
 			a = step(a, ev, p, at(now))
-			if a.Status.Seq < before.Status.Seq || a.Status != before.Status && a.Status.Seq == before.Status.Seq {
+			if a.Status.Seq < before.Status.Seq || (a.Status != before.Status && a.Status.Seq == before.Status.Seq) {
 				t.Fatalf("after %#v status %+v follows %+v", ev, a.Status, before.Status)
 			}
 			if model.ProgressLess(a.Status.Restarts, a.Status.Phase, before.Status.Restarts, before.Status.Phase) ||
-				before.Status.Phase.Terminal() && a.Status.Phase != before.Status.Phase {
+				(before.Status.Phase.Terminal() && a.Status.Phase != before.Status.Phase) {
 				t.Fatalf("after %#v progress went from %+v to %+v", ev, before.Status, a.Status)
 			}
 			for h := range exists {

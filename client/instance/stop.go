@@ -143,7 +143,7 @@ func (a *State) stopAfter(delay time.Duration, why api.Reason, now time.Time) {
 
 // mayDelayStop reports whether the instance is running and has not been told to stop before.
 func (a *State) mayDelayStop() bool {
-	runs := a.Stage == StageRunning || a.Stage == StageUnknown && a.Status.Phase == api.PhaseRunning
+	runs := a.Stage == StageRunning || (a.Stage == StageUnknown && a.Status.Phase == api.PhaseRunning)
 	return runs && a.StopReason == ""
 }
 

@@ -48,7 +48,7 @@ func TestStopStages(t *testing.T) {
 			a.stopAfter(c.delay, "stopped", at(5))
 		}
 		if a.Stage != c.stage || !a.Due.Equal(c.due) || wording.Reason(a.Status.Message) != c.says ||
-			a.Status.Health == api.HealthHealthy && c.delay > 0 && !c.skipDelay {
+			(a.Status.Health == api.HealthHealthy && c.delay > 0 && !c.skipDelay) {
 			t.Errorf("%s: stage %d, due %v, %v, %q; want stage %d, due %v, %q", c.name, a.Stage, a.Due,
 				a.Status.Health, a.Status.Message, c.stage, c.due, c.says)
 		}

@@ -96,7 +96,7 @@ func (h *History) beforeRemoval(r *runner.Loop, a *instance.Allocation) func(dri
 	}
 	ctx, c := r.Context(), containerOf(r, a, a.Old()[0].Key)
 	// In a crash loop, containers must not pile up.
-	urgent := a.Replacing() || r.Closing() || len(a.Old()) > 1 && !a.Ended()
+	urgent := a.Replacing() || r.Closing() || (len(a.Old()) > 1 && !a.Ended())
 	wait := copyWait
 	if urgent || a.Ended() {
 		wait = patientCopyWait

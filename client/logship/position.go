@@ -41,7 +41,7 @@ func (m mark) next(at int64, text string) mark {
 	return next
 }
 
-func (m mark) after(o mark) bool { return m.Time > o.Time || m.Time == o.Time && m.Count > o.Count }
+func (m mark) after(o mark) bool { return m.Time > o.Time || (m.Time == o.Time && m.Count > o.Count) }
 
 // positionFile keeps positions across agent restarts.
 type positionFile struct {

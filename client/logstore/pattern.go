@@ -47,7 +47,7 @@ func requiredLiterals(re *syntax.Regexp) (literals []*syntax.Regexp) {
 	switch re.Op {
 	case syntax.OpLiteral:
 		if slices.Max(re.Rune) < utf8.RuneSelf ||
-			re.Flags&syntax.FoldCase == 0 && !slices.Contains(re.Rune, utf8.RuneError) {
+			(re.Flags&syntax.FoldCase == 0 && !slices.Contains(re.Rune, utf8.RuneError)) {
 			return []*syntax.Regexp{re}
 		}
 	case syntax.OpCapture, syntax.OpPlus:
@@ -91,7 +91,7 @@ func appendLower(to, text []byte) []byte {
 // candidates yields the lines that may match. The block must end with a newline. scratch is a buffer to reuse.
 func (p *pattern) candidates(block []byte, scratch *[]byte) iter.Seq[[]byte] {
 	// The Kelvin sign and the long s are the only other characters that count as ASCII letters.
-	if p.needles == nil || p.fold && (bytes.ContainsRune(block, '\u212a') || bytes.ContainsRune(block, '\u017f')) {
+	if p.needles == nil || (p.fold && (bytes.ContainsRune(block, '\u212a') || bytes.ContainsRune(block, '\u017f'))) {
 		return bytes.Lines(block)
 	}
 	haystack := block

@@ -126,7 +126,7 @@ func (x *search) readLive(ctx context.Context, c Container, yield yieldFunc) (sp
 }
 
 func (x *search) readFile(ctx context.Context, f *file, yield yieldFunc) (span, error) {
-	if ctx.Err() != nil || !x.Until.IsZero() && f.First.After(x.Until) {
+	if ctx.Err() != nil || (!x.Until.IsZero() && f.First.After(x.Until)) {
 		return f.span, ctx.Err()
 	}
 	in, err := os.Open(x.store.pathOf(&f.Source))

@@ -53,7 +53,7 @@ func find(t testing.TB, s *Store, job string, q api.LogSearch, live ...Container
 func expect(t *testing.T, s *Store, job, want, notice string, live ...Container) {
 	t.Helper()
 	lines, notices := find(t, s, job, api.LogSearch{}, live...)
-	if strings.Join(lines, ",") != want || !strings.Contains(notices, notice) || notice == "" && notices != "" {
+	if strings.Join(lines, ",") != want || !strings.Contains(notices, notice) || (notice == "" && notices != "") {
 		t.Errorf("%s: got %.80q and %q, want %.80q and %q", job, lines, notices, want, notice)
 	}
 }

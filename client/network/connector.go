@@ -124,7 +124,7 @@ func (c *Connector) Borrow(ctx context.Context, r *launch.Request, t *api.Task,
 // needsRules reports whether an instance concerns the firewall, although it is no container.
 func needsRules(driver string, ports []api.PortBinding) bool {
 	traits := api.TraitsOf(driver)
-	return traits.Sandboxed || traits.HostNetwork() && len(ports) > 0
+	return traits.Sandboxed || (traits.HostNetwork() && len(ports) > 0)
 }
 
 // program is an instance for which needsRules holds.

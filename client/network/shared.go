@@ -80,7 +80,7 @@ func (s sharing) follow(r *runner.Loop, a *instance.Allocation, p *instance.Poli
 		return
 	}
 	joined, known := s[a.ID()] // not after a restart of the agent
-	if known && joined != owner.Instance().Data || !known && owner.Status().StartedAt > a.Status().StartedAt {
+	if (known && joined != owner.Instance().Data) || (!known && owner.Status().StartedAt > a.Status().StartedAt) {
 		r.Step(a, instance.NetworkReplaced{Owner: owner.Task()})
 	}
 }

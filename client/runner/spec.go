@@ -57,7 +57,7 @@ func (r *Loop) addSpec(s *rpc.JobSpec) {
 	key := state.SpecKey{Job: s.Job, Version: s.Version}
 	sp := r.specs[key]
 	job, err := r.cfg.DecodeJob(s.Body)
-	if sp == nil || sp.err != nil || err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt) {
+	if sp == nil || sp.err != nil || (err == nil && !job.SubmittedAt.Equal(sp.job.SubmittedAt)) {
 		if err != nil {
 			r.cfg.Log.Error("failed to decode job", "job", s.Job, "version", s.Version, "error", err)
 		}

@@ -139,8 +139,8 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 	first := !r.Main.EverStarted()
 	restart := r.Instance.Ref() == r.Main.Ref() && r.Main.Status.StartedAt != 0
 	for _, v := range t.Volumes {
-		if s.cfg.Volumes == nil || v.Reads() || j.Type.EveryNode() || !first && !restart ||
-			j.Type.Completes() && j.OneOff == nil && v.Backup == nil {
+		if s.cfg.Volumes == nil || v.Reads() || j.Type.EveryNode() || (!first && !restart) ||
+			(j.Type.Completes() && j.OneOff == nil && v.Backup == nil) {
 			continue
 		}
 		if err := s.cfg.Volumes.CheckStart(v.Source, v.Backup != nil); err != nil {
@@ -208,7 +208,7 @@ func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
 	mounted := false
 	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 		for a := range r.Allocations() {
-			mounted = mounted || usesVolume(r, a, name) && slices.ContainsFunc(a.Containers(), started)
+			mounted = mounted || (usesVolume(r, a, name) && slices.ContainsFunc(a.Containers(), started))
 		}
 	})
 	if err != nil || !mounted {

@@ -141,7 +141,7 @@ func (t *Tunnel) syncDevice(wanted peerSet) error {
 // greet starts handshakes from a new device. Otherwise, peers would send into their old sessions for 15 seconds.
 func (t *Tunnel) greet(peers peerSet) {
 	for _, p := range peers {
-		if _, recent := t.saved.Recent[p.address]; recent || t.hadPeers && len(peers) <= fewPeers {
+		if _, recent := t.saved.Recent[p.address]; recent || (t.hadPeers && len(peers) <= fewPeers) {
 			poke(t.saved.Network.Address, p.address)
 		}
 	}

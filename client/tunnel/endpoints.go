@@ -52,7 +52,7 @@ func (t *Tunnel) endpointsOf(self, p rpc.TunnelPeer) (_ [2]netip.AddrPort, ok bo
 // needsKeepalive reports whether a peer may only be able to reach this node after this node has sent to it.
 func needsKeepalive(self, p rpc.TunnelPeer) bool {
 	if self.BehindNAT {
-		return !p.BehindNAT || p.External.IsValid() && p.External != self.External
+		return !p.BehindNAT || (p.External.IsValid() && p.External != self.External)
 	}
 	// A node in the servers' own network doesn't know how it looks from outside.
 	return address.IsPrivate(self.Endpoint.Addr()) && address.IsPublic(cmp.Or(p.External, p.Endpoint.Addr()))

@@ -59,7 +59,7 @@ func claimLink(dir string, last slot) (link, error) {
 	if err == nil && !found {
 		l, err = createLink(last)
 	}
-	if err != nil || found && l.ready {
+	if err != nil || (found && l.ready) {
 		return l, err
 	}
 	err = netlink.LinkSetAlias(l.device(), ownerName(dir))

@@ -77,7 +77,8 @@ func serve(args []string) error {
 			return nil
 		case <-tick:
 		}
-		if now, err := os.Stat(socketFile); errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(now, socket) {
+		if now, err := os.Stat(socketFile); errors.Is(err, os.ErrNotExist) ||
+			(err == nil && !os.SameFile(now, socket)) {
 			return unix.IoctlSetInt(fd, unix.TUNSETPERSIST, 0) // The interface disappears with the process.
 		}
 	}

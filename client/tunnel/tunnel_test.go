@@ -269,7 +269,7 @@ func TestAgentsShareAMachine(t *testing.T) {
 
 	os.RemoveAll(second.cfg.Dir)
 	waittest.Eventually(t, "the process has noticed that its directory is gone", netnstest.Patience, func() error {
-		if l, _ := slot(1).link(); second.pid() != 0 || l.index != 0 && !l.kernel {
+		if l, _ := slot(1).link(); second.pid() != 0 || (l.index != 0 && !l.kernel) {
 			return errors.New("still there")
 		}
 		return nil

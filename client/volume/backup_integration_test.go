@@ -112,7 +112,7 @@ func TestRestoreKeepsFilesSparseIfResticCan(t *testing.T) {
 	version, err := exec.Command("restic", "version").Output()
 	var stat unix.Stat_t
 	noError(t, err, b.Repository.Restore(ctx, result.Snapshot, to, func(int64) {}), unix.Stat(to+"/disk", &stat))
-	if stat.Size != size || stat.Blocks*512 > size/8 && !bytes.HasPrefix(version, []byte("restic 0.14.")) {
+	if stat.Size != size || (stat.Blocks*512 > size/8 && !bytes.HasPrefix(version, []byte("restic 0.14."))) {
 		t.Errorf("the file has %d bytes in %d blocks with %s", stat.Size, stat.Blocks, version)
 	}
 }

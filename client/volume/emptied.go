@@ -20,7 +20,7 @@ func (s *Store) CheckStart(name string, backedUp bool) error {
 	switch {
 	case r.Replaced:
 		return fmt.Errorf("volume %[1]s is an old copy that was replaced: see 'cube volume status %[1]s'", name)
-	case !r.Filled || r.Drains && !backedUp || !isEmpty(v.Path):
+	case !r.Filled || (r.Drains && !backedUp) || !isEmpty(v.Path):
 		return nil
 	}
 	r.Emptied = true

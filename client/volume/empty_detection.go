@@ -46,5 +46,5 @@ func isEmpty(dir string) bool {
 	}
 	defer f.Close()
 	names, err := f.Readdirnames(4)
-	return errors.Is(err, io.EOF) || err == nil && !slices.ContainsFunc(names, isData)
+	return errors.Is(err, io.EOF) || (err == nil && !slices.ContainsFunc(names, isData))
 }

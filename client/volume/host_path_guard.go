@@ -57,7 +57,7 @@ func (g *Guard) Mounts(v driver.Volume) ([]driver.Volume, error) {
 	// Docker before version 25 leaves nested mounts writable, and write access to /sys/fs/cgroup is enough to gain root
 	// access.
 	byEntry := mountedByEntry(v.Path)
-	v.NonRecursive = byEntry || v.Path == "/dev" || v.ReadOnly && isSystem(v.Path)
+	v.NonRecursive = byEntry || v.Path == "/dev" || (v.ReadOnly && isSystem(v.Path))
 	v.Path = real
 	if byEntry {
 		return h.safeEntries(v), nil

@@ -106,7 +106,7 @@ func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*trans
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t := s.incoming[c.Name]; t != nil && t.running || s.received(c) {
+	if t := s.incoming[c.Name]; (t != nil && t.running) || s.received(c) {
 		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
 	}
 	t := &transfer{move: c.Request}
@@ -143,7 +143,7 @@ func (s *Store) createdBy(c model.VolumeChange) bool {
 }
 
 func (s *Store) received(c model.VolumeChange) bool {
-	return s.createdBy(c) && s.exists(c.Name) || s.staged(c) && s.directory(c.Name) != ""
+	return (s.createdBy(c) && s.exists(c.Name)) || (s.staged(c) && s.directory(c.Name) != "")
 }
 
 func (s *Store) progress(c model.VolumeChange) (*model.VolumeDone, error) {

@@ -85,7 +85,7 @@ func (u *seedUpdate) planEntry(name string, needed bool) error {
 		changed = changed || !old.Same(want)
 		edited = edited || !old.SameContent(want)
 	}
-	if want.Absent || !changed && !needed {
+	if want.Absent || (!changed && !needed) {
 		return nil
 	}
 	has, err := u.look(name)
@@ -110,11 +110,11 @@ func (u *seedUpdate) planReplacement(name string, want seed.Entry, olds []seed.E
 	untouched, err := u.holds(name, olds...)
 	has := u.found[name]
 	// An interrupted update may have removed an entry to make room for one of another kind.
-	untouched = untouched || has.Kind == "" && (want.Kind == seed.Dir || len(u.bases) > 1)
+	untouched = untouched || (has.Kind == "" && (want.Kind == seed.Dir || len(u.bases) > 1))
 	if untouched && has.Kind == seed.Dir {
 		entries, err := fs.ReadDir(u.root.FS(), name)
 		stays := func(e fs.DirEntry) bool { return !u.remove[path.Join(name, e.Name())] }
-		if untouched = !slices.ContainsFunc(entries, stays); err != nil || !untouched && want.Kind == "" {
+		if untouched = !slices.ContainsFunc(entries, stays); err != nil || (!untouched && want.Kind == "") {
 			return err // The directory stays for the program's files.
 		}
 	}
@@ -132,7 +132,7 @@ func (u *seedUpdate) planReplacement(name string, want seed.Entry, olds []seed.E
 // withProgramsPermissions keeps the owner and the mode that the program has given an entry, as an editor would.
 func (u *seedUpdate) withProgramsPermissions(name string, want, has seed.Entry) seed.Entry {
 	old := u.bases[0].Entries[name]
-	if has.Kind != want.Kind || u.bases[0].Entries == nil || old.Kind != want.Kind && len(u.bases) > 1 {
+	if has.Kind != want.Kind || u.bases[0].Entries == nil || (old.Kind != want.Kind && len(u.bases) > 1) {
 		return want
 	}
 	if old.Kind == "" || has.UID != old.UID || has.GID != old.GID {

@@ -73,7 +73,7 @@ func (s *Sizes) record(id volumeID, size int64, took time.Duration) {
 	refill := max(0, s.fullAt.Sub(now)) + sizeRefill
 	switch {
 	case size == 0:
-	case m.peak == 0 || size > m.peak && differs(m.peak, size):
+	case m.peak == 0 || (size > m.peak && differs(m.peak, size)):
 		m.reported = size
 		m.peak = size
 	case differs(m.reported, size) && refill <= sizeBurst*sizeRefill:

@@ -103,7 +103,7 @@ func (s *spool) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Unlock()
 	var err error
 	switch {
-	case r.Method == http.MethodPost && (kind == "index" || kind == "data" && s.holdsPacks.Load()):
+	case r.Method == http.MethodPost && (kind == "index" || (kind == "data" && s.holdsPacks.Load())):
 		err = s.add(name, r.Body)
 	case name == "/index/":
 		w.Header().Set("Content-Type", "application/vnd.x.restic.rest.v2")

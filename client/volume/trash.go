@@ -181,7 +181,7 @@ func (s *Store) dropTrash(id string) {
 func (s *Store) restoreUses(name, id string) bool {
 	for _, phase := range []string{phaseStaged, phaseClearing, phaseFilling, phaseCleaning} {
 		if r, err := s.readReplacement(phase, name); r.Source == id || r.Trash == id ||
-			err != nil && !errors.Is(err, fs.ErrNotExist) {
+			(err != nil && !errors.Is(err, fs.ErrNotExist)) {
 			return true
 		}
 	}
@@ -208,7 +208,7 @@ func (s *Store) expire(id string) (_ api.TrashedCopy, garbage bool) {
 	t, err := s.trashed(id)
 	_, dataErr := os.Lstat(t.Path)
 	over := time.Now().After(t.Until) || errors.Is(dataErr, fs.ErrNotExist)
-	return t, errors.Is(err, fs.ErrNotExist) || err == nil && over && s.erase(t.Volume, id) == nil
+	return t, errors.Is(err, fs.ErrNotExist) || (err == nil && over && s.erase(t.Volume, id) == nil)
 }
 
 func (s *Store) setTrashedSize(id string, size int64) error {

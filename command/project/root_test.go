@@ -53,7 +53,7 @@ func TestOpen(t *testing.T) {
 		{".cache/app", "", ".cache/app/.env", false},
 	} {
 		f, err := New(c.dir, strings.Fields(c.allowed)).Open(c.path)
-		if _, refused := errors.AsType[*Refusal](err); refused != c.refused || !refused && err != nil {
+		if _, refused := errors.AsType[*Refusal](err); refused != c.refused || (!refused && err != nil) {
 			t.Errorf("%+v: %v", c, err)
 		}
 		f.Close()

@@ -156,7 +156,7 @@ func (s *step) advance(m *model.Move) (evaluate bool) {
 	if m.InProgress() {
 		evaluate = s.update(m)
 	}
-	if m.Stage == api.MoveUndone || m.Stage == api.MoveDropped && !m.BegunAt.IsZero() {
+	if m.Stage == api.MoveUndone || (m.Stage == api.MoveDropped && !m.BegunAt.IsZero()) {
 		s.failed[m.To] = true
 	}
 	return evaluate

@@ -24,7 +24,7 @@ type key struct {
 func New() Table {
 	return Table{
 		rows:   rowtree.NewDense(func(a, b *model.Deployment) bool { return a.ID < b.ID }),
-		byJob:  rowtree.NewDense(func(a, b key) bool { return a.job < b.job || a.job == b.job && a.id < b.id }),
+		byJob:  rowtree.NewDense(func(a, b key) bool { return a.job < b.job || (a.job == b.job && a.id < b.id) }),
 		active: rowtree.NewDense(func(a, b api.ID) bool { return a < b }),
 	}
 }

@@ -308,7 +308,7 @@ func (w *world) check(t *rapid.T, overlap bool) {
 		for _, id := range []string{"a", "b"} {
 			x, _ := w.table.requests.Get(request{parent: parent, id: id})
 			y, _ := again.requests.Get(request{parent: parent, id: id})
-			if x != y || x.name != "" && w.jobs[x.name] == nil {
+			if x != y || (x.name != "" && w.jobs[x.name] == nil) {
 				t.Fatalf("request %s of %s maps to %+v, and to %+v after a restore", id, parent, x, y)
 			}
 		}

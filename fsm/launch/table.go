@@ -32,14 +32,14 @@ type child struct {
 
 // New returns an empty table.
 func New() Table {
-	byAge := func(a, b *child) bool { return a.parent < b.parent || a.parent == b.parent && a.create < b.create }
+	byAge := func(a, b *child) bool { return a.parent < b.parent || (a.parent == b.parent && a.create < b.create) }
 	return Table{
 		periodic: rowtree.NewDense(func(a, b string) bool { return a < b }),
 		children: rowtree.New(byAge),
 		oneOffs:  rowtree.New(byAge),
 		stages:   rowtree.New(stagedLess),
 		requests: rowtree.New(func(a, b *request) bool {
-			return a.parent < b.parent || a.parent == b.parent && a.id < b.id
+			return a.parent < b.parent || (a.parent == b.parent && a.id < b.id)
 		}),
 	}
 }
@@ -80,7 +80,7 @@ func (t *Table) Update(name string, old, current *api.Job) (changed bool) {
 			t.requests.Delete(request{parent: old.Parent, id: d.ID})
 		}
 	}
-	return was || current != nil && current.Periodic != nil
+	return was || (current != nil && current.Periodic != nil)
 }
 
 func (t *Table) treeOf(j *api.Job) *rowtree.Tree[child] {

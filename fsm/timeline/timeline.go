@@ -48,8 +48,8 @@ type count struct {
 func New() Table {
 	return Table{
 		rows: rowtree.NewDense(func(a, b row) bool {
-			return a.job < b.job || a.job == b.job &&
-				a.number < b.number
+			return a.job < b.job || (a.job == b.job &&
+				a.number < b.number)
 		}),
 		counts: rowtree.NewDense(func(a, b count) bool { return a.job < b.job }),
 	}
@@ -182,7 +182,8 @@ func (t *Table) Scan(visit func(number uint64, m *model.TimelineEntry) bool) {
 // Load restores a row previously produced by Scan. It returns false if the row is out of order.
 func (t *Table) Load(number uint64, m *model.TimelineEntry) bool {
 	last, some := t.rows.Max()
-	if number == 0 || !m.Type.InTimeline() || some && (m.Job < last.job || m.Job == last.job && number <= last.number) {
+	if number == 0 || !m.Type.InTimeline() ||
+		(some && (m.Job < last.job || (m.Job == last.job && number <= last.number))) {
 		return false
 	}
 	t.rows.Load(row{m.Job, number, m})

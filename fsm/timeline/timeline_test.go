@@ -96,7 +96,7 @@ func TestSlots(t *testing.T) {
 		if m.Incomplete == 0 && !slices.Equal(m.Slots, want) {
 			t.Fatalf("%v, want %v", m.Slots, want)
 		}
-		if len(m.Slots) > maxListed || m.Incomplete == 0 && len(want) > maxListed {
+		if len(m.Slots) > maxListed || (m.Incomplete == 0 && len(want) > maxListed) {
 			t.Fatalf("listed %d of %d ranges", len(m.Slots), len(want))
 		}
 	})

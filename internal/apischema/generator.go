@@ -198,7 +198,7 @@ func (g *Generator) object(t reflect.Type, d Direction) Object {
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		f := fields[name]
 		properties[name] = g.property(f, d)
-		if d == Request && f.Required || d == Response && !f.omitted && !f.conditional {
+		if (d == Request && f.Required) || (d == Response && !f.omitted && !f.conditional) {
 			required = append(required, name)
 		}
 	}
@@ -258,7 +258,7 @@ func (g *Generator) Fields(t reflect.Type) map[string]Field {
 func (g *Generator) field(owner reflect.Type, f reflect.StructField) Field {
 	tag := f.Tag.Get("json")
 	omitted := strings.Contains(tag, ",omitzero") ||
-		strings.Contains(tag, ",omitempty") && f.Type.Kind() != reflect.Struct
+		(strings.Contains(tag, ",omitempty") && f.Type.Kind() != reflect.Struct)
 	comment := g.source(owner.PkgPath()).describe(owner.Name() + "." + f.Name)
 	null := "null"
 	if omitted {
@@ -274,7 +274,7 @@ func (g *Generator) Enum(f Field) Object {
 	if constants := g.source(f.owner.PkgPath()).enums[f.owner.Name()+"."+f.Name]; constants != nil {
 		return g.enum(f.Type, f.owner.PkgPath(), constants)
 	}
-	if g.constants(f.Type) != nil || f.Type.Kind() == reflect.Slice && g.constants(f.Type.Elem()) != nil {
+	if g.constants(f.Type) != nil || (f.Type.Kind() == reflect.Slice && g.constants(f.Type.Elem()) != nil) {
 		return g.Of(f.Type, Response)
 	}
 	return nil

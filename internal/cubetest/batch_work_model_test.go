@@ -57,7 +57,7 @@ func (w *workLog) start(now *attempt) {
 		if a.unseen || now.unseen {
 			continue
 		}
-		if a.piece == now.piece && (a.running() || !a.interrupted && !a.repeatable) {
+		if a.piece == now.piece && (a.running() || (!a.interrupted && !a.repeatable)) {
 			w.story.fail("%s runs twice", now.piece)
 		}
 		if a.task == now.task && a.running() {
@@ -104,7 +104,7 @@ func (w *workLog) allowRepeats(taskOrRun string) {
 
 func (w *workLog) interrupt(machine string, h driver.Handle) {
 	w.each(func(a *attempt) {
-		a.interrupted = a.interrupted || a.machine == machine && a.handle == h && a.running()
+		a.interrupted = a.interrupted || (a.machine == machine && a.handle == h && a.running())
 	})
 }
 
@@ -113,7 +113,7 @@ func (w *workLog) setFaulty(machine string, faulty bool) {
 	w.mu.Lock()
 	w.faulty[machine] = faulty
 	w.mu.Unlock()
-	w.each(func(a *attempt) { a.unseen = a.unseen || a.machine == machine && time.Since(a.started) < reported })
+	w.each(func(a *attempt) { a.unseen = a.unseen || (a.machine == machine && time.Since(a.started) < reported) })
 }
 
 // workDriver tells the log about starts and stops.

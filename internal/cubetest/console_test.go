@@ -119,7 +119,7 @@ func TestConsoleAndSingleWriter(t *testing.T) {
 			return func(s *api.JobStatus) bool {
 				found := false
 				for _, a := range s.Allocations {
-					found = found || a.Slot == 1 && !a.Phase.Terminal()
+					found = found || (a.Slot == 1 && !a.Phase.Terminal())
 				}
 				return found == live
 			}

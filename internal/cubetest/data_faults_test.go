@@ -211,7 +211,7 @@ func (o *operator) wipeVolume(a *app) {
 	}
 	p := writers[0]
 	m := o.named(p.place.machine)
-	if !m.Running() || o.shared && p.place.name == "db-data" { // No node watches a shared directory.
+	if !m.Running() || (o.shared && p.place.name == "db-data") { // No node watches a shared directory.
 		return
 	}
 	o.tell("FAULT: %s is wiped", p.place)
@@ -305,7 +305,7 @@ func (o *operator) excuseForgottenCopies() {
 			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.
 		}
 		moved := t.place != then || t.arrived.After(o.saved.at) // If it has come back, it is a new copy too.
-		if t.name != then.name || moved && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m]) {
+		if t.name != then.name || (moved && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m])) {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
 	}

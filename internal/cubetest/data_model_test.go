@@ -63,7 +63,7 @@ type dataset struct {
 func (t *dataset) mayLose(found []string) bool {
 	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
 	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
-	return t.excused || justStarted || returned || t.reported && len(found) > 0
+	return t.excused || justStarted || returned || (t.reported && len(found) > 0)
 }
 
 func (m *dataModel) tell(format string, args ...any) {

@@ -181,7 +181,7 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 		return o.try(format, args...)
 	}
 	s := o.enter(fmt.Sprintf(format, args...))
-	if s.wantsConsent() != nil || s.refused() && a.settled && o.allIsWell(false) {
+	if s.wantsConsent() != nil || (s.refused() && a.settled && o.allIsWell(false)) {
 		o.fail("a harmless command was refused: %s", s.err)
 	}
 	a.settled = false

@@ -171,7 +171,7 @@ func (o *operator) jobOf(a *app) (found *api.JobStatus) {
 	jobs, _, _ := o.Up().ListJobs(o.t.Context(), api.Query{Prefix: o.qualified(a.name)}) // There may be no leader.
 	for _, j := range jobs {
 		status, _, err := o.Up().Job(o.t.Context(), j.Name, api.Query{})
-		if err == nil && !j.OneOff && (j.Name == o.qualified(a.job) && found == nil || !status.Job.Stopped) {
+		if err == nil && !j.OneOff && ((j.Name == o.qualified(a.job) && found == nil) || !status.Job.Stopped) {
 			found = status
 		}
 	}
@@ -201,7 +201,7 @@ func (o *operator) readFile(a *app, j *api.Job) {
 func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 	moves, _, err := o.Up().ListVolumeMoves(o.t.Context(), api.Query{})
 	if err != nil || slices.ContainsFunc(moves, (*api.VolumeMove).Undecided) ||
-		status.Deployment != nil && status.Deployment.Status.Active() {
+		(status.Deployment != nil && status.Deployment.Status.Active()) {
 		return false
 	}
 	running := map[string]bool{}

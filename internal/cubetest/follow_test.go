@@ -41,7 +41,7 @@ func (n *nodeTable) Apply(_ context.Context, u *rpc.RoutingUpdate) error {
 		return errors.New("the edge process is not responding")
 	}
 	has, _ := n.Table.Subscription()
-	if !n.leftOver && (u.Epoch < has.Epoch || u.Epoch == has.Epoch && u.Index < has.Index) {
+	if !n.leftOver && (u.Epoch < has.Epoch || (u.Epoch == has.Epoch && u.Index < has.Index)) {
 		n.c.t.Errorf("the table went back from %d/%d to %d/%d", has.Epoch, has.Index, u.Epoch, u.Index)
 	}
 	n.Table.Apply(u)

@@ -22,11 +22,11 @@ func TestWhichSubmissionsFollowATag(t *testing.T) {
 			status, _, err := o.Up().Job(o.t.Context(), r.Jobs[len(r.Jobs)-1].Name, api.Query{})
 			o.Servers[0].check(err)
 			_, got := api.SplitPin(status.Job.Tasks[0].Image)
-			if (got == "") != (want == nil) || want != nil && got != want.digest {
+			if (got == "") != (want == nil) || (want != nil && got != want.digest) {
 				o.t.Fatalf("got digest %q, want %+v", got, want)
 			}
 			if said := fmt.Sprint(r.Warnings); !strings.Contains(said, warning) ||
-				warning == "" && strings.Contains(said, "image ") {
+				(warning == "" && strings.Contains(said, "image ")) {
 				o.t.Fatalf("got warnings %s, want %q", said, warning)
 			}
 			o.registry.setDown(false)

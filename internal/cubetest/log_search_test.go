@@ -33,7 +33,7 @@ func (c *Cluster) search(job string, q api.LogSearch) (lines []string, notices s
 func (c *Cluster) finds(job, notice string, want ...string) {
 	c.t.Helper()
 	lines, notices := c.search(job, api.LogSearch{Grep: "^out"})
-	if !slices.Equal(lines, want) || !strings.Contains(notices, notice) || notice == "" && notices != "" {
+	if !slices.Equal(lines, want) || !strings.Contains(notices, notice) || (notice == "" && notices != "") {
 		c.t.Errorf("got %q and %q, want %q and %q", lines, notices, want, notice)
 	}
 }

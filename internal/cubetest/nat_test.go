@@ -116,7 +116,7 @@ func (c *Cluster) staysTogether() {
 	for _, s := range c.Servers {
 		members, err := s.API().Members(c.t.Context())
 		if len(members) != len(c.Clients) || slices.ContainsFunc(members, func(m api.Member) bool {
-			return m.Status != api.MemberAlive || m.Role == api.RoleServer && !m.Voter
+			return m.Status != api.MemberAlive || (m.Role == api.RoleServer && !m.Voter)
 		}) {
 			c.t.Fatalf("%s sees %+v, %v", s.Name, members, err)
 		}

@@ -475,7 +475,7 @@ func (c *Cluster) settled(ctx context.Context, name string, job *expectedJob) er
 		case a.Phase == api.PhaseComplete && a.Desired == api.DesiredRun && a.Slot < want:
 			complete++
 		}
-		if a.Phase == api.PhaseRunning || a.Phase == api.PhaseComplete && a.Desired == api.DesiredRun {
+		if a.Phase == api.PhaseRunning || (a.Phase == api.PhaseComplete && a.Desired == api.DesiredRun) {
 			slots[a.Slot] = true
 		}
 	}

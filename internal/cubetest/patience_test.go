@@ -77,7 +77,7 @@ func (c *Cluster) deployed(job string, version uint64) error {
 		}
 	}
 	switch d := status.Deployment; {
-	case status.Job.Version != version || d != nil && d.Status == api.DeploymentFailed:
+	case status.Job.Version != version || (d != nil && d.Status == api.DeploymentFailed):
 		c.t.Fatalf("the deployment of version %d failed: %+v", version, d)
 	case d == nil || d.Version != version || d.Status != api.DeploymentSuccessful:
 		return fmt.Errorf("the deployment is %+v", d)

@@ -228,7 +228,7 @@ func (o *releaser) checkOneImage(now started, earlier []started) {
 	tag, _ := api.SplitPin(now.Image)
 	for _, s := range earlier {
 		sameCode := s.Job == now.Job &&
-			(s.Version == now.Version || s.Job == "shop" && s.Version == o.copies[now.Version])
+			(s.Version == now.Version || (s.Job == "shop" && s.Version == o.copies[now.Version]))
 		if other, _ := api.SplitPin(s.Image); sameCode && other == tag && s.build != now.build {
 			o.fail("version %d runs %s, but version %d ran %s", now.Version, now.build.name, s.Version, s.build.name)
 		}

@@ -116,7 +116,7 @@ func (c *reloadCluster) deployed(version uint64) (took time.Duration, healthy in
 		updated := slices.EqualFunc(s.Allocations, c.instances, func(a, old *api.Allocation) bool {
 			return a.ID == old.ID && a.Restarts == 0 && a.JobVersion == version && a.Health == api.HealthHealthy
 		})
-		if !updated || s.Deployment != nil && s.Deployment.Status != api.DeploymentSuccessful {
+		if !updated || (s.Deployment != nil && s.Deployment.Status != api.DeploymentSuccessful) {
 			return fmt.Errorf("%+v, deployment %+v", s.Summary, s.Deployment)
 		}
 		return nil

@@ -137,7 +137,7 @@ func TestEachResultArrivesOnce(t *testing.T) {
 				q.Index = meta.Index
 			}
 			for _, r := range runs {
-				if seen[r.ID] || r.Status != api.JobComplete && r.Status != api.JobDead {
+				if seen[r.ID] || (r.Status != api.JobComplete && r.Status != api.JobDead) {
 					t.Errorf("seen before: %t, %+v", seen[r.ID], r)
 				}
 				seen[r.ID] = true

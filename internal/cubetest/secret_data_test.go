@@ -18,7 +18,7 @@ func TestSecretChangesUnderData(t *testing.T) {
 		expect := func(value, line string, code int, want string) {
 			t.Helper()
 			o.stdin = value
-			if s := o.cube(line); s.code != code || !strings.Contains(s.err, want) || want == "" && s.err != "" {
+			if s := o.cube(line); s.code != code || !strings.Contains(s.err, want) || (want == "" && s.err != "") {
 				t.Fatalf("cube %s: got %+v, want exit code %d and %q", line, s, code, want)
 			}
 		}

@@ -28,7 +28,7 @@ func (c *Cluster) signIn(code string) *rest.Client {
 func (c *Cluster) wantSignedIn(what string, browser *rest.Client, want bool) {
 	c.t.Helper()
 	_, err := browser.WhoAmI(c.t.Context())
-	if want && err != nil || !want && api.CodeOf(err) != api.CodeUnauthenticated {
+	if (want && err != nil) || (!want && api.CodeOf(err) != api.CodeUnauthenticated) {
 		c.t.Errorf("%s: got %v, but signed in should be %v", what, err, want)
 	}
 }

@@ -67,8 +67,8 @@ func TestAttackInvalidTokens(t *testing.T) {
 		for _, route := range append(httpapi.Routes(), httpapi.RouteProfiles) {
 			method, path, _ := strings.Cut(route.Pattern, " ")
 			for name, secret := range secrets {
-				if route.Public || name == "none" && path == "/v1/health" ||
-					name == "invitation" && path == "/v1/access/login" {
+				if route.Public || (name == "none" && path == "/v1/health") ||
+					(name == "invitation" && path == "/v1/access/login") {
 					continue
 				}
 				r, _ := http.NewRequest(method, "http://cube"+path, nil)

@@ -154,7 +154,7 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 		}
 		for i, p := range shown {
 			if detail.Summary.Status != status || (p == nil) != (problem == "") ||
-				p != nil && !strings.Contains(p.Reason, problem) {
+				(p != nil && !strings.Contains(p.Reason, problem)) {
 				return fmt.Errorf("it is %s, and screen %d has %+v", detail.Summary.Status, i, p)
 			}
 		}

@@ -264,7 +264,7 @@ func (m *accessMatrix) try(allowed bool) (surprises error) {
 		for _, d := range m.doors {
 			cell := [2]string{d.row, c.column}
 			delete(untried, cell)
-			if open, listed := m.open[cell]; !listed || open != allowed || d.node != "" && d.node != c.node {
+			if open, listed := m.open[cell]; !listed || open != allowed || (d.node != "" && d.node != c.node) {
 				continue
 			}
 			for _, protocol := range []string{"tcp", "udp"} {

@@ -160,7 +160,7 @@ func (s said) complains(t *testing.T, wants ...string) {
 		t.Errorf("the error is on standard output:\n%.2000s", s.out)
 	case !strings.HasPrefix(lines[0], "Error"), len(lines) > 3, len(s.err) > 1000:
 		t.Errorf("want a one-line error, got:\n%.2000s", s.err)
-	case strings.ContainsFunc(s.err, func(r rune) bool { return r < ' ' && r != '\n' || r == 0x7f }):
+	case strings.ContainsFunc(s.err, func(r rune) bool { return (r < ' ' && r != '\n') || r == 0x7f }):
 		t.Errorf("control characters in the output: %q", s.err)
 	}
 	for _, line := range lines[min(1, len(lines)):] {

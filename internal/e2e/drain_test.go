@@ -102,8 +102,8 @@ func TestDrain(t *testing.T) {
 			return err
 		}
 		for _, left := range status.Left {
-			stuck = stuck || left.Name == "web/pinned[0]" && left.Stuck &&
-				strings.Contains(left.Waits, "no other node can run it")
+			stuck = stuck || (left.Name == "web/pinned[0]" && left.Stuck &&
+				strings.Contains(left.Waits, "no other node can run it"))
 		}
 		if moved != 4 || len(status.Left) != 1 {
 			return fmt.Errorf("%d instances have moved: %q", moved, status.Lines())

@@ -111,7 +111,7 @@ func TestLeaderSuspended(t *testing.T) {
 		for _, n := range all {
 			// The first write may have timed out on its way to the suspended server, and taken effect later.
 			late := n.Name == nodes[0] && n.EligibilityReason == word(0)
-			if n.Ineligible || n.EligibilityReason != "the last word" && !late {
+			if n.Ineligible || (n.EligibilityReason != "the last word" && !late) {
 				return fmt.Errorf("node %s: ineligible %v, %q", n.Name, n.Ineligible, n.EligibilityReason)
 			}
 		}

@@ -67,7 +67,7 @@ func TestRollingUpdate(t *testing.T) {
 	before := f.agree("web", 6, generous)
 
 	if code, out := f.cube("task", "run", file("cube/none:1", "")); code != 2 ||
-		!strings.Contains(out, "version 2") && !strings.Contains(out, "version 3") {
+		(!strings.Contains(out, "version 2") && !strings.Contains(out, "version 3")) {
 		t.Errorf("with a missing image, task run exited with %d:\n%s", code, out)
 	}
 	f.deployed(4, api.DeploymentSuccessful)

@@ -127,7 +127,7 @@ func (r *routing) underLoad(targets []*target, action func(*load), excused func(
 		len(failed), len(l.answers), rate, len(during), began.Format("15:04:05.000"), ended.Format("15:04:05.000"),
 		latency(l.answers, 50), latency(l.answers, 99), latency(l.answers, 100))
 	// A single stall can take up most of a short action.
-	if len(during) == 0 || ended.Sub(began) > 15*time.Second && rate < float64(r.rate)/10 {
+	if len(during) == 0 || (ended.Sub(began) > 15*time.Second && rate < float64(r.rate)/10) {
 		r.t.Error("the action did not run under load")
 	}
 	r.checkRanOnce(l.answers)

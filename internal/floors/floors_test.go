@@ -39,7 +39,7 @@ func TestImports(t *testing.T) {
 				layer = dir
 			}
 		}
-		if s.test || layer == "" && within(s.pkg, "internal") {
+		if s.test || (layer == "" && within(s.pkg, "internal")) {
 			continue
 		}
 		allowed := append(strings.Fields(layers[layer]), layer)
@@ -60,7 +60,7 @@ func TestImports(t *testing.T) {
 func TestClusterTestsStandApart(t *testing.T) {
 	internal := map[string]bool{}
 	for _, s := range tree(t) {
-		internal[s.pkg] = internal[s.pkg] || s.test && !strings.HasSuffix(s.file.Name.Name, "_test")
+		internal[s.pkg] = internal[s.pkg] || (s.test && !strings.HasSuffix(s.file.Name.Name, "_test"))
 	}
 	for _, s := range tree(t) {
 		external := strings.HasSuffix(s.file.Name.Name, "_test")
@@ -85,11 +85,11 @@ func TestDependencies(t *testing.T) {
 	} {
 		for _, s := range tree(t) {
 			dir, below := strings.CutSuffix(d.packages, "/...")
-			if s.test || below && within(s.pkg, dir) || slices.Contains(strings.Fields(d.packages), s.pkg) {
+			if s.test || (below && within(s.pkg, dir)) || slices.Contains(strings.Fields(d.packages), s.pkg) {
 				continue
 			}
 			for _, path := range s.imports {
-				if path == d.path || strings.HasSuffix(d.path, "/") && strings.HasPrefix(path, d.path) {
+				if path == d.path || (strings.HasSuffix(d.path, "/") && strings.HasPrefix(path, d.path)) {
 					t.Errorf("%s imports %s: %s", s.path, path, d.reason)
 				}
 			}
@@ -104,7 +104,7 @@ func TestPurePackages(t *testing.T) {
 	clock := []string{"Now", "Since", "Until", "After", "AfterFunc", "NewTimer", "NewTicker", "Tick", "Sleep"}
 	for _, s := range tree(t) {
 		// The client's state machine follows the same rules, but needs the types of client/driver, which isn't pure.
-		if s.test || !pure(s.pkg) && s.pkg != "client/instance" {
+		if s.test || (!pure(s.pkg) && s.pkg != "client/instance") {
 			continue
 		}
 		for _, path := range s.imports {
@@ -125,8 +125,8 @@ func TestPurePackages(t *testing.T) {
 func pure(pkg string) bool {
 	top, _, _ := strings.Cut(pkg, "/")
 	return pkg == "internal/lib/wire" || pkg == "internal/lib/model" ||
-		slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
-			pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge"
+		(slices.Contains([]string{"api", "fsm", "scheduler", "jobspec"}, top) &&
+			pkg != "api/rest" && pkg != "api/attach" && pkg != "api/logmerge")
 }
 
 // TestOnlyTheRunnerSteps finds changes to an allocation that would be neither saved nor reported.

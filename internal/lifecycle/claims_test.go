@@ -116,7 +116,7 @@ func (w *world) checkClaims(s *fsm.Snapshot, job *api.Job, a *model.Placement) {
 	t := s.JobVersion(job.Name, a.Version).Task(a.Task)
 	for i, want := range t.Ports {
 		if len(a.Ports) != len(t.Ports) || a.Ports[i].Label != want.Label || a.Ports[i].Host == 0 ||
-			want.Static != 0 && a.Ports[i].Host != want.Static {
+			(want.Static != 0 && a.Ports[i].Host != want.Static) {
 			w.fatalf("%s[%d] requires ports %+v but got %+v", t.Name, a.Slot, t.Ports, a.Ports)
 		}
 	}

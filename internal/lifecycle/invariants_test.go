@@ -157,7 +157,7 @@ func (w *world) checkStops(s *fsm.Snapshot, job *api.Job, t *api.Task, p *model.
 			}
 		case reason.Has(stop.Reason, reason.NodeDrained) && s.Node(row.Node).Drain.Stage == api.DrainMoving:
 			// A deployment may have started another instance.
-			moves = moves || t.Migrate.Order == api.OrderStopFirst && after[row.Slot].healthy == 0
+			moves = moves || (t.Migrate.Order == api.OrderStopFirst && after[row.Slot].healthy == 0)
 			if t.Migrate.Order == api.OrderStartFirst && after[row.Slot].healthy == 0 {
 				w.fatalf("%s[%d] is being drained before its replacement is healthy", t.Name, row.Slot)
 			}
@@ -263,8 +263,8 @@ func (w *world) dependencyMet(s *fsm.Snapshot, job *api.Job, t *api.Task, condit
 	for slot := range uint32(t.Count) {
 		b := all[slot]
 		met := b != nil &&
-			(b.live > 0 && condition != api.DependComplete ||
-				job.Type.Completes() && s.Completed(job.Name, t.Name, job.Version, slot)) &&
+			((b.live > 0 && condition != api.DependComplete) ||
+				(job.Type.Completes() && s.Completed(job.Name, t.Name, job.Version, slot))) &&
 			(condition != api.DependHealthy || b.healthy > 0 || job.Type.Completes())
 		if !met {
 			return false
@@ -342,7 +342,8 @@ func (w *world) gaveUp(s *fsm.Snapshot, job *api.Job) bool {
 // evaluation.
 func inTransition(s *fsm.Snapshot, job string) (yes bool) {
 	for row := range s.Rows() {
-		yes = yes || row.Live() && (row.Phase < api.PhaseRunning && row.Job == job || row.Desired == api.DesiredStop)
+		yes = yes ||
+			(row.Live() && ((row.Phase < api.PhaseRunning && row.Job == job) || row.Desired == api.DesiredStop))
 	}
 	return yes
 }
@@ -376,7 +377,7 @@ func (w *world) checkNotStuck() {
 					continue // a crashing job with a higher priority keeps preempting it
 				}
 				if b.live > 1 || b.live != b.wanted ||
-					b.live > 0 && (job.Stopped || int64(slot) >= int64(job.Slots(t))) {
+					(b.live > 0 && (job.Stopped || int64(slot) >= int64(job.Slots(t)))) {
 					w.fatalf("%s/%s[%d] has %d instances, %d of which should run", job.Name, t.Name,
 						slot, b.live, b.wanted)
 				}

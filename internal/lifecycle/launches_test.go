@@ -178,7 +178,7 @@ func (w *world) awaitLaunches() {
 	for range rounds {
 		s, runs := w.m.Snapshot(), false
 		for row := range s.Rows() {
-			runs = runs || row.Live() && s.Job(row.Job).Parent != ""
+			runs = runs || (row.Live() && s.Job(row.Job).Parent != "")
 		}
 		if !runs {
 			return

@@ -50,7 +50,7 @@ func (h *Host) listen(addr string) (*listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a, err := netip.ParseAddr(ip); ip != "" && (err != nil || !a.IsUnspecified() && a.String() != h.ip) {
+	if a, err := netip.ParseAddr(ip); ip != "" && (err != nil || (!a.IsUnspecified() && a.String() != h.ip)) {
 		return nil, &net.OpError{Op: "listen", Net: "tcp",
 			Err: fmt.Errorf("%s is not an address of %s: %w", ip, h.ip, syscall.EADDRNOTAVAIL)}
 	}

@@ -44,7 +44,7 @@ func (s *service) writePlatform() {
 func (s *service) builder() *service {
 	tag, _ := api.SplitPin(s.spec.Image)
 	for _, o := range append([]*service{s}, s.services...) {
-		if built, _ := api.SplitPin(o.spec.Image); o.builds() && (o == s || tag != "" && built == tag) {
+		if built, _ := api.SplitPin(o.spec.Image); o.builds() && (o == s || (tag != "" && built == tag)) {
 			return o
 		}
 	}

@@ -80,7 +80,7 @@ func (j *ComposeJob) CheckNeighbor(other *api.Job) error {
 		joins := slices.ContainsFunc(other.Tasks, func(t *api.Task) bool {
 			return slices.ContainsFunc(t.Networks, func(o api.JobNetwork) bool { return o.External == n.Name })
 		})
-		if joins && !bool(n.External) || slices.Contains(strings.Fields(other.Meta[metaNetworks]), n.Name) {
+		if (joins && !bool(n.External)) || slices.Contains(strings.Fields(other.Meta[metaNetworks]), n.Name) {
 			return api.Errorf(api.CodeConflict, "%s: job %q also has the network %s. To share it, run 'docker network create %[3]s' on the node, and set external: true in both projects", p.locate("networks."+name), other.Name, short(n.Name))
 		}
 	}

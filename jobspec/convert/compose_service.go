@@ -113,7 +113,7 @@ func (s *service) writeRestart() {
 
 func (s *service) writeCheck() {
 	h := cmp.Or(s.spec.HealthCheck, &types.HealthCheckConfig{})
-	if h.Disable || len(h.Test) > 0 && h.Test[0] == "NONE" {
+	if h.Disable || (len(h.Test) > 0 && h.Test[0] == "NONE") {
 		return
 	}
 	check := s.add("check", "health", "healthcheck")

@@ -86,7 +86,7 @@ func (c *conversion) firstDropped(fallback string) string {
 // printable replaces control characters with spaces so that s is safe to print to a terminal.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
-		if r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x202e || r == 0xfffd || r == 0x2028 || r == 0x2029 {
+		if r < 0x20 || (r >= 0x7f && r < 0xa0) || r == 0x202e || r == 0xfffd || r == 0x2028 || r == 0x2029 {
 			return ' '
 		}
 		return r

@@ -68,7 +68,7 @@ func escape(s string) string {
 		case (r == '$' || r == '%') && strings.HasPrefix(s[i+1:], string(r)):
 			// Use a Unicode escape so that HCL doesn't mistake "$$" or "%%" for the start of its own escape sequence.
 			fmt.Fprintf(&b, `\u%04x`, r)
-		case r < 0x20 || r >= 0x7f && r < 0xa0 || r == 0x2028 || r == 0x2029:
+		case r < 0x20 || (r >= 0x7f && r < 0xa0) || r == 0x2028 || r == 0x2029:
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteRune(r)

@@ -14,7 +14,7 @@ func dnsLabel(name, fallback string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(name) {
 		switch {
-		case r >= 'a' && r <= 'z' || r >= '0' && r <= '9':
+		case (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9'):
 			b.WriteRune(r)
 		case b.Len() > 0:
 			b.WriteByte('-')

@@ -45,7 +45,8 @@ func (t *nomadTask) readArtifact(r *reader) {
 	sum, verified := strings.CutPrefix(options["checksum"], "sha256:")
 	out.attr("source", quote("./"+fileName(file)), r.line)
 	switch {
-	case !strings.HasPrefix(source, "http://") && !strings.HasPrefix(source, "https://") || len(r.pairs("headers")) > 0:
+	case (!strings.HasPrefix(source, "http://") && !strings.HasPrefix(source, "https://")) ||
+		len(r.pairs("headers")) > 0:
 		t.annotate(out, r.line, r.path, "nodes only download from HTTP URLs that need no login",
 			"put a copy next to the task file")
 	case packed:
@@ -97,7 +98,7 @@ func (t *nomadTask) moveArtifactPaths() {
 	// A file's own path goes before the directory that an archive was unpacked into.
 	slices.SortStableFunc(t.moved, func(a, b movedPath) int { return len(b.from) - len(a.from) })
 	for i, m := range t.moved {
-		if m.from == "local" || i > 0 && m.from == t.moved[i-1].from { // Other files may have been there too.
+		if m.from == "local" || (i > 0 && m.from == t.moved[i-1].from) { // Other files may have been there too.
 			t.warn(t.line, t.path+".artifact", "each archive now has its own read-only directory",
 				"check the paths that the task uses")
 		}

@@ -20,7 +20,7 @@ func (t *nomadTask) readServices() {
 		task, _ := plainAttribute(b, "task")
 		port, _ := plainAttribute(b, "port")
 		number := port != "" && strings.Trim(port, "0123456789") == "" && task == ""
-		if t.group.singleTask || task == t.out.label || number || t.port(port) != nil && port != "" {
+		if t.group.singleTask || task == t.out.label || number || (t.port(port) != nil && port != "") {
 			t.readService(b, taken)
 			return true
 		}

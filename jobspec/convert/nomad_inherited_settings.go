@@ -18,7 +18,7 @@ type inherited struct {
 
 // override replaces the inherited block of the same type with n. Empty blocks are ignored.
 func (in *inherited) override(n *node) {
-	if n == nil || n.isBlock && len(n.children) == 0 {
+	if n == nil || (n.isBlock && len(n.children) == 0) {
 		return
 	}
 	in.blocks = append(slices.DeleteFunc(slices.Clone(in.blocks), func(o *node) bool { return o.key == n.key }), n)

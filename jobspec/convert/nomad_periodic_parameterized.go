@@ -80,7 +80,7 @@ func (n *nomad) readParameterized(r *reader) {
 // envSuffix converts a meta key to the form used in environment variable names.
 func envSuffix(key string) string {
 	return strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') {
 			return r
 		}
 		return '_'

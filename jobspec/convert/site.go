@@ -47,7 +47,7 @@ func (c *conversion) allowHost(task *node, host, dir string, fileEnv map[string]
 		old, quoted := strings.CutPrefix(values[name], `"`)
 		separator := ","
 		if regexp.MustCompile(`split\((" "|' ')?\)`).MatchString(setting) ||
-			quoted && strings.Contains(old, " ") && !strings.Contains(old, ",") {
+			(quoted && strings.Contains(old, " ") && !strings.Contains(old, ",")) {
 			separator = " "
 		}
 		if !quoted {

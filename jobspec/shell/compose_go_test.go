@@ -51,8 +51,8 @@ func TestSplitAsCompose(t *testing.T) {
 			got, _, err = shell.Split(line[:operator])
 		}
 		var want types.ShellCommand
-		if wantErr := want.DecodeMapstructure(line); err == nil && (wantErr != nil || !slices.Equal(got, want)) ||
-			err != nil && wantErr == nil && !strings.Contains(line, "&") {
+		if wantErr := want.DecodeMapstructure(line); (err == nil && (wantErr != nil || !slices.Equal(got, want))) ||
+			(err != nil && wantErr == nil && !strings.Contains(line, "&")) {
 			t.Fatalf("%q is %q (%v), but Compose says %q (%v)", line, got, err, want, wantErr)
 		}
 	})

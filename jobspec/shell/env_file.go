@@ -73,7 +73,7 @@ func readName(line string) (name string, valueStart int, err error) {
 // readValue reads the value at the start of s. A quoted value can span several lines.
 func readValue(s string, lookup Lookup) (value, rest string, err error) {
 	s = strings.TrimLeft(s, " \t\r")
-	if s == "" || s[0] != '"' && s[0] != '\'' {
+	if s == "" || (s[0] != '"' && s[0] != '\'') {
 		value, rest, _ = strings.Cut(s, "\n")
 		value, _, _ = strings.Cut(value, " #")
 		value = strings.TrimRightFunc(value, unicode.IsSpace)

@@ -60,7 +60,7 @@ func Scan(s string) (parts []Part, ok bool) {
 // LeadingName returns the variable name that s starts with, or "" if there is none.
 func LeadingName(s string) string {
 	for i, r := range s {
-		letter := r == '_' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
+		letter := r == '_' || (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
 		if !letter && (i == 0 || r < '0' || r > '9') {
 			return s[:i]
 		}

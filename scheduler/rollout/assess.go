@@ -170,7 +170,7 @@ func (j *assessment) count(c *count, row *model.AllocationRow) {
 
 // note records what the tasks that depend on this one need to know about an instance.
 func (c *count) note(row *model.AllocationRow, ours bool) {
-	c.outdated = c.outdated || !ours && row.Wanted()
+	c.outdated = c.outdated || (!ours && row.Wanted())
 	if ours && (row.FailedPermanently() || row.Restarts > 0 || row.Health == api.HealthUnhealthy) {
 		c.troubled = append(c.troubled, *row)
 	}

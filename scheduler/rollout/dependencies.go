@@ -81,7 +81,7 @@ func (j *assessment) isStuck(c *count, known map[string]bool) bool {
 	if _, ok := known[c.Task]; !ok {
 		known[c.Task] = c.ended != nil || slices.ContainsFunc(c.task.DependsOn, func(d api.Dependency) bool {
 			on := j.tasks[d.Task]
-			return (!d.Optional || on.ended == nil && on.outdated) && slices.Contains(on.meets(d), false) &&
+			return (!d.Optional || (on.ended == nil && on.outdated)) && slices.Contains(on.meets(d), false) &&
 				j.isStuck(on, known)
 		})
 	}

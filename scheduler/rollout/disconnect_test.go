@@ -53,7 +53,7 @@ func TestDisconnectedInstance(t *testing.T) {
 		})}, time.Second, ""},
 	} {
 		v := rollout.Assess(d, job, slices.Values(c.rows), start.Add(c.after), rollout.Waits{})
-		if v.Step != c.want && !(c.want == "" && v.Step == model.StepProgress) ||
+		if (v.Step != c.want && !(c.want == "" && v.Step == model.StepProgress)) ||
 			reason.Has(v.Reason, reason.NotHealthyAfter) != (c.name == "its replacement never is") {
 			t.Errorf("%s: %+v, want %q", c.name, v, c.want)
 		}

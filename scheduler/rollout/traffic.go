@@ -92,7 +92,7 @@ func Compare(old, next []model.RequestSample) (c Comparison) {
 		}
 		// If something else breaks during the rollout, only the old version's latest requests show it.
 		known, share := all.groups[measure].requests, max(all.share(s), recent.share(s))
-		if s.Failed && share >= brokenShare || used[measure] >= maxExtrapolation*known ||
+		if (s.Failed && share >= brokenShare) || used[measure] >= maxExtrapolation*known ||
 			slices.ContainsFunc(once, func(g group) bool { return used[g] > 0 }) {
 			continue
 		}

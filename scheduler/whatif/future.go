@@ -139,7 +139,7 @@ func (f *future) startAndStop(job string) (changed bool) {
 
 // Completed implements scheduler.State.
 func (f *future) Completed(job, task string, version uint64, slot uint32) bool {
-	return f.completed[slotOfJob{taskOf{job, task}, slot}] && version == f.Job(job).Version ||
+	return (f.completed[slotOfJob{taskOf{job, task}, slot}] && version == f.Job(job).Version) ||
 		f.draft.Completed(job, task, version, slot)
 }
 

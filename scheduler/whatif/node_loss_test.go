@@ -74,12 +74,12 @@ func TestCheckNodeLossIsNeverWrong(t *testing.T) {
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		if got := CheckNodeLoss(canceled, snapshot, 100, c.options()); got.Checked > 0 ||
-			got.Nodes > 0 && got.Tolerated != api.ToleratedUnknown {
+			(got.Nodes > 0 && got.Tolerated != api.ToleratedUnknown) {
 			t.Fatalf("a canceled check returned %+v", got)
 		}
 		few := CheckNodeLoss(t.Context(), snapshot, 0, c.options())
 		if few.Tolerated == api.ToleratedNo ||
-			few.Tolerated == api.ToleratedYes && truth.Tolerated != api.ToleratedYes {
+			(few.Tolerated == api.ToleratedYes && truth.Tolerated != api.ToleratedYes) {
 			t.Fatalf("without a simulation %+v, want %+v", few, truth)
 		}
 		if few.Tolerated == api.ToleratedYes && few.Nodes > 0 {

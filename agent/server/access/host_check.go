@@ -171,7 +171,7 @@ func (c *HostCheck) SecretUsers(secret string) error {
 		// If the deployment fails, the job may be reverted to the latest stable version.
 		stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
 		for i, v := range versions {
-			if _, uses := v.SecretVersions()[secret]; uses || rollsOut && i == stable {
+			if _, uses := v.SecretVersions()[secret]; uses || (rollsOut && i == stable) {
 				if err := c.Tasks(v, v.Tasks...); err != nil {
 					return fmt.Errorf("version %d of %w", v.Version, err)
 				}

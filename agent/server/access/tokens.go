@@ -122,7 +122,7 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	}
 	found := SelectTokens(s.replica.Snapshot(), s.replica.Time(), func(t api.Token) bool {
 		return t.Name == nameOrID || t.Subject() == nameOrID ||
-			len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID)
+			(len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID))
 	})
 	if len(found) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "no valid token has that name or ID. See 'cube token list'")

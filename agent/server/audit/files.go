@@ -119,7 +119,7 @@ func (s *Service) fetchAuditLines(ctx context.Context, written uint64, tail fsm.
 		}
 	}
 	if oldest.Start() > after {
-		if ctx.Err() != nil || !allAnswered && !impatient {
+		if ctx.Err() != nil || (!allAnswered && !impatient) {
 			return errAuditBehind
 		}
 		s.logger.Error("failed to fetch missing audit entries", "first", after+1, "last", oldest.Start())

@@ -29,7 +29,7 @@ func TestRotationAndRecovery(t *testing.T) {
 			t.Fatalf("entry %d: %v", head.Seq, err)
 		}
 		path := l.path(l.fileOf(head.Seq))
-		if info, err := os.Stat(path); err != nil || i < 29 && os.Truncate(path, info.Size()-9) != nil {
+		if info, err := os.Stat(path); err != nil || (i < 29 && os.Truncate(path, info.Size()-9) != nil) {
 			t.Fatal("cannot cut the last line short", err)
 		}
 	}

@@ -106,8 +106,8 @@ func autoscaledTasks(s *fsm.Snapshot, now time.Time) map[taskName]*autoscaledTas
 		running := map[string][]model.AllocationRow{}
 		for row := range s.JobRows(j.Name) {
 			// Old instances remain after a failed deployment. New instances would run the version that failed.
-			deploying = deploying || row.Wanted() && row.Version != j.Version && d != nil &&
-				d.Status == api.DeploymentFailed
+			deploying = deploying || (row.Wanted() && row.Version != j.Version && d != nil &&
+				d.Status == api.DeploymentFailed)
 			if row.Wanted() && row.Phase == api.PhaseRunning {
 				running[row.Task] = append(running[row.Task], row)
 			}

@@ -130,7 +130,7 @@ func TestSwingingLoadDoesNotFlap(t *testing.T) {
 		}, func(r *autoscaleRig) {
 			counts := r.wait(time.Hour)
 			r.Logf("period %s: %v", period, counts)
-			if len(counts) > 4 || len(counts) == 0 && period > time.Minute {
+			if len(counts) > 4 || (len(counts) == 0 && period > time.Minute) {
 				r.Errorf("period %s: the loop wrote the counts %v, want 1 to 4 changes", period, counts)
 			}
 		})

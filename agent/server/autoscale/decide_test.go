@@ -80,7 +80,7 @@ func TestDecideCount(t *testing.T) {
 		for i := range in.samples {
 			in.samples[i].at = now.Add(-time.Duration(len(in.samples)-1-i) * autoscaleInterval)
 		}
-		if got, why := decideCount(in); got != c.want || c.why != "" && wording.Reason(why) != c.why {
+		if got, why := decideCount(in); got != c.want || (c.why != "" && wording.Reason(why) != c.why) {
 			t.Errorf("%s: %d (%s), want %d (%s)", name, got, wording.Reason(why), c.want, c.why)
 		}
 		in.deploying = true

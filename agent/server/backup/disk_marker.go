@@ -89,7 +89,7 @@ func (m *diskMarker) create(root *os.Root) error {
 		return nil
 	}
 	id, err := readMarker(root)
-	if len(id) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if len(id) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
 	if err := atomicfile.CopyIn(root, markerName, strings.NewReader(rand.Text()+"\n")); err != nil {

@@ -190,7 +190,7 @@ func (s *s3) Open(ctx context.Context, name string, offset, length int64) (body 
 	if _, err := fmt.Sscanf(header.Get("Content-Range"), "bytes %d-%d/%d", &first, &last, &size); err != nil {
 		size = info.Size
 	}
-	if first != offset || size < 0 || length > 0 && info.Size > length {
+	if first != offset || size < 0 || (length > 0 && info.Size > length) {
 		body.Close()
 		return nil, 0, errors.New("the store doesn't support reading a part of a file")
 	}

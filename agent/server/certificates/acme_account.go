@@ -70,7 +70,7 @@ func accountIsGone(err error) bool {
 	// Errors from failed validations have a Resource. Their text can't be trusted, because the host's owner may control
 	// it.
 	return p.Type == acme.ProblemTypeAccountDoesNotExist ||
-		p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated")
+		(p.Type == acme.ProblemTypeUnauthorized && p.Resource == nil && strings.Contains(p.Detail, "deactivated"))
 }
 
 // forgetAccount makes the next attempt register a new account, unless a concurrent attempt has already replaced the

@@ -52,7 +52,7 @@ func (a *attempt) recordFailure(err error) error {
 		}
 	}
 	// Most rate limits apply to a single domain, and must not delay renewals for other domains.
-	if a.observed.outage != nil || a.observed.limited && a.account.Location == "" {
+	if a.observed.outage != nil || (a.observed.limited && a.account.Location == "") {
 		if err := a.loop.pause(latest(p.NextAttempt, p.RetryAfter), p.Problem); err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ func (a *attempt) orderIsDead(err error) bool {
 	problem, _ := errors.AsType[acme.Problem](err)
 	temporary := a.observed.limited || problem.Status >= 500 || errors.Is(err, context.DeadlineExceeded)
 	// Starting over after each failed download would use up the host's weekly certificate quota within minutes.
-	return a.row.Progress.Order == nil || !temporary && !a.issued || errors.Is(err, errRetryable)
+	return a.row.Progress.Order == nil || (!temporary && !a.issued) || errors.Is(err, errRetryable)
 }
 
 // detailOf returns the error detail from the CA, if err contains any.

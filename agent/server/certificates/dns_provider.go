@@ -27,7 +27,7 @@ func (a *Authority) allowedProvider(snapshot *fsm.Snapshot, h fsm.TLSHost) *dnsz
 		return provider
 	}
 	quota := snapshot.Quota(namespace).Quota
-	if quota.Hosts == nil && namespace != api.DefaultNamespace ||
+	if (quota.Hosts == nil && namespace != api.DefaultNamespace) ||
 		quota.CheckClaim(api.RouteClaim{Job: h.Job, Host: h.Host}) != nil {
 		return nil
 	}

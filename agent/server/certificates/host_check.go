@@ -98,7 +98,7 @@ func probeTargets(addresses []netip.Addr, edges []*api.Node) (targets []probeTar
 	}
 	for _, address := range addresses {
 		for _, n := range edges {
-			if address.IsGlobalUnicast() || address.IsLoopback() && addressOf(n).IsLoopback() {
+			if address.IsGlobalUnicast() || (address.IsLoopback() && addressOf(n).IsLoopback()) {
 				add(address, 443, true)
 				add(address, 80, false)
 				add(address, n.Edge.HTTPSPort, true)

@@ -37,7 +37,7 @@ func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
 func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
 	orders = recentOrders(orders, now)
 	for len(orders) >= 2*ordersPerHour ||
-		len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders {
+		(len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders) {
 		now = orders[0].At.Add(time.Hour)
 		orders = orders[1:]
 	}

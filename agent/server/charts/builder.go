@@ -123,7 +123,7 @@ func (r *routeSeries) add(machine, route []rpc.Point, full bool) {
 	}
 	for _, edge := range machine {
 		t := traffic[edge.At]
-		if edge.EdgeSeconds < 1 || t == nil && full {
+		if edge.EdgeSeconds < 1 || (t == nil && full) {
 			continue
 		}
 		sum := r.points[edge.At]

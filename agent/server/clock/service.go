@@ -147,7 +147,7 @@ func (s *Service) copyTime(ctx context.Context, leader string, jumped func()) (o
 // it, and sets the state's time back if that is ahead.
 func (s *Service) ConfirmTime(ctx context.Context) error {
 	snapshot := s.replica.Snapshot()
-	if snapshot.Trust() == nil || s.confirmed.Load() && !s.stateAhead() {
+	if snapshot.Trust() == nil || (s.confirmed.Load() && !s.stateAhead()) {
 		s.confirmed.Store(true) // A new cluster has nothing to lose.
 		return nil
 	}

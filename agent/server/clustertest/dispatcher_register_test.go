@@ -124,7 +124,7 @@ func TestChangedDevices(t *testing.T) {
 			n.Register(m)
 			v, _, err := m.Nodes.Node(cubetest.AsOwner(), n.Row.ID, api.Query{})
 			if err != nil || len(v.Devices) != len(devices) ||
-				len(devices) > 0 && !v.Devices[0].Equal(devices[0]) {
+				(len(devices) > 0 && !v.Devices[0].Equal(devices[0])) {
 				t.Fatalf("got devices %+v (%v), want %+v", v.Devices, err, devices)
 			}
 			n.Register(m)

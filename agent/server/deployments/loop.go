@@ -162,7 +162,7 @@ func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome
 	w.Completed = s.Completed
 	w.Release = s.ReleaseWait(s.Job(d.Job))
 	for _, run := range w.Runs {
-		w.Outage = w.Outage || !run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name)
+		w.Outage = w.Outage || (!run.Job.IsConsole() && unplacedByOutage(s, run.Job.Name))
 	}
 	return rollout.Assess(d, s.Job(d.Job), Rows(s, d.Job), now, w)
 }

@@ -190,7 +190,7 @@ func (w *trafficWatch) compare(ctx context.Context, s *fsm.Snapshot, d *model.De
 		case !complete, busy && !c.Enough():
 			f.wait = max(f.wait, requestWait)
 		}
-		f.active = f.active || !complete || f.worse != "" || len(samples) > 0 && samples[0].Age < quietInterval
+		f.active = f.active || !complete || f.worse != "" || (len(samples) > 0 && samples[0].Age < quietInterval)
 	}
 	return f
 }
@@ -220,7 +220,7 @@ func stillFails(newestFirst []model.RequestSample) bool {
 func anyServiceDown(s *fsm.Snapshot, job *api.Job) bool {
 	up := map[string]bool{}
 	for row := range s.JobRows(job.Name) {
-		up[row.Task] = up[row.Task] || row.Wanted() && row.Health == api.HealthHealthy
+		up[row.Task] = up[row.Task] || (row.Wanted() && row.Health == api.HealthHealthy)
 	}
 	return slices.ContainsFunc(job.Tasks, func(t *api.Task) bool {
 		return len(t.Ports) > 0 && t.Count > 0 && !up[t.Name]
@@ -237,11 +237,11 @@ func split(s *fsm.Snapshot, d *model.Deployment, samples []model.RequestSample,
 		rejected[earlier.Version] = earlier.Status == api.DeploymentFailed || earlier.Status == api.DeploymentReverted
 	}
 	for _, x := range samples {
-		found[x.Version] = found[x.Version] || x.Age < began && !rejected[x.Version]
+		found[x.Version] = found[x.Version] || (x.Age < began && !rejected[x.Version])
 		switch {
 		case x.Version == d.Version && x.Age <= countFrom:
 			next = append(next, x)
-		case x.Version < d.Version && (found[x.Version] || len(old) < minBaseline && !rejected[x.Version]):
+		case x.Version < d.Version && (found[x.Version] || (len(old) < minBaseline && !rejected[x.Version])):
 			old = append(old, x)
 		}
 	}

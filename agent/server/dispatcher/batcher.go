@@ -87,7 +87,8 @@ func leavesRotation(snapshot *fsm.Snapshot, node string, statuses []model.Alloca
 		}
 		row, ok := snapshot.Row(s.ID)
 		state, listed := row.EndpointState()
-		return ok && row.Node == node && s.Seq > row.Seq && (listed && state != model.EndpointUnhealthy || row.Early())
+		return ok && row.Node == node && s.Seq > row.Seq && ((listed && state != model.EndpointUnhealthy) ||
+			row.Early())
 	})
 }
 

@@ -122,7 +122,8 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		c.Ready = clean && r.ClusterID != ""
 		for _, item := range r.Inventory {
 			atWork := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
-			if known.Restored && !item.Phase.Terminal() || known.Status == api.NodeDown && atWork && !item.Stopping {
+			if (known.Restored && !item.Phase.Terminal()) ||
+				(known.Status == api.NodeDown && atWork && !item.Stopping) {
 				c.Running = append(c.Running, item.ID)
 			}
 		}
@@ -195,7 +196,7 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives
 		switch {
 		case !ok:
 			directives[i] = model.DirectiveUnknown
-		case row.Node != r.Node.ID || row.Phase.Terminal() || row.SkipShutdownDelay && row.Desired == api.DesiredStop:
+		case row.Node != r.Node.ID || row.Phase.Terminal() || (row.SkipShutdownDelay && row.Desired == api.DesiredStop):
 			directives[i] = model.DirectiveStop
 		case row.Desired == api.DesiredStop:
 			// A graceful shutdown can take a long time, so don't let it keep the node from becoming ready.

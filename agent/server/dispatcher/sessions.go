@@ -35,7 +35,8 @@ func (s *Service) Sessions(ctx context.Context, r *rpc.SessionReport) (*rpc.Sess
 	if err != nil {
 		return nil, err
 	}
-	if from, ok := session.From(ctx); r.Server == "" || ok && (from.Role != api.RoleServer || from.Sender != r.Server) {
+	if from, ok := session.From(ctx); r.Server == "" ||
+		(ok && (from.Role != api.RoleServer || from.Sender != r.Server)) {
 		return nil, api.Errorf(api.CodeForbidden,
 			"%s %.40q cannot report sessions on behalf of server %.40q", from.Role, from.Sender,
 			r.Server)

@@ -89,8 +89,8 @@ func newUsageRequest(text model.IDText) *usageRequest {
 // are counted as omitted.
 func (q *usageRequest) add(rows iter.Seq[model.AllocationRow]) {
 	for r := range rows {
-		if r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing ||
-			q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil {
+		if (r.Phase != api.PhaseRunning && r.Phase != api.PhasePreparing) ||
+			(q.nodes[r.Node] != nil && q.nodes[r.Node].instances[r.ID] != nil) {
 			continue
 		}
 		if q.count == q.limit {

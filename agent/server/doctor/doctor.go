@@ -135,7 +135,7 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 	report := &api.DoctorReport{Findings: []api.Problem{}, Servers: len(responding(f.Servers)),
 		Nodes: len(responding(f.Nodes))}
 	for _, c := range checks() {
-		if c.production && f.Dev || slices.Contains(ignore, c.name) {
+		if (c.production && f.Dev) || slices.Contains(ignore, c.name) {
 			continue
 		}
 		found := &findings{check: c.name}

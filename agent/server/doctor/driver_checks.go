@@ -38,7 +38,7 @@ func checkRuncVersion(f *Facts, found *findings) {
 	vulnerable := func(version string) bool {
 		var minor, patch int
 		_, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch)
-		return err == nil && (minor < 2 || minor == 2 && patch < 8 || minor == 3 && patch < 3)
+		return err == nil && (minor < 2 || (minor == 2 && patch < 8) || (minor == 3 && patch < 3))
 	}
 	for _, m := range responding(f.Nodes) {
 		version := m.Node.Drivers["exec"].Attributes["runc"]

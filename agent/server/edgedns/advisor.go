@@ -48,7 +48,7 @@ func (c *Config) lookup(ctx context.Context, host string) ([]dnszone.Record, err
 	_, notIP := netip.ParseAddr(host)
 	reserved := dnszone.InDomain(host, "localhost", "test", "invalid", "example", "example.com", "example.net",
 		"example.org")
-	if notIP == nil || reserved && len(c.Resolvers) == 0 {
+	if notIP == nil || (reserved && len(c.Resolvers) == 0) {
 		return nil, nil
 	}
 	return dnszone.Lookup(ctx, c.Resolvers, host)

@@ -84,7 +84,7 @@ func (e *edge) failing() bool { return e.failures >= failuresToRemove }
 // out reports whether the address should leave DNS. It is not enough that the node is down, because an edge keeps
 // serving without its agent.
 func (e *edge) out() bool {
-	return e.node.Drain != nil || e.confirmed >= failuresToRemove || e.failing() && e.down()
+	return e.node.Drain != nil || e.confirmed >= failuresToRemove || (e.failing() && e.down())
 }
 
 type edges map[netip.Addr]*edge

@@ -65,7 +65,7 @@ func (p *publisher) pass(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	unmarked := len(p.markers) == 0 && len(p.published) > 0 && p.obstacle() == nil
-	if !p.Now().Before(p.nextRead) || p.err == nil && (unmarked || !p.plan().empty()) {
+	if !p.Now().Before(p.nextRead) || (p.err == nil && (unmarked || !p.plan().empty())) {
 		err := p.update(ctx)
 		if ctx.Err() != nil {
 			return nil
@@ -198,7 +198,7 @@ func (p *publisher) restored() bool { return len(p.Machine.Snapshot().Ancestry()
 
 // needsAdoption reports whether another cluster may serve the name. A copy's original needn't have marked it.
 func (p *publisher) needsAdoption() bool {
-	return len(p.otherMarkers()) > 0 || len(p.markers) == 0 && p.restored()
+	return len(p.otherMarkers()) > 0 || (len(p.markers) == 0 && p.restored())
 }
 
 // adopt replaces the markers of other clusters.

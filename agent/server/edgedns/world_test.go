@@ -137,7 +137,7 @@ func (w *world) reports(want string) {
 	w.Helper()
 	got := fmt.Sprint(slices.Concat(w.publisher.problems.get(), w.publisher.prober.problems.get(),
 		w.advisor.problems.get()))
-	if !strings.Contains(got, want) || want == "" && got != "[]" {
+	if !strings.Contains(got, want) || (want == "" && got != "[]") {
 		w.Fatalf("problems: %s, want %q", got, want)
 	}
 }

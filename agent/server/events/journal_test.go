@@ -266,7 +266,7 @@ func TestNamespaceKeepsItsLatestEvents(t *testing.T) {
 	j.Applied(401, []model.Event{startedEvent(401, "shop:db", 0)})
 	for tail, want := range map[int]int{-1: keptPerNamespace, 0: 0, 1: 1, 3: 3} {
 		lines, _, err := readJournal(t, j, api.EventRequest{Namespace: "shop", Tail: tail})
-		if err != nil || len(lines) != want || want > 1 && !strings.HasPrefix(lines[want-2], "300 ") {
+		if err != nil || len(lines) != want || (want > 1 && !strings.HasPrefix(lines[want-2], "300 ")) {
 			t.Errorf("tail %d: got %q, %v", tail, lines, err)
 		}
 	}

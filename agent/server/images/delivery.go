@@ -20,7 +20,7 @@ func (s *Service) assignedImage(ctx context.Context, r rpc.ImageRequest) (*api.I
 	}
 	snapshot := s.replica.Snapshot()
 	row, ok := snapshot.Row(r.Allocation)
-	if !ok || row.Node == r.Node && !row.Live() {
+	if !ok || (row.Node == r.Node && !row.Live()) {
 		return nil, api.Errorf(api.CodeNotFound, "the instance is no longer running")
 	}
 	var image *api.Image

@@ -79,7 +79,7 @@ func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {
 		}
 		c := (*m.byJob.Load())[j.Name]
 		index := snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
-		if c.index != index || !c.retryAt.IsZero() && !now.Before(c.retryAt) {
+		if c.index != index || (!c.retryAt.IsZero() && !now.Before(c.retryAt)) {
 			c = m.compare(ctx, snapshot, j)
 			c.index = index
 		}

@@ -33,7 +33,7 @@ func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPol
 		if u.pin == "" && !u.runsUnpinned {
 			return pull != api.PullNone || p == ForSubmit
 		}
-		return pull == api.PullAll || pull == api.PullDefault && u.task.Pull != api.PullMissing
+		return pull == api.PullAll || (pull == api.PullDefault && u.task.Pull != api.PullMissing)
 	})
 	if err != nil {
 		return pins, err
@@ -129,8 +129,8 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	u.hasData = u.task.KeepsData()
 	ran := false
 	for row := range snapshot.JobRows(u.job.Name) {
-		ran = ran || row.Task == u.task.Name && row.Phase == api.PhaseRunning
-		u.hasData = u.hasData || row.Task == u.task.Name && row.Live() && row.ImageVolumes.Pins()
+		ran = ran || (row.Task == u.task.Name && row.Phase == api.PhaseRunning)
+		u.hasData = u.hasData || (row.Task == u.task.Name && row.Live() && row.ImageVolumes.Pins())
 	}
 	for i, v := range snapshot.Versions(u.job.Name) {
 		var user *api.Task
@@ -139,7 +139,7 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 			!v.AwaitsRelease(u.task.Name)
 		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
 			// A batch job would run again.
-			u.unchanged = !v.Stopped && (ran || v.MayComplete(user) && !v.Launches()) && sameInstance(v, user, u.task)
+			u.unchanged = !v.Stopped && (ran || (v.MayComplete(user) && !v.Launches())) && sameInstance(v, user, u.task)
 		}
 		if user != nil || v.Stable {
 			return
@@ -186,13 +186,13 @@ func (u *tagUse) query() model.TagQuery {
 // holds reports whether the use keeps what it has, whatever the registry says.
 func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
 	switch {
-	case pull == api.PullAll || u.pin == "" && !u.runsUnpinned:
+	case pull == api.PullAll || (u.pin == "" && !u.runsUnpinned):
 		return false
 	case pull == api.PullNone || u.task.Pull == api.PullMissing || l.digest == "":
 		return true
 	}
 	// If the instances already run the registry's image, a digest would restart them for nothing.
-	return u.hasData && u.task.Pull != api.PullAlways || u.unchanged && !l.outdated
+	return (u.hasData && u.task.Pull != api.PullAlways) || (u.unchanged && !l.outdated)
 }
 
 // choose returns the digest for u, or "" to leave it unpinned. All uses of a tag follow one that holds, or a worker
@@ -203,7 +203,7 @@ func (u *tagUse) choose(uses []*tagUse, l lookup, pull api.PullPolicy) string {
 	}
 	var held *tagUse
 	for _, other := range uses {
-		if other.holds(l, pull) && (held == nil || held.unreleased || other.job == u.job && !other.unreleased) {
+		if other.holds(l, pull) && (held == nil || held.unreleased || (other.job == u.job && !other.unreleased)) {
 			held = other
 		}
 	}

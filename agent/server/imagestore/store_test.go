@@ -61,7 +61,7 @@ func (r rig) sweep(roots Roots) {
 func (r rig) wantFiles(want int) {
 	r.t.Helper()
 	files, _ := filepath.Glob(filepath.Join(r.dir, "*", "*"))
-	if len(files) != want || len(r.blobs) != want || want == 0 && (r.used != 0 || r.unwritten != 0) {
+	if len(files) != want || len(r.blobs) != want || (want == 0 && (r.used != 0 || r.unwritten != 0)) {
 		r.t.Fatalf("want %d files, got %v, with %d entries and %d bytes", want, files, len(r.blobs), r.used)
 	}
 }

@@ -75,7 +75,7 @@ func edgeProblem(snapshot *fsm.Snapshot, route *api.Route, edges []api.EdgeView)
 		}
 	}
 	problem := wording.EdgeProblem(edges)
-	if problem != "" || route != nil && strings.HasSuffix("."+route.Host, ".localhost") ||
+	if problem != "" || (route != nil && strings.HasSuffix("."+route.Host, ".localhost")) ||
 		slices.ContainsFunc(edges, func(e api.EdgeView) bool { return !e.Local }) {
 		return problem
 	}

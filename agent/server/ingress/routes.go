@@ -157,7 +157,7 @@ func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
 	g := v.Route.Gateway()
 	to, exists := snapshot.ResolveService(g.Service(j))
 	owner := snapshot.Job(to.Job)
-	if !exists || owner.Stopped || owner.Task(to.Task).Count == 0 && !owner.Type.EveryNode() {
+	if !exists || owner.Stopped || (owner.Task(to.Task).Count == 0 && !owner.Type.EveryNode()) {
 		return false
 	}
 	_, allowed := g.FindPort(snapshot.ServicePorts(to.Job, to.Task), to.Job, api.SlotName{Job: j.Name, Task: v.Task})

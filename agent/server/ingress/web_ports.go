@@ -67,7 +67,7 @@ func contestedPort(n *api.Node, t *api.Task) (p api.Port, found bool) {
 
 // blockingEdge returns an edge that needs one of the task's ports, or nil if the task can run elsewhere.
 func blockingEdge(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) (edge *api.Node, port api.Port) {
-	if !slices.ContainsFunc(t.Ports, api.Port.Published) || t.Count == 0 && !j.Type.EveryNode() {
+	if !slices.ContainsFunc(t.Ports, api.Port.Published) || (t.Count == 0 && !j.Type.EveryNode()) {
 		return nil, port
 	}
 	allows := scheduler.Allows(j, t)

@@ -87,7 +87,7 @@ func instanceReasons(snapshot *fsm.Snapshot, job, task string, only *int,
 func rowsToExplain(snapshot *fsm.Snapshot, job, task string, only *int) (rows []model.AllocationRow) {
 	latest := map[uint32]model.AllocationRow{}
 	for row := range snapshot.JobRows(job) {
-		if row.Task != task || only != nil && int(row.Slot) != *only {
+		if row.Task != task || (only != nil && int(row.Slot) != *only) {
 			continue
 		}
 		if row.Live() {

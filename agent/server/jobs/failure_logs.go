@@ -34,7 +34,7 @@ func isFailureOf(who string, snapshot *fsm.Snapshot, row model.AllocationRow) bo
 		return false
 	}
 	failing := row.Phase == api.PhaseFailed || row.Restarts > 0 ||
-		j.Type == api.JobService && row.Health != api.HealthHealthy
+		(j.Type == api.JobService && row.Health != api.HealthHealthy)
 	if j.OneOff != nil {
 		j = snapshot.JobVersion(j.Parent, j.OneOff.Version)
 	}

@@ -38,7 +38,7 @@ func TestCIOnlyReadsItsOwnFailure(t *testing.T) {
 		ctx := api.WithPermissions(api.WithCaller(t.Context(), api.Caller{Name: a.who}),
 			&api.Permissions{Grants: []api.Grant{{Role: api.RoleCI, Namespace: a.namespace}}})
 		r, err := authorizeLogs(ctx, snapshot, a.AllocationRow, api.LogRequest{Tail: -1, Follow: a.follow})
-		if (err == nil) != (name == "") || err == nil && r.Tail != maxFailureLines {
+		if (err == nil) != (name == "") || (err == nil && r.Tail != maxFailureLines) {
 			t.Errorf("%q: got %d lines and error %v", name, r.Tail, err)
 		}
 	}

@@ -101,7 +101,7 @@ func workProblem(s *fsm.Snapshot, j *api.Job, summary *api.JobSummary, now time.
 func (in *inspector) instanceProblem(j *api.Job, summary api.JobSummary) (api.Problem, bool) {
 	// If a release step fails, the problem is its parent's deployment.
 	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
-		summary.Status == api.JobFailed && in.laterRunCompleted(j) {
+		(summary.Status == api.JobFailed && in.laterRunCompleted(j)) {
 		return api.Problem{}, false
 	}
 	failing, unhealthy, slow := in.scanInstances(j, &summary)
@@ -192,13 +192,14 @@ func (in *inspector) scanInstances(j *api.Job,
 func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
 	t := j.Task(row.Task)
 	if t == nil || row.Desired != api.DesiredRun || row.Disconnected || row.Failure == model.FailureEngine ||
-		!j.Type.EveryNode() && int(row.Slot) >= t.Count {
+		(!j.Type.EveryNode() && int(row.Slot) >= t.Count) {
 		return false
 	}
 	if j.Type == api.JobBatch && row.Version != j.Version {
 		return row.Live() // Otherwise, the slot waits for its turn with the new version.
 	}
-	return row.Live() || row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed)
+	return row.Live() ||
+		(row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed))
 }
 
 // hasCrashed is api.Allocation.Crashing, except that a batch job's failure is forgotten after a while.

@@ -83,8 +83,8 @@ func selectInstances(snapshot *fsm.Snapshot, job *api.Job,
 	counts := map[api.InstanceState]int{}
 	var matches []instance
 	for e := range jobInstances(snapshot, job) {
-		if f.Task != "" && e.task != f.Task || f.Slot != nil && int(e.slot) != *f.Slot ||
-			nodes != nil && !nodes[e.node] {
+		if (f.Task != "" && e.task != f.Task) || (f.Slot != nil && int(e.slot) != *f.Slot) ||
+			(nodes != nil && !nodes[e.node]) {
 			continue
 		}
 		counts[e.state]++
@@ -204,7 +204,7 @@ func emptySlot(snapshot *fsm.Snapshot, job *api.Job, task string, slot uint32) a
 		return api.StateComplete
 	}
 	if e := snapshot.Open(job.Name); job.Run.Queued ||
-		job.Task(task).Parallel > 0 && e != nil && !slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits) {
+		(job.Task(task).Parallel > 0 && e != nil && !slices.ContainsFunc(e.Explanations, api.Explanation.NoNodeFits)) {
 		return api.StateQueued
 	}
 	return api.StateUnplaced
@@ -227,7 +227,7 @@ func shownRows(job *api.Job, rows []model.AllocationRow) []model.AllocationRow {
 		if t == nil || int(r.Slot) >= job.Slots(t) {
 			return true
 		}
-		return !job.Stopped && (r.Desired == api.DesiredStop || r.Phase == api.PhaseLost && job.Type.EveryNode())
+		return !job.Stopped && (r.Desired == api.DesiredStop || (r.Phase == api.PhaseLost && job.Type.EveryNode()))
 	})
 	slices.SortFunc(rows, fsm.CurrentFirst)
 	return rows

@@ -144,7 +144,7 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 	if err := checkRenamed(snapshot, jobs, out.orphans); err != nil {
 		return out, err
 	}
-	if out.warnings, err = s.pinImages(ctx, sub, jobs, p); err != nil || sub.OnlySeeds && p == images.ForSimulate {
+	if out.warnings, err = s.pinImages(ctx, sub, jobs, p); err != nil || (sub.OnlySeeds && p == images.ForSimulate) {
 		return out, err
 	}
 	out.warnings = append(out.warnings, preview.Warnings...)

@@ -46,7 +46,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 					continue
 				}
 				namespaces[j.Namespace()] = true
-				if !strings.Contains(j.Name, search) || f.Namespace != "" && f.Namespace != j.Namespace() {
+				if !strings.Contains(j.Name, search) || (f.Namespace != "" && f.Namespace != j.Namespace()) {
 					continue
 				}
 				l := listJob(inspector, j)
@@ -56,7 +56,7 @@ func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query
 				if l.problem != nil {
 					page.Problems++
 				}
-				if f.Status == "" || f.Status == l.status || f.Status == api.FilterProblems && l.problem != nil {
+				if f.Status == "" || f.Status == l.status || (f.Status == api.FilterProblems && l.problem != nil) {
 					matches = append(matches, l)
 				}
 			}

@@ -164,7 +164,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 
 // validateVersionName rejects invalid version names before they are written to the log.
 func validateVersionName(field, text string, optional bool) error {
-	if text == "" && !optional || len(text) > api.MaxNameLength {
+	if (text == "" && !optional) || len(text) > api.MaxNameLength {
 		return api.Errorf(api.CodeInvalid, "invalid %s %.80q: use a number, a tag, %s or %s", field, text,
 			api.VersionCurrent, api.VersionPrevious)
 	}

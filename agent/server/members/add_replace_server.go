@@ -18,7 +18,7 @@ func (v *Voters) admit(s MemberState, config []raft.Server, seen map[string]Memb
 		if string(c.Address) != s.RPCAddr {
 			continue
 		}
-		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || ok && old.Status == api.MemberAlive {
+		if old, ok := seen[string(c.ID)]; string(c.ID) == v.Self || (ok && old.Status == api.MemberAlive) {
 			// The address belongs to a server that still appears to be alive. Don't replace it until gossip reports it
 			// as failed.
 			return nil

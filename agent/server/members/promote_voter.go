@@ -51,7 +51,7 @@ func (v *Voters) Next(now time.Time, clusterID string, config []raft.Server, ser
 	}
 	for _, s := range servers {
 		if s.ID == v.Self || s.Status != api.MemberAlive || s.RPCAddr == "" ||
-			s.ClusterID != "" && s.ClusterID != clusterID {
+			(s.ClusterID != "" && s.ClusterID != clusterID) {
 			delete(v.healthy, s.ID)
 			continue
 		}

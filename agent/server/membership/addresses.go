@@ -57,7 +57,7 @@ func (s *Service) raftAddress() string {
 	holder := slices.IndexFunc(config, func(c raft.Server) bool { return string(c.Address) == external })
 	useful := s.replica.Addresses().Record().Reached &&
 		slices.ContainsFunc(config, func(c raft.Server) bool { return isPublic(string(c.Address)) })
-	if len(config) > 1 && (holder < 0 && useful || holder >= 0 && string(config[holder].ID) == s.replica.ID()) {
+	if len(config) > 1 && ((holder < 0 && useful) || (holder >= 0 && string(config[holder].ID) == s.replica.ID())) {
 		return external
 	}
 	return s.replica.Address()

@@ -77,7 +77,7 @@ func (s *Service) join(ctx context.Context, a *model.Applicant) (*model.JoinAnsw
 	if err := s.checkApplicant(a); err != nil {
 		return nil, err
 	}
-	if answer, err := s.renewMember(a); err == nil && a.Ticket == nil || api.CodeOf(err) == api.CodeForbidden {
+	if answer, err := s.renewMember(a); (err == nil && a.Ticket == nil) || api.CodeOf(err) == api.CodeForbidden {
 		return answer, err
 	}
 	select {

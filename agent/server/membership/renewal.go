@@ -37,7 +37,7 @@ func newRenewal(version uint64, expires time.Time) renewal {
 // due reports whether the certificate needs to be renewed. It returns false if this server's state is older than the
 // certificate, so that no member reverts to an old root CA.
 func (r renewal) due(k *keyring.Keys, now time.Time) bool {
-	return r.version < k.Trust.Version || r.version == k.Trust.Version && r.expiring(now)
+	return r.version < k.Trust.Version || (r.version == k.Trust.Version && r.expiring(now))
 }
 
 func (r renewal) expiring(now time.Time) bool {
@@ -75,7 +75,7 @@ func (s *Service) RenewOwnCertificate() {
 	now := s.replica.Time()
 	k, err := s.keyring.Keys()
 	if err != nil || self.Version > k.Trust.Version ||
-		!s.signer.own.due(k, now) && self.Expires.Equal(s.signer.ownExpires) {
+		(!s.signer.own.due(k, now) && self.Expires.Equal(s.signer.ownExpires)) {
 		return
 	}
 	credentials, err := k.Issue(&api.MemberKey{ID: self.ID, Role: self.Role, Name: s.replica.Name(),

@@ -123,7 +123,7 @@ func (m *serverLoop) unfinishedRemoval() *members.Change {
 		}
 		id := raft.ServerID(key.ID)
 		listed := slices.ContainsFunc(config, func(c raft.Server) bool { return c.ID == id })
-		if key.Revoked && listed || key.Leaving && !key.Revoked {
+		if (key.Revoked && listed) || (key.Leaving && !key.Revoked) {
 			return &members.Change{Server: raft.Server{ID: id}, Remove: true, Reason: "its key is being revoked"}
 		}
 	}

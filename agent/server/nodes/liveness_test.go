@@ -98,7 +98,7 @@ func TestMassFailureDelay(t *testing.T) {
 			var h massFailureDetector
 			for i, l := range test.looks {
 				wait := h.check(at(float64(l.at)), l.up, l.due, l.soon)
-				if wait.IsZero() != (l.want < 0) || !wait.IsZero() && !wait.Equal(at(float64(l.want))) {
+				if wait.IsZero() != (l.want < 0) || (!wait.IsZero() && !wait.Equal(at(float64(l.want)))) {
 					t.Fatalf("check %d: delayed until %v, want %ds", i, wait, l.want)
 				}
 				if l.fall > 0 {

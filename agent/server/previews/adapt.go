@@ -121,7 +121,7 @@ func (a *adapter) adaptJob(j *api.Job) error {
 func (a *adapter) shrink(t *api.Task) {
 	// The members of a replica set know of each other, and may not start alone.
 	members := t.StableAddress || slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Replicated })
-	if t.Scale != nil || t.Count > 1 && !members {
+	if t.Scale != nil || (t.Count > 1 && !members) {
 		t.Scale = nil
 		t.Count = 1
 		t.Parallel = 0
@@ -170,7 +170,7 @@ func (a *adapter) routeWebPorts(j *api.Job, t *api.Task) {
 func servesHTTP(t *api.Task, p api.Port) bool {
 	usual := func(n int) bool {
 		return slices.Contains([]int{80, 2368, 4000, 4200, 4321, 5000, 5173, 8501, 8888}, n) ||
-			n >= 3000 && n <= 3010 || n >= 8000 && n <= 8090
+			(n >= 3000 && n <= 3010) || (n >= 8000 && n <= 8090)
 	}
 	checked := func(c api.Check) bool { return c.Type == api.CheckHTTP && c.Port == p.Label }
 	return !p.UDP() && p.Count == 0 && (p.Label == "http" || p.Label == "web" || usual(cmp.Or(p.To, p.Static)) ||

@@ -149,7 +149,7 @@ func (p *Promotion) warnAboutFiles(j *api.Job, tested *api.Task) {
 func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image *string, tested string) error {
 	name, wanted, _ := strings.Cut(*image, "@")
 	testedName, digest, _ := strings.Cut(tested, "@")
-	if api.CanonicalImage(name) != api.CanonicalImage(testedName) || wanted != "" && wanted != digest {
+	if api.CanonicalImage(name) != api.CanonicalImage(testedName) || (wanted != "" && wanted != digest) {
 		return fmt.Errorf("task %q runs %s there, but the file says %s: use the same image", t.Name,
 			api.ShortImage(tested), api.ShortImage(*image))
 	}

@@ -73,7 +73,7 @@ func (d *diskSpace) full() bool {
 		return false
 	}
 	free, total, err := d.free()
-	if err != nil || free < minFree && float64(free) < minFreeShare*float64(total) {
+	if err != nil || (free < minFree && float64(free) < minFreeShare*float64(total)) {
 		return true
 	}
 	if d.wasFull.Swap(false) {

@@ -78,7 +78,7 @@ func (n *Node) takeOver(ctx context.Context) (term uint64) {
 	}
 	// Give up if another leader has been elected. An empty leader ID doesn't count: it means that an earlier candidate
 	// started a new term but hasn't won.
-	if _, now := n.LeaderWithID(); now != leader && now != "" || n.State() != raft.Follower {
+	if _, now := n.LeaderWithID(); (now != leader && now != "") || n.State() != raft.Follower {
 		return 0
 	}
 	term = n.CurrentTerm()

@@ -101,7 +101,7 @@ func (j *judge) count() {
 		j.out.Ready += j.Summary.Counts.Queued - j.notPlaced()
 		j.out.Started = working > 0 && j.out.Ready+working >= j.out.Desired && len(j.surplus)+j.out.Retiring == 0
 	}
-	j.out.Started = j.out.Started || j.Job.IsArray() && working > 0 && j.failing+j.outdated == 0
+	j.out.Started = j.out.Started || (j.Job.IsArray() && working > 0 && j.failing+j.outdated == 0)
 }
 
 // isDone reports whether a slot of a service has completed.
@@ -133,7 +133,7 @@ func (j *judge) countSlots() (healthy, failing map[string]int) {
 	for _, a := range j.Allocations {
 		t, s := j.Job.Task(a.Task), slot{a.Task, a.Slot}
 		if t != nil && a.Slot < t.Count && a.Desired == api.DesiredRun &&
-			(isHealthy(a) || a.ReplacedBy == "" && j.isHopeless(a)) {
+			(isHealthy(a) || (a.ReplacedBy == "" && j.isHopeless(a))) {
 			good[s] = good[s] || isHealthy(a)
 		}
 	}
@@ -172,7 +172,7 @@ func (j *judge) isHopeless(a *api.Allocation) bool {
 		return a.Restarts >= maxFailedStarts || a.Phase == api.PhasePending
 	}
 	// It may have crashed only because another instance, such as a database, was slow to start.
-	triedAgain := j.healthyAt.IsZero() || a.Phase == api.PhasePending && a.ModifiedAt.After(j.healthyAt)
+	triedAgain := j.healthyAt.IsZero() || (a.Phase == api.PhasePending && a.ModifiedAt.After(j.healthyAt))
 	return a.Restarts >= MaxCrashes && triedAgain
 }
 
@@ -180,7 +180,7 @@ func (j *judge) staysUnhealthy(a *api.Allocation) bool {
 	restarts := slices.ContainsFunc(j.Job.Task(a.Task).Checks, func(c api.Check) bool { return c.RestartAfter > 0 })
 	// The checks of a slow program fail until it is up. If there is a deployment, it decides how long to wait, unless
 	// the program is evidently up and listens somewhere else.
-	slow := j.Deploying() && !a.ListensElsewhere || j.Now.Before(j.startDeadline(a))
+	slow := (j.Deploying() && !a.ListensElsewhere) || j.Now.Before(j.startDeadline(a))
 	return a.Health == api.HealthUnhealthy && !restarts && !j.Job.Type.Completes() && !slow
 }
 
@@ -209,7 +209,7 @@ func (j *judge) notPlaced() (n int) {
 	}
 	for i := range e.Explanations {
 		x := &e.Explanations[i]
-		if x.Retry == nil && (x.GaveUp || e.Status == api.EvalBlocked && j.Job.Parent == "") {
+		if x.Retry == nil && (x.GaveUp || (e.Status == api.EvalBlocked && j.Job.Parent == "")) {
 			n += x.Wanted - x.Placed - x.Waiting
 		}
 	}
@@ -218,7 +218,7 @@ func (j *judge) notPlaced() (n int) {
 
 // reasons explains why the version is not ready.
 func (j *judge) reasons() (out []string) {
-	if j.Job.Stopped || j.out.NoNodes || j.Release.Failed && !j.deploymentFailed() {
+	if j.Job.Stopped || j.out.NoNodes || (j.Release.Failed && !j.deploymentFailed()) {
 		return nil // The summary says it all.
 	}
 	cause := ""

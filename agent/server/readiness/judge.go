@@ -64,7 +64,7 @@ func (j *judge) version() (api.ReadinessState, string) {
 	switch e := j.Evaluation; {
 	case j.Job.Stopped:
 		return api.ReadinessFailed, fmt.Sprintf("job %q was stopped", j.Job.Name)
-	case j.deploymentFailed() || j.deployment != nil && j.deployment.Status == api.DeploymentPaused:
+	case j.deploymentFailed() || (j.deployment != nil && j.deployment.Status == api.DeploymentPaused):
 		return j.halted()
 	case j.Release.Failed:
 		return api.ReadinessFailed, j.name() + " cannot start: " + wording.Reason(j.Release.Reason())
@@ -158,8 +158,8 @@ func (j *judge) waiting() (api.ReadinessState, string) {
 // judgeTasks serves those who have scaled a task. They don't care about another task, or about a deployment that goes
 // nowhere.
 func (j *judge) judgeTasks() {
-	settled := j.Deployment == nil || j.deployment != nil && j.deployment.Status == api.DeploymentSuccessful
-	if j.Job.Stopped || j.Job.Type != api.JobService || settled && j.out.State == api.ReadinessReady {
+	settled := j.Deployment == nil || (j.deployment != nil && j.deployment.Status == api.DeploymentSuccessful)
+	if j.Job.Stopped || j.Job.Type != api.JobService || (settled && j.out.State == api.ReadinessReady) {
 		return
 	}
 	healthy, failing := j.countSlots()
@@ -196,7 +196,7 @@ func (j *judge) deploymentFailed() bool {
 // evaluated reports whether the scheduler has finished evaluating this version.
 func (j *judge) evaluated() bool {
 	e := j.Evaluation
-	return !j.Job.Run.Queued && (e == nil || e.JobVersion >= j.Job.Version && !e.Status.Open())
+	return !j.Job.Run.Queued && (e == nil || (e.JobVersion >= j.Job.Version && !e.Status.Open()))
 }
 
 func (j *judge) stalled() bool { return !j.Now.Before(j.progressAt.Add(ProgressTimeout)) }
@@ -205,7 +205,7 @@ func (j *judge) retrying() bool {
 	if j.Job.Stopped || j.deploymentFailed() || j.Release.Failed {
 		return false
 	}
-	return j.Evaluation != nil && j.Evaluation.Status.Open() ||
+	return (j.Evaluation != nil && j.Evaluation.Status.Open()) ||
 		slices.ContainsFunc(j.instances, func(a *api.Allocation) bool {
 			return j.isCurrent(a) && !a.Phase.Terminal() && a.Phase != api.PhaseRunning
 		})

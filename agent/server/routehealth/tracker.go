@@ -177,7 +177,7 @@ func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
 // that is already announced takes longer to end, because the instance may keep crashing.
 func instanceIsBack(s *fsm.Snapshot, job, task, route string, x sighting) bool {
 	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
-	if x.Cause != api.OutcomeNoInstance || announced && x.Age < reportLifetime {
+	if x.Cause != api.OutcomeNoInstance || (announced && x.Age < reportLifetime) {
 		return false
 	}
 	for row := range s.JobRows(job) {

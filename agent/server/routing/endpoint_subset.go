@@ -81,7 +81,7 @@ func (s *subset) contains(e *instance) bool {
 	}
 	rank := s.rank(e)
 	return rank <= s.anyUpTo ||
-		e.state == model.EndpointHealthy && (rank <= s.healthyUpTo || e.version == s.canary && rank <= s.canaryUpTo)
+		(e.state == model.EndpointHealthy && (rank <= s.healthyUpTo || (e.version == s.canary && rank <= s.canaryUpTo)))
 }
 
 // lowest finds the nth lowest of many values without sorting all of them.

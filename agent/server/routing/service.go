@@ -158,7 +158,7 @@ func (s *service) changed(e *instance, delta int) {
 			v.invalidate()
 		}
 	}
-	if delta > 0 || e.state != model.EndpointHealthy && !e.state.Lost() {
+	if delta > 0 || (e.state != model.EndpointHealthy && !e.state.Lost()) {
 		return
 	}
 	for v := range s.outdated {

@@ -32,7 +32,7 @@ func TestPacer(t *testing.T) {
 				p.jobs["web"] = *test.last
 			}
 			admitted, next := p.admit([]*api.Evaluation{test.evaluation}, at(test.at))
-			if (len(admitted) == 1) != (test.next == 0) || test.next > 0 && !next.Equal(at(test.next)) {
+			if (len(admitted) == 1) != (test.next == 0) || (test.next > 0 && !next.Equal(at(test.next))) {
 				t.Errorf("admitted %d, next at %v; want next %v s", len(admitted), next, test.next)
 			}
 		})

@@ -95,7 +95,7 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *rpc.PollRequest) {
 		return
 	}
 	for row := range snapshot.NodeRows(r.Node, 0) {
-		if row.ModifyIndex < r.Index || row.ModifyIndex == r.Index && (r.Next == 0 || row.ID < r.Next) {
+		if row.ModifyIndex < r.Index || (row.ModifyIndex == r.Index && (r.Next == 0 || row.ID < r.Next)) {
 			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
 		}
 	}

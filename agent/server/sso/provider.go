@@ -89,7 +89,7 @@ func isLoopback(u *url.URL) bool {
 }
 
 // isProtected reports whether requests for u are safe from the network.
-func isProtected(u *url.URL) bool { return u.Scheme == "https" && u.Host != "" || isLoopback(u) }
+func isProtected(u *url.URL) bool { return (u.Scheme == "https" && u.Host != "") || isLoopback(u) }
 
 // DialFunc opens a TCP connection.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)

@@ -38,7 +38,7 @@ type timedResult[T any] struct {
 // reusable reports whether r may be used as the result for the state at index.
 func (r *timedResult[T]) reusable(index uint64, mayLag bool) bool {
 	age := time.Since(r.at)
-	return r.index == index && age < resultLifetime || mayLag && age < restRatio*r.took
+	return (r.index == index && age < resultLifetime) || (mayLag && age < restRatio*r.took)
 }
 
 func newThrottled[T any]() *throttled[T] {

@@ -41,7 +41,7 @@ func tunnelProblems(live []*api.Node) (problems []api.Problem) {
 			problems = append(problems, wording.TunnelDownProblem(n))
 		case len(from) > 0:
 			problems = append(problems, wording.BlockedTunnelProblem(n, from))
-		case n.Tunnel == api.NodeTunnel{} && (len(machines) > 1 || len(machines) == 1 && !machines[n.Address]):
+		case n.Tunnel == api.NodeTunnel{} && (len(machines) > 1 || (len(machines) == 1 && !machines[n.Address])):
 			problems = append(problems, wording.NoTunnelProblem(n))
 		}
 	}

@@ -132,7 +132,7 @@ func (c *controlFile) Write(p []byte) (int, error) {
 func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
 	f := s.follower(logKeyOf(v, row.To))
 	if f == nil || from == nil || !from.active || row.Log.Archive == "" || !row.Log.Until.IsZero() ||
-		row.Bases.Archive == row.Log.Archive && row.Bases.Latest || from.check(s.replica.Snapshot()) != nil {
+		(row.Bases.Archive == row.Log.Archive && row.Bases.Latest) || from.check(s.replica.Snapshot()) != nil {
 		return false
 	}
 	f.mu.Lock()

@@ -48,8 +48,8 @@ func logKeyOf(v fsm.BackedUpVolume, to string) logKey {
 func (s *Service) followLogs(ctx context.Context, running *sync.WaitGroup, v fsm.BackedUpVolume, from *source) {
 	for _, store := range v.Stores {
 		key, on := logKeyOf(v, store.To), from != nil && from.policy.Continuous != ""
-		if s.follower(key) != nil || on && !from.active && !store.Log.Until.IsZero() ||
-			!on && store.Log == (fsm.VolumeLog{}) {
+		if s.follower(key) != nil || (on && !from.active && !store.Log.Until.IsZero()) ||
+			(!on && store.Log == (fsm.VolumeLog{})) {
 			continue
 		}
 		f := &follower{service: s, key: key, log: store.Log, began: s.replica.Time(), wake: make(chan struct{}, 1)}

@@ -124,7 +124,7 @@ func (f found) at(ctx context.Context, backups []*manifest, at time.Time) (*mani
 		case m.LogSince.After(at):
 			after = m
 		case !m.LogUntil.Before(at):
-			if best == nil || best.Damaged && !m.Damaged {
+			if best == nil || (best.Damaged && !m.Damaged) {
 				best = m
 			}
 		case before == nil || m.LogUntil.After(before.LogUntil):

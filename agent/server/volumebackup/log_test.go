@@ -98,7 +98,7 @@ func TestLogHealth(t *testing.T) {
 		t.Helper()
 		row.Log = f.health(row, second(now))
 		_, got := api.RestorePoint([]api.VolumeBackupStatus{row.Status()})
-		if got != current || !strings.Contains(row.Log.Error, problem) || problem == "" && row.Log.Error != "" {
+		if got != current || !strings.Contains(row.Log.Error, problem) || (problem == "" && row.Log.Error != "") {
 			t.Errorf("%s: got %+v", when, row.Log)
 		}
 	}

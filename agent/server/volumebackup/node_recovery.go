@@ -222,7 +222,7 @@ func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*ma
 func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
 	restoredAll := slices.ContainsFunc(v.Stores, func(s fsm.VolumeStore) bool { return !s.LastGood.Before(m.Time) })
 	return m.Volume == v.Volume && m.Lineage == v.Lineage &&
-		(m.Restore == v.Restore || m.ID == v.RestoredFrom && (m.replay == "" || restoredAll))
+		(m.Restore == v.Restore || (m.ID == v.RestoredFrom && (m.replay == "" || restoredAll)))
 }
 
 // spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.
@@ -246,7 +246,7 @@ func (r *nodeRecovery) wasEmpty(b api.VolumeBinding) bool {
 		return false
 	}
 	v := r.node.Volume(b.Volume)
-	return b.Pending || v != nil && v.Empty && b.Allows(r.node)
+	return b.Pending || (v != nil && v.Empty && b.Allows(r.node))
 }
 
 // addUnbound adds the rest of the data that would leave with the node.

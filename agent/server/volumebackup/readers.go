@@ -42,7 +42,7 @@ func (r *readers) unlessRead(repository string, deletion func() error) error {
 func (r *readers) enter(repository string, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if count := r.count[repository]; count < 0 || count > 0 && n < 0 {
+	if count := r.count[repository]; count < 0 || (count > 0 && n < 0) {
 		return false
 	}
 	if r.count == nil {

@@ -182,7 +182,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	}
 	v.noteBorrowers(s)
 	o := found[v.VolumeKey]
-	if o == nil || v.rank() > o.rank() || v.rank() == o.rank() && v.task == o.task && v.slot < o.slot {
+	if o == nil || v.rank() > o.rank() || (v.rank() == o.rank() && v.task == o.task && v.slot < o.slot) {
 		found[v.VolumeKey] = &v
 	}
 }

@@ -161,7 +161,7 @@ func (r *nodeRecovery) rulesOut(g *volumeGroup, n *api.Node) string {
 		}
 		v := n.Volume(step.Volume)
 		if len(r.state.VolumeBindingsOn(n.ID, step.Volume)) > 0 || slices.Contains(n.MovingVolumes, step.Volume) ||
-			v != nil && (!v.Empty || v.ReadOnly || !v.Namespaces.Allows(api.NamespaceOf(step.Job))) {
+			(v != nil && (!v.Empty || v.ReadOnly || !v.Namespaces.Allows(api.NamespaceOf(step.Job)))) {
 			return "it already has a volume " + step.Volume
 		}
 	}

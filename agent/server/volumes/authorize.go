@@ -10,7 +10,7 @@ import (
 
 // seesVolumeView is like SeesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
 func seesVolumeView(p *api.Permissions, v *api.VolumeView) bool {
-	return p.SeesAll() || v.Deleted() || !v.Gone && view.SeesVolume(p, &v.NodeVolume) ||
+	return p.SeesAll() || v.Deleted() || (!v.Gone && view.SeesVolume(p, &v.NodeVolume)) ||
 		slices.ContainsFunc(volumeJobs(v), p.Sees)
 }
 

@@ -283,7 +283,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
 	found := slices.DeleteFunc(s.catalog().named(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		return len(v.Bindings) == 0 && !needsRenewal(v) || !on.Matches(v.NodeID, v.NodeName)
+		return (len(v.Bindings) == 0 && !needsRenewal(v)) || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
 	case len(found) == 0 && on.Node != "":
@@ -306,7 +306,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 
 // needsRenewal reports whether a release must also lift a mark on the node. A created volume is deleted instead.
 func needsRenewal(v *api.VolumeView) bool {
-	return v.NodeStatus == api.NodeReady && (v.Emptied || v.Replaced && v.Made == nil)
+	return v.NodeStatus == api.NodeReady && (v.Emptied || (v.Replaced && v.Made == nil))
 }
 
 // renew makes a released volume usable again, if it is marked.

@@ -71,7 +71,7 @@ func (s *Service) confirmImageData(ctx context.Context, snapshot *fsm.Snapshot, 
 	for _, l := range r.Losses {
 		row, ok := snapshot.Row(l.Allocation)
 		j := r.Updates[row.ID]
-		if !ok || j != nil && staysInPlace(snapshot, j, &row) {
+		if !ok || (j != nil && staysInPlace(snapshot, j, &row)) {
 			continue
 		}
 		suspected[row.ID] = l

@@ -117,7 +117,7 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 func withTrash(p *api.Permissions, s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*api.VolumeView {
 	for n := range s.Nodes() {
 		for _, t := range n.Trash {
-			if !strings.HasPrefix(t.Volume, prefix) || !p.SeesAll() && !view.SeesAnyOf(p, t.Namespaces) {
+			if !strings.HasPrefix(t.Volume, prefix) || (!p.SeesAll() && !view.SeesAnyOf(p, t.Namespaces)) {
 				continue
 			}
 			i := slices.IndexFunc(views, func(v *api.VolumeView) bool { return v.NodeID == n.ID && v.Name == t.Volume })
@@ -183,7 +183,7 @@ func (c *catalog) get(s *fsm.Snapshot, node, name string) *api.VolumeView {
 // find looks up a volume by name, which must be unambiguous. If node is non-nil, only that node is searched.
 func (c *catalog) find(p *api.Permissions, s *fsm.Snapshot, name string, node *api.Node) (*api.VolumeView, error) {
 	found := slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool {
-		return v.Name != name || v.Gone || node != nil && v.NodeID != node.ID
+		return v.Name != name || v.Gone || (node != nil && v.NodeID != node.ID)
 	})
 	switch {
 	case len(found) == 1:

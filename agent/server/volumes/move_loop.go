@@ -321,7 +321,7 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 		if err != nil {
 			return err
 		}
-		if known := to.Volume(m.Volume.Name); known != nil && !known.Same(done.Volume) || !listsTrashed(to, done) {
+		if known := to.Volume(m.Volume.Name); (known != nil && !known.Same(done.Volume)) || !listsTrashed(to, done) {
 			return nil // Wait for the node to register the change.
 		}
 	}

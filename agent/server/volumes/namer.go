@@ -282,7 +282,8 @@ func (v namer) inUse(source string) string {
 				if r.Borrowed {
 					continue
 				}
-				if api.PlainVolumeName(r.Source) == source && (r.Creates() || current.Type.EveryNode() && !r.Reads()) {
+				if api.PlainVolumeName(r.Source) == source && (r.Creates() ||
+					(current.Type.EveryNode() && !r.Reads())) {
 					return r.Source
 				}
 				if r.Source == source && len(writers(v.job, source)) == 0 {
@@ -311,7 +312,7 @@ func (v namer) neighbors() []*api.Job {
 // checkReader refuses a job that would read another job's volume, or wait forever for one, because of a common name.
 func (v namer) checkReader(source string) error {
 	for _, j := range v.neighbors() {
-		if name := writtenAs(j, source); name == v.unowned(source) || name != "" && !v.exists(v.unowned(source)) {
+		if name := writtenAs(j, source); name == v.unowned(source) || (name != "" && !v.exists(v.unowned(source))) {
 			return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
 				v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
 		}
@@ -340,7 +341,7 @@ func (v namer) exists(name string) bool {
 func (v namer) onHost(name string) bool {
 	for n := range v.state.Nodes() {
 		missing := strings.Fields(n.Attributes[api.AttributeMissingVolumes])
-		if o := n.Volume(name); o != nil && o.Made == nil || slices.Contains(missing, name) {
+		if o := n.Volume(name); (o != nil && o.Made == nil) || slices.Contains(missing, name) {
 			return true
 		}
 	}
@@ -449,7 +450,7 @@ func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 					}
 				}
 				each := r.Access == api.AccessSingleWriter && t.Count > 1
-				if (adopted || len(have) == 0 || each && len(have) < int(t.Count)) &&
+				if (adopted || len(have) == 0 || (each && len(have) < int(t.Count))) &&
 					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
 					each = each || j.Type.EveryNode()
 					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each,

@@ -86,7 +86,7 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 			return status, err // Without the last seed, every file that this computer lacks would count as deleted.
 		}
 		status.HasData = status.HasData || !a.Empty
-		status.Foreign = status.Foreign && (a.Foreign || err != nil && status.Listing == nil)
+		status.Foreign = status.Foreign && (a.Foreign || (err != nil && status.Listing == nil))
 		if a.Digest != "" && !a.HasListing {
 			if a.Listing, err = store.SeedListing(ctx, j.RootNamespace(), a.Digest); err != nil {
 				return status, err

@@ -62,8 +62,8 @@ func TestUsage(t *testing.T) {
 			if ok {
 				got, ok = g.Usage()
 			}
-			if ok != c.ok || ok && (got.CPU != c.want.CPU || got.Memory != c.want.Memory ||
-				time.Since(got.At) > time.Minute) {
+			if ok != c.ok || (ok && (got.CPU != c.want.CPU || got.Memory != c.want.Memory ||
+				time.Since(got.At) > time.Minute)) {
 				t.Errorf("Usage = %+v, %v; want %+v, %v", got, ok, c.want, c.ok)
 			}
 		})

@@ -66,7 +66,7 @@ func (d *Driver) procDir(ctx context.Context, h driver.Handle) (string, error) {
 		return "", err
 	}
 	full, err := d.inspect(ctx, h.Data)
-	if isNotFound(err) || err == nil && !full.State.Running {
+	if isNotFound(err) || (err == nil && !full.State.Running) {
 		return "", nil
 	}
 	if err != nil {

@@ -38,7 +38,7 @@ func (d *Driver) Copy(ctx context.Context, h driver.Handle, r api.CopyRequest, i
 	if !r.In {
 		return files.write(out, r.Path)
 	}
-	hasInit := full.HostConfig.Init != nil && *full.HostConfig.Init || isInit(full.Path)
+	hasInit := (full.HostConfig.Init != nil && *full.HostConfig.Init) || isInit(full.Path)
 	if files.uid, files.gid, err = programUser(path.Dir(root.Name()), hasInit); err != nil {
 		return fmt.Errorf("failed to find the container's user: %w", err)
 	}
@@ -178,7 +178,7 @@ func (c containerFiles) adopt(dir *os.Root, temporary, name string) error {
 		return err
 	}
 	holds := func(m container.MountPoint) bool { return unix.Stat(m.Source, &source) == nil && source.Dev == own.Dev }
-	if fs.Blocks == 0 || fs.Type == unix.TMPFS_MAGIC && !slices.ContainsFunc(c.mounts, holds) {
+	if fs.Blocks == 0 || (fs.Type == unix.TMPFS_MAGIC && !slices.ContainsFunc(c.mounts, holds)) {
 		return errors.New("the directory is in memory. Choose one on disk, or a volume")
 	}
 	uid, gid := c.uid, c.gid

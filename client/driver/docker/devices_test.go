@@ -44,7 +44,7 @@ func TestDeviceErrors(t *testing.T) {
 		{file, `could not select device driver "nvidia" with capabilities: [[gpu]]`, ""},
 		{gpu, "exec: no such file or directory", ""},
 	} {
-		if got := deviceError(c.config, c.text); c.says == "" && got != "" || !strings.Contains(got, c.says) {
+		if got := deviceError(c.config, c.text); (c.says == "" && got != "") || !strings.Contains(got, c.says) {
 			t.Errorf("%q is explained as %q, want %q", c.text, got, c.says)
 		}
 	}

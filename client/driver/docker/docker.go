@@ -166,7 +166,7 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	}}
 	found.Attributes[api.AttributeRuntimes] = strings.Join(slices.Sorted(maps.Keys(info.Runtimes)), ",")
 	if d.names.server != nil {
-		if local, err := d.isLocal(ctx); err == nil && !local || d.isolationProblem() != "" {
+		if local, err := d.isLocal(ctx); (err == nil && !local) || d.isolationProblem() != "" {
 			found.Attributes[api.AttributeUnprotected] = "true"
 		}
 	}

@@ -34,7 +34,7 @@ func TestSlowConsumerGetsAllOutputOrAnError(t *testing.T) {
 				engine.Write(make([]byte, late))
 			}()
 			o := &execOutput{conn: conn, from: conn, running: func() bool { return c.engineAnswers && !exited.Load() }}
-			if n, err := io.Copy(o.writer(slowConsumer(c.pace)), o); err != c.want || err == nil && n != early+late {
+			if n, err := io.Copy(o.writer(slowConsumer(c.pace)), o); err != c.want || (err == nil && n != early+late) {
 				t.Errorf("%+v: got %d bytes, %v", c, n, err)
 			}
 		})

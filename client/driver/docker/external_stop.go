@@ -46,8 +46,8 @@ func (d *Driver) explainExit(ctx context.Context, c container.InspectResponse) (
 	err := d.eventsBetween(ctx, since, time.Now(), filters.NewArgs(filters.Arg("container", c.ID)),
 		func(m events.Message) {
 			known = true
-			stopped = stopped || m.Action == events.ActionKill &&
-				isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal)
+			stopped = stopped || (m.Action == events.ActionKill &&
+				isStopSignal(m.Actor.Attributes["signal"], c.Config.StopSignal))
 		})
 	if err != nil || known {
 		x.Interrupted = stopped && x.Code == 0

@@ -25,7 +25,7 @@ const (
 // after the exit notification, and it stays set after a kill that the main process survived. On cgroup v1, Docker
 // isn't notified at all if the whole machine runs out.
 func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
-	if !hasEnded(s) || !s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL) {
+	if !hasEnded(s) || (!s.OOMKilled && s.ExitCode != 128+int(syscall.SIGKILL)) {
 		return
 	}
 	oom := !s.OOMKilled && cgroup.NodeRanOut(id)
@@ -41,7 +41,7 @@ func (d *Driver) checkOOM(ctx context.Context, id string, s *container.State) {
 			died = true
 		}
 	})
-	if oom || died && err == nil { // Otherwise, the engine has forgotten the exit, and its flag is all we have.
+	if oom || (died && err == nil) { // Otherwise, the engine has forgotten the exit, and its flag is all we have.
 		s.OOMKilled = oom
 	}
 }

@@ -71,7 +71,7 @@ func (d *Driver) recordPull(ctx context.Context, name string, before map[string]
 	name = api.CanonicalImage(name)
 	foreign := false
 	for id, names := range before {
-		foreign = foreign || slices.Contains(names.tags, name) && !slices.Contains(p.images[id].Names, name)
+		foreign = foreign || (slices.Contains(names.tags, name) && !slices.Contains(p.images[id].Names, name))
 	}
 	if !foreign && !slices.Contains(record.Names, name) {
 		record.Names = append(record.Names, name)

@@ -45,7 +45,7 @@ func (d *Driver) Cgroup(ctx context.Context, h driver.Handle) (cgroup.Group, err
 		return cgroup.Group{}, err
 	}
 	full, err := d.inspect(ctx, h.Data)
-	if isNotFound(err) || err == nil && !full.State.Running {
+	if isNotFound(err) || (err == nil && !full.State.Running) {
 		return cgroup.Group{}, d.notRunning(h)
 	}
 	if err != nil {

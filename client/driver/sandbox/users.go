@@ -148,7 +148,7 @@ func (u sandboxUser) takeVolume(ctx context.Context, path string) error {
 		}
 		return nil
 	})
-	if unclaimed := top.Uid == 0 && top.Mode&0o777 == 0o777; err != nil || !unclaimed && !isSandboxID(top.Uid) {
+	if unclaimed := top.Uid == 0 && top.Mode&0o777 == 0o777; err != nil || (!unclaimed && !isSandboxID(top.Uid)) {
 		return err
 	}
 	return os.Chown(path, u.uid, u.gid)

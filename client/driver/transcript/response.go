@@ -87,7 +87,7 @@ func (a *Response) addSaved(r Record) error {
 // gap tells the reader that output is missing. It is normal for a run's oldest output to have been deleted, so a gap at
 // the start of a run is reported only in follow mode.
 func (a *Response) gap() error {
-	if a.history != nil || a.inGap || !a.inRun && !a.following {
+	if a.history != nil || a.inGap || (!a.inRun && !a.following) {
 		return nil
 	}
 	if err := a.EndRun(); err != nil {

@@ -139,7 +139,7 @@ func ask(ctx context.Context, server string, q question) *dns.Msg {
 	if answer != nil && (answer.Truncated || err != nil) { // Some servers ignore the size limit.
 		answer, err = exchange(ctx, "tcp", server, query)
 	}
-	if err != nil || answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError {
+	if err != nil || (answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError) {
 		return nil
 	}
 	if asked := answer.Question; len(asked) != 1 || asked[0].Qtype != q.kind ||

@@ -18,7 +18,7 @@ import (
 func upstream(t *testing.T, ip string) (stop func()) {
 	handler := dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		reply, q := new(dns.Msg).SetReply(query), query.Question[0]
-		for len(reply.Answer) == 0 || q.Name == "big.example." && len(reply.Answer) < 100 {
+		for len(reply.Answer) == 0 || (q.Name == "big.example." && len(reply.Answer) < 100) {
 			reply.Answer = append(reply.Answer, &dns.A{Hdr: header(q, 3600), A: net.ParseIP(ip)})
 		}
 		if w.LocalAddr().Network() == "udp" {

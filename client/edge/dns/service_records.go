@@ -100,7 +100,7 @@ func wellFormed(name string) bool {
 	if labels[n-1] == "ns" {
 		n -= 2
 	}
-	return n == 1 || n == 2 || n == 3 && strings.Trim(labels[0], "0123456789") == ""
+	return n == 1 || n == 2 || (n == 3 && strings.Trim(labels[0], "0123456789") == "")
 }
 
 func answerAddress(addr netip.Addr, reply *dns.Msg) int {
@@ -115,7 +115,7 @@ func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 // answerSRV lists the slots that have a healthy instance.
 func answerSRV(service *model.Service, label, protocol string, reply *dns.Msg) int {
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
-		return strings.EqualFold(p.Label, label) && (p.UDP && protocol == "_udp" || !p.UDP && protocol == "_tcp")
+		return strings.EqualFold(p.Label, label) && ((p.UDP && protocol == "_udp") || (!p.UDP && protocol == "_tcp"))
 	})
 	// A label with a slash refers to a port that exists only in older versions of the job.
 	if i < 0 || service.Ports[i].At == 0 || strings.Contains(label, "/") {

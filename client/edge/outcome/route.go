@@ -103,7 +103,8 @@ func (r *route) advance(now time.Time) {
 	recent := r.latest(1 + goodPeriods)
 	switch {
 	case calm >= forgetAfter, r.failing && !r.down() && recent.requests > 0 && recent.percent() < goodPercent,
-		calm >= window*period && (r.failing && r.answers >= goodAnswers || !r.failing && r.streak > 0 && r.answers > 0):
+		calm >= window*period && ((r.failing && r.answers >= goodAnswers) ||
+			(!r.failing && r.streak > 0 && r.answers > 0)):
 		*r = route{periodEnd: r.periodEnd}
 	}
 }

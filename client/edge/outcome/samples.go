@@ -37,7 +37,7 @@ func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
 			switch {
 			case c == '/' || c == '&' || c == '=':
 				beforeWord, isID = f.Page, false
-			case isID || '0' <= c && c <= '9':
+			case isID || ('0' <= c && c <= '9'):
 				f.Page, isID = beforeWord*prime, true
 			}
 		}

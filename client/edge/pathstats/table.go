@@ -146,6 +146,6 @@ func isID(segment string) bool {
 			capitals++
 		}
 	}
-	return digits >= 3 || digits > 0 && digits == len(segment) ||
-		len(segment) >= 12 && 3*(digits+capitals) >= len(segment)
+	return digits >= 3 || (digits > 0 && digits == len(segment)) ||
+		(len(segment) >= 12 && 3*(digits+capitals) >= len(segment))
 }

@@ -67,7 +67,7 @@ func (c *Counter) ensure(caller api.SlotName, target model.RefusedTarget, now ti
 			sameKind++
 		}
 	}
-	if sameKind >= maxTargets || list == nil && len(c.byCaller) >= maxCallers {
+	if sameKind >= maxTargets || (list == nil && len(c.byCaller) >= maxCallers) {
 		return nil
 	}
 	if c.byCaller == nil {

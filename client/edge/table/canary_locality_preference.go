@@ -15,7 +15,7 @@ func bestRanked(best, all []*Backend, r *Request, wantCanary bool, reach model.D
 	lowest, start := 0, rand.IntN(max(1, len(all)))
 	for i := range all {
 		b := all[(start+i)%len(all)]
-		if !b.usable || b.state.Lost() && !r.Lost || slices.Contains(r.Tried, b) {
+		if !b.usable || (b.state.Lost() && !r.Lost) || slices.Contains(r.Tried, b) {
 			continue
 		}
 		switch p := b.penalty(r, wantCanary, reach, now); {

@@ -106,7 +106,7 @@ func openNFTables(forwarded bool) error {
 	chains, err := conn.ListChains()
 	label := comment(admittedComment)
 	for _, c := range chains {
-		if !isHostFilter(c) || *c.Hooknum == *nftables.ChainHookForward && !forwarded {
+		if !isHostFilter(c) || (*c.Hooknum == *nftables.ChainHookForward && !forwarded) {
 			continue
 		}
 		rules, failure := conn.GetRules(c.Table, c)

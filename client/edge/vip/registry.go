@@ -40,7 +40,7 @@ func Claim(c Config) (*Block, error) {
 	defer r.close()
 	err = r.free(func(first netip.Addr, owner string) bool {
 		_, err := os.Stat(owner)
-		return errors.Is(err, fs.ErrNotExist) || owner == r.caller && !c.Network.Containers().Contains(first)
+		return errors.Is(err, fs.ErrNotExist) || (owner == r.caller && !c.Network.Containers().Contains(first))
 	})
 	if err != nil {
 		return nil, err

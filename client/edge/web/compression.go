@@ -85,7 +85,7 @@ func compressible(res *http.Response) bool {
 	case http.StatusNoContent, http.StatusPartialContent, http.StatusNotModified:
 		return false
 	}
-	if res.ContentLength >= 0 && res.ContentLength < minCompressed || res.Header["Content-Encoding"] != nil ||
+	if (res.ContentLength >= 0 && res.ContentLength < minCompressed) || res.Header["Content-Encoding"] != nil ||
 		httpguts.HeaderValuesContainsToken(res.Header["Cache-Control"], "no-transform") {
 		return false
 	}

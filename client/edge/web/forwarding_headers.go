@@ -9,7 +9,7 @@ import (
 func (x *exchange) setForwardingHeaders(h http.Header) {
 	for name := range h {
 		// CGI exposes Proxy as $HTTP_PROXY.
-		if name == "Proxy" || x.isDisguised(name) || !x.origin.trusted && isProxyHeader(name) {
+		if name == "Proxy" || x.isDisguised(name) || (!x.origin.trusted && isProxyHeader(name)) {
 			delete(h, name)
 		}
 	}
@@ -49,7 +49,7 @@ func (x *exchange) isDisguised(name string) bool {
 		}
 	}
 	return isProxyHeader(name) || name == "Content-Length" || name == "Transfer-Encoding" ||
-		x.origin.trusted && x.in.Header[name] != nil
+		(x.origin.trusted && x.in.Header[name] != nil)
 }
 
 func withHyphens(name string) string {

@@ -47,7 +47,7 @@ func (x *exchange) avoids(neighbors []*route) bool {
 			return false
 		case n.Host == x.route.Host && mayEnter(own):
 			// The route is an exception within its neighbor, which gets whatever a server doesn't recognize.
-			if !exact || !x.route.asStrictAs(n) && slices.ContainsFunc(fromScript, mayEnter) {
+			if !exact || (!x.route.asStrictAs(n) && slices.ContainsFunc(fromScript, mayEnter)) {
 				return false
 			}
 		case mayEnter(path), slices.ContainsFunc(fromScript, mayEnter):
@@ -66,7 +66,7 @@ func (r *route) stripsInto(n *route) bool {
 // asStrictAs reports whether a neighbor would admit all of r's visitors.
 func (r *route) asStrictAs(n *route) bool {
 	return r.Restricted() && (n.Password == "" || n.Password == r.Password) &&
-		(n.Auth == "" || n.Auth == r.Auth && n.AuthService == r.AuthService) &&
+		(n.Auth == "" || (n.Auth == r.Auth && n.AuthService == r.AuthService)) &&
 		(len(n.From) == 0 || slices.Equal(n.From, r.From))
 }
 
@@ -90,7 +90,7 @@ func isPlain(r rune) bool {
 }
 
 func isAlphanumeric(r rune) bool {
-	return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+	return ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9')
 }
 
 func isDoubtful(r rune) bool { return !isPlain(r) }

@@ -120,7 +120,7 @@ func cutSegments(path, prefix string) (rest string, ok bool) {
 			continue
 		}
 		path, ok = strings.CutPrefix(strings.TrimLeft(path, "/"), segment)
-		if !ok || path != "" && path[0] != '/' {
+		if !ok || (path != "" && path[0] != '/') {
 			return "", false
 		}
 	}

@@ -217,7 +217,7 @@ func measureMicro(ctx context.Context, _ Config, metrics map[string]float64) err
 func parseMetric(text, benchmark, unit string) (float64, error) {
 	for line := range strings.Lines(text) {
 		words := strings.Fields(line)
-		if len(words) == 0 || words[0] != benchmark && !strings.HasPrefix(words[0], benchmark+"-") {
+		if len(words) == 0 || (words[0] != benchmark && !strings.HasPrefix(words[0], benchmark+"-")) {
 			continue
 		}
 		for i, w := range words {

@@ -47,8 +47,8 @@ func TestOpenFiles(t *testing.T) {
 		if limit.Cur != c.wantLimit {
 			t.Errorf("%s: the limit is %d, want %d", c.request, limit.Cur, c.wantLimit)
 		}
-		if c.wantErr == "" && err != nil || c.wantErr != "" &&
-			(!errors.Is(err, syscall.EPERM) || !strings.HasPrefix(err.Error(), c.wantErr)) {
+		if (c.wantErr == "" && err != nil) || (c.wantErr != "" &&
+			(!errors.Is(err, syscall.EPERM) || !strings.HasPrefix(err.Error(), c.wantErr))) {
 			t.Errorf("%s: %v, want %q", c.request, err, c.wantErr)
 		}
 	}

@@ -95,7 +95,7 @@ type departures []departure
 
 func (d departures) Len() int { return len(d) }
 func (d departures) Less(i, j int) bool {
-	return d[i].end < d[j].end || d[i].end == d[j].end && d[i].arrival < d[j].arrival
+	return d[i].end < d[j].end || (d[i].end == d[j].end && d[i].arrival < d[j].arrival)
 }
 func (d departures) Swap(i, j int) { d[i], d[j] = d[j], d[i] }
 

@@ -111,7 +111,7 @@ func TestDeparting(t *testing.T) {
 	order := withLifetimes(trace, 3)
 	present, last := int64(0), order[len(order)-1].at
 	for i, a := range order {
-		if a.end != a.at+trace.Tasks[a.task].duration() || i > 0 && a.at <= order[i-1].at {
+		if a.end != a.at+trace.Tasks[a.task].duration() || (i > 0 && a.at <= order[i-1].at) {
 			t.Fatalf("arrival %d starts at %v and ends at %v", i, a.at, a.end)
 		}
 		if a.end > last {

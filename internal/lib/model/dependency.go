@@ -36,7 +36,7 @@ func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
 		return false
 	case r.FailedPermanently():
 		// A program that may end has been running, even if that was too short for the scheduler to see.
-		return d.Optional || d.Condition == api.DependRunning && on.MayEnd() && r.Failure == FailureExit
+		return d.Optional || (d.Condition == api.DependRunning && on.MayEnd() && r.Failure == FailureExit)
 	}
 	return d.Optional && d.Condition != api.DependComplete && r.Live() &&
 		(r.Restarts > 0 || r.Health == api.HealthUnhealthy)

@@ -81,7 +81,7 @@ func (d *Deployment) OnHold(task string) bool {
 
 // Unpromoted reports whether the task has canaries that have not been promoted.
 func (d *Deployment) Unpromoted(task string) bool {
-	if d == nil || !d.Status.Active() && d.Status != api.DeploymentFailed {
+	if d == nil || (!d.Status.Active() && d.Status != api.DeploymentFailed) {
 		return false
 	}
 	t := d.Task(task)
@@ -125,7 +125,7 @@ const (
 // RetriesRelease reports whether submitting next creates a new version although it has the same content as j. d is the
 // deployment of j, or nil.
 func RetriesRelease(j *api.Job, next *api.Job, d *Deployment) bool {
-	return !slices.Equal(j.Holds, next.Holds) || j.Held() && d != nil && d.Status == api.DeploymentFailed
+	return !slices.Equal(j.Holds, next.Holds) || (j.Held() && d != nil && d.Status == api.DeploymentFailed)
 }
 
 // ReleaseWait describes a job's wait for the release step of another job. The zero value means that there is none.
@@ -182,7 +182,7 @@ func Reruns(old, next *api.Job, d *Deployment,
 	if len(renewals) == 0 || d == nil || !api.SpecEqual(old, next) {
 		return renewals
 	}
-	if d.Status.Active() || d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors) {
+	if d.Status.Active() || (d.Status == api.DeploymentFailed && reason.Has(d.Reason, reason.MoreErrors)) {
 		return nil // They have just run, or a new version would roll out what has failed too many requests.
 	}
 	return renewals

@@ -43,6 +43,6 @@ func TakesOver(t *api.Task, d ImageData, kind api.JobType, n *api.Node) bool {
 	return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
 		v := n.Volume(r.Source)
 		return path.Clean(r.Destination) == d.Path && !r.Reads() && r.CopiesImage() &&
-			(v == nil || v.Made != nil && v.Empty)
+			(v == nil || (v.Made != nil && v.Empty))
 	})
 }

@@ -54,7 +54,7 @@ func TestRescheduleAttempts(t *testing.T) {
 		t.Helper()
 		at += int64(after)
 		next, _, ok := NextReschedule(r, RescheduleHistory{Tracker: tracker, PlacedAt: at - int64(lasted), EndedAt: at})
-		if ok != want || ok && (next.Used != used || next.Streak != streak) {
+		if ok != want || (ok && (next.Used != used || next.Streak != streak)) {
 			t.Errorf("after %s: got %v, %+v; want %v, used %d, streak %d", time.Duration(at), ok, next, want, used,
 				streak)
 		}
@@ -90,7 +90,7 @@ func TestRescheduleLimits(t *testing.T) {
 			now += int64(rapid.IntRange(0, 400).Draw(t, "lasts")) * int64(time.Second)
 			next, due, ok := NextReschedule(r, RescheduleHistory{Tracker: tracker, PlacedAt: placed, EndedAt: now})
 			if !ok {
-				if r.Attempts < 0 || granted < r.Attempts && now-since < int64(r.Interval) {
+				if r.Attempts < 0 || (granted < r.Attempts && now-since < int64(r.Interval)) {
 					t.Fatalf("no replacement after %d of %d attempts", granted, r.Attempts)
 				}
 				return

@@ -25,7 +25,7 @@ const (
 func SanitizeText(s string) string { return strings.Map(sanitizeRune, s) }
 
 func sanitizeRune(r rune) rune {
-	if unicode.IsControl(r) || r > unicode.MaxASCII && unicode.Is(unicode.Bidi_Control, r) {
+	if unicode.IsControl(r) || (r > unicode.MaxASCII && unicode.Is(unicode.Bidi_Control, r)) {
 		return ' '
 	}
 	return r

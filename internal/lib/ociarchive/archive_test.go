@@ -119,7 +119,7 @@ func TestKnownLayersAreOnlyReadOnDemand(t *testing.T) {
 		}
 		got, err := readBlob(a, known[0])
 		intact := bytes.Equal(got, image.Content[known[0].Digest])
-		if cut == 0 && !intact || cut > 0 && api.CodeOf(err) != api.CodeInvalid {
+		if (cut == 0 && !intact) || (cut > 0 && api.CodeOf(err) != api.CodeInvalid) {
 			t.Errorf("%d bytes cut: read %d bytes of the known layer: %v", cut, len(got), err)
 		}
 	}

@@ -75,7 +75,7 @@ func (a *Archive) dockerConfig(contents entry) (entry, error) {
 	// Tools name the file after its digest, with various prefixes and suffixes.
 	hex := regexp.MustCompile(`[0-9a-f]{64}`).FindString(name)
 	oversized := config.Size > api.MaxImageConfigSize // Such a file has no digest yet, and is rejected when it is read.
-	if !ok || hex != "" && !oversized && config.Digest != "sha256:"+hex {
+	if !ok || (hex != "" && !oversized && config.Digest != "sha256:"+hex) {
 		return entry{}, invalid("the image's configuration %.100q is missing from the archive or is corrupt", name)
 	}
 	return config, nil
@@ -102,7 +102,7 @@ func (a *Archive) ociConfig(next entry) (entry, error) {
 		// "unknown".
 		present := slices.DeleteFunc(node.Manifests, func(d ocispec.Descriptor) bool {
 			_, ok := a.byDigest[string(d.Digest)]
-			return !ok || d.Platform != nil && d.Platform.OS == "unknown"
+			return !ok || (d.Platform != nil && d.Platform.OS == "unknown")
 		})
 		if len(present) != 1 {
 			return entry{}, notOneImage(len(present))

@@ -160,7 +160,7 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 	}
 	args = append([]string{"backup", "--json", "--host=cube"}, args...)
 	err := b.session.run(ctx, command{args: args, stdin: stdin, line: line})
-	if err == nil || err == errIncomplete && (vanished || unreadable != nil) {
+	if err == nil || (err == errIncomplete && (vanished || unreadable != nil)) {
 		err = unreadable
 	}
 	if err != nil {
@@ -226,7 +226,7 @@ func (b *Backup) intercept(w http.ResponseWriter, r *http.Request) (served bool,
 			err = callOnce(&b.after)
 		}
 		return true, err
-	case b.id == "" || id != "" && id != b.id:
+	case b.id == "" || (id != "" && id != b.id):
 		return false, nil
 	case id == "":
 		w.Header().Set("Content-Type", listFormat)

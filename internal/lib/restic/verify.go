@@ -167,7 +167,7 @@ func (k *masterKey) packMatches(pack []byte, blobs []indexedBlob) bool {
 
 func (k *masterKey) blobMatches(sealed []byte, b indexedBlob, decoder *zstd.Decoder) bool {
 	plain, err := k.decrypt(sealed)
-	if err != nil || b.Type != "data" && b.Type != "tree" {
+	if err != nil || (b.Type != "data" && b.Type != "tree") {
 		return false
 	}
 	content, want := io.Reader(bytes.NewReader(plain)), int64(len(plain))

@@ -37,7 +37,7 @@ func (l Listing) Follow(base Listing, mounted []string) (next Listing, kept []st
 		cleanup := slices.ContainsFunc(cleaned, func(dir string) bool { return within(name, dir) })
 		switch {
 		case e.Kind == old.Kind:
-			if cleanup || old.Origin != l.Origin && old.Origin != "" {
+			if cleanup || (old.Origin != l.Origin && old.Origin != "") {
 				next.Entries[name] = e.withPermissionsOf(old)
 			}
 		case e.Kind != "":
@@ -56,8 +56,8 @@ func (l Listing) Follow(base Listing, mounted []string) (next Listing, kept []st
 
 // deletes reports whether the user has deleted an entry of base that l lacks.
 func (l Listing) deletes(old Entry, base Listing) bool {
-	wasHere := old.Origin == l.Origin || base.Origin == l.Origin && !old.Absent
-	return old.Kind != Dir && (old.Tracked || wasHere && !old.Ignored)
+	wasHere := old.Origin == l.Origin || (base.Origin == l.Origin && !old.Absent)
+	return old.Kind != Dir && (old.Tracked || (wasHere && !old.Ignored))
 }
 
 // hasRoomFor reports false if one of the path's directories has become something else.

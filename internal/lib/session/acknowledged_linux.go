@@ -16,7 +16,7 @@ func tcpAcknowledged(conn *net.TCPConn, within time.Duration) (yes bool) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		// Probes counts unanswered attempts while nothing can be sent, because of a full window or a missing route.
 		yes = err == nil &&
-			(info.Unacked == 0 && info.Probes == 0 || time.Duration(info.Last_ack_recv)*time.Millisecond < within)
+			((info.Unacked == 0 && info.Probes == 0) || time.Duration(info.Last_ack_recv)*time.Millisecond < within)
 	})
 	return yes
 }

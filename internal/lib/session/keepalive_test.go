@@ -115,8 +115,8 @@ func TestIdleSessions(t *testing.T) {
 				for _, s := range []*Session{taken, dialled} {
 					<-s.Done()
 					took := time.Since(cut)
-					if limit := pingTimeout + gracePeriod; doubts && took > limit ||
-						!doubts && (took < pingTimeout || took > limit+10*time.Second) {
+					if limit := pingTimeout + gracePeriod; (doubts && took > limit) ||
+						(!doubts && (took < pingTimeout || took > limit+10*time.Second)) {
 						t.Errorf("it took %s", took)
 					}
 					if err := s.Err(); !strings.Contains(err.Error(), "no response") {

@@ -116,7 +116,7 @@ func (p *Pool) next() (holder string, best *waiter) {
 	var fewest int64
 	for name, queue := range p.waiting {
 		own, w := p.held[name], queue[0]
-		if w.rule(own, p.total, 1) && (best == nil || own < fewest || own == fewest && w.turn < best.turn) {
+		if w.rule(own, p.total, 1) && (best == nil || own < fewest || (own == fewest && w.turn < best.turn)) {
 			holder, best = name, w
 			fewest = own
 		}

@@ -36,6 +36,6 @@ func Each(limit int64) Rule {
 // doesn't use namespaces can then use the whole resource, whose total the caller has to limit.
 func (r Rule) UnlessSingleTeam(namespace string) Rule {
 	return func(own, total, n int64) bool {
-		return namespace == api.DefaultNamespace && own == total || r(own, total, n)
+		return (namespace == api.DefaultNamespace && own == total) || r(own, total, n)
 	}
 }
