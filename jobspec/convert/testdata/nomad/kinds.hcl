@@ -26,11 +26,6 @@ job "sweep" {
       destination = "/state"
     }
 
-    ephemeral_disk {
-      destination = "/alloc/data"
-      sticky      = true
-    }
-
     reschedule {
       unlimited = true
       delay     = "1m"
