@@ -118,9 +118,12 @@ func TestRecoveryKeepsMachineWithTheOnlyCopy(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", writingTask("plain", "", ""))
+		o.runOn(m, "default", writingTask("unused", "", ""))
+		o.must("stop unused")
+		o.must("volume release unused_unused")
 		o.lose(m)
 		s := o.expect(2, "node recover "+m.Name, "Restored volume db-data_db", "plain_plain is not recovered",
-			"stays in the cluster")
+			"unused_unused is not recovered", "stays in the cluster")
 		o.Runs("db", 1, time.Minute)
 		o.expect(0, s.suggestions()[0], "Released")
 		s = o.expect(2, "node recover "+m.Name)
