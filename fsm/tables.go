@@ -263,22 +263,22 @@ var schema = []tableSchema{
 		restore: (*loader).restoreReplaced,
 	},
 	{
-		section: 32,
+		section: 31,
 		persist: (*tables).persistRouteFailures,
 		restore: (*loader).restoreRouteFailures,
 	},
 	{
-		section: 33,
+		section: 32,
 		persist: (*tables).persistRefusedUploads,
 		restore: func(l *loader, r *reader) { r.json(&l.refusedUploads) },
 	},
 	{
-		section: 34,
+		section: 33,
 		persist: (*tables).persistPreviews,
 		restore: func(l *loader, r *reader) { r.json(&l.previews) },
 	},
 	{
-		section: 35,
+		section: 34,
 		persist: (*tables).persistWriteLocks,
 		restore: (*loader).restoreWriteLock,
 	},
