@@ -46,7 +46,9 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.storage.PrepareRehearsal(ctx, r, imageSource{c, r.Main.ID, r.Progress}); err != nil {
 		return nil, err
 	}
-	c.storage.RefreshShared(t)
+	if err := c.storage.CheckMounted(t); err != nil {
+		return nil, err
+	}
 	if r.Inputs == nil {
 		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
 		return c.configureStart(r, t, p)

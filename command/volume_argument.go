@@ -69,16 +69,22 @@ func usableIn(v *api.VolumeView, namespace string) bool {
 
 // explainShared replaces the error of a volume command that was given the name of a shared directory.
 func (s *session) explainShared(ctx context.Context, name string, failure error) error {
-	if api.CodeOf(failure) != api.CodeNotFound {
+	if code := api.CodeOf(failure); code != api.CodeNotFound && code != api.CodeInvalid { // There may be no store.
 		return failure
 	}
 	cluster, err := s.cluster()
 	if err != nil {
 		return failure
 	}
+	name = api.ShortName(name)
+	volumes, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
+	named := func(v *api.VolumeView) bool { return api.PlainVolumeName(v.Name) == name }
+	if err != nil || slices.ContainsFunc(volumes, named) {
+		return failure
+	}
 	nodes, _, _ := cluster.ListNodes(ctx, api.Query{}) // Without them, the first error will do.
 	for _, n := range nodes {
-		if d := n.SharedDirectory(api.ShortName(name)); d != nil {
+		if d := n.SharedDirectory(name); d != nil {
 			return api.Errorf(api.CodeNotFound, "%s is a shared directory, which Cube doesn't own, move or back up: its files are in %s on node %s", d.Name, d.Path, n.Name)
 		}
 	}

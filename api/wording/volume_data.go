@@ -190,3 +190,11 @@ func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
 		Reason:  fmt.Sprintf("Its data is in volume %s on %s, so it can't run on another node.", b.Volume, n.Name),
 		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undo, n.Name, b.Volume)}
 }
+
+// UnreachableWriterProblem describes the lock of a node that is down or removed.
+func UnreachableWriterProblem(l *api.WriteLock) api.Problem {
+	return api.Problem{Kind: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
+		Summary: "Job " + l.Job + " waits for its last writer",
+		Reason:  fmt.Sprintf("An instance on %s may still write to shared directory %s.", l.NodeName, l.Directory),
+		Hint:    fmt.Sprintf("Bring that machine back, or switch it off and run 'cube node recover %.8s'.", l.NodeID)}
+}

@@ -92,11 +92,19 @@ func (s *Service) registerVolumes() {
 	s.cfg.Register(s.cfg.Node.Describe())
 }
 
-// RefreshShared looks at the shared directories before a task starts on one. It may have just been unmounted.
-func (s *Service) RefreshShared(t *api.Task) {
+// CheckMounted looks at a task's shared directories before it starts, because one may have just been unmounted. That
+// may soon be over, so the error is not a permanent failure.
+func (s *Service) CheckMounted(t *api.Task) error {
 	if len(t.SharedMounts) > 0 {
 		s.registerVolumes()
 	}
+	for _, m := range t.SharedMounts {
+		n := s.cfg.Node.Describe()
+		if d := n.SharedDirectory(m.Source); d != nil && d.Unavailable {
+			return fmt.Errorf("shared directory %s is unmounted or unusable: see 'cube node status %s'", d.Name, n.Name)
+		}
+	}
+	return nil
 }
 
 // CreateVolumes creates the task's own volumes if the node doesn't have them yet. It fails instead if such a volume has

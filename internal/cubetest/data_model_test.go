@@ -115,6 +115,7 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	}
 	switch lost := !continues(found, t.rows); {
 	case t.shared && at.name != t.name:
+		t.excused = true // As after a consent, a failed deployment may still take it back.
 		m.tellLocked("    %s has left its shared directory, which Cube doesn't own, for %s", k, at)
 	case lost && !t.mayLose(found):
 		m.failLocked("lost without consent: %s had %d rows in %s, and now has %d in %s", k, len(t.rows), t.place,

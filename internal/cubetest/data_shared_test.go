@@ -63,7 +63,8 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			o.must("stop db")
 			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }) + " -detach")
 			o.strike(m, poweredOff)
-			o.must("node recover " + m.Name)
+			o.insist("node recover " + m.Name) // Another app may have lost a volume.
+			o.pause(15)
 		},
 		"scaling": func(o *operator, db *app) { o.refuses("task scale db 2", "corrupts a database") },
 		"cluster restore": func(o *operator, db *app) {
@@ -105,7 +106,8 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			advice := fmt.Sprintf("node recover %.8s", o.named(o.dataOf(db).machine).nodeID())
 			o.shows("status db", advice)
 			o.refuses(advice, "-machine-is-off")
-			o.must(advice)
+			o.insist(advice)
+			o.pause(15)
 		},
 		"crashed agent": func(o *operator, db *app) {
 			m := o.named(o.dataOf(db).machine)
@@ -115,7 +117,7 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			o.repair(m)
 			o.pause(60)
 		},
-		"update, restart and rebalance": func(o *operator, db *app) {
+		"routine changes": func(o *operator, db *app) {
 			o.must("rebalance")
 			leave(o, db)
 			o.must(o.edit(db, func(f *taskFile) { f.edit = "new" }))
@@ -188,7 +190,7 @@ func TestOnlySingleWritersWaitForALostNode(t *testing.T) {
 		o.must(o.sharedJob("uploads", "count = 4", `access = "multi-writer"`))
 		o.must(o.sharedJob("ledger", "disconnect {\nlost_after = \"1h\"\nreplace = true\n}", ""))
 		o.must(o.sharedJob("reader", "count = 4", "read_only = true"))
-		m := o.machineOf("ledger")
+		m := o.named(o.Runs("ledger", 1, time.Minute)[0].NodeName)
 		o.lose(m)
 		o.Runs("uploads", 4, time.Minute)
 		o.Runs("reader", 4, time.Minute)
@@ -196,7 +198,7 @@ func TestOnlySingleWritersWaitForALostNode(t *testing.T) {
 		o.consents = true
 		o.insist("node recover " + m.Name)
 		o.pause(30)
-		if o.machineOf("ledger") == m {
+		if o.named(o.Runs("ledger", 1, time.Minute)[0].NodeName) == m {
 			o.fail("ledger has not moved")
 		}
 	})

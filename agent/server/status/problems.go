@@ -46,7 +46,7 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	backups := view.BackupProblems(p, snapshot, snapshot.AllVolumeBindings(), s.replica.Time())
 	copies := view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true })
 	outages := view.OutageProblems(p, snapshot, snapshot.AllVolumeBindings())
-	out.Problems = slices.Concat(out.Problems, copies, outages, backups)
+	out.Problems = slices.Concat(out.Problems, copies, outages, view.WriteLockProblems(p, snapshot), backups)
 	return err
 }
 
