@@ -19,8 +19,6 @@ SLOWEST := ./internal/cubetest ./command ./api/rest
 PKGS ?= $(SLOWEST) $$($(GO) list ./... | grep -v ^cube/internal/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
 TEST := $(FAST_GO) test -vet=off -timeout 60m -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
-# $(call packages_with,PATTERN) lists the packages whose tests contain the pattern.
-packages_with = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules --exclude-dir=bin '$(1)' .)))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
 UI_PACKAGES := website/ui/node_modules/.package-lock.json
@@ -41,11 +39,16 @@ test: ## run the quick tests, which need no privileges and no other program, or 
 
 .PHONY: test-all
 test-all: tools ## also run the slow tests, and those with Docker and a browser; needs root, installs packages
-	@$(MAKE) --no-print-directory --keep-going test test-slow integration browser
+	@$(MAKE) --no-print-directory --keep-going test test-slow test-bench integration browser
 
 .PHONY: test-slow
 test-slow: ## run what 'make test' leaves out or shortens to save time
-	@$(TEST) $(SLOWEST) $(call packages_with,tier\.S(low|earch)|pgregory.net/rapid) ./internal/bench/...
+	@found=$$(.ci/find-tests Test internal/tier 'tier[.](Slow|Search)[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
+		$(TEST) -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" $(SLOWEST) $$(echo "$$found" | cut -d' ' -f1)
+
+.PHONY: test-bench
+test-bench:
+	$(TEST) -count=1 ./internal/bench/...
 
 .PHONY: test-long
 test-long: ## search for faults; needs root, an idle machine, 15 GB of disk space and hours. Or some: PARTS="searches fuzz"
@@ -78,7 +81,8 @@ integration:
 	@.ci/has-rclone || echo "Left out: the S3 tests. They need rclone 1.65 or later: https://rclone.org/install/"
 	@$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."
 	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
-		-count=1 -timeout 60m ./internal/e2e $(call packages_with,^//go:build (integration|rclone))
+		-count=1 -timeout 60m ./internal/e2e \
+		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
 
 BROWSER_TESTS ?= tests
 

@@ -2,8 +2,11 @@ module cube
 
 go 1.26.0
 
-// Some npm packages contain Go files.
-ignore ./website/ui/node_modules
+// Some Debian and npm packages contain Go files.
+ignore (
+	./bin
+	./website/ui/node_modules
+)
 
 require (
 	charm.land/bubbletea/v2 v2.4.1

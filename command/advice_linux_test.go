@@ -9,9 +9,11 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/tier"
 )
 
 func TestBatchJobGivesUp(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 1, func(u user) {
 		u.runs(2, fakeTask("migrate", batchType, exits3))
 		u.shows(`Job "migrate" has failed`, "exit code 3", "To run it again: cube task restart migrate")
@@ -238,6 +240,7 @@ func TestAdviceOnBadSecret(t *testing.T) {
 }
 
 func TestAdviceOnDrainingDatabase(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 2, func(u user) {
 		u.types(0, "volume", "create", "-node", "n1", "data")
 		u.runs(0, fakeTask("db", `volume "data" { destination = "/data" }`))
@@ -288,6 +291,7 @@ func TestForcedDrainForReboot(t *testing.T) {
 }
 
 func TestRebootOfTheOnlyMachine(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("web", "count = 2"))
 		time.AfterFunc(15*time.Second, u.interrupt)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/tier"
 )
 
 const hasPassword = `env = { P = secret("password") }`
@@ -40,6 +42,7 @@ func (u user) hasNoProblems() {
 }
 
 func TestAdviceOnWaitingDeployment(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 1, func(u user) {
 		version := func(v string) string {
 			return fakeTask("web", "count = 3", "env = { V = "+v+" }", "update { canary = 1 }")

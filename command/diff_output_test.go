@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 func printedDiff(before, after api.Task) string {
@@ -76,6 +77,7 @@ func TestLineDiffs(t *testing.T) {
 
 // An exact diff of any of these pairs would take minutes.
 func TestLineDiffsOfHugeValues(t *testing.T) {
+	tier.Slow(t)
 	for name, pair := range map[string][2]string{
 		"nothing in common":  {numberedLines(100_000, "a"), numberedLines(100_000, "b")},
 		"every other line":   {strings.Repeat("\n\n", 250_000), strings.Repeat("\nx\n", 250_000)},

@@ -13,6 +13,7 @@ import (
 	"cube/client/launch"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const previewedShop = `
@@ -141,6 +142,7 @@ func TestPreviewOnlyGetsTrackedFiles(t *testing.T) {
 }
 
 func TestPreviewExpiresDespiteFaults(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.New(t, 3, 1)
 		c.NodesReady(1, time.Minute)

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/tier"
 )
 
 const neverRestarts = `restart { condition = "never" }`
@@ -40,6 +41,7 @@ func (u user) appIs(status string) {
 }
 
 func TestRestartCondition(t *testing.T) {
+	tier.Slow(t)
 	withScenarios(t, 1, migrationRunsOnce, slowMigrationIsNotDead, failedMigrationBlocks, crashedServiceWaitsForARun,
 		routedTaskNeverCompletes, completedSlotsRestartSingly, planLooksPastTheMigration, memoryQuotaSetsLimits,
 		eachRunStartsWhatHasEnded, failedSetupHoldsNothingBack, optionalDependencies, dependentsRestart,

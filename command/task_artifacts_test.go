@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/tier"
 )
 
 const artifactTask = `task "web" {
@@ -15,6 +17,7 @@ const artifactTask = `task "web" {
 }`
 
 func TestLocalArtifact(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 1, func(u user) {
 		dir := u.t.TempDir()
 		file := filepath.Join(dir, "web.hcl")

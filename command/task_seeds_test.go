@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/internal/lib/seed"
+	"cube/internal/tier"
 )
 
 const seededTask = `task "web" {
@@ -57,6 +58,7 @@ func (u user) onlyVolume() seedDir {
 }
 
 func TestSeed(t *testing.T) {
+	tier.Slow(t)
 	withCluster(t, 1, func(u user) {
 		mine, clone := seedDir{u, u.t.TempDir()}, seedDir{u, u.t.TempDir()}
 		mine.write("web.hcl", seededTask)

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 // TestWaitsEndInEveryDeploymentState runs the commands that wait while a deployment stands still.
 func TestWaitsEndInEveryDeploymentState(t *testing.T) {
+	tier.Slow(t)
 	web := func(revision int, lines ...string) string {
 		return fakeTask("web", append(lines, "count = 3", fmt.Sprintf("env = { R = \"%d\" }", revision))...)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 func TestRepeatedRequestIsAppliedOnce(t *testing.T) {
@@ -28,6 +29,7 @@ func TestRepeatedRequestIsAppliedOnce(t *testing.T) {
 }
 
 func TestOldRequestsAreDropped(t *testing.T) {
+	tier.Slow(t)
 	m := New()
 	apply := func(i uint64, id string) Result {
 		return m.Apply(i, &Command{RequestID: id, Body: &SetEligibility{Node: "n1"}})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 // withPort returns a job with a single task, named db.
@@ -89,6 +90,7 @@ func TestLargeTasksLeaveAddressesForSmallOnes(t *testing.T) {
 }
 
 func TestNamespaceCannotTakeOtherAddresses(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t)
 	c.register(withPort("shop:db", 20))
 	c.ok(smallNetwork())

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/api/reason"
 	"cube/internal/lib/model"
+	"cube/internal/tier"
 )
 
 func TestPersistAndRestore(t *testing.T) {
@@ -111,6 +112,7 @@ func deref(a *api.Allocation) api.Allocation {
 }
 
 func TestRestoreDamagedSnapshot(t *testing.T) {
+	tier.Slow(t)
 	for name, story := range map[string]func(failer) *cluster{"everything": story, "devices": deviceStory} {
 		t.Run(name, func(t *testing.T) { refuseDamage(t, persisted(t, story(t).m.Snapshot())) })
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cube/internal/tier"
 )
 
 const functionInputs = `
@@ -169,6 +171,7 @@ func TestFunctionsKeepValuesSensitive(t *testing.T) {
 
 // TestFunctionsCannotAmplify makes each attack once, and then as often as a file allows.
 func TestFunctionsCannotAmplify(t *testing.T) {
+	tier.Slow(t)
 	r := strings.Repeat
 	text := func(s string, n int) string { return `"` + r(s, n) + `"` }
 	// wide is 8,000 bytes long, but takes little room in a file.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 // times returns n lines, passing the line number to the format string.
@@ -110,6 +111,7 @@ func hostile() map[string]string {
 // TestHostileText checks that malicious input is rejected quickly and without using much memory. A stack overflow would
 // crash the test binary.
 func TestHostileText(t *testing.T) {
+	tier.Slow(t)
 	// The time limit allows for a busy machine and the race detector. The memory limit applies to total allocations,
 	// not to the live heap.
 	const patience, room = 2 * time.Minute, 512 << 20

@@ -17,12 +17,14 @@ import (
 	"cube/api"
 	"cube/internal/lib/seal"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 var sizes = flag.String("members", "60", "comma-separated pool sizes for TestScale, each at least 60")
 
 // TestScale is the gossip benchmark. It is a test because only tests can use virtual time.
 func TestScale(t *testing.T) {
+	tier.Slow(t)
 	for size := range strings.SplitSeq(*sizes, ",") {
 		members, err := strconv.Atoi(size)
 		if err != nil || members < 60 {

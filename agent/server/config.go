@@ -69,6 +69,7 @@ type Config struct {
 type Faults struct {
 	ClockSkew   func() time.Duration // is added to the wall clock
 	BeforeWrite func()               // is called before each write to Raft's store, and may block
+	NoSync      bool                 // writes don't wait for the disk
 	Restic      restic.Twin          // runs in place of the program
 }
 

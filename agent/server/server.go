@@ -109,8 +109,8 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg}
 	s.buildBeforeRaft()
-	err := s.Replica.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(), NoSync: cfg.Dev,
-		AfterApply: cfg.AfterApply, BeforeWrite: cfg.Faults.BeforeWrite})
+	err := s.Replica.Open(raftnode.Config{Dir: cfg.DataDir, Stream: s.stream, Timing: cfg.timing(),
+		NoSync: cfg.Dev || cfg.Faults.NoSync, AfterApply: cfg.AfterApply, BeforeWrite: cfg.Faults.BeforeWrite})
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *Server) buildBeforeRaft() {
 // buildAfterRaft creates all other subsystems.
 func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	c := &s.cfg
-	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev, c.Logger)
+	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev || c.Faults.NoSync, c.Logger)
 	s.Images = images.New(s.Replica, s.Peers, s.Dispatcher, s.Roster, blobs, c.Logger)
 	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
 	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.OIDC, c.Dial, c.Logger)

@@ -12,6 +12,7 @@ import (
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func (c imageCluster) pushArtifact(content string) api.BuiltImage {
@@ -34,6 +35,7 @@ func (c imageCluster) pushArtifact(content string) api.BuiltImage {
 }
 
 func TestArtifactFromUploadToCleanup(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		const block = `artifact "app" { source = "./app" }`
 		c := newImageCluster(t, 1)

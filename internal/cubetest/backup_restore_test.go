@@ -10,10 +10,12 @@ import (
 	"cube/agent/server/backup"
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestRestoreAfterLosingAllServers replaces three servers with a single new one.
 func TestRestoreAfterLosingAllServers(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, store := newCluster(t), t.TempDir()
 		newServer := func(name, ip string, expect int) *Agent {
@@ -70,6 +72,7 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 // TestRestoreOnServerWithClient restores another cluster's snapshot on a machine that also runs a client, which is how
 // the packages configure it.
 func TestRestoreOnServerWithClient(t *testing.T) {
+	tier.Slow(t)
 	for _, test := range []struct {
 		name                    string
 		withKey, running, batch bool

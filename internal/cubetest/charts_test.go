@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func (c *Cluster) jobCharts(job string) *api.Charts {
@@ -19,6 +20,7 @@ func (c *Cluster) jobCharts(job string) *api.Charts {
 }
 
 func TestChartsOutliveTheAgentTheNodeAndTheLeader(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 1)
 		c.NodesReady(1, time.Minute)

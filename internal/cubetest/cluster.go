@@ -132,6 +132,7 @@ func (c *Cluster) enableServer(a *Agent, expect int) {
 		AfterApply: c.stateChecker.forServer(a.Name)}
 	a.cfg.Server.Faults.ClockSkew = a.machine.clockSkew
 	a.cfg.Server.Faults.BeforeWrite = a.machine.awaitDisk
+	a.cfg.Server.Faults.NoSync = true // A simulated crash doesn't lose the kernel's cache.
 	a.cfg.Server.BootstrapKeyFile = c.bootstrapKey
 	if expect == 1 {
 		a.cfg.Join = nil // A server with -join waits for an existing cluster.

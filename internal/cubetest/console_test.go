@@ -12,6 +12,7 @@ import (
 	"cube/api/attach"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // open opens a console and returns its allocation.
@@ -52,6 +53,7 @@ func (c oneOffs) gone(a *api.Allocation) {
 }
 
 func TestConsoleLeavesNothingBehind(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 1), "web"}
 		c.NodesReady(1, 30*time.Second)
@@ -89,6 +91,7 @@ func TestConsoleLeavesNothingBehind(t *testing.T) {
 }
 
 func TestConsoleAndSingleWriter(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 2), "db"}
 		db := func(config string) string {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"cube/internal/tier"
 )
 
 // These tests keep what TestCarelessOperator has found. The model watches them too.
@@ -93,6 +95,7 @@ func TestReleasedDataSurvivesARejoin(t *testing.T) {
 }
 
 func TestRestoreAsksAboutAForgottenCopy(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
 		first := o.dataOf(db).machine
@@ -179,6 +182,7 @@ func TestBackupOfARenamedJobGoesToItsSuccessor(t *testing.T) {
 }
 
 func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		backup, first := o.withBackup(db), o.dataOf(db).machine
 		second := o.named(machineAfter(first))
@@ -211,6 +215,7 @@ func (o *operator) rewritten(a *app, texts ...string) string {
 }
 
 func TestRenamedJobsNeverSwapTheirData(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		wiki := &app{name: "wiki", paths: "/data", taskFile: db.taskFile}
 		wiki.job = "wiki"
@@ -242,6 +247,7 @@ func TestBackupsSurviveTheRenamingOfAJob(t *testing.T) {
 }
 
 func TestBackupsGoOnForABorrower(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		const sharing = "access = \"multi-writer\"\nsource ="
 		o.withBackup(db)
@@ -276,6 +282,7 @@ func TestChangeOfTypeNeedsConsent(t *testing.T) {
 }
 
 func TestNoAdviceDeletesTheLastCopy(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		backup, first := o.withBackup(db), o.named(o.dataOf(db).machine)
 		o.strike(first, poweredOff)
@@ -292,6 +299,7 @@ func TestNoAdviceDeletesTheLastCopy(t *testing.T) {
 }
 
 func TestRebuiltServersRecognizeARecoveredCopy(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		o.must("stop db")
 		o.must("volume delete db-data_db")
@@ -314,6 +322,7 @@ func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
 }
 
 func TestReleasedHostVolumeKeepsItsNode(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
 		o.must("stop db")
 		o.must("volume release -node n1 db-data")
@@ -324,6 +333,7 @@ func TestReleasedHostVolumeKeepsItsNode(t *testing.T) {
 }
 
 func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
+	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
 		first := o.named(o.dataOf(db).machine)
 		second := o.named(machineAfter(first.Name))
@@ -371,6 +381,7 @@ func TestRestoreDoesNotVouchForACutOffWriter(t *testing.T) {
 }
 
 func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
 		o.must("stop db")
 		o.must("volume release -node n1 db-data")
@@ -418,6 +429,7 @@ func TestAdviceIfARemovedInstanceHasTheOnlyHostVolume(t *testing.T) {
 }
 
 func TestReleasedHostVolumeOnADownNodeIsAwaited(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 7, func(o *operator) { // n1 and n2 have the directory.
 		db := o.apps[0]
 		node := o.dataOf(db).machine
@@ -434,6 +446,7 @@ func TestReleasedHostVolumeOnADownNodeIsAwaited(t *testing.T) {
 }
 
 func TestRestoreGivesATaskTheVolumeOfItsLaterName(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
 		o.consents = true
 		db := o.apps[0]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cube/client/driver"
+	"cube/internal/tier"
 )
 
 // replayShared is like replay, but db's data is in a directory that all machines share.
@@ -24,6 +25,7 @@ func replayShared(t *testing.T, story func(o *operator, db *app)) {
 }
 
 func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
+	tier.Slow(t)
 	leave := func(o *operator, db *app) { o.must("node eligibility -disable " + o.dataOf(db).machine) }
 	for name, story := range map[string]func(*operator, *app){
 		"drain": func(o *operator, db *app) {
@@ -164,6 +166,7 @@ func TestLeavingAVolumeForASharedDirectoryNeedsConsent(t *testing.T) {
 }
 
 func TestNothingStartsInAnUnmountedSharedDirectory(t *testing.T) {
+	tier.Slow(t)
 	replayShared(t, func(o *operator, db *app) {
 		record := func(m *Agent) string { return filepath.Join(m.cfg.DataDir, "client", "mounts", "db-data") }
 		for _, m := range o.Clients { // This says that the directory was a mount point.
@@ -185,6 +188,7 @@ func TestNothingStartsInAnUnmountedSharedDirectory(t *testing.T) {
 }
 
 func TestOnlySingleWritersWaitForALostNode(t *testing.T) {
+	tier.Slow(t)
 	withOperator(t, 5, func(o *operator) {
 		o.must("stop db")
 		o.must(o.sharedJob("uploads", "count = 4", `access = "multi-writer"`))
@@ -205,6 +209,7 @@ func TestOnlySingleWritersWaitForALostNode(t *testing.T) {
 }
 
 func TestNameThatIsOnlySharedOnSomeNodes(t *testing.T) {
+	tier.Slow(t)
 	replayShared(t, func(o *operator, db *app) {
 		m := o.named(machineAfter(o.dataOf(db).machine))
 		m.check(m.Stop())

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const databaseVolume = `volume "data" { destination = "/data" }`
@@ -52,6 +53,7 @@ func TestNotificationsNameTheData(t *testing.T) {
 }
 
 func TestWipeUnderARunningProgramIsReported(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyVolumeProblem}})
@@ -85,6 +87,7 @@ func TestRestoredInstancesAreUnconfirmed(t *testing.T) {
 
 // Cube's advice for a damaged Raft log must work on a machine that also holds a volume.
 func TestDeletingTheServerDirectoryKeepsVolumes(t *testing.T) {
+	tier.Slow(t)
 	for _, servers := range []int{1, 3} {
 		memnet.Bubble(t, func(t *testing.T) {
 			c := NewBoth(t, servers, 0)

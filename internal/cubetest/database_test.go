@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/edge/table"
+	"cube/internal/tier"
 )
 
 const databaseTask = `
@@ -51,6 +52,7 @@ func TestSingleInstanceIsReplacedQuickly(t *testing.T) {
 }
 
 func TestRoutingOnlyCheck(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, _, node *nodeTable) {
 		var primary atomic.Uint64
 		for _, a := range c.Clients {

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // machineFaults replaces the measurements of the real machine, which all agents in a test share.
@@ -82,6 +83,7 @@ func (c *Cluster) diagnoses(on *Agent, want ...string) (report *api.DoctorReport
 }
 
 func TestDoctorAsksEveryMachine(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, faults := newDoctorCluster(t)
 		c.Submit(fakeTask("web", "count = 2", "resources {\n cpu = 0.01\n memory = 16\n}"))

@@ -9,6 +9,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const drained = `
@@ -29,6 +30,7 @@ task "web" {
 // TestDrainWithLeaderChange kills the leader during a drain. The next leader must continue it, keep enough instances
 // healthy, and record why each instance was stopped.
 func TestDrainWithLeaderChange(t *testing.T) {
+	tier.Slow(t)
 	for order, out := range map[string]int{api.OrderStartFirst: 0, api.OrderStopFirst: 2} {
 		t.Run(order, func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {
@@ -91,6 +93,7 @@ func TestDrainWithLeaderChange(t *testing.T) {
 // TestDrainDeadline drains a node whose instances cannot move. The status must say so, and the instances must be
 // stopped at the deadline, even though the leader was killed in the meantime.
 func TestDrainDeadline(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

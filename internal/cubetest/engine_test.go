@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // runOnFirst starts a cluster whose first node runs one instance of each task. The map holds their extra settings.
@@ -143,6 +144,7 @@ func TestSilentDatabaseWaitsForItsEngine(t *testing.T) {
 }
 
 func TestBriefOrCommonEngineFaultMovesNothing(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := runOnFirst(t, 3, map[string]string{"web": ""})
 		for i, outage := range []time.Duration{10 * time.Second, 5 * time.Minute} {
@@ -194,6 +196,7 @@ func TestNewInstanceLeavesNodeWithoutFirewallRules(t *testing.T) {
 }
 
 func TestDeploymentOutlastsEngineOutage(t *testing.T) {
+	tier.Slow(t)
 	// With a second node, the instance is lost, and its replacement waits for the volume.
 	for nodes := 1; nodes <= 2; nodes++ {
 		memnet.Bubble(t, func(t *testing.T) {

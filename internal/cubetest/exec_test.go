@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const two = `
@@ -59,6 +60,7 @@ func TestExecFromAnyAgent(t *testing.T) {
 // TestExecFailures checks what happens to a command if its instance, node or user disappears, and if it cannot be
 // started.
 func TestExecFailures(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/api/attach"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // execSocket adapts an exec WebSocket to attach.Client. An error message from the server becomes a read error.
@@ -75,6 +76,7 @@ func (c *Cluster) execLikeBrowser(a *Agent, token, id, command string, stdin io.
 }
 
 func TestExecOverWebSocket(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

@@ -19,6 +19,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // nodeTable is a real routing table without the edge process around it.
@@ -274,6 +275,7 @@ func TestFloodOfNames(t *testing.T) {
 
 // Each server in turn loses contact with the others. The edge must not keep listening to it.
 func TestEdgeLeavesIsolatedServer(t *testing.T) {
+	tier.Slow(t)
 	for _, silent := range []bool{false, true} {
 		withTables(t, "", func(t *testing.T, c *Cluster, edge, _ *nodeTable) {
 			for i, s := range c.Servers {
@@ -330,6 +332,7 @@ func TestTableFromAnotherHistoryIsReplaced(t *testing.T) {
 }
 
 func TestLeaderLearnsWhatEdgeHas(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, edge, _ *nodeTable) {
 		shows := func(want string) {
 			t.Helper()

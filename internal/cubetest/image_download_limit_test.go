@@ -16,6 +16,7 @@ import (
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/lib/signal"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // downloads counts the downloads of a layer on all nodes.
@@ -70,6 +71,7 @@ func (d slowLoader) load(ctx context.Context, source driver.ImageSource) error {
 }
 
 func TestFiftyNodesDownloadAnImageAtOnce(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		const nodes = 50
 		image := archivetest.New(t, strings.Repeat("x", 2<<20))

@@ -16,10 +16,12 @@ import (
 	"cube/client/driver"
 	"cube/internal/lib/ociarchive/archivetest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestOldVersionsMakeRoom deploys eight images to a store that holds five.
 func TestOldVersionsMakeRoom(t *testing.T) {
+	tier.Slow(t)
 	for _, name := range []string{"built", "tagged", "smaller followers"} {
 		t.Run(name, func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) { oldVersionsMakeRoom(t, name) })

@@ -11,10 +11,12 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestPeriodicJob kills the leader shortly before a launch time. The next leader must launch the job, and only once.
 func TestPeriodicJob(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)

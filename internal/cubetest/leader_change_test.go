@@ -15,6 +15,7 @@ import (
 	"cube/client/driver"
 	"cube/internal/lib/signal"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // leaderFault ends a leadership. repair brings the server back.
@@ -61,6 +62,7 @@ func (c *Cluster) bypassLeader() *Agent {
 }
 
 func TestAcceptanceSurvivesLeaderChange(t *testing.T) {
+	tier.Slow(t)
 	forEachLeaderFault(t, func(t *testing.T, fault leaderFault) {
 		memnet.Bubble(t, func(t *testing.T) {
 			c := New(t, 3, 0)
@@ -90,6 +92,7 @@ func TestAcceptanceSurvivesLeaderChange(t *testing.T) {
 }
 
 func TestDataCommandsSurviveLeaderChange(t *testing.T) {
+	tier.Slow(t)
 	forEachLeaderFault(t, func(t *testing.T, fault leaderFault) {
 		withOperator(t, 1, func(o *operator) {
 			o.extraPatience = 5 * time.Minute
@@ -156,6 +159,7 @@ func TestClusterBackupSurvivesLeaderChange(t *testing.T) {
 }
 
 func TestReleaseStepSurvivesLeaderChange(t *testing.T) {
+	tier.Slow(t)
 	forEachLeaderFault(t, func(t *testing.T, fault leaderFault) {
 		memnet.Bubble(t, func(t *testing.T) {
 			c := oneOffs{New(t, 3, 1), "shop"}

@@ -14,10 +14,12 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestLyingNode checks that a node's lies hurt no other node, and that users can still read everything.
 func TestLyingNode(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 3)
 		c.NodesReady(3, time.Minute)

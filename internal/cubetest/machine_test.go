@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const (
@@ -137,6 +138,7 @@ func TestOneWrongClockChangesNothing(t *testing.T) {
 }
 
 func TestClusterFollowsASharedJumpAndReturns(t *testing.T) {
+	tier.Slow(t)
 	for _, servers := range []int{1, 3} {
 		memnet.Bubble(t, func(t *testing.T) {
 			c := New(t, servers, 1)

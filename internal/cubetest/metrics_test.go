@@ -231,6 +231,7 @@ job "crash" {
 `
 
 func TestMetricsCountTasks(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 2)
 		c.NodesReady(2, time.Minute)
@@ -325,6 +326,7 @@ func TestMetricsAreNegotiatedOnEveryHop(t *testing.T) {
 }
 
 func TestMetricsDuringFailures(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, time.Minute)

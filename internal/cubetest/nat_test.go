@@ -15,6 +15,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/address"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // translated is a machine that only knows its private address, while all others only reach its public one.
@@ -124,6 +125,7 @@ func (c *Cluster) staysTogether() {
 }
 
 func TestServersBehindNAT(t *testing.T) {
+	tier.Slow(t)
 	for name, private := range map[string][]string{
 		"all":             {"172.31.0.10", "10.128.0.2", "10.0.0.4"},
 		"only the first":  {"172.31.0.10", "203.0.113.2", "203.0.113.3"},
@@ -211,6 +213,7 @@ func TestJoinThroughAClientOfAServerBehindNAT(t *testing.T) {
 }
 
 func TestServersKeepTheWayInWhenTheWayOutChanges(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newCluster(t)
 		var gateways [3]atomic.Pointer[memnet.Host]
@@ -262,6 +265,7 @@ func (l firewalledPort) Accept() (net.Conn, error) {
 }
 
 func TestLeaderThatAcceptsNoConnectionsStepsDown(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 3)
 		closePort := map[*Agent]context.CancelFunc{}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/tier"
 )
 
 // expect runs a line, and checks its exit code and that it prints all parts.
@@ -132,6 +133,7 @@ func TestRecoveryKeepsMachineWithTheOnlyCopy(t *testing.T) {
 }
 
 func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default",

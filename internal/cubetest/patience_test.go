@@ -180,6 +180,7 @@ func TestHungServerDoesNotDelayStopOnClientAfter(t *testing.T) {
 
 // Whatever keeps an instance from being replaced, it goes on when its node returns.
 func TestIrreplaceableInstancesOutlastAnOutage(t *testing.T) {
+	tier.Slow(t)
 	withTables(t, "", func(t *testing.T, c *Cluster, _, table *nodeTable) {
 		node := c.Clients[0]
 		here := fmt.Sprintf("constraint {\n attribute = \"node.name\"\n value = %q\n}", node.Name)

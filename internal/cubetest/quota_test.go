@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func shopTask(name string, lines ...string) string {
@@ -112,6 +113,7 @@ func TestUpdateKeepsItsQuota(t *testing.T) {
 }
 
 func TestUpdateWaitsForQuota(t *testing.T) {
+	tier.Slow(t)
 	for change, want := range map[string]string{
 		"update { canary = 1 }":            "canary needs quota for both",
 		`update { order = "start-first" }`: `"start-first" needs quota for both`,
@@ -128,6 +130,7 @@ func TestUpdateWaitsForQuota(t *testing.T) {
 }
 
 func TestDrainAtFullQuota(t *testing.T) {
+	tier.Slow(t)
 	for _, order := range []string{api.OrderStartFirst, api.OrderStopFirst} {
 		withFullQuota(t, fmt.Sprintf("migrate { order = %q }", order), func(t *testing.T, c *Cluster) {
 			c.limitShop(1)
@@ -145,6 +148,7 @@ func TestDrainAtFullQuota(t *testing.T) {
 }
 
 func TestFailoverAtFullQuota(t *testing.T) {
+	tier.Slow(t)
 	for _, settings := range []string{"", `disconnect { lost_after = "1h" }`} {
 		withFullQuota(t, settings, func(t *testing.T, c *Cluster) {
 			c.Clients[0].Crash()

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestQuickReconnect restarts an agent before, while and after the servers notice that its session is lost. The network
@@ -67,6 +68,7 @@ func TestIsolatedServer(t *testing.T) {
 // TestRollingRestart restarts the servers one at a time, as in an upgrade, while a client writes. No write may fail or
 // take a long time, and no node or instance may be affected.
 func TestRollingRestart(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 2)
 		c.NodesReady(2, 30*time.Second)
@@ -120,6 +122,7 @@ func TestRollingRestart(t *testing.T) {
 // TestRestoreSnapshot restores an earlier state twice while all clients are connected. Instances that exist in the old
 // state keep running. Others are stopped after a grace period.
 func TestRestoreSnapshot(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 3)
 		c.NodesReady(3, 30*time.Second)

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/tier"
 )
 
 const rehearsalInfix = "-rehearsal-"
@@ -83,6 +84,7 @@ func TestRehearsal(t *testing.T) {
 }
 
 func TestRehearsalEndsWithWhoeverDies(t *testing.T) {
+	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {
 		m := o.named(machineAfter(o.machineOf("db").Name))
 		for _, stage := range []string{"restoring", "running the command"} {

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // shop returns a job with a database, a web task that has a release step, and a worker that waits for that task.
@@ -131,6 +132,7 @@ func (c oneOffs) steps(want int) {
 }
 
 func TestReleaseStep(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c, ctx, w := oneOffs{New(t, 1, 2), "shop"}, t.Context(), api.WriteMeta{}
 		c.NodesReady(2, 30*time.Second)
@@ -185,6 +187,7 @@ func TestReleaseStep(t *testing.T) {
 
 // TestReleaseStepsNeverOverlap loses the leader, submits a newer version and cuts off the node while a step is running.
 func TestReleaseStepsNeverOverlap(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 3, 2), "web"}
 		web := func(image string) string {
@@ -286,6 +289,7 @@ func TestReleaseStepAndSingleWriter(t *testing.T) {
 }
 
 func TestTasksWithTheSameImageWaitForReleaseStep(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 1), "shop"}
 		// All tasks have the same image, and the worker doesn't depend on anything.
@@ -349,6 +353,7 @@ task "invoices" {
 }`
 
 func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := oneOffs{New(t, 1, 2), "shop"}
 		c.NodesReady(2, 30*time.Second)

@@ -12,6 +12,7 @@ import (
 	"cube/client/driver"
 	"cube/client/memfile"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // reloadTime is the task's min_healthy_time. Four reloads take longer than its healthy_deadline.
@@ -136,6 +137,7 @@ func (c *reloadCluster) signaled(instances, signals int) []time.Time {
 }
 
 func TestReloadIsPaced(t *testing.T) {
+	tier.Slow(t)
 	for _, tc := range []struct {
 		name, mode, settings string
 		parallel, waits      int

@@ -11,6 +11,7 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const crashing = `
@@ -34,6 +35,7 @@ task "web" {
 // TestReschedule checks that a failed instance is rescheduled after its delay, on a node where it has not failed yet,
 // even if the leader changes.
 func TestReschedule(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 3)
 		c.NodesReady(3, 30*time.Second)

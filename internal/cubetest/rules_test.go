@@ -11,6 +11,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // The tests in this file check the contract between servers and clients.
@@ -18,6 +19,7 @@ import (
 // TestNoLogEntriesWhenIdle checks that load reports, polls, new sessions and unchanged registrations do not write to
 // the log.
 func TestNoLogEntriesWhenIdle(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 4)
 		c.NodesReady(4, 30*time.Second)
@@ -57,6 +59,7 @@ func (c *Cluster) index() uint64 {
 // TestMassNodeLoss checks that nothing is replaced for two minutes if more than half of the nodes are lost at the same
 // time. Nodes that reconnect in time keep their instances; the others are replaced.
 func TestMassNodeLoss(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 4)
 		c.NodesReady(4, 30*time.Second)
@@ -163,6 +166,7 @@ func TestRollingUpdate(t *testing.T) {
 // TestSessionsRebalance checks that a restarted server gradually gets some of its sessions back, without affecting
 // nodes or instances.
 func TestSessionsRebalance(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 9)
 		c.NodesReady(9, 30*time.Second)

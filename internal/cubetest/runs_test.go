@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // batchTask returns a batch task whose instances take as long as runFor says.
@@ -128,6 +129,7 @@ func TestRunsTakeTurns(t *testing.T) {
 
 // TestEachResultArrivesOnce reads results while runs are dispatched and stopped, and while leaders crash.
 func TestEachResultArrivesOnce(t *testing.T) {
+	tier.Slow(t)
 	withNodes(t, 3, 2, func(t *testing.T, c *Cluster) {
 		c.Submit(batchTask("piece", "3s", "parameterized { parallel = 3 }"))
 		seen, q := map[string]bool{}, api.Query{Wait: time.Second}

@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 const six = `
@@ -182,6 +183,7 @@ func TestPartitions(t *testing.T) {
 
 // TestWipedServer deletes the data of a server. It must come back as a new server and replace the old one.
 func TestWipedServer(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 3, 1)
 		c.NodesReady(1, 30*time.Second)

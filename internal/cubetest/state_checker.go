@@ -7,12 +7,17 @@ import (
 	"cube/fsm"
 )
 
-// A fingerprint encodes the whole state, which would take half of a long test's time. States that have diverged tend to
-// stay different, so later entries are only sampled.
-const (
-	alwaysCompared = 64
-	compareEvery   = 8
-)
+// isCompared samples the later entries. A fingerprint encodes the whole state, which would take most of a long test's
+// time, and states that have diverged tend to stay different.
+func isCompared(index uint64) bool {
+	switch {
+	case index <= 64:
+		return true
+	case index <= 1024:
+		return index%8 == 0
+	}
+	return index%128 == 0
+}
 
 // stateChecker checks the state of every server after every log entry. All invariants must hold, and servers that have
 // applied the same entries must have identical states.
@@ -34,7 +39,7 @@ func (c *stateChecker) forServer(server string) func(*fsm.Snapshot) {
 		for _, f := range violations {
 			c.violations = append(c.violations, fmt.Sprintf("%s at index %d: %v", server, s.Index(), f))
 		}
-		if s.Index() > alwaysCompared && s.Index()%compareEvery != 0 {
+		if !isCompared(s.Index()) {
 			return
 		}
 		fingerprint := s.Fingerprint()

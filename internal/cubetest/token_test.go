@@ -17,6 +17,7 @@ import (
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func (c *Cluster) withToken(a *Agent, secret string) *rest.Client {
@@ -49,6 +50,7 @@ func (c *Cluster) revokeTokens(name string) {
 }
 
 func TestAttackInvalidTokens(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := New(t, 1, 0)
 		s := c.Leader()

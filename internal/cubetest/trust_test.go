@@ -17,6 +17,7 @@ import (
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // newRemote starts three servers and some clients on separate machines, and accepts the clients by their codes.
@@ -88,6 +89,7 @@ func (c *Cluster) powerOff(days time.Duration) {
 }
 
 func TestReturnAfterLongOutage(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := newRemote(t, 2)
 		id := c.Clients[0].credentials().Self().ID
@@ -238,6 +240,7 @@ func (c *Cluster) audited(action, detail string) {
 }
 
 func TestRestoreOnNewServers(t *testing.T) {
+	tier.Slow(t)
 	for _, withKey := range []bool{true, false} {
 		t.Run(fmt.Sprint("with key: ", withKey), func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {

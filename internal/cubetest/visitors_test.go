@@ -20,6 +20,7 @@ import (
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // makeEdge gives a client a real routing table, which records outcomes.
@@ -271,6 +272,7 @@ func TestNewLeaderStopsARollout(t *testing.T) {
 }
 
 func TestGoodRolloutsSucceed(t *testing.T) {
+	tier.Slow(t)
 	withSite(t, 1, func(t *testing.T, s *site) {
 		for i := range 20 {
 			s.deploy(1+i%3, 2, "auto_revert = true", api.DeploymentSuccessful)

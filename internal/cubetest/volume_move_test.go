@@ -13,11 +13,13 @@ import (
 
 	"cube/api"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 // TestVolumeMoveWithFaults crashes an agent at several points of a move. In the end, exactly one node must have the
 // volume, with all its data, and the instance must run there.
 func TestVolumeMoveWithFaults(t *testing.T) {
+	tier.Slow(t)
 	for _, victim := range []string{"leader", "source", "target"} {
 		for _, stage := range []api.VolumeMoveStage{api.MoveCopying, api.MoveSwitched} {
 			t.Run(victim+" "+string(stage), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func (c *Cluster) follower() *Agent {
@@ -91,6 +92,7 @@ func TestWatchWithoutLeader(t *testing.T) {
 
 // TestWatchWithManyTabs opens more event streams than would be possible with plain requests.
 func TestWatchWithManyTabs(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		const tabs, seconds, changesPerSecond = 100, 4, 50
 		c := New(t, 1, 0)

@@ -196,6 +196,26 @@ func TestSkips(t *testing.T) {
 	}
 }
 
+// TestTiersAreDeclared finds tests that would be left out of 'make test', but that .ci/find-tests couldn't find.
+func TestTiersAreDeclared(t *testing.T) {
+	for _, s := range tree(t) {
+		for _, call := range selectors(s, "tier") {
+			inTest := slices.ContainsFunc(s.file.Decls, func(d ast.Decl) bool {
+				f, ok := d.(*ast.FuncDecl)
+				return ok && strings.HasPrefix(f.Name.Name, "Test") && f.Pos() < call.Pos() && call.Pos() < f.End()
+			})
+			if name := call.Sel.Name; !inTest && (name == "Slow" || name == "Search") {
+				t.Errorf("%s:%d: call tier.%s in the test function itself", s.path, s.line(call), name)
+			}
+		}
+		for _, call := range selectors(s, "testing") {
+			if s.test && call.Sel.Name == "Short" {
+				t.Errorf("%s:%d: use package tier instead of testing.Short", s.path, s.line(call))
+			}
+		}
+	}
+}
+
 // TestNoInit finds init functions, because nothing may run before main.
 func TestNoInit(t *testing.T) {
 	for _, s := range tree(t) {

@@ -24,6 +24,9 @@ import (
 // thousands of stacks after that name.
 func Bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
+	if testing.Short() { // Most goroutines hand work to the next, so a second thread mostly spins.
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	emptyPools()
 	defer emptyPools()
 	if deadline, ok := t.Deadline(); ok {

@@ -21,7 +21,7 @@ type Seeds struct{ Short, CI, Long uint64 }
 // Search calls try in a subtest for each seed. The seeds count up from 1, so that a change only fails because of what
 // it changes. With the tag "long", they are new in each run. A subtest that fails logs the command that repeats it.
 //
-// Call Search in the test function itself. That is where 'make test-long' looks for it.
+// Call Search in the test function itself. That is where 'make test-slow' and 'make test-long' look for it.
 func Search(t *testing.T, seeds Seeds, try func(t *testing.T, seed uint64)) {
 	count := Size(seeds.CI, seeds.Long)
 	if testing.Short() {

@@ -8,6 +8,8 @@ package tier
 import "testing"
 
 // Slow leaves a test out of 'make test'. It still runs in .ci/run. This is the only way for a test to skip itself.
+//
+// Call Slow in the test function itself. That is where 'make test-slow' looks for it.
 func Slow(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

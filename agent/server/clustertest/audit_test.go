@@ -13,6 +13,7 @@ import (
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"
+	"cube/internal/tier"
 )
 
 func auditFile(m *cubetest.Server) string {
@@ -93,6 +94,7 @@ func TestAttackAuditFiles(t *testing.T) {
 // TestAuditAfterCatchingUp restarts a follower twice. The first time, it replays its log. The second time, it needs a
 // snapshot, which no longer contains the oldest entries that it has missed.
 func TestAuditAfterCatchingUp(t *testing.T) {
+	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.Empty(t)
 		all := c.StartThree()

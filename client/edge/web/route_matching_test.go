@@ -9,6 +9,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/tier"
 )
 
 func TestMatching(t *testing.T) {
@@ -85,6 +86,7 @@ func TestReadiness(t *testing.T) {
 }
 
 func TestCanaryShare(t *testing.T) {
+	tier.Slow(t)
 	e := newEdge(t)
 	e.setRoutes(to("web", api.Route{Host: "web.test", Canary: new(5.0)}))
 	nothing := func(http.ResponseWriter, *http.Request) {}
