@@ -33,7 +33,7 @@ quickstart: build ## build Cube, start an agent, run an example task and stop ag
 
 .PHONY: test
 test: ## run the quick tests, which need no privileges and no other program, or some: PKGS=./fsm
-	@echo "Testing, the slowest packages first. Later runs only repeat what a change affects."
+	@echo "Testing. The slowest package starts first, so results can take minutes to appear. Later runs only repeat what an edit affects."
 	@trap 'echo "Left out: slow tests, and those that need root, Docker or a browser. To run them, as root: make test-all"' EXIT; \
 		$(TEST) -short $(PKGS)
 
