@@ -68,7 +68,7 @@ func (c *checker) devices() {
 func (c *checker) volumes() {
 	holders := map[string]api.ID{}
 	for _, l := range c.s.writeLocks {
-		if l.Allocation != 0 {
+		if l.Allocation != 0 && !l.Late {
 			c.that(holders[l.Directory] == 0, "shared directory %s has two single writers", l.Directory)
 			holders[l.Directory] = l.Allocation
 		}

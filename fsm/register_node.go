@@ -117,6 +117,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.refreshBindings(&node)
 	s.stopRevivedWriters(old, b.Running)
 	s.recoverLost(old, b.Running)
+	s.lockNewlyShared(&node)
 	s.unlockLeftovers(node.ID)
 	s.endLastResortsOn(old)
 	s.queueVolumeProblems(&node, old)

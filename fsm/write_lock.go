@@ -47,8 +47,31 @@ func (s *state) lock(node string, l api.WriteLock) {
 	s.writeLocks = append(slices.Clip(s.writeLocks), l)
 }
 
+// machineOf returns "" if the node can't be recognized after a rejoin. A name and an address are not enough: an agent
+// with a new data directory doesn't know the instances of the old one, so it doesn't stop them.
 func machineOf(n *api.Node) string {
-	return strings.Join([]string{n.Name, n.Address, n.ExternalAddress(), n.HTTPAddr}, " ")
+	if len(n.SharedDirectories) == 0 || n.SharedDirectories[0].Installation == "" {
+		return ""
+	}
+	return strings.Join([]string{n.SharedDirectories[0].Installation, n.Name, n.Address, n.ExternalAddress()}, " ")
+}
+
+// lockNewlyShared covers the instances that mounted a directory as a volume before the node's configuration shared it.
+func (s *state) lockNewlyShared(n *api.Node) {
+	if len(n.SharedDirectories) == 0 {
+		return
+	}
+	for _, a := range s.liveAllocations(s.handles[n.ID]) {
+		for _, v := range s.volumesOf(&a) {
+			if v.Access != api.AccessSingleWriter || n.SharedDirectory(v.Source) == nil {
+				continue
+			}
+			own := func(l api.WriteLock) bool { return l.Allocation == a.id && l.Directory == v.Source }
+			if !slices.ContainsFunc(s.writeLocks, own) {
+				s.lock(n.ID, api.WriteLock{Directory: v.Source, Allocation: a.id, Job: s.names[a.job], Late: true})
+			}
+		}
+	}
 }
 
 func (s *state) unlock(selects func(api.WriteLock) bool) {
@@ -96,7 +119,7 @@ func (t *tables) hasItsLocks(a *allocation) bool {
 // inheritLocks gives a new node the locks that its machine had under another identity. A rejoin ends the earlier
 // instances, so nobody has to state that the machine is off.
 func (s *state) inheritLocks(n *api.Node) {
-	if len(n.SharedDirectories) == 0 {
+	if machineOf(n) == "" {
 		return
 	}
 	s.writeLocks = slices.Clone(s.writeLocks)

@@ -11,7 +11,7 @@ import (
 func (c *cluster) sharingNodes(ids ...string) {
 	for _, id := range ids {
 		n := testNode(id)
-		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
+		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs", Installation: "disk of " + id}}
 		c.ok(&RegisterNode{Node: n, Ready: true})
 	}
 }
@@ -66,4 +66,33 @@ func TestRebuiltServersWaitForEveryNodeThatShares(t *testing.T) {
 	equal(t, "without n2", c.try("next", 0, "n1"), reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n2")))
 	c.sharingNodes("n2")
 	equal(t, "with n2", c.try("next", 0, "n1"), "")
+}
+
+func TestOnlyARejoinEndsTheLockOfAnotherNode(t *testing.T) {
+	for installation, stays := range map[string]bool{"disk of n1": false, "a new disk": true, "": true} {
+		c, _ := lockedCluster(t)
+		n := testNode("n1")
+		n.ID = "n3"
+		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs", Installation: installation}}
+		c.ok(&RegisterNode{Node: n, Ready: true})
+		equal(t, "locked after a node with "+installation, c.try("next", 0, "n2") != "", stays)
+	}
+}
+
+func TestWriterGetsALockWhenItsDirectoryBecomesShared(t *testing.T) {
+	c := newCluster(t)
+	n := testNode("n1")
+	n.Volumes = []api.NodeVolume{{Name: "nfs", Path: "/mnt/nfs"}}
+	c.ok(&RegisterNode{Node: n, Ready: true})
+	mounts := []api.VolumeRequest{{Name: "nfs", Source: "nfs", Access: api.AccessSingleWriter}}
+	db, next := testJob("db", api.JobService, 1), testJob("next", api.JobService, 1)
+	db.Tasks[0].Volumes = mounts
+	next.Tasks[0].SharedMounts = mounts
+	c.register(db)
+	id := c.run("db", 1, "n1")[0]
+	c.sharingNodes("n1", "n2")
+	c.register(next)
+	equal(t, "beside the writer", c.try("next", 0, "n2"), reason.WriteLocked.New("nfs", n.Name))
+	c.report(id, api.PhaseFailed)
+	equal(t, "after it", c.try("next", 0, "n2"), "")
 }

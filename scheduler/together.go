@@ -118,8 +118,13 @@ func (w *wholeJob) mustLeave(node int) bool {
 	}
 	return slices.ContainsFunc(w.requests, func(r *request) bool {
 		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, func(f filter) bool {
-			return (f.Kind == api.FilterVolumeData || (f.Kind == api.FilterVolume && !w.creates(f.Name))) &&
-				!f.passes(node)
+			switch f.Kind {
+			case api.FilterVolumeData, api.FilterShared:
+				return !f.passes(node)
+			case api.FilterVolume:
+				return !w.creates(f.Name) && !f.passes(node)
+			}
+			return false
 		})
 	})
 }

@@ -1,12 +1,14 @@
 package volume
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/fstab"
 )
 
@@ -22,9 +24,25 @@ func (g *Guard) FindShared(dir string) (all []api.SharedDirectory, problems erro
 			problems = errors.Join(problems, fmt.Errorf("shared directory %s: %w", v.Name, err))
 		}
 		all = append(all, api.SharedDirectory{Name: v.Name, Path: v.Path, ReadOnly: v.ReadOnly,
-			Namespaces: v.Namespaces, Unavailable: err != nil})
+			Namespaces: v.Namespaces, Unavailable: err != nil, Installation: installationID(dir)})
 	}
 	return all, problems
+}
+
+// installationID returns the random ID that is stored in dir, or "" if it can't store one.
+func installationID(dir string) string {
+	file := filepath.Join(dir, ".id") // No directory's name starts with a dot.
+	if id, err := os.ReadFile(file); !errors.Is(err, os.ErrNotExist) {
+		return string(id)
+	}
+	if err := os.MkdirAll(dir, 0o711); err != nil {
+		return ""
+	}
+	id := rand.Text()
+	if err := atomicfile.Write(file, []byte(id)); err != nil {
+		return ""
+	}
+	return id
 }
 
 // checkShared keeps tasks out of a bare mount point, where they would start over.
