@@ -28,8 +28,7 @@ func TestRoutingOfLongConnections(t *testing.T) {
 }
 
 func (r *routing) slowRequest(t *testing.T) {
-	// The default drain time of 10s would leave too little margin for a stall.
-	w := workload{name: "slow", args: abrupt, task: `drain = "80s"`}
+	w := workload{name: "slow", args: abrupt}
 	r.deploy(w)
 	done := r.inFlight(r.outside(w, "/work?delay=8s")[0])
 	r.does("task", "stop", w.name)
@@ -78,7 +77,7 @@ func (r *routing) websocketsStay(t *testing.T) {
 
 // streamDuringDrain keeps a gRPC-style stream open while its instance is moved.
 func (r *routing) streamDuringDrain(t *testing.T) {
-	w := workload{name: "grpc", args: abrupt, route: `protocol = "h2c"`, task: `drain = "10m"`}
+	w := workload{name: "grpc", args: abrupt, route: `protocol = "h2c"`}
 	old := r.deploy(w)[0]
 	edge := r.edges[0]
 	if edge.name == old.NodeName {

@@ -97,6 +97,7 @@ func (w workload) String() string {
   count = %d
   args  = ["-listen", ":80", %s]
   env   = { REVISION = "%d", HELLO_JOURNAL = %q }
+  drain = "10m" # the default would cut the requests of a stalled machine
   port "http" { to = 80 }
   resources {
     cpu    = 0.05

@@ -31,12 +31,12 @@ const (
 	longStall = 2 * time.Second
 	// shortStall is only long enough to distort latencies.
 	shortStall = 100 * time.Millisecond
-	// maxInFlight limits the unanswered requests of each target. On a machine that can't keep up with loadRate, they
-	// would pile up until the test's own programs run into their timeouts and memory limits.
-	maxInFlight = 100
+	// backlog limits the unanswered requests, of all targets together, to those that are sent in this time. So the
+	// load slows down on a machine that can't keep up. A longer queue makes each request wait until it times out.
+	backlog = 500 * time.Millisecond
 )
 
-// load sends requests at a fixed rate, without waiting for answers, up to maxInFlight. Every other request is a POST.
+// load sends requests at a fixed rate, without waiting for answers, up to the backlog. Every other request is a POST.
 type load struct {
 	rate     int
 	answered signal.Broadcast
@@ -52,8 +52,9 @@ func (p period) overlaps(a *answer) bool { return a.began.Before(p.to) && a.ende
 
 func (l *load) run(ctx context.Context, targets []*target) {
 	requests := make([]errgroup.Group, len(targets))
+	interval := time.Second / time.Duration(l.rate)
 	for n := range requests {
-		requests[n].SetLimit(maxInFlight)
+		requests[n].SetLimit(int(backlog/interval) / len(targets))
 	}
 	next := time.Now()
 	for i := 0; ctx.Err() == nil; i++ {
@@ -66,7 +67,7 @@ func (l *load) run(ctx context.Context, targets []*target) {
 			l.answered.Notify()
 			return nil
 		})
-		next = next.Add(time.Second / time.Duration(l.rate))
+		next = next.Add(interval)
 		signal.Pause(ctx, time.Until(next))
 		now := time.Now()
 		if now.Sub(next) >= shortStall {

@@ -211,7 +211,8 @@ func (o *options) watchSize(stdin *os.File, stdout, stderr io.Writer) int {
 // serve runs the server until a signal, the timer or a request stops it.
 func (o *options) serve(signals <-chan os.Signal, stdout, stderr io.Writer) int {
 	exit := make(chan int, 1)
-	server := &http.Server{Handler: handler(exit, o.health), ReadHeaderTimeout: 10 * time.Second}
+	// The timeout is longer than any test waits, so that a stalled caller doesn't look like a lost request.
+	server := &http.Server{Handler: handler(exit, o.health), ReadHeaderTimeout: 5 * time.Minute}
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
