@@ -179,7 +179,9 @@ func (m *machine) apiAddress() string { return "unix://" + m.path("/run/cube/127
 // startDocker starts a Docker engine. It doesn't wait until the engine is ready.
 func (m *machine) startDocker(t *testing.T, flags ...string) *lockedBuffer {
 	t.Helper()
-	return m.daemon(t, "dockerd", append(flags,
+	// The engine starts a copy of itself for each container, which spends much of its short life collecting garbage.
+	command := append([]string{"GOGC=400", "dockerd"}, flags...)
+	return m.daemon(t, "env", append(command,
 		"--config-file", write(t, "daemon.json", "{}"), "--data-root", cmp.Or(m.disk, "/run/docker-data"),
 		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", m.cgroup)...)
 }

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,6 +20,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"cube/api"
 	"cube/internal/waittest"
@@ -195,16 +198,17 @@ func (r *rented) portScan(t *testing.T) {
 func (r *rented) openPorts(ip string) string {
 	var open []string
 	dropped := 0
+	address := netip.MustParseAddr(ip).As4()
 	if err := inNamespace(string(r.router.network), func() error {
 		for port := 1; port < 1<<16; port++ {
-			conn, err := net.DialTimeout("tcp", net.JoinHostPort(ip, strconv.Itoa(port)), 5*dropWait)
-			if err == nil {
+			switch probePort(&unix.SockaddrInet4{Addr: address, Port: port}) {
+			case nil:
 				open = append(open, strconv.Itoa(port))
-				conn.Close()
-			} else if os.IsTimeout(err) {
-				if dropped++; dropped > 10 {
-					return fmt.Errorf("more ports are filtered than the instances have: %w", err)
-				}
+			case unix.EINPROGRESS, unix.EALREADY:
+				dropped++
+			}
+			if dropped > 10 {
+				return errors.New("more ports are filtered than the instances have")
 			}
 		}
 		return nil
@@ -212,6 +216,25 @@ func (r *rented) openPorts(ip string) string {
 		r.t.Fatal(err)
 	}
 	return strings.Join(open, " ")
+}
+
+// probePort opens a TCP connection and closes it. Without an answer, it returns EINPROGRESS or EALREADY. Package net
+// would switch threads for each port, which makes a scan take minutes on a busy machine.
+func probePort(address unix.Sockaddr) error {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	limit := unix.NsecToTimeval(5 * dropWait.Nanoseconds())
+	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &limit); err != nil {
+		return err
+	}
+	for {
+		if err := unix.Connect(fd, address); err != unix.EINTR {
+			return err
+		}
+	}
 }
 
 func (r *rented) forgedRoutes(t *testing.T) {
