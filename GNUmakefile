@@ -44,7 +44,7 @@ test-all: tools ## also run the slow tests, and those with Docker and a browser;
 .PHONY: test-slow
 test-slow: ## run what 'make test' leaves out or shortens to save time
 	@found=$$(.ci/find-tests Test internal/tier 'tier[.](Slow|Search)[(]' && .ci/find-tests Test '"pgregory.net/rapid"'); \
-		$(TEST) -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" $(SLOWEST) $$(echo "$$found" | cut -d' ' -f1)
+		$(TEST) -count=1 -run "^($$(echo "$$found" | cut -d' ' -f2 | paste -sd'|'))\$$" $(SLOWEST) $$(echo "$$found" | cut -d' ' -f1)
 
 .PHONY: test-bench
 test-bench:
@@ -67,7 +67,7 @@ test-race: ## run the concurrent tests under the race detector; needs a C compil
 	@# The reverse order starts internal/cubetest early. It takes as long as all the others together.
 	@# The timers of a synctest bubble share one context in the detector, which crashes if two threads fire them at once
 	@# (Go issue 78156). It finds races by missing synchronization, so one thread will do.
-	CGO_ENABLED=1 $(TEST) -race -cpu 1 $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
+	CGO_ENABLED=1 $(TEST) -count=1 -race -cpu 1 $$($(GO) list $(PKGS) | grep -vE '^cube/($(SEQUENTIAL)$(EXCEPT:%=|%))(/|$$)' | sort -r)
 
 # The parts of test-all. Only packages with tagged files run again.
 .PHONY: tools integration browser
