@@ -15,7 +15,7 @@ type host struct {
 }
 
 // hostMount describes a mount. root is the directory within the file system, and point is the mount point.
-type hostMount struct{ device, root, point string }
+type hostMount struct{ device, root, point, fsType string }
 
 func inspectHost(private []string) (*host, error) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
@@ -26,7 +26,8 @@ func inspectHost(private []string) (*host, error) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(string(text)) {
 		if f := strings.Split(line, " "); len(f) > 4 {
-			h.mounts = append(h.mounts, hostMount{f[2], unescape.Replace(f[3]), unescape.Replace(f[4])})
+			fsType := f[slices.Index(f, "-")+1]
+			h.mounts = append(h.mounts, hostMount{f[2], unescape.Replace(f[3]), unescape.Replace(f[4]), fsType})
 		}
 	}
 	for _, dir := range slices.Concat(private, runningAgentDirs()) {

@@ -49,8 +49,9 @@ func TestAttackHostPaths(t *testing.T) {
 }
 
 func TestBindMountAliases(t *testing.T) {
-	h := host{mounts: []hostMount{{"8:1", "/", "/"}, {"8:2", "/", "/disk"}, {"8:2", "/cube", "/var/lib/cube"},
-		{"8:2", "/cube/server/snapshots", "/backup"}, {"8:2", "/www", "/srv"}}}
+	h := host{mounts: []hostMount{{"8:1", "/", "/", "ext4"}, {"8:2", "/", "/disk", "ext4"},
+		{"8:2", "/cube", "/var/lib/cube", "ext4"},
+		{"8:2", "/cube/server/snapshots", "/backup", "ext4"}, {"8:2", "/www", "/srv", "ext4"}}}
 	want := []string{"/var/lib/cube/server", "/disk/cube/server", "/backup"}
 	if got := h.aliases(want[0]); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"cube/api"
 	"cube/internal/lib/atomicfile"
@@ -60,5 +62,27 @@ func (g *Guard) checkShared(path, record string) error {
 	if want := fstab.MountPoint(g.fstab, resolve(path)); len(want) > len(h.mountOf(resolve(path)).point) {
 		return fmt.Errorf("its file system is not mounted: mount %s, or remove it from %s", want, g.fstab)
 	}
+	if h.neverMounted(resolve(path), record) {
+		return fmt.Errorf("%s is empty and not mounted: mount it, or create a file in it if this machine is the file server",
+			path)
+	}
 	return expectMounted(resolve(path), record)
+}
+
+// neverMounted reports whether dir is an empty directory on a local disk, of which there is no record yet. Only a file
+// server has a shared directory on such a disk, and its files tell it from a node that lacks the mount.
+func (h *host) neverMounted(dir, record string) bool {
+	if point, err := os.ReadFile(record); err == nil && within(dir, string(point)) {
+		return false
+	}
+	m := h.mountOf(dir)
+	if m.point == dir || isNetworkFileSystem(m.fsType) {
+		return false
+	}
+	return isEmpty(dir)
+}
+
+func isNetworkFileSystem(fsType string) bool {
+	family, _, _ := strings.Cut(fsType, ".") // as in fuse.glusterfs
+	return slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "fuse", "lustre", "9p", "virtiofs"}, family)
 }

@@ -14,6 +14,7 @@ func TestUnmountedSharedDirectoryIsUnavailable(t *testing.T) {
 	if noError(t, err); len(volumes) > 0 {
 		t.Errorf("got the volumes %+v", volumes)
 	}
+	noError(t, os.WriteFile(filepath.Join(dir, "rows"), nil, 0o600))
 	g := NewGuard(nil, nil, "")
 	g.fstab = filepath.Join(t.TempDir(), "fstab")
 	g.SetShared(shared)
@@ -25,6 +26,32 @@ func TestUnmountedSharedDirectoryIsUnavailable(t *testing.T) {
 			t.Errorf("the node offers %+v", found)
 		}
 		noError(t, os.Remove(file))
+	}
+}
+
+func TestSharedDirectoryThatWasNeverMounted(t *testing.T) {
+	empty, filled := resolve(t.TempDir()), resolve(t.TempDir())
+	noError(t, os.WriteFile(filepath.Join(filled, "rows"), nil, 0o600))
+	for name, c := range map[string]struct {
+		dir, mountPoint, fsType, recorded string
+		want                              bool
+	}{
+		"forgotten mount":           {dir: empty, mountPoint: "/", want: true},
+		"record of an earlier path": {dir: empty, mountPoint: "/", recorded: filled, want: true},
+		"new network file system":   {dir: empty, mountPoint: empty},
+		"second disk":               {dir: empty, mountPoint: filepath.Dir(empty), fsType: "xfs", want: true},
+		"subdirectory of a mount":   {dir: empty, mountPoint: filepath.Dir(empty), fsType: "fuse.glusterfs"},
+		"file server":               {dir: filled, mountPoint: "/"},
+		"emptied on a file server":  {dir: empty, mountPoint: "/", recorded: "/"},
+	} {
+		record := filepath.Join(t.TempDir(), "nfs")
+		if c.recorded != "" {
+			noError(t, os.WriteFile(record, []byte(c.recorded), 0o600))
+		}
+		h := &host{mounts: []hostMount{{point: c.mountPoint, fsType: c.fsType}}}
+		if got := h.neverMounted(c.dir, record); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
 	}
 }
 

@@ -45,6 +45,7 @@ func (o *operator) addMachine(name, ip string) {
 		dir := filepath.Join(o.disks(), name+"-srv")
 		if o.shared {
 			dir = filepath.Join(o.disks(), "nfs")
+			m.check(os.MkdirAll(filepath.Join(dir, "exported"), 0o700)) // An empty one would count as unmounted.
 		}
 		m.check(os.MkdirAll(dir, 0o700))
 		m.cfg.Client.Volumes = []volume.Block{{Name: "db-data", Path: dir, Shared: o.shared,
