@@ -21,6 +21,8 @@ const (
 	// recentLines is the number of log lines shown for a failing instance. The last line usually explains why the
 	// program exited.
 	recentLines = 5
+	// recentTimeout is short because the job status output waits for those lines.
+	recentTimeout = 3 * time.Second
 )
 
 // lastOutput holds the tail of an instance's stderr, falling back to stdout if stderr is empty.
@@ -91,7 +93,7 @@ func readLastOutputs(ctx context.Context, cluster api.Cluster, allocs []*api.All
 }
 
 func readLastOutput(ctx context.Context, cluster api.Cluster, a *api.Allocation) lastOutput {
-	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recentTimeout)
 	defer cancel()
 	w := lastOutput{Instance: a.Name, Allocation: a.ID, Part: a.Part}
 	for _, stream := range []string{"stderr", "stdout"} {
@@ -138,8 +140,9 @@ const (
 	tailLines = 10
 	// tailInstances limits how many failing instances are shown. Most fail for the same reason.
 	tailInstances = 3
-	// tailTimeout is the timeout for fetching logs from a node.
-	tailTimeout = 3 * time.Second
+	// tailTimeout allows for an engine that is busy restarting the instance. The failure is already on the screen, and
+	// these lines usually explain it.
+	tailTimeout = 30 * time.Second
 	// tailBytes caps the number of bytes read, in case lines are very long.
 	tailBytes = 64 << 10
 )

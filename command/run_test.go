@@ -274,7 +274,7 @@ func runGivesUpOnProgramThatListensElsewhere(u user) {
 }
 
 func TestRunReportsFailures(t *testing.T) {
-	withScenarios(t, 1, runMissingImage, runCrashLoop, runWaitsForDependency, runFailedUpdate)
+	withScenarios(t, 1, runMissingImage, runCrashLoop, runWaitsForDependency, runFailedUpdate, runWaitsForSlowLogs)
 }
 
 func runMissingImage(u user) {
@@ -283,6 +283,19 @@ func runMissingImage(u user) {
 		u.takes(0, 15, func() { u.runs(2, source) })
 		u.shows(name+"[0]: start failed: no such image", "was submitted, but 0 of")
 	}
+}
+
+func runWaitsForSlowLogs(u user) {
+	u = u.through(onLogs{u.c.Up(), func(ctx context.Context, _ string, _ api.LogRequest) (io.ReadCloser, error) {
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(15 * time.Second):
+			return io.NopCloser(strings.NewReader("no database\n")), nil
+		}
+	}})
+	u.runs(2, fakeTask("busy", crashLoop, hclBlock("restart", "attempts = 9", `delay = "1s"`)))
+	u.shows("Last output from busy[0]\n    no database\n")
 }
 
 // A crash loop is reported within seconds, not minutes.
