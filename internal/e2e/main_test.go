@@ -35,8 +35,8 @@ func TestMain(m *testing.M) {
 }
 
 func runTests(m *testing.M) (err error) {
-	// The tests mostly wait, so several fit on each core. A -parallel flag overrides this.
-	if err := flag.Set("test.parallel", fmt.Sprint(3*runtime.GOMAXPROCS(0))); err != nil {
+	// Two tests keep a core busy. More only slow each other down, until they time out. A -parallel flag overrides this.
+	if err := flag.Set("test.parallel", fmt.Sprint(2*runtime.GOMAXPROCS(0))); err != nil {
 		return err
 	}
 	dir := os.Getenv(programsVariable)

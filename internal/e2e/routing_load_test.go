@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// loadRate is in requests per second. Up to three of these tests run on each core, and must not saturate it.
+	// loadRate is in requests per second. Up to two of these tests run on each core, and must not saturate it.
 	loadRate = 100
 	// loadPath takes long enough that some requests are always in flight.
 	loadPath       = "/work?delay=20ms"
