@@ -43,6 +43,8 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 		return
 	}
 	t := &healthTracker{version: a.Version, restarts: a.Status.Restarts, checks: make([]checkState, len(p.Checks))}
+	// An instance that is routed early has passed all its checks. It must keep its traffic when the agent restarts.
+	passedBefore := a.health == nil && a.Status.Routing == model.RoutingEarly
 	for i := range t.checks {
 		spread := p.Checks[i].Interval
 		if a.Status.Health == api.HealthUnknown {
@@ -56,6 +58,9 @@ func (a *State) trackHealth(p *Policy, now time.Time) {
 		if p.Checks[i].RoutingOnly && (a.Status.Routing == model.RoutingStandby ||
 			a.Status.Health != api.HealthHealthy) {
 			t.checks[i].health = api.HealthUnknown
+		}
+		if passedBefore {
+			t.checks[i].health = api.HealthHealthy
 		}
 	}
 	if a.Status.Health == api.HealthHealthy {

@@ -170,6 +170,7 @@ func TestRouting(t *testing.T) {
 		{"a replica is healthy", true, "------", "uuusss"},
 		{"promoted and demoted", true, "----+---", "uuushhhs"},
 		{"a primary is early too", true, "++++", "eeeh"},
+		{"a primary that is still early", true, "+", "e"},
 	} {
 		p := &Policy{Restart: api.DefaultRestart(), MinHealthy: 3500 * time.Millisecond, RoutesEarly: true,
 			Checks: []api.Check{webCheck(func(k *api.Check) { k.RoutingOnly = c.routingOnly })}}
@@ -183,12 +184,15 @@ func TestRouting(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: after %s it is %s, want %s", c.name, c.results, got, c.want)
 		}
-		if before := a.Status; before.Health == api.HealthHealthy {
-			a.health = nil // as after a restart of the agent
-			a.dueChecks(p, at(20))
-			if a = step(a, Tick{}, p, at(20)); a.Status != before {
-				t.Errorf("%s: a restart of the agent changed %+v to %+v", c.name, before, a.Status)
-			}
+		before := a.Status
+		a.health = nil // as after a restart of the agent
+		a.dueChecks(p, at(20))
+		if a = step(a, Tick{}, p, at(20)); a.Status != before {
+			t.Errorf("%s: a restart of the agent changed %+v to %+v", c.name, before, a.Status)
+		}
+		a = step(a, Probed{Key: a.Key(), Version: 1, Began: at(21)}, p, at(21))
+		if a.Status.Health != api.HealthHealthy {
+			t.Errorf("%s: after a restart of the agent and a passing check, it is %+v", c.name, a.Status)
 		}
 	}
 }
