@@ -122,7 +122,7 @@ func (t *Task) checkArtifactMount(a Artifact) error {
 			mounts = append(mounts, f.Destination)
 		}
 	}
-	if d := t.EphemeralDisk; d != nil {
+	for _, d := range t.EphemeralDisks {
 		mounts = append(mounts, d.Destination)
 	}
 	for _, o := range t.Artifacts {

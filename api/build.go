@@ -51,6 +51,7 @@ type BuiltImage struct {
 	Artifact     string `json:",omitempty"` // the artifact's name; "" for a build block
 	Digest       string
 	Architecture string
+	Volumes      []string     `json:",omitempty"` // the image's VOLUMEs, for a plan
 	Seed         string       `json:",omitempty"` // for a seed, in place of Task: the volume's name without its owner
 	File         string       `json:",omitempty"` // see Seed.File
 	SecretFiles  []SecretFile `json:",omitempty"`

@@ -79,7 +79,7 @@ func (t *Task) canonicalize() {
 	canonicalizeMounts(t.Volumes)
 	canonicalizeMounts(t.SharedMounts)
 	t.canonicalizeArtifacts()
-	t.canonicalizeEphemeralDisk()
+	t.canonicalizeEphemeralDisks()
 	slices.SortStableFunc(t.Devices, func(a, b DeviceRequest) int { return cmp.Compare(a.Type, b.Type) })
 	for i := range t.Devices {
 		d := &t.Devices[i]

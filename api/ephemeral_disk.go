@@ -1,6 +1,10 @@
 package api
 
-import "cmp"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
 
 // EphemeralDisk gives each task instance its own directory, which survives restarts on the same node. It is scratch
 // space, and is deleted along with the instance.
@@ -8,37 +12,48 @@ type EphemeralDisk struct {
 	Destination string `json:",omitempty"` // path in the container; defaults to DefaultEphemeralDisk
 }
 
-func (t *Task) canonicalizeEphemeralDisk() {
-	if t.EphemeralDisk == nil {
+func (t *Task) canonicalizeEphemeralDisks() {
+	if TraitsOf(t.Driver).HostFiles {
 		return
 	}
-	d := *t.EphemeralDisk // make a copy, since tasks may share the original
-	if !TraitsOf(t.Driver).HostFiles {
-		d.Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
+	t.EphemeralDisks = slices.Clone(t.EphemeralDisks) // Tasks may share the original.
+	for i, d := range t.EphemeralDisks {
+		t.EphemeralDisks[i].Destination = cmp.Or(d.Destination, DefaultEphemeralDisk)
 	}
-	t.EphemeralDisk = &d
 }
 
-func (t *Task) validateEphemeralDisk() error {
-	d := t.EphemeralDisk
-	if d == nil {
-		return nil
+func (t *Task) validateEphemeralDisks() error {
+	if len(t.EphemeralDisks) > MaxTaskVolumes {
+		return tooMany("", "ephemeral_disk blocks", MaxTaskVolumes, len(t.EphemeralDisks))
 	}
-	hostFiles := TraitsOf(t.Driver).HostFiles
-	if hostFiles && d.Destination != "" {
-		return in("ephemeral_disk", errorAt("destination",
-			"destination is not supported by the %s driver: read the path from CUBE_ALLOC_DIR", t.Driver))
-	}
-	if !hostFiles {
-		if err := checkDestination(d.Destination); err != nil {
-			return in("ephemeral_disk", err)
+	for i, d := range t.EphemeralDisks {
+		block := "ephemeral_disk"
+		if i > 0 {
+			block = fmt.Sprint("ephemeral_disk ", i+1)
 		}
-	}
-	for _, v := range t.Mounts() {
-		if v.Destination == d.Destination && d.Destination != "" {
-			return in("ephemeral_disk", errorAt("destination", "destination %.80q is already used by volume %q",
-				d.Destination, v.Name))
+		err := d.validate(t)
+		if err == nil && slices.Contains(t.EphemeralDisks[:i], d) {
+			err = errorAt("", "another ephemeral_disk has the same destination: remove one")
+		}
+		if err != nil {
+			return in(block, err)
 		}
 	}
 	return nil
+}
+
+func (d EphemeralDisk) validate(t *Task) error {
+	if TraitsOf(t.Driver).HostFiles {
+		if d.Destination == "" {
+			return nil
+		}
+		return errorAt("destination",
+			"destination is not supported by the %s driver: read the path from CUBE_ALLOC_DIR", t.Driver)
+	}
+	for _, v := range t.Mounts() {
+		if v.Destination == d.Destination {
+			return errorAt("destination", "destination %.80q is already used by volume %q", d.Destination, v.Name)
+		}
+	}
+	return checkDestination(d.Destination)
 }

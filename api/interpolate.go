@@ -81,7 +81,7 @@ func (j *Job) Variables(t *Task) []string {
 	for _, v := range t.Mounts() {
 		names = append(names, "CUBE_VOLUME_"+VolumeKey(v.Name))
 	}
-	if t.EphemeralDisk != nil {
+	if len(t.EphemeralDisks) > 0 {
 		names = append(names, "CUBE_ALLOC_DIR")
 	}
 	if len(t.Artifacts) > 0 {

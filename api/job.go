@@ -55,6 +55,8 @@ type Job struct {
 	Parameterized *Parameterized `json:",omitempty"` // nil unless the job runs on dispatch
 
 	Together bool `json:",omitempty"` // all instances run on one node, and share networks
+	// AutoVolumes gives each VOLUME that a task doesn't declare a volume with PerInstance, as Compose does.
+	AutoVolumes bool `json:",omitempty"`
 
 	Version           uint64      // Version is incremented on every change. Purging the job does not reset it.
 	Stopped           bool        // whether the job has been stopped, in which case all of its instances must stop

@@ -35,9 +35,6 @@ type Renewal struct {
 	Task   string
 	Slots  []int `json:",omitempty"` // sorted; empty selects all slots
 	Before uint64
-	// KeepData is set if the instances have ImageData. Each of them then stops first, and its replacement starts on the
-	// same node with that data.
-	KeepData bool `json:",omitempty"`
 }
 
 // Renews reports whether a pending restart applies to the instance with the given task, slot and version.
@@ -46,13 +43,6 @@ func (j *Job) Renews(task string, slot uint32, version uint64) bool {
 		return false
 	}
 	return slices.ContainsFunc(j.Restarted.Renewals, func(r Renewal) bool { return r.Covers(task, slot, version) })
-}
-
-// RenewsWithData is like Renews, but only counts the restarts that have Renewal.KeepData.
-func (j *Job) RenewsWithData(task string, slot uint32, version uint64) bool {
-	return j.Restarted != nil && slices.ContainsFunc(j.Restarted.Renewals, func(r Renewal) bool {
-		return r.KeepData && r.Covers(task, slot, version)
-	})
 }
 
 // BeginsRenewal reports whether this version has added a renewal of the task, rather than carried it over.
@@ -97,8 +87,8 @@ func (j *Job) SubmittedVersion() uint64 {
 }
 
 // Restart returns the values of the Restarted and Origin fields for the new version created by restarting j. The slots
-// must be sorted. If none are given, all instances are restarted. The tasks in keepData get Renewal.KeepData.
-func (j *Job) Restart(task string, slots []int, version uint64, keepData ...string) (*Restarted, Reason) {
+// must be sorted. If none are given, all instances are restarted.
+func (j *Job) Restart(task string, slots []int, version uint64) (*Restarted, Reason) {
 	next := &Restarted{Of: j.SubmittedVersion()}
 	if j.Restarted != nil {
 		next.Renewals = slices.Clone(j.Restarted.Renewals)
@@ -110,8 +100,7 @@ func (j *Job) Restart(task string, slots []int, version uint64, keepData ...stri
 		if len(slots) == 0 { // Restarting all of a task's instances supersedes any earlier restarts of that task.
 			next.Renewals = slices.DeleteFunc(next.Renewals, func(r Renewal) bool { return r.Task == t.Name })
 		}
-		next.Renewals = append(next.Renewals,
-			Renewal{Task: t.Name, Slots: slots, Before: version, KeepData: slices.Contains(keepData, t.Name)})
+		next.Renewals = append(next.Renewals, Renewal{Task: t.Name, Slots: slots, Before: version})
 	}
 	what := ""
 	switch {

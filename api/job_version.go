@@ -71,7 +71,7 @@ func SpecEqual(a, b *Job) bool { return sameJSON(a.spec(), b.KeepCounts(a).spec(
 func (j *Job) spec() *Job {
 	return &Job{
 		Name: j.Name, Type: j.Type, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta,
-		Scheduler: j.Scheduler, Together: j.Together,
+		Scheduler: j.Scheduler, Together: j.Together, AutoVolumes: j.AutoVolumes,
 		Periodic: j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
 	}
 }

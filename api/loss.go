@@ -23,7 +23,7 @@ const (
 	LossReplaced    LossKind = "replaced"     // a backup or another copy takes the place of the data
 	LossReleased    LossKind = "released"     // the instance may start without its data
 	LossNodeRemoved LossKind = "node-removed" // the volume leaves the cluster with its node
-	LossImageData   LossKind = "image-data"   // see ImageData
+	LossImageVolume LossKind = "image-volume" // the image has a new VOLUME, at Path, above or inside the volume
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
@@ -43,7 +43,6 @@ type Loss struct {
 	Data    VolumeData // whose data it is, and where
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
-	Part      string    `json:",omitempty"` // see ImageData
 	Directory string    `json:",omitempty"` // for a LossSecondWriter that is about a WriteLock
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
@@ -51,8 +50,6 @@ type Loss struct {
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.
 	Guessed bool `json:",omitempty"`
-
-	Allocation ID `json:"-"` // for LossImageData
 }
 
 // Consent is what a user accepts along with one request.

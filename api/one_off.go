@@ -152,9 +152,7 @@ func (t *Task) oneOffTask() *Task {
 	for _, n := range t.Networks {
 		c.Networks = append(c.Networks, n.Settings())
 	}
-	if d := t.EphemeralDisk; d != nil {
-		c.EphemeralDisk = &EphemeralDisk{Destination: d.Destination}
-	}
+	c.EphemeralDisks = t.EphemeralDisks
 	return c
 }
 

@@ -257,7 +257,7 @@ func (t *Task) validatePayloadFile(p *Parameterized) error {
 				v.Name)
 		}
 	}
-	if d := t.EphemeralDisk; d != nil && d.Destination == PayloadDirectory {
+	if slices.Contains(t.EphemeralDisks, EphemeralDisk{Destination: PayloadDirectory}) {
 		return errorAt("", "the payload is mounted at %s, which is already used by ephemeral_disk", PayloadDirectory)
 	}
 	return nil

@@ -128,7 +128,7 @@ func TestInvalidParameterized(t *testing.T) {
 
 func payloadBeside(j *Job) {
 	j.Tasks[0].DispatchPayload = &DispatchPayload{File: "x"}
-	j.Tasks[0].EphemeralDisk = &EphemeralDisk{Destination: PayloadDirectory}
+	j.Tasks[0].EphemeralDisks = []EphemeralDisk{{Destination: PayloadDirectory}}
 }
 
 func payloadOfUser(j *Job) {

@@ -45,6 +45,7 @@ type TaskPart struct {
 	Templates []Template     `json:",omitempty"` // see Task.Templates
 
 	SensitiveValues SensitiveValues `json:",omitempty"` // see Task.SensitiveValues
+	ImageVolumes    []string        `json:",omitempty"` // see Task.ImageVolumes; not set for the task's own image
 }
 
 // MaxTaskParts is the maximum number of sidecars and hooks in a task.
@@ -81,6 +82,7 @@ func (p *TaskPart) ImageIn(t *Task) string { return cmp.Or(p.Image, t.Image) }
 func (p *TaskPart) AsTask(t *Task) *Task {
 	c := *t
 	c.Image = p.ImageIn(t)
+	c.ImageVolumes = p.ImageVolumes
 	c.Command = p.Command
 	c.Args = p.Args
 	c.Env = p.Env

@@ -38,6 +38,9 @@ type Task struct {
 	// from Volumes at submission.
 	SharedMounts []VolumeRequest `json:",omitempty"`
 
+	// ImageVolumes has the VOLUMEs of the image, sorted. The servers set it at submission, if they can read the image.
+	ImageVolumes []string `json:",omitempty"`
+
 	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, or "" to follow it unless
 	// the task has data.
 	Pull string `json:",omitempty"`
@@ -70,7 +73,7 @@ type Task struct {
 	Migrate    Migrate    `json:",omitzero"` // omitted if it is the default
 	Disconnect Disconnect `json:",omitzero"` // omitted if it is the default
 
-	EphemeralDisk   *EphemeralDisk   `json:",omitempty"` // optional scratch directory for each instance
+	EphemeralDisks  []EphemeralDisk  `json:",omitempty"` // scratch space; CUBE_ALLOC_DIR names the first
 	DispatchPayload *DispatchPayload `json:",omitempty"` // optional file for the dispatch payload
 
 	Artifacts []Artifact `json:",omitempty"` // sorted by name

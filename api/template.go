@@ -195,8 +195,10 @@ func (t *Task) checkFileMount(f Template) error {
 			return fmt.Errorf("cannot be created inside volume %q, which is read-only", v.Name)
 		}
 	}
-	if d := t.EphemeralDisk; d != nil && conflicts(d.Destination) {
-		return fmt.Errorf("conflicts with the ephemeral disk, which is mounted at %s", d.Destination)
+	for _, d := range t.EphemeralDisks {
+		if conflicts(d.Destination) {
+			return fmt.Errorf("conflicts with the ephemeral disk, which is mounted at %s", d.Destination)
+		}
 	}
 	return nil
 }

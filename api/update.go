@@ -231,6 +231,7 @@ func (t *Task) instance() *Task {
 	c.Count = 0
 	c.Parallel = 0
 	c.Pull = ""
+	c.ImageVolumes = nil
 	c.Scale = nil
 	c.Constraints = nil
 	c.Affinities = nil
@@ -263,6 +264,7 @@ func (t *Task) instance() *Task {
 	c.Templates = withoutLiveContent(c.Templates)
 	c.Parts = slices.Clone(c.Parts)
 	for i := range c.Parts {
+		c.Parts[i].ImageVolumes = nil
 		c.Parts[i].Templates = withoutLiveContent(c.Parts[i].Templates)
 	}
 	return &c

@@ -156,7 +156,7 @@ func (t *Task) validate() error {
 	}
 	for _, check := range []func() error{
 		t.validateProgram, t.validateEnvironment, t.validatePorts, t.validateChecks, t.validateVolumes,
-		t.validateEphemeralDisk, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
+		t.validateEphemeralDisks, t.validateTemplates, t.validateParts, t.validateShutdown, t.validatePlacement,
 		t.validateRoutes, t.validateExposes, t.validateArtifacts, t.validateSandbox, t.validateAPI,
 	} {
 		if err := check(); err != nil {

@@ -68,12 +68,12 @@ func (t *Task) validateVolumes() error {
 		if err := v.validateFiles(t.Driver); err != nil {
 			return in(block, err)
 		}
-		if t.Update.Order == OrderStartFirst && v.Access == AccessSingleWriter {
+		if t.Update.Order == OrderStartFirst && v.OneWriter() {
 			return in("update",
 				errorAt("order", "order = %q is not allowed with the single-writer volume %q, because both instances would write to it: use %q, or access = %q",
 					OrderStartFirst, v.Name, OrderStopFirst, AccessMultiWriter))
 		}
-		if t.Update.Canary > 0 && v.Access == AccessSingleWriter {
+		if t.Update.Canary > 0 && v.OneWriter() {
 			return in("update", errorAt("canary", "canary is not allowed with the single-writer volume %q, because the canary and the old instance would both write to it", v.Name))
 		}
 		for _, o := range mounts[:i] {
@@ -127,6 +127,10 @@ func (r *VolumeRequest) validateFiles(driver string) error {
 		return errorAt("seed", "the %s driver does not support seed", driver)
 	case program && r.Subpath != "":
 		return errorAt("subpath", "the %s driver does not support subpath", driver)
+	case program && r.PerInstance:
+		return errorAt("per_instance", "the %s driver does not support per_instance", driver)
+	case r.PerInstance && (r.Seed != nil || r.Subpath != "" || r.Access == AccessSingleWriter):
+		return errorAt("per_instance", "per_instance can't be combined with seed, subpath or access: remove one")
 	case r.Subpath != "" && !isSubpath(r.Subpath):
 		return errorAt("subpath", `subpath must be a normalized relative path such as "a/b", got %.80q`, r.Subpath)
 	}

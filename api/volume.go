@@ -68,6 +68,9 @@ type VolumeRequest struct {
 	Bound bool `json:",omitempty"`
 	// Replicated means that the program copies its data between its instances, so each may have a volume of its own.
 	Replicated bool `json:",omitempty"`
+	// PerInstance gives each instance a directory of its own within the volume. Access is then AccessMultiWriter,
+	// although no two instances write to the same files.
+	PerInstance bool `json:",omitempty"`
 	// Borrowed is set by the servers if the task writes to a volume that belongs to another job.
 	Borrowed bool                `json:",omitempty"`
 	Backup   *VolumeBackupPolicy `json:",omitempty"`
@@ -87,6 +90,9 @@ func canonicalizeMounts(mounts []VolumeRequest) {
 	slices.SortStableFunc(mounts, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range mounts {
 		v := &mounts[i]
+		if v.PerInstance {
+			v.Access = cmp.Or(v.Access, AccessMultiWriter)
+		}
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
 		v.Backup = v.Backup.canonical()
 	}
@@ -106,6 +112,11 @@ func AccessModes() []string {
 
 // Reads reports whether the request is read-only.
 func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
+
+// OneWriter reports whether the files that an instance writes through this request must have no second writer.
+func (r *VolumeRequest) OneWriter() bool {
+	return r.Access == AccessSingleWriter || (r.PerInstance && !r.Reads())
+}
 
 func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
 

@@ -72,8 +72,6 @@ type VolumeBackup struct {
 	Earlier bool `json:",omitempty"`
 	// Foreign means that another cluster with the same ID has made the backup. See Ancestry.
 	Foreign bool `json:",omitempty"`
-	// Missed is a path outside the volume where the program kept data. Such a backup doesn't count as a good one.
-	Missed string `json:",omitempty"`
 	// Damaged means that the backup's repository has failed a check. The backup itself may still be readable.
 	Damaged bool `json:",omitempty"`
 

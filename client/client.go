@@ -154,11 +154,6 @@ func (c *Client) Run(ctx context.Context) (err error) {
 		c.consoles.Wait()
 		c.storage.Wait()
 		c.shipping.Enable(false)
-		if c.cfg.Dev {
-			if err := driverset.RemoveImageVolumes(context.WithoutCancel(ctx), c.drivers.ImageVolumes()); err != nil {
-				c.log.Debug("failed to remove image volumes", "error", err) // the engine may not be running
-			}
-		}
 		err = errors.Join(err, c.drivers.Close())
 		stopSaver()
 		saving.Wait()

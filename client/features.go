@@ -9,7 +9,6 @@ import (
 	"cube/client/diskpressure"
 	"cube/client/driver"
 	"cube/client/imagegc"
-	"cube/client/imagevolume"
 	"cube/client/inputs"
 	"cube/client/logs"
 	"cube/client/metering"
@@ -26,22 +25,21 @@ import (
 
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
 type features struct {
-	inputs       *inputs.Manager
-	relay        *inputs.Relay
-	probes       *probe.Prober
-	consoles     *console.Service
-	pauses       *pause.Manager
-	storage      *storage.Service
-	network      *network.Connector
-	logs         *logs.Reader
-	shipping     *logs.Shipping
-	logHistory   *logs.History
-	metering     *metering.Service
-	images       *imagegc.Collector
-	imageVolumes *imagevolume.Tracker
-	disks        *diskpressure.Watcher
-	scores       *oomscore.Updater
-	shutdown     shutdown.Stopper
+	inputs     *inputs.Manager
+	relay      *inputs.Relay
+	probes     *probe.Prober
+	consoles   *console.Service
+	pauses     *pause.Manager
+	storage    *storage.Service
+	network    *network.Connector
+	logs       *logs.Reader
+	shipping   *logs.Shipping
+	logHistory *logs.History
+	metering   *metering.Service
+	images     *imagegc.Collector
+	disks      *diskpressure.Watcher
+	scores     *oomscore.Updater
+	shutdown   shutdown.Stopper
 }
 
 func (c *Client) buildFeatures() {
@@ -68,7 +66,6 @@ func (c *Client) buildFeatures() {
 	c.metering = metering.New(metering.Config{Runner: c.runner, Log: c.log, Machine: cfg.Machine, DataDir: cfg.DataDir,
 		TakeTraffic: cfg.TakeTraffic})
 	c.images = imagegc.New(imagegc.Config{Log: c.log, Interval: cfg.Tuning.ImageGC, Needed: c.link.neededImages})
-	c.imageVolumes = imagevolume.New(imagevolume.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log})
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
 		Dir: c.dir, SpaceOf: diskpressure.SpaceOf, Reclaim: c.logHistory.Free})
 	c.scores = oomscore.New(c.runner)
@@ -100,7 +97,6 @@ func (c *Client) runnerFeatures() []*runner.Feature {
 		c.shipping.Feature(),
 		c.logHistory.Feature(),
 		c.metering.Feature(),
-		c.imageVolumes.Feature(),
 		c.scores.Feature(),
 		c.shutdown.Feature(),
 		network.SharingFeature(),
@@ -117,16 +113,13 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 		running.Go(func() { c.images.Run(ctx, c.drivers.ImageStore) })
 		running.Go(func() { c.images.Run(ctx, func() driver.ImageStore { return c.artifacts }) })
 	}
-	running.Go(func() { c.imageVolumes.Collect(ctx) })
-	running.Go(func() { c.imageVolumes.Find(ctx) })
-	running.Go(func() { c.imageVolumes.Check(ctx) })
 	running.Go(func() { c.relay.Run(ctx) })
 	running.Go(func() { c.disks.Run(ctx) })
 	running.Go(func() { c.scores.Run(ctx) })
 	running.Go(func() { c.node.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
 	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
-	previews := previewgc.Collector{Runner: c.runner, Drivers: c.drivers, Log: c.log, Purged: c.link.purgedJobs}
+	previews := previewgc.Collector{Runner: c.runner, Log: c.log, Purged: c.link.purgedJobs}
 	running.Go(func() { previews.Run(ctx) })
 }
 

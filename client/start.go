@@ -84,16 +84,13 @@ func (c *Client) configureStart(r *launch.Request, t *api.Task, p launch.Placeme
 	if err != nil {
 		return nil, launch.PermanentFailure(err)
 	}
-	if r.Job.Rehearsal() == nil && (r.Instance.Part == "" || r.Instance.Kind == api.KindSidecar) {
-		cfg.ImageVolumesOf = r.Main.ImageVolumeOwner()
-	}
+	cfg.DiscardsVolumes = r.Job.IsConsole() || !slices.Contains(t.ImageUsers(), r.Instance.Part)
 	cfg.Volumes = slices.Concat(cfg.Volumes, c.artifactMounts(cfg.Job, t), c.storage.RehearsalMounts(r))
 	if owner := t.NetworkOwner(); owner != "" {
 		if cfg.NetworkOf = r.NetworkOf; cfg.NetworkOf == "" {
 			return nil, fmt.Errorf("cannot join the network of task %s: it is not running", owner)
 		}
 	}
-	cfg.Previous = r.Predecessors
 	launch.ConfigureOneOff(cfg, r.Job, r.Console)
 	cfg.ImageSource = imageSource{c, r.Main.ID, r.Progress}
 	return cfg, nil

@@ -22,10 +22,21 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 	ctx, cancel := context.WithTimeout(ctx, model.RegistryTimeout)
 	defer cancel()
 	answer = &model.TagAnswer{}
-	if q.Copies {
+	switch {
+	case q.Volumes != "":
+		reader, ok := resolver.(driver.ImageReader)
+		if !ok {
+			return nil, api.Errorf(api.CodeNotSupported, "the images of driver %s have no volumes", q.Driver)
+		}
+		use := &driver.Config{Job: q.Job, Image: q.Image, Access: access}
+		answer.Volumes, err = reader.ImageVolumes(ctx, use, q.Volumes)
+	case q.Copies:
 		answer.Copies, err = resolver.ImageCopies(ctx, q.JobImage)
-	} else {
+	default:
 		answer.Digest, err = resolver.ResolveTag(ctx, q, access.AllowsLogin(namespace, q.Image))
+	}
+	if errors.Is(err, driver.ErrPulling) {
+		return &model.TagAnswer{Pulling: true}, nil
 	}
 	if refusal, ok := errors.AsType[*driver.StartError](err); ok && refusal.Permanent {
 		return nil, api.Errorf(api.CodeNotFound, "%v", err)

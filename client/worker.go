@@ -75,11 +75,6 @@ func (c *Client) History(ctx context.Context, q rpc.HistoryQuery) (*rpc.History,
 	return c.metering.History(ctx, q)
 }
 
-// ImageData implements rpc.Worker.
-func (c *Client) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
-	return c.imageVolumes.ImageData(ctx, allocations)
-}
-
 // Volume implements rpc.Worker.
 func (c *Client) Volume(ctx context.Context, change model.VolumeChange) (*model.VolumeDone, error) {
 	return c.storage.Volume(ctx, change)

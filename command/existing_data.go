@@ -153,7 +153,7 @@ func (d *existingData) checkAnonymous(ctx context.Context, c *localContainer, m 
 	if (i < 0 && !d.newTasks[t.Name]) || (i >= 0 && !d.newSources[t.Volumes[i].Source]) {
 		return nil
 	}
-	// As on the nodes, neither empty files nor those of the image are data. If the image can't be read, all files are.
+	// Neither empty files nor those of the image are data. If the image can't be read, all files are.
 	original := map[string][2]int64{}
 	version := func(h *tar.Header) [2]int64 { return [2]int64{h.Size, h.ModTime.Unix()} }
 	_ = walkDockerImage(ctx, d.s, c.Image, m.Destination, func(h *tar.Header, _ io.Reader) error {

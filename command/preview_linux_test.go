@@ -201,7 +201,7 @@ func TestDeletedPreviewLosesItsEphemeralDisk(t *testing.T) {
 		u.allowsPreviews(1)
 		u.previews(0, "1", source)
 		dir := filepath.Join(u.c.Clients[0].DataDir(), "client", "alloc")
-		disk := launch.EphemeralDiskDir(filepath.Join(dir, u.job("review--1:queue").Allocations[0].ID))
+		disk := launch.EphemeralDiskDir(filepath.Join(dir, u.job("review--1:queue").Allocations[0].ID), 0)
 		seedDir{u, disk}.sh("touch rows")
 		u.types(0, "namespace", "delete", "review--1")
 		u.previews(0, "1", source)

@@ -70,7 +70,7 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 	for _, f := range t.Templates {
 		add(f.Destination, false)
 	}
-	if d := t.EphemeralDisk; d != nil {
+	for _, d := range t.EphemeralDisks {
 		add(d.Destination, true)
 	}
 	return inner

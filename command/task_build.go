@@ -68,7 +68,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 				return images, failed(err, "building %q", taskPath(j.Name, b.Task))
 			}
 			sub.Built = append(sub.Built, api.BuiltImage{Job: j.Name, Task: b.Task, Digest: i.archive.Digest(),
-				Architecture: i.archive.Architecture})
+				Architecture: i.archive.Architecture, Volumes: i.archive.Volumes})
 		}
 	}
 	return images, nil

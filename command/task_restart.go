@@ -18,7 +18,7 @@ func newTaskRestart(m *Meta) *command {
 		description: `
 Performs a rolling restart of a job, replacing its instances according to each task's update block. If a new instance
 does not become healthy, the restart stops and the remaining instances keep running. Instances that failed permanently
-are started again. An instance with files in a VOLUME of its image stops first, and keeps its node and its files.
+are started again.
 
 To restart one task, use job/task. To restart individual instances, use -instance. A restart creates a new version and
 a deployment, so you can pause it with 'cube deployment pause'. You cannot restart a job that is stopped or being

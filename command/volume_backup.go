@@ -219,9 +219,6 @@ func printVolumeBackups(s *session, f format, list *api.VolumeBackupList) {
 		if b.AfterStop {
 			contents += ", after a stop"
 		}
-		if b.Missed != "" {
-			contents += ", without " + b.Missed
-		}
 		if b.Damaged {
 			contents += ", may be damaged"
 		}

@@ -37,9 +37,8 @@ type allocation struct {
 	health  api.HealthStatus // health is HealthUnknown unless the allocation is running.
 	routing model.RoutingState
 
-	imageVolumes model.ImageVolumeUse
-	reloading    bool // see model.AllocationRow.Reloading
-	lastResort   bool // see model.AllocationRow.LastResort
+	reloading  bool // see model.AllocationRow.Reloading
+	lastResort bool // see model.AllocationRow.LastResort
 	// followed is false only if the allocation is the newest in its slot. It saves an index lookup for most status
 	// updates. It stays set when the newer allocations are deleted, so it can differ between servers.
 	followed bool
@@ -301,7 +300,6 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Bool(a.reloading)
 		k.Varint(a.reloadedAt)
 		k.Uint8(uint8(a.routing))
-		k.Uint8(uint8(a.imageVolumes))
 		k.Varint(a.progressAt)
 		k.Bool(a.lastResort)
 		text := t.messages(a.id)
@@ -333,7 +331,7 @@ func (l *loader) restoreAllocation(r *reader) {
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: model.Failure(r.Uint8()),
 		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: model.RoutingState(r.Uint8()),
-		imageVolumes: model.ImageVolumeUse(r.Uint8()), progressAt: r.Varint(), lastResort: r.Bool()}
+		progressAt: r.Varint(), lastResort: r.Bool()}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

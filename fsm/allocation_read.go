@@ -23,7 +23,7 @@ func (t *tables) row(a *allocation) model.AllocationRow {
 		Health:       a.health, Failure: a.failure,
 		Restarts: a.restarts, Seq: a.seq, Held: a.held, CreatedAt: a.createdAt, CreateIndex: a.create,
 		ModifyIndex: a.modify, Reloading: a.reloading, ReloadedAt: a.reloadedAt, Routing: a.routing,
-		ImageVolumes: a.imageVolumes, ProgressAt: a.progressAt, LastResort: a.lastResort,
+		ProgressAt: a.progressAt, LastResort: a.lastResort,
 	}
 }
 
@@ -122,7 +122,7 @@ func (s *Snapshot) AllocationStatusOf(id api.ID) (model.AllocationStatus, bool) 
 		return model.AllocationStatus{}, false
 	}
 	return model.AllocationStatus{ID: a.id, Seq: a.seq, Restarts: a.restarts, Phase: a.phase, Health: a.health,
-		Routing: a.routing, Failure: a.failure, ImageVolumes: a.imageVolumes,
+		Routing: a.routing, Failure: a.failure,
 		ExitCode: a.exit, Signal: a.signal, Message: s.messages(id).message, StartedAt: a.started,
 		FinishedAt: a.finished}, true
 }

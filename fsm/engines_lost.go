@@ -43,11 +43,10 @@ func (a *allocation) silent() bool {
 		(a.phase != api.PhaseRunning || a.health == api.HealthUnhealthy)
 }
 
-// stranded reports whether the allocation is silent, and its node's grace period is over. One with an image
-// volume waits for the engine until it is told to stop, because the node can't look for recent writes. So does one
-// that has run with a local volume, which nothing could replace.
+// stranded reports whether the allocation is silent, and its node's grace period is over. One that has run with a
+// local volume waits for the engine until it is told to stop, because nothing could replace it.
 func (t *tables) stranded(a *allocation) bool {
-	if !a.silent() || (a.wanted() && a.imageVolumes != model.ImageVolumesNone) {
+	if !a.silent() {
 		return false
 	}
 	n, _ := t.nodes.get(t.names[a.node])

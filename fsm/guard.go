@@ -22,15 +22,13 @@ type Clearance struct {
 
 // LossKey identifies a loss across two attempts at a command.
 func LossKey(l *api.Loss) string {
-	return fmt.Sprintf("%s %s %s %d", l.Kind, l.Data.Volume, l.Data.NodeID, l.Allocation)
+	return fmt.Sprintf("%s %s %s", l.Kind, l.Data.Volume, l.Data.NodeID)
 }
 
 // Refusal is the error of a command that the guard has taken back. The state doesn't know everything, so the losses of
-// the kinds api.LossImageData and api.LossSecondWriter are only suspected. None has a message yet.
+// the kind api.LossSecondWriter are only suspected. None has a message yet.
 type Refusal struct {
 	Losses []api.Loss
-	// Updates has the new version of the job for each instance that nothing but this version would stop.
-	Updates map[api.ID]*api.Job
 }
 
 func (r *Refusal) Error() string { return r.Unwrap().Error() }
@@ -51,7 +49,7 @@ func (r *Refusal) Without(c *Clearance) *Refusal {
 	if len(left) == 0 {
 		return nil
 	}
-	return &Refusal{Losses: left, Updates: r.Updates}
+	return &Refusal{Losses: left}
 }
 
 // unguarded lists the commands that decide nothing about data.
@@ -188,12 +186,6 @@ func (c *comparison) row(k WatchKey) {
 		c.restores()
 	case k.Table == TableSecrets && c.first(k):
 		c.passwords()
-	case k.Table == TableAllocations:
-		c.instances(k.ID)
-	case k.Table == TableEvaluations:
-		if e := c.after.evaluations.get(k.ID); e != nil {
-			c.instances(e.Stop...)
-		}
 	}
 }
 
@@ -203,11 +195,9 @@ func (c *comparison) job(name string, next *api.Job) {
 	if changesTasks(row.current(), next) {
 		c.mounts(row.current(), next)
 		c.newMounts(row.current(), next)
+		c.imageVolumes(row.current(), next)
 		c.splits(row.current(), next)
 		c.passwordVariables(row.current(), next)
-	}
-	if row.current() != nil {
-		c.before.eachOfJob(row.handle, func(a allocation) bool { c.instance(&a, next); return true })
 	}
 }
 
@@ -222,7 +212,6 @@ func (c *comparison) node(id string) {
 	if !ok {
 		return
 	}
-	c.before.eachOfNode(n.handle, 0, func(a allocation) bool { c.instances(a.id); return true })
 	if _, stays := c.after.nodes.get(id); !stays {
 		c.removal(n.node)
 	}

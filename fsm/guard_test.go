@@ -156,30 +156,6 @@ func TestGuardJudgesTheLeader(t *testing.T) {
 	equal(t, "code", api.CodeOf(r.Err), api.CodeDataLoss)
 }
 
-func TestEveryStopOfImageDataIsALoss(t *testing.T) {
-	for _, body := range []Body{
-		&StopJob{Name: "db"}, &ScaleJob{Name: "db"}, &RestartJob{Name: "db"}, &StopAllocation{},
-		dbWith(func(t *api.Task) { t.Image = "newer" }),
-		dbWith(func(t *api.Task) { t.Constraints = []api.Constraint{{Attribute: "node.name", Value: "other"}} }),
-		&DrainNode{Node: "n1", Begin: &api.DrainRequest{}}, &RemoveNode{Node: "n1", Force: true},
-		&MoveVolume{Volume: "data", From: "n1", To: "n2"},
-		&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"},
-	} {
-		c := boundCluster(t)
-		id := c.live("db")[0]
-		if d := c.m.Snapshot().Deployment("db"); d != nil { // It would hold up the restart.
-			c.ok(&ChangeDeployment{ID: d.ID, DeploymentAction: api.DeploymentAction{Action: api.DeploymentFail}})
-		}
-		c.report(id, api.PhaseRunning, func(s *model.AllocationStatus) { s.ImageVolumes = model.ImageVolumesWritten })
-		if stop, ok := body.(*StopAllocation); ok {
-			stop.ID = id
-		}
-		if kinds := c.consenting(body); !slices.Contains(kinds, api.LossImageData) {
-			t.Errorf("%T only loses %v", body, kinds)
-		}
-	}
-}
-
 func TestClusterRestoreIsGuarded(t *testing.T) {
 	c := boundCluster(t)
 	earlier := c.m.Snapshot()

@@ -53,9 +53,6 @@ func (s *state) nodesDown(b *NodesDown) Result {
 
 // markLost marks an allocation on a down node as lost.
 func (s *state) markLost(j *job, old allocation, why api.Reason) {
-	if old.imageVolumes.Pins() {
-		why = reason.Join(why, reason.ImageDataLost.New())
-	}
 	lost := old
 	lost.phase = api.PhaseLost
 	lost.lastResort = s.mayBeLastResort(&old)

@@ -96,7 +96,7 @@ func (s *state) lendVolumes(parent, child *api.Job, yields func(*allocation, api
 	})
 	var busy []string // the names of the mounts that an instance keeps writing to
 	for _, v := range task.Mounts() {
-		if v.Access != api.AccessSingleWriter {
+		if !v.OneWriter() {
 			continue
 		}
 		switch writer := s.writerAmong(instances, v); {

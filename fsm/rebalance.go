@@ -91,8 +91,6 @@ func (t *tables) cannotMove(a *allocation, current *api.Job) api.Reason {
 	switch {
 	case d != nil && d.Status.Active():
 		return reason.JobUpdating.New()
-	case a.imageVolumes.Pins():
-		return reason.ImageData.New()
 	case uint64(a.version) != current.Version:
 		return reason.OldVersion.New()
 	case t.isDisconnected(a):

@@ -20,7 +20,6 @@ func TestEndsOfAServiceThatNeverRestarts(t *testing.T) {
 	equal(t, "a new version without a failure", c.register(job).Changed, false)
 	c.report(ids[2], api.PhaseFailed, func(s *model.AllocationStatus) {
 		s.Failure = model.FailureExit
-		s.ImageVolumes = model.ImageVolumesWritten
 	})
 	equal(t, "a new version after a failure", c.register(job).Changed, true)
 
@@ -28,23 +27,4 @@ func TestEndsOfAServiceThatNeverRestarts(t *testing.T) {
 	equal(t, "the program has exited", s.Completed("web", task, 2, 0), true)
 	equal(t, "the node has stopped it", s.Completed("web", task, 2, 1), false)
 	equal(t, "complete instances", s.Summary("web").Counts.Complete, 1)
-	equal(t, "the next try keeps the data", s.Job("web").RenewsWithData(task, 2, 1), true)
-}
-
-func TestCompletedServiceKeepsItsImageData(t *testing.T) {
-	c := newCluster(t)
-	c.nodes("n1")
-	version := func(image string) *api.Job {
-		job := testJob("web", api.JobService, 1)
-		job.Tasks[0].Restart.Condition = api.RestartNever
-		job.Tasks[0].Image = image
-		return job
-	}
-	c.register(version("db:1"))
-	c.report(c.run("web", 1, "n1")[0], api.PhaseComplete, func(s *model.AllocationStatus) {
-		s.Message = reason.Exit.New(0, 0)
-		s.ImageVolumes = model.ImageVolumesWritten
-	})
-	equal(t, "the same version needs consent", c.m.Snapshot().SubmissionLosses(version("db:1")) != nil, false)
-	equal(t, "an update needs consent", c.m.Snapshot().SubmissionLosses(version("db:2")) != nil, true)
 }

@@ -13,7 +13,6 @@ import (
 type RestartJob struct {
 	Name string
 	api.RestartRequest
-	KeepData []string `json:",omitempty"` // names of tasks; see api.Renewal.KeepData
 }
 
 // apply resubmits the current version. If the whole of a completed batch job is restarted, the job runs again.
@@ -47,7 +46,7 @@ func (b *RestartJob) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	spec := *old
-	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next, b.KeepData...)
+	spec.Restarted, spec.Origin = old.Restart(b.Task, slots, row.next)
 	spec.SubmittedBy = who
 	r := s.done()
 	how := registration{cause: api.CauseRestart, who: who, restart: true, rerun: completed}
@@ -143,7 +142,7 @@ func (s *state) addRenewals(row *job, next *api.Job, r registration) {
 	if !r.restart {
 		next.Restarted = s.pendingRestarts(row)
 	}
-	next.Restarted = next.Restarted.With(model.DependentRestarts(old, next, s.JobRows(next.Name))...)
+	next.Restarted = next.Restarted.With(model.DependentRestarts(old, next)...)
 	if reruns := s.reruns(old, next, r.cause); len(reruns) > 0 {
 		next.Restarted = next.Restarted.With(reruns...)
 		// As a restart, it pushes nothing out of the history, and a revert skips it. But its traffic isn't judged.
@@ -156,7 +155,6 @@ func (s *state) addRenewals(row *job, next *api.Job, r registration) {
 			next.Origin = reason.RestartOf.New(next.Restarted.Of, brief.List(tasks, 3))
 		}
 	}
-	s.keepFailedData(old, next)
 }
 
 // reruns is model.Reruns for a submission. A revert or a new secret leaves completed instances alone.
@@ -165,22 +163,4 @@ func (t *tables) reruns(old, next *api.Job, cause string) []api.Renewal {
 		return nil
 	}
 	return model.Reruns(old, next, t.deployments.Newest(next.Name), t.Completed)
-}
-
-// keepFailedData lets the failed instances that a new version tries again go on with the data in their image's VOLUME,
-// as they would after a restart on their node.
-func (s *state) keepFailedData(old, next *api.Job) {
-	if old == nil || !slices.ContainsFunc(old.Tasks, (*api.Task).MayEnd) {
-		return
-	}
-	s.eachByTask(next.Name, func(a allocation) bool {
-		was, is := s.taskOf(&a), next.Task(s.names[a.task])
-		if a.imageVolumes != model.ImageVolumesNone && s.latestFailure(s.jobs.get(next.Name), &a) &&
-			s.allocations.representative(a).id == a.id && was != nil && is != nil && was.MayEnd() &&
-			api.SameInstance(was, is) && !next.Renews(is.Name, a.slot, uint64(a.version)) {
-			next.Restarted = next.Restarted.With(
-				api.Renewal{Task: is.Name, Slots: []int{int(a.slot)}, Before: next.Version, KeepData: true})
-		}
-		return true
-	})
 }

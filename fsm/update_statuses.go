@@ -54,7 +54,6 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	a.health = model.HealthOf(st.Phase, st.Health)
 	a.routing = st.Routing
 	a.lastResort = false
-	a.imageVolumes = st.ImageVolumes
 	a.exit = st.ExitCode
 	a.signal = st.Signal
 	a.started = st.StartedAt
@@ -129,7 +128,6 @@ func encodeReports(reports []NodeReport) []byte {
 			w.Uvarint(uint64(st.Port))
 			w.Uvarint(st.ProvenVersion)
 			w.Uint8(uint8(st.Routing))
-			w.Uint8(uint8(st.ImageVolumes))
 		}
 		lastStart := int64(0)
 		for i := range r.Statuses {
@@ -145,9 +143,9 @@ func encodeReports(reports []NodeReport) []byte {
 	return w.B
 }
 
-// statusSize is the minimum size of an encoded status in bytes: the ID, eleven small fields, two timestamps and the
+// statusSize is the minimum size of an encoded status in bytes: the ID, ten small fields, two timestamps and the
 // message length.
-const statusSize = 1 + 11 + 2 + 1
+const statusSize = 1 + 10 + 2 + 1
 
 func decodeReports(raw []byte) ([]NodeReport, error) {
 	r := newReader(raw)
@@ -168,7 +166,6 @@ func decodeReports(raw []byte) ([]NodeReport, error) {
 			st.ExitCode, st.Port = int32(r.Varint()), r.Uvarint16()
 			st.ProvenVersion = r.Uvarint()
 			st.Routing = model.RoutingState(r.Uint8())
-			st.ImageVolumes = model.ImageVolumeUse(r.Uint8())
 		}
 		lastStart := int64(0)
 		for k := range statuses {

@@ -265,9 +265,6 @@ func (s *state) stopWithoutData(node string) {
 		j := s.jobs.get(s.names[a.job])
 		version, task := j.version(uint64(a.version)).job, s.names[a.task]
 		stop := model.Stop{Allocation: a.id, Reason: s.checkBindings(version, task, a.slot, node)}
-		if stop.Reason != "" && a.imageVolumes == model.ImageVolumesWritten {
-			stop.Reason = reason.Join(stop.Reason, reason.ImageDataLost.New())
-		}
 		if stop.Reason != "" && s.stop(j, stop) {
 			s.emitStopping(nil, stop)
 			s.evaluate(j, api.CauseVolumeMove, "", nil)

@@ -26,6 +26,7 @@ func (p *parser) readJob(block *hclsyntax.Block) *api.Job {
 			j.Tasks = append(j.Tasks, task)
 		}
 	})
+	b.boolean("auto_volumes", &j.AutoVolumes)
 	p.readJobNetworks(b, j)
 	if b.finish(); b.hasErrors() {
 		return nil

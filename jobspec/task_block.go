@@ -48,7 +48,7 @@ func (p *parser) readTask(b *body, j *api.Job, name string) *api.Task {
 		p.readDevices(r, t)
 	})
 	readRestart(b, t, j.Type)
-	readEphemeralDisk(b, t)
+	readEphemeralDisks(b, t)
 	p.readVolumes(b, t)
 	b.singleBlock("dispatch_payload", func(r *body) {
 		t.DispatchPayload = &api.DispatchPayload{}

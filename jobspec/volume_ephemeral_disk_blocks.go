@@ -5,10 +5,11 @@ import (
 	"cube/api/brief"
 )
 
-func readEphemeralDisk(b *body, t *api.Task) {
-	b.singleBlock("ephemeral_disk", func(r *body) {
-		t.EphemeralDisk = &api.EphemeralDisk{}
-		r.text("destination", &t.EphemeralDisk.Destination)
+func readEphemeralDisks(b *body, t *api.Task) {
+	b.each("ephemeral_disk", 0, func(r *body) {
+		var d api.EphemeralDisk
+		r.text("destination", &d.Destination)
+		t.EphemeralDisks = append(t.EphemeralDisks, d)
 		for _, key := range []string{"sticky", "move", "migrate"} {
 			r.hints[key] = `; to keep data, use volume "data" { destination = "/data" }`
 		}
@@ -22,6 +23,7 @@ func (p *parser) readVolumes(b *body, t *api.Task) {
 		r.text("destination", &v.Destination)
 		r.text("access", &v.Access)
 		r.boolean("replicated", &v.Replicated)
+		r.boolean("per_instance", &v.PerInstance)
 		r.text("subpath", &v.Subpath)
 		r.boolean("no_copy", &v.NoCopy)
 		seed := ""

@@ -69,7 +69,7 @@ func (c *reconciler) limitWait() {
 		}
 	}
 	lacksRoom := slices.IndexFunc(p.Explanations, func(e api.Explanation) bool {
-		return e.NoNodeFits() || reason.Has(e.Note, reason.NoNodes, reason.AwaitsDataNode)
+		return e.NoNodeFits() || reason.Has(e.Note, reason.NoNodes)
 	})
 	why := reason.RunGaveUp.New(d.Wait)
 	switch due := since.Add(d.Wait); {

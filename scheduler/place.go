@@ -12,14 +12,12 @@ import (
 // place fills vacant slots in ascending order and marks them slotStarting. It returns an explanation if any instances
 // are still missing, and nil otherwise.
 func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
-	c.retryWithImageData(r, slots)
-	awaited := c.awaitNodesWithData(r.task, slots)
 	wanted, vacant, waiting, later, failed := len(slots), 0, 0, 0, []uint32(nil)
 	for _, s := range slots {
 		switch s.state {
 		case slotVacant, slotPrevious:
 			vacant++
-		case slotWaiting, slotAwaitsNode:
+		case slotWaiting:
 			waiting++
 		case slotRetry:
 			later++
@@ -38,7 +36,7 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 			vacant -= c.fill(r.before, slots, slotPrevious)
 		}
 	}
-	if c.full || (vacant+len(failed)+later == 0 && awaited == "") {
+	if c.full || vacant+len(failed)+later == 0 {
 		return nil
 	}
 	e := &api.Explanation{Task: r.task.Name, Wanted: wanted, Placed: wanted - vacant - waiting - later - len(failed)}
@@ -49,11 +47,6 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 	if later > 0 {
 		e.Retry = c.scheduleRetry(r.task, slots)
 		c.messages = append(c.messages, e.Retry.Reason())
-	}
-	if awaited != "" {
-		c.result.Status = api.EvalBlocked
-		e.Note = reason.Join(e.Note, awaited)
-		c.report(reason.Without(awaited, reason.ImageDataExpires)) // Events outlive their advice.
 	}
 	if vacant > 0 {
 		c.result.Status = api.EvalBlocked
@@ -122,10 +115,6 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 		return 0
 	}
 	r.count(c.rows, c.result.Placements)
-	if c.gainsVolume(r.task, slots) || c.restartsWithData(slots) {
-		placed = c.fillOnSameNodes(r, slots, vacant)
-		r.count(c.rows, c.result.Placements)
-	}
 	nodes := placer{c: c}
 	for i := range slots {
 		s := &slots[i]

@@ -91,12 +91,12 @@ func (r *request) feasibleNodes() iter.Seq[int] {
 	}
 }
 
-// instancesOn returns a node's free resources and live instances, except for those that preemption must not stop.
+// instancesOn returns a node's free resources and live instances.
 func (b *batch) instancesOn(node int) (free api.Resources, out []preempt.Instance) {
 	v := b.view
 	for row := range b.state.NodeRows(v.nodes[node].ID, 0) {
 		job := b.state.Job(row.Job)
-		if !row.Live() || job == nil || (row.Wanted() && row.ImageVolumes.Pins()) {
+		if !row.Live() || job == nil {
 			continue
 		}
 		out = append(out, preempt.Instance{ID: row.ID, Job: row.Job,

@@ -277,8 +277,6 @@ func (h *search) pinned(t *api.Task, row *model.AllocationRow) api.Reason {
 		return reason.UsesVolumes.New()
 	case len(t.LockedDirectories()) > 0:
 		return reason.OrderShared.New(t.LockedDirectories()[0])
-	case row.ImageVolumes.Pins():
-		return reason.ImageData.New()
 	case len(t.Devices) > 0:
 		return reason.UsesDevices.New()
 	case !h.view.nodes[row.NodeOrdinal].Ready():

@@ -151,7 +151,7 @@ func (c *reconciler) waitsFor(t *api.Task, s *slot) api.Reason {
 // replaceInOrder begins updating the given slots using the task's update order. The default order falls back to
 // stop-first if there is no room to run the old and new instances side by side.
 func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
-	if r.task.StopsFirst(c.job.Type) != "" || c.restartsWithData(slots) {
+	if r.task.StopsFirst(c.job.Type) != "" {
 		c.stopOlder(r, slots, next, c.whyReplaced())
 		return
 	}

@@ -73,8 +73,7 @@ func (c *reconciler) failedNote(t *api.Task, failed []uint32) api.Reason {
 // reportSameNode reports that an instance was rescheduled onto a node where it previously failed, because no other node
 // was suitable.
 func (c *reconciler) reportSameNode(t *api.Task, s *slot, node int) {
-	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && !c.leftImageData(s.last) &&
-		slices.Contains(s.retry.failed, n.ID) {
+	if n := c.view.nodes[node]; !c.job.Type.EveryNode() && slices.Contains(s.retry.failed, n.ID) {
 		c.report(reason.PlacedAgainOn.New(api.InstanceName(c.job.Name, t.Name, s.number), n.Name))
 	}
 }

@@ -16,15 +16,14 @@ const (
 	slotVacant slotState = iota // needs an instance
 	// slotPrevious means the slot needs an instance of the previous version because the deployment is on hold.
 	slotPrevious
-	slotAwaitsNode // the slot is vacant, because its data is on a node that is down
-	slotWaiting    // the slot is vacant until the task's dependencies are ready
-	slotStarting   // the instance is up to date, but is not healthy or is still reloading
-	slotHealthy    // the instance is up to date and healthy
-	slotOutdated   // the instance runs an older version and must be replaced or reloaded
-	slotStopping   // the instance is stopping
-	slotFailed     // the instance failed and will not be rescheduled
-	slotRetry      // the instance failed and will be rescheduled later
-	slotDone       // completed; see api.Job.MayComplete
+	slotWaiting  // the slot is vacant until the task's dependencies are ready
+	slotStarting // the instance is up to date, but is not healthy or is still reloading
+	slotHealthy  // the instance is up to date and healthy
+	slotOutdated // the instance runs an older version and must be replaced or reloaded
+	slotStopping // the instance is stopping
+	slotFailed   // the instance failed and will not be rescheduled
+	slotRetry    // the instance failed and will be rescheduled later
+	slotDone     // completed; see api.Job.MayComplete
 	// slotIgnored means no action is needed, either because the node is unavailable or because this plan filled the
 	// slot with the previous version.
 	slotIgnored

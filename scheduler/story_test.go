@@ -39,7 +39,7 @@ import (
 //	              Running instances are healthy by default.
 //	unhealthy ID  makes an allocation unhealthy
 //	drain NODE    starts a drain; stage=moving (or system, forced) by= message=. With cancel, it ends the drain.
-//	restart NAME  registers a version that restarts all or some slots, such as slots=0,2; keep=TASK sets KeepData
+//	restart NAME  registers a version that restarts all or some slots, such as slots=0,2
 //	rebalance     prints the moves; min-gain= most= algorithm=
 //	move SLOT NODE  starts a rebalance that moves the slot; undo reverses the move, and end ends the rebalance
 //	down, forget  loses the allocations of the given nodes; down keeps those whose tasks have a disconnect block
@@ -270,12 +270,7 @@ func (s *story) job(d *datadriven.TestData, lines []string) error {
 func (s *story) restart(d *datadriven.TestData) error {
 	j := *s.world.Job(d.CmdArgs[0].Key)
 	var slots []int
-	var keepData []string
 	for _, a := range d.CmdArgs[1:] {
-		if a.Key == "keep" {
-			keepData = a.Vals
-			continue
-		}
 		for _, v := range a.Vals {
 			n, err := strconv.Atoi(v)
 			if err != nil {
@@ -284,7 +279,7 @@ func (s *story) restart(d *datadriven.TestData) error {
 			slots = append(slots, n)
 		}
 	}
-	j.Restarted, _ = j.Restart("", slots, j.Version+1, keepData...)
+	j.Restarted, _ = j.Restart("", slots, j.Version+1)
 	j.Version, j.ModifyIndex, j.SubmittedBy = j.Version+1, s.world.Index()+1, "alice"
 	s.world.PutJob(&j)
 	return nil

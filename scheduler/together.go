@@ -96,15 +96,6 @@ func (w *wholeJob) pinnedTo(family []string) (node int, ok bool) {
 			return c.view.ordinal(p.Placements[0].Node), true
 		}
 	}
-	for _, t := range c.job.Tasks {
-		for _, rows := range c.heldSlots(t) {
-			row := &rows[len(rows)-1]
-			if row.NodeOrdinal >= 0 && (c.leftImageData(row) || c.whyAwaited(t, row) != "") &&
-				!w.mustLeave(row.NodeOrdinal) {
-				return row.NodeOrdinal, true
-			}
-		}
-	}
 	return -1, false
 }
 
@@ -237,16 +228,9 @@ func (c *reconciler) moveWhole() bool {
 	away := map[string]bool{}
 	for i := range c.rows {
 		row := &c.rows[i]
-		if !w.runs(row) || row.NodeOrdinal == w.node {
-			continue
+		if w.runs(row) && row.NodeOrdinal != w.node {
+			away[row.Task] = true
 		}
-		// A drain has asked for consent to lose such data. Nothing else has.
-		if t := c.job.Task(row.Task); t != nil && row.Wanted() && row.ImageVolumes.Pins() && c.evicting(row) == nil &&
-			c.unchanged(&request{task: t}, row) {
-			c.addNote(t, reason.TogetherData.New(api.InstanceName(row.Job, row.Task, row.Slot), row.Job))
-			return false
-		}
-		away[row.Task] = true
 	}
 	c.report(why)
 	c.stopInOrder(func(task string) bool { return away[task] }, why)

@@ -150,7 +150,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
 	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.OIDC, c.Dial, c.Logger)
 	s.Access.CheckClaimsWith(s.SSO.CheckGrantee)
-	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, s.Scheduling, c.Dial)
+	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, c.Dial)
 	s.Replica.InspectWith(s.Volumes)
 	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
 	s.Membership = membership.New(s.Replica, s.Roster, c.Credentials, s.Peers, s.Keyring, s.Audit,

@@ -71,13 +71,6 @@ const (
 	NetworkReplaced = Args1[string]("network-replaced")  // task
 	AddressChanged  = Args1[string]("address-changed")   // new address
 
-	// What data in an image's VOLUME means for an instance; see ImageVolumeUse.
-	ImageData        = Plain("image-data")
-	ImageDataWaits   = Args2[string, string]("image-data-waits") // instance, node
-	ImageDataLost    = Plain("image-data-lost")
-	ImageDataExpires = Args4[time.Duration, string, string, uint32]("image-data-expires") // wait, job, task, slot
-	AwaitsDataNode   = Args2[string, string]("awaits-data-node")                          // instance, node
-
 	// Why a node doesn't start an instance before it has reached a server.
 	OfflineNew        = Plain("offline-new")
 	OfflineBatch      = Plain("offline-batch")

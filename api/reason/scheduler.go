@@ -91,7 +91,6 @@ const (
 	TogetherOn    = Args1[string]("together-on")                    // node
 	TogetherTask  = Args2[string, Reason]("together-task")          // task, why it can't use a node
 	TogetherMoves = Args1[string]("together-moves")                 // node
-	TogetherData  = Args2[string, string]("together-data")          // instance, job
 	TogetherBound = Args3[string, string, string]("together-bound") // node, other node, volumes
 	TogetherStays = Plain("together-stays")                         // a rebalance skips the job
 )

@@ -50,7 +50,7 @@ func NodeUnhealthyProblem(n *api.Node) api.Problem {
 		p.Hint = "Instances that don't answer will be replaced soon, unless most nodes have this problem."
 	}
 	if n.EngineDown() {
-		p.Hint += " Those with a volume or an image's VOLUME wait for the node."
+		p.Hint += " Those with a volume wait for the node."
 	}
 	return p
 }

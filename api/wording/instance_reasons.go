@@ -44,18 +44,14 @@ var instanceTexts = map[reason.Kind]string{
 	reason.NodeMemory:      "killed because the node ran out of memory",
 	reason.NodeMemoryChild: "one of its processes was killed because the node ran out of memory",
 
-	reason.EngineStopped:    "stopped when Docker shut down",
-	reason.AwaitEngine:      "waiting for Docker, which is not responding",
-	reason.StillAnswers:     "Docker is not responding, but the instance still answers",
-	reason.Silent:           "Docker is not responding, and neither is the instance",
-	reason.DiskStalled:      "the node's disk is not responding",
-	reason.ImageData:        "stays on its node, because its image's VOLUME may hold data",
-	reason.ImageDataWaits:   "{1} waits for node {2}, where it wrote to its image's VOLUME",
-	reason.ImageDataExpires: "after {1}, it starts elsewhere without the files in its image's VOLUME; to start empty now, run 'cube task restart -instance {4} -accept-loss {2} {2}/{3}'",
-	reason.ImageDataLost:    "a replacement on another node starts without the files written to the image's VOLUME",
-	reason.EngineLost:       "Docker is not responding on node {1}",
-	reason.NetworkReplaced:  "restarting to join the new network of task {1}",
-	reason.AddressChanged:   "restarting because the node's address has changed to {1}",
+	reason.EngineStopped:   "stopped when Docker shut down",
+	reason.AwaitEngine:     "waiting for Docker, which is not responding",
+	reason.StillAnswers:    "Docker is not responding, but the instance still answers",
+	reason.Silent:          "Docker is not responding, and neither is the instance",
+	reason.DiskStalled:     "the node's disk is not responding",
+	reason.EngineLost:      "Docker is not responding on node {1}",
+	reason.NetworkReplaced: "restarting to join the new network of task {1}",
+	reason.AddressChanged:  "restarting because the node's address has changed to {1}",
 
 	reason.OfflineNew:        "it has not run on this node before",
 	reason.OfflineBatch:      "it is a batch run or release step, and may have run on another node",
@@ -72,8 +68,6 @@ var instanceTexts = map[reason.Kind]string{
 	reason.Unknown:         "stopped: the servers have no record of this instance",
 	reason.Orphan:          "stopped: not in the restored snapshot",
 	reason.AgentStopped:    "stopped because the -dev agent shut down",
-
-	reason.AwaitsDataNode: "{1} waits for its data, but node {2} is down",
 }
 
 // instancePhrases contains the codes whose text depends on their arguments.

@@ -23,7 +23,7 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 	missing := e.Wanted - e.Placed
 	p := jobProblem(j.Name, api.SeverityError, fmt.Sprintf("%d of %s not placed", missing, count(e.Wanted, "instance")),
 		whyNotPlaced(e), "")
-	if j.Type.Completes() || (!e.NoNodeFits() && !e.GaveUp && !reason.Has(e.Note, reason.AwaitsDataNode)) {
+	if j.Type.Completes() || (!e.NoNodeFits() && !e.GaveUp) {
 		p.Severity = api.SeverityWarning // It is normal for batch jobs and dependent tasks to wait.
 	}
 	switch {

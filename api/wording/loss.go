@@ -54,7 +54,7 @@ func Loss(l *api.Loss) string {
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}
-	return discardedImageData(l)
+	return newImageVolume(l, volume)
 }
 
 // SeedConflict is the message of an api.LossSeedConflict.

@@ -175,7 +175,6 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.TogetherOn:    "it runs on {1}",
 	reason.TogetherTask:  "task {1}: {2}",
 	reason.TogetherMoves: "the whole job moves to {1}",
-	reason.TogetherData:  "the job can't move, because {1} has data outside of a volume. To give up that data, run 'cube task stop {2}', and then run the job again",
 	reason.TogetherBound: "the whole job must run where its data is stored. To move the data, run 'cube volume move -from {1} -to {2} {3}'",
 	reason.TogetherStays: "the job runs together on one node",
 

@@ -13,8 +13,8 @@ import (
 	"cube/internal/lib/dirtree"
 )
 
-// diskArea is a place that instances write to: a volume, an image volume, an ephemeral disk, or the writable layers of
-// an allocation's containers.
+// diskArea is a place that instances write to: a volume, an ephemeral disk, or the writable layers of an
+// allocation's containers.
 type diskArea struct {
 	namespace string
 	path      string   // "" for writable layers
@@ -74,11 +74,11 @@ func (w *Watcher) diskAreas(r *runner.Loop, use driver.DiskUse) (areas []diskAre
 	}
 	for a := range r.Allocations() {
 		add(a, diskArea{scratch: true, bytes: use.Layers[a.ID()]})
-		for _, path := range use.ImageVolumes[a.ImageVolumeOwner()] {
-			add(a, diskArea{path: path})
-		}
-		if t := r.Task(a); t != nil && t.EphemeralDisk != nil {
-			add(a, diskArea{path: launch.EphemeralDiskDir(w.cfg.Dir.Allocation(r.FormatID(a.ID()))), scratch: true})
+		if t := r.Task(a); t != nil && len(t.EphemeralDisks) > 0 {
+			dir := w.cfg.Dir.Allocation(r.FormatID(a.ID()))
+			for i := range t.EphemeralDisks {
+				add(a, diskArea{path: launch.EphemeralDiskDir(dir, i), scratch: true})
+			}
 		}
 	}
 	for _, v := range w.cfg.Node.Describe().Volumes {

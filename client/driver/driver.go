@@ -70,12 +70,8 @@ type Config struct {
 	Access api.NodeAccess
 	// NoHost is set if the job was submitted without api.CapHost, which limits the registries that it can use.
 	NoHost bool
-	// ImageVolumesOf is the allocation whose image volumes the container mounts; see ImageVolumes. If it is zero, the
-	// data in the image's VOLUMEs is removed with the container.
-	ImageVolumesOf api.ID
-	// Previous lists the ImageVolumesOf of the slot's ended allocations on this node, latest first. A new volume takes
-	// over the data that they left at its destination.
-	Previous []api.ID
+	// DiscardsVolumes allows VOLUMEs of the image at which nothing is mounted. Their files end with the container.
+	DiscardsVolumes bool
 	// NamesOf is the job whose tasks the instance reaches by their short names, if that is not Job.
 	NamesOf string
 	Console *Console // nil unless a user is attached to the instance's program
@@ -133,6 +129,9 @@ type Volume struct {
 	NoCopy   bool   // a new volume doesn't get the image's files
 	Own      bool   // the job may change the volume, even if this mount is read-only
 	NoWriter bool   // no task writes to the volume, so a reader's image fills it
+
+	Scratch     bool // an ephemeral disk; at a VOLUME, it gets the image's files despite NoCopy
+	InstanceDir bool // Subpath is the instance's own directory; see api.VolumeRequest.PerInstance
 }
 
 // File is a secret file or template that needs an owner. Drivers that run containers set the owner before the program

@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/netip"
 
@@ -41,6 +42,16 @@ type TagResolver interface {
 	ImageCopies(ctx context.Context, use model.JobImage) ([]model.ImageCopy, error)
 }
 
+// ImageReader is implemented by a TagResolver whose images can have VOLUMEs. It starts no instance with one that
+// api.UndeclaredVolumes returns.
+type ImageReader interface {
+	// ImageVolumes returns the api.ImageVolumePaths of c.Image. Only Job, Image and Access are set in c.
+	ImageVolumes(ctx context.Context, c *Config, from model.ImageOrigin) ([]string, error)
+}
+
+// ErrPulling means that a pull goes on in the background.
+var ErrPulling = errors.New("the image is still being pulled")
+
 // ImageChecker is implemented by drivers whose images can have a health check.
 type ImageChecker interface {
 	// ImageCheck returns the command and the timing that the instance's image sets, or nil if it has no check. It fails
@@ -58,8 +69,7 @@ type DiskUser interface {
 
 // DiskUse describes what allocations keep in a driver's data directory.
 type DiskUse struct {
-	Layers       map[api.ID]int64    // bytes in the containers' writable layers
-	ImageVolumes map[api.ID][]string // paths, by owner
+	Layers map[api.ID]int64 // bytes in the containers' writable layers
 }
 
 // Orphan is a container that this agent started under another node ID or in another cluster, usually before it lost its
@@ -116,18 +126,6 @@ type OOMWatcher interface {
 	// the instance keeps running. Kills in quick succession may be reported as one. The callback must not block.
 	// WatchOOM runs until ctx is done or the driver fails.
 	WatchOOM(ctx context.Context, survived func(h Handle, nodeRanOut bool)) error
-}
-
-// ImageVolumes is implemented by drivers whose images can declare volumes. These belong to an allocation, and stay when
-// its containers are removed.
-type ImageVolumes interface {
-	// ImageData returns the image volumes of the allocations that hold files written by their programs. Volumes that
-	// can't be read before ctx is done are included.
-	ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error)
-	// ImageVolumeOwners returns the allocations that have image volumes.
-	ImageVolumeOwners(ctx context.Context) ([]api.ID, error)
-	// RemoveImageVolumes removes the allocations' image volumes. It fails for those that a container still uses.
-	RemoveImageVolumes(ctx context.Context, allocations []api.ID) error
 }
 
 // Pauser is implemented by drivers that can suspend an instance. Both methods return nil if there is nothing to do, for

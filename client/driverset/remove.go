@@ -58,10 +58,7 @@ func (s *Set) removeInstancesOf(ctx context.Context, d driver.Driver, old state.
 			log.Warn("stopping instance started under the previous node ID", "job", in.Job, "task", in.Task)
 		}
 	}
-	if err := RemoveInstances(ctx, d, old.NodeID, found); err != nil {
-		return err
-	}
-	return RemoveImageVolumes(ctx, d)
+	return RemoveInstances(ctx, d, old.NodeID, found)
 }
 
 // RemoveInstances stops and removes instances whose tasks are no longer known.
@@ -77,19 +74,6 @@ func RemoveInstances(ctx context.Context, d driver.Driver, nodeID string, found 
 		})
 	}
 	return stops.Wait()
-}
-
-// RemoveImageVolumes removes all of a driver's image volumes, once its instances are gone for good.
-func RemoveImageVolumes(ctx context.Context, d any) error {
-	volumes, ok := d.(driver.ImageVolumes)
-	if !ok {
-		return nil
-	}
-	owners, err := volumes.ImageVolumeOwners(ctx)
-	if err != nil || len(owners) == 0 {
-		return err
-	}
-	return volumes.RemoveImageVolumes(ctx, owners)
 }
 
 // WasNode reports whether the given node ID is one of this node's previous identities.

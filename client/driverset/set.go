@@ -108,19 +108,6 @@ func (s *Set) ImageStore() driver.ImageStore {
 	return nil
 }
 
-// ImageVolumes returns the driver that keeps image volumes, or nil if there is none or the node has not joined a
-// cluster yet.
-func (s *Set) ImageVolumes() driver.ImageVolumes {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, d := range s.drivers {
-		if v, ok := d.(driver.ImageVolumes); ok && s.current.ClusterID != "" {
-			return v
-		}
-	}
-	return nil
-}
-
 // TagResolver returns the named driver if it uses registries, or else nil.
 func (s *Set) TagResolver(name string) driver.TagResolver {
 	s.mu.Lock()

@@ -96,7 +96,6 @@ func (a *Allocation) Status() model.AllocationStatus { return a.s.Status }
 func (a *Allocation) Instance() driver.Handle        { return a.s.Instance }
 func (a *Allocation) Old() []driver.Handle           { return a.s.Old }
 func (a *Allocation) Outage() Outage                 { return a.s.Outage }
-func (a *Allocation) ImageVolumesOf() api.ID         { return a.s.ImageVolumesOf }
 func (a *Allocation) StopReason() api.Reason         { return a.s.StopReason }
 func (a *Allocation) Replacing() bool                { return a.s.Replacing }
 func (a *Allocation) StopAt() time.Time              { return a.s.StopAt }
@@ -123,11 +122,9 @@ func (a *Allocation) EverStarted() bool                         { return a.s.Eve
 func (a *Allocation) HasInstance() bool                         { return a.s.HasInstance() }
 func (a *Allocation) HookReason(r api.Reason) api.Reason        { return a.s.HookReason(r) }
 func (a *Allocation) HookStatuses(p *Policy) []api.PartStatus   { return a.s.HookStatuses(p) }
-func (a *Allocation) ImageVolumeOwner() api.ID                  { return a.s.ImageVolumeOwner() }
 func (a *Allocation) IsCleanedUp() bool                         { return a.s.IsCleanedUp() }
 func (a *Allocation) IsOrphan() bool                            { return a.s.IsOrphan() }
 func (a *Allocation) Key() driver.Key                           { return a.s.Key() }
-func (a *Allocation) MayOverlap(p *Policy) bool                 { return a.s.MayOverlap(p) }
 func (a *Allocation) NeedsServer(p *Policy) reason.Plain        { return a.s.NeedsServer(p) }
 func (a *Allocation) Ref() Ref                                  { return a.s.Ref() }
 func (a *Allocation) ReloadedVersion() uint64                   { return a.s.ReloadedVersion() }

@@ -103,9 +103,6 @@ func (a *State) Report() model.AllocationStatus {
 	if a.DiskStalled {
 		s.Message = reason.DiskStalled.New()
 	}
-	if s.ImageVolumes != model.ImageVolumesNone && s.Health != api.HealthHealthy && a.StopReason == "" {
-		s.Message = reason.Join(s.Message, reason.ImageData.New())
-	}
 	s.Message = a.Kills.appendTo(s.Message)
 	return s
 }
@@ -162,16 +159,12 @@ func (a *State) retryStart(err error, now time.Time) {
 }
 
 // MayOverlap reports whether it is harmless if the engine briefly runs the instance beside its replacement.
-func (a *State) MayOverlap(p *Policy) bool {
-	// What the node knows about an image's VOLUME lags behind the program's writes.
-	imageData := a.Status.ImageVolumes.Pins() || (a.Status.ImageVolumes != model.ImageVolumesNone && a.EverStarted())
-	return p != nil && !p.Exclusive && !imageData
-}
+func (p *Policy) MayOverlap() bool { return p != nil && !p.Exclusive }
 
 // mayStartElsewhere reports whether nothing is lost if another node takes the allocation.
 func (a *State) mayStartElsewhere(p *Policy) bool {
 	untouched := a.Stage == StagePending && a.Status.StartedAt == 0 && len(a.Hooks) == 0
-	return a.MayOverlap(p) || (untouched && p != nil && !p.RunsOnce)
+	return p.MayOverlap() || (untouched && p != nil && !p.RunsOnce)
 }
 
 // apply hands the allocation back to the servers if it can. During an outage, the leader decides that.
@@ -180,7 +173,7 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 	if m == nil || a.Outage != OutageNone {
 		return
 	}
-	if m.Kind == api.KindPoststop && a.MayOverlap(p) { // It would keep the allocation from ending.
+	if m.Kind == api.KindPoststop && p.MayOverlap() { // It would keep the allocation from ending.
 		a.stepHook(HookEvent{Ref: e.Ref, Event: Stop{Reason: e.Reason}}, p, now)
 		return
 	}

@@ -78,16 +78,6 @@ func (e EngineSeen) record(a *State, _ *Policy, _ time.Time) {
 	a.DiskStalled = a.Outage != OutageNone && e.DiskStalled
 }
 
-// ImageVolumesChosen names the allocation whose image volumes this one gets.
-type ImageVolumesChosen struct{ Owner api.ID }
-
-func (e ImageVolumesChosen) record(a *State, _ *Policy, _ time.Time) { a.ImageVolumesOf = e.Owner }
-
-// ImageVolumesSeen says what the node knows about the image volumes.
-type ImageVolumesSeen struct{ Use model.ImageVolumeUse }
-
-func (e ImageVolumesSeen) record(a *State, _ *Policy, _ time.Time) { a.setImageVolumes(e.Use) }
-
 // Calling names the driver call that is in flight for a container, or OpNone once it has returned.
 type Calling struct {
 	Ref Ref

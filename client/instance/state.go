@@ -1,7 +1,6 @@
 package instance
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -56,9 +55,6 @@ type State struct {
 	Address     string `json:",omitempty"` // the node's address at the latest start; "" if unknown
 	Outage      Outage `json:",omitempty"`
 	DiskStalled bool   `json:"-"` // the disk has caused the outage
-
-	// ImageVolumesOf is the allocation after which this one's image volumes are named. It is set at the first start.
-	ImageVolumesOf api.ID `json:",omitempty"`
 
 	Tracker    restartTracker
 	Kills      killReport `json:",omitzero"`
@@ -205,16 +201,6 @@ func (a *State) setStatus(change func(*model.AllocationStatus)) {
 	if s != a.Status {
 		s.Seq++
 		a.Status = s
-	}
-}
-
-// ImageVolumeOwner returns the ID under which the driver knows the allocation's image volumes.
-func (a *State) ImageVolumeOwner() api.ID { return cmp.Or(a.ImageVolumesOf, a.ID) }
-
-// setImageVolumes records what the node knows about the allocation's image volumes.
-func (a *State) setImageVolumes(use model.ImageVolumeUse) {
-	if !a.Ended() && a.Status.ImageVolumes != use {
-		a.setStatus(func(s *model.AllocationStatus) { s.ImageVolumes = use })
 	}
 }
 

@@ -23,8 +23,8 @@ func (r *Request) PrepareDir(data *state.Dir, t *api.Task) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("failed to create allocation directory: %w", err)
 	}
-	if t.EphemeralDisk != nil {
-		if err := ensureEphemeralDisk(dir); err != nil {
+	for i := range t.EphemeralDisks {
+		if err := ensureEphemeralDisk(EphemeralDiskDir(dir, i)); err != nil {
 			return "", fmt.Errorf("failed to create ephemeral disk: %w", err)
 		}
 	}
@@ -34,11 +34,14 @@ func (r *Request) PrepareDir(data *state.Dir, t *api.Task) (string, error) {
 // mountAllocationDir returns the mounts for the ephemeral disk and the payload. It also adds environment variables that
 // contain their paths.
 func mountAllocationDir(j *api.Job, t *api.Task, dir string, env map[string]string) (volumes []driver.Volume) {
-	if d := t.EphemeralDisk; d != nil {
-		data := EphemeralDiskDir(dir)
-		env["CUBE_ALLOC_DIR"] = cmp.Or(d.Destination, data)
+	for i, d := range t.EphemeralDisks {
+		data := EphemeralDiskDir(dir, i)
+		if i == 0 {
+			env["CUBE_ALLOC_DIR"] = cmp.Or(d.Destination, data)
+		}
 		if d.Destination != "" {
-			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination})
+			volumes = append(volumes, driver.Volume{Name: "ephemeral_disk", Path: data, Destination: d.Destination,
+				Scratch: true, NoCopy: true})
 		}
 	}
 	return append(volumes, mountPayload(j, t, dir, env)...)
@@ -55,12 +58,16 @@ func artifactsDir(t *api.Task, allocation string) string {
 	return api.ArtifactsDirectory
 }
 
-// EphemeralDiskDir returns the path of an allocation's ephemeral disk, given the allocation's directory.
-func EphemeralDiskDir(allocation string) string { return filepath.Join(allocation, "data") }
+// EphemeralDiskDir returns the path of an allocation's i-th ephemeral disk, given the allocation's directory.
+func EphemeralDiskDir(allocation string, i int) string {
+	if i == 0 {
+		return filepath.Join(allocation, "data")
+	}
+	return filepath.Join(allocation, fmt.Sprint("data-", i))
+}
 
-// ensureEphemeralDisk atomically creates the allocation's ephemeral disk if it does not exist.
-func ensureEphemeralDisk(allocation string) error {
-	data := EphemeralDiskDir(allocation)
+// ensureEphemeralDisk atomically creates an ephemeral disk if it does not exist.
+func ensureEphemeralDisk(data string) error {
 	if _, err := os.Stat(data); err == nil {
 		return nil
 	}

@@ -2,6 +2,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,9 +28,8 @@ type Request struct {
 	Inputs   Inputs // nil unless the task has secrets, sensitive values or templates
 	Progress driver.Progress
 
-	NetworkOf    string          // the running container of api.Task.NetworkOwner, if there is one
-	Predecessors []api.ID        // see driver.Config.Previous
-	Console      *driver.Console // nil unless the allocation is a console
+	NetworkOf string          // the running container of api.Task.NetworkOwner, if there is one
+	Console   *driver.Console // nil unless the allocation is a console
 }
 
 // Inputs provides an allocation's secrets and templates; see package inputs.
@@ -93,7 +93,7 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	if err != nil {
 		return nil, err
 	}
-	volumes, err := driverVolumes(j, t, n)
+	volumes, err := driverVolumes(j, t, a.Slot, n)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,10 @@ func driverDevices(a *instance.State, n *api.Node) ([]driver.Device, error) {
 
 // driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
 // requested access mode is no longer allowed.
-func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error) {
+func driverVolumes(j *api.Job, t *api.Task, slot uint32, n *api.Node) ([]driver.Volume, error) {
+	if j.OneOff != nil {
+		slot = j.OneOff.Slot
+	}
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
@@ -185,12 +188,14 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
 		}
 		configured := n.Volume(v.Source).Made == nil
-		if configured && v.MountedPath() != "" { // It would go around the checks of the host's paths.
+		own := instanceDir(j, v, slot)
+		subpath := cmp.Or(own, v.MountedPath())
+		if configured && subpath != "" { // It would go around the checks of the host's paths.
 			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)
 		}
 		written := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: v.MountedPath(),
+			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: subpath, InstanceDir: own != "",
 			NoCopy: !v.CopiesImage(), Own: !configured && (written || v.Bound), NoWriter: !written && v.Bound})
 	}
 	for _, m := range t.SharedMounts {
@@ -201,4 +206,13 @@ func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error
 			Destination: m.Destination, ReadOnly: m.Reads(), Source: m.Source, Configured: true, NoCopy: true})
 	}
 	return out, nil
+}
+
+// instanceDir returns the slot's own directory within a volume, or "". The first slot has the volume itself, so that a
+// task with one instance has an ordinary volume, which can be imported and needs no root.
+func instanceDir(j *api.Job, v *api.VolumeRequest, slot uint32) string {
+	if !v.PerInstance || slot == 0 || j.Type.EveryNode() {
+		return ""
+	}
+	return fmt.Sprint(".cube-instances/", slot)
 }

@@ -64,13 +64,18 @@ func TestEnvironment(t *testing.T) {
 
 // A container sees its ephemeral disk at the mount path. A raw_exec process sees it at its path on the node.
 func TestEphemeralDisk(t *testing.T) {
-	a, task, n := specWorld(func(task *api.Task) { task.EphemeralDisk = &api.EphemeralDisk{Destination: "/scratch"} })
+	a, task, n := specWorld(func(task *api.Task) {
+		task.EphemeralDisks = []api.EphemeralDisk{{Destination: "/scratch"}, {Destination: "/cache"}}
+	})
 	got, err := Configure(&api.Job{}, a, task, Placement{Node: n, ID: "id7", Dir: "/data/alloc/id7"})
-	want := []driver.Volume{{Name: "ephemeral_disk", Path: "/data/alloc/id7/data", Destination: "/scratch"}}
+	want := []driver.Volume{
+		{Name: "ephemeral_disk", Path: "/data/alloc/id7/data", Destination: "/scratch", Scratch: true, NoCopy: true},
+		{Name: "ephemeral_disk", Path: "/data/alloc/id7/data-1", Destination: "/cache", Scratch: true, NoCopy: true},
+	}
 	if err != nil || !cmp.Equal(got.Volumes, want) || got.Env["CUBE_ALLOC_DIR"] != "/scratch" {
 		t.Errorf("docker: %v, %+v in %q, want %+v", err, got.Volumes, got.Env["CUBE_ALLOC_DIR"], want)
 	}
-	task.Driver, task.EphemeralDisk = "raw_exec", &api.EphemeralDisk{}
+	task.Driver, task.EphemeralDisks = "raw_exec", []api.EphemeralDisk{{}}
 	task.Args = []string{"-dir", "${CUBE_ALLOC_DIR}"}
 	got, err = Configure(&api.Job{}, a, task, Placement{Node: n, ID: "id7", Dir: "/data/alloc/id7"})
 	if err != nil || len(got.Volumes) != 0 || got.Env["CUBE_ALLOC_DIR"] != "/data/alloc/id7/data" ||
@@ -267,12 +272,12 @@ func run(n uint32) instance.State {
 
 func TestEphemeralDiskSurvivesRestarts(t *testing.T) {
 	dir := t.TempDir()
-	disk := EphemeralDiskDir(dir)
+	disk := EphemeralDiskDir(dir, 0)
 	if err := os.Mkdir(disk+".new", 0o700); err != nil { // left behind by a crash
 		t.Fatal(err)
 	}
 	for _, name := range []string{"first", "second"} {
-		if err := ensureEphemeralDisk(dir); err != nil {
+		if err := ensureEphemeralDisk(disk); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(filepath.Join(disk, name), nil, 0o600); err != nil {

@@ -1,4 +1,4 @@
-// Package previewgc removes the allocation directories and image volumes of deleted previews. For other jobs, a node
+// Package previewgc removes the allocation directories of deleted previews. For other jobs, a node
 // keeps those for a while.
 package previewgc
 
@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
-	"cube/client/driverset"
 	"cube/client/runner"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -19,10 +18,9 @@ const interval = 30 * time.Second
 
 // Collector asks the servers only while the node has ended instances of previews.
 type Collector struct {
-	Runner  *runner.Handle
-	Drivers *driverset.Set
-	Log     hclog.Logger
-	Purged  func(ctx context.Context, jobs []string) (*rpc.PurgeAnswer, error)
+	Runner *runner.Handle
+	Log    hclog.Logger
+	Purged func(ctx context.Context, jobs []string) (*rpc.PurgeAnswer, error)
 }
 
 // Run blocks until ctx is done.
@@ -35,8 +33,8 @@ func (c Collector) Run(ctx context.Context) {
 }
 
 type ended struct {
-	job              *api.Job
-	id, imageVolumes api.ID
+	job *api.Job
+	id  api.ID
 }
 
 func (c Collector) collect(ctx context.Context) error {
@@ -47,7 +45,7 @@ func (c Collector) collect(ctx context.Context) error {
 	err := c.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 		for a := range r.Allocations() {
 			if a.Ended() && api.IsPreview(api.NamespaceOf(a.Job())) && r.Job(a) != nil {
-				all = append(all, ended{r.Job(a), a.ID(), a.ImageVolumeOwner()})
+				all = append(all, ended{r.Job(a), a.ID()})
 				jobs = append(jobs, a.Job())
 			}
 		}
@@ -60,15 +58,9 @@ func (c Collector) collect(ctx context.Context) error {
 		return err
 	}
 	for _, e := range all {
-		if e.job.CreateIndex >= purged.Before[e.job.Name] {
-			continue
+		if e.job.CreateIndex < purged.Before[e.job.Name] {
+			c.Runner.Post(func(r *runner.Loop) { r.Forget(e.id) })
 		}
-		if volumes := c.Drivers.ImageVolumes(); volumes != nil {
-			if err := volumes.RemoveImageVolumes(ctx, []api.ID{e.imageVolumes}); err != nil {
-				return err
-			}
-		}
-		c.Runner.Post(func(r *runner.Loop) { r.Forget(e.id) })
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Dir
 	r.reportReady()
 }
 
-func writesAlone(v api.VolumeRequest) bool { return v.Access == api.AccessSingleWriter }
+func writesAlone(v api.VolumeRequest) bool { return v.OneWriter() }
 
 // reportReady tells the servers that the node is ready once all stale instances have stopped.
 func (r *Loop) reportReady() {

@@ -101,17 +101,6 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		r.failWithoutDriver(m, do)
 		return true
 	}
-	if _, keeps := d.Driver.(driver.ImageVolumes); keeps && do == instance.OpStart && a.ImageVolumesOf() == 0 {
-		note(a, instance.ImageVolumesChosen{Owner: r.imageVolumesFor(a)})
-		if a.ImageVolumesOf() == 0 {
-			r.WakeAt(a, now.Add(predecessorPoll))
-			return false
-		}
-		if use := r.inheritedUse(a); use > a.Status().ImageVolumes {
-			r.SetImageVolumes(a.ID(), use)
-			return true
-		}
-	}
 	if !enter(d.gate(do), a, m) {
 		return false // the gate is full, so m has been queued
 	}
@@ -177,7 +166,6 @@ func (r *Loop) start(a *instance.Allocation, d *managedDriver) {
 	if ref.Part != "" {
 		request.Instance = new(r.find(ref).State())
 	}
-	request.Predecessors = r.predecessors(r.allocs[ref.ID])
 	for _, f := range r.features {
 		if f.Starting != nil {
 			f.Starting(r, request)
@@ -229,11 +217,6 @@ func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Req
 			err = request.Inputs.RedactError(err)
 		}
 		return instance.StartFailed{Err: err}
-	}
-	for _, f := range r.features {
-		if f.Started != nil {
-			f.Started()
-		}
 	}
 	return instance.Started{Handle: h, At: at}
 }

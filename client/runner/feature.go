@@ -28,8 +28,6 @@ type Feature struct {
 	MayStart func(*Loop, *instance.Allocation) bool
 	// Starting may add to the request for the start of an instance, sidecar or hook.
 	Starting func(*Loop, *launch.Request)
-	// Started follows each successful start.
-	Started func()
 	// OutOfMemory is called once for each process that the kernel has killed in a container.
 	OutOfMemory func(*Loop, instance.Ref)
 	// Stopping may return a function that wraps the stop of a container. That function must call stop.

@@ -87,8 +87,7 @@ func samePort(a, b api.PortBinding) bool { return a.Overlaps(b) }
 func sameDevice(a, b api.DeviceClaim) bool { return a.Type == b.Type && a.ID == b.ID }
 
 func rivalWriters(a, b api.VolumeRequest) bool {
-	return a.Source == b.Source && !a.Reads() && !b.Reads() &&
-		(a.Access != api.AccessMultiWriter || b.Access != api.AccessMultiWriter)
+	return a.Source == b.Source && !a.Reads() && !b.Reads() && (a.OneWriter() || b.OneWriter())
 }
 
 func anyPair[T any](as, bs []T, match func(a, b T) bool) bool {

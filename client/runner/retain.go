@@ -9,7 +9,7 @@ import (
 	"cube/internal/lib/dirtree"
 )
 
-// Terminal allocations are kept for their logs, and so that a successor finds their image volumes.
+// Terminal allocations are kept for their logs.
 const (
 	KeepPerSlot = 3 // KeepPerSlot matches the retention limit on the servers.
 	KeepTotal   = 32

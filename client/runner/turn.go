@@ -204,7 +204,7 @@ func (t *turn) say(r *Loop, message api.Reason) {
 // abort cancels a start that is no longer needed. If the program will run anyway, it lets the start finish, so that
 // the instance is stopped in order, and before its successor gets its ports and volumes.
 func (t *turn) abort(r *Loop) {
-	if a := r.allocs[t.ref.ID]; t.state != turnCommitted || (t.stuck() && a.MayOverlap(r.Policy(a))) {
+	if a := r.allocs[t.ref.ID]; t.state != turnCommitted || (t.stuck() && r.Policy(a).MayOverlap()) {
 		t.cancel()
 	}
 }

@@ -57,8 +57,7 @@ func (o *operator) addMachine(name, ip string) {
 		c.Restic = resticTwin{}
 	}
 	m.cfg.Client.Drivers = func(owner driver.Owner) ([]driver.Driver, error) {
-		images := filepath.Join(o.dir, "images", owner.NodeID)
-		return []driver.Driver{programDriver{m.Engine.Driver(owner), o.programs, name, images}}, nil
+		return []driver.Driver{programDriver{m.Engine.Driver(owner), o.programs, name}}, nil
 	}
 	o.Clients = append(o.Clients, m)
 }
@@ -85,7 +84,6 @@ func (o *operator) accidents() []action {
 		return func(a *app) {
 			if m := o.machine(a); o.faults[m] == "" {
 				o.strike(m, f)
-				o.maybeAwaitReport(a, m)
 			}
 		}
 	}
@@ -113,7 +111,6 @@ func (o *operator) accidents() []action {
 func (o *operator) strike(m *Agent, f fault) {
 	o.tell("FAULT: %s %s", m.Name, f)
 	o.faults[m] = f
-	o.excuseImageVolumes(m)
 	switch f {
 	case cutOff:
 		o.partition()
@@ -133,26 +130,6 @@ func (o *operator) strike(m *Agent, f fault) {
 		m.Wipe()
 		o.lostRecords = o.lostRecords || slices.Contains(o.hosts, m.Name)
 	}
-}
-
-// maybeAwaitReport sometimes lets a fault last until Cube must have said that the files in an image's VOLUME are lost.
-func (o *operator) maybeAwaitReport(a *app, m *Agent) {
-	const noticed = int(time.Minute / writeInterval) // A node looks for such files every 30 seconds.
-	lost := o.find(func(t dataset) bool {
-		return t.app == a.name && t.inImage && t.machine == m.Name && len(t.rows) > noticed
-	})
-	if lost == nil || !a.settled || len(o.faults) > 1 || o.r.IntN(2) == 0 {
-		return
-	}
-	o.pause(180)
-	if timeline := o.cube("task timeline " + a.job).out; !strings.Contains(timeline, "VOLUME") {
-		o.fail("lost without a report: %s\n%s", lost[0].place, timeline)
-	}
-}
-
-// excuseImageVolumes models a limit of the promise: the files in an image's VOLUME go down with their node.
-func (o *operator) excuseImageVolumes(m *Agent) {
-	o.excuse(func(t dataset) bool { return t.inImage && t.machine == m.Name })
 }
 
 func (o *operator) partition() {
@@ -180,7 +157,6 @@ func (o *operator) repair(m *Agent) {
 
 func (o *operator) rejoin(m *Agent) {
 	o.tell("%s joins again with -new-identity", m.Name)
-	o.excuseImageVolumes(m)
 	_ = m.Stop() // It may have been refused.
 	m.cfg.Client.NewIdentity = true
 	m.Start()
@@ -205,7 +181,7 @@ func (o *operator) awaitNode(m *Agent) (connected bool) {
 
 // wipeVolume empties a volume behind Cube's back. Its program crashes.
 func (o *operator) wipeVolume(a *app) {
-	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.inImage })
+	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.scratch })
 	o.pause(15) // A node takes some seconds to notice a volume's first file.
 	if len(writers) == 0 || !writers[0].driver.Alive(writers[0].handle) {
 		return
@@ -222,8 +198,6 @@ func (o *operator) wipeVolume(a *app) {
 	o.update(p.dataset, func(t *dataset) { t.wiped = true })
 	m.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 1})
 	o.programs.mu.Unlock()
-	o.excuse(func(t dataset) bool { return t.inImage && t.app == a.name }) // Cube has to stop the instance.
-	o.maybeAwaitReport(a, m)
 }
 
 // readReports looks whether Cube has reported the volumes that were wiped.
@@ -327,12 +301,12 @@ func (o *operator) excuseReleasedCopies() {
 }
 
 // excuseForgottenEdits models a limit of the promise: new servers run the jobs of the snapshot. They can't know that a
-// later version had other mounts or backups, or that later instances have files in an image's VOLUME.
+// later version had other mounts or backups.
 func (o *operator) excuseForgottenEdits() {
 	for a, then := range o.saved.files {
 		remounted := then.job != a.job || then.source != a.source || then.destination != a.destination
 		o.excuse(func(t dataset) bool {
-			return t.app == a.name && (remounted || t.inImage || t.slot >= then.count || then.count > a.count)
+			return t.app == a.name && (remounted || t.slot >= then.count || then.count > a.count)
 		})
 		a.taskFile = then
 	}

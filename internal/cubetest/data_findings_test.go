@@ -74,16 +74,6 @@ func TestRecoveredCopyReturnsToItsInstance(t *testing.T) {
 	})
 }
 
-func TestVolumeOnAnotherNodeTakesOverNothing(t *testing.T) {
-	replay(t, func(o *operator, db *app) {
-		home := o.dataOf(db).machine
-		o.must("node eligibility -disable " + home)
-		o.must(o.edit(db, func(f *taskFile) { f.destination = "" }))
-		o.must("task revert -detach db 1")
-		o.must("node eligibility -enable " + home)
-	})
-}
-
 func TestReleasedDataSurvivesARejoin(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.consents = false

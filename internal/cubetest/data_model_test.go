@@ -30,9 +30,9 @@ func (k datasetKey) String() string { return fmt.Sprintf("%s of %s #%d", k.path,
 
 // place is where a program keeps a dataset.
 type place struct {
-	name    string // what consent must name: the volume, or the job for an image's VOLUME
+	name    string // the volume, which consent must name
 	machine string
-	inImage bool
+	scratch bool // the task file calls it scratch space
 	shared  bool // it is a shared directory
 }
 
@@ -107,7 +107,7 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 	t := m.datasets[k]
 	if t == nil {
 		first := m.datasets[datasetKey{k.app, k.path, 0}]
-		if first != nil && !first.excused && !at.inImage && len(first.rows) > 1 {
+		if first != nil && !first.excused && !at.scratch && len(first.rows) > 1 {
 			m.failLocked("split without consent: %s is in %s, beside %s", k, at, first.place)
 		}
 		t = &dataset{datasetKey: k}
@@ -134,8 +134,9 @@ func (m *dataModel) write(k datasetKey, at place, found []string) string {
 		t.place, t.arrived = at, time.Now()
 	}
 	t.wiped, t.reported = false, false
-	t.rows = append(found, row)
-	if !at.inImage {
+	t.rows = nil
+	if !at.scratch {
+		t.rows = append(found, row)
 		m.stored[row] = at
 	}
 	return row
@@ -171,7 +172,7 @@ func (m *dataModel) update(k datasetKey, change func(*dataset)) {
 func (m *dataModel) addWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if first.name == second.name && !second.inImage && !m.datasets[k].forgotten {
+	if first.name == second.name && !second.scratch && !m.datasets[k].forgotten {
 		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
 	}
 }

@@ -72,8 +72,6 @@ type taskFile struct {
 	edit                       string
 }
 
-func (a *app) usesImageVolume() bool { return a.paths != a.destination }
-
 func (a *app) render(f taskFile) string {
 	volume := ""
 	if f.backup {
@@ -82,6 +80,9 @@ func (a *app) render(f taskFile) string {
 	volume = fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source, f.destination, volume)
 	if f.destination == "" {
 		volume = ""
+	}
+	if f.destination != "/data" {
+		volume += "\nephemeral_disk { destination = \"/data\" }"
 	}
 	companion := ""
 	if a.together {
@@ -188,7 +189,7 @@ func (o *operator) prune(a *app) {
 	if o.harmless(a, "run %s", dir).refused() {
 		return
 	}
-	if f := a.taskFile; o.r.IntN(3) == 0 && f.destination != "" && !a.usesImageVolume() {
+	if f := a.taskFile; o.r.IntN(3) == 0 && f.destination == "/data" {
 		f.job = fmt.Sprint(a.name, o.r.IntN(1e4))
 		o.tell("in %s/app.hcl, rename the job to %s", a.name, f.job)
 		save("app.hcl", a.render(f))
@@ -358,10 +359,6 @@ func (o *operator) clusterCommands() []action {
 func (o *operator) drain(a *app) {
 	m := o.machine(a)
 	line := "node drain " + pick(o.r, "-deadline 20s ", "-force ") + m.Name
-	if len(o.find(func(t dataset) bool { return t.inImage })) > 0 {
-		o.try("%s", line)
-		return
-	}
 	a.settled = false // The name may belong to several nodes.
 	o.harmless(a, "%s", line)
 }

@@ -1,21 +1,19 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/fake"
-	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
 
@@ -26,7 +24,7 @@ const (
 )
 
 // programs gives life to the instances of the fake engines. Each is a database that appends rows to a file in each of
-// the directories in $PATHS, which its image declares as VOLUMEs. It starts over if it finds no file.
+// the directories in $PATHS. It starts over if it finds no file.
 type programs struct {
 	dataModel *dataModel
 	mu        sync.Mutex // guards all, and the files
@@ -115,12 +113,11 @@ func rowsBelow(dir string) (files [][]string) {
 	return files
 }
 
-// programDriver adds to the fake driver what Docker does with mounts, pauses and the VOLUMEs of images.
+// programDriver adds to the fake driver what Docker does with mounts and pauses.
 type programDriver struct {
 	*fake.Driver
 	programs *programs
 	machine  string
-	images   string // has the image volumes, as ALLOCATION/PATH
 }
 
 func (d programDriver) Start(ctx context.Context, c *driver.Config,
@@ -152,53 +149,12 @@ func (d programDriver) Stop(ctx context.Context, h driver.Handle, sig string, ti
 func (d programDriver) mount(c *driver.Config, path string) (_ place, dir string, _ error) {
 	i := slices.IndexFunc(c.Volumes, func(v driver.Volume) bool { return v.Destination == path })
 	if i < 0 {
-		dir = d.imageVolume(c.ImageVolumesOf) + path
-		return place{name: c.Job, machine: d.machine, inImage: true}, dir, os.MkdirAll(dir, 0o700)
+		return place{}, "", fmt.Errorf("nothing is mounted at %s", path)
 	}
-	at, dir := place{name: c.Volumes[i].Source, machine: d.machine}, c.Volumes[i].Path
-	at.shared = filepath.Base(dir) == "nfs"
-	for _, id := range c.Previous { // An empty volume takes over the files of the image's VOLUME.
-		rows, err := os.ReadFile(filepath.Join(d.imageVolume(id), path, rowsFile))
-		if err == nil && len(rowsBelow(dir)) == 0 {
-			return at, dir, os.WriteFile(filepath.Join(dir, rowsFile), rows, 0o600)
-		}
-	}
-	return at, dir, nil
-}
-
-func (d programDriver) imageVolume(id api.ID) string {
-	return filepath.Join(d.images, fmt.Sprint(uint64(id)))
-}
-
-func (d programDriver) ImageData(ctx context.Context, ids []api.ID) (all []model.ImageData, _ error) {
-	for _, id := range ids {
-		paths, _ := os.ReadDir(d.imageVolume(id)) // Most allocations have none.
-		for _, path := range paths {
-			all = append(all, model.ImageData{Allocation: id, Path: "/" + path.Name()})
-		}
-	}
-	return all, d.Ping(ctx)
-}
-
-func (d programDriver) ImageVolumeOwners(ctx context.Context) (ids []api.ID, _ error) {
-	owners, _ := os.ReadDir(d.images) // It comes with the first volume.
-	for _, owner := range owners {
-		id, err := strconv.ParseUint(owner.Name(), 10, 64)
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, api.ID(id))
-	}
-	return ids, d.Ping(ctx)
-}
-
-func (d programDriver) RemoveImageVolumes(_ context.Context, ids []api.ID) error {
-	for _, id := range ids {
-		if err := os.RemoveAll(d.imageVolume(id)); err != nil {
-			return err
-		}
-	}
-	return nil
+	v := c.Volumes[i]
+	at := place{name: cmp.Or(v.Source, "scratch space"), machine: d.machine, scratch: v.Scratch,
+		shared: filepath.Base(v.Path) == "nfs"}
+	return at, v.Path, nil
 }
 
 func (d programDriver) Pause(_ context.Context, h driver.Handle) error  { return d.setPaused(h, true) }

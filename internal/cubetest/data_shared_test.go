@@ -29,7 +29,6 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 	leave := func(o *operator, db *app) { o.must("node eligibility -disable " + o.dataOf(db).machine) }
 	for name, story := range map[string]func(*operator, *app){
 		"drain": func(o *operator, db *app) {
-			o.consents = true // Another app may have files in an image's VOLUME.
 			o.must("node drain -detach " + o.dataOf(db).machine)
 		},
 		"drain after a failed deployment": func(o *operator, db *app) {

@@ -173,11 +173,11 @@ func (o *operator) try(format string, args ...any) screen {
 	return s
 }
 
-// harmless is like try for a command that endangers no volume. Unless the app keeps data elsewhere, Cube must not ask
+// harmless is like try for a command that endangers no volume. Unless some of its data is given up, Cube must not ask
 // for consent. If all is well, it must not refuse for any other reason either.
 func (o *operator) harmless(a *app, format string, args ...any) screen {
-	atRisk := o.find(func(t dataset) bool { return t.app == a.name && (t.inImage || t.excused) })
-	if a.usesImageVolume() || len(atRisk) > 0 {
+	atRisk := o.find(func(t dataset) bool { return t.app == a.name && t.excused })
+	if len(atRisk) > 0 {
 		return o.try(format, args...)
 	}
 	s := o.enter(fmt.Sprintf(format, args...))

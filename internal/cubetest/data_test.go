@@ -89,7 +89,7 @@ func (o *operator) setUp() {
 	o.Servers[0].check(os.WriteFile(filepath.Join(o.dir, "key"), []byte(o.cube("operator recovery-key").out), 0o600))
 	o.apps = []*app{{name: "db", paths: "/data"}}
 	if o.r.IntN(3) == 0 {
-		o.apps = append(o.apps, &app{name: "blog", paths: "/data /uploads"})
+		o.apps = append(o.apps, &app{name: "blog", paths: "/data"})
 	}
 	for _, a := range o.apps {
 		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
@@ -263,13 +263,13 @@ func (o *operator) isIntact(a *app) bool {
 	files := rowsBelow(o.disks())
 	return o.find(func(t dataset) bool {
 		exists := slices.ContainsFunc(files, func(rows []string) bool { return continues(rows, t.rows) })
-		return t.app == a.name && (t.excused || t.inImage || t.stranded || !exists)
+		return t.app == a.name && (t.excused || t.scratch || t.stranded || !exists)
 	}) == nil
 }
 
 // checkBackups checks that what an app serves now gets into a backup, if its file asks for that.
 func (o *operator) checkBackups(a *app) {
-	for _, t := range o.find(func(t dataset) bool { return a.backup && t.app == a.name && !t.inImage }) {
+	for _, t := range o.find(func(t dataset) bool { return a.backup && t.app == a.name && !t.scratch }) {
 		for start := time.Now(); !o.isBackedUp(t); o.pause(30) {
 			if time.Since(start) > 10*time.Minute {
 				o.fail("backups have ended: %s\n%s", t.place, o.cube("status").out)

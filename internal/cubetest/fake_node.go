@@ -188,8 +188,6 @@ func (FakeWorker) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, 
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (FakeWorker) ImageData(context.Context, []api.ID) ([]model.ImageData, error) { return nil, nil }
-
 func (FakeWorker) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

@@ -2,8 +2,14 @@ package cubetest
 
 import (
 	"context"
-	"maps"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,123 +20,183 @@ import (
 	"cube/internal/memnet"
 )
 
-// uploadsDriver is a driver whose instances have all written to their image's VOLUME.
-type uploadsDriver struct{ *fake.Driver }
-
-func (d uploadsDriver) ImageVolumeOwners(ctx context.Context) (ids []api.ID, err error) {
-	all, err := d.List(ctx)
-	for _, in := range all {
-		ids = append(ids, in.Handle.Key.Allocation)
-	}
-	return ids, err
+// volumeImages is a cluster with one node, whose images have VOLUMEs.
+type volumeImages struct {
+	*Cluster
+	mu      sync.Mutex          // guards the rest
+	volumes map[string][]string // by tag
+	origin  model.ImageOrigin   // the only one that works
+	failure error               // of the others
+	mounts  map[uint32][]driver.Volume
 }
 
-func (d uploadsDriver) ImageData(ctx context.Context, ids []api.ID) (all []model.ImageData, err error) {
-	for _, id := range ids {
-		all = append(all, model.ImageData{Allocation: id, Path: "/uploads"})
-	}
-	return all, d.Ping(ctx)
+type imageDriver struct {
+	*fake.Driver
+	c *volumeImages
 }
 
-func (uploadsDriver) RemoveImageVolumes(context.Context, []api.ID) error { return nil }
-
-// writeUploads switches a node to uploadsDriver, and gives it the time to notice the files.
-func (a *Agent) writeUploads() {
-	a.check(a.Stop())
-	a.cfg.Client.Drivers = func(o driver.Owner) ([]driver.Driver, error) {
-		return []driver.Driver{uploadsDriver{a.Engine.Driver(o)}}, nil
+func (imageDriver) ResolveTag(_ context.Context, q model.TagQuery, _ bool) (string, error) {
+	if strings.HasPrefix(q.Image, "local") {
+		return "", nil
 	}
-	a.Start()
-	time.Sleep(2 * time.Minute)
+	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(q.Image))), nil
 }
 
-func TestImageDataKeepsInstanceOnLivingNode(t *testing.T) {
+func (imageDriver) ImageCopies(context.Context, model.JobImage) ([]model.ImageCopy, error) {
+	return nil, nil
+}
+
+func (d imageDriver) ImageVolumes(_ context.Context, c *driver.Config, from model.ImageOrigin) ([]string, error) {
+	d.c.mu.Lock()
+	defer d.c.mu.Unlock()
+	if from != d.c.origin {
+		return nil, d.c.failure
+	}
+	tag, _, _ := strings.Cut(c.Image, "@")
+	return d.c.volumes[tag], nil
+}
+
+func (d imageDriver) Start(ctx context.Context, c *driver.Config, p driver.Progress) (driver.Handle, time.Time, error) {
+	d.c.locked(func() { d.c.mounts[c.Slot] = c.Volumes })
+	return d.Driver.Start(ctx, c, p)
+}
+
+func withImageVolumes(t *testing.T, test func(*volumeImages)) {
 	memnet.Bubble(t, func(t *testing.T) {
-		c := runOnFirst(t, 2, map[string]string{"blog": "restart {\nattempts = 0\nmode = \"fail\"\n}"})
-		home, other := c.Clients[0], c.Clients[1]
-		home.writeUploads()
-		status, _, err := c.Up().Job(t.Context(), "blog", api.Query{})
-		home.check(err)
-		if p := status.DataProblems; len(p) != 1 || !strings.Contains(p[0].Reason, "blog[0] wrote to a VOLUME") {
-			t.Errorf("the job's problems are %v", p)
+		c := &volumeImages{Cluster: New(t, 1, 1), origin: model.FromRegistry, failure: errors.New("unreachable"),
+			volumes: map[string][]string{"db:17": {"/pg/data"}, "db:18": {"/pg"}, "two:1": {"/a", "/b"}},
+			mounts:  map[uint32][]driver.Volume{}}
+		n := c.Clients[0]
+		n.check(n.Stop())
+		n.cfg.Client.Drivers = func(o driver.Owner) ([]driver.Driver, error) {
+			return []driver.Driver{imageDriver{n.Engine.Driver(o), c}}, nil
 		}
-
-		home.Engine.Crash()
-		time.Sleep(2 * time.Minute)
-		c.awaitJobsOn(other, 0)
-		_, err = c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{}, api.WriteMeta{})
-		if err == nil || !strings.Contains(err.Error(), "files that blog[0] wrote") {
-			t.Fatalf("a drain during the outage returned %v", err)
-		}
-		home.Engine.Recover()
-		c.awaitJobsOn(home, 10*time.Second, "blog")
-
-		for range 2 { // The second instance fails before its volume is checked.
-			home.Engine.Kill(home.running()[0].Handle.Key.Allocation, driver.Exit{Code: 1})
-			c.awaitJobsOn(home, 5*time.Minute, "blog")
-		}
-
-		home.Engine.Crash()
-		time.Sleep(time.Minute)
-		_, err = c.Up().DrainNode(t.Context(), home.Name, api.DrainRequest{Force: true},
-			api.WriteMeta{Consent: api.Consent{Loss: []string{"blog"}}})
-		home.check(err)
-		c.awaitJobsOn(other, 10*time.Second, "blog")
+		n.Start()
+		c.NodesReady(1, time.Minute)
+		test(c)
 	})
 }
 
-func TestInstancesWithDataOutliveTheirAgent(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c := runOnFirst(t, 3, map[string]string{"blog": "", "cache": ""})
-		home, other := c.Clients[0], c.Clients[1]
-		c.eligible(c.Clients[2], false)
-		home.writeUploads()
-		runs := func() map[driver.Key]bool {
-			keys := map[driver.Key]bool{}
-			for _, in := range home.running() {
-				keys[in.Handle.Key] = true
+func (c *volumeImages) locked(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change()
+}
+
+func dbTaskOf(image string, lines ...string) string {
+	return fakeTask("db", append(lines, fmt.Sprintf("image = %q", image))...)
+}
+
+func dbProjectOf(image string, lines ...string) string {
+	return "job \"db\" {\ntogether = true\nauto_volumes = true\n" + dbTaskOf(image, lines...) + "}"
+}
+
+func (c *volumeImages) refuses(source, want string) {
+	c.t.Helper()
+	_, err := c.Up().RegisterJobs(c.t.Context(), api.Submission{Source: source}, api.WriteMeta{})
+	if err == nil || !strings.Contains(err.Error(), want) {
+		c.t.Fatalf("got %v, want %q", err, want)
+	}
+}
+
+func (c *volumeImages) deploys(source string, consent ...string) *api.Registered {
+	c.t.Helper()
+	r, err := c.Up().RegisterJobs(c.t.Context(), api.Submission{Source: source},
+		api.WriteMeta{Consent: api.Consent{Loss: consent}})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.Eventually("the deployment", time.Minute, func(context.Context) error {
+		return c.deployed("db", r.Jobs[0].Version)
+	})
+	return r
+}
+
+const (
+	outerVolume = `volume "data" { destination = "/pg" }`
+	innerVolume = `volume "data" { destination = "/pg/data" }`
+)
+
+func TestImageVolumesMustBeDeclared(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		const keep, scratch = `volume "db-a" { destination = "/a" }`, `ephemeral_disk { destination = "/b" }`
+		c.refuses(dbTaskOf("two:1"), keep)
+		c.refuses(dbTaskOf("two:1", keep), scratch)
+		c.refuses(dbTaskOf("db:17", outerVolume), "change the volume to:\n  destination = \"/pg/data\"")
+		c.refuses(dbTaskOf("plain:1", keep, `sidecar "s" { image = "two:1" }`), `volumes = ["db-a"]`)
+		_, err := c.Up().PlanJobs(c.t.Context(), api.Submission{Source: dbTaskOf("two:1")})
+		if api.CodeOf(err) != api.CodeInvalid {
+			c.t.Errorf("the plan returned %v", err)
+		}
+		c.deploys(dbTaskOf("two:1", keep, scratch, "ephemeral_disk {}", `sidecar "same" {}`))
+	})
+}
+
+func TestImageVolumesAreReadBeforeAnInstanceStops(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbTaskOf("local:1", outerVolume))
+		c.locked(func() { c.origin = "" })
+		c.refuses(dbTaskOf("db:17", outerVolume), "can't get")
+		c.locked(func() { c.failure = driver.ErrPulling })
+		c.refuses(dbTaskOf("db:17", outerVolume), "still pulling")
+		c.locked(func() { c.origin = model.FromPull })
+		c.refuses(dbTaskOf("db:17", outerVolume), "has a VOLUME at /pg/data")
+		c.deploys(dbTaskOf("local:1", outerVolume, `env = { A = "b" }`))
+
+		c.locked(func() { // The image is rebuilt.
+			c.origin = model.FromNode
+			c.volumes["local:1"] = []string{"/new"}
+		})
+		_, restart := c.Up().RestartJob(c.t.Context(), "db", api.RestartRequest{}, api.WriteMeta{})
+		_, revert := c.Up().RevertJob(c.t.Context(), "db", api.RevertRequest{}, api.WriteMeta{})
+		if strings.Count(fmt.Sprint(restart, revert), "VOLUME at /new") != 2 {
+			c.t.Errorf("a restart returned %v, and a revert %v", restart, revert)
+		}
+	})
+}
+
+func TestImageVolumesNearDataNeedConsent(t *testing.T) {
+	const scratch = `ephemeral_disk { destination = "/pg" }`
+	for _, files := range [][2]string{
+		{dbProjectOf("db:18", outerVolume), dbProjectOf("db:17", outerVolume)},
+		{dbProjectOf("db:17", innerVolume), dbProjectOf("db:18", innerVolume)},
+		{dbTaskOf("db:17", innerVolume, scratch), dbTaskOf("db:18", innerVolume, scratch)},
+	} {
+		withImageVolumes(t, func(c *volumeImages) {
+			c.deploys(files[0])
+			c.refuses(files[1], "mount the volume at /pg")
+			c.deploys(files[1], "data_db")
+			c.deploys(strings.Replace(files[1], "image =", "user = \"other\"\nimage =", 1))
+		})
+	}
+}
+
+func TestImageVolumesOfAProject(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		warnings := c.deploys(dbProjectOf("db:17", outerVolume)).Warnings
+		if !strings.Contains(fmt.Sprint(warnings), "mount it at /pg/data") {
+			c.t.Errorf("the warnings are %v", warnings)
+		}
+	})
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbProjectOf("two:1"))
+		c.locked(func() { c.origin = "" })
+		for _, count := range []int{3, 1} {
+			c.succeeds(c.Up().ScaleJob(c.t.Context(), "db", api.ScaleRequest{Count: count}, api.WriteMeta{}))
+			c.Runs("db", count, time.Minute)
+		}
+		var dirs []string
+		c.locked(func() {
+			for _, v := range slices.Concat(c.mounts[0], c.mounts[1], c.mounts[2]) {
+				dirs = append(dirs, filepath.Join(v.Path, v.Subpath))
 			}
-			return keys
-		}
-		before := runs()
-		home.check(home.Stop())
-		time.Sleep(4 * time.Minute)
-		c.hasProblem(c.Leader(), "error job blog", "node n1 is down", "after 5m")
-		home.Start()
-		time.Sleep(10 * time.Minute)
-		if after := runs(); len(after) != 2 || !maps.Equal(before, after) {
-			t.Fatalf("the node ran %v, and now runs %v", before, after)
+		})
+		if slices.Sort(dirs); len(slices.Compact(dirs)) != 6 {
+			c.t.Fatalf("three instances with two VOLUMEs have %q", dirs)
 		}
 
-		home.Crash()
-		for key := range before { // as in a power cut
-			home.Engine.Kill(key.Allocation, driver.Exit{Code: 255})
-		}
-		time.Sleep(time.Minute)
-		home.Return()
-		c.awaitJobsOn(home, time.Minute, "blog", "cache")
-		time.Sleep(2 * time.Minute)
-
-		home.Crash()
-		time.Sleep(time.Minute)
-		_, err := c.Up().RestartJob(t.Context(), "cache", api.RestartRequest{Task: "cache", Instances: []int{0}},
-			api.WriteMeta{Consent: api.Consent{Loss: []string{"cache"}}})
-		home.check(err)
-		c.awaitJobsOn(other, 10*time.Second, "cache")
-		c.awaitJobsOn(other, 5*time.Minute, "blog", "cache")
-	})
-}
-
-func TestGivingUpANodeEndsTheWaitForImageData(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c := runOnFirst(t, 3, map[string]string{"blog": ""})
-		home := c.Clients[0]
-		c.eligible(c.Clients[2], false)
-		home.writeUploads()
-		home.Crash()
-		time.Sleep(time.Minute)
-		_, err := c.Up().RemoveNode(t.Context(), home.Name, api.NodeRemoval{}, api.WriteMeta{})
-		home.check(err)
-		c.awaitJobsOn(c.Clients[1], 10*time.Second, "blog")
+		c.Clients[0].check(os.WriteFile(filepath.Join(dirs[0], "rows"), []byte("order"), 0o600))
+		c.refuses(dbProjectOf("two:1", `ephemeral_disk { destination = "/a" }`), "-accept-loss db-a_db")
+		c.deploys(dbProjectOf("two:1", `ephemeral_disk { destination = "/b" }`)) // It is empty.
 	})
 }

@@ -31,6 +31,20 @@ task "blog" {
 }
 `
 
+const replicasWithImageVolume = `
+job "twins" {
+  auto_volumes = true
+  task "twin" {
+    image = "with-volume:1"
+    args  = ["-listen", "none"]
+    count = 2
+    update { min_healthy_time = "0s" }
+  }
+}
+`
+
+const imageChosenOnNode = `task "late" { image = "${CUBE_JOB_NAME}:1" }`
+
 const readerBeforeWriter = `
 job "site" {
   task "reader" {
@@ -47,12 +61,13 @@ job "site" {
     args  = ["-listen", "none"]
     update { min_healthy_time = "0s" }
     volume "static" { destination = "/data" }
+    ephemeral_disk { destination = "/uploads" }
     depends_on "reader" {}
   }
 }
 `
 
-// TestImageVolume follows a file in an image's VOLUME through a crash, a restart, a refused update and its fix.
+// TestImageVolume checks what a program finds at its image's VOLUME, as scratch space and in each of two replicas.
 func TestImageVolume(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -70,7 +85,7 @@ func TestImageVolume(t *testing.T) {
 	}
 	put(dir+"/Dockerfile", imageWithVolume)
 	put(dir+"/seed/defaults", "from the image")
-	docker(t, "build", "-t", "with-volume:1", dir)
+	docker(t, "build", "-t", "with-volume:1", "-t", "late:1", dir)
 	file := func(more string) string { return write(t, "blog.hcl", fmt.Sprintf(taskWithImageVolume, more)) }
 	current := func() string { return f.agree("blog", 1, generous)[0].ID }
 	root := func() string {
@@ -88,38 +103,36 @@ func TestImageVolume(t *testing.T) {
 		}
 	}
 
-	f.does("task", "run", file(""))
+	const fix = `ephemeral_disk { destination = "/uploads" }`
+	f.says(1, fix, "task", "run", file(""))
+	f.does("task", "run", file(fix))
 	check("/data/defaults", "from the image")
-	f.does("task", "restart", "blog") // the image's own files are nothing to lose
+	check("/uploads/defaults", "from the image")
 
 	put(root()+"/uploads/photo", "a cat")
 	docker(t, "kill", current())
 	f.comesToSay(generous, "restarted", "task", "timeline", "blog")
 	check("/uploads/photo", "a cat")
-	f.does("task", "restart", "blog")
-	check("/uploads/photo", "a cat")
+	f.does("task", "stop", "blog")
 
-	const fix = `volume "files" { destination = "/uploads" }`
-	before, update := current(), file(`env = { A = "b" }`)
-	for _, args := range [][]string{{"task", "plan", update}, {"task", "run", update}, {"task", "stop", "blog"}} {
-		if f.says(1, fix, args...); current() != before {
-			t.Fatalf("%v replaced the instance", args)
-		}
+	f.does("task", "run", write(t, "twins.hcl", replicasWithImageVolume))
+	for _, c := range f.agree("twins", 2, generous) {
+		current = func() string { return c.ID }
+		check("/uploads/defaults", "from the image")
+		put(root()+"/uploads/defaults", "changed")
 	}
-	f.does("task", "restart", "-accept-loss", "blog", "blog")
-	put(root()+"/uploads/photo", "a dog")
+	f.does("task", "stop", "twins")
 
-	f.does("task", "run", file(fix))
-	check("/uploads/photo", "a dog")
+	f.does("task", "run", "-detach", write(t, "late.hcl", imageChosenOnNode))
+	f.comesToSay(generous, "has a VOLUME at /uploads", "task", "timeline", "late")
 
 	// A volume is filled even if a reader has mounted it first.
-	f.does("task", "stop", "blog")
 	f.does("volume", "create", "static")
 	f.does("task", "run", write(t, "site.hcl", readerBeforeWriter))
 	for _, c := range f.agree("site", 2, generous) {
 		docker(t, "cp", c.ID+":/data/defaults", dir)
 	}
-	waittest.Eventually(f.t, "no temporary containers", generous, func() error { // A periodic check may be using one.
+	waittest.Eventually(f.t, "no temporary containers", generous, func() error {
 		if all := docker(t, "ps", "-aq", "--filter", "label=cube.helper"); strings.TrimSpace(all) != "" {
 			return fmt.Errorf("left behind:\n%s", all)
 		}

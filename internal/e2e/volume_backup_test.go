@@ -268,6 +268,7 @@ func (f *backupFleet) sqliteFile(policy string) string {
   image = "cube/postgres:1"
   args  = ["python3", "-c", %q]
   kill_timeout = "1s"
+  ephemeral_disk { destination = "/var/lib/postgresql" }
   volume "lite" {
     destination = "/v"
     backup {

@@ -78,6 +78,7 @@ func Compose(p *Project, o Options) (*ComposeJob, error) {
 	c.draft.note("Generated from the Compose project " + p.Name + ".")
 	c.job = &node{key: "job", label: JobName(p.Name), isBlock: true}
 	c.job.attr("together", "true", 0)
+	c.job.attr("auto_volumes", "true", 0)
 	c.refuseKeys()
 	for _, name := range sortedKeys(p.Services) {
 		s := &service{compose: c, spec: p.Services[name], key: "services." + name}

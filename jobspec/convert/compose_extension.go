@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
+
+	"cube/api"
 )
 
 // extensionKey holds what a service can have in Cube, but not in Compose.
@@ -17,7 +19,7 @@ func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
 	settings, isMap := extension.(map[string]any)
 	if found && !isMap {
-		s.refuse(s.key+"."+extensionKey, "must be a map with routes or backups")
+		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups or scratch")
 	}
 	for _, name := range sortedKeys(settings) {
 		switch key := s.key + "." + extensionKey + "." + name; name {
@@ -31,8 +33,10 @@ func (s *service) writeExtension() {
 			}
 		case "backups":
 			s.readBackups(settings[name], key)
+		case "scratch":
+			s.writeScratch(settings[name], key)
 		default:
-			s.refuse(key, "unknown key: use routes or backups")
+			s.refuse(key, "unknown key: use routes, backups or scratch")
 		}
 	}
 }
@@ -61,6 +65,16 @@ func (s *service) writeRoute(route any, key string) {
 		s.refuse(key, "store the password with 'cube secret set NAME', and use password_secret: NAME")
 	}
 	s.copySettings(b, settings)
+}
+
+func (s *service) writeScratch(value any, key string) {
+	paths, isList := api.OptionStrings(value)
+	if !isList {
+		s.refuse(key, "must list paths in the container, as in [/var/cache]")
+	}
+	for _, p := range paths {
+		s.task.block("ephemeral_disk", "", 0).named(key).attr("destination", quote(path.Clean(p)), 0)
+	}
 }
 
 func (s *service) readBackups(value any, key string) {

@@ -38,7 +38,7 @@ func (c *compose) writeMounts() {
 		case m.Type == types.VolumeTypeBind:
 			s.writeHostPath(m)
 		case m.Type == types.VolumeTypeVolume:
-			s.writeDockerVolume(m)
+			s.writeDockerVolume(m, all)
 		case m.Type == types.VolumeTypeTmpfs:
 			s.writeTmpfs(m)
 		default:
@@ -178,13 +178,23 @@ func (s *service) writeTmpfs(m serviceMount) {
 	s.config().item("tmpfs", quote(strings.TrimSuffix(m.Target+":"+strings.Join(options, ","), ":")), 0)
 }
 
-func (s *service) writeDockerVolume(m serviceMount) {
+// perInstance reports whether m is an anonymous volume that gives each replica its own directory. One that another
+// service mounts too, or that has backups, has one set of files.
+func (m serviceMount) perInstance(all []serviceMount) bool {
+	_, backedUp := m.user.backups[m.Target]
+	lent := func(o serviceMount) bool { return o.owner == m.owner && o.user != o.owner && o.Target == m.Target }
+	return m.Source == "" && !backedUp && !slices.ContainsFunc(all, lent)
+}
+
+func (s *service) writeDockerVolume(m serviceMount, all []serviceMount) {
 	var source string
+	perInstance := m.perInstance(all)
 	switch v, key := s.project.Volumes[m.Source], "volumes."+m.Source; {
-	case m.Source == "" && m.owner.spec.GetScale() > 1:
-		s.refuse(s.key+".volumes", "replicas can't each have an anonymous volume: name %s, or use tmpfs", m.Target)
+	case m.Source == "" && !perInstance && m.owner.spec.GetScale() > 1:
+		s.refuse(s.key+".volumes", "replicas can't each have an anonymous volume that has backups or is in a volumes_from: name %s", m.Target)
 	case m.Source == "":
-		source = s.claim("volume", m.owner.task.label+m.Target, m.owner.spec.Name+":"+m.Target, s.key+".volumes")
+		name := api.VolumeNameAt(m.owner.task.label, m.Target)
+		source = s.claim("volume", name, m.owner.spec.Name+":"+m.Target, s.key+".volumes")
 	case cmp.Or(v.Driver, "local") != "local":
 		s.refuse(key+".driver", "volume plugins are not supported: mount the storage on the node, and use its path")
 	case len(v.DriverOpts) > 0:
@@ -195,6 +205,9 @@ func (s *service) writeDockerVolume(m serviceMount) {
 		s.out.External[source] = bool(v.External)
 	}
 	b := s.addVolume(m, source)
+	if perInstance {
+		b.attr("per_instance", "true", 0)
+	}
 	if m.Volume != nil {
 		s.set(b, "subpath", quote(m.Volume.Subpath), "volumes")
 		if m.Volume.NoCopy {
@@ -232,7 +245,7 @@ func (c *compose) writeAccessModes() {
 	}
 	for _, source := range sortedKeys(blocks) {
 		for _, b := range blocks[source] {
-			if writers[source] > 1 {
+			if writers[source] > 1 && b.find("per_instance") == nil {
 				b.attr("access", quote(api.AccessMultiWriter), 0)
 			}
 		}

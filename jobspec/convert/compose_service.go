@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -175,8 +176,10 @@ func Idle(s types.ServiceConfig, image string) types.ServiceConfig {
 	idle.Entrypoint = []string{"/the profile of this service is off: start it with cube run -profile"}
 	idle.NetworkMode = "none"
 	idle.SetScale(0)
-	if settings, _ := s.Extensions[extensionKey].(map[string]any); settings["backups"] != nil {
-		idle.Extensions = types.Extensions{extensionKey: map[string]any{"backups": settings["backups"]}}
+	if settings, ok := s.Extensions[extensionKey].(map[string]any); ok {
+		settings = maps.Clone(settings)
+		delete(settings, "routes")
+		idle.Extensions = types.Extensions{extensionKey: settings}
 	}
 	return idle
 }

@@ -119,6 +119,7 @@ func writeVolumes(task *node, paths []string) {
 	names := nameSet{}
 	for _, dir := range slices.Compact(paths) {
 		if dir == "/tmp" || dir == "/run" { // These hold no data, and a volume would tie the task to one node.
+			task.block("ephemeral_disk", "", 1).attr("destination", quote(dir), 1)
 			continue
 		}
 		volume := task.block("volume", names.unique(dnsLabel(path.Base(dir), "data")), 1)

@@ -81,7 +81,7 @@ func TestDockerfileOfDjango(t *testing.T) {
 	task, build := j.Tasks[0], j.Builds()[0]
 	if task.Env["KEY"] != "hush" || task.Env["SHOP_HOSTS"] != "shop.localhost localhost" || len(task.Volumes) != 2 ||
 		len(task.Checks) != 2 || !build.SSH || build.Secrets[0].Env != "pip_token" ||
-		strings.Contains(j.Source.HCL, "hush") {
+		strings.Contains(j.Source.HCL, "hush") || len(task.Undeclared([]string{"/app/data", "/tmp", "/data"})) > 0 {
 		t.Errorf("got %+v from\n%s", task, j.Source.HCL)
 	}
 }

@@ -116,7 +116,7 @@ func (p *planning) submit(j *api.Job) api.JobForecast {
 			f.Version, f.Changed = old.Version, false
 			return f
 		}
-		dependents := model.DependentRestarts(old, &assumed, p.State.JobRows(j.Name))
+		dependents := model.DependentRestarts(old, &assumed)
 		assumed.Restarted = old.Restarted.Pending(func(api.Renewal) bool { return true }).
 			With(dependents...).With(reruns...)
 	}

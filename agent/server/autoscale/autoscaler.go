@@ -174,13 +174,6 @@ func (t *autoscaledTask) takeSample(s *fsm.Snapshot, usage map[string]api.Usage)
 // decide records the decision for a task and commits the new count, if there is one.
 func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 	count, why := decideCount(t.scaleInput)
-	if count < t.count {
-		if slot, ok := lastPinned(a.Machine.Snapshot(), name, count, t.count); ok {
-			count = int(slot) + 1
-			why = reason.Join(why, reason.About.New(reason.FromText(api.InstanceName(name.job, name.task, slot)),
-				reason.ImageData.New()))
-		}
-	}
 	t.decision = reason.CountKept.New(t.count, why)
 	// Measuring takes time. If a user has changed the job since then, the user's change takes precedence.
 	current := a.Machine.Snapshot().Job(name.job)
@@ -202,17 +195,6 @@ func (a *Autoscaler) decide(name taskName, t *autoscaledTask) error {
 			"reason", wording.Reason(why))
 	}
 	return err
-}
-
-// lastPinned returns the highest slot in [from, to) whose instance may have data in its image's VOLUME.
-func lastPinned(s *fsm.Snapshot, name taskName, from, to int) (slot uint32, ok bool) {
-	for row := range s.JobRows(name.job) {
-		kept := row.Desired == api.DesiredRun && row.Phase != api.PhaseLost
-		if row.Task == name.task && int(row.Slot) >= from && int(row.Slot) < to && kept && row.ImageVolumes.Pins() {
-			slot, ok = row.Slot, true
-		}
-	}
-	return slot, ok
 }
 
 // sameIn reports whether the task is unchanged in j since it was measured. Comparing versions isn't enough, because a

@@ -184,17 +184,3 @@ func TestDecisionDoesNotApplyToRecreatedJob(t *testing.T) {
 		}
 	}
 }
-
-func TestScalingDownStopsAtImageData(t *testing.T) {
-	withAutoscaler(t, constantLoad(1), func(r *autoscaleRig) {
-		r.wait(time.Minute)
-		for row := range r.Machine.Snapshot().JobRows("web") {
-			if row.Slot == 2 {
-				r.Apply(&fsm.UpdateStatuses{Reports: []fsm.NodeReport{{Node: row.Node,
-					Statuses: []model.AllocationStatus{{ID: row.ID, Seq: row.Seq + 1, Phase: row.Phase,
-						Health: row.Health, ImageVolumes: model.ImageVolumesWritten}}}}})
-			}
-		}
-		r.wantCounts(time.Hour, 3)
-	})
-}

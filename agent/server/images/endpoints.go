@@ -165,7 +165,7 @@ func (s *Service) commit(ctx context.Context, p api.ImagePush, w api.WriteMeta) 
 	if missing, err := s.blobs.Lease(set); err != nil || len(missing) > 0 {
 		return nil, api.Errorf(api.CodeConflict, "some of the image's layers have not been uploaded: push again")
 	}
-	architecture, err := s.checkImageConfig(p)
+	config, err := s.checkImageConfig(p)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +174,8 @@ func (s *Service) commit(ctx context.Context, p api.ImagePush, w api.WriteMeta) 
 	}
 	ref := api.ImageRef{Name: p.Name, Tag: p.Tag}
 	w = auditlog.About(w, ref.String(), auditlog.Fields("namespace", p.Namespace, "digest", p.Digest()))
-	put := &fsm.PutImage{ImagePush: p, Architecture: architecture, Since: since}
+	put := &fsm.PutImage{ImagePush: p, Architecture: config.Architecture, Since: since,
+		Volumes: api.ImageVolumePaths(config.Config.Volumes)}
 	if _, err := s.replica.Apply(put, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
@@ -204,26 +205,26 @@ func (s *Service) DeleteImage(ctx context.Context, r api.ImageRemoval, w api.Wri
 }
 
 // checkImageConfig verifies that the manifest lists exactly the layers in the image's configuration, and returns the
-// image's architecture. Nodes reuse the layers that their container engine already has. Without this check, an image
+// configuration. Nodes reuse the layers that their container engine already has. Without this check, an image
 // could include another namespace's layer just by naming its digest.
-func (s *Service) checkImageConfig(p api.ImagePush) (architecture string, err error) {
+func (s *Service) checkImageConfig(p api.ImagePush) (*ociarchive.Config, error) {
 	file, err := s.blobs.OpenBlob(imagestore.Key{Namespace: p.Namespace, Digest: p.Digest()})
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer file.Close()
 	text, err := io.ReadAll(file)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	config, err := ociarchive.ParseConfig(text)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if !slices.EqualFunc(p.Layers, config.RootFS.Layers, func(b api.Blob, d string) bool { return b.Digest == d }) {
-		return "", api.Errorf(api.CodeInvalid, "the list of layers does not match the image's configuration")
+		return nil, api.Errorf(api.CodeInvalid, "the list of layers does not match the image's configuration")
 	}
-	return config.Architecture, nil
+	return config, nil
 }
 
 // recordRefusal makes a lack of room a problem of the cluster. The error itself may only reach a pipeline's log.

@@ -74,8 +74,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 // such as an old and vulnerable one, so a server's own node comes first. Those that run the job are next.
 func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) (nodes []*api.Node) {
 	add := func(n *api.Node) {
-		if s.dispatcher.Reaches(n) && n.Drivers[q.Driver].Healthy && !slices.Contains(nodes, n) &&
-			n.Access.AllowsImage(api.RootNamespaceOf(q.Job), q.NoHost, q.Image) {
+		if s.mayAsk(n, q) && !slices.Contains(nodes, n) {
 			nodes = append(nodes, n)
 		}
 	}
@@ -99,6 +98,11 @@ func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) (nodes []
 		add(n)
 	}
 	return nodes
+}
+
+func (s *Service) mayAsk(n *api.Node, q model.TagQuery) bool {
+	return s.dispatcher.Reaches(n) && n.Drivers[q.Driver].Healthy &&
+		n.Access.AllowsImage(api.RootNamespaceOf(q.Job), q.NoHost, q.Image)
 }
 
 // lacksSession reports whether no node can be asked about a tag, although one might be able to answer.

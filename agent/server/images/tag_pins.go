@@ -127,10 +127,12 @@ func tagsOf(snapshot *fsm.Snapshot, jobs []*api.Job) (tags [][]*tagUse) {
 // readHistory looks back to the last stable version, so that correcting a mistyped tag doesn't upgrade a database.
 func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	u.hasData = u.task.KeepsData()
+	if current := snapshot.Job(u.job.Name); u.job.AutoVolumes && current != nil && current.Task(u.task.Name) != nil {
+		u.hasData = u.hasData || current.Task(u.task.Name).KeepsData() // SettleVolumes has yet to add them.
+	}
 	ran := false
 	for row := range snapshot.JobRows(u.job.Name) {
 		ran = ran || (row.Task == u.task.Name && row.Phase == api.PhaseRunning)
-		u.hasData = u.hasData || (row.Task == u.task.Name && row.Live() && row.ImageVolumes.Pins())
 	}
 	for i, v := range snapshot.Versions(u.job.Name) {
 		var user *api.Task
@@ -163,9 +165,11 @@ func pinIn(v *api.Job, task, tag string) (*api.Task, string) {
 	return nil, ""
 }
 
-// sameInstance compares a stored task with a submitted one, which lacks digests, encryption and versions of secrets.
+// sameInstance compares a stored task with a submitted one, which lacks digests, encryption, versions of secrets and
+// the volumes of Job.AutoVolumes.
 func sameInstance(v *api.Job, stored, submitted *api.Task) bool {
 	plain := func(t api.Task) *api.Task {
+		t.Volumes = slices.DeleteFunc(slices.Clone(t.Volumes), func(r api.VolumeRequest) bool { return r.PerInstance })
 		t.Parts = slices.Clone(t.Parts)
 		for _, image := range t.ImageNames() {
 			if tag, _ := api.SplitPin(*image); tag != "" {

@@ -7,9 +7,7 @@ import (
 
 	"cube/agent/server/view"
 	"cube/api"
-	"cube/api/wording"
 	"cube/fsm"
-	"cube/internal/lib/model"
 )
 
 // volumeProblems returns the worst problems with a job's volumes and their backups. A run of a periodic job has none,
@@ -39,23 +37,8 @@ func (s *Service) volumeProblems(ctx context.Context, snapshot *fsm.Snapshot, j 
 
 func (s *Service) worstDataProblem(ctx context.Context, snapshot *fsm.Snapshot, j *api.Job) *api.Problem {
 	all := s.volumeProblems(ctx, snapshot, j)
-	// A list can't afford to read every instance. It is the owners of a volume who believe that their data is safe.
-	if slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return len(t.Volumes) > 0 }) {
-		all = withImageDataProblem(all, snapshot, j.Name)
-	}
 	if len(all) > 0 {
 		return &all[0]
 	}
 	return nil
-}
-
-// withImageDataProblem adds a problem if an instance has written to a VOLUME of its image, which no backup covers.
-// That usually means that a database's volume is missing, or mounted in the wrong place.
-func withImageDataProblem(problems []api.Problem, snapshot *fsm.Snapshot, job string) []api.Problem {
-	for row := range snapshot.JobRows(job) {
-		if row.ImageVolumes == model.ImageVolumesWritten && row.Wanted() && len(problems) < api.MaxProblems {
-			return append(problems, wording.ImageDataProblem(job, api.InstanceName(job, row.Task, row.Slot)))
-		}
-	}
-	return problems
 }

@@ -45,7 +45,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		return nil, err
 	}
 	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForSubmit)
+	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForSubmit)
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +112,12 @@ func (s *Service) RestartJob(ctx context.Context, name string, r api.RestartRequ
 	if err := access.CheckJobTokens(api.PermissionsFrom(ctx), s.replica.Snapshot(), name); err != nil {
 		return nil, err
 	}
-	keep := s.volumes.KeptByRestart(ctx, name, r, w.Consent)
-	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r, KeepData: keep}, w)
+	if j := s.replica.Snapshot().Job(name); j != nil {
+		if err := s.images.CheckVolumes(ctx, j, r.Task); err != nil {
+			return nil, err
+		}
+	}
+	return s.replica.WriteJobs(&fsm.RestartJob{Name: name, RestartRequest: r}, w)
 }
 
 // ListJobs implements api.Jobs.
@@ -179,7 +183,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 			status.Autoscaling = s.autoscale.AutoscaleStatus(job)
 			status.LostSecrets = s.secrets.LostSecrets(snapshot, job)
 			status.Refusals = s.refusals.Explainer(ctx, snapshot).All(job)
-			status.DataProblems = withImageDataProblem(s.volumeProblems(ctx, snapshot, job), snapshot, name)
+			status.DataProblems = s.volumeProblems(ctx, snapshot, job)
 			status.Launches = periodic.Status(snapshot, job, s.replica.Time())
 			status.Readiness = readiness.Judge(status, s.readinessFacts(snapshot, job))
 			return status, nil

@@ -221,7 +221,7 @@ func (in *inspector) unplaced(j *api.Job) *api.Explanation {
 		return nil
 	}
 	at := slices.IndexFunc(e.Explanations, func(x api.Explanation) bool {
-		return x.NoNodeFits() || x.GaveUp || reason.Has(x.Note, reason.NoNodes, reason.AwaitsDataNode)
+		return x.NoNodeFits() || x.GaveUp || reason.Has(x.Note, reason.NoNodes)
 	})
 	if at < 0 && in.now.Sub(e.At) >= normalWait {
 		at = slices.IndexFunc(e.Explanations, func(x api.Explanation) bool { return x.Note != "" })

@@ -91,7 +91,7 @@ func forecastReleases(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job) 
 func singleWriterNote(t *api.Task) (note api.Reason) {
 	for _, v := range t.Mounts() {
 		switch {
-		case v.Access != api.AccessSingleWriter:
+		case !v.OneWriter():
 		case slices.Contains(t.Release.Volumes, v.Name):
 			return reason.ReleaseWillStop.New(v.Name)
 		case note == "":

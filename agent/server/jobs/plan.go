@@ -27,7 +27,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	}
 	jobs := p.jobs
 	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.images.PinTags(ctx, jobs, sub.Pull, images.ForPlan)
+	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForPlan)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 			}
 			steps[i].Run = p.jobs
 			limitMemory(s.replica.Snapshot(), steps[i].Run)
-			if _, err = s.images.PinTags(ctx, steps[i].Run, api.PullNone, images.ForSimulate); err != nil {
+			if _, err = s.resolveImages(ctx, p, api.PullNone, images.ForSimulate); err != nil {
 				return nil, meta, err
 			}
 		}

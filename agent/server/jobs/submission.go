@@ -104,6 +104,7 @@ type parsed struct {
 	warnings       []api.Problem
 	previewChanges []string
 	orphans        []string
+	built          []api.BuiltImage // including those that are promoted
 }
 
 // parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
@@ -144,7 +145,7 @@ func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p ima
 	if err := checkRenamed(snapshot, jobs, out.orphans); err != nil {
 		return out, err
 	}
-	if out.warnings, err = s.pinImages(ctx, sub, jobs, p); err != nil || (sub.OnlySeeds && p == images.ForSimulate) {
+	if err := s.pinImages(ctx, sub, &out, p); err != nil || (sub.OnlySeeds && p == images.ForSimulate) {
 		return out, err
 	}
 	out.warnings = append(out.warnings, preview.Warnings...)
@@ -176,21 +177,38 @@ func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 	return nil
 }
 
-// pinImages gives the jobs their images from the cluster's store, and those that are promoted. It returns warnings.
-func (s *Service) pinImages(ctx context.Context, sub api.Submission, jobs []*api.Job,
-	p images.Purpose) ([]api.Problem, error) {
-	promoted, err := promotion.Apply(ctx, s.replica.Snapshot(), sub, jobs)
+// pinImages gives the jobs their images from the cluster's store, and those that are promoted.
+func (s *Service) pinImages(ctx context.Context, sub api.Submission, out *parsed, p images.Purpose) error {
+	promoted, err := promotion.Apply(ctx, s.replica.Snapshot(), sub, out.jobs)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if p == images.ForSubmit {
 		err = promoted.Copy(ctx, s.images)
 	}
-	built := append(promoted.Built, sub.Built...)
-	for i := 0; err == nil && i < len(jobs); i++ {
-		err = images.Pin(s.replica.Snapshot(), jobs[i], built, p)
+	out.warnings = promoted.Warnings
+	out.built = append(promoted.Built, sub.Built...)
+	for i := 0; err == nil && i < len(out.jobs); i++ {
+		err = images.Pin(s.replica.Snapshot(), out.jobs[i], out.built, p)
 	}
-	return promoted.Warnings, err
+	return err
+}
+
+// resolveImages pins the tags of a submission, and settles the VOLUMEs of the images that they stand for.
+func (s *Service) resolveImages(ctx context.Context, sub parsed, pull api.PullPolicy,
+	p images.Purpose) (images.TagPins, error) {
+	pins, err := s.images.PinTags(ctx, sub.jobs, pull, p)
+	if err != nil {
+		return pins, err
+	}
+	warnings, err := s.images.SettleVolumes(ctx, sub.jobs, sub.built, p)
+	pins.Warnings = append(pins.Warnings, warnings...)
+	for i := 0; err == nil && i < len(sub.jobs); i++ {
+		if sub.jobs[i].AutoVolumes {
+			err = volumes.CheckNotAdopted(s.replica.Snapshot(), sub.jobs[i])
+		}
+	}
+	return pins, err
 }
 
 // authorizePriority prevents jobs in one namespace from preempting or overtaking normal-priority jobs in another. An

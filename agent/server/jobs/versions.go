@@ -137,6 +137,9 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {
 			return nil, err
 		}
+		if err := s.images.CheckVolumes(ctx, target, ""); err != nil {
+			return nil, err
+		}
 		if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, target); err != nil {
 			return nil, err
 		}

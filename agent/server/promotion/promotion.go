@@ -180,8 +180,10 @@ func (p *Promotion) promoteImage(j *api.Job, t *api.Task, source *api.Job, image
 // keepsPin follows the rule for moved tags: a database is only upgraded, or downgraded, when the user asks for it.
 func (p *Promotion) keepsPin(j *api.Job, t *api.Task, name, digest string) bool {
 	current := p.snapshot.Job(j.Name)
-	if current == nil || current.Task(t.Name) == nil || !t.KeepsData() || t.Pull == api.PullAlways ||
-		p.pull == api.PullAll {
+	if current == nil || current.Task(t.Name) == nil || t.Pull == api.PullAlways || p.pull == api.PullAll {
+		return false
+	}
+	if hasData := t.KeepsData() || (j.AutoVolumes && current.Task(t.Name).KeepsData()); !hasData {
 		return false
 	}
 	return slices.ContainsFunc(current.Task(t.Name).ImageNames(), func(image *string) bool {
@@ -197,6 +199,7 @@ func (p *Promotion) take(j, source *api.Job, ref api.ImageRef, built api.BuiltIm
 		return fmt.Errorf("image %s no longer exists: run the job there again", api.ShortDigest(ref.Digest))
 	}
 	built.Digest, built.Architecture = image.Digest(), image.Architecture
+	built.Volumes = image.Volumes
 	p.Built = append(p.Built, built)
 	p.copies = append(p.copies, imageCopy{image.Namespace, api.ImagePush{Namespace: j.RootNamespace(),
 		Name: cmp.Or(ref.Name, image.Name), Tag: ref.Tag, ImageManifest: image.ImageManifest}})

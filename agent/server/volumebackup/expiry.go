@@ -141,7 +141,7 @@ func retained(backups []*manifest, keep int, now time.Time) []*manifest {
 	kept := []*manifest{backups[0]}
 	// A job with a dump gets a backup of its files when it stops. Their sizes can't be compared.
 	for _, dump := range []bool{false, true} {
-		good := where(backups, func(m *manifest) bool { return m.Missed == "" && m.Dump == dump })
+		good := where(backups, func(m *manifest) bool { return m.Dump == dump })
 		kept = append(kept, beforeShrinking(good, keep)...)
 		kept = append(kept, good[:min(keep, len(good))]...)
 	}

@@ -210,10 +210,6 @@ func (f found) checkLatest(backups []*manifest) error {
 			return f.severalInstances(newest, m)
 		}
 	}
-	if newest.Missed != "" {
-		return api.Errorf(api.CodeAmbiguous,
-			"the latest backup %s lacks the data in %s, so give an ID instead of latest", newest, newest.Missed)
-	}
 	intact := where(backups, func(m *manifest) bool { return !m.Damaged && !m.Earlier && m.To != newest.To })
 	if newest.Damaged && len(intact) > 0 {
 		return api.Errorf(api.CodeAmbiguous, "the latest backup %s may be damaged, so give an ID: %s has %s", newest,

@@ -90,7 +90,7 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 // beginBase notes where the log is before a backup. The result makes the finished backup a base, or sets r.logError.
 // The backup is good either way.
 func (r *run) beginBase(ctx context.Context, from *source) (finish func(*manifest)) {
-	if from.policy.Continuous == "" || !from.active || from.lent || from.missed != "" {
+	if from.policy.Continuous == "" || !from.active || from.lent {
 		return func(*manifest) {}
 	}
 	before, err := r.logPosition(ctx)

@@ -130,9 +130,6 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	if err != nil {
 		return nil, r.blocked(failure("node %s is not connected", node.Name))
 	}
-	if from.missed, err = r.findMissed(ctx, from, worker.ImageData); err != nil {
-		return nil, r.blocked(err)
-	}
 	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
 	if from.stopped(state) && (m != nil || from.empty(s.replica.Snapshot())) {
 		r.lastFor = r.status.Stopped
@@ -191,11 +188,11 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// last returns the latest good backup of the volume's present data, or an empty manifest.
+// last returns the latest backup of the volume's present data, or an empty manifest.
 func (r *run) last() *manifest {
 	for _, m := range r.backups {
 		present := !m.Foreign && m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore
-		if m.Missed == "" && (present || m.ID == r.volume.RestoredFrom) {
+		if present || m.ID == r.volume.RestoredFrom {
 			return m
 		}
 	}
@@ -306,9 +303,6 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 	m := r.newManifest(repo, from, node)
 	content, err := r.copy(ctx, m, from, call, progress)
 	if err != nil {
-		if m.Missed != "" { // That may be why the volume is empty.
-			err = fmt.Errorf("%w. Also, %w", errMissed(m), err)
-		}
 		return nil, r.failed(r.undo(ctx, repo, before, err))
 	}
 	// A write that fails may have arrived, so from here on the data stays.
@@ -316,10 +310,6 @@ func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nod
 		return nil, r.failed(err)
 	}
 	r.backups = slices.Insert(r.backups, 0, m)
-	if m.Missed != "" { // It is better than nothing, so it stays until it expires.
-		_ = r.deleteExpired(ctx, repo) // The next good backup reports a failure.
-		return m, r.failed(errMissed(m))
-	}
 	r.setLast(m)
 	r.status.Failures, r.status.Error = 0, ""
 	r.status.Damage = ""
@@ -365,7 +355,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	v := node.Volume(from.Volume)
 	m := &manifest{
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
-			Time: r.now().UTC(), Dump: from.dump(), Missed: from.missed,
+			Time: r.now().UTC(), Dump: from.dump(),
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter,
 			Namespaces: api.NamespaceList{from.job.Namespace()}},

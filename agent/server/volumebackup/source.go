@@ -20,7 +20,6 @@ type source struct {
 	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
 	active bool                // the job may still change the data
 	lent   bool                // the job has stopped, but another one may change the data; implies active
-	missed string              // see api.VolumeBackup.Missed; set when a backup starts
 }
 
 func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }

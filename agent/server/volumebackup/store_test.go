@@ -17,7 +17,6 @@ import (
 	"cube/agent/server/backup"
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
 	"cube/internal/lib/stall"
@@ -246,16 +245,6 @@ func TestOnlyUnscheduledBackupsAreLimited(t *testing.T) {
 	equal(t, "before the expiry", len(retained(r.backups, 1, r.now().Add(3*time.Hour))), len(r.backups))
 	equal(t, "after it", len(retained(r.backups, 5, r.now().Add(4*time.Hour))), 5)
 	equal(t, "the longest", lifetime(api.VolumeBackupPolicy{Every: 8760 * time.Hour, Keep: 1000}), maxLifetime)
-}
-
-func TestMissedPath(t *testing.T) {
-	task := &api.Task{Volumes: []api.VolumeRequest{{Source: "data", Destination: "/var/log/app/"}}}
-	for d, want := range map[model.ImageData]bool{
-		{Path: "/var/log/app/data"}: true, {Path: "/var/lib/mysql"}: true, {Path: "/var/log/app/tmp"}: false,
-		{Path: "/tmp"}: false, {Path: "/var/cache/nginx"}: false, {Path: "/data", Part: "proxy"}: false,
-	} {
-		equal(t, d.Path, missedPath(task, "data", []model.ImageData{d}) != "", want)
-	}
 }
 
 // trickle delivers a byte a minute.

@@ -14,6 +14,7 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/address"
+	"cube/internal/lib/model"
 )
 
 // probeTimeout is how long a machine has to answer a connection attempt. It allows for two lost packets.
@@ -25,7 +26,7 @@ func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (l
 		return nil
 	}
 	snapshot := s.replica.Snapshot()
-	suspected := append(s.confirmImageData(ctx, snapshot, r), otherLosses(r)...)
+	suspected := slices.Clone(r.Losses)
 	disproved := make([]bool, len(suspected))
 	var probes sync.WaitGroup // Each machine that is off takes probeTimeout.
 	for i := range suspected {
@@ -36,7 +37,9 @@ func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (l
 		case api.LossSecondWriter:
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
 		case api.LossUnmounted, api.LossRemounted, api.LossSubpath:
-			probes.Go(func() { disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) })
+			probes.Go(func() {
+				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.unused(ctx, snapshot, &l.Data)
+			})
 		}
 	}
 	probes.Wait()
@@ -48,8 +51,19 @@ func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (l
 	return losses
 }
 
-func otherLosses(r *fsm.Refusal) []api.Loss {
-	return slices.DeleteFunc(slices.Clone(r.Losses), func(l api.Loss) bool { return l.Kind == api.LossImageData })
+// unused reports whether a volume with PerInstance is empty right now. Many programs never write to their VOLUME.
+func (s *Service) unused(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
+	n, j := snapshot.Node(d.NodeID), snapshot.Job(d.Job)
+	perInstance := func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
+			return r.Source == d.Volume && r.PerInstance && r.Backup == nil
+		})
+	}
+	if n == nil || j == nil || !slices.ContainsFunc(j.Tasks, perInstance) {
+		return false
+	}
+	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{})
+	return err == nil && a.Empty
 }
 
 // mayStillWrite judges an api.LossSecondWriter. If the machine is evidently on, it changes l to say so.

@@ -89,6 +89,8 @@ func (v namer) claimOwn(names map[string]string) error {
 			switch {
 			case (r.Seed != nil || r.Subpath != "") && v.onHost(r.Source):
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have a seed or a subpath", v.job.Name, r.Source)
+			case r.PerInstance && v.onHost(r.Source):
+				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have per_instance", v.job.Name, r.Source)
 			case r.Seed != nil && !own:
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s belongs to another job, so it can't have a seed",
 					v.job.Name, r.Source)

@@ -10,7 +10,6 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/members"
 	"cube/agent/server/replica"
-	"cube/agent/server/scheduling"
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
@@ -22,16 +21,14 @@ type Service struct {
 	roster     *members.Roster
 	audit      *audit.Service
 	dispatcher *dispatcher.Service
-	scheduling *scheduling.Service
 	dial       func(ctx context.Context, address string) (net.Conn, error)
 	uploads    uploads
 }
 
 // New returns the service.
 func New(r *replica.Replica, roster *members.Roster, audit *audit.Service, dispatcher *dispatcher.Service,
-	scheduling *scheduling.Service, dial func(context.Context, string) (net.Conn, error)) *Service {
-	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
-		dial: dial}
+	dial func(context.Context, string) (net.Conn, error)) *Service {
+	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, dial: dial}
 }
 
 // BackupSender is the source of the moves that restore a backup.

@@ -34,15 +34,9 @@ func (d *Driver) DataDir(ctx context.Context) (string, error) {
 
 // DiskUse implements driver.DiskUser.
 func (d *Driver) DiskUse(ctx context.Context) (driver.DiskUse, error) {
-	use := driver.DiskUse{Layers: map[api.ID]int64{}, ImageVolumes: map[api.ID][]string{}}
-	volumes, err := d.imageVolumes(ctx)
-	if err != nil {
+	use := driver.DiskUse{Layers: map[api.ID]int64{}}
+	if err := d.negotiate(ctx); err != nil {
 		return use, err
-	}
-	for owner, list := range volumes {
-		for _, v := range list {
-			use.ImageVolumes[owner] = append(use.ImageVolumes[owner], v.Mountpoint)
-		}
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 	"github.com/hashicorp/go-hclog"
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/singleflight"
 
 	"cube/api"
 	"cube/client/driver"
@@ -56,8 +57,9 @@ type Driver struct {
 	archive *transcript.Archive
 	log     hclog.Logger
 	locks   driver.Locks
-	loads   driver.Locks // by image name
-	fills   driver.Locks // by volume path
+	loads   driver.Locks       // by image name
+	fills   driver.Locks       // by volume path
+	pulls   singleflight.Group // see pullAhead
 	links   imageLinks
 	pulled  *pulledImages
 	alias   loopbackAlias
@@ -133,6 +135,7 @@ func (d *Driver) Close() error {
 	giveUp := time.AfterFunc(callTimeout, d.abandon) // The next agent finds what is left.
 	d.work.Wait()
 	giveUp.Stop()
+	defer d.abandon() // ends pullAhead
 	d.releaseNetworks()
 	if d.negotiated.Load() {
 		d.removeUnusedNetworks(context.Background())

@@ -40,11 +40,6 @@ func (d *Driver) withHelper(ctx context.Context, image string, mounts []mount.Mo
 // helperPath returns a mount point at which no image can have put a link.
 func helperPath() string { return "/cube-" + rand.Text() }
 
-func readVolume(name, at string) mount.Mount {
-	return mount.Mount{Type: mount.TypeVolume, Source: name, Target: at, ReadOnly: true,
-		VolumeOptions: &mount.VolumeOptions{NoCopy: true}}
-}
-
 // openDir returns a tar archive of a container's directory, and the name under which the archive holds it. The archive
 // is nil if there is no such directory.
 func (d *Driver) openDir(ctx context.Context, id, dir string) (archive io.ReadCloser, name string, err error) {
@@ -66,7 +61,7 @@ func (d *Driver) openDir(ctx context.Context, id, dir string) (archive io.ReadCl
 	return archive, path.Base(dir), nil
 }
 
-// removeOldHelpers removes the helpers that a crash has left behind, which would keep their volumes in use.
+// removeOldHelpers removes the helpers that a crash has left behind, which would keep their images in use.
 func (d *Driver) removeOldHelpers(ctx context.Context) error {
 	call, cancel := d.withTimeout(ctx)
 	defer cancel()

@@ -19,8 +19,7 @@ import (
 //   - STOPSIGNAL applies unless the task sets kill_signal.
 //   - HEALTHCHECK is disabled. The task's check blocks decide whether an instance is healthy, and a second health
 //     check would only start more processes. Cube runs the command itself if the task has an image check.
-//   - VOLUME creates an anonymous volume, which is deleted together with the container. Data that has to survive
-//     belongs in one of the task's volumes.
+//   - VOLUME must be declared by the task; see checkImageVolumes.
 
 // noHealthCheck disables the image's HEALTHCHECK.
 func noHealthCheck() *container.HealthConfig { return &container.HealthConfig{Test: []string{"NONE"}} }

@@ -28,9 +28,7 @@ var errStalled = errors.New("no progress")
 func (d *Driver) ensureImages(ctx context.Context, c *driver.Config, progress driver.Progress) error {
 	for _, use := range c.Images {
 		if use.Part == "" && use.Name == use.Written {
-			// Skip this image, since it is pulled on demand when the container is created. This usually saves a
-			// request.
-			continue
+			continue // checkImageVolumes pulls it.
 		}
 		i, err := d.inspectImage(ctx, use.Name)
 		if isNotFound(err) || errdefs.IsInvalidArgument(err) {

@@ -121,6 +121,10 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 
 func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options, e *endpoint, progress driver.Progress,
 ) startResult {
+	c, err := d.checkImageVolumes(ctx, c, progress)
+	if err != nil {
+		return startResult{err: err}
+	}
 	unlockVolumes, err := d.fillVolumes(ctx, c, progress)
 	if err != nil {
 		return startResult{err: err}
@@ -128,13 +132,16 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	c, unpin, err := d.pinSubpaths(c)
 	defer unpin()
 	if err == nil {
+		err = d.fillInstanceDirs(ctx, c, progress)
+	}
+	if err == nil {
 		err = makeMountPoints(c.Volumes)
 	}
 	if err != nil {
 		unlockVolumes()
 		return startFailed(true, err)
 	}
-	r := d.create(ctx, c, o, e, progress)
+	r := d.create(ctx, c, o, e)
 	unlockVolumes()
 	if r.err != nil || !r.fresh {
 		return r
@@ -203,10 +210,8 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 const maxCreateAttempts = 3
 
 // create creates the container or adopts an existing one.
-func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *endpoint, progress driver.Progress,
-) startResult {
+func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *endpoint) startResult {
 	name := d.name(c.Key)
-	pulled := o.forcePull
 	for range maxCreateAttempts {
 		if err := c.Turn().Take(ctx); err != nil {
 			return startResult{err: fmt.Errorf("failed to create container: %w", err)}
@@ -217,18 +222,12 @@ func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *en
 			return startResult{id: created, fresh: true}
 		case hasText(err, "does not exist: "+resolvConfOf(c)): // The agent or the engine has its own file system.
 			d.names.noMount.Store(true)
-		case isNotFound(err) && !pulled: // a 404 here can only mean that the image is missing
-			pulled = true
-			if err := d.pullImage(ctx, c, c.Image, progress); err != nil {
-				return startResult{err: err}
-			}
 		case errdefs.IsConflict(err):
 			if r, done := d.adopt(ctx, c, name); done {
 				return r
 			}
 		default:
-			permanent := errdefs.IsInvalidArgument(err) || isNotFound(err)
-			return startFailed(permanent,
+			return startFailed(errdefs.IsInvalidArgument(err),
 				fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.errorText(err)))
 		}
 	}
@@ -251,11 +250,6 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
 	}
-	kept, err := d.imageVolumeMounts(ctx, c, o)
-	if err != nil {
-		return "", err
-	}
-	host.Mounts = append(host.Mounts, kept...) // after the check, which only allows the instance's directories
 	config := d.containerConfig(c, o)
 	configureConsole(config, host, c.Console)
 	var endpoints *network.NetworkingConfig

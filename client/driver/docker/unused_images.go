@@ -79,6 +79,9 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
+	if err := d.removeOldHelpers(ctx); err != nil {
+		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
+	}
 	images, err := d.listImages(ctx)
 	if err != nil {
 		return nil, err

@@ -20,17 +20,10 @@ import (
 )
 
 // fillVolumes gives each of the container's new volumes the files, owner and mode that the image has at its
-// destination. If an earlier instance left an image volume at that path, the volume gets that data instead.
+// destination.
 //
 // The caller must call unlock once the container exists. From then on, other starts see that the volumes are mounted.
 func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Progress) (unlock func(), err error) {
-	if slices.ContainsFunc(c.Volumes, isNew) { // Otherwise, the image is pulled when the container is created.
-		if _, err := d.inspectImage(ctx, c.Image); isNotFound(err) {
-			if err := d.pullImage(ctx, c, c.Image, p); err != nil {
-				return nil, err
-			}
-		}
-	}
 	var held []func()
 	unlock = func() {
 		for _, release := range held {
@@ -65,7 +58,7 @@ func (d *Driver) fillVolumes(ctx context.Context, c *driver.Config, p driver.Pro
 
 // isNew reports whether Cube created the volume and it is still as it was then: empty and open to everybody.
 func isNew(v driver.Volume) bool {
-	if v.Source == "" || v.Configured {
+	if (v.Source == "" && !v.Scratch) || v.Configured {
 		return false
 	}
 	if info, err := os.Lstat(v.Path); err != nil || !info.IsDir() || info.Mode().Perm() != 0o777 {
@@ -85,28 +78,36 @@ func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volu
 	if err != nil {
 		return err
 	}
-	previous, err := d.previousVolume(ctx, c, v.Destination)
-	if err != nil {
-		return err
+	// If another task was faster, its container would not notice that the directory is replaced.
+	return d.copyImageFiles(ctx, c.Image, v, mounted, progress)
+}
+
+// fillInstanceDirs is like fillVolumes for the instance's own directories within volumes. It follows pinSubpaths.
+func (d *Driver) fillInstanceDirs(ctx context.Context, c *driver.Config, progress driver.Progress) error {
+	for _, v := range c.Volumes {
+		if !v.InstanceDir || v.NoCopy || v.ReadOnly || !isNew(v) {
+			continue
+		}
+		if err := d.copyImageFiles(ctx, c.Image, v, true, progress); err != nil {
+			return fmt.Errorf("failed to fill volume %s: %s", v.Name, d.errorText(err))
+		}
 	}
-	from := v.Destination
-	var mounts []mount.Mount
-	if previous != "" {
-		progress("copying the previous instance's files to volume " + v.Name)
-		from = helperPath()
-		mounts = append(mounts, readVolume(previous, from))
-	}
-	return d.withHelper(ctx, c.Image, mounts, func(id string) error {
-		files, name, err := d.openDir(ctx, id, from)
+	return nil
+}
+
+func (d *Driver) copyImageFiles(ctx context.Context, image string, v driver.Volume, inPlace bool,
+	progress driver.Progress) error {
+	return d.withHelper(ctx, image, nil, func(id string) error {
+		files, name, err := d.openDir(ctx, id, v.Destination)
 		if files == nil {
 			return err
 		}
 		defer files.Close()
 		archive := io.TeeReader(files, &fillProgress{volume: v.Name, report: progress})
-		if mounted { // Another task was faster. Its container would not notice if the directory were replaced.
-			return d.extract(ctx, c.Image, archive, name, v.Path)
+		if inPlace {
+			return d.extract(ctx, image, archive, name, v.Path)
 		}
-		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, c.Image, archive, name, dir) })
+		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, image, archive, name, dir) })
 	})
 }
 
@@ -132,22 +133,6 @@ func (d *Driver) isMounted(ctx context.Context, dir string) (bool, error) {
 		return c.State != "exited" && c.State != "dead" &&
 			slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return m.Source == dir })
 	}), err
-}
-
-// previousVolume returns the name of the image volume that the slot's latest instance had at a path, or "".
-func (d *Driver) previousVolume(ctx context.Context, c *driver.Config, destination string) (string, error) {
-	if len(c.Previous) == 0 {
-		return "", nil
-	}
-	all, err := d.imageVolumes(ctx)
-	for _, id := range c.Previous {
-		for _, v := range all[id] {
-			if v.Labels[labelPath] == path.Clean(destination) {
-				return v.Name, nil
-			}
-		}
-	}
-	return "", err
 }
 
 // extract makes dir a copy of the archive's directory with the given name, including its owner and mode.

@@ -62,8 +62,7 @@ type AllocationStatus struct {
 	FinishedAt int64      // last exit time in Unix milliseconds (node's clock)
 	// ProvenVersion is the job version of the most recent files with which the instance stayed healthy for
 	// min_healthy_time. The field is 0 unless the task is Reloadable.
-	ProvenVersion uint64         `json:",omitempty"`
-	ImageVolumes  ImageVolumeUse `json:",omitempty"`
+	ProvenVersion uint64 `json:",omitempty"`
 }
 
 // ProgressLess reports whether progress (r1, p1) comes before (r2, p2). Restarts are compared first, then phases. A
@@ -98,7 +97,6 @@ type AllocationRow struct {
 	Phase             api.Phase
 	Health            api.HealthStatus
 	Routing           RoutingState
-	ImageVolumes      ImageVolumeUse
 	Failure           Failure
 	Restarts          uint32
 	Seq               uint64

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -43,8 +42,8 @@ func (r *AllocationRow) EndsWait(d api.Dependency, on *api.Task) bool {
 }
 
 // DependentRestarts returns the renewals that api.Dependency.Restart asks for when next, which has its version number,
-// follows old. old may be nil. rows yields the job's allocations.
-func DependentRestarts(old, next *api.Job, rows iter.Seq[AllocationRow]) (renewals []api.Renewal) {
+// follows old. old may be nil.
+func DependentRestarts(old, next *api.Job) (renewals []api.Renewal) {
 	if old == nil || old.Stopped {
 		return nil
 	}
@@ -56,13 +55,7 @@ func DependentRestarts(old, next *api.Job, rows iter.Seq[AllocationRow]) (renewa
 		if !slices.ContainsFunc(t.DependsOn, follows) || changed(t) || next.BeginsRenewal(t.Name) {
 			continue
 		}
-		r := api.Renewal{Task: t.Name, Before: next.Version}
-		for row := range rows {
-			if row.Task == t.Name && row.ImageVolumes != ImageVolumesNone {
-				r.KeepData = t.Update.Order != api.OrderStartFirst && t.Update.Canary == 0
-			}
-		}
-		renewals = append(renewals, r)
+		renewals = append(renewals, api.Renewal{Task: t.Name, Before: next.Version})
 	}
 	return renewals
 }

@@ -169,7 +169,7 @@ func Reruns(old, next *api.Job, d *Deployment,
 		if was := old.Task(t.Name); !t.MayEnd() || was == nil || !api.SameLineage(was, t) {
 			continue
 		}
-		r := api.Renewal{Task: t.Name, Before: next.Version, KeepData: true}
+		r := api.Renewal{Task: t.Name, Before: next.Version}
 		for slot := range t.Count {
 			if completed(old.Name, t.Name, old.Version, uint32(slot)) {
 				r.Slots = append(r.Slots, slot)

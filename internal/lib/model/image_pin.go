@@ -20,13 +20,27 @@ type TagQuery struct {
 	Local bool
 	// Copies asks for TagAnswer.Copies instead of the digest.
 	Copies bool
+	// Volumes asks for TagAnswer.Volumes instead, and says where to look. The image may then have a digest.
+	Volumes ImageOrigin `json:",omitempty"`
 }
+
+// ImageOrigin is where a node reads an image's configuration.
+type ImageOrigin string
+
+// The origins, cheapest first.
+const (
+	FromNode     ImageOrigin = "node"     // the images that it has
+	FromRegistry ImageOrigin = "registry" // without the layers; the image must have a digest
+	FromPull     ImageOrigin = "pull"     // like FromNode, but it pulls a missing image
+)
 
 // TagAnswer is the response to a TagQuery.
 type TagAnswer struct {
 	// Digest is that of the registry's index for all platforms. It is empty for an image built or loaded on the node.
-	Digest string      `json:",omitempty"`
-	Copies []ImageCopy `json:",omitempty"`
+	Digest  string      `json:",omitempty"`
+	Copies  []ImageCopy `json:",omitempty"`
+	Volumes []string    `json:",omitempty"`
+	Pulling bool        `json:",omitempty"` // Volumes is not known yet
 }
 
 // ImageCopy is an image that a node has under a tag, or that it started a job's container from when it had that tag.

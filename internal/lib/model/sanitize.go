@@ -56,7 +56,6 @@ func SanitizeLoad(l *api.NodeLoad) {
 
 // Sanitize repairs a status that a node has reported. The state machine ignores a status with an unknown phase.
 func (s *AllocationStatus) Sanitize() {
-	s.ImageVolumes = min(s.ImageVolumes, ImageVolumesWritten)
 	s.Health = HealthOf(s.Phase, s.Health)
 	s.Routing = RoutingOf(s.Phase, s.Routing)
 	limitAmounts(maxNodeMillis, &s.StartedAt, &s.FinishedAt)

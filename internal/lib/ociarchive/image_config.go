@@ -17,6 +17,7 @@ import (
 type Config struct {
 	Architecture string
 	OS           string
+	Config       struct{ Volumes map[string]struct{} }
 	RootFS       struct {
 		Layers []string `json:"diff_ids"` // digests, base layer first
 	}

@@ -27,6 +27,7 @@ const (
 type Archive struct {
 	Config       api.Blob
 	Architecture string
+	Volumes      []string // see api.ImageVolumePaths
 	Tags         []string // the image's tags in the archive, if any
 
 	layers  []string // digests, base layer first

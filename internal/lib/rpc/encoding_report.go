@@ -32,13 +32,12 @@ func (w *layoutWriter) report(p *Report) {
 		w.Varint(s.FinishedAt)
 		w.Uvarint(s.ProvenVersion)
 		w.Uint8(uint8(s.Routing))
-		w.Uint8(uint8(s.ImageVolumes))
 	}
 }
 
 func (r *layoutReader) report(p *Report) {
 	p.Node, p.Incarnation, p.Ready, p.Load = r.String(), r.Uvarint(), r.Bool(), r.load()
-	p.Statuses = wire.Slice[model.AllocationStatus](r.Count(14))
+	p.Statuses = wire.Slice[model.AllocationStatus](r.Count(13))
 	last, started := api.ID(0), int64(0)
 	for i := range p.Statuses {
 		s := &p.Statuses[i]
@@ -50,7 +49,6 @@ func (r *layoutReader) report(p *Report) {
 		s.Signal, s.Port, s.Message, s.FinishedAt = r.Uint8(), r.Uvarint16(), api.Reason(r.String()), r.Varint()
 		s.ProvenVersion = r.Uvarint()
 		s.Routing = model.RoutingState(r.Uint8())
-		s.ImageVolumes = model.ImageVolumeUse(r.Uint8())
 	}
 }
 

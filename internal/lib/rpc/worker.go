@@ -35,8 +35,6 @@ type Worker interface {
 	SearchLogs(ctx context.Context, q LogSearch) (iter.Seq[api.LogEntry], error)
 	// History returns the usage and traffic that the node has recorded.
 	History(ctx context.Context, q HistoryQuery) (*History, error)
-	// ImageData returns what the given allocations have written to the VOLUMEs of their images.
-	ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error)
 	// LookUpTag finds out what an image's tag stands for. It returns CodeNotSupported if the driver uses no registries.
 	LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that

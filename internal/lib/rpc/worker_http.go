@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 
 	"github.com/go-chi/chi/v5"
@@ -18,16 +17,15 @@ import (
 )
 
 const (
-	pathPing      = "/v1/worker/ping"
-	pathStats     = "/v1/worker/stats"
-	pathUsage     = "/v1/worker/usage"
-	pathImageData = "/v1/worker/image-data"
-	pathTag       = "/v1/worker/tag"
-	pathRequests  = "/v1/worker/requests"
-	pathEdgeMode  = "/v1/worker/edge-mode"
-	pathVolume    = "/v1/worker/volume"
-	pathLogs      = "/v1/worker/logs/" // followed by the numeric ID of the allocation
-	pathExec      = "/v1/worker/exec/" // followed by the numeric ID of the allocation
+	pathPing     = "/v1/worker/ping"
+	pathStats    = "/v1/worker/stats"
+	pathUsage    = "/v1/worker/usage"
+	pathTag      = "/v1/worker/tag"
+	pathRequests = "/v1/worker/requests"
+	pathEdgeMode = "/v1/worker/edge-mode"
+	pathVolume   = "/v1/worker/volume"
+	pathLogs     = "/v1/worker/logs/" // followed by the numeric ID of the allocation
+	pathExec     = "/v1/worker/exec/" // followed by the numeric ID of the allocation
 )
 
 type requestTotals = map[string]RequestTotal
@@ -61,10 +59,6 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Get(pathLogSearch, serveLogSearch(worker))
 	r.Post(pathHistory, internalHandler(func(ctx context.Context, q *HistoryQuery) (*History, error) {
 		return worker.History(ctx, *q)
-	}))
-	r.Post(pathImageData, internalHandler(func(ctx context.Context, ids *[]api.ID) (*[]model.ImageData, error) {
-		found, err := worker.ImageData(ctx, *ids)
-		return &found, err
 	}))
 	r.Post(pathTag, internalHandler(func(ctx context.Context, q *model.TagQuery) (*model.TagAnswer, error) {
 		return worker.LookUpTag(ctx, *q)
@@ -133,15 +127,6 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]model.Alloca
 		return nil, err
 	}
 	return *measured, nil
-}
-
-func (w worker) ImageData(ctx context.Context, allocations []api.ID) ([]model.ImageData, error) {
-	found, err := askNode[[]model.ImageData](ctx, w, pathImageData, &allocations, maxInternalBody)
-	if err != nil {
-		return nil, err
-	}
-	foreign := func(d model.ImageData) bool { return !slices.Contains(allocations, d.Allocation) }
-	return slices.DeleteFunc(*found, foreign), nil
 }
 
 func (w worker) LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error) {

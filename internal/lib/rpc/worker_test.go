@@ -99,8 +99,6 @@ func (*node) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
-func (*node) ImageData(context.Context, []api.ID) ([]model.ImageData, error) { return nil, nil }
-
 func (*node) SendVolume(_ context.Context, name string) (io.ReadCloser, error) {
 	switch name {
 	case "missing":

@@ -18,6 +18,7 @@ task "shop-dump" {
   }
 
   volume "dumps" { destination = "/dumps" }
+  ephemeral_disk { destination = "/var/lib/postgresql" } # the image's VOLUME
 
   periodic {
     crons            = ["30 2 * * *"]

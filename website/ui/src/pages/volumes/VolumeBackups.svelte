@@ -37,7 +37,6 @@
         <th scope="row">
           {dateAndTime(backup.Time)}
           {#if backup.Damaged}<Status pill tone="error" status="may be damaged" />{/if}
-          {#if backup.Missed}<Status pill tone="error" status="without {backup.Missed}" />{/if}
           {#if backup.AfterStop}<span class="tag">after a stop</span>{/if}
           {#if backup.Foreign}<span class="tag">another cluster</span>{/if}
           {#if backup.Earlier}<span class="tag">earlier data</span>{/if}

@@ -1,0 +1,191 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/model"
+	"cube/internal/lib/share"
+)
+
+const (
+	// volumesTimeout limits the reading of all images of a submission, which follows lookupTimeout.
+	volumesTimeout = 12 * time.Second
+	// localTimeout keeps a node that hangs from using up the time of the others.
+	localTimeout = 3 * time.Second
+)
+
+// imageReader finds out the VOLUMEs of one container's image.
+type imageReader struct {
+	service  *Service
+	snapshot *fsm.Snapshot
+	job      *api.Job
+	task     *api.Task
+	image    string
+	before   *api.Task // the container in the job's current version; zero if it has none
+	purpose  Purpose
+}
+
+// readVolumes sets ImageVolumes throughout the jobs, whose images must have been pinned.
+func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage, p Purpose) error {
+	ctx, cancel := context.WithTimeout(ctx, volumesTimeout)
+	defer cancel()
+	snapshot := s.replica.Snapshot()
+	var readers []imageReader
+	var fields []*[]string
+	for _, j := range jobs {
+		current := cmp.Or(snapshot.Job(j.Name), &api.Job{})
+		for _, t := range j.Tasks {
+			for _, part := range t.ImageUsers() {
+				readers = append(readers, imageReader{service: s, snapshot: snapshot, job: j, task: t, purpose: p,
+					image: t.Container(part).Image, before: cmp.Or(current.Task(t.Name).Container(part), &api.Task{})})
+				field := &t.ImageVolumes
+				if part != "" {
+					field = &t.Part(part).ImageVolumes
+				}
+				fields = append(fields, field)
+			}
+		}
+	}
+	failures := make([]error, len(readers))
+	var all sync.WaitGroup
+	for i, r := range readers {
+		all.Go(func() { *fields[i], failures[i] = r.read(ctx, built) })
+	}
+	all.Wait()
+	return cmp.Or(failures...)
+}
+
+func (r imageReader) read(ctx context.Context, built []api.BuiltImage) ([]string, error) {
+	_, digest := api.SplitPin(r.image)
+	switch {
+	case r.image == "" || api.TraitsOf(r.task.Driver).Program:
+		return nil, nil
+	case api.IsClusterImage(r.image):
+		if i := r.snapshot.Image(fsm.ImageKey{Namespace: r.job.RootNamespace(), Digest: digest}); i != nil {
+			return i.Volumes, nil
+		}
+		if i := slices.IndexFunc(built, func(b api.BuiltImage) bool { return b.Digest == digest }); i >= 0 {
+			return cleanPaths(built[i].Volumes), nil
+		}
+		return r.assumed(), nil
+	case r.purpose == ForSimulate, digest != "" && !r.changed() && len(r.before.ImageVolumes) > 0:
+		return r.assumed(), nil
+	}
+	if err := r.service.lookups.Wait(ctx, r.job.RootNamespace(), share.Soft(maxLookups)); err != nil {
+		if !r.changed() {
+			return r.assumed(), nil
+		}
+		return nil, api.Errorf(api.CodeUnavailable, "too many images are being looked up: try again")
+	}
+	defer r.service.lookups.Release(r.job.RootNamespace(), 1)
+	return r.askNodes(ctx, digest != "")
+}
+
+func (r imageReader) changed() bool { return r.image != r.before.Image }
+
+// assumed stands in for the VOLUMEs of an image that nobody can read. No job loses a volume for that reason.
+func (r imageReader) assumed() []string {
+	if r.changed() && !r.job.AutoVolumes {
+		return nil
+	}
+	return r.before.ImageVolumes
+}
+
+// askNodes tries the cheap ways first. It only pulls if the check at the instance's start would come too late.
+func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error) {
+	nodes, running := r.nodes()
+	if len(nodes) == 0 {
+		return r.assumed(), nil
+	}
+	paths, err := r.ask(ctx, nodes, model.FromNode)
+	if err != nil && pinned && r.changed() {
+		paths, err = r.ask(ctx, nodes[:1], model.FromRegistry)
+	}
+	stopsFirst := running && r.task.StopsFirst(r.job.Type) != ""
+	needed := r.purpose == ForSubmit && r.changed() && (stopsFirst || r.job.AutoVolumes)
+	if err != nil && needed {
+		paths, err = r.ask(ctx, nodes[:1], model.FromPull)
+	}
+	switch {
+	case err == nil:
+		return paths, nil
+	case !needed, api.CodeOf(err) == api.CodeNotSupported:
+	case errors.Is(err, errPulling):
+		return nil, api.Errorf(api.CodeUnavailable, "node %s is still pulling image %s, so nothing was changed: try again when it has finished", nodes[0].Name, api.ShortImage(r.image))
+	case stopsFirst:
+		return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that node %s can't get, so nothing was changed: %v", r.task.Name, nodes[0].Name, err)
+	}
+	return r.assumed(), nil
+}
+
+// nodes returns whom to ask. A node that has had the task comes first, and running says whether it runs there now.
+func (r imageReader) nodes() (nodes []*api.Node, running bool) {
+	var own *api.Node
+	for row := range r.snapshot.JobRows(r.job.Name) {
+		n := r.snapshot.Node(row.Node)
+		if row.Task != r.task.Name || !r.service.mayAsk(n, r.query(model.FromNode)) {
+			continue
+		}
+		own = n
+		running = row.Wanted() && row.Phase == api.PhaseRunning
+		if running {
+			break
+		}
+	}
+	nodes = r.service.nodesToAsk(r.snapshot, r.query(model.FromNode))
+	if own != nil {
+		nodes = slices.Insert(slices.DeleteFunc(nodes, func(n *api.Node) bool { return n == own }), 0, own)
+	}
+	return nodes, running
+}
+
+func (r imageReader) query(from model.ImageOrigin) model.TagQuery {
+	return model.TagQuery{JobImage: model.JobImage{Image: r.image, Job: r.job.Name}, Driver: r.task.Driver,
+		NoHost: r.job.NoHostVolumes, Volumes: from}
+}
+
+var errPulling = errors.New("the pull has not finished")
+
+// ask returns the answer of the first node that has one, or else the error of the first node.
+func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.ImageOrigin) (_ []string, first error) {
+	if from == model.FromNode {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, localTimeout)
+		defer cancel()
+	}
+	for _, n := range nodes {
+		q := r.query(from)
+		image, unknown := api.Interpolate(q.Image, n.Attribute)
+		if len(unknown) > 0 {
+			return nil, api.Errorf(api.CodeNotSupported, "the image's name depends on the instance")
+		}
+		q.Image = image
+		answer, err := r.service.ask(ctx, n.ID, q)
+		switch {
+		case err == nil && answer.Pulling:
+			return nil, errPulling
+		case err == nil:
+			return cleanPaths(answer.Volumes), nil
+		case api.CodeOf(err) == api.CodeNotSupported:
+			return nil, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
+}
+
+// cleanPaths checks the VOLUMEs that a node or a user has named.
+func cleanPaths(paths []string) []string {
+	set := map[string]struct{}{}
+	for _, p := range paths {
+		set[p] = struct{}{}
+	}
+	return api.ImageVolumePaths(set)
+}

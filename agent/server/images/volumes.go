@@ -1,0 +1,102 @@
+package images
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cube/agent/server/view"
+	"cube/api"
+	"cube/api/wording"
+)
+
+// SettleVolumes reads the VOLUMEs of the jobs' images, and refuses those that a task doesn't declare. With
+// Job.AutoVolumes, it adds volumes for them instead. It follows PinTags, modifies the jobs, and returns warnings.
+func (s *Service) SettleVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage,
+	p Purpose) (warnings []api.Problem, _ error) {
+	if err := s.readVolumes(ctx, jobs, built, p); err != nil {
+		return nil, err
+	}
+	for _, j := range jobs {
+		if j.AutoVolumes {
+			added, err := addVolumes(j, cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}))
+			if err != nil {
+				return nil, err
+			}
+			warnings = append(warnings, added...)
+		}
+		if err := checkDeclared(j); err != nil {
+			return nil, err
+		}
+	}
+	return warnings, nil
+}
+
+// CheckVolumes refuses to start a stored version again if a node would refuse one of its images. An image on a node
+// may have been rebuilt, and another may never have been read. The task "" stands for all. No registry is asked.
+func (s *Service) CheckVolumes(ctx context.Context, j *api.Job, task string) error {
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	for _, t := range j.Tasks {
+		if task != "" && t.Name != task {
+			continue
+		}
+		for _, part := range t.ImageUsers() {
+			c := t.Container(part)
+			r := imageReader{service: s, snapshot: s.replica.Snapshot(), job: j, task: t, image: c.Image, before: c}
+			paths, _ := r.read(ctx, nil) // Without an answer, the node still checks at the start.
+			if paths = c.Undeclared(paths); len(paths) > 0 {
+				return api.Errorf(api.CodeConflict, "image %s has a VOLUME at %s, which version %d of job %q doesn't declare: use 'cube run' with the job's file instead", api.ShortImage(c.Image), paths[0], j.Version, j.Name)
+			}
+		}
+	}
+	return nil
+}
+
+func checkDeclared(j *api.Job) error {
+	for _, t := range j.Tasks {
+		for _, part := range t.ImageUsers() {
+			c := t.Container(part)
+			if paths := c.Undeclared(c.ImageVolumes); len(paths) > 0 {
+				return refuseTask(j, t, wording.UndeclaredVolumes(t, part, paths))
+			}
+		}
+	}
+	return nil
+}
+
+func refuseTask(j *api.Job, t *api.Task, why string) error {
+	return view.ErrorInFile(api.CodeInvalid, j,
+		&api.FieldError{Path: []string{fmt.Sprintf("task %q", t.Name), "image"}, Err: errors.New(why)})
+}
+
+// addVolumes gives a volume to each undeclared VOLUME of a main container.
+func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
+	for _, t := range j.Tasks {
+		for _, path := range t.Undeclared(t.ImageVolumes) {
+			was := current.Task(t.Name)
+			switch near := t.Misplaced(path); {
+			case near == nil:
+			case near.Backup != nil && near.Contains(path):
+				return nil, refuseTask(j, t, wording.VolumeEscapesBackups(t.Image, path, near))
+			case was == nil || !slices.Contains(was.ImageVolumes, path):
+				warnings = append(warnings, wording.VolumeBesideVolume(j.Name, t.Name, path, near))
+			}
+			name := api.VolumeNameAt(t.Name, path)
+			for n := 2; hasVolume(j, name); n++ {
+				name = api.VolumeNameAt(t.Name, fmt.Sprint(path, "-", n))
+			}
+			t.Volumes = append(slices.Clip(t.Volumes), api.VolumeRequest{Name: name, Source: j.OwnVolume(name),
+				Destination: path, Access: api.AccessMultiWriter, PerInstance: true})
+			slices.SortFunc(t.Volumes, func(a, b api.VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
+		}
+	}
+	return warnings, j.Validate()
+}
+
+func hasVolume(j *api.Job, name string) bool {
+	named := func(r api.VolumeRequest) bool { return r.Name == name || r.Source == j.OwnVolume(name) }
+	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return slices.ContainsFunc(t.Mounts(), named) })
+}

@@ -1,0 +1,29 @@
+package images
+
+import (
+	"strings"
+	"testing"
+
+	"cube/api"
+)
+
+func TestAddedVolumesKeepClearOfDeclaredOnes(t *testing.T) {
+	add := func(declared api.VolumeRequest) (*api.Task, error) {
+		task := api.DefaultTask("db")
+		task.Image = "db:17"
+		task.ImageVolumes = []string{"/pg/data"}
+		task.Volumes = []api.VolumeRequest{declared}
+		j := &api.Job{Name: "shop", Type: api.JobService, Priority: api.DefaultPriority, Tasks: []*api.Task{task}}
+		j.Canonicalize()
+		_, err := addVolumes(j, &api.Job{})
+		return j.Tasks[0], err
+	}
+	task, err := add(api.VolumeRequest{Name: "a", Source: "db-pg-data_shop", Destination: "/other"})
+	if err != nil || task.Volumes[1].Source != "db-pg-data-2_shop" {
+		t.Errorf("beside a volume with its name: %v, %+v", err, task.Volumes)
+	}
+	_, err = add(api.VolumeRequest{Name: "data", Destination: "/pg", Backup: &api.VolumeBackupPolicy{}})
+	if err == nil || !strings.Contains(err.Error(), "at /pg/data instead of /pg") {
+		t.Errorf("inside a volume with backups: %v", err)
+	}
+}

@@ -1,0 +1,120 @@
+package api
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// ImageVolumePaths returns the VOLUMEs of an image's configuration, sorted. It leaves out those at which no task could
+// mount anything, such as /sys/fs/cgroup, and stops once it has more than a task could declare.
+func ImageVolumePaths(volumes map[string]struct{}) (paths []string) {
+	for _, p := range sortedKeys(volumes) {
+		if checkDestination(path.Clean(p)) == nil {
+			paths = append(paths, path.Clean(p))
+		}
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	return paths[:min(len(paths), maxImageVolumes)]
+}
+
+const maxImageVolumes = 2*MaxTaskVolumes + 1
+
+// UndeclaredVolumes returns the VOLUMEs that are neither the destination of a mount, nor that of a tmpfs or host path
+// in a container's config. A mount above doesn't count, because Docker would put an anonymous volume on top of it.
+func UndeclaredVolumes(volumes, destinations []string, config map[string]any) []string {
+	declared := map[string]bool{}
+	for _, destination := range destinations {
+		declared[path.Clean(destination)] = true
+	}
+	declare := func(option string, field int) {
+		entries, _ := OptionStrings(config[option])
+		for _, entry := range entries {
+			if fields := strings.Split(entry, ":"); field < len(fields) {
+				declared[path.Clean(fields[field])] = true
+			}
+		}
+	}
+	declare("tmpfs", 0)
+	declare("host_paths", 1)
+	return slices.DeleteFunc(slices.Clone(volumes), func(p string) bool { return declared[p] })
+}
+
+// Undeclared is UndeclaredVolumes for the task's main container. For the others, see TaskPart.AsTask.
+func (t *Task) Undeclared(volumes []string) []string {
+	var destinations []string
+	for _, v := range t.Mounts() {
+		destinations = append(destinations, v.Destination)
+	}
+	for _, d := range t.EphemeralDisks {
+		destinations = append(destinations, d.Destination)
+	}
+	for _, a := range t.Artifacts {
+		destinations = append(destinations, a.Path())
+	}
+	for _, f := range t.Templates {
+		destinations = append(destinations, f.Destination)
+	}
+	return UndeclaredVolumes(volumes, destinations, t.Config)
+}
+
+// Container returns the task itself for "", and else its sidecar or hook as a task. It is nil if there is none, or if
+// t is nil.
+func (t *Task) Container(part string) *Task {
+	if t == nil || part == "" {
+		return t
+	}
+	if p := t.Part(part); p != nil {
+		return p.AsTask(t)
+	}
+	return nil
+}
+
+// ImageUsers returns the arguments for Container whose VOLUMEs must be declared. A sidecar or hook with the task's own
+// image is not among them: the task has said where that image's data goes, and the part may choose not to mount it.
+func (t *Task) ImageUsers() []string {
+	parts := []string{""}
+	for _, p := range t.Parts {
+		if p.ImageIn(t) != t.Image {
+			parts = append(parts, p.Name)
+		}
+	}
+	return parts
+}
+
+// Contains reports whether a path in the container lies below the mount.
+func (r *VolumeRequest) Contains(p string) bool { return strings.HasPrefix(p, r.Destination+"/") }
+
+// NestsWith reports whether the mount is a writable directory above or below a path in the container.
+func (r *VolumeRequest) NestsWith(p string) bool {
+	if r.Reads() || (r.Seed != nil && r.Seed.File != "") {
+		return false
+	}
+	return r.Contains(p) || strings.HasPrefix(r.Destination, p+"/")
+}
+
+// Misplaced returns the mount that may have been meant for one of ImageVolumes, or nil.
+func (t *Task) Misplaced(volume string) *VolumeRequest {
+	for _, r := range t.Mounts() {
+		if r.NestsWith(volume) && !slices.Contains(t.ImageVolumes, r.Destination) {
+			return &r
+		}
+	}
+	return nil
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]`)
+
+// VolumeNameAt returns the name for a task's volume that only has a path, such as db-var-lib-mysql.
+func VolumeNameAt(task, destination string) string {
+	text := task + destination
+	name := strings.Trim(notInName.ReplaceAllString(strings.ToLower(text), "-"), "-")
+	if len(text) > MaxNameLength || len([]rune(text)) < len(text) { // The name would lose letters.
+		return fmt.Sprintf("%.*s-%.4x", MaxNameLength-9, name, sha256.Sum256([]byte(text)))
+	}
+	return name
+}
