@@ -84,6 +84,9 @@ type Job struct {
 	// NoRevertTo lists the earlier versions that the user who submitted this version was not allowed to run. A failed
 	// deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
+	// DataPasswords lists the secrets that were the passwords of the job's databases when it was submitted. No revert
+	// takes their values back.
+	DataPasswords []string `json:",omitempty"`
 	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name. It also limits
 	// the job's registries; see NodeAccess.AllowsImage.

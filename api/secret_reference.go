@@ -3,8 +3,6 @@ package api
 import (
 	"cmp"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -176,52 +174,4 @@ func (j *Job) ReplaceSensitive(replace func(location, value string) string) *Job
 			in.SecretFiles[i].Data = replace(container+" file "+f.Name, f.Data)
 		}
 	})
-}
-
-// passwordName matches what images call the secrets that they store in their data, or encrypt it with.
-var passwordName = regexp.MustCompile(`(?i)pass|pwd|(^|[^a-z])(pw|auth)$|encrypt|(master|app)[-_.]?key`)
-
-// SecretUse reports whether the main container of a task uses a secret, given by its full name. password is set if the
-// name of the secret, of its variable or of its file suggests that the task's data depends on the value.
-func (j *Job) SecretUse(t *Task, secret string) (uses, password bool) {
-	isSecret := func(name string) bool { return j.SecretName(name) == secret }
-	if !slices.ContainsFunc(sortedKeys(t.Inputs().AllSecrets()), isSecret) {
-		return false, false
-	}
-	var files []string
-	for _, f := range t.Templates {
-		if slices.ContainsFunc(sortedKeys(f.Secrets), isSecret) {
-			files = append(files, f.Destination)
-		}
-	}
-	names := append([]string{ShortName(secret)}, files...)
-	for _, key := range sortedKeys(t.Env) {
-		if slices.ContainsFunc(secretsIn(t.Env[key]), isSecret) || slices.Contains(files, t.Env[key]) {
-			names = append(names, key)
-		}
-	}
-	return true, slices.ContainsFunc(names, passwordName.MatchString)
-}
-
-// passwordVariable is stricter than passwordName, because most variables hold ordinary settings.
-var passwordVariable = regexp.MustCompile(`(?i)(^|_)(pass(word|wd)?|(encryption|master|app)_?key)$`)
-
-// ChangedPassword returns a variable that looks like a password and has another value in next, or "". Both tasks must
-// be in their stored form, and next may be nil. A value that moves between the file, .env and a secret doesn't count,
-// because it can't be compared.
-func (t *Task) ChangedPassword(next *Task) string {
-	if next == nil {
-		return ""
-	}
-	form := func(t *Task, key string) [2]bool {
-		return [2]bool{slices.Contains(t.Inputs().Sensitive, key), len(secretsIn(t.Env[key])) > 0}
-	}
-	for _, key := range sortedKeys(t.Env) {
-		from, to := t.Env[key], next.Env[key]
-		if from != "" && to != "" && from != to && form(t, key) == form(next, key) &&
-			passwordVariable.MatchString(key) {
-			return key
-		}
-	}
-	return ""
 }

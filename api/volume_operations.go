@@ -157,6 +157,8 @@ type VolumeMove struct {
 	// replaced. It may be empty, or the same as To. Such a move begins with MoveChecking.
 	// During MoveSwitched, the node puts the files in place.
 	Backup *VolumeRestore `json:",omitempty"`
+	// Warnings is only set in the answer to the request that starts a restore.
+	Warnings []Problem `json:",omitempty"`
 }
 
 // IsImport reports whether a user uploads the move's data.

@@ -92,6 +92,7 @@ func (o *restoreWaitFlags) follow(ctx context.Context, s *session, c api.Cluster
 		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
 	}
 	m.screen.log(true, printable(fmt.Sprintf("Restoring volume %s to %s from %s", move.Volume.Name, move.ToName, from)))
+	defer s.printWarnings(move.Warnings)
 	if !o.detach {
 		if err := followVolumeMove(ctx, m, c, move); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"cube/api"
 )
@@ -226,4 +227,15 @@ func (s *state) dropVersions(j *job) {
 	}
 	j.versions = kept
 	s.dropCompleted(j)
+}
+
+// JobAt returns the version that a job had at a moment, or else the oldest one that is kept. The job must exist.
+func (s *Snapshot) JobAt(name string, at time.Time) (j *api.Job) {
+	for _, v := range s.jobs.get(name).versions {
+		j = v.job
+		if !j.SubmittedAt.After(at) {
+			break
+		}
+	}
+	return j
 }

@@ -365,3 +365,24 @@ func (s *state) rolloutHalted(j *job) bool {
 	}
 	return before != nil && !api.SameExceptSecrets(j.current(), before.job)
 }
+
+// WithDataPasswords returns an earlier version of a job with the passwords that databases have today, and the names of
+// the secrets that this changes. A revert doesn't take their data back, whichever job they belong to.
+func (t *tables) WithDataPasswords(earlier *api.Job) (_ *api.Job, kept []string) {
+	versions := earlier.SecretVersions()
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		c, err := t.Secret(name)
+		if err != nil || versions[name] == t.secretVersionFor(earlier.Name, c) {
+			continue
+		}
+		needsIt := func(j *job) bool { return j.current() != nil && slices.Contains(j.current().DataPasswords, name) }
+		if slices.ContainsFunc(t.jobs.all(), needsIt) {
+			versions[name] = t.secretVersionFor(earlier.Name, c)
+			kept = append(kept, name)
+		}
+	}
+	if len(kept) == 0 {
+		return earlier, nil
+	}
+	return earlier.WithSecretVersions(versions), kept
+}

@@ -50,7 +50,7 @@ func Loss(l *api.Loss) string {
 		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
-		return fmt.Sprintf("%s has data, and uses %s as a password or key. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
+		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
 	case api.LossSecondWriter:
 		return secondWriter(l)
 	}
@@ -68,7 +68,26 @@ func PasswordKept(job, secret string) api.Problem {
 		"If that task needs the earlier value, run 'cube secret revert "+secret+"'.")
 }
 
-// SecretUnderData warns that a task with data gets a new value of a secret that doesn't look like a password.
+// OldSecretInData warns that restored data is from the time of another version of a secret, which is 0 if it is gone.
+func OldSecretInData(job, secret string, version uint64) api.Problem {
+	hint := "Cube no longer has the old value, so " + alterUser
+	if version > 0 {
+		hint = fmt.Sprintf("Once it is restored, run 'cube secret revert -accept-loss %s %s %d', or %s",
+			api.PasswordConsent(job), secret, version, alterUser)
+	}
+	return JobWarning(job, fmt.Sprintf("the data is from before secret %q changed, so the database may refuse today's password", secret), hint)
+}
+
+// OldVariableInData is like OldSecretInData for a password in the file of a job, or in its .env file.
+func OldVariableInData(job, variable string, version uint64) api.Problem {
+	return JobWarning(job, fmt.Sprintf("the data is from before %s of job %q changed, so the database may refuse today's password", variable, job),
+		fmt.Sprintf("Once it is restored, run the file with the value of version %d and -accept-loss %s, or %s",
+			version, api.PasswordConsent(job), alterUser))
+}
+
+const alterUser = "set the new password in the database, for PostgreSQL with ALTER USER."
+
+// SecretUnderData warns that a task with data gets a new value of a secret that is no known password.
 func SecretUnderData(job, task, secret string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("task %q has data, and gets the new value of secret %q", task, secret),
 		"If its data needs the old value, run 'cube secret revert "+secret+"'.")

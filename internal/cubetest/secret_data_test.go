@@ -28,7 +28,12 @@ func TestSecretChangesUnderData(t *testing.T) {
 		o.Submit(`job "shop" {
 			task "db" {
 				driver = "fake"
-				env = { DB_PASSWORD = secret("in-env"), PASSWORD_FILE = "/secrets/in-file", KEY = secret("license") }
+				env = {
+					MYSQL_PASSWORD           = secret("in-env")
+					MYSQL_ROOT_PASSWORD_FILE = "/secrets/in-file"
+					KEY                      = secret("license")
+					LDAP_PASSWORD            = secret("license")
+				}
 				secret "in-file" {}
 				volume "data" { destination = "/data" }
 			}
@@ -70,12 +75,12 @@ func TestPasswordChangesInAFile(t *testing.T) {
 		o, dir := &operator{Cluster: New(t, 1, 1)}, t.TempDir()
 		o.NodesReady(1, time.Minute)
 		for _, step := range []struct{ inFile, inEnv, flags, refused string }{
-			{`DB_PASSWORD = "a"`, "ROOT_PASS=a\nBYPASS=a", "", ""},
-			{`DB_PASSWORD = "a"`, "ROOT_PASS=a\nBYPASS=b", "", ""},
-			{`DB_PASSWORD = "b"`, "ROOT_PASS=a", "", "DB_PASSWORD"},
-			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "", "ROOT_PASS"},
-			{`DB_PASSWORD = "a"`, "ROOT_PASS=b", "-accept-loss db/password ", ""},
-			{"", "ROOT_PASS=b\nDB_PASSWORD=a", "", ""},
+			{`MYSQL_PASSWORD = "a"`, "NEO4J_AUTH=a\nSMTP_PASSWORD=a", "", ""},
+			{`MYSQL_PASSWORD = "a"`, "NEO4J_AUTH=a\nSMTP_PASSWORD=b", "", ""},
+			{`MYSQL_PASSWORD = "b"`, "NEO4J_AUTH=a", "", "MYSQL_PASSWORD"},
+			{`MYSQL_PASSWORD = "a"`, "NEO4J_AUTH=b", "", "NEO4J_AUTH"},
+			{`MYSQL_PASSWORD = "a"`, "NEO4J_AUTH=b", "-accept-loss db/password ", ""},
+			{"", "NEO4J_AUTH=b\nMYSQL_PASSWORD=a", "", ""},
 		} {
 			file := fakeTask("db", `volume "data" { destination = "/data" }`, `env_file = ".env"`,
 				"env = {"+step.inFile+"}")
@@ -86,5 +91,33 @@ func TestPasswordChangesInAFile(t *testing.T) {
 				t.Fatalf("%+v: got %+v", step, s)
 			}
 		}
+	})
+}
+
+func TestRestoreNamesTheChangedPassword(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		m := o.Clients[0]
+		run := func(root string) {
+			o.runOn(m, "default", strings.Replace(writingTask("sql", "backup {}", ""), "APP",
+				`MYSQL_PASSWORD = secret("pw"), MYSQL_ROOT_PASSWORD = "`+root+`", APP`, 1))
+		}
+		o.stdin = "old"
+		o.must("secret set pw")
+		run("a")
+		o.stdin = "new"
+		o.must("secret set pw")
+		run("b")
+		const revert = "secret revert -accept-loss sql/password pw "
+		o.expect(0, "volume restore sql latest", revert+"1", "before MYSQL_ROOT_PASSWORD")
+		o.pause(30)
+		o.must(revert + "1")
+		if s := o.expect(0, "volume recover sql_sql", revert+"2"); strings.Contains(s.err, "MYSQL_ROOT_PASSWORD") {
+			o.t.Errorf("a warning about a password that fits: %s", s.err)
+		}
+		o.pause(90)
+		o.must(revert + "2")
+		o.lose(m)
+		o.expect(0, "node recover "+m.Name, revert+"3")
 	})
 }

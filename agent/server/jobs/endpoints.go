@@ -55,6 +55,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	for _, j := range jobs {
 		j.SubmittedBy = w.Who
 		j.NoRevertTo = check.ForbiddenVersions(j.Name)
+		j.DataPasswords = j.DatabaseSecrets(j.Tasks...)
 	}
 	if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, jobs...); err != nil {
 		return nil, err

@@ -257,7 +257,8 @@ func dataWarnings(j *api.Job, secret string) (found []api.Problem) {
 		return nil
 	}
 	for _, t := range j.Tasks {
-		if uses, password := j.SecretUse(t, secret); uses && !password && t.KeepsData() {
+		_, uses := t.Inputs().AllSecrets()[api.ShortName(secret)]
+		if uses && t.KeepsData() && !slices.Contains(j.DatabaseSecrets(t), secret) {
 			found = append(found, wording.SecretUnderData(j.Name, t.Name, secret))
 		}
 	}

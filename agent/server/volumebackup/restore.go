@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/backup"
 	"cube/agent/server/replica"
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
@@ -112,7 +113,9 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 	for _, move := range slices.Backward(state.VolumeMoves()) {
 		if move.Backup != nil && move.Backup.ID == m.ID && move.Backup.Replay == m.replay &&
 			(m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)) {
-			return move
+			answer := *move
+			answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
+			return &answer
 		}
 	}
 	return nil

@@ -38,6 +38,19 @@ func (c spareCopy) volume() api.NodeVolume {
 
 func (c spareCopy) wasDeleted() bool { return c.trashed != nil && c.trashed.Move == "" }
 
+// answer returns the move that recovers the copy, as its caller sees it.
+func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove) *api.VolumeMove {
+	lastUsed := c.in.LastWrite // If that is unknown, every change of a password counts.
+	if c.trashed != nil {
+		lastUsed = c.trashed.At
+	}
+	m = view.FilterMove(p, m)
+	if p.Sees(m.Backup.Job) {
+		m.Warnings = view.RestoredPasswords(s, api.NamespaceOf(m.Backup.Job), m.Volume.Name, lastUsed)
+	}
+	return m
+}
+
 // named returns the views of one name.
 func (c *catalog) named(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {
 	return slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool { return v.Name != name })
@@ -148,7 +161,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 		return nil, err
 	}
 	if m := spare.in.Move; m != nil && m.Backup != nil && m.Backup.ID == spare.id {
-		return view.FilterMove(p, m), nil
+		return spare.answer(p, snapshot, m), nil
 	}
 	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
 		return nil, api.Errorf(api.CodeConflict, "copy %.8s is on node %[2]s, which is not ready: see 'cube node status %[2]s'", spare.id, spare.in.NodeName)
@@ -161,7 +174,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
 		if m.Backup != nil && m.Backup.ID == spare.id {
-			return view.FilterMove(p, viewMove(m)), nil
+			return spare.answer(p, snapshot, viewMove(m)), nil
 		}
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")

@@ -1,0 +1,58 @@
+package view
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// RestoredPasswords warns about the passwords that have changed since the moment that a volume's data goes back to.
+func RestoredPasswords(s *fsm.Snapshot, namespace, volume string, at time.Time) (found []api.Problem) {
+	writes := func(r api.VolumeRequest) bool { return r.Source == volume && !r.Reads() }
+	for j := range s.Jobs() {
+		if j.Namespace() != namespace || j.Type.Completes() {
+			continue
+		}
+		for _, t := range j.Tasks {
+			if slices.ContainsFunc(t.Volumes, writes) {
+				found = append(found, changedPasswords(s, j, t, at)...)
+			}
+		}
+	}
+	return found
+}
+
+func changedPasswords(s *fsm.Snapshot, j *api.Job, t *api.Task, since time.Time) (found []api.Problem) {
+	then := s.JobAt(j.Name, since)
+	if variable := then.Task(t.Name).ChangedPassword(t); variable != "" {
+		found = append(found, wording.OldVariableInData(j.Name, variable, then.Version))
+	}
+	for _, name := range j.DatabaseSecrets(t) {
+		secret, err := s.Secret(name)
+		if err != nil {
+			continue // The job can't run before somebody sets it.
+		}
+		switch old, err := secret.Version(versionAt(secret, since)); {
+		case err != nil:
+			found = append(found, wording.OldSecretInData(j.Name, name, 0))
+		case !bytes.Equal(old.Sealed, secret.Versions[0].Sealed):
+			found = append(found, wording.OldSecretInData(j.Name, name, old.Version))
+		}
+	}
+	return found
+}
+
+// versionAt returns the version that a secret had at a moment, or its first one. That version may be gone.
+func versionAt(secret *fsm.Secret, at time.Time) uint64 {
+	version := secret.Last
+	for _, v := range secret.Versions {
+		if v.SetAt.After(at) {
+			version = max(1, v.Version-1)
+		}
+	}
+	return version
+}
