@@ -64,6 +64,12 @@ func (p *VolumeBackupPolicy) validate() error {
 	return nil
 }
 
+// BacksUp reports whether any of the job's tasks has a backup block for the volume.
+func (j *Job) BacksUp(volume string) bool {
+	asks := func(r VolumeRequest) bool { return r.Source == volume && r.Backup != nil }
+	return slices.ContainsFunc(j.Tasks, func(t *Task) bool { return slices.ContainsFunc(t.Volumes, asks) })
+}
+
 func (j *Job) validateVolumeBackups() error {
 	type block struct {
 		task   string

@@ -16,23 +16,21 @@ type CopyRecord struct {
 	Replaced bool `json:",omitempty"`
 	// LastWrite is when a file of a replaced copy last changed, or zero if that is unknown.
 	LastWrite time.Time `json:",omitzero"`
-	VolumeContents
-	// Emptied means that the volume had files, and had none when an instance was about to start. No task may use it
-	// until files are back, or the volume is released.
+	// Filled means that the volume has had files. That goes along when it is moved.
+	Filled bool `json:",omitempty"`
+	// Emptied means that the data was gone when an instance was about to start: the directory was another one, or it
+	// was empty and has backups. No task may use the volume until the data is back, or the volume is released.
 	Emptied bool `json:",omitempty"`
-}
-
-// VolumeContents is what a node has learned about a volume's files. It goes along when the volume is moved.
-type VolumeContents struct {
-	Filled bool `json:",omitempty"` // the volume has had files
-	Drains bool `json:",omitempty"` // its own program leaves it empty at times, as with a spool
+	// StartedEmpty is when an instance last started although the files were gone. That needs a volume without backups.
+	StartedEmpty time.Time `json:",omitzero"`
 }
 
 // MaxReplaces limits CopyRecord.Replaces.
 const MaxReplaces = 16
 
 func (r CopyRecord) equal(o CopyRecord) bool {
-	return r.ID == o.ID && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced && r.Emptied == o.Emptied
+	return r.ID == o.ID && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced &&
+		r.Emptied == o.Emptied && r.StartedEmpty.Equal(o.StartedEmpty)
 }
 
 // TrashRetention is how long a node keeps data that was deleted or replaced. It covers a long weekend.

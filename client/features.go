@@ -128,7 +128,6 @@ func (c *Client) upkeep(ctx context.Context) {
 	c.storage.ReleaseHostPaths(ctx)
 	c.network.SyncPrograms(ctx)
 	c.network.SyncWebPorts(ctx)
-	c.storage.WatchWriters(ctx)
 	c.storage.SweepRehearsals(ctx)
 }
 

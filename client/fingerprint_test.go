@@ -74,11 +74,9 @@ func (s *memVolumes) Find() ([]api.NodeVolume, error) {
 	return slices.Clone(s.list), nil
 }
 
-func (*memVolumes) CheckStart(string, bool) error             { return nil }
-func (*memVolumes) WatchWriters([]string)                     {}
-func (*memVolumes) WatchStop(_ []api.NodeVolume, stop func()) { stop() }
-func (*memVolumes) Trash() []api.TrashedCopy                  { return nil }
-func (*memVolumes) TidyTrash(context.Context) error           { return nil }
+func (*memVolumes) CheckStart(string, bool) error   { return nil }
+func (*memVolumes) Trash() []api.TrashedCopy        { return nil }
+func (*memVolumes) TidyTrash(context.Context) error { return nil }
 
 func (s *memVolumes) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	s.mu.Lock()

@@ -83,7 +83,10 @@ func TestStatusShowsAVolumeProblemOnce(t *testing.T) {
 		}
 		u.waits(time.Minute)
 		u.types(0, "task", "stop", "db")
-		if err := os.Remove(rows); err != nil {
+		if err := os.RemoveAll(filepath.Dir(rows)); err != nil {
+			u.t.Fatal(err)
+		}
+		if err := os.Mkdir(filepath.Dir(rows), 0o700); err != nil {
 			u.t.Fatal(err)
 		}
 		u.runs(0, fakeTask("db", dataVolume), "-detach")

@@ -135,7 +135,7 @@ func usedBy(v *api.VolumeView) string {
 	case v.Replaced && v.Move == nil && len(names) == 0:
 		return "nobody (an old copy)"
 	case v.Emptied:
-		return "nobody (it was emptied)"
+		return "nobody (it was emptied or swapped)"
 	case v.Move != nil:
 		return "move to " + v.Move.ToName
 	case len(names) == 0 && len(v.Bindings) > 0:

@@ -176,9 +176,8 @@ func (s *state) queueVolumeProblems(n, old *api.Node) {
 			was = old.Volume(v.Name)
 		}
 		emptied := v.Emptied && (was == nil || !was.Emptied)
-		// Nobody can tell a spool from a volume that was wiped under its program, so the user hears of it once.
-		drained := v.Drains && was != nil && was.ID == v.ID && !was.Drains
-		if (returned || emptied || drained) && !slices.Contains(n.MovingVolumes, v.Name) {
+		startedEmpty := was != nil && !v.StartedEmpty.IsZero() && !v.StartedEmpty.Equal(was.StartedEmpty)
+		if (returned || emptied || startedEmpty) && !slices.Contains(n.MovingVolumes, v.Name) {
 			s.queueNotification(model.Notification{Event: api.NotifyVolumeProblem,
 				Volume: &model.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
 		}

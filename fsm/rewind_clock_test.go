@@ -53,7 +53,7 @@ var keptTimes = []string{
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.
 	"api.VolumeOrigin.At", "api.CopyRecord.LastWrite", "api.TrashedCopy.At", "api.TrashedCopy.Until",
-	"api.CertificateInfo.NotBefore", "api.CertificateInfo.NotAfter", "fsm.Renewal.At",
+	"api.CertificateInfo.NotBefore", "api.CertificateInfo.NotAfter", "fsm.Renewal.At", "api.CopyRecord.StartedEmpty",
 }
 
 // TestRewindClockForgetsNoTime rewinds every state of every story by ten years, and looks for times that stayed behind.

@@ -93,7 +93,8 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 	if !ok || n.node.Status == api.NodeDown {
 		return nil
 	}
-	if v := n.node.Volume(volume); v == nil || v.Emptied || (v.Empty && t.volumeUsers(n.handle)[volume].Writers == 0) {
+	v := n.node.Volume(volume)
+	if v == nil || (v.Empty && (v.Emptied || t.volumeUsers(n.handle)[volume].Writers == 0)) {
 		return nil
 	}
 	return api.Errorf(api.CodeConflict, "volume %s on node %s now has data or is in use: run the command again",

@@ -24,10 +24,10 @@ func Notification(n *model.Notification, name func(id string) string) string {
 	}
 	if v := n.Volume; v != nil {
 		if !v.Copy.Replaced && !v.Copy.Emptied {
-			return fmt.Sprintf("Volume %s on %s became empty while its program was running. Cube assumes that the program did that, and won't say so again. If it didn't, see 'cube volume status %[1]s'.",
+			return fmt.Sprintf("Volume %s on %s had files, but was empty when its program started. It has no backups. If the program empties it by itself, keep a file such as .keep in it.",
 				v.Data.Volume, v.Data.NodeName)
 		}
-		p := EmptiedProblem(&v.Data)
+		p := EmptiedProblem(&v.Data, v.Copy.Empty)
 		if v.Copy.Replaced {
 			p = SpareCopyProblem(v.Data.NodeName, &v.Copy)
 		}

@@ -108,17 +108,21 @@ func boundToBackup(a arguments) string {
 	return fill(text, a) + "run 'cube volume restore -to <node> " + d.Arguments() + " latest'. To start without it, run " + release
 }
 
-// EmptiedProblem describes a volume that has api.CopyRecord.Emptied.
-func EmptiedProblem(d *api.VolumeData) api.Problem {
+// EmptiedProblem describes a volume that has api.CopyRecord.Emptied. If it has files, it is another directory.
+func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 	hint := "If its disk isn't mounted, mount it. "
 	if restore := d.RestoreCommand(); restore != "" {
 		hint += "To get the data back, run '" + strings.Replace(restore, "<node>", d.NodeName, 1) + "'. "
 	}
+	what, finding, start := "emptied", "had data and is now empty", "empty"
+	if !empty {
+		what, finding, start = "swapped", "is not the directory that had its data", "with the files that are there now"
+	}
 	return api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
-		Summary: "Volume was emptied",
-		Reason: fmt.Sprintf("Volume %s on %s had data and is now empty, so Cube starts nothing on it.", d.Volume,
-			d.NodeName),
-		Hint: fmt.Sprintf("%sTo start empty, run 'cube volume release -node %s %s'.", hint, d.NodeName, d.Volume)}
+		Summary: "Volume was " + what,
+		Reason:  fmt.Sprintf("Volume %s on %s %s, so Cube starts nothing on it.", d.Volume, d.NodeName, finding),
+		Hint: fmt.Sprintf("%sTo start %s, run 'cube volume release -node %s %s'.", hint, start, d.NodeName,
+			d.Volume)}
 }
 
 // SpareCopyProblem describes a copy of a volume whose instances have gone on without it.

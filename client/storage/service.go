@@ -59,9 +59,9 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, rehearsed: map[api.ID][]string{}}
 }
 
-// Feature watches what a stopping instance does to its volumes, and lets a rehearsal wait for its backups.
+// Feature reports the volumes of an instance that has stopped, and lets a rehearsal wait for its backups.
 func (s *Service) Feature() *runner.Feature {
-	return &runner.Feature{Stopping: s.watchStop, MayStart: s.hasBackups,
+	return &runner.Feature{Stopping: s.reportAfterStop, MayStart: s.hasBackups,
 		Forgotten: func(_ *runner.Loop, id api.ID) { delete(s.rehearsed, id) }}
 }
 
@@ -82,13 +82,10 @@ type Volumes interface {
 	Receive(model.VolumeChange, io.Reader) error
 	// Restore takes a volume's files from a backup; see rpc.Worker.RestoreVolume.
 	Restore(o rpc.RestoreOrder, fill func(dir string, progress func(int64)) error) error
-	// ExpectMounted returns an error if the volume's disk has been unmounted since the previous call.
-	ExpectMounted(api.NodeVolume) error
-	// CheckStart returns an error if the volume was emptied or replaced. To tell whether a program empties its own
-	// volume, it needs WatchWriters and WatchStop.
+	// BeginBackup notes that the volume has backups. It fails if its disk has been unmounted since the previous call.
+	BeginBackup(api.NodeVolume) error
+	// CheckStart returns an error if the volume was swapped or replaced, or was emptied and has backups.
 	CheckStart(name string, backedUp bool) error
-	WatchWriters(running []string)
-	WatchStop(written []api.NodeVolume, stop func())
 	// Knows reports whether the node has a created volume, if only in its trash.
 	Knows(name string) bool
 	// SpoolPath returns the name of a temporary file for a volume's backup.

@@ -140,18 +140,20 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 	return nil
 }
 
-// CheckVolumeData refuses to start a program on a volume that was emptied or replaced. A hook may well empty a volume
-// for the program that follows it, and so may a batch job for its next run, unless the volume has backups.
+// CheckVolumeData refuses to start a program on a volume that no longer has its data. Only an instance's first
+// container counts, because a hook may well empty a volume for the program that follows it.
 func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
-	j := r.Job
 	first := !r.Main.EverStarted()
 	restart := r.Instance.Ref() == r.Main.Ref() && r.Main.Status.StartedAt != 0
+	if s.cfg.Volumes == nil || (!first && !restart) {
+		return nil
+	}
 	for _, v := range t.Volumes {
-		if s.cfg.Volumes == nil || v.Reads() || j.Type.EveryNode() || (!first && !restart) ||
-			(j.Type.Completes() && j.OneOff == nil && v.Backup == nil) {
+		machinesOwn := r.Job.Type.EveryNode() && !v.Creates()
+		if v.Reads() || machinesOwn {
 			continue
 		}
-		if err := s.cfg.Volumes.CheckStart(v.Source, v.Backup != nil); err != nil {
+		if err := s.cfg.Volumes.CheckStart(v.Source, r.Job.BacksUp(v.Source)); err != nil {
 			s.registerVolumes()
 			return err
 		}
@@ -159,47 +161,14 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 	return nil
 }
 
-// writtenVolumes returns the node's volumes that an allocation may write to.
-func (s *Service) writtenVolumes(r *runner.Loop, a *instance.Allocation) (volumes []api.NodeVolume) {
-	if t := r.Task(a); t != nil {
-		for _, request := range t.Volumes {
-			if v := s.cfg.Node.Describe().Volume(request.Source); v != nil && !request.Reads() {
-				volumes = append(volumes, *v)
-			}
-		}
-	}
-	return volumes
-}
-
-// watchStop reports the volumes after a writer has stopped, so that the servers know at once whether they have data.
-func (s *Service) watchStop(r *runner.Loop, a *instance.Allocation) func(stop func()) {
-	written := s.writtenVolumes(r, a)
-	if len(written) == 0 {
+// reportAfterStop lets the servers know at once whether the volumes of a writer that has stopped have data.
+func (s *Service) reportAfterStop(r *runner.Loop, a *instance.Allocation) func(stop func()) {
+	if t := r.Task(a); t == nil || len(t.Volumes) == 0 || !t.KeepsData() {
 		return nil
 	}
 	return func(stop func()) {
-		s.cfg.Volumes.WatchStop(written, stop)
+		stop()
 		s.registerVolumes()
-	}
-}
-
-// WatchWriters tells Config.Volumes which volumes have a running writer.
-func (s *Service) WatchWriters(ctx context.Context) {
-	if len(s.cfg.Node.Describe().Volumes) == 0 {
-		return
-	}
-	var names []string
-	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
-		for a := range r.Allocations() {
-			for _, v := range s.writtenVolumes(r, a) {
-				if a.Stage() == instance.StageRunning {
-					names = append(names, v.Name)
-				}
-			}
-		}
-	})
-	if err == nil {
-		s.cfg.Volumes.WatchWriters(names)
 	}
 }
 

@@ -2,82 +2,84 @@ package volume
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
-	"cube/api"
+	"golang.org/x/sys/unix"
 )
 
-// A database that finds an empty directory starts over and looks healthy. So nothing starts on a volume that has had
-// files and has none. The exception is a volume without backups that its own program empties, such as a spool. The
-// store learns that by watching: the program runs on without files, or removes them when it stops.
+// A database that finds an empty directory starts over and looks healthy. So nothing starts on another directory than
+// the one that had the data, or on an emptied volume that a backup could fill. Any other volume may be a spool.
 
 // CheckStart returns an error if a program must not start to write to the volume.
 func (s *Store) CheckStart(name string, backedUp bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, v := s.record(name), s.volume(name)
+	r, dir := s.record(name), s.volume(name).Path
+	var refusal error
 	switch {
 	case r.Replaced:
 		return fmt.Errorf("volume %[1]s is an old copy that was replaced: see 'cube volume status %[1]s'", name)
-	case !r.Filled || (r.Drains && !backedUp) || !isEmpty(v.Path):
+	case s.swapped(r, dir):
+		refusal = fmt.Errorf("volume %[1]s is not the directory that had its data: see 'cube volume status %[1]s'", name)
+	case !r.Filled || !isEmpty(dir):
 		return nil
+	case backedUp || r.BackedUp:
+		refusal = fmt.Errorf("volume %[1]s had data, and is now empty: see 'cube volume status %[1]s'", name)
+	default:
+		r.Filled = false // A crash loop must not repeat the notification.
+		r.StartedEmpty = time.Now().UTC()
 	}
-	r.Emptied = true
+	r.Emptied = refusal != nil
 	s.note(name, r)
-	return fmt.Errorf("volume %[1]s had data, and is now empty: see 'cube volume status %[1]s'", name)
-}
-
-// WatchWriters must be called regularly with the volumes that a running program may write to.
-func (s *Store) WatchWriters(running []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	emptySince := map[string]time.Time{}
-	for _, name := range running {
-		if r := s.record(name); !r.Filled || r.Drains {
-			continue
-		}
-		since, wasEmpty := s.emptySince[name]
-		switch empty := isEmpty(s.volume(name).Path); {
-		case wasEmpty && (!empty || time.Since(since) >= emptyDelay):
-			s.noteDrains(name)
-		case empty:
-			emptySince[name] = api.Earliest(since, time.Now())
-		}
-	}
-	s.emptySince = emptySince
-}
-
-// WatchStop calls stop, which ends a program that may write to the volumes.
-func (s *Store) WatchStop(volumes []api.NodeVolume, stop func()) {
-	filled := slices.DeleteFunc(slices.Clone(volumes), func(v api.NodeVolume) bool {
-		return v.System || isEmpty(v.Path)
-	})
-	stop()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, v := range filled {
-		if isEmpty(v.Path) {
-			s.noteDrains(v.Name)
-		}
-	}
-}
-
-func (s *Store) noteDrains(name string) {
-	if r := s.record(name); r.ID != "" && !r.Drains {
-		r.Drains = true
-		s.note(name, r)
-	}
+	return refusal
 }
 
 // noteFiles updates a volume's record by whether it has files now.
-func (s *Store) noteFiles(name string, hasFiles bool) {
-	switch r := s.record(name); {
-	case r.ID == "":
-	case hasFiles && (!r.Filled || r.Emptied):
-		r.Filled, r.Emptied = true, false
-		s.note(name, r)
-	case r.unsaved:
+func (s *Store) noteFiles(name, dir string, hasFiles bool) {
+	r := s.record(name)
+	if r.ID == "" {
+		return
+	}
+	old := r
+	if !s.swapped(r, dir) {
+		r.Emptied = r.Emptied && r.Filled && !hasFiles
+		if hasFiles {
+			r.Filled = true
+			r.Directory = identify(dir)
+			r.Store = identify(s.dir)
+		}
+	}
+	if r.unsaved || r.Filled != old.Filled || r.Emptied != old.Emptied || r.observed != old.observed {
 		s.note(name, r)
 	}
+}
+
+// swapped reports whether dir has taken the place of the directory with a volume's data, as a bare mount point does.
+// Files that were copied together with the whole store, for example to a larger disk, are still that data.
+func (s *Store) swapped(r record, dir string) bool {
+	return r.Directory.differs(identify(dir)) && (isEmpty(dir) || !r.Store.differs(identify(s.dir)))
+}
+
+// directoryID tells a directory from another one at the same path. The numbers of its device and its inode would not:
+// they are reused, and some change with each mount.
+type directoryID struct {
+	FileSystem int64 // its type; 0 if unknown
+	Created    int64 // Unix nanoseconds; 0 if unknown
+}
+
+func identify(dir string) (id directoryID) {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(dir, &disk); err == nil {
+		id.FileSystem = int64(disk.Type)
+	}
+	var stat unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_BTIME, &stat); err == nil {
+		id.Created = time.Unix(stat.Btime.Sec, int64(stat.Btime.Nsec)).UnixNano()
+	}
+	return id
+}
+
+func (id directoryID) differs(o directoryID) bool {
+	differ := func(a, b int64) bool { return a != 0 && b != 0 && a != b }
+	return differ(id.FileSystem, o.FileSystem) || differ(id.Created, o.Created)
 }

@@ -26,14 +26,14 @@ func (s *Store) markEmpty(volumes []api.NodeVolume) {
 	for i := range volumes {
 		v := &volumes[i]
 		empty := !v.System && isEmpty(v.Path)
-		s.noteFiles(v.Name, !v.System && !empty)
+		s.noteFiles(v.Name, v.Path, !v.System && !empty)
 		v.CopyRecord = s.record(v.Name).CopyRecord
 		id := idOf(v)
 		hadData[id] = s.hadData[id]
 		if !empty {
 			hadData[id] = now
 		}
-		v.Empty = v.Emptied || now.Sub(hadData[id]) >= emptyDelay
+		v.Empty = (v.Emptied && empty) || now.Sub(hadData[id]) >= emptyDelay
 	}
 	s.hadData = hadData
 }

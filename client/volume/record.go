@@ -38,14 +38,22 @@ type record struct {
 
 	api.CopyRecord
 	Continued string `json:",omitempty"` // the latest move that has set Replaces
+	observed
 
 	unsaved bool // the file is behind, because the disk was full
+}
+
+// observed is what only the node knows about a volume's data. See CheckStart.
+type observed struct {
+	Directory directoryID `json:",omitzero"`  // where the files were last seen
+	Store     directoryID `json:",omitzero"`  // the store's own directory at that time
+	BackedUp  bool        `json:",omitempty"` // a job that only borrows the volume doesn't know this
 }
 
 func newRecord(c model.VolumeChange) record {
 	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
 		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
-		CopyRecord: api.CopyRecord{ID: newID(), VolumeContents: c.Contents}}
+		CopyRecord: api.CopyRecord{ID: newID(), Filled: c.Filled}}
 }
 
 func newID() string {
@@ -134,13 +142,14 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 		return nil
 	}
 	r.Continued, r.Emptied = c.Request, false
+	r.Directory = identify(s.volume(c.Name).Path)
 	if len(c.Replaces) > 0 || r.Replaced {
 		id, history := r.ID, slices.Concat(c.Replaces, r.Replaces)
 		if !s.createdBy(c) { // Other copies may say that they have replaced this one, so it needs a new ID.
 			id, history = newID(), slices.Insert(history, 0, r.ID)
 		}
 		r.CopyRecord = api.CopyRecord{ID: id, Replaces: history[:min(len(history), api.MaxReplaces)],
-			VolumeContents: r.VolumeContents}
+			Filled: r.Filled}
 	}
 	return s.write(c.Name, r)
 }
@@ -157,6 +166,7 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 		return s.write(c.Name, r)
 	default:
 		r.CopyRecord = api.CopyRecord{ID: newID()}
+		r.observed = observed{}
 		return s.write(c.Name, r)
 	}
 }

@@ -45,11 +45,10 @@ type Store struct {
 	made   map[string]record
 	hosted map[string]record // of the configured volumes
 	// withdrawn records when each volume that is pending deletion becomes available again.
-	withdrawn  map[string]time.Time
-	incoming   map[string]*transfer   // the latest attempt to receive each volume
-	loaded     bool                   // true once all files in dir have been read
-	hadData    map[volumeID]time.Time // when files were last seen in each volume
-	emptySince map[string]time.Time   // see WatchWriters
+	withdrawn map[string]time.Time
+	incoming  map[string]*transfer   // the latest attempt to receive each volume
+	loaded    bool                   // true once all files in dir have been read
+	hadData   map[volumeID]time.Time // when files were last seen in each volume
 }
 
 // New returns a Store for the statically configured volumes and those stored in dir. It doesn't access the disk; dir is

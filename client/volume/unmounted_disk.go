@@ -11,11 +11,15 @@ import (
 
 const mountPrefix = ".mount-"
 
-// ExpectMounted returns an error if the disk that held the volume at the previous call is no longer mounted. A task
-// starts over in the bare directory, and backups of that would push out the real ones.
-func (s *Store) ExpectMounted(v api.NodeVolume) error {
+// BeginBackup notes that a volume has backups. It returns an error if the disk that held the volume at the previous
+// call is no longer mounted. Backups of the bare directory would push out the real ones.
+func (s *Store) BeginBackup(v api.NodeVolume) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r := s.record(v.Name); r.Filled && !r.BackedUp {
+		r.BackedUp = true
+		s.note(v.Name, r)
+	}
 	return expectMounted(resolve(v.Path), s.path(mountPrefix+v.Name))
 }
 

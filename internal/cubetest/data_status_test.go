@@ -44,7 +44,8 @@ func TestNotificationsNameTheData(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		n1.Engine.Crash()
-		n1.check(os.Remove(rows))
+		n1.check(os.RemoveAll(filepath.Dir(rows)))
+		n1.check(os.Mkdir(filepath.Dir(rows), 0o700))
 		n1.Engine.Recover()
 		n1.Return()
 		time.Sleep(5 * time.Minute)
@@ -52,15 +53,20 @@ func TestNotificationsNameTheData(t *testing.T) {
 	})
 }
 
-func TestWipeUnderARunningProgramIsReported(t *testing.T) {
-	tier.Slow(t)
+func TestEmptiedVolumeStartsWithANotification(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyVolumeProblem}})
 		})
 		c.Clients[0].check(os.Remove(c.runDatabase()))
-		time.Sleep(20 * time.Minute)
-		chat.accepts("ops", time.Minute, "Volume data_db on n1 became empty while its program was running")
+		o := &operator{Cluster: c}
+		if s := o.cube("task restart db"); s.code != 0 {
+			t.Fatalf("got %+v", s)
+		}
+		chat.accepts("ops", time.Minute, "Volume data_db on n1 had files, but was empty when its program started")
+		if s := o.cube("volume status data_db"); !strings.Contains(s.out, "Started Empty") {
+			t.Errorf("got %+v", s)
+		}
 	})
 }
 

@@ -163,7 +163,7 @@ func sameNode(known, claimed *api.Node) bool {
 }
 
 func sameVolume(a, b api.NodeVolume) bool {
-	return a.Same(b) && a.Empty == b.Empty && a.VolumeContents == b.VolumeContents
+	return a.Same(b) && a.Empty == b.Empty && a.Filled == b.Filled
 }
 
 func sameTrashed(a, b api.TrashedCopy) bool { return a.ID == b.ID && a.Size == b.Size }

@@ -35,7 +35,7 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 		}
 		return new(wording.SpareCopyProblem(n.Name, v))
 	case v.Emptied:
-		return new(wording.EmptiedProblem(new(s.VolumeData(n.ID, v.Name))))
+		return new(wording.EmptiedProblem(new(s.VolumeData(n.ID, v.Name)), v.Empty))
 	}
 	return nil
 }

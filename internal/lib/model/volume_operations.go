@@ -51,8 +51,8 @@ type VolumeChange struct {
 	// Namespaces lists the namespaces that may use the new volume.
 	Namespaces api.NamespaceList `json:",omitempty"`
 	// Copy is the ID of the copy that the step is meant for, so that a delayed request can't hit a newer one.
-	Copy     string             `json:",omitempty"`
-	Contents api.VolumeContents `json:",omitzero"` // for the new volume
+	Copy   string `json:",omitempty"`
+	Filled bool   `json:",omitempty"` // for the new volume
 	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
 	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then

@@ -218,7 +218,7 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 		c := model.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
 			Request: q.Get("move"), Namespaces: q["namespace"],
 			Import: q.Get("import") == "true", Overwrite: q.Get("overwrite") == "true",
-			Contents: api.VolumeContents{Filled: q.Get("filled") == "true", Drains: q.Get("drains") == "true"}}
+			Filled: q.Get("filled") == "true"}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
 			httpio.WriteError(w, err)
 		}
@@ -244,7 +244,7 @@ func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, err
 func (w worker) ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error {
 	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces,
 		"import": {fmt.Sprint(c.Import)}, "overwrite": {fmt.Sprint(c.Overwrite)},
-		"filled": {fmt.Sprint(c.Contents.Filled)}, "drains": {fmt.Sprint(c.Contents.Drains)}}
+		"filled": {fmt.Sprint(c.Filled)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
 		io.NopCloser(data))
 	if err != nil {

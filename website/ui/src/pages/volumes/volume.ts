@@ -33,7 +33,7 @@ export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
     return { tone: 'busy', status: `${verb} to ${Move.ToName}, ${percent(Move.Copied, Move.Total)}%` };
   }
   if (isDeleted(volume)) return { tone: 'idle', status: 'deleted' };
-  if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied' : 'second copy' };
+  if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied or swapped' : 'second copy' };
   if (Replaced) return { tone: 'idle', status: 'replaced by a restore' };
   if (!NodeStatus || NodeStatus === 'down') return { tone: 'error', status: `node ${NodeStatus || 'removed'}` };
   if (Gone) return { tone: 'error', status: 'missing' };
