@@ -119,6 +119,9 @@ type VolumeBackupStatus struct {
 	ReadBack time.Time `json:",omitzero"`  // when a part of the stored data was last read back
 	Error    string    `json:",omitempty"` // why the latest attempt failed
 	Damage   string    `json:",omitempty"` // what reading back has found; LastGood can't be trusted then
+	// StartedOver means that PostgreSQL has another system identifier than in the latest backup. No backup is made
+	// until the old database is back, or somebody asks for one and accepts the loss.
+	StartedOver bool `json:",omitempty"`
 
 	Log *LogBackupStatus `json:",omitempty"` // nil unless the backups are continuous
 }

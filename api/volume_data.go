@@ -75,20 +75,23 @@ type BackupFault string
 
 // The faults, worst first.
 const (
-	BackupDamaged BackupFault = "damaged"
-	BackupFailed  BackupFault = "failed"
-	BackupOverdue BackupFault = "overdue"
-	BackupBehind  BackupFault = "behind" // see LogBackupStatus.Error
+	BackupStartedOver BackupFault = "started-over" // see VolumeBackupStatus.StartedOver
+	BackupDamaged     BackupFault = "damaged"
+	BackupFailed      BackupFault = "failed"
+	BackupOverdue     BackupFault = "overdue"
+	BackupBehind      BackupFault = "behind" // see LogBackupStatus.Error
 )
 
 // BackupFaults lists all faults, worst first.
 func BackupFaults() []BackupFault {
-	return []BackupFault{BackupDamaged, BackupFailed, BackupOverdue, BackupBehind}
+	return []BackupFault{BackupStartedOver, BackupDamaged, BackupFailed, BackupOverdue, BackupBehind}
 }
 
 // Has reports whether the backups have the fault. They are overdue after two intervals without a success.
 func (s *VolumeBackupStatus) Has(f BackupFault, now time.Time) bool {
 	switch f {
+	case BackupStartedOver:
+		return s.Every > 0 && s.StartedOver
 	case BackupDamaged:
 		return s.Damage != ""
 	case BackupFailed:

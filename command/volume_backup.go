@@ -76,11 +76,14 @@ func newVolumeBackupNow(m *Meta) *command {
 	var of api.VolumeBackupSelector
 	return &command{
 		meta: m, name: "volume backup now", args: "<volume>", min: 1, max: 1, predict: predictVolumes, namespaced: true,
-		synopsis: "Back up a volume now",
+		mayLoseData: true,
+		synopsis:    "Back up a volume now",
 		description: `
 Backs up a volume to every store, as its backup block describes, and waits for the result. If several instances have a
 volume with this name, it backs up all of them. It pushes out no backup that has yet to expire. A volume can
 have 100 such unscheduled backups.
+
+If a PostgreSQL with continuous backups has started over, -accept-loss makes the new database the one that is backed up.
 
 Exits with code 1 unless every backup succeeds.`,
 		example: "$ cube volume backup now db-data",

@@ -76,6 +76,7 @@ type VolumeBackupResults struct {
 	Size     int64     `json:",omitempty"`
 	Dump     bool      `json:",omitempty"`
 	Bases    LogBases  `json:",omitzero"`
+	System   uint64    `json:",omitempty"` // of the PostgreSQL in the latest backup, if that is known
 
 	Failures int       `json:",omitempty"` // consecutive failed attempts
 	FailedAt time.Time `json:",omitzero"`
@@ -99,7 +100,7 @@ func (v BackedUpVolume) Store(to string) (VolumeStore, bool) {
 func (s VolumeStore) Status() api.VolumeBackupStatus {
 	return api.VolumeBackupStatus{To: s.To, Every: s.Every, Since: s.Since, LastGood: s.LastGood, Size: s.Size,
 		Dump: s.Dump, ReadBack: s.ReadBack, Error: cmp.Or(s.Error, s.CheckError), Damage: s.Damage, Stopped: s.Stopped,
-		Log: s.logStatus()}
+		Log: s.logStatus(), StartedOver: s.StartedOver()}
 }
 
 func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"time"
 
 	"cube/api"
@@ -14,6 +15,7 @@ type VolumeLog struct {
 	Slot bool `json:",omitempty"` // the database may have a replication slot of ours
 	// Archive names the unbroken piece of history that new writes belong to. It is empty before the start and in a gap.
 	Archive string `json:",omitempty"`
+	System  uint64 `json:",omitempty"` // the system identifier of the PostgreSQL that last answered
 
 	Until, Gap time.Time `json:",omitzero"`
 	Starting   bool      `json:",omitempty"`
@@ -25,6 +27,16 @@ type LogBases struct {
 	Archive string    // of the newest one
 	Since   time.Time // when the oldest one of that archive was complete
 	Latest  bool      `json:",omitempty"` // the volume's latest backup is one of them
+}
+
+// StartedOver reports whether the volume has another database than its latest backup.
+func (s VolumeStore) StartedOver() bool {
+	return s.System != 0 && s.Log.System != 0 && s.System != s.Log.System
+}
+
+// StartedOver reports whether that is so in any store.
+func (v BackedUpVolume) StartedOver() bool {
+	return slices.ContainsFunc(v.Stores, VolumeStore.StartedOver)
 }
 
 func (s VolumeStore) logStatus() *api.LogBackupStatus {

@@ -19,6 +19,10 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 	what := "volume " + d.Volume + " on " + d.NodeName
 	backUp := "'cube volume backup now " + d.Arguments() + "'"
 	switch fault {
+	case api.BackupStartedOver:
+		p.Summary = "Database has started over"
+		p.Reason = "PostgreSQL in " + what + " is not the database that was backed up, and gets no backups until you decide"
+		p.Hint = StartedOverAdvice(d)
 	case api.BackupDamaged:
 		p.Summary = "Backup is damaged"
 		p.Reason = fmt.Sprintf("The backups of %s can't be read back from %s: %s", what, store.To, store.Damage)
@@ -50,6 +54,11 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
 	}
 	return p, true
+}
+
+// StartedOverAdvice names the ways out of api.BackupStartedOver.
+func StartedOverAdvice(d *api.VolumeData) string {
+	return fmt.Sprintf("If its image or PGDATA has changed, change that back. If its files are gone, run 'cube volume restore %[1]s latest'. To keep the new database and let the old one's backups expire, run 'cube volume backup now -accept-loss %[2]s %[1]s'.", d.Arguments(), d.Volume)
 }
 
 // logEnd ends a sentence about the last good backup.

@@ -38,7 +38,7 @@ func (s *Service) BackUpVolume(ctx context.Context, name string, of api.VolumeBa
 	}
 	for _, from := range selected {
 		for _, to := range stores {
-			m, failed := s.backUpNow(ctx, from, to, progress)
+			m, failed := s.backUpNow(ctx, from, to, w.Consent, progress)
 			if err = cmp.Or(err, failed); m != nil {
 				written = append(written, m.VolumeBackup)
 			}
@@ -81,7 +81,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 	return selected, nil
 }
 
-func (s *Service) backUpNow(ctx context.Context, from *source, to store,
+func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent api.Consent,
 	progress func(api.VolumeBackupProgress)) (m *manifest, _ error) {
 	p := api.PermissionsFrom(ctx)
 	report := func(step api.VolumeBackupProgress) {
@@ -101,6 +101,7 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store,
 	}
 	v, _ := s.replica.Snapshot().BackedUpVolume(from.VolumeCopy)
 	err := s.withRun(ctx, v, from.job.Namespace(), to, func(r *run) (err error) {
+		r.acceptsLoss = consent.CoversVolume(from.Volume)
 		if err = r.sync(ctx, from.job.Namespace()); err == nil {
 			err = r.checkLimit(from)
 		}

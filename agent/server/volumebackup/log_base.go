@@ -88,13 +88,13 @@ func (r *run) logPosition(ctx context.Context) (logBase, error) {
 }
 
 // beginBase notes where the log is before a backup. The result makes the finished backup a base, or sets r.logError.
-// The backup is good either way.
-func (r *run) beginBase(ctx context.Context, from *source) (finish func(*manifest)) {
+// The backup is good either way. system is 0 if the database has not answered.
+func (r *run) beginBase(ctx context.Context, from *source) (system uint64, finish func(*manifest)) {
 	if from.policy.Continuous == "" || !from.active || from.lent {
-		return func(*manifest) {}
+		return 0, func(*manifest) {}
 	}
 	before, err := r.logPosition(ctx)
-	return func(m *manifest) {
+	return before.System, func(m *manifest) {
 		if r.logError = err; err == nil {
 			m.Log, r.logError = r.finishBase(ctx, m, before)
 		}
@@ -107,14 +107,20 @@ func (r *run) finishBase(ctx context.Context, m *manifest, before logBase) (*log
 		return nil, err
 	}
 	b.Start = before.End.Page()
-	var control controlFile
-	err = m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
-		return p.Dump(ctx, m.ID, path.Join(b.Directory, "global/pg_control"), &control)
-	})
-	if err != nil || b.Archive != before.Archive || !pgwal.WillReplay(control.content.Bytes(), b.System) {
+	control, err := m.readControl(ctx, b.Directory)
+	if err != nil || b.Archive != before.Archive || !pgwal.WillReplay(control, b.System) {
 		return nil, cmp.Or(err, failure("the database or its log was interrupted during the backup: try again"))
 	}
 	return &b, nil
+}
+
+// readControl returns the file pg_control of the database in a directory of the backup.
+func (m *manifest) readControl(ctx context.Context, directory string) ([]byte, error) {
+	var control controlFile
+	err := m.repository.run(ctx, backup.ReadOnly, func(p restic.Repository, ctx context.Context) error {
+		return p.Dump(ctx, m.ID, path.Join(directory, "global/pg_control"), &control)
+	})
+	return control.content.Bytes(), err
 }
 
 // controlFile takes the content of pg_control, which a tenant could make as large as it likes.
@@ -131,7 +137,10 @@ func (c *controlFile) Write(p []byte) (int, error) {
 // a log that keeps breaking gets them less and less often.
 func (s *Service) baseDue(v fsm.BackedUpVolume, from *source, row fsm.VolumeStore) bool {
 	f := s.follower(logKeyOf(v, row.To))
-	if f == nil || from == nil || !from.active || row.Log.Archive == "" || !row.Log.Until.IsZero() ||
+	if f == nil || from == nil || !from.active || row.StartedOver() {
+		return false
+	}
+	if row.Log.Archive == "" || !row.Log.Until.IsZero() ||
 		(row.Bases.Archive == row.Log.Archive && row.Bases.Latest) || from.check(s.replica.Snapshot()) != nil {
 		return false
 	}

@@ -49,7 +49,7 @@ func (s *Service) followLogs(ctx context.Context, running *sync.WaitGroup, v fsm
 	for _, store := range v.Stores {
 		key, on := logKeyOf(v, store.To), from != nil && from.policy.Continuous != ""
 		if s.follower(key) != nil || (on && !from.active && !store.Log.Until.IsZero()) ||
-			(!on && store.Log == (fsm.VolumeLog{})) {
+			(!on && store.Log == (fsm.VolumeLog{System: store.Log.System})) {
 			continue
 		}
 		f := &follower{service: s, key: key, log: store.Log, began: s.replica.Time(), wake: make(chan struct{}, 1)}
@@ -289,6 +289,9 @@ func (f *follower) connect(ctx context.Context, to store, from *source) (err err
 		}})
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if err == nil {
+		f.log.System = f.database.System
+	}
 	if err == walarchive.ErrNotPostgreSQL && f.log.Slot { // It has answered before, so it is probably crashing.
 		return fmt.Errorf("PostgreSQL does not answer: see 'cube task logs %s'", from.job.Name)
 	}
@@ -416,9 +419,10 @@ func (f *follower) merge(ctx context.Context) {
 	}
 }
 
-// turnOff drops the slots of a database whose backups are no longer continuous.
+// turnOff drops the slots of a database whose backups are no longer continuous. The row keeps System, because a purged
+// job still gets its last backup.
 func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
-	if f.record(v, fsm.VolumeLog{Slot: f.log.Slot}) != nil || !f.log.Slot {
+	if f.record(v, fsm.VolumeLog{Slot: f.log.Slot, System: f.log.System}) != nil || !f.log.Slot {
 		return
 	}
 	state := f.service.replica.Snapshot()
@@ -427,7 +431,7 @@ func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
 			attempt, cancel := context.WithTimeout(ctx, logPatience)
 			err := walarchive.DropSlots(attempt, f.service.instance(row))
 			if cancel(); err == nil {
-				_ = f.record(v, fsm.VolumeLog{}) // The next follower tries again.
+				_ = f.record(v, fsm.VolumeLog{System: f.log.System}) // The next follower tries again.
 				return
 			}
 			signal.Wait(ctx, f.wake, time.Now().Add(refusalRetry))
@@ -490,7 +494,10 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
 	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
+	row.Log.System = f.log.System
 	switch {
+	case row.StartedOver():
+		return startedOver + ": see 'cube status'"
 	case !f.log.Gap.Equal(row.Log.Gap): // The notification gets this text.
 		return gap
 	case walarchive.IsRefusal(err):

@@ -117,4 +117,37 @@ func TestLogHealth(t *testing.T) {
 	expect("after it", 90, true, "")
 	f.last.err = walarchive.RefusedError("no superuser")
 	expect("after a refusal", 96, false, "no superuser")
+	row.System, f.log.System = 1, 2
+	expect("with a new database", 97, false, "started over")
+	f = &follower{log: row.Log, began: second(100)}
+	expect("under the next leader", 100, false, "started over")
+	f.log.System, f.stored = 1, second(101)
+	expect("when the old one is back", 101, true, "")
+}
+
+func TestNewDatabaseGetsNoBackupWithoutConsent(t *testing.T) {
+	r, m := testRun(t), &manifest{VolumeBackup: api.VolumeBackup{Volume: "data_db"}}
+	running := &source{active: true, policy: api.VolumeBackupPolicy{Continuous: "postgres"}}
+	record(t, r.store, "db", "first", "old", 1, func(m *manifest) { m.System = 1 })
+	succeeds(t, r.sync(t.Context(), "default"))
+	succeeds(t, r.settleSystem(m, &source{}, 0))
+	equal(t, "the system in a backup after a stop", m.System, 1)
+	fails(t, r.settleSystem(m, running, 2), "'cube volume backup now -accept-loss data_db data_db'")
+
+	r.status.Every, r.status.Log.System = time.Hour, 2
+	fault, _ := api.WorstBackupFault([]api.VolumeBackupStatus{r.status.Status()}, r.now())
+	equal(t, "the fault", fault, api.BackupStartedOver)
+	equal(t, "a backup is due", backupDue(nil, running, r.status, r.now()), false)
+	fails(t, r.settleSystem(m, &source{}, 0), "started over")
+	succeeds(t, r.settleSystem(m, running, 1))
+
+	added := testRun(t)
+	added.status.To = "another store"
+	added.volume.Stores = []fsm.VolumeStore{r.status}
+	fails(t, added.settleSystem(m, running, 2), "started over")
+
+	r.acceptsLoss = true
+	succeeds(t, r.settleSystem(m, running, 2))
+	r.setLast(m)
+	equal(t, "a problem after the consent", r.status.StartedOver(), false)
 }

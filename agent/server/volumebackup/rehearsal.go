@@ -232,7 +232,8 @@ func (r *rehearsal) run(ctx context.Context, w api.WriteMeta) error {
 	record := &fsm.RecordRehearsal{Lineages: map[string]string{}, Result: r.result.RehearsalRecord}
 	latest := r.request.Backup == "latest" && r.request.At.IsZero()
 	for _, m := range r.backups { // Other data says nothing about what a recovery would get.
-		if latest && slices.ContainsFunc(r.replica.Snapshot().BackedUpVolumes(), m.isPastOf) {
+		present := func(v fsm.BackedUpVolume) bool { return m.isPastOf(v) && !v.StartedOver() }
+		if latest && slices.ContainsFunc(r.replica.Snapshot().BackedUpVolumes(), present) {
 			record.Lineages[m.Volume] = m.Lineage
 		} else {
 			r.note("The result is not recorded for volume %s, because this was not its present data", m.Volume)

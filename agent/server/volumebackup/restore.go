@@ -103,7 +103,8 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 	}
 	current, _ := state.VolumeCopy(node, m.Volume)
 	row, _ := state.BackedUpVolume(current)
-	if v := n.Volume(m.Volume); v == nil || v.Empty || row.Lineage != m.Lineage || row.Restore != m.Restore {
+	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver()
+	if v := n.Volume(m.Volume); v == nil || v.Empty || v.Emptied || otherData {
 		return nil
 	}
 	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)

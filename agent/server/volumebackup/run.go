@@ -34,6 +34,8 @@ type run struct {
 
 	follower func() *follower // of the volume's log in this store, or nil
 	logError error            // why the latest backup is not a base for that log
+
+	acceptsLoss bool // the user wants a backup even if the database has started over
 }
 
 // withRun calls work when it is the volume's turn, and stores the results.
@@ -201,6 +203,7 @@ func (r *run) last() *manifest {
 
 func (r *run) setLast(m *manifest) {
 	r.status.Bases = r.logBases()
+	r.status.System = m.System
 	if m.ID == r.status.LastID {
 		return
 	}
@@ -391,7 +394,10 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		order.Parent = parent.ID
 		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
 	}
-	finishBase := r.beginBase(ctx, from)
+	system, finishBase := r.beginBase(ctx, from)
+	if err := r.settleSystem(m, from, system); err != nil {
+		return nil, err
+	}
 	var result *rpc.BackupResult
 	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler) (err error) {
 		var last api.VolumeBackupProgress
@@ -427,6 +433,9 @@ func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall
 		return nil, err
 	}
 	finishBase(m)
+	if err := r.checkSystem(ctx, m); err != nil {
+		return nil, err
+	}
 	return m.encode()
 }
 

@@ -55,7 +55,7 @@ func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
 
 func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time) bool {
 	switch {
-	case v == nil || s.Every == 0 || now.Before(nextBackup(s, true)):
+	case v == nil || s.Every == 0 || s.StartedOver() || now.Before(nextBackup(s, true)):
 		return false
 	case !s.Stopped.IsZero():
 		return v.stopped(state) && !now.Before(nextBackup(s, v.check(state) == nil))

@@ -70,6 +70,7 @@ type manifest struct {
 	Finished         time.Time `json:",omitzero"`
 	Root             rpc.VolumeRoot
 	Log              *logBase `json:",omitempty"`
+	System           uint64   `json:",omitempty"` // see fsm.VolumeBackupResults
 
 	repository repository
 	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.

@@ -127,10 +127,18 @@ func dataOffset(record []byte) int {
 	return len(record)
 }
 
+// SystemOf returns the system identifier in the file global/pg_control, or 0 if the file is too short.
+func SystemOf(control []byte) uint64 {
+	if len(control) < 8 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(control)
+}
+
 // WillReplay reports whether the file global/pg_control is that of the given database while it was running. After a
 // clean shutdown, PostgreSQL would ignore any further log.
 func WillReplay(control []byte, system uint64) bool {
 	const inProduction = 6
 	le := binary.LittleEndian
-	return len(control) >= 20 && le.Uint64(control) == system && le.Uint32(control[16:]) == inProduction
+	return len(control) >= 20 && SystemOf(control) == system && le.Uint32(control[16:]) == inProduction
 }

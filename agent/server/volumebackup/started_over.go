@@ -1,0 +1,54 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/internal/lib/pgwal"
+)
+
+// A PostgreSQL that has started over gets no backup until somebody accepts it. So "latest" stays the old database, and
+// nothing expires. The first backup of the new one is the only record of that consent.
+
+const startedOver = "PostgreSQL has started over with a new database, which gets no backups until you decide"
+
+func errStartedOver(m *manifest) error {
+	d := api.VolumeData{Volume: m.Volume, Instance: m.Instance, Several: m.Slot > 0}
+	return failure("%s. %s", startedOver, wording.StartedOverAdvice(&d))
+}
+
+// settleSystem sets the System of a new backup, or refuses it. running is 0 if the database has not answered.
+func (r *run) settleSystem(m *manifest, from *source, running uint64) error {
+	m.System = running
+	if r.acceptsLoss {
+		return nil
+	}
+	expected := r.status.System
+	for _, other := range r.volume.Stores { // A store may be new, or lack the backup that was restored.
+		if r.status.LastID == "" && other.To != r.status.To {
+			expected = cmp.Or(expected, other.System)
+		}
+	}
+	if expected != 0 && cmp.Or(running, r.status.Log.System, expected) != expected {
+		return errStartedOver(m)
+	}
+	if from.policy.Continuous != "" || !from.active {
+		m.System = cmp.Or(running, expected)
+	}
+	return nil
+}
+
+// checkSystem looks into a backup that is no base. A database may start over, and stop before it has ever answered.
+func (r *run) checkSystem(ctx context.Context, m *manifest) error {
+	bases := where(r.backups, func(b *manifest) bool { return b.Log != nil && b.Log.System == m.System })
+	if m.Log != nil || len(bases) == 0 {
+		return nil
+	}
+	control, err := m.readControl(ctx, bases[0].Log.Directory)
+	if err == nil && pgwal.SystemOf(control) != m.System { // A doubt must not cost a backup.
+		return errStartedOver(m)
+	}
+	return nil
+}
