@@ -348,7 +348,7 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 	return err
 }
 
-// noteUnusedLog tells a user who names a backup that its log has more. Several refusals of "latest" ask for an ID.
+// noteUnusedLog tells a user who names a backup that its log has more.
 func noteUnusedLog(ctx context.Context, s *session, c api.Cluster, name string, of api.VolumeBackupSelector) {
 	if of.Backup == "latest" || !of.At.IsZero() {
 		return

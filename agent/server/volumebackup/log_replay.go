@@ -36,6 +36,10 @@ func (f found) data(ctx context.Context, of api.VolumeBackupSelector) (m *manife
 		id = ""
 	}
 	selected, err := f.selected(id)
+	if err != nil && id == "latest" { // The refusal offers backups, and must say how far their logs reach.
+		_ = measureLogs(ctx, f.backups)
+		selected, err = f.selected(id)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -79,26 +83,49 @@ func measureLogs(ctx context.Context, backups []*manifest) (err error) {
 	return nil
 }
 
-// withAllLog returns the data that reaches furthest. That can be an older backup: the newest may be from a stop after
-// which the database has run again, or be in a store whose log is behind.
-func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, error) {
+// basesFor returns each store's newest base with the history of a backup.
+func (f found) basesFor(newest *manifest) []*manifest {
 	seen := map[string]bool{}
-	bases := where(f.backups, func(m *manifest) bool {
-		use := m.Log != nil && !seen[m.To] && m.fullName() == newest.fullName() && !m.Foreign &&
+	return where(f.backups, func(m *manifest) bool {
+		use := m.Log != nil && !seen[m.To] && m.fullName() == newest.fullName() && m.Foreign == newest.Foreign &&
 			m.Lineage == newest.Lineage && m.Restore == newest.Restore && m.Ancestry.Equal(newest.Ancestry) &&
 			(!m.Damaged || m == newest)
 		seen[m.To] = seen[m.To] || use
 		return use
 	})
-	if err := measureLogs(ctx, bases); err != nil {
-		return nil, err
-	}
+}
+
+// furthest returns the backup whose measured log reaches furthest. That can be an older one: the newest may be from a
+// stop after which the database has run again, or be in a store whose log is behind.
+func (f found) furthest(newest *manifest) *manifest {
 	best := newest
-	for _, m := range bases {
+	for _, m := range f.basesFor(newest) {
 		if m.LogUntil.After(later(best.Time, best.LogUntil)) {
 			best = m
 		}
 	}
+	return best
+}
+
+// offer names a backup in advice. An ID alone would leave out the log.
+func (f found) offer(newest *manifest) string {
+	m := f.furthest(newest)
+	until := m.LogUntil
+	if cluster := m.repository.ancestry; !m.Foreign && !cluster.Includes(m.Ancestry, until) {
+		until = cluster.ForkedAt(m.Ancestry)
+	}
+	if m.LogUntil.IsZero() || until.Before(m.LogSince) {
+		return newest.String()
+	}
+	return fmt.Sprintf("%s with -at %s", m, moment(until))
+}
+
+// withAllLog returns the data that reaches furthest.
+func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, error) {
+	if err := measureLogs(ctx, f.basesFor(newest)); err != nil {
+		return nil, err
+	}
+	best := f.furthest(newest)
 	switch cluster := best.repository.ancestry; {
 	case best.Log == nil:
 		return best, nil

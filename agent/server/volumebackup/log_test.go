@@ -151,3 +151,24 @@ func TestNewDatabaseGetsNoBackupWithoutConsent(t *testing.T) {
 	r.setLast(m)
 	equal(t, "a problem after the consent", r.status.StartedOver(), false)
 }
+
+func TestAdviceKeepsTheLog(t *testing.T) {
+	s := testRun(t).store
+	storeLog(t, s, "a", 1, 9)
+	ctx := api.WithPermissions(t.Context(), &api.Permissions{Owner: true})
+	for why, doubt := range map[string]func(f *found, newest, base *manifest){
+		"cannot tell":          func(f *found, _, _ *manifest) { f.errors = []api.BackupError{{To: "bucket"}} },
+		"may be damaged":       func(_ *found, newest, _ *manifest) { newest.Damaged, newest.To = true, "bucket" },
+		"only another cluster": func(_ *found, newest, base *manifest) { newest.Foreign, base.Foreign = true, true },
+		"recreated":            func(_ *found, _, base *manifest) { base.Earlier, base.Lineage = true, "earlier" },
+	} {
+		f := found{name: "data", backups: []*manifest{backupAt(s, "stop", "", 5), backupAt(s, "base", "a", 2)}}
+		f.backups[0].Since = second(5)
+		doubt(&f, f.backups[0], f.backups[1])
+		_, err := f.data(ctx, api.VolumeBackupSelector{})
+		fails(t, err, why)
+		fails(t, err, f.backups[1].String()+" with -at 2027-01-01T00:00:09Z")
+		_, err = f.data(ctx, api.VolumeBackupSelector{Backup: "base", At: second(9)})
+		succeeds(t, err)
+	}
+}

@@ -207,11 +207,11 @@ func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*ma
 	case err != nil:
 		return nil, err
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
-		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", latest)
+		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", f.offer(latest))
 	case !latest.isPastOf(row):
-		return nil, fmt.Errorf("the latest backup %s may have data that a restore has replaced since", latest)
+		return nil, fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.offer(latest))
 	case latest.Damaged:
-		return nil, fmt.Errorf("the latest backup %s may be damaged", latest)
+		return nil, fmt.Errorf("the latest backup %s may be damaged", f.offer(latest))
 	default:
 		return latest, nil
 	}

@@ -30,13 +30,16 @@ func ReadOffline(ctx context.Context, targets []backup.Target, key *seal.Key, na
 		return nil, err
 	}
 	for _, m := range f.backups { // Nothing says which of several clusters was production.
-		newest := f.backups[0]
-		if !m.Ancestry.Equal(newest.Ancestry) && of.Backup == "latest" {
-			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest: %s is from node %s of one cluster, and %s from node %s of another",
-				newest, newest.NodeName, m, m.NodeName)
-		}
 		m.Foreign = false
 		m.repository.ancestry = m.Ancestry
+	}
+	for _, m := range f.backups {
+		newest := f.backups[0]
+		if !m.Ancestry.Equal(newest.Ancestry) && of.Backup == "latest" {
+			_ = measureLogs(ctx, f.backups) // That is only for the advice.
+			return nil, fmt.Errorf("the cluster was restored or copied, so give an ID instead of latest: %s is from node %s of one cluster, and %s from node %s of another",
+				f.offer(newest), newest.NodeName, f.offer(m), m.NodeName)
+		}
 	}
 	m, err := f.data(ctx, of)
 	if err != nil {

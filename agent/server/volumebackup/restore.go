@@ -107,6 +107,9 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 	if v := n.Volume(m.Volume); v == nil || v.Empty || v.Emptied || otherData {
 		return nil
 	}
+	if m.whileRunning.Log != nil {
+		return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped: instead of latest, give -at with a moment before the accident, or the ID %.8s for that data", m.Job, m.ID)
+	}
 	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
 }
 
