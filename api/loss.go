@@ -26,6 +26,7 @@ const (
 	LossImageVolume LossKind = "image-volume" // the image has a new VOLUME, at Path, above or inside the volume
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
+	LossTrash        LossKind = "trash"         // a copy in the trash leaves the cluster with its node
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
 	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
 
@@ -46,6 +47,7 @@ type Loss struct {
 	Directory string    `json:",omitempty"` // for a LossSecondWriter that is about a WriteLock
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
+	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.

@@ -9,6 +9,8 @@ type NodeRecovery struct {
 	Steps            []RecoveryStep // never nil
 	// Locked lists the shared directories that the node may still write to; see Nodes.ReleaseWriteLocks.
 	Locked []string `json:",omitempty"`
+	// AlsoOff names the other nodes whose machines must be off, because rebuilt servers have not heard from them.
+	AlsoOff []string `json:",omitempty"`
 }
 
 // RecoveryAction is what a recovery does about one volume.
@@ -18,8 +20,8 @@ type RecoveryAction string
 const (
 	RecoverRestore RecoveryAction = "restore" // restore its latest backup
 	RecoverSeed    RecoveryAction = "seed"    // start over from the project's files
-	RecoverEmpty   RecoveryAction = "empty"   // start empty, because the node has never reported a file in it
-	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because its job has one on every node
+	RecoverEmpty   RecoveryAction = "empty"   // start empty, because it has no backup
+	RecoverDrop    RecoveryAction = "drop"    // leave it behind, because no instance waits for it
 	RecoverBlocked RecoveryAction = "blocked" // nothing: the user has to decide, and the machine stays until then
 )
 
@@ -35,10 +37,12 @@ type RecoveryStep struct {
 	To, ToName string `json:",omitempty"`
 	// Until is the moment up to which a restore brings back the writes.
 	Until time.Time `json:",omitzero"`
-	// Lost is the time from Until to when the node was found to be down, or to now if that isn't known.
-	Lost    time.Duration `json:",omitempty"`
-	Move    *VolumeMove   `json:",omitempty"` // the restore, if it has already begun
-	Problem string        `json:",omitempty"` // for RecoverBlocked: why, and what to do
+	// Lost is the time from Until to now. A machine that is down may still have taken writes.
+	Lost     time.Duration `json:",omitempty"`
+	Move     *VolumeMove   `json:",omitempty"` // the restore, if it has already begun
+	Problem  string        `json:",omitempty"` // for RecoverBlocked: why, and what to do
+	Trashed  string        `json:",omitempty"` // for RecoverDrop: the ID of a copy in the trash
+	Warnings []Problem     `json:",omitempty"` // for a restore
 }
 
 // Releases reports whether the step is carried out with Volumes.ReleaseVolume.

@@ -39,8 +39,9 @@ Shows where each volume of a lost machine goes and how much of it is lost, and a
 backups to nodes that can run their tasks, and removes the machine, also if it was a server. Make sure that the machine
 is switched off.
 
-A single file from the project starts over if it has no backup. If other data has no usable backup, the
-other instances' volumes are still restored, but the machine stays, and the exit code is 2.
+A volume without backups starts over. If a volume has backups that Cube can't restore by itself, the other instances'
+volumes are still restored, but the machine stays, and the exit code is 2. To restore one volume and leave the rest as it
+is, use 'cube volume restore'.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,
@@ -76,8 +77,7 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 	if !r.printsData() {
 		r.printPlan()
 	}
-	allBlocked := len(r.plan.Steps) > 0 && len(r.blocked()) == len(r.plan.Steps) && len(r.plan.Locked) == 0
-	if !r.onlyPlan && !allBlocked {
+	if !r.onlyPlan && r.hasWork() {
 		if err := r.ask(); err != nil {
 			return err
 		}
@@ -100,6 +100,12 @@ func (r *machineRecovery) run(ctx context.Context, name string) error {
 		r.printBlocked()
 	}
 	return exitCode(exitNotPlaced)
+}
+
+// hasWork reports whether anything can be done before the user has decided about the blocked steps.
+func (r *machineRecovery) hasWork() bool {
+	acts := func(s api.RecoveryStep) bool { return s.Action == api.RecoverRestore || s.Releases() }
+	return len(r.blocked()) == 0 || len(r.plan.Locked) > 0 || slices.ContainsFunc(r.plan.Steps, acts)
 }
 
 func (r *machineRecovery) awaitDatabases(ctx context.Context) (err error) {
@@ -163,6 +169,9 @@ func (r *machineRecovery) printPlan() {
 	for _, name := range r.plan.Locked {
 		r.s.print(printable("Shared directory "+name+" keeps its files, and another node may then write to it") + "\n")
 	}
+	for _, name := range r.plan.AlsoOff {
+		r.s.print(printable(name+" must be off too, because it has not connected since the servers were rebuilt") + "\n")
+	}
 	t := newTable("Volume", "Instance", "Size", "Plan", "Lost")
 	t.noTruncate = []string{"Volume", "Plan", "Lost"}
 	for _, step := range r.plan.Steps {
@@ -179,19 +188,25 @@ func (r *machineRecovery) printPlan() {
 	}
 	r.s.printTable(r.read.format(r.s), t)
 	r.s.print("\n")
+	for _, step := range r.plan.Steps {
+		r.s.printWarnings(step.Warnings)
+	}
 }
 
 func recoveryTexts(step *api.RecoveryStep) (action, lost string) {
 	switch step.Action {
 	case api.RecoverRestore:
-		return "restore to " + step.ToName, fmt.Sprintf("writes since %s (up to %s)",
+		return "restore to " + step.ToName, fmt.Sprintf("all writes since %s (%s ago)",
 			step.Until.UTC().Format("Jan 2 15:04:05 MST"), duration(step.Lost))
 	case api.RecoverSeed:
 		return "start from " + step.Seed, "all that the program has changed"
 	case api.RecoverEmpty:
-		return "start empty", "it was empty when last seen"
+		return "start empty", "ALL its data: it has no backup"
 	case api.RecoverDrop:
-		return "leave behind", "this node's copy; each node has its own"
+		if step.Trashed != "" {
+			return "leave behind", fmt.Sprintf("copy %.8s in the trash", step.Trashed)
+		}
+		return "leave behind", "this node's copy, which no instance waits for"
 	}
 	return "needs your decision", "nothing is restored yet"
 }
@@ -213,16 +228,20 @@ func (r *machineRecovery) printBlocked() {
 
 // ask gets the consent for all steps, from the flags or with one question.
 func (r *machineRecovery) ask() error {
-	consent := &r.s.general.consent
+	consent := r.s.general.consent
 	var flags []string
 	if !consent.SaysOff(r.plan.NodeID, r.plan.NodeName) {
 		flags = append(flags, "-machine-is-off "+r.plan.NodeName)
 	}
-	var losses []string
+	for _, name := range r.plan.AlsoOff {
+		if !consent.SaysOff("", name) {
+			flags = append(flags, "-machine-is-off "+name)
+		}
+	}
 	for _, step := range r.plan.Steps {
 		if step.Action != api.RecoverBlocked && !consent.CoversVolume(step.Volume) {
 			flags = append(flags, "-accept-loss "+step.Volume)
-			losses = append(losses, step.Volume)
+			consent.Loss = append(consent.Loss, step.Volume)
 		}
 	}
 	if len(flags) == 0 {
@@ -233,6 +252,9 @@ func (r *machineRecovery) ask() error {
 			strings.Join(flags, " "))
 	}
 	question := "Is " + r.plan.NodeName + " switched off, and do you want to go ahead?"
+	if len(r.plan.AlsoOff) > 0 {
+		question = "Are " + strings.Join(r.plan.AlsoOff, ", ") + " and " + r.plan.NodeName + " switched off, and do you want to go ahead?"
+	}
 	if len(r.blocked()) == 0 && !r.plan.Removed {
 		question = "Cube will also remove " + r.machine.describe() + ". " + question
 	}
@@ -240,8 +262,8 @@ func (r *machineRecovery) ask() error {
 	if err := r.s.confirm(false, printable(question)); err != nil {
 		return err
 	}
-	consent.Off = append(consent.Off, r.plan.NodeID)
-	consent.Loss = append(consent.Loss, losses...)
+	consent.Off = slices.Concat(consent.Off, r.plan.AlsoOff, []string{r.plan.NodeID})
+	r.s.general.consent = consent
 	return nil
 }
 

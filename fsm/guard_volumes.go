@@ -282,6 +282,23 @@ func (c *comparison) unknownWriters(volume string) {
 	}
 }
 
+// UnknownWriters returns the names of the other nodes that the guard would ask about if a node's data were given up.
+func (s *Snapshot) UnknownWriters(node string) (names []string) {
+	diff := comparison{before: &s.tables, after: &s.tables}
+	diff.unlocked(node)
+	for _, b := range s.AllVolumeBindings() {
+		if b.NodeID == node && s.mayHaveMoved(b) {
+			diff.unknownWriters(b.Volume)
+		}
+	}
+	for _, l := range diff.Losses {
+		if l.Data.NodeID != node {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
 // strays finds a job's data that no slot is bound to, and that a restore would pass over. It may be the newest: it was
 // released, or the servers were rebuilt from an older snapshot.
 func (c *comparison) strays(m *api.VolumeMove) {
@@ -311,6 +328,21 @@ func (c *comparison) removal(n *api.Node) {
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)
 		}
 	}
+	for _, trashed := range n.Trash {
+		if trashed.Until.UnixNano() > c.before.now && !c.before.trashedElsewhere(n, trashed.ID) {
+			l := c.lose(api.LossTrash, n.ID, trashed.Volume)
+			l.Trashed = trashed.ID
+			l.Data.Size = trashed.Size
+		}
+	}
+}
+
+// trashedElsewhere reports whether a working node has the same copy, as when the machine of n has rejoined.
+func (t *tables) trashedElsewhere(n *api.Node, id string) bool {
+	return slices.ContainsFunc(t.nodes.rows.Items(), func(o nodeRow) bool {
+		return o.id != n.ID && o.node.Status != api.NodeDown &&
+			slices.ContainsFunc(o.node.Trash, func(c api.TrashedCopy) bool { return c.ID == id })
+	})
 }
 
 // awaited reports whether a job that is bound to no copy of a volume would use this one.

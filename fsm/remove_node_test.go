@@ -58,3 +58,19 @@ func TestForceDoesNotRemoveData(t *testing.T) {
 	c.ok(&RemoveNode{Node: "n2"})
 	c.losing(&RemoveNode{Node: "n1", Force: true}, api.LossNodeRemoved)
 }
+
+func TestRemovalCountsTheTrash(t *testing.T) {
+	c := newCluster(t)
+	c.nodes("n0")
+	until := time.Unix(0, c.m.Snapshot().Now()).Add(time.Hour).UTC()
+	for name, id := range map[string]string{"n1": "a", "rejoined": "a", "n2": "b"} {
+		n := testNode(name)
+		n.Trash = []api.TrashedCopy{{ID: id, Volume: "data", Until: until}}
+		c.ok(&RegisterNode{Node: n, Ready: true})
+	}
+	c.losing(&RemoveNode{Node: "n1"})
+	c.losing(&RemoveNode{Node: "rejoined"}, api.LossTrash)
+	c.wait(2 * time.Hour)
+	c.ok(&NodesDown{Nodes: []string{"n2"}})
+	c.losing(&RemoveNode{Node: "n2"})
+}

@@ -48,6 +48,8 @@ func Loss(l *api.Loss) string {
 		return releasedData(d, volume)
 	case api.LossNodeRemoved:
 		return "the data in " + volume + " would leave the cluster with its node." + rescue(d)
+	case api.LossTrash:
+		return fmt.Sprintf("copy %.8s of %s is in the trash and would leave with its node, so its deletion or replacement could no longer be undone. Keep the node until the copy expires: see 'cube volume status %s'", l.Trashed, volume, d.Volume)
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
 		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)

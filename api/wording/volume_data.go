@@ -65,7 +65,7 @@ func StartedOverAdvice(d *api.VolumeData) string {
 func logEnd(d *api.VolumeData) string {
 	switch at, current := api.RestorePoint(d.Backups); {
 	case current:
-		return ", and the database's log since then is stored too."
+		return ", and the database's log lacks at most the last " + backupAge(api.MaxLogLag) + "."
 	case at.After(api.LastGoodBackup(d.Backups).LastGood):
 		return ", and the database's log reaches " + moment(at) + "."
 	}
@@ -83,7 +83,8 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 		all, size = "all "+Size(d.Size), " ("+Size(d.Size)+")"
 	}
 	if at, current := api.RestorePoint(d.Backups); current {
-		return fmt.Sprintf("%s%s would lose at most %s of writes", what, size, backupAge(api.MaxLogLag))
+		return fmt.Sprintf("%s%s would lose at most %s of writes, plus any that it takes while cut off from the leader",
+			what, size, backupAge(api.MaxLogLag))
 	} else if !at.IsZero() {
 		return fmt.Sprintf("%s%s would lose the writes of the last %s, since its last good backup", what, size,
 			backupAge(now.Sub(at)))
@@ -94,15 +95,17 @@ func DataLoss(d *api.VolumeData, now time.Time) string {
 	return what + " would lose " + all + ": it has no backup"
 }
 
+// backupAge rounds up, because a loss must never look smaller than it is.
 func backupAge(d time.Duration) string {
 	const day = 24 * time.Hour
+	roundUp := func(unit time.Duration) time.Duration { return max(d+unit-1, unit).Truncate(unit) }
 	switch {
 	case d >= 3*day:
-		return count(int(d.Round(day)/day), "day")
+		return count(int(roundUp(day)/day), "day")
 	case d >= time.Minute:
-		return brief.Duration(d.Round(time.Minute))
+		return brief.Duration(roundUp(time.Minute))
 	}
-	return brief.Duration(max(d, time.Second).Round(time.Second))
+	return brief.Duration(roundUp(time.Second))
 }
 
 // boundToBackup formats reason.BoundToBackup.
@@ -171,7 +174,8 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
 			d.NodeName)}
 	if good := api.LastGoodBackup(d.Backups); good != nil {
-		p.Reason += " The last good backup is from " + moment(good.LastGood) + logEnd(d)
+		p.Reason += " The last good backup is from " + moment(good.LastGood) + logEnd(d) +
+			" The machine may still be taking writes."
 		p.Hint = fmt.Sprintf("If the machine is lost, run 'cube node recover %.8s'. For this volume alone, run '%s'.",
 			d.NodeID, d.RestoreCommand())
 		if good.Dump {

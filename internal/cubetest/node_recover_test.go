@@ -115,20 +115,33 @@ func TestRecoverNode(t *testing.T) {
 	})
 }
 
-func TestRecoveryKeepsMachineWithTheOnlyCopy(t *testing.T) {
+// recoverAtOnce repeats a refused recovery with the flags that it has asked for, which must be enough.
+func (o *operator) recoverAtOnce(m *Agent, plan ...string) {
+	o.t.Helper()
+	o.consents = false
+	line := "node recover " + m.Name
+	_, flags, _ := strings.Cut(o.expect(1, line, plan...).err, "To go ahead, add ")
+	o.expect(0, line+" "+strings.TrimSpace(flags), "Removed node "+m.Name)
+}
+
+func TestRecoveryAsksOnceForEverything(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
-		o.runOn(m, "default", writingTask("plain", "", ""))
-		o.runOn(m, "default", writingTask("unused", "", ""))
+		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
+			writingTask("plain", "", "")+"}\n"+writingTask("unused", "", "")+writingTask("deleted", "", ""))
 		o.must("stop unused")
 		o.must("volume release unused_unused")
+		o.must("stop deleted")
+		o.must("volume delete deleted_deleted")
 		o.lose(m)
-		s := o.expect(2, "node recover "+m.Name, "Restored volume db-data_db", "plain_plain is not recovered",
-			"unused_unused is not recovered", "stays in the cluster")
+		o.pause(120)
+		plan, err := o.Up().PlanNodeRecovery(o.t.Context(), m.Name)
+		if m.check(err); plan.Steps[0].Lost < 3*time.Minute {
+			o.t.Errorf("the loss ends when the node went down: %+v", plan.Steps[0])
+		}
+		o.recoverAtOnce(m, "ALL its data", "no instance waits for", "in the trash")
 		o.Runs("db", 1, time.Minute)
-		o.expect(0, s.suggestions()[0], "Released")
-		s = o.expect(2, "node recover "+m.Name)
-		o.expect(0, s.suggestions()[0], "Removed")
+		o.Runs("site", 2, time.Minute)
 	})
 }
 
@@ -237,16 +250,17 @@ func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
-			writingTask("b", "", "")+"}\n"+writingTask("undone", "backup {}", ""))
+			writingTask("undone", "backup {}", "")+"}")
 		var list api.VolumeBackupList
 		m.check(json.Unmarshal([]byte(o.expect(0, "volume backup list -json undone").out), &list))
 		o.expect(0, "volume backup now undone")
 		o.expect(0, "volume restore undone "+list.Backups[0].ID)
 		o.expect(0, "volume backup rehearse undone -- echo", "is not recorded")
 		o.lose(m)
-		o.expect(2, "node recover "+m.Name, "must stay with volume b_site", "a restore has replaced")
-		o.expect(0, "volume release -node "+m.Name+" b_site")
-		o.expect(2, "node recover "+m.Name, "Restored volume a_site")
+		o.expect(2, "node recover "+m.Name, "must stay with volume undone_site", "a restore has replaced",
+			"Restored volume db-data_db", "stays in the cluster")
+		o.expect(0, "volume release -node "+m.Name+" undone_site")
+		o.expect(0, "node recover "+m.Name, "Restored volume a_site")
 		o.Runs("site", 2, time.Minute)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"
@@ -47,6 +48,7 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 		}
 	}
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
+	r.plan.AlsoOff = r.state.UnknownWriters(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
 	// A restore marks the node as down, but a release has to wait for that.
@@ -140,21 +142,15 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 		return blocked(step, "%v", dumpAdvice(r.state, m, homeOf(r.state, m), false))
 	case m != nil:
 		return r.restoreStep(step, m)
-	case d.Seed != "" && !wanted && r.seedsOneFile(b):
+	case api.LastGoodBackup(d.Backups) != nil, wanted && !r.wasEmpty(b):
+		// Whoever accepts the loss of this volume expects a restore.
+		return blocked(step, "it should have a backup, but no store has one. To go on without its data, run 'cube volume release -node %.8s %s'", b.NodeID, name)
+	case d.Seed != "":
 		step.Action = api.RecoverSeed
-	case r.wasEmpty(b) && api.LastGoodBackup(d.Backups) == nil:
-		step.Action = api.RecoverEmpty
 	default:
-		return blocked(step, "it has no backup. To go on without its data, run 'cube volume release -node %.8s %s'",
-			b.NodeID, name)
+		step.Action = api.RecoverEmpty
 	}
 	return step
-}
-
-// seedsOneFile tells a configuration file from a project's directory, which may well have uploads or a database.
-func (r *nodeRecovery) seedsOneFile(b api.VolumeBinding) bool {
-	j := r.state.Job(b.Job)
-	return j != nil && j.SeedOf(b.Volume).File != ""
 }
 
 func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep {
@@ -177,11 +173,8 @@ func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.Recov
 	if step.Move != nil { // Somebody may have chosen another backup or moment.
 		step.Until = step.Move.Backup.Time
 	}
-	end := r.replica.Time()
-	if r.node != nil && r.node.Status == api.NodeDown {
-		end = r.node.StatusAt
-	}
-	step.Lost = max(0, end.Sub(step.Until))
+	step.Lost = max(0, r.replica.Time().Sub(step.Until))
+	step.Warnings = view.RestoredPasswords(r.state, m.namespace(), m.Volume, step.Until)
 	return step
 }
 
@@ -255,20 +248,9 @@ func (r *nodeRecovery) addUnbound(bound map[string]bool) {
 		return
 	}
 	for _, l := range r.state.RemovalLosses(r.node) {
-		d := l.Data
-		step := api.RecoveryStep{Action: api.RecoverDrop, Volume: d.Volume, Job: d.Job, Instance: d.Instance,
-			Size: d.Size}
-		const giveUp = "To give up its data, run 'cube node remove %.8s'"
-		switch {
-		case bound[d.Volume]:
-			continue
-		case api.IsEveryNodeVolume(d.Volume):
-			step.Job = api.OwnerOfVolume(d.Volume)
-		case api.LastGoodBackup(d.Backups) != nil:
-			step = blocked(step, "no instance uses it, and its backups stay in the store for a later restore. "+giveUp, r.node.ID)
-		default:
-			step = blocked(step, "it has no backup. "+giveUp, r.node.ID)
+		if d := l.Data; !bound[d.Volume] || l.Trashed != "" {
+			r.plan.Steps = append(r.plan.Steps,
+				api.RecoveryStep{Action: api.RecoverDrop, Volume: d.Volume, Size: d.Size, Trashed: l.Trashed})
 		}
-		r.plan.Steps = append(r.plan.Steps, step)
 	}
 }
