@@ -40,8 +40,8 @@ backups to nodes that can run their tasks, and removes the machine, also if it w
 is switched off.
 
 A volume without backups starts over. If a volume has backups that Cube can't restore by itself, the other instances'
-volumes are still restored, but the machine stays, and the exit code is 2. To restore one volume and leave the rest as it
-is, use 'cube volume restore'.
+volumes are still restored, but the machine stays, and the exit code is 2. To restore one volume and leave the rest,
+use 'cube volume restore'.
 
 If you press Ctrl-C, the restores continue. Run the command again to finish. In a script, give -machine-is-off, and
 -accept-loss for each volume.`,

@@ -75,6 +75,9 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	if v.Made != nil {
 		b.add("Created", "%s", f.ago(v.Made.At))
 	}
+	if !v.StartedEmpty.IsZero() {
+		b.add("Started Empty", "%s, although it had files before", f.ago(v.StartedEmpty))
+	}
 	b.add("Used By", "%s", v.Hold)
 	if len(v.Bindings) > 0 {
 		b.add("Data Of", "%s", printable(boundTo(v)))

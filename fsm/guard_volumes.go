@@ -285,7 +285,6 @@ func (c *comparison) unknownWriters(volume string) {
 // UnknownWriters returns the names of the other nodes that the guard would ask about if a node's data were given up.
 func (s *Snapshot) UnknownWriters(node string) (names []string) {
 	diff := comparison{before: &s.tables, after: &s.tables}
-	diff.unlocked(node)
 	for _, b := range s.AllVolumeBindings() {
 		if b.NodeID == node && s.mayHaveMoved(b) {
 			diff.unknownWriters(b.Volume)

@@ -39,7 +39,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeOneWriter: "volume {1} allows only one writer",
 	reason.VolumeAccess:    "{1}",
 	reason.VolumeReplaced:  "volume {1} is an old copy that was replaced",
-	reason.VolumeEmptied:   "volume {1} had data, and is now empty",
+	reason.VolumeEmptied:   "volume {1} had data, and is now empty or another directory",
 	reason.VolumeRestoring: "volume {1} is being restored",
 	reason.VolumeMoving:    "volume {1} is being moved",
 	reason.VolumeElsewhere: "the data for volume {1} is on {2}",

@@ -21,6 +21,8 @@ func TestVolumeDataAtRisk(t *testing.T) {
 		"new block":    {stores{{Every: time.Hour, Since: now}}, "", "would lose all 2 GiB"},
 		"never worked": {stores{{Every: time.Hour, Since: old}}, "Backup is overdue", "would lose all 2 GiB"},
 		"on time":      {stores{{Every: 2 * time.Hour, LastGood: old}}, "", "the writes of the last 3h"},
+		"rounded up":   {stores{{LastGood: old.Add(-26 * 3 * time.Hour)}}, "", "the last 4 days"},
+		"new database": {stores{{Every: 1, LastGood: old, StartedOver: true}}, "Database has started over", "3h"},
 		"stopped job":  {stores{{LastGood: old}}, "", "the writes of the last 3h"},
 		"failed":       {stores{{Every: time.Hour, LastGood: old, Error: "x"}}, "Backup failed", "the last 3h"},
 		"damaged":      {stores{{LastGood: now, Damage: "x"}}, "Backup is damaged", "could lose all 2 GiB"},

@@ -57,7 +57,11 @@ func (s *Store) noteFiles(name, dir string, hasFiles bool) {
 // swapped reports whether dir has taken the place of the directory with a volume's data, as a bare mount point does.
 // Files that were copied together with the whole store, for example to a larger disk, are still that data.
 func (s *Store) swapped(r record, dir string) bool {
-	return r.Directory.differs(identify(dir)) && (isEmpty(dir) || !r.Store.differs(identify(s.dir)))
+	if !r.Directory.differs(identify(dir)) {
+		return false
+	}
+	copied := r.Store.differs(identify(s.dir))
+	return !copied || (r.Filled && isEmpty(dir))
 }
 
 // directoryID tells a directory from another one at the same path. The numbers of its device and its inode would not:

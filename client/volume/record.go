@@ -143,6 +143,7 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 	}
 	r.Continued, r.Emptied = c.Request, false
 	r.Directory = identify(s.volume(c.Name).Path)
+	r.Store = identify(s.dir)
 	if len(c.Replaces) > 0 || r.Replaced {
 		id, history := r.ID, slices.Concat(c.Replaces, r.Replaces)
 		if !s.createdBy(c) { // Other copies may say that they have replaced this one, so it needs a new ID.

@@ -195,7 +195,7 @@ func (o *operator) wipeVolume(a *app) {
 	o.programs.mu.Lock()
 	o.destroy(rowsBelow(p.dir.Name()))
 	m.check(p.dir.Remove(rowsFile))
-	o.update(p.dataset, func(t *dataset) { t.wiped = true })
+	o.update(p.dataset, func(t *dataset) { t.wiped, t.backedUp = true, a.backup && a.settled })
 	m.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 1})
 	o.programs.mu.Unlock()
 }

@@ -126,7 +126,7 @@ func TestRestoreUndoesTheRenamingOfAJob(t *testing.T) {
 }
 
 func TestWipedVolumeStaysEmptiedAfterAMove(t *testing.T) {
-	replay(t, func(o *operator, db *app) {
+	withBackups(t, 1, func(o *operator, db *app) {
 		o.wipeVolume(db)
 		o.enter("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
 		o.pause(30)

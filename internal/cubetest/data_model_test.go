@@ -51,6 +51,8 @@ type dataset struct {
 	excused bool
 	// wiped is set if a fault has emptied the volume. Once Cube has reported that, older rows may take its place.
 	wiped, reported bool
+	// backedUp is set if the volume had backups when it was wiped. Otherwise, its program may start empty.
+	backedUp bool
 	// forgotten is set if the servers can't know the copy, so that even a second writer is excused.
 	forgotten bool
 	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
@@ -63,7 +65,7 @@ type dataset struct {
 func (t *dataset) mayLose(found []string) bool {
 	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
 	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
-	return t.excused || justStarted || returned || (t.reported && len(found) > 0)
+	return t.excused || justStarted || returned || (t.reported && len(found) > 0) || (t.wiped && !t.backedUp)
 }
 
 func (m *dataModel) tell(format string, args ...any) {

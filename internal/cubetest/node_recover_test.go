@@ -145,6 +145,18 @@ func TestRecoveryAsksOnceForEverything(t *testing.T) {
 	})
 }
 
+func TestRecoveryOnRebuiltServersAsksOnce(t *testing.T) {
+	withBackups(t, 1, func(o *operator, _ *app) {
+		m := o.machineOf("db")
+		other := o.named(machineAfter(m.Name))
+		o.saveCluster()
+		o.strike(m, poweredOff)
+		o.strike(other, poweredOff)
+		o.rebuildServers()
+		o.recoverAtOnce(m, "-machine-is-off "+other.Name)
+	})
+}
+
 func TestRecoveryGoesOnWhereItStopped(t *testing.T) {
 	tier.Slow(t)
 	withBackups(t, 3, func(o *operator, _ *app) {

@@ -35,11 +35,7 @@ func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error
 }
 
 func backsUp(j *api.Job, volume string) bool {
-	return j != nil && !j.Stopped && slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
-		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
-			return r.Source == volume && r.Backup != nil
-		})
-	})
+	return j != nil && !j.Stopped && j.BacksUp(volume)
 }
 
 func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) error {
