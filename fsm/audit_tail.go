@@ -25,7 +25,7 @@ func (t AuditTail) Start() uint64 { return t.Head.Seq - uint64(len(t.Lines)) }
 func (s *Snapshot) AuditTail() AuditTail { return AuditTail{s.audit.Head, slices.Clip(s.audit.Lines)} }
 
 // RecordAccess adds Command.Audit to the audit log and changes nothing else. It is used for requests that don't
-// otherwise write to the Raft log, such as exec.
+// otherwise write to the Raft log, such as exec and those that were refused.
 type RecordAccess struct{}
 
 func (*RecordAccess) apply(s *state, _ string) Result { return s.done() }

@@ -15,8 +15,18 @@ type Command struct {
 	Why       string // free-form note for debugging
 	Body      Body
 	// Audit is added to the audit log together with the result. It is nil unless the command was issued by a user.
-	Audit     *api.AuditEntry
-	Clearance *Clearance // nil if there is none
+	Audit   *api.AuditEntry
+	Verdict *Verdict // nil unless the command is Guarded
+}
+
+// Refused returns the entry that stands in the log for a command that the leader has refused.
+func (c *Command) Refused(why error) *Command {
+	record := &Command{At: c.At, Who: c.Who, Body: &RecordAccess{}}
+	if c.Audit != nil {
+		record.Audit = new(*c.Audit)
+		record.Audit.Error = api.CodeOf(why)
+	}
+	return record
 }
 
 // Body is a command's payload. Each implementation has a row in commandTypes.

@@ -1,141 +1,127 @@
 package fsm
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"cube/api"
 )
 
-// The guard keeps Cube's promise about data. It lets a command run, compares the state before and after, and takes the
-// command back if it would lose data without consent. It judges effects, so a new command is guarded without knowing.
+// The guard keeps Cube's promise about data. It tries a command on a copy of the state, compares the two states, and
+// refuses the command if it would lose data without consent. It judges effects, so a new command is guarded without
+// knowing. Only the leader runs it, before the command enters the log. Apply must not use anything in the files
+// guard*.go, so that their rules are free to change.
 
 // Clearance is what lets a command pass the guard.
 type Clearance struct {
 	api.Consent
-	// Inspected means that the command was refused before, and that the leader has asked the nodes about the losses.
-	Inspected bool `json:",omitempty"`
-	// Disproved has the LossKey of those that turned out to be none.
-	Disproved []string `json:",omitempty"`
+	Disproved []api.Loss // those of an earlier attempt that turned out to be none
 }
 
-// LossKey identifies a loss across two attempts at a command.
-func LossKey(l *api.Loss) string {
-	return fmt.Sprintf("%s %s %s", l.Kind, l.Data.Volume, l.Data.NodeID)
-}
-
-// Refusal is the error of a command that the guard has taken back. The state doesn't know everything, so the losses of
-// the kind api.LossSecondWriter are only suspected. None has a message yet.
-type Refusal struct {
-	Losses []api.Loss
-}
-
-func (r *Refusal) Error() string { return r.Unwrap().Error() }
-
-// Unwrap gives the refusal its code.
-func (r *Refusal) Unwrap() error {
-	return api.Errorf(api.CodeDataLoss, "the change would lose data of %s (%s)", r.Losses[0].Name, r.Losses[0].Kind)
-}
-
-// Without returns the losses that the clearance doesn't cover, or nil if there are none. Both may be nil.
-func (r *Refusal) Without(c *Clearance) *Refusal {
-	if r == nil {
-		return nil
-	}
-	left := slices.DeleteFunc(slices.Clone(r.Losses), func(l api.Loss) bool {
-		return c != nil && (c.Covers(&l) || slices.Contains(c.Disproved, LossKey(&l)))
+// Uncovered returns the losses that the clearance doesn't cover.
+func (c Clearance) Uncovered(losses []api.Loss) []api.Loss {
+	return slices.DeleteFunc(slices.Clone(losses), func(l api.Loss) bool {
+		return c.Covers(&l) || slices.ContainsFunc(c.Disproved, func(o api.Loss) bool {
+			return o.Kind == l.Kind && o.Path == l.Path && o.Data.Volume == l.Data.Volume &&
+				o.Data.NodeID == l.Data.NodeID
+		})
 	})
-	if len(left) == 0 {
-		return nil
-	}
-	return &Refusal{Losses: left}
 }
 
-// unguarded lists the commands that decide nothing about data.
-func unguarded(b Body) bool {
+// Guarded reports whether a command needs a Verdict. Only those that decide nothing about data don't.
+func Guarded(b Body) bool {
 	switch b.(type) {
-	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes:
-		return true // They record what has already happened.
+	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes, *RecordAccess:
+		return false // They record what has already happened.
 	case *CommitPlan:
-		return true // It carries out what guarded commands have asked for, and checks each placement's bindings.
+		return false // It carries out what guarded commands have asked for, and checks each placement's bindings.
 	case *Reap:
-		return true // It deletes the rows of what has ended. Bindings outlive them.
+		return false // It deletes the rows of what has ended. Bindings outlive them.
 	case *DeletePreview:
-		return true // Creating a preview is consent to its deletion, and no other namespace can use its volumes.
+		return false // Creating a preview is consent to its deletion, and no other namespace can use its volumes.
 	case *RaiseEpoch:
-		return true // It runs on the restored state. RestoreLosses compares that with the present one.
+		return false // It runs on the restored state. RestoreLosses compares that with the present one.
 	}
-	return false
+	return true
 }
 
-// guard runs a command, unless that loses data without consent.
-func (s *state) guard(c *Command) Result {
-	if unguarded(c.Body) {
-		return s.dispatch(c)
+// Judge tries a command as if it were the next entry, and returns the Verdict to propose it with. That is nil if the
+// command is not Guarded. Judge changes neither the state nor the command, and Apply waits for it.
+//
+// The error is the one that Apply would return, or has the code api.CodeDataLoss. Its losses then have no messages yet,
+// and are only suspected: the state doesn't know whether a machine is on, or which files a volume has.
+func (m *Machine) Judge(c *Command, clearance Clearance) (*Verdict, error) {
+	if !Guarded(c.Body) {
+		return nil, nil
 	}
-	saved := s.savepoint()
-	result := s.dispatch(c)
-	if result.Err != nil {
-		return result
+	raw, err := c.EncodeFor(m.FSMVersion()) // See Apply for why.
+	if err != nil {
+		return nil, err
 	}
-	diff := comparison{before: &saved.tables, after: &s.tables, automatic: strings.HasPrefix(c.Who, "leader/")}
-	if r, ok := c.Body.(*ReleaseVolume); ok {
-		diff.deleted = r.Deleted
+	v := &Verdict{}
+	losses, err := m.try(raw, v)
+	if len(v.NoRevert) > 0 { // The deployments fail without their reverts, which is another outcome to judge.
+		losses, err = m.try(raw, v)
 	}
-	for _, k := range s.changes[len(saved.changes):] {
-		diff.row(k)
+	if err != nil {
+		return nil, err
 	}
-	if d, ok := c.Body.(*DeleteVolume); ok {
-		diff.deletion(d)
+	if left := clearance.Uncovered(losses); len(left) > 0 {
+		refusal := api.Errorf(api.CodeDataLoss, "the change would lose data of %s (%s)", left[0].Name, left[0].Kind)
+		refusal.Losses = left
+		return nil, refusal
 	}
-	if r, ok := c.Body.(*ReleaseWriteLocks); ok {
-		diff.unlocked(r.Node)
-	}
-	refusal := diff.Without(c.Clearance)
-	if refusal == nil {
-		return result
-	}
-	s.rollBack(saved)
-	return refused(s.index, refusal)
+	return v, nil
 }
 
-// savepoint returns what rollBack needs. It takes constant time, because the tables are copied on write.
-func (s *state) savepoint() *state {
-	saved := *s
-	saved.tables = s.snapshot().tables
-	saved.systemJobs = s.systemJobs.Copy()
-	return &saved
-}
-
-// rollBack undoes what a command has done since the savepoint. No reader has seen it.
-func (s *state) rollBack(saved *state) {
-	for _, name := range s.names[len(saved.names):] {
-		delete(s.handles, name)
+// try runs an encoded command on a copy of the state, returns what it loses, and completes the verdict.
+func (m *Machine) try(raw []byte, v *Verdict) ([]api.Loss, error) {
+	c, err := Decode(raw)
+	if err != nil {
+		return nil, api.Errorf(api.CodeInternal, "%w", err)
 	}
-	for _, h := range saved.spare[len(s.spare):] {
-		delete(s.handles, s.names[h])
+	c.Verdict = v
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if replay, _, err := m.state.findRetry(c); replay != nil || err != nil {
+		return nil, err // Apply answers a retry before it looks at the verdict.
 	}
-	*s = *saved
+	trial, discard := m.state.fork()
+	defer discard()
+	trial.beginEntry(trial.index+1, c)
+	if result := trial.dispatch(c); result.Err != nil {
+		return nil, result.Err
+	}
+	diff := comparison{before: &m.state.tables, after: &trial.tables, automatic: strings.HasPrefix(c.Who, "leader/")}
+	diff.command(c.Body, trial.changes)
+	diff.reverts(trial.changes, v)
+	v.Data = diff.concernsData || len(diff.Losses) > 0
+	v.Index = m.state.basisOf(v)
+	return diff.Losses, nil
 }
 
-// awaitsInspection reports whether the leader will propose the command again, so that its outcome is still open.
-func awaitsInspection(c *Command, r Result) bool {
-	_, refused := r.Err.(*Refusal)
-	return refused && (c.Clearance == nil || !c.Clearance.Inspected)
+// fork returns a copy of the state for one command. It takes constant time, because the tables are copied on write.
+// The two share their handles, so s must not change before discard is called.
+func (s *state) fork() (trial *state, discard func()) {
+	trial = &state{tables: s.snapshot().tables, handles: s.handles, systemJobs: s.systemJobs.Copy()}
+	return trial, func() {
+		for _, name := range trial.names[len(s.names):] {
+			delete(s.handles, name)
+		}
+	}
 }
 
-// SubmissionLosses returns what the guard would say about the jobs, as they would be stored. It is nil if nothing.
-func (t *tables) SubmissionLosses(jobs ...*api.Job) *Refusal {
+// SubmissionLosses returns what the guard would suspect about the jobs, as they would be stored.
+func (t *tables) SubmissionLosses(jobs ...*api.Job) []api.Loss {
 	diff := comparison{before: t, after: t}
 	for _, j := range jobs {
 		diff.job(j.Name, j.KeepCounts(t.currentJob(j.Name)))
 	}
-	return diff.Without(nil)
+	return diff.Losses
 }
 
 // RestoreLosses is like SubmissionLosses for replacing the whole state with an earlier one of the same cluster.
-func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
+func (s *Snapshot) RestoreLosses(restored *Snapshot) []api.Loss {
 	diff := comparison{before: &s.tables, after: &restored.tables}
 	for _, j := range s.jobs.all() {
 		diff.job(j.name, restored.Job(j.name))
@@ -144,7 +130,7 @@ func (s *Snapshot) RestoreLosses(restored *Snapshot) *Refusal {
 		}
 	}
 	diff.passwords()
-	return diff.Without(nil)
+	return diff.Losses
 }
 
 // RemovalLosses returns the volumes that the guard would name if the node were removed.
@@ -156,12 +142,14 @@ func (s *Snapshot) RemovalLosses(n *api.Node) []api.Loss {
 
 // comparison collects the losses between two states.
 type comparison struct {
-	Refusal
+	Losses        []api.Loss
 	before, after *tables
 	// automatic is set for the leader's own decisions. Nobody could consent, so only data that is known counts.
 	automatic bool
 	deleted   bool // the command follows the deletion of a volume, which explains why its node lacks it
-	compared  map[WatchKey]bool
+	// concernsData is set if there could be a loss in a slightly different state. See Verdict.Data.
+	concernsData bool
+	compared     map[WatchKey]bool
 }
 
 // first reports whether the row has yet to be compared, and notes that it has been.
@@ -174,45 +162,98 @@ func (c *comparison) first(k WatchKey) bool {
 	return !seen
 }
 
-// row compares a row that has changed.
+// command compares the rows that a command has changed.
+func (c *comparison) command(body Body, changes []WatchKey) {
+	switch b := body.(type) {
+	case *ReleaseVolume:
+		c.deleted = b.Deleted
+	case *DeleteVolume:
+		c.concernsData = true
+		c.deletion(b)
+	case *ReleaseWriteLocks:
+		c.concernsData = true
+		c.unlocked(b.Node)
+	}
+	for _, k := range changes {
+		c.row(k)
+	}
+}
+
 func (c *comparison) row(k WatchKey) {
 	switch {
 	case k.Table == TableJobs && c.first(k):
+		c.concernsData = c.concernsData || c.hasData(k.Key)
 		c.job(k.Key, c.after.currentJob(k.Key))
 	case k.Table == TableNodes && c.first(k):
 		c.node(k.Key)
 	case k.Table == TableVolumes && c.first(k):
+		c.concernsData = true
 		c.releases()
 		c.restores()
 	case k.Table == TableSecrets && c.first(k):
+		c.concernsData = true
 		c.passwords()
+	}
+}
+
+// hasData reports whether a job has data, or could get some through a placement. Runs use that of their parent.
+func (c *comparison) hasData(name string) bool {
+	for _, row := range []*job{c.before.jobs.get(name), c.after.jobs.get(name)} {
+		if row.current() == nil || row.current().Parent != "" {
+			continue
+		}
+		for _, v := range row.versions {
+			if slices.ContainsFunc(v.job.Tasks, mountsData) {
+				return true
+			}
+		}
+	}
+	return len(c.before.volumes.copiesOf(name)) > 0
+}
+
+func mountsData(t *api.Task) bool { return len(t.Mounts()) > 0 }
+
+// reverts adds the automatic reverts that would lose data to the verdict. Nobody is there to consent, and if the whole
+// command were refused, the deployment would never end.
+func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
+	for _, k := range changes {
+		if k.Table != TableDeployments || !c.first(k) {
+			continue
+		}
+		diff := comparison{before: c.before, after: c.after, automatic: true}
+		switch d := c.after.deployments.Newest(k.Key); {
+		case d == nil:
+		case d.Status == api.DeploymentFailed: // What stands in the way of its revert may be gone in a moment.
+			c.concernsData = c.concernsData || c.hasData(d.Job)
+		case d.Automatic && d.CreateIndex == c.after.index:
+			diff.job(d.Job, c.after.currentJob(d.Job))
+		}
+		if len(diff.Losses) == 0 {
+			continue
+		}
+		if v.NoRevert == nil {
+			v.NoRevert = map[string]string{}
+		}
+		v.NoRevert[k.Key] = diff.Losses[0].Name
 	}
 }
 
 // job compares a job with its next state, which is nil if it is purged.
 func (c *comparison) job(name string, next *api.Job) {
-	row := c.before.jobs.get(name)
-	if changesTasks(row.current(), next) {
-		c.mounts(row.current(), next)
-		c.newMounts(row.current(), next)
-		c.imageVolumes(row.current(), next)
-		c.splits(row.current(), next)
-		c.passwordVariables(row.current(), next)
+	old := c.before.currentJob(name)
+	if changesTasks(old, next) {
+		c.mounts(old, next)
+		c.newMounts(old, next)
+		c.imageVolumes(old, next)
+		c.splits(old, next)
+		c.passwordVariables(old, next)
 	}
-}
-
-// changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
-func changesTasks(old, next *api.Job) bool {
-	return next != nil && !next.Stopped && next.Parent == "" &&
-		(old == nil || old.Stopped || !slices.Equal(old.Tasks, next.Tasks))
 }
 
 func (c *comparison) node(id string) {
-	n, ok := c.before.nodes.get(id)
-	if !ok {
-		return
-	}
-	if _, stays := c.after.nodes.get(id); !stays {
+	n, known := c.before.nodes.get(id)
+	if _, stays := c.after.nodes.get(id); known && !stays {
+		c.concernsData = true
 		c.removal(n.node)
 	}
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -22,16 +21,16 @@ func (c *cluster) losing(body Body, want ...api.LossKind) {
 func (c *cluster) consenting(body Body) (kinds []api.LossKind) {
 	c.t.Helper()
 	r := c.apply(body)
-	if refusal, ok := errors.AsType[*Refusal](r.Err); ok {
+	if losses := api.LossesOf(r.Err); len(losses) > 0 {
 		var clearance Clearance
-		for _, l := range refusal.Losses {
+		for _, l := range losses {
 			kinds = append(kinds, l.Kind)
 			clearance.Loss = append(clearance.Loss, l.Name)
 			if l.Kind == api.LossSecondWriter {
-				clearance.Disproved = append(clearance.Disproved, LossKey(&l))
+				clearance.Disproved = append(clearance.Disproved, l)
 			}
 		}
-		r = c.commit(&Command{At: c.at, Who: "test", Body: body, Clearance: &clearance})
+		r = c.propose(&Command{At: c.at, Who: "test", Body: body}, clearance)
 	}
 	if r.Err != nil {
 		c.t.Fatalf("%T: %v", body, r.Err)
@@ -102,7 +101,7 @@ func TestConsentMustNameTheVolume(t *testing.T) {
 	c := boundCluster(t)
 	for _, name := range []string{"db", "*"} {
 		consent := api.Consent{Loss: []string{name}}
-		r := c.commit(&Command{Body: dbWith(otherSource), Clearance: &Clearance{Consent: consent}})
+		r := c.propose(&Command{Body: dbWith(otherSource)}, Clearance{Consent: consent})
 		equal(t, name, api.CodeOf(r.Err), api.CodeDataLoss)
 	}
 }
@@ -119,7 +118,7 @@ func TestScalingThroughZeroHidesNothing(t *testing.T) {
 }
 
 // A refused command must leave no trace in what the writer keeps beside the tables.
-func TestGuardTakesEverythingBack(t *testing.T) {
+func TestRefusalLeavesNoTrace(t *testing.T) {
 	c := boundCluster(t)
 	both := dbWith(otherSource).(*RegisterJobs)
 	both.Jobs = append(both.Jobs, testJob("agent", api.JobSystem, 1))
@@ -130,23 +129,22 @@ func TestGuardTakesEverythingBack(t *testing.T) {
 	equal(t, "version", c.m.Snapshot().Job("db").Version, 1)
 }
 
-func TestEveryCommandCanBeTakenBack(t *testing.T) {
+// Only the leader tries commands, so any trace would set its state apart from that of the other servers.
+func TestTrialLeavesNoTrace(t *testing.T) {
 	stories := goldenStories()
 	stories["other tables"] = otherTablesStory
 	for name, story := range stories {
-		c, m := story(t), New()
-		for i, raw := range c.log {
-			tried, err := Decode(raw)
-			applied, _ := Decode(raw)
-			if err != nil {
-				t.Fatal(err)
+		log, leader := story(t).log, New()
+		for i := range log {
+			before := hex(leader.state.snapshot())
+			for _, raw := range log[i:min(i+3, len(log))] { // The later ones may fail, or come too early.
+				tried, _ := Decode(raw)
+				_, _ = leader.Judge(tried, Clearance{})
 			}
-			saved := m.state.savepoint()
-			m.state.dispatch(tried)
-			m.state.rollBack(saved)
-			m.Apply(uint64(i+1), applied)
+			equal(t, name, hex(leader.state.snapshot()), before)
+			replay(t, leader, log[:i+1], i)
 		}
-		equal(t, name, m.Snapshot().Fingerprint(), c.m.Snapshot().Fingerprint())
+		equal(t, name, hex(leader.Snapshot()), hex(replay(t, New(), log, 0).Snapshot()))
 	}
 }
 
@@ -159,9 +157,9 @@ func TestGuardJudgesTheLeader(t *testing.T) {
 func TestClusterRestoreIsGuarded(t *testing.T) {
 	c := boundCluster(t)
 	earlier := c.m.Snapshot()
-	equal(t, "without a change", c.m.Snapshot().RestoreLosses(earlier), nil)
+	equal(t, "without a change", len(c.m.Snapshot().RestoreLosses(earlier)), 0)
 	c.ok(dbWith(withBackup))
-	equal(t, "loss", c.m.Snapshot().RestoreLosses(earlier).Losses[0].Kind, api.LossBackups)
+	equal(t, "loss", c.m.Snapshot().RestoreLosses(earlier)[0].Kind, api.LossBackups)
 }
 
 func TestAutomaticRevertLosesNothing(t *testing.T) {

@@ -55,18 +55,6 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	return copies
 }
 
-// nodesWith returns the nodes that have their own usable copy of a volume.
-func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
-	t.nodes.rows.Scan(func(n nodeRow) bool {
-		v := n.node.Volume(volume)
-		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
-			nodes = append(nodes, n.node)
-		}
-		return true
-	})
-	return nodes
-}
-
 // mayHoldData reports false only if a binding's volume is known to be empty, and to stay so.
 func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
@@ -368,5 +356,15 @@ func (c *comparison) deletion(d *DeleteVolume) {
 	l.Permanent, l.Data.Lost = d.NoUndo || d.Trashed != "", false
 	if i := slices.IndexFunc(n.node.Trash, func(t api.TrashedCopy) bool { return t.ID == d.Trashed }); i >= 0 {
 		l.Data.Size = n.node.Trash[i].Size
+	}
+}
+
+// unlocked finds the writers that ReleaseWriteLocks takes for stopped.
+func (c *comparison) unlocked(node string) {
+	for _, l := range c.before.writeLocks {
+		if l.NodeID == node {
+			c.Losses = append(c.Losses, api.Loss{Kind: api.LossSecondWriter, Name: l.NodeName, Directory: l.Directory,
+				Data: api.VolumeData{NodeID: node, NodeName: l.NodeName}})
+		}
 	}
 }

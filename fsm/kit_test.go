@@ -49,6 +49,26 @@ func (c *cluster) request(id string, body Body) Result {
 
 func (c *cluster) commit(cmd *Command) Result {
 	c.t.Helper()
+	return c.propose(cmd, Clearance{})
+}
+
+// propose asks the guard first. A command with another fault gets into the log, so that tests see what Apply does.
+func (c *cluster) propose(cmd *Command, clearance Clearance) Result {
+	c.t.Helper()
+	var refusal error
+	cmd.Verdict, refusal = c.m.Judge(cmd, clearance)
+	if api.CodeOf(refusal) == api.CodeDataLoss {
+		return refused(c.append(cmd.Refused(refusal)).Index, refusal)
+	}
+	r := c.append(cmd)
+	if Guarded(cmd.Body) && api.CodeOf(r.Err) != api.CodeOf(refusal) {
+		c.t.Fatalf("%T: the guard expected the error %v, but got %v", cmd.Body, refusal, r.Err)
+	}
+	return r
+}
+
+func (c *cluster) append(cmd *Command) Result {
+	c.t.Helper()
 	body := cmd.Body
 	raw, err := cmd.Encode()
 	if err != nil {

@@ -344,13 +344,13 @@ func TestDeletedRunsLeaveNoNames(t *testing.T) {
 	}
 }
 
-func TestRollBackReturnsSpareHandles(t *testing.T) {
+func TestTrialKeepsNoHandles(t *testing.T) {
 	s := newState()
 	spare := s.intern("old")
 	s.freeNames()
-	saved := s.savepoint()
-	s.intern("refused")
-	s.rollBack(saved)
+	trial, discard := s.fork()
+	trial.intern("refused")
+	discard()
 	equal(t, "the next handle", s.intern("next"), spare)
 	equal(t, "the refused name", s.names[s.intern("refused")], "refused")
 }

@@ -32,8 +32,7 @@ const crcOffset = 2
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode serializes the command as a log entry: kind, format, CRC32C of all other fields, request ID, time, user,
-// reason, body, and optionally an audit entry and a clearance. Plans and statuses use compact encodings. All other
-// bodies are JSON.
+// reason, body, audit entry and verdict. Plans and statuses use compact encodings. All other bodies are JSON.
 func (c *Command) Encode() ([]byte, error) { return c.EncodeFor(LatestVersion) }
 
 // EncodeFor is like Encode, but uses the entry format for the given FSM version so that all servers can read the
@@ -58,21 +57,22 @@ func (c *Command) EncodeFor(fsmVersion uint16) ([]byte, error) {
 	w.String(c.Who)
 	w.String(c.Why)
 	w.Bytes(body)
-	var optional []any
-	if c.Clearance != nil {
-		optional = []any{c.Audit, c.Clearance}
-	} else if c.Audit != nil {
-		optional = []any{c.Audit}
-	}
-	for _, field := range optional {
-		text, err := json.Marshal(field)
-		if err != nil {
-			return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
-		}
-		w.Bytes(text)
+	if err := errors.Join(writeOptional(&w, c.Audit), writeOptional(&w, c.Verdict)); err != nil {
+		return nil, api.Errorf(api.CodeInternal, "failed to encode %s: %w", c.Kind, err)
 	}
 	binary.LittleEndian.PutUint32(w.B[crcOffset:], entryCRC(w.B))
 	return w.B, nil
+}
+
+// writeOptional writes whether there is a value, and then its JSON.
+func writeOptional[T any](w *wire.Writer, value *T) error {
+	w.Bool(value != nil)
+	if value == nil {
+		return nil
+	}
+	text, err := json.Marshal(value)
+	w.Bytes(text)
+	return err
 }
 
 func entryCRC(b []byte) uint32 {
@@ -101,11 +101,11 @@ func Decode(b []byte) (*Command, error) {
 	body := commandTypes[kind].newBody()
 	c := &Command{Kind: kind, RequestID: r.String(), At: r.Varint(), Who: r.String(), Why: r.String(), Body: body}
 	raw := r.Bytes()
-	if len(r.B) > 0 {
+	if r.Bool() {
 		r.json(&c.Audit)
 	}
-	if len(r.B) > 0 {
-		r.json(&c.Clearance)
+	if r.Bool() {
+		r.json(&c.Verdict)
 	}
 	err := r.close()
 	if err == nil {

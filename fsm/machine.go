@@ -160,6 +160,7 @@ type state struct {
 	events     []model.Event         // events emitted by the current entry
 	addressed  []string              // jobs that the current entry has changed; see assignOptionalAddresses
 	by         string                // user who issued the current command; "" if a server issued it
+	noRevert   map[string]string     // see Verdict; for the current command
 
 	// These hints speed up nearby writes to the allocation indexes. They don't affect the results.
 	slotHint, nodeHint, oldNodeHint btree.PathHint
@@ -177,11 +178,8 @@ func (s *state) apply(index uint64, c *Command) Result {
 			index,
 			s.index))
 	}
-	s.index = index
-	s.now = max(s.now, c.At)
-	s.changed[TableAny] = index
-	s.by = userOf(c.Who)
-	s.expireQuarantines()
+	stale := c.Verdict != nil && c.Verdict.Index != s.basisOf(c.Verdict)
+	s.beginEntry(index, c)
 	s.freeNames()
 	replay, hash, err := s.findRetry(c)
 	if err != nil {
@@ -190,18 +188,36 @@ func (s *state) apply(index uint64, c *Command) Result {
 	if replay != nil {
 		return *replay
 	}
-	result := s.guard(c)
+	if stale {
+		return refused(index, ErrStaleVerdict)
+	}
+	result := s.dispatch(c)
 	s.advanceRuns()
 	s.assignOptionalAddresses()
 	if result.Err == nil {
 		s.remember(c, hash, result)
+		if c.Verdict != nil && c.Verdict.Data {
+			s.touch(WatchKey{Table: TableVerdicts})
+		}
 	}
-	if c.Audit != nil && !awaitsInspection(c, result) {
+	if c.Audit != nil {
 		s.appendAudit(c, result)
 	}
 	s.timeline.Record(s.events)
 	s.queueFailures()
 	return result
+}
+
+func (s *state) beginEntry(index uint64, c *Command) {
+	s.index = index
+	s.now = max(s.now, c.At)
+	s.changed[TableAny] = index
+	s.by = userOf(c.Who)
+	s.noRevert = nil
+	if c.Verdict != nil {
+		s.noRevert = c.Verdict.NoRevert
+	}
+	s.expireQuarantines()
 }
 
 // time returns the state machine's logical time, which advances only when a log entry is applied.

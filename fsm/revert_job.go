@@ -169,15 +169,11 @@ func (s *state) revertFailed(d *model.Deployment) {
 		d.Reason = reason.Join(d.Reason, reason.RevertRouteLost.New(refusal.Claim.Name))
 		return
 	}
-	// The guard would take back the whole entry, and the deployment would never end.
-	spec.Tasks = withBackupsOf(&spec, current)
-	diff := comparison{before: &s.tables, after: &s.tables, automatic: true}
-	next := *spec.KeepCounts(current)
-	next.Stopped, next.Restarted = false, current.Restarted
-	if diff.job(d.Job, &next); len(diff.Losses) > 0 {
-		d.Reason = reason.Join(d.Reason, reason.RevertLosesData.New(diff.Losses[0].Name, d.Job))
+	if name, loses := s.noRevert[d.Job]; loses {
+		d.Reason = reason.Join(d.Reason, reason.RevertLosesData.New(name, d.Job))
 		return
 	}
+	spec.Tasks = withBackupsOf(&spec, current)
 	s.noteRolledBackSecrets(current, &spec)
 	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
 	spec.SubmittedBy, spec.Origin = d.By, reason.RolledBack.New(spec.Version, d.Version, d.Reason)

@@ -34,6 +34,22 @@ func TestVersionSum(t *testing.T) {
 	}
 }
 
+// If Apply used a rule of the guard, a build with another rule would replay the log differently.
+func TestApplyUsesNothingOfTheGuard(t *testing.T) {
+	code := &sourceCode{t: t, loaded: map[string]bool{}}
+	code.load("fsm")
+	sums := "\n" + strings.Join(code.sums(), "")
+	guard := &sourceCode{t: t, loaded: code.loaded}
+	files, _ := filepath.Glob("guard*.go") // the pattern is valid
+	guard.parseFiles(files)
+	equal(t, "the guard was found", len(guard.declarations) > 0, true)
+	for _, d := range guard.declarations {
+		if strings.Contains(sums, "\n"+d.name+d.method+" ") {
+			t.Errorf("Apply uses %s%s: let the leader decide, and put the outcome in the command", d.name, d.method)
+		}
+	}
+}
+
 func TestWhatChangesTheSum(t *testing.T) {
 	const original = `package fsm
 		const limit = 3
@@ -91,6 +107,10 @@ func (c *sourceCode) load(dir string) {
 	}
 	c.loaded[dir] = true
 	files, _ := filepath.Glob(filepath.Join("..", dir, "*.go")) // the pattern is valid
+	c.parseFiles(files)
+}
+
+func (c *sourceCode) parseFiles(files []string) {
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue

@@ -22,6 +22,18 @@ func (t *tables) intact(b api.VolumeBinding) bool {
 	return t.controls(b.NodeID) && n.node.Volume(b.Volume) != nil && b.Allows(n.node)
 }
 
+// nodesWith returns the nodes that have their own usable copy of a volume.
+func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
+	t.nodes.rows.Scan(func(n nodeRow) bool {
+		v := n.node.Volume(volume)
+		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
+			nodes = append(nodes, n.node)
+		}
+		return true
+	})
+	return nodes
+}
+
 // followCopies gives a node that registers the bindings whose data it has. isNew is set for its first registration.
 func (s *state) followCopies(n *api.Node, isNew bool) {
 	for i := range n.Volumes {

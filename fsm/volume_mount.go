@@ -99,6 +99,12 @@ func (t *tables) onHost(b api.VolumeBinding) bool {
 	return b.Volume == api.PlainVolumeName(b.Volume)
 }
 
+// changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
+func changesTasks(old, next *api.Job) bool {
+	return next != nil && !next.Stopped && next.Parent == "" &&
+		(old == nil || old.Stopped || !slices.Equal(old.Tasks, next.Tasks))
+}
+
 // noteMounts makes a job's bindings remember how its current version uses them.
 func (s *state) noteMounts(j *api.Job) {
 	for _, bound := range s.volumes.copiesOf(j.Name) {

@@ -34,6 +34,7 @@ const (
 	TableImages                       // all images
 	TableNotifications                // the notification queue and its cursors
 	TableResults                      // the finished runs of a job; Key: job name
+	TableVerdicts                     // TableVerdicts changes with each entry whose Verdict concerns data.
 	tableCount
 )
 

@@ -192,16 +192,6 @@ func (b *ReleaseWriteLocks) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-// unlocked finds the writers that ReleaseWriteLocks takes for stopped.
-func (c *comparison) unlocked(node string) {
-	for _, l := range c.before.writeLocks {
-		if l.NodeID == node {
-			c.Losses = append(c.Losses, api.Loss{Kind: api.LossSecondWriter, Name: l.NodeName, Directory: l.Directory,
-				Data: api.VolumeData{NodeID: node, NodeName: l.NodeName}})
-		}
-	}
-}
-
 func (t *tables) persistWriteLocks(k *snapshotWriter) {
 	for _, l := range t.writeLocks {
 		k.json(l)

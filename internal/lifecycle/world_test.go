@@ -170,9 +170,8 @@ func (w *world) commit() {
 	if err != nil {
 		w.fatalf("decode %T: %v", e.body, err)
 	}
-	if !strings.HasPrefix(command.Who, "leader/") { // These users change volumes at will.
-		command.Clearance = &fsm.Clearance{Consent: api.Consent{Loss: []string{"data"}}}
-	}
+	// These users change volumes at will, so the guard only has a say in automatic reverts.
+	command.Verdict, _ = w.m.Judge(command, fsm.Clearance{Consent: api.Consent{Loss: []string{"data"}}})
 	w.index++
 	before := w.m.Snapshot()
 	r := w.m.Apply(w.index, command)

@@ -3,62 +3,100 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
 )
 
-// maxInspections bounds the attempts at a command whose losses keep changing.
-const maxInspections = 3
+// maxAttempts bounds the attempts at a command whose losses keep changing.
+const maxAttempts = 6
 
-// Inspector finds out what the state can't know about the losses that the guard has refused.
+// Inspector finds out what the state can't know about the losses that the guard suspects.
 type Inspector interface {
-	// Inspect asks the nodes, and returns the losses that are real, with their messages. r may be nil.
-	Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) []api.Loss
+	// Inspect asks the nodes, and returns the losses that are real, with their messages.
+	Inspect(ctx context.Context, suspected []api.Loss, c api.Consent) []api.Loss
 }
 
 // InspectWith sets the inspector. Call it before this server can lead.
 func (r *Replica) InspectWith(i Inspector) { r.inspector = i }
 
-// Apply commits a log entry and returns its result. If the state machine rejects the entry, the error is Result.Err,
+// Apply commits a log entry and returns its result. If the state machine rejects the command, the error is Result.Err,
 // or has the code CodeDataLoss if the change needs consent. For any other error, the error code indicates either that
 // nothing was written (CodeNotLeader, CodeBusy) or that the outcome is unknown (CodeUnknown).
 func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
-	result, err := r.Begin(body, o).Wait()
-	for range maxInspections {
-		refusal, refused := errors.AsType[*fsm.Refusal](err)
-		if !refused {
-			return result, err
-		}
-		l, deposed := r.CurrentLeadership()
-		if deposed != nil {
-			return result, deposed
-		}
-		losses := r.inspector.Inspect(l.Context(), refusal, o.Clearance.Consent)
-		o.Clearance.Inspected = true
-		for _, suspected := range refusal.Losses {
-			key := fsm.LossKey(&suspected)
-			if !slices.ContainsFunc(losses, func(l api.Loss) bool { return fsm.LossKey(&l) == key }) {
-				o.Clearance.Disproved = append(o.Clearance.Disproved, key)
+	if !fsm.Guarded(body) {
+		return r.Begin(body, o).Wait()
+	}
+	clearance := fsm.Clearance{Consent: o.Consent}
+	alone, overtaken := false, false
+	for range maxAttempts {
+		c := r.command(body, o)
+		proposal, refusal := r.judge(c, clearance, alone)
+		if suspected := api.LossesOf(refusal); len(suspected) > 0 {
+			refusal = r.disprove(suspected, o.Consent)
+			if refusal == nil {
+				clearance.Disproved = append(clearance.Disproved, suspected...)
+				continue
 			}
 		}
-		// This attempt is made even if it must fail, so that the audit log gets the refusal.
-		if result, err = r.Begin(body, o).Wait(); len(losses) > 0 && api.CodeOf(err) == api.CodeDataLoss {
-			return result, wording.LossError(losses)
+		if refusal != nil {
+			return r.refuse(c, refusal)
+		}
+		result, err := proposal.Wait()
+		if !errors.Is(err, fsm.ErrStaleVerdict) {
+			return result, err
+		}
+		// One entry about data makes all verdicts behind it stale. Most of those hold at the second attempt.
+		alone = c.Verdict.Data || overtaken
+		overtaken = true
+	}
+	return fsm.Result{}, fsm.ErrStaleVerdict
+}
+
+// judge enqueues a command with its verdict, or returns why it is refused. With alone, no other entry can come between
+// the verdict and the command. That holds up all writers for one commit.
+func (r *Replica) judge(c *fsm.Command, clearance fsm.Clearance, alone bool) (_ Proposal, refusal error) {
+	defer r.takeTurn(alone)()
+	if alone {
+		if err := r.awaitApplied(); err != nil {
+			return Proposal{err: err}, nil
 		}
 	}
-	if api.CodeOf(err) == api.CodeDataLoss {
-		err = api.Errorf(api.CodeBusy, "the instances changed while Cube looked for their data: try again")
+	c.Verdict, refusal = r.machine.Judge(c, clearance)
+	if refusal != nil {
+		return Proposal{}, refusal
 	}
-	return result, err
+	return r.enqueue(c), nil
+}
+
+// disprove returns nil if none of the losses is real.
+func (r *Replica) disprove(suspected []api.Loss, c api.Consent) error {
+	l, err := r.CurrentLeadership()
+	if err != nil {
+		return err
+	}
+	if losses := r.inspector.Inspect(l.Context(), suspected, c); len(losses) > 0 {
+		return wording.LossError(losses)
+	}
+	return nil
+}
+
+// refuse commits a refused command's audit entry, but not the command, so that no later build can carry it out. The
+// commit also proves that this server still leads, and has therefore judged the latest state.
+func (r *Replica) refuse(c *fsm.Command, refusal error) (fsm.Result, error) {
+	result, err := r.begin(c.Refused(refusal)).Wait()
+	if err != nil {
+		return result, err
+	}
+	result.Err = refusal
+	return result, refusal
 }
 
 // CheckRestore is the guard for replacing the whole state, which Raft does without a log entry.
 func (r *Replica) CheckRestore(ctx context.Context, restored *fsm.Snapshot, c api.Consent) error {
-	refusal := r.Snapshot().RestoreLosses(restored).Without(&fsm.Clearance{Consent: c})
-	if losses := r.inspector.Inspect(ctx, refusal, c); len(losses) > 0 {
+	suspected := fsm.Clearance{Consent: c}.Uncovered(r.Snapshot().RestoreLosses(restored))
+	if losses := r.inspector.Inspect(ctx, suspected, c); len(losses) > 0 {
 		return wording.LossError(losses)
 	}
 	return nil

@@ -2,13 +2,16 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/raftnode"
@@ -27,6 +30,7 @@ type proposer struct {
 	now        func() int64
 	fsmVersion func() uint16 // returns the active FSM version
 	group      groupCommit
+	turns      *semaphore.Weighted // see takeTurn
 	// requests is locked for reading while a user's command is enqueued, and for writing during a restore.
 	requests sync.RWMutex
 }
@@ -36,12 +40,12 @@ type Origin struct {
 	RequestID string          // idempotency key, so that a retried request is applied only once
 	Who       string          // user name, leader/<loop> or node/<ID>
 	Audit     *api.AuditEntry // nil unless a user requested the write
-	Clearance fsm.Clearance
+	Consent   api.Consent
 }
 
 // UserOrigin returns the origin of a write that a user has requested.
 func UserOrigin(w api.WriteMeta) Origin {
-	return Origin{w.RequestID, w.Who, w.Audit, fsm.Clearance{Consent: w.Consent}}
+	return Origin{w.RequestID, w.Who, w.Audit, w.Consent}
 }
 
 // LoopOrigin returns the origin of a write by one of the leader's loops.
@@ -56,13 +60,47 @@ type Proposal struct {
 	err    error
 }
 
-// Begin enqueues an entry. Entries are committed in call order.
+// Begin enqueues an entry that the guard doesn't judge. Entries are committed in call order.
 func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
-	c := fsm.Command{At: p.now(), RequestID: o.RequestID, Who: o.Who, Body: body}
-	if o.Clearance.Inspected || len(o.Clearance.Loss) > 0 {
-		c.Clearance = &o.Clearance
+	if fsm.Guarded(body) {
+		return Proposal{err: api.Errorf(api.CodeInternal, "%T needs the guard: use Apply", body)}
 	}
-	if c.Audit = auditEntryFor(body, o); c.Audit != nil {
+	return p.begin(p.command(body, o))
+}
+
+func (p *proposer) command(body fsm.Body, o Origin) *fsm.Command {
+	return &fsm.Command{At: p.now(), RequestID: o.RequestID, Who: o.Who, Body: body, Audit: auditEntryFor(body, o)}
+}
+
+func (p *proposer) begin(c *fsm.Command) Proposal {
+	defer p.takeTurn(false)()
+	return p.enqueue(c)
+}
+
+const allTurns = math.MaxInt32
+
+// takeTurn waits until the caller may enqueue an entry, beside other writers or alone. Those get their turns in order.
+func (p *proposer) takeTurn(alone bool) (end func()) {
+	n := int64(1)
+	if alone {
+		n = allTurns
+	}
+	_ = p.turns.Acquire(context.Background(), n) // Never fails. A turn only waits for Raft, as the caller would.
+	return func() { p.turns.Release(n) }
+}
+
+// awaitApplied waits until the entries that were enqueued have been applied.
+func (p *proposer) awaitApplied() error {
+	p.group.flush(0)
+	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {
+		return RaftError(err)
+	}
+	return nil
+}
+
+// enqueue needs a turn.
+func (p *proposer) enqueue(c *fsm.Command) Proposal {
+	if c.Audit != nil {
 		if !p.requests.TryRLock() {
 			return Proposal{err: restoreInProgress()}
 		}
@@ -79,10 +117,9 @@ func (p *proposer) Begin(body fsm.Body, o Origin) Proposal {
 // would otherwise drop revocations and audit entries that are committed while it prepares the snapshot.
 func (p *proposer) PauseRequests() (resume func(), err error) {
 	p.requests.Lock()
-	p.group.flush(0)
-	if err := p.raft.Barrier(enqueueTimeout).Error(); err != nil {
+	if err := p.awaitApplied(); err != nil {
 		p.requests.Unlock()
-		return nil, RaftError(err)
+		return nil, err
 	}
 	return p.requests.Unlock, nil
 }
@@ -197,8 +234,8 @@ func auditEntryFor(body fsm.Body, o Origin) *api.AuditEntry {
 	object, detail := auditlog.DescribeCommand(body)
 	e.Who = cmp.Or(e.Who, o.Who)
 	e.Object = auditlog.Text(cmp.Or(object, e.Object), auditlog.MaxObject)
-	consent := auditlog.Fields("accept-loss", strings.Join(o.Clearance.Loss, ","),
-		"machine-is-off", strings.Join(o.Clearance.Off, ","))
+	consent := auditlog.Fields("accept-loss", strings.Join(o.Consent.Loss, ","),
+		"machine-is-off", strings.Join(o.Consent.Off, ","))
 	e.Detail = auditlog.Text(strings.TrimSpace(cmp.Or(detail, e.Detail)+" "+consent), auditlog.MaxText)
 	return &e
 }

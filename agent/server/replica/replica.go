@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"cube/agent/server/members"
 	"cube/agent/server/raftnode"
@@ -64,7 +65,8 @@ func (r *Replica) Open(c raftnode.Config) (err error) {
 	if r.node, err = raftnode.Open(c); err != nil {
 		return err
 	}
-	r.proposer = &proposer{raft: r.node, now: r.Now, fsmVersion: r.machine.FSMVersion}
+	r.proposer = &proposer{raft: r.node, now: r.Now, fsmVersion: r.machine.FSMVersion,
+		turns: semaphore.NewWeighted(allTurns)}
 	r.group.apply = r.raft.Apply
 	r.reads = newVerifier(func() error { return r.node.VerifyLeader().Error() })
 	return nil

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
@@ -40,14 +39,6 @@ func (s *server) apply(body fsm.Body) {
 	s.Helper()
 	s.index++
 	r := s.machine.Apply(s.index, &fsm.Command{At: 1e18, Body: body})
-	if refusal, ok := errors.AsType[*fsm.Refusal](r.Err); ok {
-		consent := &fsm.Clearance{}
-		for _, l := range refusal.Losses {
-			consent.Disproved = append(consent.Disproved, fsm.LossKey(&l))
-		}
-		s.index++
-		r = s.machine.Apply(s.index, &fsm.Command{At: 1e18, Body: body, Clearance: consent})
-	}
 	if r.Err != nil || len(r.Rejections) > 0 {
 		s.Fatalf("%T: %v %v", body, r.Err, r.Rejections)
 	}

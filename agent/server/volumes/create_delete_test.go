@@ -55,8 +55,7 @@ func (n volumeNode) Volume(_ context.Context, c model.VolumeChange) (*model.Volu
 func (w *volumeRig) do(body fsm.Body) {
 	w.Helper()
 	w.index++
-	c := &fsm.Command{At: int64(w.index) * int64(time.Second), Body: body,
-		Clearance: &fsm.Clearance{Consent: api.Consent{Loss: []string{"data"}}}}
+	c := &fsm.Command{At: int64(w.index) * int64(time.Second), Body: body}
 	if r := w.m.Apply(w.index, c); r.Err != nil {
 		w.Fatal(r.Err)
 	}

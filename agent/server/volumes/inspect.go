@@ -21,12 +21,9 @@ import (
 const probeTimeout = 4 * time.Second
 
 // Inspect implements replica.Inspector.
-func (s *Service) Inspect(ctx context.Context, r *fsm.Refusal, c api.Consent) (losses []api.Loss) {
-	if r == nil {
-		return nil
-	}
+func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Consent) (losses []api.Loss) {
 	snapshot := s.replica.Snapshot()
-	suspected := slices.Clone(r.Losses)
+	suspected = slices.Clone(suspected)
 	disproved := make([]bool, len(suspected))
 	var probes sync.WaitGroup // Each machine that is off takes probeTimeout.
 	for i := range suspected {

@@ -1,0 +1,28 @@
+package fsm
+
+import (
+	"cube/api"
+)
+
+// Verdict is all that the log says about the guard: it has passed a command, and on which state. Apply runs none of the
+// guard's rules, so a build with other rules replays the entry alike. See Machine.Judge.
+type Verdict struct {
+	// Data is set if the command concerns data. The verdict then holds until any other entry is applied. Otherwise,
+	// it holds until one is applied that concerns data.
+	Data bool `json:",omitempty"`
+	// Index is that of the last such entry when the guard looked.
+	Index uint64 `json:",omitempty"`
+	// NoRevert has the jobs whose automatic revert would lose data, each with the api.Loss.Name.
+	NoRevert map[string]string `json:",omitempty"`
+}
+
+// ErrStaleVerdict is the result of an entry whose Verdict no longer holds. The leader judges the command again.
+var ErrStaleVerdict = api.Errorf(api.CodeBusy, "the cluster changed while Cube checked the command: try again")
+
+// basisOf returns the Index that a verdict needs for the next entry.
+func (t *tables) basisOf(v *Verdict) uint64 {
+	if v.Data {
+		return t.index
+	}
+	return t.changed[TableVerdicts]
+}
