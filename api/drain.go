@@ -172,6 +172,6 @@ func (n *Node) KeepsForReboot(j *Job, task string) bool {
 		return false
 	}
 	return slices.ContainsFunc(j.Tasks, func(t *Task) bool {
-		return (t.Name == task || j.Together) && len(j.BoundVolumes(t)) > 0
+		return (t.Name == task || j.Together) && len(j.BoundVolumes(t))+len(j.BoundHostPaths(t, n)) > 0
 	})
 }

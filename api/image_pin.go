@@ -63,7 +63,8 @@ func (t *Task) ImageNames() []*string {
 	return names
 }
 
-// KeepsData reports whether the task writes to a volume.
+// KeepsData reports whether the task writes to a volume or a host path.
 func (t *Task) KeepsData() bool {
-	return slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return !v.Reads() })
+	return len(t.WrittenHostPaths()) > 0 ||
+		slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return !v.Reads() })
 }

@@ -37,7 +37,7 @@ const (
 // Loss is one way in which a change would hide, split or discard data, or end its backups.
 type Loss struct {
 	Kind LossKind
-	// Name is what the consent must name: the volume, the job for data outside a volume, JOB/password for
+	// Name is what the consent must name: the volume, the host path, JOB/password for
 	// LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
@@ -45,6 +45,7 @@ type Loss struct {
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
 	Directory string    `json:",omitempty"` // for a LossSecondWriter that is about a WriteLock
+	HostPath  string    `json:",omitempty"` // set if the data is in a host path, and not in a volume
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy

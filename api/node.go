@@ -44,6 +44,10 @@ type Node struct {
 	Network    NodeNetwork   `json:",omitzero"` // set by the servers
 	// SharedDirectories is sorted by name, and includes those that are unmounted.
 	SharedDirectories []SharedDirectory `json:",omitempty"`
+	// SpecialFiles lists the host paths that instances have mounted, and that were sockets, pipes or devices.
+	SpecialFiles []string `json:",omitempty"`
+	// Installation identifies the agent's data directory, which outlives a rejoin. It is empty if it couldn't be saved.
+	Installation string `json:",omitempty"`
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.
 	Incarnation uint64
 	// BootID changes each time the machine boots. It is empty if the agent can't tell.
@@ -78,6 +82,15 @@ type Node struct {
 	Disconnection *Disconnection `json:",omitempty"`
 	CreateIndex   uint64         // Raft index at which it was created
 	ModifyIndex   uint64         // Raft index of the latest change
+}
+
+// Machine stays the same if the machine rejoins under a new identity. It is "" if the machine can't be recognized. A
+// name and an address are not enough: a new installation has neither the old one's files nor its instances.
+func (n *Node) Machine() string {
+	if n.Installation == "" {
+		return ""
+	}
+	return strings.Join([]string{n.Installation, n.Name, n.Address, n.ExternalAddress()}, " ")
 }
 
 // NodeState combines a node's status and eligibility into a single value.

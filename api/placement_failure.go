@@ -63,6 +63,7 @@ const (
 	FilterDevice        FilterKind = "device"           // type of device that the node must have
 	FilterFreeDevice    FilterKind = "free device"      // type of device that must be free
 	FilterVolume        FilterKind = "volume"           // volume that the node must provide
+	FilterHostPath      FilterKind = "host path"        // the node must be that of the slot's HostBinding
 	FilterVolumeData    FilterKind = "volume data"      // the node must have the slot's data; see VolumeBinding
 	FilterShared        FilterKind = "shared directory" // shared directory that the node must have mounted
 	FilterWriteLock     FilterKind = "write lock"       // shared directory that must have no other single writer

@@ -17,8 +17,6 @@ type SharedDirectory struct {
 	Namespaces NamespaceList `json:",omitempty"` // whose jobs may mount it
 	// Unavailable is set while the directory is unmounted, missing or unsafe. The attribute volume.trouble says why.
 	Unavailable bool `json:",omitempty"`
-	// Installation identifies the agent's data directory, which outlives a rejoin. It is empty if it couldn't be saved.
-	Installation string `json:",omitempty"`
 }
 
 // WriteLock says that a single writer may be writing to a shared directory. No other is placed until the node confirms
@@ -30,7 +28,7 @@ type WriteLock struct {
 	Job        string `json:",omitempty"`
 	NodeID     string
 	NodeName   string
-	Machine    string // stays the same if the machine rejoins under a new identity
+	Machine    string // see Node.Machine
 	// Late is set if the instance already wrote to the directory before it was shared. Several may have done so.
 	Late bool `json:",omitempty"`
 }

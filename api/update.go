@@ -185,6 +185,9 @@ func (t *Task) StopsFirst(kind JobType) Reason {
 	if locked := t.LockedDirectories(); len(locked) > 0 {
 		return reason.OrderShared.New(locked[0])
 	}
+	if paths := t.WrittenHostPaths(); len(paths) > 0 {
+		return reason.OrderHostPath.New(paths[0].Source)
+	}
 	// A static port requires stop-first. The new instance could use the same port on another node, but the task's
 	// address would then change with every update.
 	for _, p := range t.Ports {

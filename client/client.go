@@ -123,6 +123,7 @@ func (c *Client) completeNode(n *api.Node) {
 	n.HTTPAddr = c.cfg.HTTPAddr
 	n.Version = c.cfg.Version
 	n.Incarnation = c.incarnation
+	n.Installation = c.cfg.Installation
 	n.BootID = c.cfg.BootID
 	n.Network = c.link.clusterState().Network
 	if c.cfg.EdgeProcess != nil {

@@ -52,7 +52,8 @@ type Config struct {
 	// TakeTraffic returns what the edge has counted since the previous call. It is optional.
 	TakeTraffic func(context.Context) []rpc.Series
 	// Access specifies which namespaces may use raw_exec and the registry logins.
-	Access api.NodeAccess
+	Access       api.NodeAccess
+	Installation string // see api.Node.Installation
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.
 	HostPaths storage.HostPaths
 

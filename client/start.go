@@ -49,6 +49,7 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.storage.CheckMounted(t); err != nil {
 		return nil, err
 	}
+	c.node.FingerprintHostPaths(t)
 	if r.Inputs == nil {
 		p := launch.Placement{Node: c.node.Describe(), Owner: c.drivers.Owner(), ID: r.ID, Dir: dir}
 		return c.configureStart(r, t, p)

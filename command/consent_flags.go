@@ -11,7 +11,7 @@ import (
 // declareConsent declares the flags with which a user answers the guard. Every write of the command carries them.
 func (c *command) declareConsent(f *flag.FlagSet, consent *api.Consent) {
 	if c.mayLoseData {
-		f.Func("accept-loss", "`Name` of a volume or job whose data this command may hide, split or discard. Without it, Cube refuses such a change and says what would be lost. Can be repeated.",
+		f.Func("accept-loss", "`Name` of a volume or host path whose data this command may hide, split or discard. Without it, Cube refuses such a change and says what would be lost. Can be repeated.",
 			appendNames(&consent.Loss))
 	}
 	if c.replacesCopy {

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"flag"
+	"path"
 
 	"cube/api"
 )
@@ -22,6 +23,8 @@ To restore a backup instead, use 'cube volume restore'.
 
 To give a stopped job's data to another job, release the volume and run that job.
 
+An instance also stays with a host path that it writes to. To let it go, give that path in place of a name.
+
 No data is deleted. To get the data to another node, use 'cube volume move' instead.`,
 		example: "$ cube volume release -node n1 db-data",
 		flags: func(f *flag.FlagSet) {
@@ -36,8 +39,11 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 			if err != nil {
 				return err
 			}
-			if err := s.resolveVolumes(ctx, cluster, on.Node, args); err != nil {
-				return err
+			onHost := path.IsAbs(args[0])
+			if !onHost {
+				if err := s.resolveVolumes(ctx, cluster, on.Node, args); err != nil {
+					return err
+				}
 			}
 			v, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
 				return cluster.ReleaseVolume(ctx, args[0], on, w)
@@ -47,6 +53,10 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 			}
 			if done, err := read.emit(s, v); done {
 				return err
+			}
+			if onHost {
+				s.print(printable("Released "+v.Name+" on node "+volumeNode(v)+": "+boundTo(v)+" can now start on another node") + "\n")
+				return nil
 			}
 			effect := released(v)
 			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {

@@ -149,6 +149,7 @@ func (s *state) place(j *job, task uint32, evaluation api.ID, p *model.Placement
 		version:  uint32(p.Version), desiredState: desiredState{desired: api.DesiredRun}, phase: api.PhasePending,
 	}, p.Ports, p.Devices)
 	s.bind(j.version(p.Version).job, p)
+	s.bindHostPaths(j.version(p.Version).job, p)
 	for _, directory := range j.version(p.Version).job.Task(p.Task).LockedDirectories() {
 		s.lock(p.Node, api.WriteLock{Directory: directory, Allocation: id, Job: j.name})
 	}

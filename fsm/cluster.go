@@ -41,7 +41,8 @@ type RaiseEpoch struct {
 	InPlace  bool         `json:",omitempty"`
 	Ancestry api.Ancestry `json:",omitempty"`
 	// WriteLocks replaces those in the snapshot if InPlace is set.
-	WriteLocks []api.WriteLock `json:",omitempty"`
+	WriteLocks   []api.WriteLock   `json:",omitempty"`
+	HostBindings []api.HostBinding `json:",omitempty"` // like Bindings
 	// Grants, Tokens and Audit, if set, replace those in the snapshot.
 	Grants *[]api.Grant   `json:",omitempty"`
 	Tokens *[]StoredToken `json:",omitempty"`
@@ -70,6 +71,9 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	s.lockAfterRestore(b)
 	s.doubtNodes(b.Bindings)
 	s.abandonMoves()
+	for _, recent := range b.HostBindings {
+		s.hostBindings.Set(recent)
+	}
 	s.keepBindings(b.Bindings, b.Replaced)
 	s.doubtBackups(b.BackedUp)
 	for _, j := range s.jobs.all() {

@@ -114,6 +114,7 @@ var commandTypes = [...]commandType{
 	85: command[SetSecrets]("set-secrets"),
 	90: command[DeletePreview]("delete-preview"),
 	91: command[ReleaseWriteLocks]("release-write-locks"),
+	92: command[ReleaseHostPath]("release-host-path"),
 }
 
 // commandType describes an implementation of Body.

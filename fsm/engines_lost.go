@@ -60,6 +60,9 @@ func (t *tables) hasLocalVolume(a *allocation) bool {
 		return false
 	}
 	j := t.jobs.get(t.names[a.job]).version(uint64(a.version)).job
+	if len(t.HostBindings(j, task, a.slot)) > 0 {
+		return true
+	}
 	return slices.ContainsFunc(j.BoundVolumes(task), func(volume string) bool {
 		b, ok := t.volumes.of(j, task.Name, a.slot, volume)
 		return ok && b.NodeID == t.names[a.node]

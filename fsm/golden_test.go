@@ -303,7 +303,7 @@ func goldenStories() map[string]func(failer) *cluster {
 		"deployment": deploymentStory, "timeline": timelineStory, "retry": retryStory, "drain": drainStory,
 		"restart": restartStory,
 		"launch":  launchStory, "rebalance": rebalanceStory, "dispatch": dispatchStory, "disconnect": disconnectStory,
-		"volume": volumeStory, "refusal": refusalStory,
+		"volume": volumeStory, "refusal": refusalStory, "host-path": hostPathStory,
 		"recover":     recoverStory,
 		"write-lock":  writeLockStory,
 		"eligibility": eligibilityStory, "secret": secretStory, "certificate": certificateStory,

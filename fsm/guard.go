@@ -189,6 +189,7 @@ func (c *comparison) row(k WatchKey) {
 	case k.Table == TableVolumes && c.first(k):
 		c.concernsData = true
 		c.releases()
+		c.hostReleases()
 		c.restores()
 	case k.Table == TableSecrets && c.first(k):
 		c.concernsData = true
@@ -208,10 +209,10 @@ func (c *comparison) hasData(name string) bool {
 			}
 		}
 	}
-	return len(c.before.volumes.copiesOf(name)) > 0
+	return len(c.before.volumes.copiesOf(name))+len(c.before.hostBindingsOfJob(name)) > 0
 }
 
-func mountsData(t *api.Task) bool { return len(t.Mounts()) > 0 }
+func mountsData(t *api.Task) bool { return len(t.Mounts()) > 0 || t.KeepsData() }
 
 // reverts adds the automatic reverts that would lose data to the verdict. Nobody is there to consent, and if the whole
 // command were refused, the deployment would never end.
@@ -245,6 +246,7 @@ func (c *comparison) job(name string, next *api.Job) {
 		c.mounts(old, next)
 		c.newMounts(old, next)
 		c.imageVolumes(old, next)
+		c.hostPaths(old, next)
 		c.splits(old, next)
 		c.passwordVariables(old, next)
 	}

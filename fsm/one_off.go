@@ -146,6 +146,9 @@ func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error
 			node = b.NodeID
 		}
 	}
+	for _, b := range t.HostBindings(parent, parent.Task(task.Name), o.Slot) {
+		node = b.NodeID
+	}
 	if parent.Type.EveryNode() && len(instances) > 0 {
 		node = t.names[instances[len(instances)-1].node]
 	}

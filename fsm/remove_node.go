@@ -37,6 +37,9 @@ func (b *RemoveNode) apply(s *state, _ string) Result {
 			s.evaluate(j, api.CauseNodeDown, n.id, nil)
 		}
 	}
+	for _, bound := range s.HostBindingsOn(n.id) {
+		s.endHostBinding(bound)
+	}
 	s.deleteNode(n)
 	return s.revokeMember(&RevokeMember{ID: n.id})
 }

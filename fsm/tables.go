@@ -51,6 +51,7 @@ type tables struct {
 	notifications notificationQueue
 
 	refusedUploads []model.RefusedUpload
+	hostBindings   rowtree.Tree[api.HostBinding]
 	writeLocks     []api.WriteLock // copy-on-write
 }
 
@@ -281,6 +282,13 @@ var schema = []tableSchema{
 		section: 34,
 		persist: (*tables).persistWriteLocks,
 		restore: (*loader).restoreWriteLock,
+	},
+	{
+		create:  func(t *tables) { t.hostBindings = newHostBindings() },
+		isolate: func(c, t *tables) { c.hostBindings = t.hostBindings.Copy() },
+		section: 35,
+		persist: (*tables).persistHostBindings,
+		restore: (*loader).restoreHostBinding,
 	},
 }
 

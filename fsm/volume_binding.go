@@ -130,7 +130,7 @@ func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node stri
 			return b.Lacks(n.node)
 		}
 	}
-	return ""
+	return t.checkHostBindings(job, task, slot, node)
 }
 
 // checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
@@ -233,7 +233,7 @@ func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
 				s.markReplaced(n.id, v.ID)
 			}
 		}
-		if len(recent) > 0 && len(n.node.Volumes) > 0 {
+		if (len(recent) > 0 && len(n.node.Volumes) > 0) || s.hostBindings.Len() > 0 {
 			s.stopWithoutData(n.id)
 		}
 	}

@@ -74,11 +74,11 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 	return out
 }
 
-// NeedsRecovery reports whether instances would wait for the node if it were lost, for its volumes or its locks.
+// NeedsRecovery reports whether instances would wait for the node if it were lost, for its data or its locks.
 func (s *Snapshot) NeedsRecovery(node string) (found bool) {
 	s.volumes.byNode.Ascend(api.VolumeBinding{NodeID: node}, func(b api.VolumeBinding) bool {
 		found = b.NodeID == node
 		return false
 	})
-	return found || len(s.LockedBy(node)) > 0
+	return found || len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
 }

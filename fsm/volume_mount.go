@@ -107,6 +107,7 @@ func changesTasks(old, next *api.Job) bool {
 
 // noteMounts makes a job's bindings remember how its current version uses them.
 func (s *state) noteMounts(j *api.Job) {
+	s.noteHostPaths(j)
 	for _, bound := range s.volumes.copiesOf(j.Name) {
 		m := s.mountOf(j, bound)
 		for _, b := range bound {

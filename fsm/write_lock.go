@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 
 	"cube/api"
 	"cube/api/reason"
@@ -43,17 +42,8 @@ func (t *tables) checkSharedMounts(n *api.Node, j *api.Job, task *api.Task) api.
 func (s *state) lock(node string, l api.WriteLock) {
 	n, _ := s.nodes.get(node)
 	l.NodeID, l.NodeName = n.id, n.node.Name
-	l.Machine = machineOf(n.node)
+	l.Machine = n.node.Machine()
 	s.writeLocks = append(slices.Clip(s.writeLocks), l)
-}
-
-// machineOf returns "" if the node can't be recognized after a rejoin. A name and an address are not enough: an agent
-// with a new data directory doesn't know the instances of the old one, so it doesn't stop them.
-func machineOf(n *api.Node) string {
-	if len(n.SharedDirectories) == 0 || n.SharedDirectories[0].Installation == "" {
-		return ""
-	}
-	return strings.Join([]string{n.SharedDirectories[0].Installation, n.Name, n.Address, n.ExternalAddress()}, " ")
 }
 
 // lockNewlyShared covers the instances that mounted a directory as a volume before the node's configuration shared it.
@@ -119,17 +109,17 @@ func (t *tables) hasItsLocks(a *allocation) bool {
 // inheritLocks gives a new node the locks that its machine had under another identity. A rejoin ends the earlier
 // instances, so nobody has to state that the machine is off.
 func (s *state) inheritLocks(n *api.Node) {
-	if machineOf(n) == "" {
+	if n.Machine() == "" || len(n.SharedDirectories) == 0 {
 		return
 	}
 	s.writeLocks = slices.Clone(s.writeLocks)
 	for i, l := range s.writeLocks {
-		if l.Machine == machineOf(n) {
+		if l.Machine == n.Machine() {
 			s.writeLocks[i].NodeID = n.ID
 		}
 	}
 	for _, old := range s.nodes.rows.Items() { // The old node looks ready for a while, and must not get a lock.
-		if old.id != n.ID && old.node.Name == n.Name && machineOf(old.node) == machineOf(n) {
+		if old.id != n.ID && old.node.Name == n.Name && old.node.Machine() == n.Machine() {
 			old.node = new(*old.node)
 			old.node.SharedDirectories = nil
 			s.putNode(old)

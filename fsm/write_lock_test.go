@@ -11,7 +11,8 @@ import (
 func (c *cluster) sharingNodes(ids ...string) {
 	for _, id := range ids {
 		n := testNode(id)
-		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs", Installation: "disk of " + id}}
+		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
+		n.Installation = "disk of " + id
 		c.ok(&RegisterNode{Node: n, Ready: true})
 	}
 }
@@ -73,7 +74,8 @@ func TestOnlyARejoinEndsTheLockOfAnotherNode(t *testing.T) {
 		c, _ := lockedCluster(t)
 		n := testNode("n1")
 		n.ID = "n3"
-		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs", Installation: installation}}
+		n.SharedDirectories = []api.SharedDirectory{{Name: "nfs", Path: "/mnt/nfs"}}
+		n.Installation = installation
 		c.ok(&RegisterNode{Node: n, Ready: true})
 		equal(t, "locked after a node with "+installation, c.try("next", 0, "n2") != "", stays)
 	}

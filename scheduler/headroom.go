@@ -89,7 +89,7 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 		if len(w.Task.LockedDirectories()) > 0 {
 			return false // It waits for its lost node.
 		}
-		if len(w.Job.BoundVolumes(w.Task)) > 0 {
+		if len(w.Job.BoundVolumes(w.Task))+len(w.Job.BoundHostPaths(w.Task, nil)) > 0 {
 			// Volumes tie instances to specific nodes, but this check assumes that all of a task's instances can use
 			// the same nodes.
 			return false

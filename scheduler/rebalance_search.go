@@ -277,6 +277,8 @@ func (h *search) pinned(t *api.Task, row *model.AllocationRow) api.Reason {
 		return reason.UsesVolumes.New()
 	case len(t.LockedDirectories()) > 0:
 		return reason.OrderShared.New(t.LockedDirectories()[0])
+	case len(t.WrittenHostPaths()) > 0:
+		return reason.OrderHostPath.New(t.WrittenHostPaths()[0].Source)
 	case len(t.Devices) > 0:
 		return reason.UsesDevices.New()
 	case !h.view.nodes[row.NodeOrdinal].Ready():

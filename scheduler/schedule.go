@@ -52,6 +52,8 @@ type State interface {
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	// VolumeBindingsOn returns the bindings of all jobs for a volume on the node with the given ID.
 	VolumeBindingsOn(node, volume string) []api.VolumeBinding
+	// HostBindings returns the host paths that keep a slot of a task on its node.
+	HostBindings(j *api.Job, t *api.Task, slot uint32) []api.HostBinding
 	// WriteLocks returns the locks on all shared directories.
 	WriteLocks() []api.WriteLock
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.

@@ -110,7 +110,7 @@ func (w *wholeJob) mustLeave(node int) bool {
 	return slices.ContainsFunc(w.requests, func(r *request) bool {
 		return !r.allowed.has(node) || slices.ContainsFunc(r.fixed, func(f filter) bool {
 			switch f.Kind {
-			case api.FilterVolumeData, api.FilterShared:
+			case api.FilterVolumeData, api.FilterHostPath, api.FilterShared:
 				return !f.passes(node)
 			case api.FilterVolume:
 				return !w.creates(f.Name) && !f.passes(node)

@@ -30,10 +30,13 @@ type bindings struct {
 	common []commonVolume
 	// forgotten is set while the task's only instance has to wait; see forgottenWriter.
 	forgotten api.Reason
+	// hostPaths is set if the task writes to any.
+	hostPaths bool
 }
 
 // loadBindings loads the task's volume bindings.
 func (r *request) loadBindings() {
+	r.bound.hostPaths = len(r.job.BoundHostPaths(r.task, nil)) > 0
 	for _, volume := range r.job.BoundVolumes(r.task) {
 		single := slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
 			return v.Source == volume && v.Access == api.AccessSingleWriter
@@ -103,17 +106,24 @@ func (r *request) loadOtherTasksVolumes(volume string) {
 // forSlot returns the request for the given slot. A bound slot must run on the node that holds its data. Unbound slots
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
-	own := r.bound.bySlot[slot]
+	own, onHost := r.bound.bySlot[slot], r.hostBindings(slot)
 	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 &&
-		r.bound.forgotten == "" {
+		len(onHost) == 0 && r.bound.forgotten == "" {
 		return r
 	}
 	key := ""
 	for _, b := range own {
 		key += " " + b.Volume + "@" + b.NodeID
 	}
+	for _, b := range onHost {
+		key += " " + b.Source + "@" + b.NodeID
+	}
 	if r.bound.requests[key] == nil {
-		set(&r.bound.requests, key, r.narrow(own))
+		q := r.narrow(own)
+		for _, b := range onHost {
+			q.stayWith(b)
+		}
+		set(&r.bound.requests, key, q)
 	}
 	return r.bound.requests[key]
 }
@@ -209,7 +219,7 @@ func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeS
 // explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
 func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 	r.forSlot(slot).explain(e)
-	e.Note = reason.Join(e.Note, r.volumeAdvice(slot))
+	e.Note = reason.Join(e.Note, r.hostPathAdvice(slot), r.volumeAdvice(slot))
 }
 
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would

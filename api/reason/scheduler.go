@@ -139,6 +139,13 @@ const (
 	ReplacementMoves = Plain("replacement-moves")
 )
 
+// Reason codes for the host paths that keep a slot on its node.
+const (
+	OrderHostPath     = Args1[string]("order-host-path")                       // path
+	HostPathElsewhere = Args2[string, string]("host-path-elsewhere")           // path, node
+	BoundToHost       = Args4[string, string, string, string]("bound-to-host") // instance, path, node, its ID
+)
+
 // Why instances were not placed or were placed on an unexpected node. Node-specific reasons are reported in an
 // Explanation.
 const (

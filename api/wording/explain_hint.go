@@ -45,7 +45,7 @@ func remedy(d *api.NodeDiagnosis) string {
 			conditions = append(conditions, "volume "+f.Name+" were free")
 		case api.FilterVolume:
 			conditions = append(conditions, volumeRemedy(f))
-		case api.FilterVolumeData:
+		case api.FilterVolumeData, api.FilterHostPath:
 			conditions = append(conditions, "the node had the instance's data")
 		default:
 			without = append(without, Filter(f.Filter))

@@ -13,6 +13,16 @@ import (
 
 // Loss says in one line what a change would do to data, and what to do instead.
 func Loss(l *api.Loss) string {
+	switch {
+	case l.Kind == api.LossSecondWriter:
+		return secondWriter(l)
+	case l.HostPath != "":
+		return hostPathLoss(l)
+	}
+	return volumeLoss(l)
+}
+
+func volumeLoss(l *api.Loss) string {
 	d := &l.Data
 	volume := "volume " + d.Volume + " on " + d.NodeName
 	if d.Size > 0 {
@@ -53,8 +63,6 @@ func Loss(l *api.Loss) string {
 	case api.LossPassword:
 		source := cmp.Or(l.Variable, fmt.Sprintf("secret %q", l.Secret))
 		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
-	case api.LossSecondWriter:
-		return secondWriter(l)
 	}
 	return newImageVolume(l, volume)
 }
@@ -113,7 +121,7 @@ func writtenTo(l *api.Loss) string {
 	if l.Directory != "" {
 		return "shared directory " + l.Directory
 	}
-	return "volume " + l.Data.Volume
+	return cmp.Or(l.HostPath, "volume "+l.Data.Volume)
 }
 
 // MachineAlive is the message of an api.LossSecondWriter that no statement can settle.

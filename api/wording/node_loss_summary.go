@@ -24,6 +24,8 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 			line += ": no other node has its data"
 		case l.Lacks.Kind == api.FilterVolumeData:
 			line += ": its volume " + l.Lacks.Name + " is on that node"
+		case l.Lacks.Kind == api.FilterHostPath:
+			line += ": it has written to a host path of that node"
 		case l.Lacks.Kind == api.FilterWriteLock:
 			line += ": it must be the only writer of shared directory " + l.Lacks.Name
 		case l.Lacks.Kind.Numeric():

@@ -112,7 +112,7 @@ func filterCount(e *api.Explanation, i int) string {
 		return "the run must go to node " + f.Name
 	case api.FilterTogether:
 		return "the whole job can't run on " + nodes + " (" + seen + ")"
-	case api.FilterVolumeData:
+	case api.FilterVolumeData, api.FilterHostPath:
 		return nodes + are + "ruled out (" + seen + ")"
 	case api.FilterWriteLock:
 		return seen
@@ -175,7 +175,7 @@ func failure(f api.Filter, wanted, seen string) string {
 		return "the run must go to node " + f.Name
 	case api.FilterTogether:
 		return "can't take the whole job (" + seen + ")"
-	case api.FilterVolume, api.FilterVolumeData, api.FilterShared, api.FilterWriteLock:
+	case api.FilterVolume, api.FilterVolumeData, api.FilterHostPath, api.FilterShared, api.FilterWriteLock:
 		return seen
 	case api.FilterFreeVolume:
 		return fmt.Sprintf("volume %s is in use (%s)", f.Name, seen)

@@ -178,6 +178,10 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.TogetherBound: "the whole job must run where its data is stored. To move the data, run 'cube volume move -from {1} -to {2} {3}'",
 	reason.TogetherStays: "the job runs together on one node",
 
+	reason.OrderHostPath:     "the task writes to the host path {1}",
+	reason.HostPathElsewhere: "the files in {1} are on {2}",
+	reason.BoundToHost:       "{1} must run on {3}, where it has written to {2}. To start elsewhere without those files, run 'cube volume release -node {4} {2}'",
+
 	reason.DispatchOnly: "Runs only when dispatched: cube task dispatch {1}",
 	reason.NeverRuns:    "Never runs: the schedule does not match any future date",
 	reason.FirstRun:     "First run: {1}",

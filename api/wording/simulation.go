@@ -52,10 +52,16 @@ func plainTaskOutcome(t *api.TaskOutcome) {
 func conditional(e *api.Explanation) *api.Explanation {
 	out := *e
 	for _, p := range reason.Parts(e.Note) {
-		if p.Is(reason.BoundToLost) || p.Is(reason.BoundToBackup) {
-			text := fill("{1} would wait for its data, which is in volume {2} on {3}", p.Args)
-			out.Note = reason.Join(reason.Without(out.Note, p.Code), reason.FromText(text))
+		var text string
+		switch {
+		case p.Is(reason.BoundToLost), p.Is(reason.BoundToBackup):
+			text = "{1} would wait for its data, which is in volume {2} on {3}"
+		case p.Is(reason.BoundToHost):
+			text = "{1} would wait for {3}, where it has written to {2}"
+		default:
+			continue
 		}
+		out.Note = reason.Join(reason.Without(out.Note, p.Code), reason.FromText(fill(text, p.Args)))
 	}
 	return &out
 }

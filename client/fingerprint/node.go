@@ -54,13 +54,14 @@ type Node struct {
 	volumeSizes    volume.Sizes
 	fingerprintNow chan struct{} // wakes up Watch
 
-	mu          sync.Mutex // guards the fields below
-	settings    Settings
-	driverInfos map[string]api.DriverInfo
-	outages     map[string]api.DriverInfo // the drivers whose engine is down
-	devices     foundDevices
-	volumes     foundVolumes
-	orphans     foundOrphans
+	mu           sync.Mutex // guards the fields below
+	settings     Settings
+	driverInfos  map[string]api.DriverInfo
+	outages      map[string]api.DriverInfo // the drivers whose engine is down
+	devices      foundDevices
+	volumes      foundVolumes
+	orphans      foundOrphans
+	specialFiles []string // replaced, never modified
 }
 
 // New returns a Node.
@@ -192,6 +193,7 @@ func (n *Node) Update() {
 	defer n.updatingNode.Unlock()
 	n.mu.Lock()
 	infos, devices, volumes, orphans := n.driverStatuses(), n.devices, n.volumes, n.orphans
+	specialFiles := n.specialFiles
 	n.mu.Unlock()
 	attributes := maps.Clone(n.attributes)
 	if attributes == nil {
@@ -233,7 +235,7 @@ func (n *Node) Update() {
 	node := &api.Node{
 		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
-		SharedDirectories: volumes.shared,
+		SharedDirectories: volumes.shared, SpecialFiles: specialFiles,
 	}
 	n.cfg.Complete(node)
 	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {

@@ -3,6 +3,8 @@ package fingerprint
 import (
 	"context"
 	"errors"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,6 +60,24 @@ func (n *Node) FingerprintVolumes() {
 	n.mu.Unlock()
 	if found.problem != "" && found.problem != before {
 		n.cfg.Log.Warn("some volumes are not available to tasks", "reason", found.problem)
+	}
+}
+
+// FingerprintHostPaths updates api.Node.SpecialFiles for a task that is about to start.
+func (n *Node) FingerprintHostPaths(t *api.Task) {
+	for _, p := range t.WrittenHostPaths() {
+		info, err := os.Stat(p.Source)
+		special := err == nil && !info.IsDir() && !info.Mode().IsRegular()
+		n.mu.Lock()
+		switch i := slices.Index(n.specialFiles, p.Source); {
+		case special && i < 0:
+			n.specialFiles = append(slices.Clip(n.specialFiles), p.Source)
+			n.RefreshSoon()
+		case !special && i >= 0:
+			n.specialFiles = slices.Delete(slices.Clone(n.specialFiles), i, i+1)
+			n.RefreshSoon()
+		}
+		n.mu.Unlock()
 	}
 }
 

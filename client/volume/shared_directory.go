@@ -26,13 +26,13 @@ func (g *Guard) FindShared(dir string) (all []api.SharedDirectory, problems erro
 			problems = errors.Join(problems, fmt.Errorf("shared directory %s: %w", v.Name, err))
 		}
 		all = append(all, api.SharedDirectory{Name: v.Name, Path: v.Path, ReadOnly: v.ReadOnly,
-			Namespaces: v.Namespaces, Unavailable: err != nil, Installation: installationID(dir)})
+			Namespaces: v.Namespaces, Unavailable: err != nil})
 	}
 	return all, problems
 }
 
-// installationID returns the random ID that is stored in dir, or "" if it can't store one.
-func installationID(dir string) string {
+// InstallationID returns the random ID that is stored in dir, or "" if it can't store one.
+func InstallationID(dir string) string {
 	file := filepath.Join(dir, ".id") // No directory's name starts with a dot.
 	if id, err := os.ReadFile(file); !errors.Is(err, os.ErrNotExist) {
 		return string(id)

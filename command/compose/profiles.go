@@ -27,7 +27,7 @@ func (l *load) keepDeployed(p *types.Project) (running []string, _ error) {
 			continue
 		case shouldRun(status, t):
 			running = append(running, name)
-		case len(t.Volumes) > 0:
+		case len(t.Volumes) > 0 || t.KeepsData():
 			s = convert.Idle(s, t.Image)
 		default:
 			continue

@@ -513,6 +513,9 @@ func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
 	}))
 }
 
+// HostBindings implements State. The tasks of a World have no host paths.
+func (w *World) HostBindings(*api.Job, *api.Task, uint32) []api.HostBinding { return nil }
+
 // WriteLocks implements State. In a World, a lost writer keeps its lock forever.
 func (w *World) WriteLocks() (locks []api.WriteLock) {
 	for _, rows := range w.rows {

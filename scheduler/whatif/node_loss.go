@@ -78,6 +78,9 @@ func simulateLoss(d *draft, node int, o scheduler.Options) api.NodeLoss {
 			if t.Missing > 0 && out.Missing == 0 {
 				slot := m.firstMissing(p, t.Task)
 				out.Instance, out.Lacks = api.InstanceName(p.Job, t.Task, slot), nearestFilter(t.Explanation)
+				if j := d.Job(p.Job); j.Task(t.Task) != nil && len(d.HostBindings(j, j.Task(t.Task), slot)) > 0 {
+					out.Lacks = api.Filter{Kind: api.FilterHostPath}
+				}
 				if volume := volumeOnNode(d, d.Job(p.Job), t.Task, slot, out.ID); volume != "" {
 					// The closest match is the lost node itself, so its filter would hide the real reason.
 					out.Lacks = api.Filter{Kind: api.FilterVolumeData, Name: volume}

@@ -180,6 +180,11 @@ func checkNodeLoss(f *Facts, found *findings) {
 			}
 			continue
 		}
+		if n.Lacks.Kind == api.FilterHostPath {
+			found.add(boundInstance("Use a volume with backups, or mount the path with :ro."), n.Name,
+				"%s writes to a host path", n.Instance)
+			continue
+		}
 		if n.Lacks.Kind == api.FilterWriteLock { // More capacity wouldn't help, and the wait is what the task asks for.
 			continue
 		}

@@ -56,6 +56,8 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 		i.Successor, i.Node, i.Health = s.Text().Format(successor.ID), s.NodeName(successor.Node), successor.Health
 	}
 	n := s.Node(row.Node)
+	version := s.JobVersion(row.Job, row.Version)
+	onHost := s.HostBindings(version, version.Task(row.Task), row.Slot)
 	switch volumes := localVolumes(s, row); {
 	case row.Desired == api.DesiredStop:
 		i.Waits = i.Name + " is stopping"
@@ -65,6 +67,9 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 		i.Waits = "batch instances have until the deadline to finish"
 	case job.Type == api.JobSystem:
 		i.Waits = "system jobs are stopped last"
+	case len(onHost) > 0:
+		i.Waits = wording.Reason(reason.BoundToHost.New(i.Name, onHost[0].Source, n.Name, n.Name))
+		i.Stuck = true
 	case volumes != "":
 		i.Waits = wording.Reason(reason.Bound.New(i.Name, volumes, n.Name))
 		i.Stuck = true

@@ -120,6 +120,7 @@ func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api
 		raise.Replaced = now.ReplacedCopies()
 		raise.InPlace, raise.Ancestry = true, now.Ancestry()
 		raise.Bindings = now.AllVolumeBindings()
+		raise.HostBindings = now.AllHostBindings()
 		raise.WriteLocks = now.WriteLocks()
 		raise.BackedUp = now.BackedUpVolumes()
 	} else {

@@ -49,6 +49,12 @@ func StoppedByDrain(s *fsm.Snapshot, n *api.Node) (names []string) {
 			}
 		}
 	}
+	for _, h := range s.HostBindingsOn(n.ID) {
+		b := api.VolumeBinding{Job: h.Job, Task: h.Task, Slot: h.Slot}
+		if !h.Unused && isNeeded(s, &b) && stoppedByDrain(s, n, &b) {
+			names = append(names, b.Instance())
+		}
+	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }

@@ -51,6 +51,13 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	r.plan.AlsoOff = r.state.UnknownWriters(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
+	for _, b := range r.state.HostBindingsOn(r.plan.NodeID) {
+		if !b.Unused && !seen[b.Source] {
+			seen[b.Source] = true
+			r.plan.Steps = append(r.plan.Steps,
+				api.RecoveryStep{Action: api.RecoverEmpty, Volume: b.Source, Job: b.Job, Instance: b.Instance()})
+		}
+	}
 	// A restore marks the node as down, but a release has to wait for that.
 	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
 	if r.node != nil && r.node.Status != api.NodeDown && !restores {
@@ -63,6 +70,9 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 func (r *nodeRecovery) findNode(text string) error {
 	names := map[string]string{}
 	for _, b := range r.state.AllVolumeBindings() {
+		names[b.NodeID] = b.NodeName
+	}
+	for _, b := range r.state.AllHostBindings() {
 		names[b.NodeID] = b.NodeName
 	}
 	for _, l := range r.state.WriteLocks() {

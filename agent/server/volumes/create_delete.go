@@ -3,6 +3,7 @@ package volumes
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"time"
 
@@ -279,6 +280,9 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	p := api.PermissionsFrom(ctx)
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
+	}
+	if path.IsAbs(name) {
+		return s.releaseHostPath(ctx, path.Clean(name), on, w)
 	}
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.

@@ -67,12 +67,13 @@ func (s *AllocationStatus) Sanitize() {
 func SanitizeNode(n *api.Node) {
 	Sanitize(n)
 	n.SharedDirectories = n.SharedDirectories[:min(len(n.SharedDirectories), api.MaxNodeVolumes)]
+	n.SpecialFiles = n.SpecialFiles[:min(len(n.SpecialFiles), api.MaxNodeVolumes)]
 	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
 	for i, v := range n.Volumes {
 		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), api.MaxReplaces)]
 	}
 	limitAmounts(maxNodeAmount, &n.Resources.CPU, &n.Resources.Memory, &n.Resources.Disk)
-	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID} {
+	for _, label := range []*string{&n.Datacenter, &n.HTTPAddr, &n.Version, &n.BootID, &n.Installation} {
 		*label = brief.Text(*label, maxNodeLabel)
 	}
 }

@@ -1,0 +1,59 @@
+package volumes
+
+import (
+	"context"
+
+	"cube/agent/server/auditlog"
+	"cube/agent/server/replica"
+	"cube/api"
+	"cube/fsm"
+)
+
+// releaseHostPath is ReleaseVolume for a host path. The result names the node and the slots.
+func (s *Service) releaseHostPath(ctx context.Context, path string, on api.VolumeLocation,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	if err := api.PermissionsFrom(ctx).Require(api.CapNode, api.AllNamespaces); err != nil {
+		return nil, err
+	}
+	snapshot := s.replica.Snapshot()
+	v := &api.VolumeView{NodeVolume: api.NodeVolume{Name: path, Path: path}}
+	for _, b := range snapshot.AllHostBindings() {
+		if b.Source != path || !on.Matches(b.NodeID, b.NodeName) {
+			continue
+		}
+		if v.NodeID != "" && v.NodeID != b.NodeID {
+			return nil, api.Errorf(api.CodeAmbiguous, "instances have written to %s on several nodes, such as %s (%.8s) and %s (%.8s): use -node to select one", path, v.NodeName, v.NodeID, b.NodeName, b.NodeID)
+		}
+		v.NodeID, v.NodeName = b.NodeID, b.NodeName
+		v.Bindings = append(v.Bindings, api.VolumeBinding{Job: b.Job, Task: b.Task, Slot: b.Slot, Volume: path,
+			NodeID: b.NodeID, NodeName: b.NodeName})
+	}
+	if v.NodeID == "" {
+		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to the host path %.200q there: check the path and the node", path)
+	}
+	if n := snapshot.Node(v.NodeID); n != nil {
+		v.NodeStatus = n.Status
+	}
+	w = auditlog.About(w, path, auditlog.Fields("node", v.NodeName))
+	if _, err := s.replica.Apply(&fsm.ReleaseHostPath{Node: v.NodeID, Path: path}, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+// checkNoHostPathStays refuses to move a volume away from a host path that its writer needs too.
+func checkNoHostPathStays(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.MoveVolume) error {
+	for _, h := range snapshot.HostBindingsOn(m.From) {
+		j := snapshot.Job(h.Job)
+		if j == nil || h.Unused || !p.Sees(h.Job) {
+			continue
+		}
+		for _, b := range snapshot.VolumeBindingsOn(m.From, m.Volume) {
+			sameNode := j.Together || (b.Task == h.Task && b.Slot == h.Slot)
+			if b.Job == h.Job && !b.Use.Unused && sameNode {
+				return api.Errorf(api.CodeConflict, "%s has also written to %s, which keeps it on %s. To leave those files behind, first run 'cube volume release -node %[3]s %[2]s'", h.Instance(), h.Source, h.NodeName)
+			}
+		}
+	}
+	return nil
+}

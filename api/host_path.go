@@ -1,0 +1,102 @@
+package api
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// HostPath is an entry of a container's host_paths.
+type HostPath struct {
+	Source      string // on the node
+	Destination string // in the container
+}
+
+// HostBinding keeps a slot on the node where it has written to a host path, because another node has other files there.
+// Like a VolumeBinding, it outlives its job. It ends when a user releases the path or removes the node.
+type HostBinding struct {
+	Job  string // see Job.VolumeOwner
+	Task string
+	Slot uint32
+	HostPath
+	NodeID, NodeName string
+	Machine          string // see Node.Machine
+	Unused           bool   `json:",omitempty"` // the job has dropped the path
+}
+
+// Instance returns the name of the slot, such as db[0].
+func (b *HostBinding) Instance() string { return InstanceName(b.Job, b.Task, b.Slot) }
+
+// WrittenHostPaths returns the host paths that the task's containers can write to, each source once. It leaves out
+// those that have no lasting files on any machine. For the rest, see Node.KeepsFilesAt.
+func (t *Task) WrittenHostPaths() (paths []HostPath) {
+	add := func(config map[string]any) {
+		entries, _ := OptionStrings(config["host_paths"])
+		for _, entry := range entries {
+			source, rest, _ := strings.Cut(entry, ":")
+			destination, options, _ := strings.Cut(rest, ":")
+			source = path.Clean(source)
+			known := slices.ContainsFunc(paths, func(p HostPath) bool { return p.Source == source })
+			if !known && !slices.Contains(strings.Split(options, ","), "ro") && mayHaveData(source) {
+				paths = append(paths, HostPath{source, path.Clean(destination)})
+			}
+		}
+	}
+	add(t.Config)
+	for i := range t.Parts {
+		add(t.Parts[i].Config)
+	}
+	return paths
+}
+
+func mayHaveData(hostPath string) bool {
+	system := []string{"/dev", "/proc", "/run", "/sys", "/var/run", "/etc/localtime", "/etc/timezone"}
+	return PathWithin(hostPath, "/run/media") ||
+		!slices.ContainsFunc(system, func(dir string) bool { return PathWithin(hostPath, dir) })
+}
+
+// PathWithin reports whether the clean path p is dir or lies below it.
+func PathWithin(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
+
+// WrittenHostPath returns the task's writable mount of a host path. t may be nil.
+func (t *Task) WrittenHostPath(source string) (_ HostPath, ok bool) {
+	if t != nil {
+		for _, p := range t.WrittenHostPaths() {
+			if p.Source == source {
+				return p, true
+			}
+		}
+	}
+	return HostPath{}, false
+}
+
+// KeepsFilesAt reports whether what a program writes to a host path may stay on this node, and only there.
+func (n *Node) KeepsFilesAt(hostPath string) bool {
+	shared := func(d SharedDirectory) bool { return PathWithin(hostPath, d.Path) }
+	return !slices.Contains(n.SpecialFiles, hostPath) && !slices.ContainsFunc(n.SharedDirectories, shared)
+}
+
+// BoundHostPaths is like BoundVolumes for host paths. With a node, it only returns those that bind a slot to that.
+func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
+	if j.Type.EveryNode() || (j.OneOff != nil && j.OneOff.NoBindings) {
+		return nil
+	}
+	return slices.DeleteFunc(t.WrittenHostPaths(), func(p HostPath) bool { return n != nil && !n.KeepsFilesAt(p.Source) })
+}
+
+// HostBindingsOf selects a task's bindings from those of one slot number. Like BindingOf, it follows a renamed task.
+func (j *Job) HostBindingsOf(t *Task, candidates []HostBinding) (own []HostBinding) {
+	for _, p := range j.BoundHostPaths(t, nil) {
+		i := slices.IndexFunc(candidates, func(b HostBinding) bool { return b.Source == p.Source && b.Task == t.Name })
+		if i < 0 {
+			i = slices.IndexFunc(candidates, func(b HostBinding) bool {
+				_, taken := j.Task(b.Task).WrittenHostPath(b.Source)
+				return b.Source == p.Source && !taken
+			})
+		}
+		if i >= 0 {
+			own = append(own, candidates[i])
+		}
+	}
+	return own
+}

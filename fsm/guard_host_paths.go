@@ -1,0 +1,59 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// This part of the guard keeps a program with the files that it has written to a host path.
+
+func (c *comparison) loseHostPath(kind api.LossKind, b api.HostBinding) {
+	l := api.Loss{Kind: kind, Name: b.Source, HostPath: b.Source, Path: b.Destination,
+		Data: api.VolumeData{Job: b.Job, Instance: b.Instance(), NodeID: b.NodeID, NodeName: b.NodeName}}
+	if kind == api.LossSecondWriter {
+		l.Name = b.NodeName
+	}
+	c.Losses = append(c.Losses, l)
+}
+
+// hostPaths finds the paths that a job would no longer see in their place, or that would get a second instance.
+func (c *comparison) hostPaths(old, next *api.Job) {
+	all := c.before.hostBindingsOfJob(next.Name)
+	for _, b := range all {
+		task := c.before.writerOfHostPath(next, b)
+		switch p, _ := task.WrittenHostPath(b.Source); {
+		case b.Unused:
+		case p != b.HostPath:
+			c.loseHostPath(api.LossUnmounted, b)
+		case highestCount(task) > 1 && wroteAlone(old, b, all):
+			c.loseHostPath(api.LossSplit, b)
+		}
+	}
+}
+
+// wroteAlone reports whether a binding's task has only had one instance. The job may be nil.
+func wroteAlone(j *api.Job, b api.HostBinding, all []api.HostBinding) bool {
+	if j != nil && j.Task(b.Task) != nil && highestCount(j.Task(b.Task)) > 1 {
+		return false
+	}
+	return !slices.ContainsFunc(all, func(o api.HostBinding) bool {
+		return o.Slot > 0 && o.Task == b.Task && o.Source == b.Source
+	})
+}
+
+// hostReleases finds the bindings that have ended, with their node or without it.
+func (c *comparison) hostReleases() {
+	asked := map[string]bool{}
+	for _, b := range c.before.AllHostBindings() {
+		if _, stays := c.after.hostBindings.Get(b); stays || b.Unused {
+			continue
+		}
+		c.loseHostPath(api.LossReleased, b)
+		_, remains := c.after.nodes.get(b.NodeID)
+		if remains && !c.before.controls(b.NodeID) && !asked[b.NodeID] {
+			asked[b.NodeID] = true
+			c.loseHostPath(api.LossSecondWriter, b)
+		}
+	}
+}

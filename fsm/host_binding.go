@@ -1,0 +1,157 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+	"cube/api/reason"
+	"cube/fsm/rowtree"
+	"cube/internal/lib/model"
+)
+
+// A host path is the machine's own directory, so it has no copies, moves or backups. All that the state knows is
+// where a slot has written to it.
+
+func newHostBindings() rowtree.Tree[api.HostBinding] {
+	return rowtree.New(func(a, b *api.HostBinding) bool {
+		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Task, b.Task),
+			cmp.Compare(a.Source, b.Source)) < 0
+	})
+}
+
+// HostBindings returns the bindings that keep a slot of a task on its node.
+func (t *tables) HostBindings(j *api.Job, task *api.Task, slot uint32) []api.HostBinding {
+	var candidates []api.HostBinding
+	if t.hostBindings.Len() > 0 { // Every placement asks.
+		t.hostBindings.Ascend(api.HostBinding{Job: j.VolumeOwner(), Slot: slot}, func(b api.HostBinding) bool {
+			same := b.Job == j.VolumeOwner() && b.Slot == slot
+			if same {
+				candidates = append(candidates, b)
+			}
+			return same
+		})
+	}
+	if len(candidates) == 0 {
+		return nil
+	}
+	if parent := t.currentJob(j.Parent); j.OneOff != nil && parent != nil { // It lacks the parent's other tasks.
+		j = new(*j)
+		j.Tasks = parent.Tasks
+	}
+	return j.HostBindingsOf(task, candidates)
+}
+
+// AllHostBindings returns all bindings to host paths, ordered by job and slot.
+func (t *tables) AllHostBindings() []api.HostBinding { return t.hostBindings.Items() }
+
+// HostBindingsOn returns the bindings to a node's host paths. The node may be gone.
+func (t *tables) HostBindingsOn(node string) []api.HostBinding {
+	return slices.DeleteFunc(t.AllHostBindings(), func(b api.HostBinding) bool { return b.NodeID != node })
+}
+
+func (t *tables) hostBindingsOfJob(job string) (all []api.HostBinding) {
+	t.hostBindings.Ascend(api.HostBinding{Job: job}, func(b api.HostBinding) bool {
+		if b.Job == job {
+			all = append(all, b)
+		}
+		return b.Job == job
+	})
+	return all
+}
+
+// checkHostBindings returns why the slot can't run on the node, or "".
+func (t *tables) checkHostBindings(j *api.Job, task string, slot uint32, node string) api.Reason {
+	for _, b := range t.HostBindings(j, j.Task(task), slot) {
+		if b.NodeID != node {
+			return reason.HostPathElsewhere.New(b.Source, b.NodeName)
+		}
+	}
+	return ""
+}
+
+// bindHostPaths is like bind.
+func (s *state) bindHostPaths(j *api.Job, p *model.Placement) {
+	task := j.Task(p.Task)
+	if len(task.WrittenHostPaths()) == 0 {
+		return
+	}
+	for _, old := range s.HostBindings(j, task, p.Slot) { // They may be those of the task's former name.
+		s.hostBindings.Delete(old)
+	}
+	n, _ := s.nodes.get(p.Node)
+	for _, path := range j.BoundHostPaths(task, n.node) {
+		s.hostBindings.Set(api.HostBinding{Job: j.VolumeOwner(), Task: p.Task, Slot: p.Slot, HostPath: path,
+			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine()})
+	}
+}
+
+// writerOfHostPath returns the task of j that goes on with a binding, or nil.
+func (t *tables) writerOfHostPath(j *api.Job, b api.HostBinding) *api.Task {
+	for _, task := range j.Tasks {
+		if slices.Contains(t.HostBindings(j, task, b.Slot), b) {
+			return task
+		}
+	}
+	return nil
+}
+
+// noteHostPaths is like noteMounts.
+func (s *state) noteHostPaths(j *api.Job) {
+	for _, b := range s.hostBindingsOfJob(j.Name) {
+		p, used := s.writerOfHostPath(j, b).WrittenHostPath(b.Source)
+		b.Destination = p.Destination
+		b.Unused = !used
+		s.hostBindings.Set(b)
+	}
+}
+
+// refreshHostBindings follows a machine that has rejoined, and ends the bindings to what has turned out to be no data.
+func (s *state) refreshHostBindings(n *api.Node) {
+	machine := n.Machine()
+	for _, b := range s.AllHostBindings() {
+		rejoined := machine != "" && b.Machine == machine
+		if b.NodeID != n.ID && !rejoined {
+			continue
+		}
+		b.NodeID, b.NodeName = n.ID, n.Name
+		b.Machine = machine
+		if n.KeepsFilesAt(b.Source) {
+			s.hostBindings.Set(b)
+		} else {
+			s.endHostBinding(b)
+		}
+	}
+}
+
+func (s *state) endHostBinding(b api.HostBinding) {
+	s.hostBindings.Delete(b)
+	s.touch(WatchKey{Table: TableVolumes})
+	s.resourcesFreed()
+}
+
+// ReleaseHostPath ends the bindings to a path of a node. A slot is bound again by its next placement.
+type ReleaseHostPath struct{ Node, Path string }
+
+func (c *ReleaseHostPath) apply(s *state, _ string) Result {
+	for _, b := range s.HostBindingsOn(c.Node) {
+		if b.Source == c.Path {
+			s.endHostBinding(b)
+		}
+	}
+	s.touch(WatchKey{Table: TableVolumes})
+	return s.done()
+}
+
+func (t *tables) persistHostBindings(k *snapshotWriter) {
+	t.hostBindings.Scan(func(b api.HostBinding) bool {
+		k.json(b)
+		return k.row()
+	})
+}
+
+func (s *state) restoreHostBinding(r *reader) {
+	var b api.HostBinding
+	r.json(&b)
+	s.hostBindings.Set(b)
+}
