@@ -175,6 +175,14 @@ func (t *Task) validateOnOneNode() error {
 	if t.Disconnect.Tolerated() && t.Disconnect.Replace {
 		return errorAt("disconnect", "a job that runs together can't replace one disconnected task: set replace = false")
 	}
+	if t.Count <= 1 && t.Scale == nil && t.Update.Canary == 0 && t.Update.Order != OrderStartFirst {
+		return nil
+	}
+	for _, v := range t.Mounts() {
+		if v.OneWriter() && !v.PerInstance {
+			return errorAt("", `several instances would write to the files at %s, which corrupts a database. If the program is made for that, set access = "multi-writer", or in a Compose file x-cube: {multi_writer: [%[1]s]}`, v.Destination)
+		}
+	}
 	var exclusive string
 	switch {
 	case t.hasFixedAddress():
@@ -183,16 +191,11 @@ func (t *Task) validateOnOneNode() error {
 		exclusive = "a static port"
 	case slices.ContainsFunc(t.Constraints, func(c Constraint) bool { return c.Operator == OpDistinctHosts }):
 		exclusive = OpDistinctHosts
-	case slices.ContainsFunc(t.Mounts(), func(v VolumeRequest) bool { return v.Access == AccessSingleWriter }):
-		exclusive = "a single-writer volume"
 	default:
 		return nil
 	}
-	if t.Count > 1 || t.Scale != nil || t.Update.Canary > 0 || t.Update.Order == OrderStartFirst {
-		return errorAt("", "the job runs together on one node, so a task with %s can only have one instance at a time",
-			exclusive)
-	}
-	return nil
+	return errorAt("", "the job runs together on one node, so a task with %s can only have one instance at a time",
+		exclusive)
 }
 
 // networkClaims finds the conflicts between a job's tasks.

@@ -77,7 +77,7 @@ func (t *Task) LockedDirectories() (names []string) {
 	return names
 }
 
-func (j *Job) validateSharedMounts() error {
+func (j *Job) validateWriters() error {
 	for _, t := range j.Tasks {
 		count := t.Count
 		if t.Scale != nil {
@@ -85,6 +85,11 @@ func (j *Job) validateSharedMounts() error {
 		}
 		if err := j.checkOneWriter(t, count); err != nil {
 			return in(fmt.Sprintf("task %q", t.Name), errorAt("", "%w", err))
+		}
+		perTask := func(r VolumeRequest) bool { return r.Access == AccessWriterPerTask }
+		if !j.Together && slices.ContainsFunc(t.Volumes, perTask) {
+			return in(fmt.Sprintf("task %q", t.Name),
+				errorAt("", "access = %q needs a job with together = true", AccessWriterPerTask))
 		}
 		for _, r := range t.SharedMounts {
 			if err := r.validateShared(); err != nil {
@@ -101,6 +106,8 @@ func (r *VolumeRequest) validateShared() error {
 		return errorAt("backup", "%s is a shared directory, which Cube doesn't back up: remove the backup block, and back it up on its file server", r.Source)
 	case r.Seed != nil || r.Subpath != "":
 		return errorAt("", "%s is a shared directory, so it can't have a seed or a subpath", r.Source)
+	case r.Access == AccessWriterPerTask:
+		return errorAt("access", `%s is a shared directory, where Cube can't keep the instances of several tasks apart: mount it read-only in all but one, or say multi-writer (in a Compose file, x-cube: {multi_writer: [%s]})`, r.Source, r.Destination)
 	case r.Replicated:
 		return errorAt("replicated", "%s is a shared directory, so all instances see the same files: remove replicated",
 			r.Source)

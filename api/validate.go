@@ -64,7 +64,7 @@ func (j *Job) ValidateTasks() error {
 		err = j.validateAcrossTasks()
 	}
 	if err == nil {
-		err = j.validateSharedMounts()
+		err = j.validateWriters()
 	}
 	if err == nil {
 		return nil

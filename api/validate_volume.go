@@ -95,8 +95,8 @@ func (r *VolumeRequest) validate(driver string) error {
 	if err := CheckVolumeName(r.Source); err != nil {
 		return errorAt("source", "source %.80q %w", r.Source, err)
 	}
-	if !slices.Contains(AccessModes(), r.Access) {
-		return notOneOf("access", r.Access, AccessModes()...)
+	if modes := append(AccessModes(), AccessWriterPerTask); !slices.Contains(modes, r.Access) {
+		return notOneOf("access", r.Access, modes...)
 	}
 	if r.Replicated && r.Access != AccessSingleWriter {
 		return errorAt("replicated", "replicated gives each instance its own volume, so access must be %q, got %q",

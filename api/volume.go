@@ -103,9 +103,12 @@ const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
 	AccessMultiReader  = "multi-reader"  // read-only access
+	// AccessWriterPerTask lets other tasks write as well, but no other instance of the same task. It is for the requests
+	// of a job that runs together, whose node keeps those instances apart.
+	AccessWriterPerTask = "writer-per-task"
 )
 
-// AccessModes lists the access modes, with the default first.
+// AccessModes lists the access modes of a volume, with the default first.
 func AccessModes() []string {
 	return []string{AccessSingleWriter, AccessMultiWriter, AccessMultiReader}
 }
@@ -113,9 +116,10 @@ func AccessModes() []string {
 // Reads reports whether the request is read-only.
 func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
 
-// OneWriter reports whether the files that an instance writes through this request must have no second writer.
+// OneWriter reports whether the files that an instance writes through this request must have no second writer
+// of the same task.
 func (r *VolumeRequest) OneWriter() bool {
-	return r.Access == AccessSingleWriter || (r.PerInstance && !r.Reads())
+	return r.Access == AccessSingleWriter || r.Access == AccessWriterPerTask || (r.PerInstance && !r.Reads())
 }
 
 func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
@@ -158,7 +162,7 @@ func (h VolumeUsers) Allows(access string) bool {
 	switch access {
 	case AccessMultiReader:
 		return true
-	case AccessMultiWriter:
+	case AccessMultiWriter, AccessWriterPerTask:
 		return !h.Single
 	}
 	return h.Writers == 0

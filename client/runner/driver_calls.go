@@ -86,7 +86,7 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		return false
 	}
 	if do == instance.OpStart {
-		if orphans := r.orphansBlocking(a); len(orphans) > 0 {
+		if orphans := r.orphansBlocking(a); len(orphans) > 0 || r.awaitsPredecessor(a) {
 			r.StopOrphans(orphans)
 			r.WakeAt(a, now.Add(predecessorPoll))
 			return false

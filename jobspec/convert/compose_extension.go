@@ -19,7 +19,7 @@ func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
 	settings, isMap := extension.(map[string]any)
 	if found && !isMap {
-		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups or scratch")
+		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, scratch or multi_writer")
 	}
 	for _, name := range sortedKeys(settings) {
 		switch key := s.key + "." + extensionKey + "." + name; name {
@@ -34,9 +34,13 @@ func (s *service) writeExtension() {
 		case "backups":
 			s.readBackups(settings[name], key)
 		case "scratch":
-			s.writeScratch(settings[name], key)
+			for _, p := range s.readPaths(settings[name], key) {
+				s.task.block("ephemeral_disk", "", 0).named(key).attr("destination", quote(p), 0)
+			}
+		case "multi_writer":
+			s.multiWriter = s.readPaths(settings[name], key)
 		default:
-			s.refuse(key, "unknown key: use routes, backups or scratch")
+			s.refuse(key, "unknown key: use routes, backups, scratch or multi_writer")
 		}
 	}
 }
@@ -67,14 +71,15 @@ func (s *service) writeRoute(route any, key string) {
 	s.copySettings(b, settings)
 }
 
-func (s *service) writeScratch(value any, key string) {
+func (s *service) readPaths(value any, key string) (clean []string) {
 	paths, isList := api.OptionStrings(value)
 	if !isList {
 		s.refuse(key, "must list paths in the container, as in [/var/cache]")
 	}
 	for _, p := range paths {
-		s.task.block("ephemeral_disk", "", 0).named(key).attr("destination", quote(path.Clean(p)), 0)
+		clean = append(clean, path.Clean(p))
 	}
+	return clean
 }
 
 func (s *service) readBackups(value any, key string) {

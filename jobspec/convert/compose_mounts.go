@@ -232,22 +232,46 @@ func (s *service) addVolume(m serviceMount, source string) *node {
 	return b
 }
 
-// writeAccessModes lifts the limit of one writer from the volumes that have several.
+// writeAccessModes lets services share what the file gives to several. Only x-cube can do so for a service's replicas.
 func (c *compose) writeAccessModes() {
-	blocks, writers := map[string][]*node{}, map[string]int{}
+	writers := map[string][]*service{}
 	for _, s := range c.services {
-		for _, b := range s.task.children {
-			if source := cmp.Or(b.text("source"), b.label); b.key == "volume" && b.find("read_only") == nil {
-				blocks[source] = append(blocks[source], b)
-				writers[source] += max(1, s.spec.GetScale())
-			}
+		for source := range s.writtenVolumes() {
+			writers[source] = append(writers[source], s)
 		}
 	}
-	for _, source := range sortedKeys(blocks) {
-		for _, b := range blocks[source] {
-			if writers[source] > 1 && b.find("per_instance") == nil {
-				b.attr("access", quote(api.AccessMultiWriter), 0)
+	for _, s := range c.services {
+		written, unused := s.writtenVolumes(), slices.Clone(s.multiWriter)
+		said := func(b *node) bool { return slices.Contains(s.multiWriter, b.text("destination")) }
+		for _, source := range sortedKeys(written) {
+			for _, b := range written[source] {
+				target := b.text("destination")
+				unused = slices.DeleteFunc(unused, func(p string) bool { return p == target })
+				switch {
+				case slices.ContainsFunc(written[source], said):
+					b.attr("access", quote(api.AccessMultiWriter), 0)
+				case s.spec.GetScale() > 1:
+					c.refuse(s.key+".volumes", "several replicas would write to %s, which corrupts a database: mount it with :ro, or if the program is made for that, add x-cube: {multi_writer: [%[1]s]}", target)
+				case len(writers[source]) > 1:
+					b.attr("access", quote(api.AccessWriterPerTask), 0)
+				}
 			}
 		}
+		for _, target := range unused {
+			c.refuse(s.key+"."+extensionKey+".multi_writer",
+				"%s is not the target of a named volume or a writable project directory: remove it", short(target))
+		}
 	}
+}
+
+// writtenVolumes returns the blocks through which all of the service's replicas write to the same files, by source.
+func (s *service) writtenVolumes() map[string][]*node {
+	blocks := map[string][]*node{}
+	for _, b := range s.task.children {
+		if b.key == "volume" && b.find("read_only") == nil && b.find("per_instance") == nil {
+			source := cmp.Or(b.text("source"), b.label)
+			blocks[source] = append(blocks[source], b)
+		}
+	}
+	return blocks
 }

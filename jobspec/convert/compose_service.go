@@ -19,11 +19,12 @@ import (
 // service translates one service to a task.
 type service struct {
 	*compose
-	spec    types.ServiceConfig
-	key     string // such as services.web
-	task    *node
-	ports   []*portRange
-	backups map[string]map[string]any // by the path in the container
+	spec        types.ServiceConfig
+	key         string // such as services.web
+	task        *node
+	ports       []*portRange
+	backups     map[string]map[string]any // by the path in the container
+	multiWriter []string                  // the targets that replicas may share
 }
 
 func (s *service) write() {

@@ -269,7 +269,7 @@ func (v namer) nameOthers(source string) (string, error) {
 	for _, j := range v.neighbors() {
 		theirs := writers(j, name)
 		if len(mine) > 0 && len(theirs) > 0 && !j.Stopped &&
-			slices.Contains(append(theirs, mine...), api.AccessSingleWriter) {
+			slices.ContainsFunc(append(theirs, mine...), func(m string) bool { return m != api.AccessMultiWriter }) {
 			return "", api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
 		}
 	}
@@ -393,7 +393,7 @@ func (v namer) mayTake(n *api.Node, o *api.NodeVolume) bool {
 	}
 	// If a user created the name on several nodes, the scheduler keeps single writers apart.
 	keptApart := !api.HasOwnerInName(o.Name) && !v.job.Type.EveryNode() &&
-		!slices.Contains(writers(v.job, o.Name), api.AccessMultiWriter)
+		!slices.ContainsFunc(writers(v.job, o.Name), func(mode string) bool { return mode != api.AccessSingleWriter })
 	for _, j := range v.neighbors() {
 		uses := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
 			return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == o.Name })

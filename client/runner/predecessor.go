@@ -1,0 +1,40 @@
+package runner
+
+import (
+	"cube/api"
+	"cube/client/instance"
+)
+
+// awaitsPredecessor reports whether an older instance on this node may still write to files that a must have to itself.
+// The servers see to that for a single writer. For other files, they don't know which instances are the same program.
+func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
+	t := r.Task(a)
+	if t == nil || a.EverStarted() || !t.KeepsData() {
+		return false
+	}
+	sameSource := func(a, b api.HostPath) bool { return a.Source == b.Source }
+	for _, old := range r.allocs {
+		if old.ID() >= a.ID() || old.Ended() || r.Task(old) == nil || !r.succeeds(a, old) {
+			continue
+		}
+		onHost := old.StopReason() != "" && anyPair(t.WrittenHostPaths(), r.Task(old).WrittenHostPaths(), sameSource)
+		if onHost || anyPair(t.Mounts(), r.volumesOf(old), rivalWriters) {
+			return true
+		}
+	}
+	return false
+}
+
+// succeeds reports whether a takes the place of old: in the same slot, under a task's new name, or as its console.
+func (r *Loop) succeeds(a, old *instance.Allocation) bool {
+	slot := func(a *instance.Allocation) uint32 {
+		if o := r.Job(a).OneOff; o != nil {
+			return o.Slot
+		}
+		return a.Slot()
+	}
+	if r.Job(a).VolumeOwner() != r.Job(old).VolumeOwner() || slot(a) != slot(old) {
+		return false
+	}
+	return a.Task() == old.Task() || (a.Job() == old.Job() && r.Job(a).Task(old.Task()) == nil)
+}
