@@ -27,25 +27,17 @@ const maxImageVolumes = 2*MaxTaskVolumes + 1
 // UndeclaredVolumes returns the VOLUMEs that are neither the destination of a mount, nor that of a tmpfs or host path
 // in a container's config. A mount above doesn't count, because Docker would put an anonymous volume on top of it.
 func UndeclaredVolumes(volumes, destinations []string, config map[string]any) []string {
-	declared := map[string]bool{}
-	for _, destination := range destinations {
-		declared[path.Clean(destination)] = true
-	}
-	declare := func(option string, field int) {
-		entries, _ := OptionStrings(config[option])
-		for _, entry := range entries {
-			if fields := strings.Split(entry, ":"); field < len(fields) {
-				declared[path.Clean(fields[field])] = true
-			}
-		}
-	}
-	declare("tmpfs", 0)
-	declare("host_paths", 1)
-	return slices.DeleteFunc(slices.Clone(volumes), func(p string) bool { return declared[p] })
+	declared := mountPoints(destinations, config)
+	return slices.DeleteFunc(slices.Clone(volumes), func(p string) bool { return slices.Contains(declared, p) })
 }
 
 // Undeclared is UndeclaredVolumes for the task's main container. For the others, see TaskPart.AsTask.
 func (t *Task) Undeclared(volumes []string) []string {
+	return UndeclaredVolumes(volumes, t.MountPoints(), nil)
+}
+
+// MountPoints returns all paths at which something is mounted in the task's main container.
+func (t *Task) MountPoints() []string {
 	var destinations []string
 	for _, v := range t.Mounts() {
 		destinations = append(destinations, v.Destination)
@@ -59,7 +51,25 @@ func (t *Task) Undeclared(volumes []string) []string {
 	for _, f := range t.Templates {
 		destinations = append(destinations, f.Destination)
 	}
-	return UndeclaredVolumes(volumes, destinations, t.Config)
+	return mountPoints(destinations, t.Config)
+}
+
+// mountPoints returns the destinations together with those in a container's config.
+func mountPoints(destinations []string, config map[string]any) (all []string) {
+	for _, destination := range destinations {
+		all = append(all, path.Clean(destination))
+	}
+	add := func(option string, field int) {
+		entries, _ := OptionStrings(config[option])
+		for _, entry := range entries {
+			if fields := strings.Split(entry, ":"); field < len(fields) {
+				all = append(all, path.Clean(fields[field]))
+			}
+		}
+	}
+	add("tmpfs", 0)
+	add("host_paths", 1)
+	return all
 }
 
 // Container returns the task itself for "", and else its sidecar or hook as a task. It is nil if there is none, or if
@@ -87,7 +97,9 @@ func (t *Task) ImageUsers() []string {
 }
 
 // Contains reports whether a path in the container lies below the mount.
-func (r *VolumeRequest) Contains(p string) bool { return strings.HasPrefix(p, r.Destination+"/") }
+func (r *VolumeRequest) Contains(p string) bool {
+	return r.Destination != "" && strings.HasPrefix(p, r.Destination+"/")
+}
 
 // NestsWith reports whether the mount is a writable directory above or below a path in the container.
 func (r *VolumeRequest) NestsWith(p string) bool {

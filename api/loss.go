@@ -27,6 +27,7 @@ const (
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
 	LossTrash        LossKind = "trash"         // a copy in the trash leaves the cluster with its node
+	LossCovered      LossKind = "covered"       // a new mount, at Path, hides a part of the volume
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
 	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
 
@@ -51,6 +52,10 @@ type Loss struct {
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
+	// Subpath is the part of the volume that a LossCovered hides. With Given, the job has the new content. A single file
+	// then doesn't count, because that is how a program gets its configuration.
+	Subpath string `json:",omitempty"`
+	Given   bool   `json:",omitempty"`
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.
 	Guessed bool `json:",omitempty"`
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"cube/api/reason"
 )
@@ -28,15 +29,45 @@ type VolumeBinding struct {
 
 // VolumeUse is how a job last used a volume. The next version is compared with it, even after a purge.
 type VolumeUse struct {
-	Path     string `json:",omitempty"` // see VolumeRequest.Destination
-	Subpath  string `json:",omitempty"` // see VolumeRequest.MountedPath
-	BackedUp bool   `json:",omitempty"`
-	Unused   bool   `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
+	Mounts   []VolumeMount `json:",omitempty"`
+	BackedUp bool          `json:",omitempty"`
+	Unused   bool          `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
 }
 
-// Use returns the use that the request makes of its volume.
-func (r *VolumeRequest) Use() VolumeUse {
-	return VolumeUse{Path: r.Destination, Subpath: r.MountedPath(), BackedUp: r.Backup != nil}
+// VolumeMount says what a program sees of a volume at one path.
+type VolumeMount struct {
+	Path    string   `json:",omitempty"` // see VolumeRequest.Destination
+	Subpath string   `json:",omitempty"` // see VolumeRequest.MountedPath
+	Covered []string `json:",omitempty"` // the paths below Path at which it sees something else
+}
+
+// UseOf returns the use that the task makes of a volume.
+func (t *Task) UseOf(volume string) (u VolumeUse) {
+	for _, r := range t.Volumes {
+		if r.Source != volume {
+			continue
+		}
+		m := VolumeMount{Path: r.Destination, Subpath: r.MountedPath()}
+		for _, p := range t.MountPoints() {
+			if r.Contains(p) {
+				m.Covered = append(m.Covered, p)
+			}
+		}
+		u.Mounts = append(u.Mounts, m)
+		u.BackedUp = u.BackedUp || r.Backup != nil
+	}
+	return u
+}
+
+// Find returns the name in the volume of a path in the container, which must be Path or lie below it.
+func (m VolumeMount) Find(p string) string {
+	return strings.TrimPrefix(m.Subpath+strings.TrimPrefix(p, m.Path), "/")
+}
+
+// Shows reports whether the program sees the given part of the volume at a path.
+func (m VolumeMount) Shows(p, subpath string) bool {
+	return PathWithin(p, m.Path) && m.Find(p) == subpath &&
+		!slices.ContainsFunc(m.Covered, func(dir string) bool { return PathWithin(p, dir) })
 }
 
 // Instance returns the name of the slot, such as db[0].

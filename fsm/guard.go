@@ -243,9 +243,9 @@ func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
 func (c *comparison) job(name string, next *api.Job) {
 	old := c.before.currentJob(name)
 	if changesTasks(old, next) {
+		c.imageVolumes(old, next) // It has better advice than mounts.
 		c.mounts(old, next)
 		c.newMounts(old, next)
-		c.imageVolumes(old, next)
 		c.hostPaths(old, next)
 		c.splits(old, next)
 		c.passwordVariables(old, next)

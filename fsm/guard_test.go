@@ -50,6 +50,13 @@ func dbWith(edits ...func(*api.Task)) Body {
 func otherSource(t *api.Task) { t.Volumes[0].Source = "other_db" }
 func withBackup(t *api.Task)  { t.Volumes[0].Backup = &api.VolumeBackupPolicy{Keep: 1} }
 
+func alsoMounts(source, subpath, destination string) func(*api.Task) {
+	return func(t *api.Task) {
+		t.Volumes = append(t.Volumes, api.VolumeRequest{Name: "w", Source: source, Subpath: subpath,
+			Destination: destination, Access: api.AccessSingleWriter})
+	}
+}
+
 func (c *cluster) purge(job string) {
 	ids := c.live(job)
 	c.ok(&StopJob{Name: job})
@@ -64,17 +71,23 @@ func TestGuardJudgesEdits(t *testing.T) {
 		edit func(*api.Task)
 		want []api.LossKind
 	}{
-		"image":       {edit: func(t *api.Task) { t.Image = "newer" }},
-		"label":       {edit: func(t *api.Task) { t.Volumes[0].Name = "files" }},
-		"task name":   {edit: func(t *api.Task) { t.Name = "postgres" }},
-		"count 0":     {edit: func(t *api.Task) { t.Count = 0 }},
-		"replicas":    {edit: func(t *api.Task) { t.Count, t.Volumes[0].Replicated = 2, true }},
-		"source":      {otherSource, []api.LossKind{api.LossUnmounted}},
-		"no volume":   {func(t *api.Task) { t.Volumes = nil }, []api.LossKind{api.LossUnmounted}},
-		"destination": {func(t *api.Task) { t.Volumes[0].Destination = "/w" }, []api.LossKind{api.LossRemounted}},
-		"no backup":   {func(t *api.Task) { t.Volumes[0].Backup = nil }, []api.LossKind{api.LossBackups}},
-		"count 2":     {func(t *api.Task) { t.Count = 2 }, []api.LossKind{api.LossSplit}},
-		"autoscaling": {func(t *api.Task) { t.Scale = &api.Scale{Min: 1, Max: 2} }, []api.LossKind{api.LossSplit}},
+		"image":        {edit: func(t *api.Task) { t.Image = "newer" }},
+		"label":        {edit: func(t *api.Task) { t.Volumes[0].Name = "files" }},
+		"task name":    {edit: func(t *api.Task) { t.Name = "postgres" }},
+		"count 0":      {edit: func(t *api.Task) { t.Count = 0 }},
+		"replicas":     {edit: func(t *api.Task) { t.Count, t.Volumes[0].Replicated = 2, true }},
+		"source":       {otherSource, []api.LossKind{api.LossUnmounted}},
+		"no volume":    {func(t *api.Task) { t.Volumes = nil }, []api.LossKind{api.LossUnmounted}},
+		"destination":  {func(t *api.Task) { t.Volumes[0].Destination = "/w" }, []api.LossKind{api.LossRemounted}},
+		"inner volume": {alsoMounts("new_db", "", "/v/a"), []api.LossKind{api.LossCovered}},
+		"inner tmpfs": {func(t *api.Task) { t.Config = map[string]any{"tmpfs": []any{"/v/a:size=1m"}} },
+			[]api.LossKind{api.LossCovered}},
+		"another part":  {alsoMounts("data", "b", "/v/a"), []api.LossKind{api.LossCovered}},
+		"the same part": {edit: alsoMounts("data", "a", "/v/a")},
+		"volume beside": {edit: alsoMounts("new_db", "", "/v2")},
+		"no backup":     {func(t *api.Task) { t.Volumes[0].Backup = nil }, []api.LossKind{api.LossBackups}},
+		"count 2":       {func(t *api.Task) { t.Count = 2 }, []api.LossKind{api.LossSplit}},
+		"autoscaling":   {func(t *api.Task) { t.Scale = &api.Scale{Min: 1, Max: 2} }, []api.LossKind{api.LossSplit}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, purged := range []bool{false, true} {
@@ -87,6 +100,22 @@ func TestGuardJudgesEdits(t *testing.T) {
 				c.ok(dbWith(withBackup, test.edit, func(t *api.Task) { t.Image = "asks only once" }))
 			}
 		})
+	}
+}
+
+func TestGuardComparesEachPathOfEachTypeOfJob(t *testing.T) {
+	for _, kind := range []api.JobType{api.JobService, api.JobBatch, api.JobSystem, api.JobSysbatch} {
+		c := newCluster(t)
+		c.volumeNodes("n1")
+		version := func(edit func(*api.Task)) Body {
+			b := dbWith(edit).(*RegisterJobs)
+			b.Jobs[0].Type = kind
+			return b
+		}
+		c.ok(version(alsoMounts("data", "a", "/second")))
+		c.run("db", 1, "n1")
+		c.losing(version(alsoMounts("data", "b", "/second")), api.LossSubpath)
+		c.losing(version(alsoMounts("new_db", "", "/v/a")), api.LossCovered, api.LossRemounted)
 	}
 }
 

@@ -18,37 +18,18 @@ func (c *comparison) lose(kind api.LossKind, node, volume string) *api.Loss {
 	return &c.Losses[len(c.Losses)-1]
 }
 
-// mounts finds the data that the next version of a job would no longer serve or back up.
-func (c *comparison) mounts(old, next *api.Job) {
-	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
-		b := bound[0]
-		kind := c.before.mountOf(next, bound).loss(bound)
-		if kind == api.LossUnmounted && next.Type.EveryNode() && !api.IsEveryNodeVolume(b.Volume) && old == nil {
-			kind = api.LossRetyped
-		}
-		named := slices.ContainsFunc(c.Losses, func(l api.Loss) bool {
-			return l.Kind == kind && l.Name == b.Volume && l.Data.NodeID == b.NodeID
-		})
-		if kind != "" && !named && !b.Borrowed && c.before.mayHoldData(b) {
-			l := c.lose(kind, b.NodeID, b.Volume)
-			l.Data.Job, l.Data.Instance = b.Job, b.Instance()
-			l.Path = b.Use.Path
-		}
-	}
-}
-
 // unboundCopies is like copiesOf for the volumes that a job would use without being bound to them: they were released
-// or recovered, or the job runs on every node. A directory of the host only counts for a job that writes to it alone.
+// or recovered, or the job runs on every node. A directory of the host only counts for a node's single writer.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range writtenVolumes(j) {
-		alone := j.WritesAlone(task, r.Source) || (task.Count == 0 && r.Access == api.AccessSingleWriter)
+		alone := r.Access == api.AccessSingleWriter && (task.Count <= 1 || j.Type.EveryNode())
 		if (!r.Creates() && !alone) || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
 			continue
 		}
 		for _, n := range t.nodesWith(r.Source) {
 			if t.volumes.unbound(n.ID, r.Source) && (r.Creates() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
-					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: r.Use()}})
+					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: task.UseOf(r.Source)}})
 			}
 		}
 	}
@@ -159,7 +140,7 @@ func (c *comparison) endedLogs(old *api.VolumeRequest, next *api.Job) {
 // adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
 // when it still ran on every node.
 func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
-	backedUp := c.before.mountOf(j, []api.VolumeBinding{{Volume: r.Source}}).backedUp
+	backedUp := j.BacksUp(r.Source)
 	for _, n := range c.before.nodesWith(r.Source) {
 		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
 		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&

@@ -164,12 +164,12 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		}
 		requests := api.VolumeClaims(job.Task(p.Task).Volumes)
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
-		b.Borrowed, b.Use = r.Borrowed, r.Use()
+		b.Borrowed, b.Use = r.Borrowed, job.Task(p.Task).UseOf(volume)
 		old, bound := s.volumes.of(job, p.Task, p.Slot, volume)
 		// The placement may be of a release step or an older version. If that version begins a new copy, nobody has
 		// consented to its loss yet.
 		if owner := s.currentJob(b.Job); owner != nil {
-			if use := s.mountOf(owner, []api.VolumeBinding{b}).use(b.Use); bound || job.Parent != "" || !use.Unused {
+			if use := s.mountOf(owner, []api.VolumeBinding{b}).use(); bound || job.Parent != "" || !use.Unused {
 				b.Use = use
 			}
 		}

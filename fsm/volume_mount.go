@@ -9,36 +9,29 @@ import (
 
 // mount is how a version of a job uses one copy of a volume.
 type mount struct {
-	paths     []string // where instances see the copy; empty if none does
-	subpaths  []string // what they see at each of the paths
-	requested bool     // a task has a block for it, though its count may leave the copy out
-	backedUp  bool
-	spare     bool // the count may leave the copy out: others have its data, or it is a directory of the node
+	seen     []api.VolumeMount // where instances see the copy; empty if none does
+	tasks    []*api.Task       // those with a block for it, though their counts may leave the copy out
+	backedUp bool
 }
 
 // mountOf returns how j would use the copy that one task has the given bindings to. If that task is gone, it may
 // have been renamed, so any other counts.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
+	m.backedUp = j.BacksUp(bound[0].Volume)
 	for _, task := range j.Tasks {
-		for i := range task.Volumes {
-			r := &task.Volumes[i]
-			if r.Source != bound[0].Volume {
-				continue
-			}
-			m.backedUp = m.backedUp || r.Backup != nil
-			if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
-				continue
-			}
-			own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
-				o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
-				return ok && o.NodeID != b.NodeID
-			})
-			m.requested = m.requested || len(own) > 0
-			if hasInstance(task, own) {
-				m.paths = append(m.paths, r.Destination)
-				m.subpaths = append(m.subpaths, r.MountedPath())
-			}
-			m.spare = m.spare || r.Replicated || (r.Access == api.AccessMultiWriter && t.onHost(bound[0]))
+		if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
+			continue
+		}
+		mounts := task.UseOf(bound[0].Volume).Mounts
+		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
+			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
+			return ok && o.NodeID != b.NodeID
+		})
+		if len(mounts) > 0 && len(own) > 0 {
+			m.tasks = append(m.tasks, task)
+		}
+		if hasInstance(task, own) {
+			m.seen = append(m.seen, mounts...)
 		}
 	}
 	return m
@@ -51,52 +44,9 @@ func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 	})
 }
 
-// loss compares the mount with the use that the bindings remember. It returns "" if nothing is lost.
-func (m mount) loss(bound []api.VolumeBinding) api.LossKind {
-	var used, samePath, samePart, backedUp bool
-	for _, b := range bound {
-		if !b.Use.Unused {
-			used = true
-			samePath = samePath || b.Use.Path == "" || slices.Contains(m.paths, b.Use.Path)
-			samePart = samePart || (m.subpaths != nil && m.subpaths[m.indexOf(b.Use)] == b.Use.Subpath)
-			backedUp = backedUp || b.Use.BackedUp
-		}
-	}
-	switch {
-	case !used:
-	case !m.requested:
-		return api.LossUnmounted
-	case len(m.paths) == 0 && m.spare:
-	case len(m.paths) == 0:
-		return api.LossScaledDown
-	case !samePath:
-		return api.LossRemounted
-	case !samePart:
-		return api.LossSubpath
-	case backedUp && !m.backedUp:
-		return api.LossBackups
-	}
-	return ""
-}
-
 // use returns what a binding must remember from now on.
-func (m mount) use(u api.VolumeUse) api.VolumeUse {
-	u.Unused, u.BackedUp = len(m.paths) == 0, m.backedUp
-	if i := m.indexOf(u); !u.Unused {
-		u.Path, u.Subpath = m.paths[i], m.subpaths[i]
-	}
-	return u
-}
-
-// indexOf returns the position of the path that continues a use.
-func (m mount) indexOf(u api.VolumeUse) int { return max(0, slices.Index(m.paths, u.Path)) }
-
-// onHost reports whether a binding's volume comes from its node's configuration, as far as the state knows.
-func (t *tables) onHost(b api.VolumeBinding) bool {
-	if n, ok := t.nodes.get(b.NodeID); ok && n.node.Volume(b.Volume) != nil {
-		return n.node.Volume(b.Volume).Made == nil
-	}
-	return b.Volume == api.PlainVolumeName(b.Volume)
+func (m mount) use() api.VolumeUse {
+	return api.VolumeUse{Mounts: m.seen, BackedUp: m.backedUp, Unused: len(m.seen) == 0}
 }
 
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
@@ -111,7 +61,7 @@ func (s *state) noteMounts(j *api.Job) {
 	for _, bound := range s.volumes.copiesOf(j.Name) {
 		m := s.mountOf(j, bound)
 		for _, b := range bound {
-			b.Use = m.use(b.Use)
+			b.Use = m.use()
 			s.volumes.put(b)
 		}
 	}

@@ -35,6 +35,8 @@ func volumeLoss(l *api.Loss) string {
 		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep mounting it there", d.Job, volume, l.Path)
 	case api.LossSubpath:
 		return fmt.Sprintf("job %q would find another part of %s at %.200q, and may start empty. To keep using its data, keep the subpath", d.Job, volume, l.Path)
+	case api.LossCovered:
+		return fmt.Sprintf("a new mount at %.200q would hide the files that %s has there in %s. To keep using them, leave that mount out, or save them with 'cube cp' and put them back afterwards", l.Path, d.Instance, volume)
 	case api.LossRetyped:
 		return fmt.Sprintf("job %q would no longer see its data in %s, because jobs that run on every node have volumes of their own. To keep using it, keep the job's type", d.Job, volume)
 	case api.LossScaledDown:

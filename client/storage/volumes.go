@@ -2,9 +2,12 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"cube/api"
@@ -25,6 +28,8 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	switch change.Step {
 	case model.VolumeCheckSeed:
 		return s.checkSeed(ctx, change)
+	case model.VolumeLook:
+		return s.look(change.Name, change.Subpath)
 	case model.VolumeMake, model.VolumeAccept:
 		if err := s.checkNameUnmounted(ctx, change.Name); err != nil {
 			return nil, err
@@ -46,6 +51,34 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 		done.NeedsStop = s.checkVolumeUnused(ctx, change.Name) != nil
 	}
 	return done, err
+}
+
+// look performs model.VolumeLook. It follows no link out of the volume.
+func (s *Service) look(name, subpath string) (*model.VolumeDone, error) {
+	v := s.cfg.Node.Describe().Volume(name)
+	if v == nil {
+		return nil, api.Errorf(api.CodeNotFound, "volume %.80s is not available", name)
+	}
+	root, err := os.OpenRoot(v.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	switch info, err := root.Stat(subpath); {
+	case errors.Is(err, os.ErrNotExist):
+		return &model.VolumeDone{}, nil
+	case err != nil:
+		return nil, err
+	case !info.IsDir():
+		return &model.VolumeDone{IsFile: info.Size() > 0}, nil
+	}
+	dir, err := root.OpenFile(subpath, os.O_RDONLY|syscall.O_DIRECTORY, 0) // A pipe in its place would block.
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return &model.VolumeDone{HasFiles: !errors.Is(err, io.EOF)}, nil
 }
 
 // SendVolume implements rpc.Worker.

@@ -33,6 +33,8 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 		switch l.Kind {
 		case api.LossSecondWriter:
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
+		case api.LossCovered:
+			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) })
 		case api.LossUnmounted, api.LossRemounted, api.LossSubpath:
 			probes.Go(func() {
 				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.unused(ctx, snapshot, &l.Data)
@@ -46,6 +48,18 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 		}
 	}
 	return losses
+}
+
+// coversNothing judges an api.LossCovered.
+func (s *Service) coversNothing(ctx context.Context, l *api.Loss) bool {
+	ctx, cancel := context.WithTimeout(ctx, registerWait)
+	defer cancel()
+	w, err := s.dispatcher.WorkerOf(l.Data.NodeID)
+	if err != nil || l.Data.Lost {
+		return false
+	}
+	found, err := w.Volume(ctx, model.VolumeChange{Step: model.VolumeLook, Name: l.Data.Volume, Subpath: l.Subpath})
+	return err == nil && !found.HasFiles && (l.Given || !found.IsFile)
 }
 
 // unused reports whether a volume with PerInstance is empty right now. Many programs never write to their VOLUME.

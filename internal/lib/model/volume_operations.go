@@ -38,6 +38,8 @@ const (
 	VolumeErase VolumeStep = "erase"
 	// VolumeCheckSeed answers a SeedQuery. It changes no files.
 	VolumeCheckSeed VolumeStep = "check-seed"
+	// VolumeLook sets VolumeDone.HasFiles and IsFile for VolumeChange.Subpath.
+	VolumeLook VolumeStep = "look"
 )
 
 // VolumeChange asks a node to perform a step.
@@ -61,7 +63,8 @@ type VolumeChange struct {
 	// Rehearsal is the allocation that gets a restored backup, in place of the node's volume.
 	Rehearsal api.ID `json:",omitempty"`
 
-	Seed SeedQuery `json:",omitzero"`
+	Subpath string    `json:",omitempty"` // for VolumeLook
+	Seed    SeedQuery `json:",omitzero"`
 }
 
 // SeedQuery asks a node about a volume's seed. Listings have the format of package seed.
@@ -97,6 +100,8 @@ type VolumeDone struct {
 	Received      bool  // Received indicates that the copy is complete and on disk. It is set only for VolumeProgress.
 	// NeedsStop, from VolumeProgress, means that a restore can't copy its files until the volume's users have stopped.
 	NeedsStop bool
+
+	HasFiles, IsFile bool // from VolumeLook; neither is set for what is missing or empty
 
 	Seed SeedAnswer `json:",omitzero"`
 }

@@ -1,0 +1,97 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+)
+
+// This part of the guard compares what each program sees at each path.
+
+// mounts finds the data that the next version of a job would no longer serve or back up.
+func (c *comparison) mounts(old, next *api.Job) {
+	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
+		m := c.before.mountOf(next, bound)
+		retyped := old == nil && next.Type.EveryNode() && !api.IsEveryNodeVolume(bound[0].Volume)
+		for _, b := range bound {
+			switch {
+			case b.Use.Unused || b.Borrowed:
+			case len(m.tasks) == 0 && retyped:
+				c.hide(b, api.Loss{Kind: api.LossRetyped})
+			case len(m.tasks) == 0:
+				c.hide(b, api.Loss{Kind: api.LossUnmounted})
+			case len(m.seen) > 0:
+				c.paths(b, m)
+			case !c.before.isSpare(b, m):
+				c.hide(b, api.Loss{Kind: api.LossScaledDown})
+			}
+		}
+	}
+}
+
+// paths compares a copy that is still mounted with the use that its binding remembers.
+func (c *comparison) paths(b api.VolumeBinding, m mount) {
+	shows := func(path, subpath string) bool {
+		return slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Shows(path, subpath) })
+	}
+	for _, was := range b.Use.Mounts {
+		switch {
+		case was.Path == "" || shows(was.Path, was.Subpath): // A program without a container is told the path.
+		case slices.ContainsFunc(m.seen, func(is api.VolumeMount) bool { return is.Path == was.Path }):
+			c.hide(b, api.Loss{Kind: api.LossSubpath, Path: was.Path})
+			continue
+		default:
+			c.hide(b, api.Loss{Kind: api.LossRemounted, Path: was.Path})
+			continue
+		}
+		for _, is := range m.seen {
+			for _, path := range is.Covered {
+				if name := was.Find(path); was.Shows(path, name) && !shows(path, name) {
+					c.hide(b, api.Loss{Kind: api.LossCovered, Path: path, Subpath: name, Given: m.gives(path)})
+				}
+			}
+		}
+	}
+	if b.Use.BackedUp && !m.backedUp {
+		c.hide(b, api.Loss{Kind: api.LossBackups})
+	}
+}
+
+// hide completes and adds a loss of a binding's copy, unless that is empty or has this loss already.
+func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
+	named := slices.ContainsFunc(c.Losses, func(o api.Loss) bool {
+		same := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
+		return same && o.Path == l.Path && o.Name == b.Volume && o.Data.NodeID == b.NodeID
+	})
+	if named || !c.before.mayHoldData(b) {
+		return
+	}
+	l.Name = b.Volume
+	l.Data = c.before.VolumeData(b.NodeID, b.Volume)
+	l.Data.Job, l.Data.Instance = b.Job, b.Instance()
+	c.Losses = append(c.Losses, l)
+}
+
+// gives reports whether the job itself has the content that is mounted at a path.
+func (m mount) gives(path string) bool {
+	return slices.ContainsFunc(m.tasks, func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Artifacts, func(a api.Artifact) bool { return a.Path() == path }) ||
+			slices.ContainsFunc(t.Templates, func(f api.Template) bool { return f.Destination == path })
+	})
+}
+
+// isSpare reports whether a count may leave a copy out: others have its data, or it is a directory of the node.
+func (t *tables) isSpare(b api.VolumeBinding, m mount) bool {
+	spare := func(r api.VolumeRequest) bool {
+		return r.Source == b.Volume && (r.Replicated || (r.Access == api.AccessMultiWriter && t.onHost(b)))
+	}
+	return slices.ContainsFunc(m.tasks, func(task *api.Task) bool { return slices.ContainsFunc(task.Volumes, spare) })
+}
+
+// onHost reports whether a binding's volume comes from its node's configuration, as far as the state knows.
+func (t *tables) onHost(b api.VolumeBinding) bool {
+	if n, ok := t.nodes.get(b.NodeID); ok && n.node.Volume(b.Volume) != nil {
+		return n.node.Volume(b.Volume).Made == nil
+	}
+	return b.Volume == api.PlainVolumeName(b.Volume)
+}
