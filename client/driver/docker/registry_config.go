@@ -1,10 +1,8 @@
 package docker
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,15 +10,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/registry"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+	"oras.land/oras-go/v2/registry/remote/auth"
 
 	"cube/api"
 )
@@ -38,10 +35,9 @@ const (
 // repository reads from a registry, because the engine only shows an image's configuration after pulling all its
 // layers. It knows nothing of the engine's mirrors, proxies and certificates, so callers must expect it to fail.
 type repository struct {
-	url           url.URL
-	name          string
-	login         registry.AuthConfig
-	authorization string
+	url    url.URL
+	name   string
+	client auth.Client
 }
 
 // registryVolumes returns the VOLUMEs of a pinned image for this machine's architecture.
@@ -87,10 +83,12 @@ func openRepository(ctx context.Context, image string, logIn bool) (*repository,
 	case host == "localhost", net.ParseIP(host).IsLoopback():
 		r.url.Scheme = "http"
 	}
+	r.client = auth.Client{Client: &http.Client{Transport: r}, Cache: auth.NewCache()}
 	if logIn {
-		auth, _ := registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
-		if login, err := registry.DecodeAuthConfig(auth); err == nil {
-			r.login = *login
+		encoded, _ := registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
+		if login, err := registry.DecodeAuthConfig(encoded); err == nil {
+			r.client.Credential = auth.StaticCredential(r.url.Host, auth.Credential{Username: login.Username,
+				Password: login.Password, RefreshToken: login.IdentityToken, AccessToken: login.RegistryToken})
 		}
 	}
 	return r, nil
@@ -101,14 +99,7 @@ func (r *repository) read(ctx context.Context, kind, digest string, into any) er
 	if err := api.CheckDigest(digest); err != nil {
 		return err
 	}
-	address := r.url.JoinPath("v2", r.name, kind, digest).String()
-	body, challenge, err := r.get(ctx, address)
-	if challenge != "" && r.authorization == "" {
-		if err := r.authorize(ctx, challenge); err != nil {
-			return err
-		}
-		body, _, err = r.get(ctx, address)
-	}
+	body, err := r.get(ctx, r.url.JoinPath("v2", r.name, kind, digest).String())
 	if err != nil {
 		return err
 	}
@@ -118,60 +109,19 @@ func (r *repository) read(ctx context.Context, kind, digest string, into any) er
 	return json.Unmarshal(body, into)
 }
 
-var challengeField = regexp.MustCompile(`(\w+)="([^"]*)"`)
-
-// authorize answers a WWW-Authenticate header.
-func (r *repository) authorize(ctx context.Context, challenge string) error {
-	if r.login.Username != "" {
-		r.authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(r.login.Username+":"+r.login.Password))
-	}
-	if !strings.HasPrefix(strings.ToLower(challenge), "bearer ") {
-		return nil
-	}
-	fields := map[string]string{}
-	for _, m := range challengeField.FindAllStringSubmatch(challenge, -1) {
-		fields[m[1]] = m[2]
-	}
-	realm, err := url.Parse(fields["realm"])
-	if err != nil {
-		return err
-	}
-	realm.RawQuery = url.Values{"service": {fields["service"]}, "scope": {"repository:" + r.name + ":pull"}}.Encode()
-	body, _, err := r.get(ctx, realm.String())
-	if err != nil {
-		return err
-	}
-	var answer struct {
-		Token       string
-		AccessToken string `json:"access_token"`
-	}
-	if err := json.Unmarshal(body, &answer); err != nil {
-		return err
-	}
-	r.authorization = "Bearer " + cmp.Or(answer.Token, answer.AccessToken)
-	return nil
-}
-
-// get returns a response's body. If the registry itself wants a login, it also returns the challenge.
-func (r *repository) get(ctx context.Context, address string) (body []byte, challenge string, _ error) {
+func (r *repository) get(ctx context.Context, address string) ([]byte, error) {
+	ctx = auth.WithScopes(ctx, auth.ScopeRepository(r.name, auth.ActionPull))
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	request.Header.Set("Accept", manifestTypes)
-	if r.authorization != "" {
-		request.Header.Set("Authorization", r.authorization)
-	}
-	response, err := (&http.Client{Transport: r}).Do(request)
+	response, err := r.client.Do(request)
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusUnauthorized && response.Request.URL.Host == r.url.Host {
-		challenge = response.Header.Get("WWW-Authenticate")
-	}
-	body, err = io.ReadAll(io.LimitReader(response.Body, maxDocument))
-	return body, challenge, err
+	return io.ReadAll(io.LimitReader(response.Body, maxDocument))
 }
 
 // RoundTrip keeps a registry from sending the agent to a service without TLS, such as the cloud's metadata service.
