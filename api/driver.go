@@ -115,6 +115,7 @@ var driverTypes = []driverType{
 		hidden: true,
 		options: []DriverOption{
 			{"exit_code", OptionNumber, "Exit code of the instance."},
+			{"host_paths", OptionList, "Paths of the node that the instance pretends to mount."},
 			{"ignore_signal", OptionBool, "Ignore all signals except SIGKILL."},
 			{"lines", OptionNumber, "Number of lines to print to stdout and stderr on startup."},
 			{"oom", OptionBool, "Simulate an out-of-memory kill."},

@@ -17,7 +17,7 @@ func TestComposeProjectsStayApart(t *testing.T) {
 		run(0, "my_app", "", "name: proxy")
 		run(0, "my_app", "", "name: proxy")
 		u.types(1, "task", "scale", "my-app", "2")
-		u.complains("one instance at a time")
+		u.complains("corrupts a database", "x-cube: {multi_writer: [/db]}")
 		run(1, "my-app", "", "")
 		u.complains("belongs to the Compose project my_app")
 		run(1, "other", "name: my_app_db, external: true", "")

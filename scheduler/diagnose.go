@@ -20,7 +20,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	slot := c.slotToDiagnose(t)
 	c.whole = c.findWholeJob()
 	r := c.request(job, t).forSlot(slot)
-	advice := r.volumeAdvice(slot)
+	advice := r.dataAdvice(slot)
 	if l := r.awaitedLock(); l != nil {
 		r, advice = r.behind(l)
 	}

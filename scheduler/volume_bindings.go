@@ -219,7 +219,11 @@ func (r *request) replacedNode(b api.VolumeBinding) (id string, status api.NodeS
 // explainSlot records in e why the slot cannot be placed, along with advice on resolving any volume problems.
 func (r *request) explainSlot(e *api.Explanation, slot uint32) {
 	r.forSlot(slot).explain(e)
-	e.Note = reason.Join(e.Note, r.hostPathAdvice(slot), r.volumeAdvice(slot))
+	e.Note = reason.Join(e.Note, r.dataAdvice(slot))
+}
+
+func (r *request) dataAdvice(slot uint32) api.Reason {
+	return reason.Join(r.hostPathAdvice(slot), r.volumeAdvice(slot))
 }
 
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would

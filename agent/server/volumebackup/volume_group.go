@@ -115,7 +115,8 @@ func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
 			next = slices.Concat(next, r.state.VolumeBindingsOn(r.plan.NodeID, tied[i].Volume))
 		}
 		for _, b := range next {
-			if !slices.Contains(tied, b) {
+			same := func(o api.VolumeBinding) bool { return o.Volume == b.Volume && o.Instance() == b.Instance() }
+			if !slices.ContainsFunc(tied, same) {
 				tied = append(tied, b)
 			}
 		}

@@ -1,0 +1,85 @@
+package cubetest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cube/api"
+	"cube/internal/memnet"
+)
+
+func TestWriterStaysWithItsHostPath(t *testing.T) {
+	replay(t, func(o *operator, _ *app) {
+		file := filepath.Join(o.dir, "shop.hcl")
+		source := fakeTask("shop", `config { host_paths = ["/srv/shop:/data"] }`)
+		o.Servers[0].check(os.WriteFile(file, []byte(source), 0o600))
+		o.must("run " + file)
+		home := func() *Agent { return o.named(o.Runs("shop", 1, 3*time.Minute)[0].NodeName) }
+		first := home()
+		o.must("node drain -detach " + first.Name)
+		o.shows("status shop", "where it has written to /srv/shop")
+		o.refuses("volume release /srv/shop", "-accept-loss /srv/shop")
+		o.refuses("volume release /srv/other", "no instance is bound")
+		o.must("volume release /srv/shop")
+		o.pause(30)
+		second := home()
+		if second == first {
+			o.fail("shop has not left %s", first.Name)
+		}
+
+		o.lose(second)
+		o.shows("status shop", "shop[0] must run on "+second.Name)
+		o.refuses("node recover "+second.Name, "-accept-loss /srv/shop")
+		o.must("node recover " + second.Name)
+		if home() == second {
+			o.fail("shop has not left %s", second.Name)
+		}
+	})
+}
+
+func TestOnlyAMountOverFilesNeedsConsent(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbTaskOf("plain:1", outerVolume))
+		var dir string
+		c.locked(func() { dir = c.mounts[0][0].Path })
+		n := c.Clients[0]
+		n.check(os.MkdirAll(filepath.Join(dir, "uploads", "empty"), 0o700))
+		n.check(os.WriteFile(filepath.Join(dir, "file"), []byte("rows"), 0o600))
+		n.check(os.Symlink(t.TempDir(), filepath.Join(dir, "link")))
+		scratch := func(name string) string {
+			return dbTaskOf("plain:1", outerVolume, fmt.Sprintf(`ephemeral_disk { destination = "/pg/%s" }`, name))
+		}
+		for _, name := range []string{"uploads", "file", "link"} {
+			c.refuses(scratch(name), "would hide the files")
+		}
+		c.deploys(scratch("missing"))
+		c.deploys(scratch("uploads/empty"))
+		c.deploys(scratch("uploads"), "data_db")
+	})
+}
+
+func TestWriterPerTaskNeverHasTwoInstances(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := New(t, 1, 1)
+		const volume = "volume \"data\" {\ndestination = \"/data\"\naccess = \"writer-per-task\"\n}"
+		source := "job \"app\" {\ntogether = true\n" + fakeTask("helper", volume) +
+			fakeTask("db", volume, `kill_timeout = "20s"`, "config { ignore_signal = true }") + "}"
+		c.Submit(source)
+		c.Runs("app", 2, time.Minute)
+		_, err := c.Up().ScaleJob(t.Context(), "app", api.ScaleRequest{Task: "db", Count: 2}, api.WriteMeta{})
+		WantCode(t, err, api.CodeInvalid)
+
+		c.Submit(strings.Replace(source, `"db"`, `"sql"`, 1))
+		c.Eventually("the renamed task runs", 2*time.Minute, func(context.Context) error {
+			if n := c.Clients[0].Instances(); n > 2 {
+				t.Fatalf("%d instances run", n)
+			}
+			return c.deployed("app", 2)
+		})
+	})
+}
