@@ -86,16 +86,19 @@ func (j *Job) validateWriters() error {
 		if err := j.checkOneWriter(t, count); err != nil {
 			return in(fmt.Sprintf("task %q", t.Name), errorAt("", "%w", err))
 		}
-		perTask := func(r VolumeRequest) bool { return r.Access == AccessWriterPerTask }
-		if !j.Together && slices.ContainsFunc(t.Volumes, perTask) {
-			return in(fmt.Sprintf("task %q", t.Name),
-				errorAt("", "access = %q needs a job with together = true", AccessWriterPerTask))
-		}
 		for _, r := range t.SharedMounts {
 			if err := r.validateShared(); err != nil {
 				return in(fmt.Sprintf("task %q", t.Name), in(fmt.Sprintf("volume %q", r.Name), err))
 			}
 		}
+	}
+	return nil
+}
+
+func (j *Job) validateWriterPerTask(t *Task) error {
+	perTask := func(r VolumeRequest) bool { return r.Access == AccessWriterPerTask }
+	if !j.Together && slices.ContainsFunc(t.Volumes, perTask) {
+		return errorAt("", "access = %q needs a job with together = true", AccessWriterPerTask)
 	}
 	return nil
 }

@@ -23,6 +23,9 @@ func (j *Job) Validate() error {
 		if err == nil {
 			err = j.validateVariables(t)
 		}
+		if err == nil {
+			err = j.validateWriterPerTask(t)
+		}
 		if err != nil {
 			return Errorf(CodeInvalid, "job %q: %w", j.Name, in(fmt.Sprintf("task %q", t.Name), err))
 		}
