@@ -84,9 +84,11 @@ $ cube task run -var version=1.28 web.hcl`,
 				return failed(err, "running %q", input.name())
 			}
 			registered, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
+				activity := "submitting; a node may have to pull the images first"
 				if target.from != "" {
-					defer s.showWork(ctx, "copying the images from "+target.from)()
+					activity = "copying the images from " + target.from
 				}
+				defer s.showWork(ctx, activity)()
 				return cluster.RegisterJobs(ctx, submission, w)
 			})
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/internal/lib/signal"
 )
 
 const (
@@ -19,6 +21,8 @@ const (
 	volumesTimeout = 12 * time.Second
 	// localTimeout keeps a node that hangs from using up the time of the others.
 	localTimeout = 3 * time.Second
+	// pullPause is short, because the node itself waits for the pull before it answers.
+	pullPause = 100 * time.Millisecond
 )
 
 // imageReader finds out the VOLUMEs of one container's image.
@@ -75,7 +79,7 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) ([]string
 			return cleanPaths(built[i].Volumes), nil
 		}
 		return r.assumed(), nil
-	case r.purpose == ForSimulate, digest != "" && !r.changed() && len(r.before.ImageVolumes) > 0:
+	case r.purpose == ForSimulate:
 		return r.assumed(), nil
 	}
 	if err := r.service.lookups.Wait(ctx, r.job.RootNamespace(), share.Soft(maxLookups)); err != nil {
@@ -108,7 +112,8 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error
 	if err != nil && pinned && r.changed() {
 		paths, err = r.ask(ctx, nodes[:1], model.FromRegistry)
 	}
-	stopsFirst := running && r.task.StopsFirst(r.job.Type) != ""
+	// The task has yet to get its automatic volumes, which the current version has.
+	stopsFirst := running && (r.task.StopsFirst(r.job.Type) != "" || (r.job.AutoVolumes && r.before.KeepsData()))
 	needed := r.purpose == ForSubmit && r.changed() && (stopsFirst || r.job.AutoVolumes)
 	if err != nil && needed {
 		paths, err = r.ask(ctx, nodes[:1], model.FromPull)
@@ -118,7 +123,7 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error
 		return paths, nil
 	case !needed, api.CodeOf(err) == api.CodeNotSupported:
 	case errors.Is(err, errPulling):
-		return nil, api.Errorf(api.CodeUnavailable, "node %s is still pulling image %s, so nothing was changed: try again when it has finished", nodes[0].Name, api.ShortImage(r.image))
+		return nil, &PendingPull{reader: r, node: nodes[0]}
 	case stopsFirst:
 		return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that node %s can't get, so nothing was changed: %v", r.task.Name, nodes[0].Name, err)
 	}
@@ -152,6 +157,29 @@ func (r imageReader) query(from model.ImageOrigin) model.TagQuery {
 }
 
 var errPulling = errors.New("the pull has not finished")
+
+// PendingPull is the error of a submission that can't be judged until a node has pulled an image.
+type PendingPull struct {
+	reader imageReader
+	node   *api.Node
+}
+
+func (p *PendingPull) Error() string {
+	return fmt.Sprintf("node %s is pulling image %s", p.node.Name, api.ShortImage(p.reader.image))
+}
+
+// Wait returns when the pull has ended. The node fails a pull that makes no progress.
+func (p *PendingPull) Wait(ctx context.Context) error {
+	for signal.Pause(ctx, pullPause) {
+		switch _, err := p.reader.ask(ctx, []*api.Node{p.node}, model.FromPull); {
+		case err == nil:
+			return nil
+		case !errors.Is(err, errPulling):
+			return api.Errorf(api.CodeConflict, "node %s can't get an image, so nothing was changed: %v", p.node.Name, err)
+		}
+	}
+	return ctx.Err()
+}
 
 // ask returns the answer of the first node that has one, or else the error of the first node.
 func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.ImageOrigin) (_ []string, first error) {

@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -26,7 +27,16 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	return s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) { return s.register(ctx, sub, w) })
+	for { // A pull can take minutes, so everything is checked again after it.
+		r, err := s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) { return s.register(ctx, sub, w) })
+		pull, pending := errors.AsType[*images.PendingPull](err)
+		if !pending {
+			return r, err
+		}
+		if err := pull.Wait(ctx); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteMeta) (*api.Registered, error) {
