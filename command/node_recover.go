@@ -281,6 +281,7 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 			failures[i] = r.follow(ctx, move)
 		}
 	}
+	r.holdReleases(failures)
 	// The releases come last, so that their instances follow the restored volumes.
 	for i, err := range r.forEachStep(ctx, r.release) {
 		if step := &r.plan.Steps[i]; step.Releases() && err == nil {
@@ -295,6 +296,18 @@ func (r *machineRecovery) carryOut(ctx context.Context) error {
 		return err
 	}
 	return r.remove(ctx)
+}
+
+// holdReleases keeps a job whose restore has failed from giving up its other data, which would start nothing.
+func (r *machineRecovery) holdReleases(failures []error) {
+	for i, failure := range slices.Clone(failures) {
+		for k := range r.plan.Steps {
+			if step := &r.plan.Steps[k]; failure != nil && step.Releases() && step.Job == r.plan.Steps[i].Job {
+				failures[k] = fmt.Errorf("it must stay with volume %s", r.plan.Steps[i].Volume)
+				step.Action = api.RecoverBlocked
+			}
+		}
+	}
 }
 
 // refusedOutright returns the guard's refusal if no restore has begun. The machine may have shown a sign of life.

@@ -58,12 +58,30 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 				api.RecoveryStep{Action: api.RecoverEmpty, Volume: b.Source, Job: b.Job, Instance: b.Instance()})
 		}
 	}
+	r.holdReleases()
 	// A restore marks the node as down, but a release has to wait for that.
 	restores := slices.ContainsFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.To != "" })
 	if r.node != nil && r.node.Status != api.NodeDown && !restores {
 		return nil, r.notDownYet()
 	}
 	return &r.plan, s.replica.VerifyLeadership(ctx, l)
+}
+
+// holdReleases blocks the releases that would start nothing, because the instance still waits for another volume. If
+// the machine returned, their data would have been given up in vain.
+func (r *nodeRecovery) holdReleases() {
+	for _, waits := range slices.Clone(r.plan.Steps) {
+		if waits.Action != api.RecoverBlocked {
+			continue
+		}
+		j := r.state.Job(waits.Job)
+		for i, step := range r.plan.Steps {
+			tied := step.Instance == waits.Instance || (j != nil && j.Together && step.Job == j.Name)
+			if tied && step.Releases() {
+				r.plan.Steps[i] = blocked(step, "it must stay with volume %s", waits.Volume)
+			}
+		}
+	}
 }
 
 // findNode also finds a removed node that slots still wait for. A name means the lost machine, not its successor.
