@@ -4,6 +4,7 @@ import (
 	"os"
 	"testing"
 
+	"cube/api"
 	"cube/internal/lib/model"
 )
 
@@ -73,6 +74,7 @@ func TestSwappedDirectoryDoesNotStart(t *testing.T) {
 		s.Store = New(s.dir, s.static, s.guard)
 		_, err := s.Find()
 		wantError(t, s.CheckStart(name, false), "not the directory")
+		wantError(t, s.BeginBackup(api.NodeVolume{Name: name, Path: s.data}), "not the directory")
 		noError(t, err, os.RemoveAll(s.data), os.Rename(s.data+".old", s.data), s.CheckStart(name, false))
 
 		s.swap(s.data)

@@ -12,7 +12,7 @@ import (
 const mountPrefix = ".mount-"
 
 // BeginBackup notes that a volume has backups. It returns an error if the disk that held the volume at the previous
-// call is no longer mounted. Backups of the bare directory would push out the real ones.
+// call is no longer mounted, or if its directory was swapped. Backups of the wrong one would push out the real ones.
 func (s *Store) BeginBackup(v api.NodeVolume) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -20,7 +20,13 @@ func (s *Store) BeginBackup(v api.NodeVolume) error {
 		r.BackedUp = true
 		s.note(v.Name, r)
 	}
-	return expectMounted(resolve(v.Path), s.path(mountPrefix+v.Name))
+	if err := expectMounted(resolve(v.Path), s.path(mountPrefix+v.Name)); err != nil {
+		return err
+	}
+	if s.swapped(s.record(v.Name), v.Path) {
+		return fmt.Errorf("%s is not the directory that had the data: put that back, or restore a backup", v.Path)
+	}
+	return nil
 }
 
 func expectMounted(dir, record string) error {
