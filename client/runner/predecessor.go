@@ -17,8 +17,13 @@ func (r *Loop) awaitsPredecessor(a *instance.Allocation) bool {
 		if old.ID() >= a.ID() || old.Ended() || r.Task(old) == nil || !r.succeeds(a, old) {
 			continue
 		}
-		onHost := old.StopReason() != "" && anyPair(t.WrittenHostPaths(), r.Task(old).WrittenHostPaths(), sameSource)
-		if onHost || anyPair(t.Mounts(), r.volumesOf(old), rivalWriters) {
+		stopping := old.StopReason() != ""
+		onHost := stopping && anyPair(t.WrittenHostPaths(), r.Task(old).WrittenHostPaths(), sameSource)
+		// If the new version allows several writers, the servers may only stop old once a is healthy.
+		rivals := func(own, other api.VolumeRequest) bool {
+			return (stopping || own.OneWriter()) && rivalWriters(own, other)
+		}
+		if onHost || anyPair(t.Mounts(), r.volumesOf(old), rivals) {
 			return true
 		}
 	}
