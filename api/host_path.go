@@ -81,7 +81,8 @@ func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
 	if j.Type.EveryNode() || (j.OneOff != nil && j.OneOff.NoBindings) {
 		return nil
 	}
-	return slices.DeleteFunc(t.WrittenHostPaths(), func(p HostPath) bool { return n != nil && !n.KeepsFilesAt(p.Source) })
+	noData := func(p HostPath) bool { return n != nil && !n.KeepsFilesAt(p.Source) }
+	return slices.DeleteFunc(t.WrittenHostPaths(), noData)
 }
 
 // HostBindingsOf selects a task's bindings from those of one slot number. Like BindingOf, it follows a renamed task.

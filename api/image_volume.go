@@ -109,9 +109,18 @@ func (r *VolumeRequest) NestsWith(p string) bool {
 	return r.Contains(p) || strings.HasPrefix(r.Destination, p+"/")
 }
 
+// LastingMounts is Mounts together with the main container's written host paths. Those have no Name.
+func (t *Task) LastingMounts() []VolumeRequest {
+	mounts := slices.Clone(t.Mounts())
+	for _, p := range (&Task{Config: t.Config}).WrittenHostPaths() {
+		mounts = append(mounts, VolumeRequest{Source: p.Source, Destination: p.Destination})
+	}
+	return mounts
+}
+
 // Misplaced returns the mount that may have been meant for one of ImageVolumes, or nil.
 func (t *Task) Misplaced(volume string) *VolumeRequest {
-	for _, r := range t.Mounts() {
+	for _, r := range t.LastingMounts() {
 		if r.NestsWith(volume) && !slices.Contains(t.ImageVolumes, r.Destination) {
 			return &r
 		}

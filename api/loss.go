@@ -45,15 +45,15 @@ type Loss struct {
 	Data    VolumeData // whose data it is, and where
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
-	Directory string    `json:",omitempty"` // for a LossSecondWriter that is about a WriteLock
+	Directory string    `json:",omitempty"` // set if the data is in a shared directory
 	HostPath  string    `json:",omitempty"` // set if the data is in a host path, and not in a volume
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
-	// Subpath is the part of the volume that a LossCovered hides. With Given, the job has the new content. A single file
-	// then doesn't count, because that is how a program gets its configuration.
+	// Subpath is the part of the volume that a LossCovered hides. With Given, the job has the new content. A single
+	// file then doesn't count, because that is how a program gets its configuration.
 	Subpath string `json:",omitempty"`
 	Given   bool   `json:",omitempty"`
 	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.

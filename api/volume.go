@@ -103,8 +103,8 @@ const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well
 	AccessMultiReader  = "multi-reader"  // read-only access
-	// AccessWriterPerTask lets other tasks write as well, but no other instance of the same task. It is for the requests
-	// of a job that runs together, whose node keeps those instances apart.
+	// AccessWriterPerTask lets other tasks write as well, but no other instance of the same task. It is for the
+	// requests of a job that runs together, whose node keeps those instances apart.
 	AccessWriterPerTask = "writer-per-task"
 )
 

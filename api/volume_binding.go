@@ -39,6 +39,8 @@ type VolumeMount struct {
 	Path    string   `json:",omitempty"` // see VolumeRequest.Destination
 	Subpath string   `json:",omitempty"` // see VolumeRequest.MountedPath
 	Covered []string `json:",omitempty"` // the paths below Path at which it sees something else
+	// ImageVolumes has the VOLUMEs of its image above and below Path.
+	ImageVolumes []string `json:",omitempty"`
 }
 
 // UseOf returns the use that the task makes of a volume.
@@ -51,6 +53,11 @@ func (t *Task) UseOf(volume string) (u VolumeUse) {
 		for _, p := range t.MountPoints() {
 			if r.Contains(p) {
 				m.Covered = append(m.Covered, p)
+			}
+		}
+		for _, p := range t.ImageVolumes {
+			if r.NestsWith(p) {
+				m.ImageVolumes = append(m.ImageVolumes, p)
 			}
 		}
 		u.Mounts = append(u.Mounts, m)

@@ -31,7 +31,8 @@ func (c Clearance) Uncovered(losses []api.Loss) []api.Loss {
 // Guarded reports whether a command needs a Verdict. Only those that decide nothing about data don't.
 func Guarded(b Body) bool {
 	switch b.(type) {
-	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes, *RecordAccess:
+	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes, *RecordAccess,
+		*RecordVolumeBackup, *RecordVolumeLog, *RecordOverdueBackup:
 		return false // They record what has already happened.
 	case *CommitPlan:
 		return false // It carries out what guarded commands have asked for, and checks each placement's bindings.

@@ -26,15 +26,20 @@ func (c *comparison) hostPaths(old, next *api.Job) {
 		case b.Unused:
 		case p != b.HostPath:
 			c.loseHostPath(api.LossUnmounted, b)
-		case highestCount(task) > 1 && wroteAlone(old, b, all):
+		case runsSeveral(task) && wroteAlone(old, b, all):
 			c.loseHostPath(api.LossSplit, b)
 		}
 	}
 }
 
+// runsSeveral reports whether a task can have several instances at once, if only during an update.
+func runsSeveral(t *api.Task) bool {
+	return highestCount(t) > 1 || t.Update.Canary > 0 || t.Update.Order == api.OrderStartFirst
+}
+
 // wroteAlone reports whether a binding's task has only had one instance. The job may be nil.
 func wroteAlone(j *api.Job, b api.HostBinding, all []api.HostBinding) bool {
-	if j != nil && j.Task(b.Task) != nil && highestCount(j.Task(b.Task)) > 1 {
+	if j != nil && j.Task(b.Task) != nil && runsSeveral(j.Task(b.Task)) {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(o api.HostBinding) bool {
@@ -50,6 +55,7 @@ func (c *comparison) hostReleases() {
 			continue
 		}
 		c.loseHostPath(api.LossReleased, b)
+		// A removal must be able to revoke a machine that is still on.
 		_, remains := c.after.nodes.get(b.NodeID)
 		if remains && !c.before.controls(b.NodeID) && !asked[b.NodeID] {
 			asked[b.NodeID] = true

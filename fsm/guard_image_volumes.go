@@ -10,25 +10,63 @@ import (
 // imageVolumes finds the data above or inside which an image has a new VOLUME. The program has probably moved its data
 // directory, as PostgreSQL did between versions 17 and 18, and would start empty.
 func (c *comparison) imageVolumes(old, next *api.Job) {
-	if old == nil {
-		return
-	}
 	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
 		b := bound[0]
-		was, is := writerOf(old, b), writerOf(next, b)
-		if was == nil || is == nil {
-			continue
+		var path string
+		if is := writerOf(next, b); old != nil {
+			path = newVolumeOfTask(writerOf(old, b), is, b.Volume)
+		} else if is != nil && !b.Use.Unused {
+			path = newVolumeNear(purgedWriter(b.Use), is, b.Volume)
 		}
-		for _, part := range is.ImageUsers() {
-			path := newVolumeNear(cmp.Or(was.Container(part), was), is.Container(part), b.Volume)
-			if path != "" && c.before.mayHoldData(b) {
-				l := c.lose(api.LossImageVolume, b.NodeID, b.Volume)
-				l.Data.Job, l.Data.Instance = b.Job, b.Instance()
-				l.Path = path
-				break
+		if path != "" {
+			c.hide(b, api.Loss{Kind: api.LossImageVolume, Path: path})
+		}
+	}
+	if old != nil {
+		c.imageVolumesOnHosts(old, next)
+	}
+}
+
+// imageVolumesOnHosts is imageVolumes for host paths and shared directories.
+func (c *comparison) imageVolumesOnHosts(old, next *api.Job) {
+	for _, b := range c.before.hostBindingsOfJob(next.Name) {
+		was, is := c.before.writerOfHostPath(old, b), c.before.writerOfHostPath(next, b)
+		if path := newVolumeOfTask(was, is, b.Source); path != "" {
+			b.Destination = path
+			c.loseHostPath(api.LossImageVolume, b)
+		}
+	}
+	for _, was := range old.Tasks {
+		for _, r := range was.SharedMounts {
+			if path := newVolumeOfTask(was, next.Task(was.Name), r.Source); path != "" {
+				c.Losses = append(c.Losses, api.Loss{Kind: api.LossImageVolume, Name: r.Source, Directory: r.Source,
+					Path: path, Data: dataOfTask(old, was)})
 			}
 		}
 	}
+}
+
+// purgedWriter returns as much of a task as its binding remembers.
+func purgedWriter(u api.VolumeUse) *api.Task {
+	t := &api.Task{}
+	for _, m := range u.Mounts {
+		t.Volumes = append(t.Volumes, api.VolumeRequest{Destination: m.Path})
+		t.ImageVolumes = append(t.ImageVolumes, m.ImageVolumes...)
+	}
+	return t
+}
+
+// newVolumeOfTask is newVolumeNear for all containers of two tasks, which may be nil.
+func newVolumeOfTask(was, is *api.Task, source string) string {
+	if was == nil || is == nil {
+		return ""
+	}
+	for _, part := range is.ImageUsers() {
+		if path := newVolumeNear(cmp.Or(was.Container(part), was), is.Container(part), source); path != "" {
+			return path
+		}
+	}
+	return ""
 }
 
 // writerOf returns the binding's task. If that was renamed, it returns another that writes to the volume, or nil.
@@ -44,16 +82,17 @@ func writerOf(j *api.Job, b api.VolumeBinding) *api.Task {
 	return nil
 }
 
-// newVolumeNear returns a VOLUME that a container gains above or inside its mount of a volume, or "".
-func newVolumeNear(was, is *api.Task, volume string) string {
+// newVolumeNear returns a VOLUME that a container gains above or inside its mount of a source, or "".
+func newVolumeNear(was, is *api.Task, source string) string {
 	gained := is.ImageVolumes
 	if _, digest := api.SplitPin(is.Image); digest != "" && was.Image == is.Image {
 		gained = was.Undeclared(gained) // The servers may only now have been able to read the image.
 	}
 	for _, path := range gained {
-		kept := slices.ContainsFunc(was.Mounts(), func(r api.VolumeRequest) bool { return r.Destination == path })
-		near := func(r api.VolumeRequest) bool { return r.Source == volume && r.NestsWith(path) }
-		if !kept && !slices.Contains(was.ImageVolumes, path) && slices.ContainsFunc(is.Volumes, near) {
+		kept := slices.ContainsFunc(was.LastingMounts(),
+			func(r api.VolumeRequest) bool { return r.Destination == path })
+		near := func(r api.VolumeRequest) bool { return r.Source == source && r.NestsWith(path) }
+		if !kept && !slices.Contains(was.ImageVolumes, path) && slices.ContainsFunc(is.LastingMounts(), near) {
 			return path
 		}
 	}

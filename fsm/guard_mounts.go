@@ -22,6 +22,7 @@ func (c *comparison) mounts(old, next *api.Job) {
 				c.hide(b, api.Loss{Kind: api.LossUnmounted})
 			case len(m.seen) > 0:
 				c.paths(b, m)
+				c.parts(b, old, m)
 			case !c.before.isSpare(b, m):
 				c.hide(b, api.Loss{Kind: api.LossScaledDown})
 			}
@@ -54,6 +55,26 @@ func (c *comparison) paths(b api.VolumeBinding, m mount) {
 	}
 	if b.Use.BackedUp && !m.backedUp {
 		c.hide(b, api.Loss{Kind: api.LossBackups})
+	}
+}
+
+// parts finds the sidecars and hooks that stay, but would no longer see a volume that they write to.
+func (c *comparison) parts(b api.VolumeBinding, old *api.Job, m mount) {
+	if old == nil {
+		return
+	}
+	for _, task := range m.tasks {
+		for _, p := range task.Parts {
+			was := old.Task(b.Task).Container(p.Name)
+			if was == nil || len(p.AsTask(task).UseOf(b.Volume).Mounts) > 0 {
+				continue
+			}
+			for _, r := range was.Volumes {
+				if r.Source == b.Volume && !r.Reads() {
+					c.hide(b, api.Loss{Kind: api.LossRemounted, Path: r.Destination})
+				}
+			}
+		}
 	}
 }
 

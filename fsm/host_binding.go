@@ -107,10 +107,10 @@ func (s *state) noteHostPaths(j *api.Job) {
 }
 
 // refreshHostBindings follows a machine that has rejoined, and ends the bindings to what has turned out to be no data.
-func (s *state) refreshHostBindings(n *api.Node) {
+func (s *state) refreshHostBindings(n *api.Node, joined bool) {
 	machine := n.Machine()
 	for _, b := range s.AllHostBindings() {
-		rejoined := machine != "" && b.Machine == machine
+		rejoined := joined && machine != "" && b.Machine == machine
 		if b.NodeID != n.ID && !rejoined {
 			continue
 		}

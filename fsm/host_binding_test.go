@@ -75,3 +75,12 @@ func TestHostPathsWithoutDataBindNothing(t *testing.T) {
 		equal(t, entry, len(c.m.Snapshot().AllHostBindings()), 0)
 	}
 }
+
+func TestEditsThatEndangerAHostPath(t *testing.T) {
+	for want, edit := range map[api.LossKind]func(*api.Task){
+		api.LossSplit:       func(t *api.Task) { t.Update.Order = api.OrderStartFirst },
+		api.LossImageVolume: func(t *api.Task) { t.Image, t.ImageVolumes = "db:17", []string{"/data/17"} },
+	} {
+		hostPathStory(t).losing(dbOnHost("/srv/db:/data", edit), want)
+	}
+}

@@ -114,7 +114,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		s.inheritLocks(&node)
 	}
 	s.followCopies(&node, !known)
-	s.refreshHostBindings(&node)
+	s.refreshHostBindings(&node, !known)
 	s.refreshBindings(&node)
 	s.stopRevivedWriters(old, b.Running)
 	s.recoverLost(old, b.Running)

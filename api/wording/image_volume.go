@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +20,8 @@ func UndeclaredVolumes(t *api.Task, part string, paths []string) string {
 		volume := fmt.Sprintf("\n  volume %q { destination = %q }\nIf they may be lost, add this instead:", name, p)
 		unlisted := slices.IndexFunc(t.Mounts(), func(r api.VolumeRequest) bool { return r.Destination == p })
 		switch near := c.Misplaced(p); {
+		case near != nil && near.Name == "":
+			line += fmt.Sprintf("but host path %s is at %s. If the program keeps its data in the VOLUME, change that entry of host_paths to:\n  %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Source, near.Destination, near.Source+":"+p, scratch)
 		case near != nil:
 			line += fmt.Sprintf("but volume %q is at %s. If the program keeps its data in the VOLUME, change the volume to:\n  destination = %q\nIf the VOLUME's own files may be lost, add this to the task instead:%s", near.Name, near.Destination, p, scratch)
 		case unlisted >= 0:
@@ -40,9 +43,10 @@ func VolumeEscapesBackups(image, path string, outer *api.VolumeRequest) string {
 
 // VolumeBesideVolume warns that a VOLUME has got a volume of its own, although another may have been meant for it.
 func VolumeBesideVolume(job, task, path string, near *api.VolumeRequest) api.Problem {
+	name := cmp.Or(near.Name, near.Source)
 	return JobWarning(job,
-		fmt.Sprintf("the image of %s has a VOLUME at %s, whose files go to a volume of their own, not to %q", task, path, near.Name),
-		fmt.Sprintf("If %q is meant for them, mount it at %s instead of %s.", near.Name, path, near.Destination))
+		fmt.Sprintf("the image of %s has a VOLUME at %s, whose files go to a volume of their own, not to %q", task, path, name),
+		fmt.Sprintf("If %q is meant for them, mount it at %s instead of %s.", name, path, near.Destination))
 }
 
 func newImageVolume(l *api.Loss, volume string) string {

@@ -18,6 +18,8 @@ func Loss(l *api.Loss) string {
 		return secondWriter(l)
 	case l.HostPath != "":
 		return hostPathLoss(l)
+	case l.Directory != "":
+		return newImageVolume(l, writtenTo(l))
 	}
 	return volumeLoss(l)
 }

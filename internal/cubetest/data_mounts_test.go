@@ -83,3 +83,11 @@ func TestWriterPerTaskNeverHasTwoInstances(t *testing.T) {
 		})
 	})
 }
+
+func TestSidecarKeepsSeeingItsVolume(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbTaskOf("plain:1", outerVolume, `sidecar "s" { volumes = ["data"] }`))
+		c.refuses(dbTaskOf("plain:1", outerVolume, `sidecar "s" {}`), "would no longer find the data")
+		c.deploys(dbTaskOf("plain:1", outerVolume))
+	})
+}

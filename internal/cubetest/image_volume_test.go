@@ -138,8 +138,10 @@ func TestImageVolumesAreReadBeforeAnInstanceStops(t *testing.T) {
 		c.locked(func() { c.origin = "" })
 		c.refuses(dbTaskOf("db:17", outerVolume), "can't get")
 		c.locked(func() { c.failure = driver.ErrPulling })
-		c.refuses(dbTaskOf("db:17", outerVolume), "still pulling")
-		c.locked(func() { c.origin = model.FromPull })
+		time.AfterFunc(time.Minute, func() { c.locked(func() { c.failure = errors.New("the pull has stalled") }) })
+		c.refuses(dbTaskOf("db:17", outerVolume), "the pull has stalled")
+		c.locked(func() { c.failure = driver.ErrPulling })
+		time.AfterFunc(2*time.Minute, func() { c.locked(func() { c.origin = model.FromPull }) })
 		c.refuses(dbTaskOf("db:17", outerVolume), "has a VOLUME at /pg/data")
 		c.deploys(dbTaskOf("local:1", outerVolume, `env = { A = "b" }`))
 
@@ -198,5 +200,24 @@ func TestImageVolumesOfAProject(t *testing.T) {
 		c.Clients[0].check(os.WriteFile(filepath.Join(dirs[0], "rows"), []byte("order"), 0o600))
 		c.refuses(dbProjectOf("two:1", `ephemeral_disk { destination = "/a" }`), "-accept-loss db-a_db")
 		c.deploys(dbProjectOf("two:1", `ephemeral_disk { destination = "/b" }`)) // It is empty.
+	})
+}
+
+func TestImageVolumesAreRememberedAfterAPurge(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbProjectOf("db:18", outerVolume))
+		c.locked(func() { c.Clients[0].check(os.WriteFile(c.mounts[0][0].Path+"/rows", []byte("a"), 0o600)) })
+		purge := func() {
+			_, err := c.Up().StopJob(c.t.Context(), "db", api.StopRequest{}, api.WriteMeta{})
+			c.Clients[0].check(err)
+			c.Eventually("the purge", time.Minute, func(ctx context.Context) error {
+				return c.Up().PurgeJob(ctx, "db", api.WriteMeta{})
+			})
+		}
+		purge()
+		c.refuses(dbProjectOf("db:17", outerVolume), "mount the volume at /pg/data")
+		c.deploys(dbProjectOf("db:17", outerVolume), "data_db")
+		purge()
+		c.deploys(dbProjectOf("db:17", outerVolume))
 	})
 }

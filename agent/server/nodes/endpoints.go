@@ -184,6 +184,7 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.Volumes = slices.DeleteFunc(slices.Clone(v.Volumes),
 		func(v api.NodeVolume) bool { return !view.SeesVolume(p, &v) })
 	v.SpecialFiles = nil
+	v.Installation = ""
 	v.Trash = view.FilterTrash(p, v.Trash)
 	v.ReplacedVolumes = slices.DeleteFunc(slices.Clone(v.ReplacedVolumes),
 		func(name string) bool { return v.Volume(name) == nil })
