@@ -67,7 +67,7 @@ func TestOpenAPIRequiredJobFields(t *testing.T) {
 		`{"Name": "a", "Type": "batch", "Parameterized": {},
 			"Tasks": [{"Name": "a", "Image": "a", "DispatchPayload": {"File": "input"}}]}`,
 		`{"Name": "web", "Tasks": [{"Name": "db", "Image": "postgres"}, {"Name": "web", "Image": "nginx",
-			"Resources": {}, "Restart": {}, "Update": {}, "Migrate": {}, "Disconnect": {}, "EphemeralDisk": {},
+			"Resources": {}, "Restart": {}, "Update": {}, "Migrate": {}, "Disconnect": {}, "EphemeralDisks": [{}],
 			"Ports": [{"Label": "http", "To": 80}], "Checks": [{"Name": "up", "Type": "http"}],
 			"Routes": [{"Host": "example.com"}], "Exposes": [{"Listen": 8000}], "DependsOn": [{"Task": "db"}],
 			"Devices": [{"Type": "gpu"}], "Volumes": [{"Name": "data", "Destination": "/data", "Backup": {}}],
