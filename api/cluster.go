@@ -203,6 +203,8 @@ type Servers interface {
 type Snapshots interface {
 	SaveSnapshot(ctx context.Context) (io.ReadCloser, error)
 	RestoreSnapshot(ctx context.Context, r io.Reader, o RestoreOptions, w WriteMeta) error
+	Hold(ctx context.Context) (*Hold, error)
+	Resume(ctx context.Context, w WriteMeta) error
 }
 
 // StatusReader is the API for questions about the whole cluster.

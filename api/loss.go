@@ -56,8 +56,6 @@ type Loss struct {
 	// file then doesn't count, because that is how a program gets its configuration.
 	Subpath string `json:",omitempty"`
 	Given   bool   `json:",omitempty"`
-	// Guessed is set for a LossSecondWriter if the node is not known to have the volume. See Node.Restored.
-	Guessed bool `json:",omitempty"`
 }
 
 // Consent is what a user accepts along with one request.

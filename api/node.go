@@ -75,7 +75,7 @@ type Node struct {
 	ReplacedVolumes []string `json:",omitempty"`
 	// EdgeRecords lists the DNS records that the leader manages for the node.
 	EdgeRecords []EdgeRecord `json:",omitempty"`
-	// Restored means that the servers only know the node from a snapshot. It may have other volumes or writers by now.
+	// Restored means that the node has not registered since the cluster was restored.
 	Restored bool `json:",omitempty"`
 	// Disconnection describes the most recent disconnect in which the node's instances were not immediately marked
 	// lost.

@@ -9,8 +9,6 @@ type NodeRecovery struct {
 	Steps            []RecoveryStep // never nil
 	// Locked lists the shared directories that the node may still write to; see Nodes.ReleaseWriteLocks.
 	Locked []string `json:",omitempty"`
-	// AlsoOff names the other nodes whose machines must be off, because rebuilt servers have not heard from them.
-	AlsoOff []string `json:",omitempty"`
 }
 
 // RecoveryAction is what a recovery does about one volume.

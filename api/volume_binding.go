@@ -21,8 +21,6 @@ type VolumeBinding struct {
 	Borrowed bool      `json:",omitempty"` // see VolumeRequest.Borrowed
 	Copy     string    `json:",omitempty"` // see CopyRecord.ID
 	Use      VolumeUse `json:",omitzero"`
-	// Restored is set if the binding comes from a restored snapshot, so that a node may know of a newer copy.
-	Restored bool `json:",omitempty"`
 	// Pending is set until the node reports the volume that it creates for the slot.
 	Pending bool `json:",omitempty"`
 }

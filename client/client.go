@@ -89,7 +89,7 @@ func New(cfg Config) (*Client, error) {
 	c.link = newLink(c, out, c.save, c.saved.Cluster)
 	c.loop = runner.New(runner.Config{
 		NodeName: cfg.Name, Node: c.node, Drivers: c.drivers, Outbox: out, Dir: c.dir, Saver: c.save,
-		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts, OrphanAfter: cfg.Tuning.OrphanAfter,
+		Log: c.log, Dev: cfg.Dev, Starts: cfg.Tuning.Starts,
 		DecodeJob: cfg.DecodeJob, Prepare: c.prepareStart, Start: c.startInstance, Probe: c.runCheck,
 		Resync: c.link.resync,
 	})

@@ -168,9 +168,6 @@ func (c *Config) check() error {
 
 // Tuning contains intervals and limits. Zero fields are replaced by their defaults.
 type Tuning struct {
-	// OrphanAfter is how long instances keep running when the servers have no record of them after a snapshot restore.
-	// The default of 10 minutes gives operators time to restore a newer snapshot.
-	OrphanAfter time.Duration
 	// LoadInterval is how often the node reports its load when it has nothing else to report. It defaults to 10
 	// seconds, which is enough because load is only used to rank nodes. If negative, the load is sent only along with
 	// other reports.
@@ -187,9 +184,6 @@ type Tuning struct {
 }
 
 func (t Tuning) withDefaults() Tuning {
-	if t.OrphanAfter == 0 {
-		t.OrphanAfter = defaultOrphanAfter
-	}
 	if t.LoadInterval == 0 {
 		t.LoadInterval = 10 * time.Second
 	}
@@ -204,9 +198,6 @@ func (t Tuning) withDefaults() Tuning {
 	}
 	return t
 }
-
-// defaultOrphanAfter is the default for Tuning.OrphanAfter.
-const defaultOrphanAfter = 10 * time.Minute
 
 // SetNodeSettings replaces the node's settings. In the background, the client then detects its devices and volumes, and
 // registers again if anything has changed. Running instances are not stopped, but they are checked against the new

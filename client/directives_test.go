@@ -55,14 +55,18 @@ func TestRestoredServers(t *testing.T) {
 		w.after(time.Second)
 		w.s.change(func(index uint64) {
 			w.s.epoch = 2
+			w.s.held = true
 			delete(w.s.rows, forgotten)
 		})
 		w.after(9 * time.Minute)
 		w.wantCount(2)
-		w.down() // the deadline survives an agent restart
+		w.down() // the hold survives an agent restart
 		w.up()
 		w.after(30 * time.Second)
 		w.wantCount(2)
+		w.down()
+		w.s.change(func(uint64) { w.s.held = false })
+		w.up()
 		w.after(time.Minute)
 		if i := w.only(); i.Handle.Key.Allocation != known {
 			t.Errorf("unexpected remaining instance: %+v", i)
@@ -79,6 +83,7 @@ func TestOrphanKeepsDynamicPort(t *testing.T) {
 		w.after(time.Second)
 		w.s.change(func(uint64) {
 			w.s.epoch = 2
+			w.s.held = true
 			delete(w.s.rows, forgotten)
 		})
 		w.after(time.Minute)

@@ -59,8 +59,7 @@ func (s *session) register(ctx context.Context) error {
 	s.c.applyNetwork()
 	s.mu.Lock()
 	if restored {
-		s.log.Warn("cluster state was restored from a snapshot; leaving unknown instances running for now", "epoch",
-			resp.Epoch, "stop_after", s.c.cfg.Tuning.OrphanAfter)
+		s.log.Warn("cluster state was restored from a snapshot", "epoch", resp.Epoch)
 		s.pollIndex = 0
 	}
 	if resp.Epoch < cluster.Epoch || resp.Index < cluster.Index {
@@ -81,13 +80,12 @@ func (s *session) register(ctx context.Context) error {
 			return nil
 		}
 	}
-	// Apply the response even if the session has ended. The new epoch is already saved, so the next session
-	// wouldn't notice a restore.
+	// Apply the response even if the session has ended. The servers may be waiting for an instance to stop.
 	if err := s.runner.PostAndWait(context.WithoutCancel(ctx), func(r *runner.Loop) {
 		if resp.Resend {
 			r.ReportAll()
 		}
-		r.ApplyDirectives(items, resp.Directives, restored, resp.Ready)
+		r.ApplyDirectives(items, resp.Directives, resp.Ready)
 	}); err != nil {
 		return err
 	}
@@ -103,9 +101,14 @@ func (s *session) sendRegistration(
 ) (*rpc.RegistrationAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	var completed []api.ID
+	if err := s.runner.PostAndWait(ctx, func(r *runner.Loop) { completed = r.Completed() }); err != nil {
+		return nil, err
+	}
 	defer s.probeIfSlow()()
 	resp, err := s.conn.Register(ctx, &rpc.Registration{
-		Node: node, ClusterID: cluster.Cluster, Epoch: cluster.Epoch, Index: cluster.Index, Inventory: items})
+		Node: node, ClusterID: cluster.Cluster, Epoch: cluster.Epoch, Index: cluster.Index, Inventory: items,
+		Completed: completed})
 	switch {
 	case err != nil:
 		return nil, err

@@ -22,6 +22,7 @@ type servers struct {
 	mu         sync.Mutex
 	cluster    string
 	epoch      uint32
+	held       bool
 	index      uint64
 	jobs       map[state.SpecKey]*api.Job
 	rows       map[api.ID]*row
@@ -256,6 +257,9 @@ func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 		Redirect: s.busy[c.addr]}
 	for _, item := range r.Inventory {
 		v := model.DirectiveUnknown
+		if s.held {
+			v = model.DirectiveHold
+		}
 		if w := s.rows[item.ID]; w != nil && w.node == r.Node.ID {
 			v = model.DirectiveRun
 			switch {
@@ -265,7 +269,7 @@ func (c *memConn) Register(ctx context.Context, r *rpc.Registration) (*rpc.Regis
 				v = model.DirectiveShutdown
 			}
 		}
-		if v != model.DirectiveRun && v != model.DirectiveShutdown {
+		if v == model.DirectiveStop || v == model.DirectiveUnknown {
 			a.Ready = false
 		}
 		a.Directives = append(a.Directives, v)

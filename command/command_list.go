@@ -76,7 +76,7 @@ func (m *Meta) leafCommands() []*command {
 		newTrustStatus(m), newTrustRoot(m), newTrustRotate(m), newRevokeInvite(m), newRecoveryKey(m),
 		newEvents(m), newDeploymentList(m), newDeploymentStatus(m),
 		newRaftListPeers(m), newRaftRecover(m),
-		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m),
+		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m), newOperatorResume(m),
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m), newOperatorNetwork(m), newOperatorNetworkSet(m),

@@ -169,9 +169,6 @@ func (r *machineRecovery) printPlan() {
 	for _, name := range r.plan.Locked {
 		r.s.print(printable("Shared directory "+name+" keeps its files, and another node may then write to it") + "\n")
 	}
-	for _, name := range r.plan.AlsoOff {
-		r.s.print(printable(name+" must be off too, because it has not connected since the servers were rebuilt") + "\n")
-	}
 	t := newTable("Volume", "Instance", "Size", "Plan", "Lost")
 	t.noTruncate = []string{"Volume", "Plan", "Lost"}
 	for _, step := range r.plan.Steps {
@@ -233,11 +230,6 @@ func (r *machineRecovery) ask() error {
 	if !consent.SaysOff(r.plan.NodeID, r.plan.NodeName) {
 		flags = append(flags, "-machine-is-off "+r.plan.NodeName)
 	}
-	for _, name := range r.plan.AlsoOff {
-		if !consent.SaysOff("", name) {
-			flags = append(flags, "-machine-is-off "+name)
-		}
-	}
 	for _, step := range r.plan.Steps {
 		if step.Action != api.RecoverBlocked && !consent.CoversVolume(step.Volume) {
 			flags = append(flags, "-accept-loss "+step.Volume)
@@ -252,9 +244,6 @@ func (r *machineRecovery) ask() error {
 			strings.Join(flags, " "))
 	}
 	question := "Is " + r.plan.NodeName + " switched off, and do you want to go ahead?"
-	if len(r.plan.AlsoOff) > 0 {
-		question = "Are " + strings.Join(r.plan.AlsoOff, ", ") + " and " + r.plan.NodeName + " switched off, and do you want to go ahead?"
-	}
 	if len(r.blocked()) == 0 && !r.plan.Removed {
 		question = "Cube will also remove " + r.machine.describe() + ". " + question
 	}
@@ -262,7 +251,7 @@ func (r *machineRecovery) ask() error {
 	if err := r.s.confirm(false, printable(question)); err != nil {
 		return err
 	}
-	consent.Off = slices.Concat(consent.Off, r.plan.AlsoOff, []string{r.plan.NodeID})
+	consent.Off = slices.Concat(consent.Off, []string{r.plan.NodeID})
 	r.s.general.consent = consent
 	return nil
 }

@@ -14,23 +14,26 @@ func newBackupRestore(m *Meta) *command {
 	var r restoreFlags
 	return &command{
 		meta: m, name: "operator backup restore", args: "<latest|name|file>", min: 1, max: 1, predict: predictFiles,
-		readsInput:  true,
-		mayLoseData: true,
-		synopsis:    "Restore the cluster's state from a backup",
+		readsInput: true,
+		synopsis:   "Restore the cluster's state from a backup",
 		description: `
-Replaces the state of the cluster with a backup. All changes made after the backup are lost, except for access control
-changes. If the backup is damaged or uses a newer format, nothing is changed.
+Restores a backup on new servers. The cluster starts on hold: this command waits for the nodes, shows how they differ
+from the backup, and asks whether to go on, like 'cube operator resume'. Until then, you can restore another backup.
+A backup that is damaged or uses a newer format changes nothing.
 
 "latest" and the names from 'cube operator backup list' select a backup in the servers' stores. Anything else is a file
 on this computer, or - for standard input.
 
 If all servers are lost, start a new server with the same backup block, and restore "latest" with the old cluster's
 recovery key. "latest" ignores the backups that the new, empty cluster has written in the meantime. A file needs
-the key too, but no backup block. The old nodes then reconnect on their own.`,
+the key too, but no backup block. The old nodes then reconnect on their own.
+
+To take a running cluster back, stop all of its servers, move the directory "server" out of their data directories, and
+start them as new ones.`,
 		example: `
 $ cube operator backup restore -recovery-key key.txt latest
-$ cube operator backup restore cube-20270104-130000-5e7e850c-0
-$ cube operator backup restore cube.snap`,
+$ cube operator backup restore -recovery-key key.txt cube-20270104-130000-5e7e850c-0
+$ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 		flags: r.declare,
 		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := r.prepare(s)
@@ -39,7 +42,7 @@ $ cube operator backup restore cube.snap`,
 			}
 			name := args[0]
 			if !isStoredBackup(name) {
-				return r.confirmAndRestore(s, backupFile(ctx, s, cluster, name))
+				return r.restoreAndResume(ctx, s, cluster, backupFile(ctx, s, cluster, name))
 			}
 			if info, err := os.Stat(name); err == nil && !info.IsDir() {
 				return fmt.Errorf("%s could be a stored backup or the file with that name. For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
@@ -49,7 +52,7 @@ $ cube operator backup restore cube.snap`,
 					return failed(err, "finding the latest backup")
 				}
 			}
-			return r.confirmAndRestore(s, storedBackup(ctx, s, cluster, name))
+			return r.restoreAndResume(ctx, s, cluster, storedBackup(ctx, s, cluster, name))
 		},
 	}
 }

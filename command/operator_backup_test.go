@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"cube/api"
+	"cube/internal/cubetest"
 )
 
 func TestBackupSaveAndRestore(t *testing.T) {
@@ -40,17 +41,25 @@ func TestBackupSaveAndRestore(t *testing.T) {
 			restore + "-yes cube-20270104-130000-5e7e850c-0":      "backup block",
 			restore + "-yes cube-20270104-130000-5e7e850c-0.snap": "no such file",
 		})
+		u.refuses(1, map[string]string{restore + "-yes " + file: "this cluster is in use"})
+
+		fresh := cubetest.New(u.t, 1, 0)
+		u = user{newTerminal(u.t, fresh.Leader().API()), fresh}
 		u.columns, u.rows = 80, 24
 		u.stdin.WriteString("n\n")
+		u.types(1, "operator", "backup", "restore", "-without-recovery-key", file)
+		u.shows("Resume the cluster?")
+		u.shows("run 'cube operator resume'")
+		u.stdin.WriteString("n\n")
 		u.types(1, "operator", "backup", "restore", file)
-		u.complains("cancelled, nothing was changed")
-		u.types(0, "status", "web")
-		u.stdin.WriteString("yes\n")
-		u.types(0, "operator", "backup", "restore", file)
+		u.shows("Replace the state that is on hold")
 		u.refuses(1, map[string]string{"status web": "not found"})
 		u.stdin.WriteString(withWeb)
-		u.types(0, "operator", "backup", "restore", "-yes", "-")
+		u.types(0, "operator", "backup", "restore", "-without-recovery-key", "-yes", "-")
+		u.shows("Resumed the cluster")
 		u.types(0, "status", "web")
+		u.types(0, "operator", "resume")
+		u.shows("not on hold")
 	})
 }
 
@@ -71,6 +80,8 @@ func (c *otherCluster) RestoreSnapshot(_ context.Context, r io.Reader, o api.Res
 	return err
 }
 
+func (*otherCluster) Hold(context.Context) (*api.Hold, error) { return &api.Hold{}, nil }
+
 func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cube.snap")
 	if err := os.WriteFile(file, []byte("everything"), 0o600); err != nil {
@@ -83,9 +94,9 @@ func TestRestoreWithoutKeyAsksFirst(t *testing.T) {
 		code           int
 		want, restored string
 	}{
-		{"", "y\nn\n", 1, warning, ""},
-		{"", "y\n\n", 1, warning, ""},
-		{"", "y\ny\n", 0, warning + "Restored backup", "everything"},
+		{"", "n\n", 1, warning, ""},
+		{"", "\n", 1, warning, ""},
+		{"", "y\n", 0, warning + "Restored backup", "everything"},
 		{"-yes", "y\n", 1, lostWithoutKey + ". Use -recovery-key, or use -without-recovery-key", ""},
 		{"-yes -without-recovery-key", "", 0, "Restored backup", "everything"},
 	} {

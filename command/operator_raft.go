@@ -47,7 +47,8 @@ func newRaftRecover(m *Meta) *command {
 		synopsis: "Recover a cluster that has lost quorum",
 		description: `
 Recovers a cluster that has permanently lost a majority of its servers. Stop the surviving server, run this command on
-its machine, restart it, and then join new servers to it. Changes that were not replicated to this server are lost.
+its machine, restart it, run 'cube operator resume', and then join new servers to it. Changes that were not replicated
+to this server are lost.
 
 This command modifies the stopped agent's data directory.`,
 		example: "$ cube operator raft recover -data-dir /var/lib/cube",
@@ -65,6 +66,7 @@ This command modifies the stopped agent's data directory.`,
 				return failed(err, "recovering the server")
 			}
 			fmt.Fprintln(s.Stdout, printableLines(done))
+			fmt.Fprintln(s.Stdout, "The cluster starts on hold. To end that, run 'cube operator resume'.")
 			return nil
 		},
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,9 +11,9 @@ import (
 
 // restoreFlags holds the flags of 'cube operator backup restore'.
 type restoreFlags struct {
-	yes     bool
-	keyFile string
-	options api.RestoreOptions
+	yes, hold bool
+	keyFile   string
+	options   api.RestoreOptions
 }
 
 // restoreSource is a backup in a file or in a store.
@@ -26,6 +27,7 @@ type restoreSource struct {
 
 func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
+	f.BoolVar(&r.hold, "hold", false, "Leave the cluster on hold, for 'cube operator resume'.")
 	f.StringVar(&r.keyFile, "recovery-key", "",
 		"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
@@ -44,15 +46,43 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 	return cluster, nil
 }
 
-// confirmAndRestore prompts for confirmation and restores the source. It prompts again if the recovery key is required
-// but missing.
-func (r *restoreFlags) confirmAndRestore(s *session, from restoreSource) error {
-	err := from.restore(func() error { return s.confirm(r.yes, "Replace the cluster state with this backup?") },
-		r.options)
+// restoreAndResume asks its one question after the restore, when the nodes have reported.
+func (r *restoreFlags) restoreAndResume(ctx context.Context, s *session, c api.Cluster, from restoreSource) error {
+	if err := r.restore(s, from, func() error { return r.confirmRestore(ctx, s, c) }); err != nil {
+		return err
+	}
+	if r.hold {
+		s.print(stillHeld + "\n")
+		return nil
+	}
+	resume := resumption{yes: r.yes}
+	if err := resume.run(ctx, s, c); err != nil {
+		s.print(stillHeld + "\n")
+		return failed(err, "resuming the cluster")
+	}
+	return nil
+}
+
+// confirmRestore only asks if there is a state to lose. It also refuses a script that could not answer later.
+func (r *restoreFlags) confirmRestore(ctx context.Context, s *session, c api.Cluster) error {
+	if r.yes {
+		return nil
+	}
+	if s.isTerminal() || r.hold {
+		if h, err := fetchHold(ctx, s, c); err != nil || !h.Held {
+			return err
+		}
+	}
+	return s.confirm(false, "Replace the state that is on hold with this backup?")
+}
+
+// restore restores the source. It prompts if the recovery key is required but missing.
+func (r *restoreFlags) restore(s *session, from restoreSource, confirm func() error) error {
+	err := from.restore(confirm, r.options)
 	withoutKey := r.options.WithoutKey
 	var noKey *api.Error
 	if errors.As(err, &noKey) && noKey.Code == api.CodeConflict {
-		if r.yes || from.once {
+		if r.yes || from.once || !s.isTerminal() {
 			return failed(fmt.Errorf("%w. Use -recovery-key, or use -without-recovery-key to restore everything else",
 				noKey), "restoring %q", from.name)
 		}

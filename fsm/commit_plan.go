@@ -49,6 +49,11 @@ func (s *state) commitJob(base uint64, p *model.JobPlan, r *Result) {
 				rejection(p.Job, &p.Placements[i], reason.RejectJobChanged.New()),
 			)
 		}
+	} else if why := s.HoldOn(p.Job); why != "" {
+		o.stale = p.Status != api.EvalBlocked // The evaluation must outlast the hold.
+		for i := range p.Placements {
+			r.Rejections = append(r.Rejections, rejection(p.Job, &p.Placements[i], why))
+		}
 	} else {
 		o = s.applyJobPlan(j, p, r)
 	}
@@ -109,7 +114,7 @@ func (s *state) preempt(j *job, list []model.Preemption) (stopped int) {
 	var affected []string
 	for _, x := range list {
 		other := s.jobs.get(x.Job)
-		if other.current() == nil || other.current().Priority >= j.current().Priority {
+		if other.current() == nil || other.current().Priority >= j.current().Priority || s.HoldOn(x.Job) != "" {
 			continue
 		}
 		if s.stop(other, model.Stop{Allocation: x.Allocation, Reason: x.Reason}) {

@@ -82,15 +82,6 @@ func (s *state) deleteGrants(subject string) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-// replaceGrants overwrites the grants in a restored snapshot, so that a restore cannot undo a revocation.
-func (s *state) replaceGrants(grants []api.Grant) {
-	s.grants = newGrants()
-	for _, g := range grants {
-		s.grants.Set(g)
-	}
-	s.touch(WatchKey{Table: TableGrants})
-}
-
 func (t *tables) grantsOf(subject string) (out []api.Grant) {
 	t.grants.Ascend(api.Grant{Subject: subject}, func(g api.Grant) bool {
 		if g.Subject == subject {

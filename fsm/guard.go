@@ -41,7 +41,7 @@ func Guarded(b Body) bool {
 	case *DeletePreview:
 		return false // Creating a preview is consent to its deletion, and no other namespace can use its volumes.
 	case *RaiseEpoch:
-		return false // It runs on the restored state. RestoreLosses compares that with the present one.
+		return false // It only begins the hold.
 	}
 	return true
 }
@@ -87,6 +87,9 @@ func (m *Machine) try(raw []byte, v *Verdict) ([]api.Loss, error) {
 	if replay, _, err := m.state.findRetry(c); replay != nil || err != nil {
 		return nil, err // Apply answers a retry before it looks at the verdict.
 	}
+	if err := m.state.checkHold(c.Body); err != nil {
+		return nil, err
+	}
 	trial, discard := m.state.fork()
 	defer discard()
 	trial.beginEntry(trial.index+1, c)
@@ -121,19 +124,6 @@ func (t *tables) SubmissionLosses(jobs ...*api.Job) []api.Loss {
 	return diff.Losses
 }
 
-// RestoreLosses is like SubmissionLosses for replacing the whole state with an earlier one of the same cluster.
-func (s *Snapshot) RestoreLosses(restored *Snapshot) []api.Loss {
-	diff := comparison{before: &s.tables, after: &restored.tables}
-	for _, j := range s.jobs.all() {
-		diff.job(j.name, restored.Job(j.name))
-		if restored.Job(j.name) == nil && len(restored.volumes.copiesOf(j.name)) == 0 {
-			diff.mounts(j.current(), &api.Job{Name: j.name}) // It may have had another name then, with other data.
-		}
-	}
-	diff.passwords()
-	return diff.Losses
-}
-
 // RemovalLosses returns the volumes that the guard would name if the node were removed.
 func (s *Snapshot) RemovalLosses(n *api.Node) []api.Loss {
 	diff := comparison{before: &s.tables, after: &s.tables}
@@ -147,7 +137,6 @@ type comparison struct {
 	before, after *tables
 	// automatic is set for the leader's own decisions. Nobody could consent, so only data that is known counts.
 	automatic bool
-	deleted   bool // the command follows the deletion of a volume, which explains why its node lacks it
 	// concernsData is set if there could be a loss in a slightly different state. See Verdict.Data.
 	concernsData bool
 	compared     map[WatchKey]bool
@@ -166,8 +155,6 @@ func (c *comparison) first(k WatchKey) bool {
 // command compares the rows that a command has changed.
 func (c *comparison) command(body Body, changes []WatchKey) {
 	switch b := body.(type) {
-	case *ReleaseVolume:
-		c.deleted = b.Deleted
 	case *DeleteVolume:
 		c.concernsData = true
 		c.deletion(b)

@@ -183,14 +183,6 @@ func TestGuardJudgesTheLeader(t *testing.T) {
 	equal(t, "code", api.CodeOf(r.Err), api.CodeDataLoss)
 }
 
-func TestClusterRestoreIsGuarded(t *testing.T) {
-	c := boundCluster(t)
-	earlier := c.m.Snapshot()
-	equal(t, "without a change", len(c.m.Snapshot().RestoreLosses(earlier)), 0)
-	c.ok(dbWith(withBackup))
-	equal(t, "loss", c.m.Snapshot().RestoreLosses(earlier)[0].Kind, api.LossBackups)
-}
-
 func TestAutomaticRevertLosesNothing(t *testing.T) {
 	c := newCluster(t)
 	c.volumeNodes("n1")

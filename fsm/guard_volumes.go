@@ -177,11 +177,8 @@ func (c *comparison) releases() {
 		if c.before.mayHoldData(b) && (!c.before.intact(b) || c.before.hasRival(b)) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
-		if n, _ := c.before.nodes.get(b.NodeID); !c.before.controls(b.NodeID) || n.node.Restored {
+		if !c.before.controls(b.NodeID) {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
-		}
-		if !c.deleted && c.before.mayHaveMoved(b) {
-			c.unknownWriters(b.Volume)
 		}
 		return true
 	})
@@ -219,52 +216,7 @@ func (c *comparison) restores() {
 				c.lose(api.LossSecondWriter, node, name)
 			}
 		}
-		if bound := c.before.volumes.on(m.From, name); slices.ContainsFunc(bound, c.before.mayHaveMoved) ||
-			(len(bound) == 0 && m.Backup.Bind && len(c.before.ancestry) > 0) {
-			c.unknownWriters(name)
-		}
 	}
-}
-
-// mayHaveMoved reports whether a binding comes from a snapshot, and its node has not confirmed that it has the copy.
-func (t *tables) mayHaveMoved(b api.VolumeBinding) bool {
-	n, ok := t.nodes.get(b.NodeID)
-	if !ok || n.node.Restored {
-		return b.Restored
-	}
-	v := n.node.Volume(b.Volume)
-	return b.Restored && (v == nil || v.ID != b.Copy || v.Replaced)
-}
-
-// unknownWriters suspects every node that rebuilt servers have not heard from. The volume may have gone to any of them.
-func (c *comparison) unknownWriters(volume string) {
-	named := map[string]bool{}
-	for _, l := range c.Losses {
-		if l.Kind == api.LossSecondWriter {
-			named[l.Data.NodeID] = true
-		}
-	}
-	for _, n := range c.before.nodes.rows.Items() {
-		if n.node.Restored && !named[n.id] {
-			c.lose(api.LossSecondWriter, n.id, volume).Guessed = n.node.Volume(volume) == nil
-		}
-	}
-}
-
-// UnknownWriters returns the names of the other nodes that the guard would ask about if a node's data were given up.
-func (s *Snapshot) UnknownWriters(node string) (names []string) {
-	diff := comparison{before: &s.tables, after: &s.tables}
-	for _, b := range s.AllVolumeBindings() {
-		if b.NodeID == node && s.mayHaveMoved(b) {
-			diff.unknownWriters(b.Volume)
-		}
-	}
-	for _, l := range diff.Losses {
-		if l.Data.NodeID != node {
-			names = append(names, l.Name)
-		}
-	}
-	return names
 }
 
 // strays finds a job's data that no slot is bound to, and that a restore would pass over. It may be the newest: it was

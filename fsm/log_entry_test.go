@@ -188,7 +188,7 @@ func everyCommand() []*Command {
 		&RevokeRoles{Subjects: []string{"user:ada"}}, &RecordAccess{},
 		&IssueToken{Token: tokenKey("a"), Invitation: "b"}, &RevokeTokens{Subject: "user:ada"}, &RenewLogin{ID: "a"},
 		&MoveVolume{Volume: "data", From: "n1", To: "n2"}, &ReleaseVolume{Node: "n1", Volume: "data"},
-		&ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
+		&Resume{}, &ReleaseWriteLocks{Node: "n1"}, &ReleaseHostPath{Node: "n1", Path: "/srv"},
 		&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: 1}, &RecordVolumeBackup{To: "/backups"},
 		&RecordVolumeLog{To: "/backups", Log: VolumeLog{On: true}},
 		&RecordOverdueBackup{To: "/backups"}, &RestoreVolume{From: "n1", To: "n2"},

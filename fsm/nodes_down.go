@@ -40,6 +40,9 @@ func (s *state) nodesDown(b *NodesDown) Result {
 			}
 		}
 		s.updateDisconnection(id, kept)
+		if len(s.OrphansOn(id)) > 0 {
+			s.resourcesFreed() // The jobs that wait for them need other advice now.
+		}
 	}
 	s.jobs.rows.Scan(func(j *job) bool {
 		// Visit the jobs in name order, because map iteration order would differ between servers.

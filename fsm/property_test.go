@@ -194,7 +194,7 @@ func (h *history) step() {
 		h.launches()
 		switch h.n(9, "epoch") {
 		case 0, 1:
-			h.apply(&RaiseEpoch{})
+			h.apply(pick(h, []Body{&RaiseEpoch{}, &Resume{}, &Resume{}}, "hold"))
 		case 2:
 			h.apply(&TagVersion{Name: h.name("job", 3), Version: h.version(), Tag: h.name("tag", 3),
 				Remove: h.n(3, "remove") == 0})

@@ -177,6 +177,7 @@ func (t *tables) empty(node uint32) bool {
 
 func (s *state) deleteNode(n nodeRow) {
 	s.dropQuarantines(n.handle)
+	s.dropOrphans(func(o Orphan) bool { return o.NodeID == n.id })
 	s.nodes.rows.Delete(n)
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}

@@ -11,7 +11,7 @@ import (
 // Stopping them would only start them again, and a database would be down for nothing. This is the only way out of a
 // terminal phase. The node has not begun to stop them, and gets no assignments while it is down.
 func (s *state) recoverLost(old *api.Node, running []api.ID) {
-	if old == nil || old.Status != api.NodeDown || old.Restored {
+	if old == nil || old.Status != api.NodeDown {
 		return
 	}
 	node := old.ID

@@ -36,7 +36,7 @@ func TestLostDatabaseIsRecovered(t *testing.T) {
 		"the job was stopped": {func(c *cluster) { c.ok(&StopJob{Name: "db"}) }, nil, api.PhaseLost},
 		"the volume was released": {func(c *cluster) { c.consenting(&ReleaseVolume{Node: "n1", Volume: "data"}) }, nil,
 			api.PhaseLost},
-		"the cluster was restored": {func(c *cluster) { c.ok(&RaiseEpoch{}) }, nil, api.PhaseLost},
+		"the cluster was restored": {func(c *cluster) { c.ok(&RaiseEpoch{}) }, nil, api.PhaseRunning},
 		"the node was told before": {func(c *cluster) { c.volumeNodes("n1") }, nil, api.PhaseLost},
 		"the volume is gone":       {nil, func(n *api.Node) { n.Volumes = nil }, api.PhaseLost},
 		"the node has shrunk":      {nil, func(n *api.Node) { n.Resources = api.Resources{} }, api.PhaseLost},

@@ -14,9 +14,11 @@ type RegisterNode struct {
 	Node      *api.Node
 	Ready     bool
 	SeenIndex uint64 `json:",omitempty"`
-	// Running lists the node's live instances, if this is its first registration after a restore of the cluster.
-	// Otherwise, if the node was down, it lists those whose programs run.
+	// Running lists the instances whose programs run, if the node was down.
 	Running []api.ID `json:",omitempty"`
+	// Present lists the node's live and completed instances, if this is its first registration after a restore.
+	Present []api.ID `json:",omitempty"`
+	Orphans []Orphan `json:",omitempty"`
 }
 
 func (s *state) checkNewNode(n *api.Node) error {
@@ -113,10 +115,11 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	if !known {
 		s.inheritLocks(&node)
 	}
-	s.followCopies(&node, !known)
+	s.followCopies(&node, old)
 	s.refreshHostBindings(&node, !known)
 	s.refreshBindings(&node)
-	s.stopRevivedWriters(old, b.Running)
+	s.noteOrphans(&node, b.Orphans)
+	s.stopVanishedWriters(old, b.Present)
 	s.recoverLost(old, b.Running)
 	s.lockNewlyShared(&node)
 	s.unlockLeftovers(node.ID)

@@ -50,6 +50,7 @@ type tables struct {
 	certificates  certificateTables
 	notifications notificationQueue
 
+	hold           hold
 	refusedUploads []model.RefusedUpload
 	hostBindings   rowtree.Tree[api.HostBinding]
 	writeLocks     []api.WriteLock // copy-on-write
@@ -289,6 +290,11 @@ var schema = []tableSchema{
 		section: 35,
 		persist: (*tables).persistHostBindings,
 		restore: (*loader).restoreHostBinding,
+	},
+	{
+		section: 40,
+		persist: (*tables).persistHold,
+		restore: func(l *loader, r *reader) { r.json(&l.hold) },
 	},
 }
 

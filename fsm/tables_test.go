@@ -188,7 +188,10 @@ func otherTablesStory(t failer) *cluster {
 	c.run("db", 1, "n1")
 	c.ok(&ScheduleVolumeBackups{VolumeCopy: dataOn("n1"), Every: time.Hour, Stores: []string{"/backups"}})
 	c.ok(&MoveVolume{Volume: "data", From: "n1", To: "n2"})
-	c.ok(&RaiseEpoch{Replaced: []string{"lost-copy"}})
+	c.ok(&RaiseEpoch{})
+	newer := holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}})
+	newer.Orphans = []Orphan{{ID: 1 << 20}}
+	c.ok(newer)
 
 	c.register(testJob("web", api.JobService, 1))
 	for range keptEnded + 2 {

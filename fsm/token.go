@@ -64,7 +64,7 @@ func (s *state) deleteToken(t StoredToken) {
 	s.touch(WatchKey{Table: TableTokens})
 }
 
-// replaceTokens overwrites the tokens in a restored snapshot, so that a restore cannot undo a revocation.
+// replaceTokens overwrites the tokens in a restored snapshot.
 func (s *state) replaceTokens(tokens []StoredToken) {
 	s.tokens = newTokens()
 	for _, t := range tokens {

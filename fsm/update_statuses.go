@@ -27,6 +27,9 @@ func (b *UpdateStatuses) apply(s *state, _ string) Result {
 			a, ok := s.allocations.get(st.ID)
 			if !known || !ok || a.node != node.handle {
 				r.Unknown = append(r.Unknown, st.ID)
+				if st.Phase.Terminal() {
+					s.dropOrphans(func(o Orphan) bool { return o.ID == st.ID && o.NodeID == report.Node })
+				}
 				continue
 			}
 			if outdated(&a, st) {

@@ -298,10 +298,7 @@ func (s *state) releaseBackups(node, volume string) {
 
 // doubtBackups marks the results in a restored snapshot as outdated, and ends all repositories. The backups from before
 // the restore are then never deleted, and a test restore never writes to the repositories of the original cluster.
-func (s *state) doubtBackups(recent []BackedUpVolume) {
-	for _, v := range recent {
-		s.volumes.backups.Set(v)
-	}
+func (s *state) doubtBackups() {
 	for _, v := range s.volumes.backups.Items() {
 		s.changeStores(v, func(store *VolumeStore) {
 			store.Since = s.time()

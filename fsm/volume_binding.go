@@ -165,7 +165,7 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		requests := api.VolumeClaims(job.Task(p.Task).Volumes)
 		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
 		b.Borrowed, b.Use = r.Borrowed, job.Task(p.Task).UseOf(volume)
-		old, bound := s.volumes.of(job, p.Task, p.Slot, volume)
+		_, bound := s.volumes.of(job, p.Task, p.Slot, volume)
 		// The placement may be of a release step or an older version. If that version begins a new copy, nobody has
 		// consented to its loss yet.
 		if owner := s.currentJob(b.Job); owner != nil {
@@ -173,7 +173,6 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 				b.Use = use
 			}
 		}
-		b.Restored = old.Restored
 		s.volumes.put(b)
 	}
 }
@@ -200,62 +199,6 @@ func (s *state) refreshBindings(n *api.Node) {
 	}
 	if replaced {
 		s.stopWithoutData(n.ID)
-	}
-}
-
-// keepBindings replaces the bindings in a restored snapshot with more recent ones. Restoring a snapshot does not move
-// any volume data, so the snapshot's bindings may point to the wrong node.
-func (s *state) keepBindings(recent []api.VolumeBinding, replaced []string) {
-	for _, id := range replaced {
-		s.volumes.replaced.Set(id)
-	}
-	for _, b := range s.volumes.bySlot.Items() {
-		b.Restored = true
-		s.volumes.put(b)
-		j := s.currentJob(b.Job)
-		if slices.ContainsFunc(recent, func(r api.VolumeBinding) bool {
-			return r.Job == b.Job && r.Volume == b.Volume && r.Slot == b.Slot && j != nil && j.Task(r.Task) == nil
-		}) {
-			s.volumes.remove(b) // Its task may have been renamed, and the slot must inherit the recent binding.
-		}
-	}
-	for _, b := range recent {
-		s.keepBinding(b, recent)
-	}
-	for _, j := range s.jobs.all() {
-		if changesTasks(nil, j.current()) {
-			s.noteMounts(j.current())
-		}
-	}
-	for _, n := range s.nodes.rows.Items() {
-		for _, v := range n.node.Volumes {
-			if slices.Contains(replaced, v.ID) {
-				s.markReplaced(n.id, v.ID)
-			}
-		}
-		if (len(recent) > 0 && len(n.node.Volumes) > 0) || s.hostBindings.Len() > 0 {
-			s.stopWithoutData(n.id)
-		}
-	}
-}
-
-// keepBinding stores a recent binding. If its job has adopted the volume since the snapshot, and ends with the restore,
-// the former owner gets the binding instead.
-func (s *state) keepBinding(b api.VolumeBinding, recent []api.VolumeBinding) {
-	var former []api.VolumeBinding
-	if s.currentJob(b.Job) == nil && !b.Borrowed && api.HasOwnerInName(b.Volume) {
-		former = slices.DeleteFunc(s.volumes.bySlot.Items(), func(o api.VolumeBinding) bool {
-			stillBound := func(r api.VolumeBinding) bool { return r.Job == o.Job && r.Volume == o.Volume }
-			return o.Volume != b.Volume || o.Slot != b.Slot || o.Borrowed ||
-				api.NamespaceOf(o.Job) != api.NamespaceOf(b.Job) || slices.ContainsFunc(recent, stillBound)
-		})
-	}
-	if len(former) == 0 {
-		s.volumes.put(b)
-	}
-	for _, o := range former {
-		b.Job, b.Task = o.Job, o.Task
-		s.volumes.put(b)
 	}
 }
 

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"time"
 
 	"cube/api"
 )
@@ -34,8 +33,9 @@ func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
 	return nodes
 }
 
-// followCopies gives a node that registers the bindings whose data it has. isNew is set for its first registration.
-func (s *state) followCopies(n *api.Node, isNew bool) {
+// followCopies gives a node that registers the bindings whose data it has. old is its previous row, if any.
+func (s *state) followCopies(n, old *api.Node) {
+	isNew := old == nil
 	for i := range n.Volumes {
 		v := &n.Volumes[i]
 		here := s.volumes.on(n.ID, v.Name)
@@ -46,7 +46,7 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 		var from api.VolumeBinding
 		s.volumes.bySlot.Scan(func(b api.VolumeBinding) bool {
 			if b.Volume == v.Name && b.Copy != "" && v.Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(s.succeeds(n, v, b) || (b.Copy == v.ID && s.rejoins(n, b, isNew))) {
+				(s.succeeds(n, old, v, b) || (b.Copy == v.ID && s.rejoins(n, b, isNew))) {
 				from = b
 			}
 			return from.Copy == ""
@@ -61,19 +61,9 @@ func (s *state) followCopies(n *api.Node, isNew bool) {
 
 // succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
 // may have missed that, or any node could claim a volume.
-func (t *tables) succeeds(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
-	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || (b.Restored && !t.settled(b)))
-}
-
-// reconnectPeriod is how long the nodes get to report newer copies to servers that were rebuilt.
-const reconnectPeriod = 10 * time.Minute
-
-// settled reports whether a binding's copy has been in use since the servers were rebuilt, for longer than nodes need
-// to reconnect. Its writes may then matter more than those of a newer copy, so a user has to decide.
-func (t *tables) settled(b api.VolumeBinding) bool {
-	n, _ := t.nodes.get(b.NodeID)
-	recent := func(at time.Time) bool { return t.now-at.UnixNano() < int64(reconnectPeriod) }
-	return t.intact(b) && !recent(n.node.StatusAt) && !slices.ContainsFunc(t.ancestry, recent)
+func (t *tables) succeeds(n, old *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
+	late := old != nil && old.Restored && !t.intact(b)
+	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || t.Held() || late)
 }
 
 // rejoins reports whether a node that has a binding's copy is the binding's machine under a new identity. Otherwise,
@@ -122,7 +112,7 @@ func (s *state) follow(b api.VolumeBinding, n *api.Node, v *api.NodeVolume) {
 	if known {
 		s.stopWithoutData(b.NodeID)
 	}
-	if !b.Restored || b.Copy == v.ID {
+	if b.Copy == v.ID {
 		return
 	}
 	b.NodeID, b.Copy = n.ID, v.ID

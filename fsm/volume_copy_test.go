@@ -64,9 +64,13 @@ func TestMarkedCopyDoesNotStart(t *testing.T) {
 }
 
 func TestLateSuccessorHidesNoWrites(t *testing.T) {
-	c := boundCluster(t)
-	c.ok(&RaiseEpoch{})
-	c.wait(reconnectPeriod)
-	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
-	equal(t, "home", c.home(), "n1")
+	for home, reporting := range map[string][]string{"n1": {"n1"}, "n3": nil} {
+		c := boundCluster(t)
+		c.nodes("n3")
+		c.ok(&RaiseEpoch{})
+		c.volumeNodes(reporting...)
+		c.ok(&Resume{})
+		c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
+		equal(t, "home", c.home(), home)
+	}
 }

@@ -198,7 +198,7 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 	for _, b := range bindings {
 		b.NodeID, b.NodeName = m.To, m.ToName
 		b.Copy = restored.ID
-		b.Pending, b.Restored = false, false
+		b.Pending = false
 		s.volumes.put(b)
 	}
 	if j := s.currentJob(m.Backup.Job); j != nil {

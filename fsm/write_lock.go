@@ -5,7 +5,6 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
 )
 
 // All nodes that offer a shared directory see the same files, so none of them can keep a second writer out. The servers
@@ -128,36 +127,12 @@ func (s *state) inheritLocks(n *api.Node) {
 }
 
 // lockAfterRestore covers the writers that were placed after the snapshot. Rebuilt servers have to suspect every node.
-func (s *state) lockAfterRestore(b *RaiseEpoch) {
-	if b.InPlace {
-		s.writeLocks = b.WriteLocks
-		return
-	}
+func (s *state) lockAfterRestore() {
 	for _, n := range s.nodes.rows.Items() {
 		for _, d := range n.node.SharedDirectories {
 			if !d.ReadOnly {
 				s.lock(n.id, api.WriteLock{Directory: d.Name})
 			}
-		}
-	}
-}
-
-// stopRevivedWriters keeps a node from starting a snapshot's single writer again. Its successor may still run on
-// another node, and only a new placement waits for that.
-func (s *state) stopRevivedWriters(n *api.Node, running []api.ID) {
-	if n == nil || !n.Restored {
-		return
-	}
-	for _, a := range s.liveAllocations(s.handles[n.ID]) {
-		neverLeft := slices.Contains(running, a.id) && s.hasItsLocks(&a)
-		if neverLeft || len(s.taskOf(&a).LockedDirectories()) == 0 {
-			continue
-		}
-		j := s.jobs.get(s.names[a.job])
-		stop := model.Stop{Allocation: a.id, Reason: reason.VolumeRestored.New()}
-		if s.stop(j, stop) {
-			s.emitStopping(nil, stop)
-			s.evaluate(j, api.CauseRestore, "", nil)
 		}
 	}
 }

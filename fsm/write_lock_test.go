@@ -64,6 +64,7 @@ func TestRebuiltServersWaitForEveryNodeThatShares(t *testing.T) {
 	c, _ := lockedCluster(t)
 	c.ok(&RaiseEpoch{})
 	c.sharingNodes("n1")
+	c.ok(&Resume{})
 	equal(t, "without n2", c.try("next", 0, "n1"), reason.WriteLocked.New("nfs", c.m.Snapshot().NodeName("n2")))
 	c.sharingNodes("n2")
 	equal(t, "with n2", c.try("next", 0, "n1"), "")

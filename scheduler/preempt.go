@@ -96,7 +96,7 @@ func (b *batch) instancesOn(node int) (free api.Resources, out []preempt.Instanc
 	v := b.view
 	for row := range b.state.NodeRows(v.nodes[node].ID, 0) {
 		job := b.state.Job(row.Job)
-		if !row.Live() || job == nil {
+		if !row.Live() || job == nil || b.state.HoldOn(row.Job) != "" {
 			continue
 		}
 		out = append(out, preempt.Instance{ID: row.ID, Job: row.Job,

@@ -54,6 +54,8 @@ type State interface {
 	VolumeBindingsOn(node, volume string) []api.VolumeBinding
 	// HostBindings returns the host paths that keep a slot of a task on its node.
 	HostBindings(j *api.Job, t *api.Task, slot uint32) []api.HostBinding
+	// HoldOn returns why the job must stay as it is after a restore of the cluster, or "".
+	HoldOn(job string) api.Reason
 	// WriteLocks returns the locks on all shared directories.
 	WriteLocks() []api.WriteLock
 	// VolumeData describes the data in a node's volume. It is only called to explain why a slot is waiting.
@@ -205,6 +207,11 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	result := model.JobPlan{Evaluation: e.ID, Job: e.Job, Status: api.EvalComplete}
 	if job != nil {
 		result.JobModifyIndex = job.ModifyIndex
+	}
+	if why := b.state.HoldOn(e.Job); why != "" {
+		result.Status = api.EvalBlocked
+		result.Message = why
+		return result
 	}
 	c := &reconciler{batch: b, job: job, toReplace: e.Stop, since: e.At, result: &result}
 	c.quota = b.quotaOf(api.RootNamespaceOf(e.Job))

@@ -28,8 +28,6 @@ type bindings struct {
 	unclaimed []*unclaimedVolumes
 	// common holds the volumes that all slots share.
 	common []commonVolume
-	// forgotten is set while the task's only instance has to wait; see forgottenWriter.
-	forgotten api.Reason
 	// hostPaths is set if the task writes to any.
 	hostPaths bool
 }
@@ -57,7 +55,6 @@ func (r *request) loadBindings() {
 		if single && !r.job.Type.Completes() {
 			r.loadOtherTasksVolumes(volume)
 		}
-		r.bound.forgotten = cmp.Or(r.bound.forgotten, r.forgottenWriter(volume))
 		r.loadForeignVolumes(volume)
 		if u := r.findUnclaimed(volume); u != nil {
 			r.bound.unclaimed = append(r.bound.unclaimed, u)
@@ -70,23 +67,6 @@ func (r *request) loadBindings() {
 			r.bound.requests = map[string]*request{}
 		}
 	}
-}
-
-// forgottenWriter looks for a node that the task's only instance may have moved to after a restored snapshot was taken.
-// A node that is down doesn't count: its copy is kept, and is a problem when it returns.
-func (r *request) forgottenWriter(volume string) api.Reason {
-	for _, b := range r.bound.bySlot[0] {
-		if b.Volume != volume || !b.Restored || !r.job.WritesAlone(r.task, volume) {
-			continue
-		}
-		for _, n := range r.view.nodes {
-			awaited := (n.Restored || n.Status == api.NodeInitializing) && reconnecting(n)
-			if awaited && n.ID != b.NodeID && n.Volume(volume) != nil {
-				return reason.MayStillWrite.New(volume, n.Name)
-			}
-		}
-	}
-	return ""
 }
 
 // reconnecting reports whether a node that has yet to account for its instances will soon be either ready or down.
@@ -108,7 +88,7 @@ func (r *request) loadOtherTasksVolumes(volume string) {
 func (r *request) forSlot(slot uint32) *request {
 	own, onHost := r.bound.bySlot[slot], r.hostBindings(slot)
 	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 &&
-		len(onHost) == 0 && r.bound.forgotten == "" {
+		len(onHost) == 0 {
 		return r
 	}
 	key := ""
@@ -178,9 +158,6 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 			return reason.VolumeMissing.New(b.Volume)
 		}
 	}
-	if r.bound.forgotten != "" {
-		return r.bound.forgotten
-	}
 	for _, c := range r.bound.common {
 		if len(c.homes) > 0 && !c.homes[n.ID] {
 			return reason.VolumeMissing.New(c.volume)
@@ -230,9 +207,6 @@ func (r *request) dataAdvice(slot uint32) api.Reason {
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
 	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
-	if r.bound.forgotten != "" {
-		return "" // The wait ends by itself.
-	}
 	var home *api.Node
 	var volumes []string
 	for _, b := range own {

@@ -25,6 +25,18 @@ func (h *handler) snapshotRoutes(service api.Snapshots) []Route {
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "snapshot.restore",
 		signature: service.RestoreSnapshot, body: rawBody,
 		handler: restoreSnapshot(service),
+	}, {
+		Pattern: "GET /v1/operator/hold", summary: "Show how the nodes differ from a restored state",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "cluster.hold",
+		signature: service.Hold,
+		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.Hold(ctx) }),
+	}, {
+		Pattern: "POST /v1/operator/resume", summary: "End the hold after a restore",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "cluster.resume",
+		signature: service.Resume,
+		handler: write(func(ctx context.Context, _ *http.Request, m api.WriteMeta) (struct{}, error) {
+			return struct{}{}, service.Resume(ctx, m)
+		}),
 	}}
 }
 

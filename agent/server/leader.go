@@ -60,6 +60,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.Ingress.Lead(l)
 	s.Volumes.Lead(l, s.VolumeBackups)
 	s.Membership.Lead(l)
+	s.Snapshots.Lead(l)
 	s.Backups.Lead(l)
 	s.VolumeBackups.Lead(l)
 	s.Nodes.Lead(l)

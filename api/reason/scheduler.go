@@ -57,10 +57,13 @@ const (
 	SeveralCopies   = Args1[string]("several-copies")                // volume
 	ReleasedData    = Args2[string, string]("released-data")         // volume, node
 	ReleasedLost    = Args3[string, string, string]("released-lost") // volume, node, short node ID
-	MayStillWrite   = Args2[string, string]("may-still-write")       // volume, node
-	BoundMoving     = Args2[string, string]("bound-moving")          // instance, volume
-	VolumeMovesTo   = Args2[string, string]("volume-moves-to")       // volume, node
-	VolumeCancelled = Args1[string]("volume-cancelled")              // user
+	ClusterHeld     = Plain("cluster-held")
+	NotReported     = Plain("not-reported")
+	AwaitOrphan     = Args1[string]("await-orphan")            // node
+	LostOrphan      = Args2[string, string]("lost-orphan")     // node, its ID
+	BoundMoving     = Args2[string, string]("bound-moving")    // instance, volume
+	VolumeMovesTo   = Args2[string, string]("volume-moves-to") // volume, node
+	VolumeCancelled = Args1[string]("volume-cancelled")        // user
 	VolumeRestored  = Plain("volume-restored")
 	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
 

@@ -25,9 +25,9 @@ func (c *Client) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	return c.Download(ctx, "/v1/operator/snapshot")
 }
 
-// RestoreSnapshot replaces the entire state with a snapshot and starts a new epoch. If the snapshot is corrupt or uses
-// a newer format, it is rejected and the state is left unchanged. RestoreSnapshot returns [api.CodeConflict] if it
-// needs a recovery key.
+// RestoreSnapshot gives a snapshot to servers that are empty or on hold. The cluster is then on hold until
+// [Client.Resume]. A snapshot that is corrupt or has a newer format changes nothing. RestoreSnapshot returns
+// [api.CodeConflict] if it needs a recovery key.
 func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
 	header := restoreHeader(o, w)
 	header.Set("Content-Type", "application/octet-stream")
@@ -36,4 +36,16 @@ func (c *Client) RestoreSnapshot(ctx context.Context, r io.Reader, o api.Restore
 		return err
 	}
 	return resp.Body.Close()
+}
+
+// Hold returns how the nodes differ from a restored state.
+func (c *Client) Hold(ctx context.Context) (*api.Hold, error) {
+	v, _, err := get[*api.Hold](ctx, c, "/v1/operator/hold", api.Query{})
+	return v, err
+}
+
+// Resume ends the hold, if there is one. It returns [api.CodeBusy] while absent nodes still have time to report.
+func (c *Client) Resume(ctx context.Context, w api.WriteMeta) error {
+	_, err := post[struct{}](ctx, c, "/v1/operator/resume", struct{}{}, w)
+	return err
 }

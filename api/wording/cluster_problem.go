@@ -180,3 +180,10 @@ func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 			", so it can't be deployed.",
 		Hint: "Look for unused images with 'cube image list', or give the servers more space (image_store_size). Then upload it again."}
 }
+
+// HoldProblem describes a cluster that nobody has resumed since it was restored.
+func HoldProblem() api.Problem {
+	return api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster is on hold",
+		Reason: "Its state was restored and may be out of date, so no job with data is placed or stopped.",
+		Hint:   "To see the differences and end the hold, run 'cube operator resume'."}
+}

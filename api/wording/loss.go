@@ -114,10 +114,6 @@ func VariableNotSecret(job, name string) api.Problem {
 }
 
 func secondWriter(l *api.Loss) string {
-	if l.Guessed {
-		return fmt.Sprintf("%s has not connected since the servers were rebuilt, and volume %s may have moved there after their snapshot. Reconnect the machine, or make sure that it is switched off", l.Data.NodeName,
-			l.Data.Volume)
-	}
 	return fmt.Sprintf("Cube can't reach %s, where an instance may still be running and writing to %s. Make sure that the machine is switched off", l.Data.NodeName, writtenTo(l))
 }
 
@@ -190,7 +186,7 @@ func LossError(losses []api.Loss) *api.Error {
 	accept := ". To go ahead, add "
 	for i, l := range losses {
 		alike := func(o api.Loss) bool {
-			return o.Kind == l.Kind && (o.Name == l.Name || (o.Guessed && l.Guessed && o.Name != "" && l.Name != ""))
+			return o.Kind == l.Kind && o.Name == l.Name
 		}
 		if slices.IndexFunc(losses, alike) == i {
 			lines = append(lines, l.Message+alsoLost(&l, losses[i+1:], alike))

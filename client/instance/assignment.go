@@ -167,36 +167,27 @@ func renumber(a State, seq uint64) State {
 	return a
 }
 
-// applyDirective applies the servers' decision to keep or stop an allocation. If the servers' state was restored
-// from an old snapshot, it may not contain allocations that should be running. Unknown allocations therefore keep
-// running for orphanAfter, which gives operators time to restore a newer snapshot.
-func applyDirective(a State, v model.Directive, p *Policy, restored bool, now time.Time,
-	orphanAfter time.Duration) State {
+// applyDirective applies the servers' decision to keep or stop an allocation.
+func applyDirective(a State, v model.Directive, p *Policy, now time.Time) State {
 	if a.Stage == StageTerminal {
 		return a
 	}
 	switch v {
 	case model.DirectiveRun:
-		a.OrphanDeadline = time.Time{}
+		a.Orphan = false
+	case model.DirectiveHold:
+		a.Orphan = true
 	// There is no shutdown delay, because the servers may already have assigned the resources to other instances.
 	case model.DirectiveStop:
 		a.stopNow(reason.Stopped.New())
 	case model.DirectiveShutdown:
 		a.stopGracefully(p, reason.Stopped.New(), now)
 	default:
-		switch {
-		case !a.OrphanDeadline.IsZero(): // keep the existing deadline
-		case restored:
-			a.OrphanDeadline = now.Add(orphanAfter)
-		default:
-			a.requestStop(reason.Unknown.New())
-		}
+		a.Orphan = true
+		a.requestStop(reason.Unknown.New())
 	}
 	return a
 }
 
-// IsOrphan reports whether the allocation has not ended yet, although a restored state doesn't know it.
-func (a *State) IsOrphan() bool {
-	return !a.Ended() &&
-		(!a.OrphanDeadline.IsZero() || (a.StopReason != "" && a.StopReason == reason.Orphan.New()))
-}
+// IsOrphan reports whether the allocation has not ended yet, although the servers don't know it.
+func (a *State) IsOrphan() bool { return a.Orphan && !a.Ended() }

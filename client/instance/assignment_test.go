@@ -2,7 +2,6 @@ package instance
 
 import (
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -82,26 +81,24 @@ func BenchmarkDiff(b *testing.B) {
 }
 
 func TestApplyDirective(t *testing.T) {
-	orphan := with(run(0), func(a *State) { a.OrphanDeadline = at(100) })
+	orphan := with(run(0), func(a *State) { a.Orphan = true })
 	for _, c := range []struct {
 		name      string
 		a         State
 		directive model.Directive
-		strange   bool
 		stage     Stage
-		orphan    time.Time
+		orphan    bool
 	}{
-		{"run", run(0), model.DirectiveRun, false, StageRunning, time.Time{}},
-		{"run again", orphan, model.DirectiveRun, true, StageRunning, time.Time{}},
-		{"stop", run(0), model.DirectiveStop, true, StageStopping, time.Time{}},
-		{"leave", run(0), model.DirectiveShutdown, true, StageStopping, time.Time{}},
-		{"unknown", run(0), model.DirectiveUnknown, false, StageStopping, time.Time{}},
-		{"unknown to a restored state", run(0), model.DirectiveUnknown, true, StageRunning, at(610)},
-		{"unknown still", orphan, model.DirectiveUnknown, false, StageRunning, at(100)},
+		{"run", run(0), model.DirectiveRun, StageRunning, false},
+		{"run again", orphan, model.DirectiveRun, StageRunning, false},
+		{"stop", run(0), model.DirectiveStop, StageStopping, false},
+		{"leave", run(0), model.DirectiveShutdown, StageStopping, false},
+		{"unknown", run(0), model.DirectiveUnknown, StageStopping, true},
+		{"held", run(0), model.DirectiveHold, StageRunning, true},
+		{"no longer held", orphan, model.DirectiveUnknown, StageStopping, true},
 	} {
-		if a := applyDirective(c.a, c.directive, nil, c.strange, at(10), 10*time.Minute); a.Stage != c.stage ||
-			!a.OrphanDeadline.Equal(c.orphan) {
-			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.OrphanDeadline, c.stage, c.orphan)
+		if a := applyDirective(c.a, c.directive, nil, at(10)); a.Stage != c.stage || a.Orphan != c.orphan {
+			t.Errorf("%s: stage %d, orphan %v; want stage %d, %v", c.name, a.Stage, a.Orphan, c.stage, c.orphan)
 		}
 	}
 }

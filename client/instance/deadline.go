@@ -16,10 +16,6 @@ func (a *State) Deadline(p *Policy) time.Time {
 // checkDeadlines stops the allocation if any of its deadlines have passed.
 func (a *State) checkDeadlines(p *Policy, now time.Time) {
 	passed := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
-	if passed(a.OrphanDeadline) {
-		a.OrphanDeadline = time.Time{}
-		a.requestStop(reason.Orphan.New())
-	}
 	if passed(a.killExpiry()) {
 		a.forgetKills()
 	}

@@ -16,19 +16,12 @@ type record interface {
 
 // Directed is the servers' answer to the node's inventory.
 type Directed struct {
-	Directive   model.Directive
-	Restored    bool // a snapshot has been restored since the last registration
-	OrphanAfter time.Duration
+	Directive model.Directive
 }
 
 func (e Directed) record(a *State, p *Policy, now time.Time) {
-	*a = applyDirective(*a, e.Directive, p, e.Restored, now, e.OrphanAfter)
+	*a = applyDirective(*a, e.Directive, p, now)
 }
-
-// OrphanExpired ends an orphan's grace period. The next Tick stops it.
-type OrphanExpired struct{}
-
-func (OrphanExpired) record(a *State, _ *Policy, now time.Time) { a.OrphanDeadline = now }
 
 // Acknowledged has the latest Status.Seq that the servers have, or 0 if they may have lost it.
 type Acknowledged struct{ Seq uint64 }

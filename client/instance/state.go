@@ -73,10 +73,8 @@ type State struct {
 	StopAt   time.Time `json:",omitzero"` // end of the shutdown delay or connection drain; zero if there is none
 	CountAt  time.Time `json:",omitzero"` // time of the next connection count; zero if not draining
 	RemoveAt time.Time // when to retry removing Old[0]
-	// OrphanDeadline is when the instance will be stopped. It is only set if the servers have no record of the
-	// allocation.
-	OrphanDeadline time.Time
-	Failures       int // number of consecutive failed stop or remove calls
+	Orphan   bool      `json:",omitempty"` // the servers have no record of the allocation
+	Failures int       // number of consecutive failed stop or remove calls
 
 	Acked     uint64  // the latest Status.Seq that the servers have acknowledged
 	Hooks     []State `json:",omitempty"` // sidecars, prestarts and poststops; see hooks.go
@@ -144,9 +142,8 @@ func (a *State) NextCall(m *State, p *Policy, now time.Time, mayStart bool) (do 
 // next is NextCall for a single container. The mayStart and mayRemove flags restrict which calls it can return.
 func (a *State) next(now time.Time, mayStart, mayRemove bool) (do Op, wake time.Time) {
 	if a.Busy != OpNone || a.Stage == StageUnknown {
-		return OpNone, a.OrphanDeadline
+		return OpNone, time.Time{}
 	}
-	wake = a.OrphanDeadline
 	if a.Stage == StageStopping && a.HasInstance() {
 		if !now.Before(a.Due) {
 			return OpStop, time.Time{}

@@ -31,8 +31,6 @@ func TestNext(t *testing.T) {
 			at(15)},
 		{"waits for the driver", with(run(0), func(a *State) { a.Stage = StageUnknown }), 10, true,
 			OpNone, time.Time{}},
-		{"wakes at the orphan deadline", with(run(0), func(a *State) { a.OrphanDeadline = at(30) }), 10, true,
-			OpNone, at(30)},
 	} {
 		if do, wake := c.a.next(at(c.now), c.start, true); do != c.do || !wake.Equal(c.wake) {
 			t.Errorf("%s: %d, %v; want %d, %v", c.name, do, wake, c.do, c.wake)

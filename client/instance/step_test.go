@@ -119,10 +119,6 @@ func TestStep(t *testing.T) {
 		{"a stop that fails", stopping, Stopped{Err: errors.New("no answer")}, forever, StageStopping,
 			api.PhaseRunning, 6, "stop failed: no answer; retrying in 1s", OpNone},
 		{"time passes", waiting, Tick{}, forever, StagePending, api.PhasePending, 5, "", OpNone},
-		{"orphan deadline expired", with(run(0), func(a *State) { a.OrphanDeadline = at(10) }), Tick{},
-			forever, StageStopping, api.PhaseRunning, 5, "", OpStop},
-		{"orphan deadline pending", with(run(0), func(a *State) { a.OrphanDeadline = at(11) }), Tick{}, forever,
-			StageRunning, api.PhaseRunning, 5, "", OpNone},
 	} {
 		before := c.a
 		got := step(c.a, c.event, c.p, at(10))

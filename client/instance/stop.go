@@ -117,7 +117,7 @@ func (a *State) finish(phase api.Phase, message api.Reason) {
 	a.Exit = nil
 	a.Outcome = nil
 	a.Replacing = false
-	a.OrphanDeadline, a.StopAt = time.Time{}, time.Time{}
+	a.StopAt = time.Time{}
 	if a.HasHooks || len(a.Hooks) > 0 {
 		a.Stage, a.Outcome = StageCleanup, &outcome{Phase: phase, Message: message}
 		a.setStatus(func(s *model.AllocationStatus) { s.Health, s.Message = api.HealthUnknown, message })

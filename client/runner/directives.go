@@ -26,16 +26,35 @@ func (r *Loop) Inventory() []rpc.InventoryItem {
 	for _, a := range r.allocs {
 		if !a.Ended() {
 			out = append(out, rpc.InventoryItem{ID: a.ID(), Version: a.Version(), Restarts: a.Status().Restarts,
-				Phase: a.Status().Phase, Stopping: a.StopReason() != ""})
+				Phase: a.Status().Phase, Stopping: a.StopReason() != "",
+				Job: a.Job(), Name: api.InstanceName(a.Job(), a.Task(), a.Slot()), Writes: r.writtenBy(a)})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b rpc.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 
-// ApplyDirectives applies the servers' response to the node's inventory. The "restored" flag means that a snapshot has
-// been restored since the last registration. The "ready" flag means that the servers already consider the node ready.
-func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Directive, restored, ready bool) {
+// Completed returns the value of rpc.Registration.Completed.
+func (r *Loop) Completed() (ids []api.ID) {
+	for _, a := range r.allocs {
+		if a.Status().Phase == api.PhaseComplete && a.StopReason() == "" {
+			ids = append(ids, a.ID())
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (r *Loop) writtenBy(a *instance.Allocation) []string {
+	if t := r.Task(a); t != nil {
+		return t.WrittenSources()
+	}
+	return nil
+}
+
+// ApplyDirectives applies the servers' response to the node's inventory. The "ready" flag means that the servers
+// already consider the node ready.
+func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Directive, ready bool) {
 	first := !r.registered
 	r.registered, r.pending.unready = true, !ready
 	clear(r.pending.allocs)
@@ -45,14 +64,7 @@ func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Dir
 			continue
 		}
 		seq := a.Status().Seq
-		directed := instance.Directed{Directive: directives[i], Restored: restored,
-			OrphanAfter: r.cfg.OrphanAfter}
-		instance.Step(a, directed, r.Policy(a), time.Now())
-		if a.IsOrphan() && slices.ContainsFunc(r.volumesOf(a), writesAlone) {
-			// The servers take its volume for idle, so they could start a second writer on another copy.
-			instance.Step(a, instance.OrphanExpired{}, nil, time.Now())
-			r.pending.allocs[a.ID()] = struct{}{}
-		}
+		instance.Step(a, instance.Directed{Directive: directives[i]}, r.Policy(a), time.Now())
 		if a.StopReason() != "" && !a.Ended() {
 			if directives[i] != model.DirectiveShutdown {
 				// The node is not ready until this instance has stopped. Graceful shutdowns are exempt because their
@@ -71,8 +83,6 @@ func (r *Loop) ApplyDirectives(items []rpc.InventoryItem, directives []model.Dir
 	}
 	r.reportReady()
 }
-
-func writesAlone(v api.VolumeRequest) bool { return v.OneWriter() }
 
 // reportReady tells the servers that the node is ready once all stale instances have stopped.
 func (r *Loop) reportReady() {

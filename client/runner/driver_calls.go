@@ -86,8 +86,7 @@ func (r *Loop) call(a, m *instance.Allocation, p *instance.Policy, now time.Time
 		return false
 	}
 	if do == instance.OpStart {
-		if orphans := r.orphansBlocking(a); len(orphans) > 0 || r.awaitsPredecessor(a) {
-			r.StopOrphans(orphans)
+		if r.awaitsOrphan(a) || r.awaitsPredecessor(a) {
 			r.WakeAt(a, now.Add(predecessorPoll))
 			return false
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/internal/lib/model"
@@ -15,21 +14,20 @@ import (
 // predecessorPoll is how often an allocation checks whether the one that is in its way has ended.
 const predecessorPoll = 250 * time.Millisecond
 
-// orphansBlocking returns the instances that a restored state doesn't know, and that use something which the servers
-// have therefore given to a: a port that it can't do without, a device, or a volume that only one of the two may write
-// to.
-func (r *Loop) orphansBlocking(a *instance.Allocation) (orphans []*instance.Allocation) {
+// awaitsOrphan reports whether an instance that the servers don't know uses something that they have therefore given
+// to a: a port that it can't do without, a device, or a volume that only one of the two may write to.
+func (r *Loop) awaitsOrphan(a *instance.Allocation) bool {
 	volumes := r.volumesOf(a)
 	if a.IsOrphan() || len(a.Ports())+len(a.Devices())+len(volumes) == 0 {
-		return nil
+		return false
 	}
 	for _, other := range r.allocs {
 		if other.IsOrphan() && (anyPair(r.fixedPorts(a), other.Ports(), samePort) ||
 			anyPair(a.Devices(), other.Devices(), sameDevice) || anyPair(volumes, r.volumesOf(other), rivalWriters)) {
-			orphans = append(orphans, other)
+			return true
 		}
 	}
-	return orphans
+	return false
 }
 
 // fixedPorts returns the ports that a replacement of a would need too, or all of them if a should not be replaced.
@@ -62,17 +60,6 @@ func (r *Loop) portOfOrphan(a *instance.Allocation) int {
 func (r *Loop) yieldPort(a *instance.Allocation, port int) {
 	r.Step(a, instance.StartFailed{Err: &driver.StartError{Failure: model.FailurePortTaken, Port: port,
 		Err: fmt.Errorf("port %d is in use by an instance that is not in the restored snapshot", port)}})
-}
-
-// StopOrphans ends the grace period of the orphans.
-func (r *Loop) StopOrphans(orphans []*instance.Allocation) {
-	for _, a := range orphans {
-		if a.StopReason() == "" {
-			r.cfg.Log.Info("stopping an instance that is not in the restored snapshot, to make way for one that is",
-				"instance", api.InstanceName(a.Job(), a.Task(), a.Slot()))
-			r.Step(a, instance.Stop{Reason: reason.Orphan.New()})
-		}
-	}
 }
 
 func (r *Loop) volumesOf(a *instance.Allocation) []api.VolumeRequest {

@@ -33,9 +33,8 @@ type Config struct {
 	Saver    *state.Saver // nil if Dir is
 	Log      hclog.Logger
 
-	Dev         bool          // stop and remove all instances at shutdown
-	Starts      int           // how many instances each driver may start at once
-	OrphanAfter time.Duration // how long instances that a restored state doesn't know keep running
+	Dev    bool // stop and remove all instances at shutdown
+	Starts int  // how many instances each driver may start at once
 
 	DecodeJob func([]byte) (*api.Job, error)
 	// Prepare puts an instance's files in place. Its errors are never blamed on the engine.

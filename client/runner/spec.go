@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/state"
@@ -79,7 +80,7 @@ func (r *Loop) stopOrphansOf(key state.SpecKey) map[api.ID]*spec {
 	for _, a := range r.allocs {
 		if a.IsOrphan() && key == (state.SpecKey{Job: a.Job(), Version: a.Version()}) {
 			specs[a.ID()] = r.spec(a)
-			r.StopOrphans([]*instance.Allocation{a})
+			r.Step(a, instance.Stop{Reason: reason.Orphan.New()})
 		}
 	}
 	return specs

@@ -35,12 +35,12 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 			return nil, err
 		}
 	case model.VolumeWithdraw, model.VolumeRemove, model.VolumeRetire, model.VolumeInstall, model.VolumeMarkReplaced:
-		s.stopOrphansUsing(ctx, change.Name)
+		s.awaitOrphansUsing(ctx, change.Name)
 		if err := s.checkVolumeUnused(ctx, change.Name); err != nil {
 			return nil, err
 		}
 	case model.VolumeRenew: // An orphan that waits for the volume would start on it.
-		s.stopOrphansUsing(ctx, change.Name)
+		s.awaitOrphansUsing(ctx, change.Name)
 	}
 	defer s.registerVolumes() // Re-register even on error, because the change may have been partly applied.
 	done, err := s.cfg.Volumes.Change(change)
@@ -83,7 +83,7 @@ func (s *Service) look(name, subpath string) (*model.VolumeDone, error) {
 
 // SendVolume implements rpc.Worker.
 func (s *Service) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
-	s.stopOrphansUsing(ctx, name)
+	s.awaitOrphansUsing(ctx, name)
 	if err := s.checkVolumeUnused(ctx, name); err != nil {
 		return nil, err
 	}
@@ -229,12 +229,12 @@ func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
 		"an instance is still using a previous volume named %s: stop the instance or choose another name", name)
 }
 
-// orphanPoll is how often stopOrphansUsing checks whether they have ended.
+// orphanPoll is how often awaitOrphansUsing checks whether they have ended.
 const orphanPoll = 250 * time.Millisecond
 
-// stopOrphansUsing stops the users of a volume that a restored state doesn't know, and waits for them until ctx is
+// awaitOrphansUsing waits for the end of a volume's users that a restored state doesn't know, until ctx is
 // done. No command could stop those.
-func (s *Service) stopOrphansUsing(ctx context.Context, name string) {
+func (s *Service) awaitOrphansUsing(ctx context.Context, name string) {
 	for {
 		var orphans []*instance.Allocation
 		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
@@ -243,7 +243,6 @@ func (s *Service) stopOrphansUsing(ctx context.Context, name string) {
 					orphans = append(orphans, a)
 				}
 			}
-			r.StopOrphans(orphans)
 		})
 		if err != nil || len(orphans) == 0 || !signal.Pause(ctx, orphanPoll) {
 			return

@@ -2,8 +2,11 @@ package cubetest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -60,7 +63,8 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 			api.WriteMeta{}))
 
 		c.NodesReady(3, 30*time.Second)
-		time.Sleep(15 * time.Minute) // longer than client.Tuning.OrphanAfter
+		c.resume()
+		time.Sleep(time.Minute)
 		for _, a := range c.Runs("web", 6, 0) {
 			if !before[a.ID] || a.Restarts != 0 {
 				t.Errorf("%s was restarted or replaced: %+v", a.Name, a)
@@ -97,6 +101,10 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 				c := NewBoth(t, 1, 0)
 				a := c.Servers[0]
 				c.NodesReady(1, time.Minute)
+				other := New(t, 1, 0)
+				other.Leader()
+				saveSnapshot(t, other).restore(t, c) // the wrong backup, which stays on hold
+				time.Sleep(time.Minute)
 				c.Submit(fakeTask("web", "count = 1"))
 				c.Runs("web", 1, time.Minute)
 				if !test.running {
@@ -136,7 +144,7 @@ func TestRestoreOnServerWithClient(t *testing.T) {
 }
 
 // TestRestoredJobDisplacesUnknownInstance restores a state from before an update. The newer instance has what the
-// restored job needs, so it must stop first. An unrelated instance keeps its grace period.
+// restored job needs, so it must stop first.
 func TestRestoredJobDisplacesUnknownInstance(t *testing.T) {
 	for name, need := range map[string]string{
 		"port":   `port "sql" { static = 5432 }`,
@@ -150,18 +158,21 @@ func TestRestoredJobDisplacesUnknownInstance(t *testing.T) {
 				c.Runs("db", 1, time.Minute)
 				saved := saveSnapshot(t, c)
 				c.Submit(fakeTask("db", need, `env = { NEWER = "1" }`))
-				c.Submit(fakeTask("unrelated"))
 				time.Sleep(time.Minute)
-				saved.restore(t, c)
+				c.rebuildFrom(saved)
+				c.NodesReady(1, time.Minute)
+				time.Sleep(time.Minute)
+				c.counts("during the hold", 1)
+				c.resume()
 				for range 600 {
-					if time.Sleep(50 * time.Millisecond); c.Clients[0].Instances() > 2 {
+					if time.Sleep(50 * time.Millisecond); c.Clients[0].Instances() > 1 {
 						t.Fatal("both versions are running")
 					}
 				}
 				c.Runs("db", 1, 0)
 				running := c.Clients[0].running()
-				if len(running) != 2 || running[0].Version != 1 || running[1].Version != 1 {
-					t.Errorf("want the first version of both jobs, got %+v", running)
+				if len(running) != 1 || running[0].Version != 1 {
+					t.Errorf("want the first version of db, got %+v", running)
 				}
 			})
 		})
@@ -185,7 +196,34 @@ func saveSnapshot(t *testing.T, c *Cluster) savedSnapshot {
 	return savedSnapshot{content, api.RestoreOptions{RecoveryKey: key.Key}}
 }
 
-func (s savedSnapshot) restore(t *testing.T, c *Cluster) {
+func (s savedSnapshot) restore(t testing.TB, c *Cluster) {
 	t.Helper()
 	c.Servers[0].check(c.Up().RestoreSnapshot(t.Context(), bytes.NewReader(s.content), s.options, api.WriteMeta{}))
+}
+
+// rebuildFrom empties all servers, and restores a snapshot. The cluster is then on hold.
+func (c *Cluster) rebuildFrom(saved savedSnapshot) {
+	c.t.Helper()
+	for _, s := range c.Servers {
+		s.Crash()
+		s.check(os.RemoveAll(filepath.Join(s.DataDir(), "server")))
+	}
+	clear(c.stateChecker.states)
+	for _, s := range c.Servers {
+		s.Return()
+	}
+	c.Eventually("all new servers vote", time.Minute, func(ctx context.Context) error {
+		status, _, err := c.Up().ClusterStatus(ctx, api.Query{})
+		if err == nil && status.Healthy != len(c.Servers) {
+			return fmt.Errorf("%d are healthy", status.Healthy)
+		}
+		return err
+	})
+	saved.restore(c.t, c)
+}
+
+// resume ends the hold once the nodes have reported.
+func (c *Cluster) resume() {
+	c.t.Helper()
+	c.Eventually("resume", time.Minute, func(ctx context.Context) error { return c.Up().Resume(ctx, api.WriteMeta{}) })
 }

@@ -220,8 +220,13 @@ func (o *operator) crashLeader() {
 	o.reconnect()
 }
 
-// rebuildServers replaces all servers with a new one, which gets the latest snapshot.
 func (o *operator) rebuildServers() {
+	o.restoreOnNewServer()
+	o.resumeCluster()
+}
+
+// restoreOnNewServer replaces all servers with a new one, which gets the latest snapshot.
+func (o *operator) restoreOnNewServer() {
 	o.excuseReleasedCopies()
 	o.tell("FAULT: all servers are lost")
 	for _, s := range o.Servers {
@@ -234,8 +239,7 @@ func (o *operator) rebuildServers() {
 	o.Leader()
 	o.pause(2)
 	o.excuseForgottenEdits()
-	o.excuseForgottenCopies()
-	line := fmt.Sprintf("operator backup restore -recovery-key %s/key %s", o.dir, o.snapshotFile())
+	line := fmt.Sprintf("operator backup restore -hold -recovery-key %s/key %s", o.dir, o.snapshotFile())
 	if s := o.enter(line); s.refused() {
 		o.fail("can't rebuild the servers: %s", s.err)
 	}
@@ -245,20 +249,16 @@ func (o *operator) rebuildServers() {
 // snapshotFacts is what was true when a snapshot was saved.
 type snapshotFacts struct {
 	files  map[*app]taskFile
-	nodes  map[*Agent]string
 	places map[datasetKey]place
 	rows   map[datasetKey][]string
 	at     time.Time
 }
 
 func (o *operator) factsNow() snapshotFacts {
-	f := snapshotFacts{map[*app]taskFile{}, map[*Agent]string{}, map[datasetKey]place{}, map[datasetKey][]string{},
+	f := snapshotFacts{map[*app]taskFile{}, map[datasetKey]place{}, map[datasetKey][]string{},
 		time.Now()}
 	for _, a := range o.apps {
 		f.files[a] = a.taskFile
-	}
-	for _, m := range o.Clients {
-		f.nodes[m] = m.nodeID()
 	}
 	for _, t := range o.find(func(dataset) bool { return true }) {
 		f.places[t.datasetKey] = t.place
@@ -267,9 +267,26 @@ func (o *operator) factsNow() snapshotFacts {
 	return f
 }
 
-// excuseForgottenCopies models a limit of the promise: if data has gone to another machine since the snapshot, new
-// servers only learn of it when that machine connects. If it has gone to another volume, they never know its writer.
-func (o *operator) excuseForgottenCopies() {
+// resumeCluster confirms the restore. It does as Cube says, and switches off the absent machines, so nothing excuses a
+// second writer.
+func (o *operator) resumeCluster() {
+	for _, m := range o.Clients {
+		if f := o.faults[m]; f == cutOff || f == crashed {
+			o.strike(m, poweredOff)
+			o.partition()
+		}
+	}
+	o.excuseAbsentCopies()
+	if s := o.enter("operator resume"); s.code != 0 {
+		o.fail("can't resume: %s", s.err)
+	}
+	o.pause(15)
+	o.observe()
+}
+
+// excuseAbsentCopies models what the operator confirms: an absent machine may have newer data, and a volume that the
+// snapshot's job doesn't use is only kept.
+func (o *operator) excuseAbsentCopies() {
 	copies := o.find(func(dataset) bool { return true })
 	for _, p := range o.programs.find(func(*program) bool { return true }) {
 		copies = append(copies, dataset{datasetKey: p.dataset, place: p.place})
@@ -280,7 +297,7 @@ func (o *operator) excuseForgottenCopies() {
 			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.
 		}
 		moved := t.place != then || t.arrived.After(o.saved.at) // If it has come back, it is a new copy too.
-		if t.name != then.name || (moved && (o.faults[m] != "" || m.nodeID() != o.saved.nodes[m])) {
+		if t.name != then.name || (moved && o.faults[m] != "") {
 			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
 		}
 	}

@@ -39,7 +39,7 @@ func (o *operator) dataOf(a *app) dataset {
 func TestVersionNumberIsUsedAgainAfterRestore(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.must(o.edit(db, func(f *taskFile) { f.edit = "undone" }))
-		o.must("operator backup restore " + o.snapshotFile())
+		o.rebuildServers()
 		o.must("volume create -node " + o.dataOf(db).machine + " other_db") // That node remembers the first version 2.
 		o.must(o.edit(db, func(f *taskFile) { f.source = "other" }))
 		if got := o.dataOf(db).name; got != "other_db" {
@@ -118,7 +118,7 @@ func TestRestoreUndoesTheRenamingOfAJob(t *testing.T) {
 		o.handOver(db)
 		before := o.dataOf(db)
 		o.must("volume move db-data_db -to " + machineAfter(before.machine))
-		o.must("operator backup restore " + o.snapshotFile())
+		o.rebuildServers()
 		if !db.settled || db.job != "db" || !continues(o.dataOf(db).rows, before.rows) {
 			o.fail("the old job doesn't run with the data:\n%s", o.cube("status db").out)
 		}
@@ -178,11 +178,12 @@ func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
 		second := o.named(machineAfter(first))
 		o.must("volume move db-data_db -to " + second.Name)
 		o.strike(second, cutOff)
-		o.rebuildServers()
+		o.restoreOnNewServer()
 		restore := "volume restore -to " + first + " db-data_db " + backup
-		o.refuses(restore, "-machine-is-off "+second.Name)
-		o.refuses("volume release db-data_db", "-machine-is-off "+second.Name)
+		o.refuses(restore, "cube operator resume")
+		o.expect(0, "operator resume -plan", "Absent: "+second.Name, "was moved")
 		o.strike(second, poweredOff)
+		o.resumeCluster()
 		o.must(restore)
 	})
 }
@@ -332,11 +333,12 @@ func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
 		o.must("volume restore -to " + second.Name + " db-data_db latest")
 		o.strike(second, poweredOff)
 		o.strike(first, poweredOff)
-		o.must("operator backup restore " + o.snapshotFile()) // The servers forget what the second copy replaces.
+		o.rebuildServers() // The servers forget what the second copy replaces.
 		o.pause(60)
 		o.must("volume restore -to " + machineAfter(second.Name) + " db-data_db latest")
-		o.rebuildServers()
+		o.restoreOnNewServer()
 		o.repair(second)
+		o.resumeCluster()
 		if o.pause(90); o.dataOf(db).machine != machineAfter(second.Name) {
 			o.fail("db went back to %s", o.dataOf(db).place)
 		}
@@ -355,18 +357,6 @@ func TestFailedRestoreOnALostNodeBlocksNoOther(t *testing.T) {
 		o.repair(m)
 		o.pause(30)
 		o.shows("status", "A second copy needs a decision")
-	})
-}
-
-func TestRestoreDoesNotVouchForACutOffWriter(t *testing.T) {
-	replay(t, func(o *operator, db *app) {
-		second := o.named(machineAfter(o.dataOf(db).machine))
-		o.must("volume move db-data_db -to " + second.Name)
-		o.strike(second, cutOff)
-		o.pause(60)
-		o.insist("operator backup restore " + o.snapshotFile()) // In the snapshot, the node is ready.
-		o.pause(5)
-		o.refuses("volume release -node "+second.Name+" db-data_db", "-machine-is-off "+second.Name)
 	})
 }
 
@@ -432,22 +422,5 @@ func TestReleasedHostVolumeOnADownNodeIsAwaited(t *testing.T) {
 		o.shows("status db", "cube node remove")
 		o.repair(o.named(node))
 		o.bringBack(db)
-	})
-}
-
-func TestRestoreGivesATaskTheVolumeOfItsLaterName(t *testing.T) {
-	tier.Slow(t)
-	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
-		o.consents = true
-		db := o.apps[0]
-		o.insist("volume restore -to n3 db-data latest")
-		o.must("stop db")
-		o.must("volume release -node n3 db-data")
-		o.must(o.edit(db, func(f *taskFile) { f.task = "db2" }))
-		o.insist("operator backup restore latest")
-		o.pause(60)
-		if o.observe(); !db.settled {
-			o.fail("db is not back:\n%s", o.cube("status db").out)
-		}
 	})
 }

@@ -53,7 +53,7 @@ type dataset struct {
 	wiped, reported bool
 	// backedUp is set if the volume had backups when it was wiped. Otherwise, its program may start empty.
 	backedUp bool
-	// forgotten is set if the servers can't know the copy, so that even a second writer is excused.
+	// forgotten is set if the servers can't know the copy, which may therefore return later.
 	forgotten bool
 	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
 	unseen []string
@@ -174,7 +174,7 @@ func (m *dataModel) update(k datasetKey, change func(*dataset)) {
 func (m *dataModel) addWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if first.name == second.name && !second.scratch && !m.datasets[k].forgotten {
+	if first.name == second.name && !second.scratch {
 		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
 	}
 }

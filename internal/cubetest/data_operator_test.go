@@ -349,8 +349,6 @@ func (o *operator) clusterCommands() []action {
 		{2, func(a *app) { o.try("node eligibility -enable %s", o.machine(a).Name) }},
 		{1, func(*app) { o.try("rebalance -detach"); o.try("rebalance -cancel") }},
 		{2, func(*app) { o.saveCluster() }},
-		{1, func(*app) { o.try("operator backup restore %s", o.snapshotFile()) }},
-		{1, func(*app) { o.try("operator backup restore latest") }},
 		{2, o.removeNode},
 		{3, o.recoverNode},
 	}

@@ -54,7 +54,7 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			leave(o, db)
 			o.must("stop db")
 			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
-			o.must("operator backup restore " + o.snapshotFile())
+			o.rebuildServers()
 		},
 		"renamed job and removed node": func(o *operator, db *app) {
 			o.consents = true
@@ -71,7 +71,7 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 		"cluster restore": func(o *operator, db *app) {
 			leave(o, db)
 			o.must("task restart db")
-			o.must("operator backup restore " + o.snapshotFile())
+			o.rebuildServers()
 		},
 		"drain and new servers": func(o *operator, db *app) {
 			o.consents = true
@@ -88,7 +88,7 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			leave(o, db)
 			o.must("stop -purge db")
 			o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
-			o.must("operator backup restore " + o.snapshotFile())
+			o.rebuildServers()
 		},
 		"scaling up from 0": func(o *operator, db *app) {
 			o.must("task scale db 0")

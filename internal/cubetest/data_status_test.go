@@ -109,6 +109,7 @@ func TestDeletingTheServerDirectoryKeepsVolumes(t *testing.T) {
 			a.Start()
 			if time.Sleep(time.Minute); servers == 1 {
 				backup.restore(t, c)
+				c.resume()
 			}
 			time.Sleep(5 * time.Minute)
 			status, _, err := a.API().ClusterStatus(t.Context(), api.Query{})

@@ -251,7 +251,7 @@ func (o *operator) bringBack(a *app) {
 				o.insist(strings.Replace(m[1], "<node>", o.workingMachine().Name, 1))
 			}
 			o.follow(status.suggestions())
-			o.pause(10 + 10*round) // An instance that a restored state doesn't know runs for ten minutes.
+			o.pause(10 + 10*round)
 			o.observe()
 		}
 	}

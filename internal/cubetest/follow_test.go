@@ -1,7 +1,6 @@
 package cubetest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -210,7 +209,7 @@ func TestNewNamesResolveWithoutQuorum(t *testing.T) {
 
 func TestTablesAfterRestore(t *testing.T) {
 	withTables(t, "", func(t *testing.T, c *Cluster, edge, node *nodeTable) {
-		before, saved := node.reaches("web", 3, 0), c.save()
+		before, saved := node.reaches("web", 3, 0), saveSnapshot(t, c)
 		c.Submit(routedTask("web", 5, ""))
 		c.Submit(routedTask("later", 1, ""))
 		for _, n := range []*nodeTable{edge, node} {
@@ -218,9 +217,8 @@ func TestTablesAfterRestore(t *testing.T) {
 			n.reaches("later.later", 1, time.Minute)
 		}
 		epoch := edge.Contents().Epoch
-		c.Eventually("restore", 10*time.Second, func(ctx context.Context) error {
-			return c.Up().RestoreSnapshot(ctx, bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
-		})
+		c.rebuildFrom(saved)
+		c.resume()
 		time.Sleep(20 * time.Second)
 		for _, n := range []*nodeTable{edge, node} {
 			n.fails("later.later", table.ErrNotFound, 0)

@@ -268,14 +268,7 @@ func TestImagePinningAndCleanup(t *testing.T) {
 		c.expect(c.download(c.source("web", v1), v1), "")
 
 		// A snapshot has the list of images, but not their layers.
-		snapshot, err := client.SaveSnapshot(ctx)
-		c.expect(err, "")
-		saved, err := io.ReadAll(snapshot)
-		c.expect(errors.Join(err, snapshot.Close(), c.Servers[0].Stop()), "")
-		c.expect(os.RemoveAll(filepath.Join(c.Servers[0].cfg.DataDir, "server", "images")), "")
-		c.Servers[0].Start()
-		c.Leader()
-		c.expect(client.RestoreSnapshot(ctx, bytes.NewReader(saved), api.RestoreOptions{}, w), "")
+		c.rebuildFrom(saveSnapshot(t, c.Cluster))
 		c.NodesReady(1, time.Minute)
 		if images, _, err := client.ListImages(ctx, api.Query{}); len(images) != 2 || !images[0].Incomplete {
 			t.Errorf("after the restore: %v, %v", images, err)

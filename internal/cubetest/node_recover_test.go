@@ -153,7 +153,7 @@ func TestRecoveryOnRebuiltServersAsksOnce(t *testing.T) {
 		o.strike(m, poweredOff)
 		o.strike(other, poweredOff)
 		o.rebuildServers()
-		o.recoverAtOnce(m, "-machine-is-off "+other.Name)
+		o.recoverAtOnce(m)
 	})
 }
 

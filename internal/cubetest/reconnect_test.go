@@ -1,7 +1,6 @@
 package cubetest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -119,8 +118,8 @@ func TestRollingRestart(t *testing.T) {
 	})
 }
 
-// TestRestoreSnapshot restores an earlier state twice while all clients are connected. Instances that exist in the old
-// state keep running. Others are stopped after a grace period.
+// TestRestoreSnapshot restores an earlier state twice while all clients keep running. Instances that exist in the old
+// state keep running. Others are stopped when the hold ends.
 func TestRestoreSnapshot(t *testing.T) {
 	tier.Slow(t)
 	memnet.Bubble(t, func(t *testing.T) {
@@ -128,7 +127,7 @@ func TestRestoreSnapshot(t *testing.T) {
 		c.NodesReady(3, 30*time.Second)
 		c.Submit(fmt.Sprintf(six, 3))
 		before := c.Runs("web", 3, 10*time.Second)
-		saved := c.save()
+		saved := saveSnapshot(t, c)
 		const later = `task "later" {
   driver = "fake"
   count  = 3
@@ -136,9 +135,7 @@ func TestRestoreSnapshot(t *testing.T) {
 		for i := range 2 {
 			c.Submit(later)
 			c.Runs("later", 3, 10*time.Second)
-			c.Eventually("restore", 10*time.Second, func(ctx context.Context) error {
-				return c.Up().RestoreSnapshot(ctx, bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
-			})
+			c.rebuildFrom(saved)
 			c.NodesReady(3, 20*time.Second)
 			time.Sleep(9 * time.Minute)
 			_, _, err := c.Up().Job(context.Background(), "later", api.Query{})
@@ -147,8 +144,9 @@ func TestRestoreSnapshot(t *testing.T) {
 			}
 			c.counts(fmt.Sprintf("9 minutes after restore %d", i), 6)
 			c.same(fmt.Sprintf("after restore %d", i), before)
-			time.Sleep(2 * time.Minute)
-			c.counts(fmt.Sprintf("11 minutes after restore %d", i), 3)
+			c.resume()
+			time.Sleep(15 * time.Second)
+			c.counts(fmt.Sprintf("after hold %d", i), 3)
 		}
 		c.Submit(later)
 		c.Runs("later", 3, 10*time.Second)

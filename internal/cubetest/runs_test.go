@@ -1,10 +1,8 @@
 package cubetest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -329,12 +327,8 @@ func TestResultsOutlastWhatHappensLater(t *testing.T) {
 
 		_, err = c.Up().StopJob(ctx, first, api.StopRequest{}, w)
 		WantCode(t, err, "")
-		stream, err := c.Up().SaveSnapshot(ctx)
-		WantCode(t, err, "")
-		defer stream.Close()
-		saved, err := io.ReadAll(stream)
-		WantCode(t, err, "")
-		WantCode(t, c.Up().RestoreSnapshot(ctx, bytes.NewReader(saved), api.RestoreOptions{}, w), "")
+		c.rebuildFrom(saveSnapshot(t, c))
+		c.resume()
 		time.Sleep(time.Minute)
 		if r := c.awaitRuns("complete failed complete")[1]; !r.NotPlaced || !strings.Contains(r.Message, "removed") {
 			t.Errorf("the run on the removed node is %+v", r)

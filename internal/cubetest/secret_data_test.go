@@ -51,10 +51,7 @@ func TestSecretChangesUnderData(t *testing.T) {
 		expect("new", "secret set KEY", 0, `job "shop" has a variable KEY, but doesn't use this secret`)
 		expect("new", "secret set smtp-password", 0, "")
 		expect("new", "secret set license", 0, `task "db" has data`)
-		snapshot := t.TempDir() + "/snapshot"
-		o.cube("operator backup save " + snapshot)
 		expect("new", "secret set -accept-loss shop/password in-env", 0, "")
-		expect("", "operator backup restore -yes "+snapshot, 1, "-accept-loss shop/password")
 		for _, job := range []string{"shop", "reports"} {
 			expect("", "task revert "+job+" 1", 0, `secret "in-env" keeps its current value`)
 			status, _, err := o.Up().Job(t.Context(), job, api.Query{})

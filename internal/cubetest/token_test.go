@@ -173,9 +173,7 @@ func TestAttackRestoreRevokedToken(t *testing.T) {
 		c.revokeTokens("old")
 		alice := c.withToken(s, c.issued(c.withToken(s, used).Login(t.Context(), api.WriteMeta{})))
 		err = alice.RestoreSnapshot(t.Context(), bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		WantWords(t, err, "this cluster is in use")
 		if tokens, _, err := alice.ListTokens(t.Context(), api.Query{}); err != nil || len(tokens) != 1 {
 			t.Errorf("%+v, %v", tokens, err)
 		}

@@ -175,9 +175,9 @@ func TestAttackRemovedNode(t *testing.T) {
 		}
 
 		err = c.Up().RestoreSnapshot(t.Context(), bytes.NewReader(saved), api.RestoreOptions{}, api.WriteMeta{})
-		removed.check(err)
+		WantWords(t, err, "this cluster is in use")
 		time.Sleep(time.Minute)
-		cutOff("after restoring an older snapshot")
+		cutOff("after trying to restore an older snapshot")
 		if !strings.Contains(removed.log.String(), "this node was removed from the cluster") {
 			t.Error("the node's log does not say why it can't connect")
 		}

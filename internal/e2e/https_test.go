@@ -50,7 +50,7 @@ func TestHTTPS(t *testing.T) {
 	f.indirectHosts()
 	f.renewalsAndOutage()
 	f.leaderDiesDuringOrders()
-	f.customCertificateAndRestore()
+	f.customCertificate()
 	f.restoreOnNewServers()
 	f.keysStaySecret()
 	f.authorityChanges()
@@ -329,7 +329,7 @@ func (f *httpsFleet) leaderDiesDuringOrders() {
 	waittest.Eventually(f.t, "all servers vote", generous, f.voters)
 }
 
-func (f *httpsFleet) customCertificateAndRestore() {
+func (f *httpsFleet) customCertificate() {
 	pair := certtest.SelfSigned(f.t, 1000*time.Hour, "*.custom.test")
 	f.ca.roots.AppendCertsFromPEM([]byte(pair.Chain))
 	combined := write(f.t, "combined.pem", pair.Chain+pair.Key)
@@ -343,18 +343,12 @@ func (f *httpsFleet) customCertificateAndRestore() {
 	f.says(0, "shop.custom.test", "certificate", "list")
 	f.says(0, "certificate.set", "audit")
 
-	snapshot := f.saveSnapshot()
-	saved := f.served("web.test", "")
-	f.does("certificate", "renew", "web.test")
-	newer := f.served("web.test", saved)
 	f.does("task", "stop", "shop")
 	f.does("certificate", "delete", "mine")
 	f.notServed(httpsEdge1, "shop.custom.test")
-	f.does("operator", "backup", "restore", "-yes", snapshot)
+	f.does("certificate", "set", "mine", "-cert", combined, "-key", combined)
+	f.route("shop.custom.test", `tls = "mine"`)
 	f.served("shop.custom.test", "")
-	if f.served("web.test", newer) != saved {
-		f.t.Error("the snapshot's certificate did not return")
-	}
 }
 
 // restoreOnNewServers replaces all servers and restores a snapshot. The nodes have no access to the new servers'

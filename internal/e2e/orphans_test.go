@@ -75,7 +75,12 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 	f.learnID()
 	replaced.id = f.id
 	orphan := f.runPinned(agent.name)
-	f.does("operator", "backup", "restore", "-yes", "-without-recovery-key", snapshot)
+	agent.end(t, syscall.SIGTERM)
+	if err := os.RemoveAll(filepath.Join(agent.dir, "server")); err != nil {
+		t.Fatal(err)
+	}
+	agent.start(t)
+	f.comesToSay(generous, "", "operator", "backup", "restore", "-hold", "-without-recovery-key", snapshot)
 	f.comesToSay(generous, "Refused 1 client", "node", "status")
 
 	agent.end(t, syscall.SIGTERM)
@@ -96,7 +101,7 @@ func TestPortHolderAfterRestore(t *testing.T) {
 	node, snapshot := f.servers[0].name, filepath.Join(t.TempDir(), "snapshot")
 	f.does("operator", "backup", "save", snapshot)
 	holder := f.runPinned(node)
-	f.does("operator", "backup", "restore", "-yes", snapshot)
+	f.rebuildFrom(snapshot)
 	f.comesToSay(generous, "", "task", "run", "-detach", pinnedPortTask(t, "other", node))
 	f.comesToSay(generous, "1 of 1 instances healthy", "task", "status", "other")
 	if running := docker(t, "ps", "--format={{.Names}}"); strings.Contains(running, holder) {

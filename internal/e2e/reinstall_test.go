@@ -129,3 +129,16 @@ func TestReinstalledServer(t *testing.T) {
 		t.Errorf("the client is still listed as refused:\n%s", out)
 	}
 }
+
+// rebuildFrom empties the only server, and restores one of the cluster's snapshots.
+func (f *fleet) rebuildFrom(snapshot string) {
+	f.t.Helper()
+	key, server := write(f.t, "key", f.does("operator", "recovery-key")), f.servers[0]
+	server.end(f.t, syscall.SIGKILL)
+	if err := os.RemoveAll(filepath.Join(server.dir, "server")); err != nil {
+		f.t.Fatal(err)
+	}
+	server.start(f.t)
+	f.comesToSay(generous, "not on hold", "operator", "resume", "-plan")
+	f.says(0, "Resumed", "operator", "backup", "restore", "-yes", "-recovery-key", key, snapshot)
+}

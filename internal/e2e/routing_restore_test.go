@@ -22,7 +22,7 @@ func TestRoutingAfterRestore(t *testing.T) {
 	r.deploy(later)
 	r.responds(http.StatusOK, 20*time.Second, r.calling(caller, w.name), r.calling(caller, later.name))
 
-	r.does("operator", "backup", "restore", "-yes", snapshot)
+	r.rebuildFrom(snapshot)
 	r.responds(http.StatusNotFound, 50*time.Second, r.outside(later, "/work?")...)
 	r.awaitUnknown(caller, later.name)
 	instances := r.serving(w)

@@ -205,8 +205,6 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.replicates(3, "")
 	snapshot := filepath.Join(t.TempDir(), "snapshot")
 	u.comesToSay(generous, "", "operator", "backup", "save", snapshot)
-	u.comesToSay(generous, "", "operator", "backup", "restore", "-yes", snapshot)
-	u.replicates(3, "")
 
 	t.Log("Until the last server is upgraded, the others can go back")
 	for _, exe := range []string{binary, next} {
@@ -219,10 +217,8 @@ func mixBuilds(t *testing.T, next, changedInPlace string) {
 	u.replicates(3, "!")
 
 	t.Log("An old server cannot join until it is upgraded")
-	// A restore discards the log, so the server would receive the state as a snapshot.
 	newSnapshot := filepath.Join(t.TempDir(), "new-snapshot")
 	u.comesToSay(generous, "", "operator", "backup", "save", newSnapshot)
-	u.comesToSay(generous, "", "operator", "backup", "restore", "-yes", newSnapshot)
 	late.start(t)
 	u.servers = append(u.servers, late)
 	u.agentLogs(late, fmt.Sprintf("must agree on FSM version %d", fsm.LatestVersion+1))

@@ -94,7 +94,7 @@ func TestVolumeMove(t *testing.T) {
 	f.comesToSay(generous, "(empty)", "volume", "create", "-node", "n1", "dbdata")
 
 	// According to the snapshot, the instance runs on n1.
-	f.does("operator", "backup", "restore", "-yes", backup)
+	f.rebuildFrom(backup)
 	runsOn("n2")
 
 	f.says(1, "stop the job first", "volume", "release", "dbdata")

@@ -545,3 +545,6 @@ func (w *World) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 func (w *World) VolumeData(node, volume string) api.VolumeData {
 	return api.VolumeData{NodeID: node, Volume: volume}
 }
+
+// HoldOn implements scheduler.State. A World is never restored.
+func (w *World) HoldOn(string) api.Reason { return "" }

@@ -293,3 +293,6 @@ func (d *draft) counted(counts map[int]int) []api.NodeCount {
 	})
 	return out
 }
+
+// HoldOn lets a forecast show what happens after the hold.
+func (d *draft) HoldOn(string) api.Reason { return "" }

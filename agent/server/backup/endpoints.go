@@ -80,6 +80,9 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err := s.replica.CheckWrite(w); err != nil {
 		return err
 	}
+	if err := s.snapshots.CheckEmpty(""); err != nil { // before the long download
+		return err
+	}
 	keys := []*seal.Key{own}
 	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
 		keys = append(keys, key)
@@ -99,7 +102,8 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err := s.snapshots.Restore(ctx, from, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {
 		return err
 	}
-	return api.Errorf(api.CodeInvalid, "the state is restored, but not %v", missing)
+	return api.Errorf(api.CodeInvalid, "the state is restored, but not %v. To go on, run 'cube operator resume'",
+		missing)
 }
 
 // leaderBackups returns the leader's backup loops. It fails if this server isn't the leader or has no backup block.

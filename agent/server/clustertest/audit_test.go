@@ -131,24 +131,10 @@ func TestAttackRestoringRevokedGrant(t *testing.T) {
 		root, eve := w.As("root"), w.Granted("eve", api.RoleAdmin, api.AllNamespaces)
 		snapshot := eve.Expect(200, "", "GET /v1/operator/snapshot", "")
 		root.Expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: "eve"})
-		wantAudit(w.Server, "")
-		first := w.Replica.Leadership()
-		root.Expect(200, "", "PUT /v1/operator/snapshot", snapshot)
-		w.LeadsAfter(first)
+		root.Expect(400, "this cluster is in use", "PUT /v1/operator/snapshot", snapshot)
 		eve.Expect(403, "has no role", "GET /v1/jobs", "")
+		w.Granted("dev", api.RoleDeveloper, api.AllNamespaces).Expect(403, "", "POST /v1/operator/resume", "")
 		wantAudit(w.Server, "")
-		page, err := w.Audit.AuditEntries(cubetest.AsOwner(), api.AuditQuery{After: new(uint64)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, e := range page.Entries {
-			got += e.Who + " " + e.Action + ", "
-		}
-		if !strings.HasSuffix(got,
-			"root access.grant, eve snapshot.save, root access.revoke, root snapshot.restore, ") {
-			t.Error(got)
-		}
 	})
 }
 
@@ -226,7 +212,7 @@ func TestAuditOfUnsuccessfulRequests(t *testing.T) {
 		root, eve := w.As("root"), w.Granted("eve", api.RoleDeveloper, "shop")
 		eve.Expect(403, "CUBE_NAMESPACE=shop", "POST /v1/jobs", api.Submission{Job: cubetest.TenantJob("web", 1)})
 		root.Expect(200, `"Object":"web"`, "GET /v1/audit?result=denied", "")
-		root.Expect(409, "recovery key", "PUT /v1/operator/snapshot", foreign)
+		root.Expect(400, "in use", "PUT /v1/operator/snapshot", foreign)
 		root.Expect(200, "snapshot.restore", "GET /v1/audit?result=failed", "")
 		wantAudit(w.Server, "")
 	})

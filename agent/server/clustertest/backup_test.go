@@ -306,7 +306,9 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 		cubetest.WantWords(t, fresh.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
 		fresh.As("mallory").Expect(403, "", "GET /v1/operator/backups", "")
 
-		err = m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, api.RestoreOptions{}, api.WriteMeta{})
+		m.Crash()
+		m = startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{})
 		if err != nil || m.Replica.ClusterID() != b.Cluster {
 			t.Fatalf("the copy in the second store was not restored: %v", err)
 		}
@@ -394,13 +396,10 @@ func TestRehearsalNeverBecomesLatest(t *testing.T) {
 			time.Sleep(time.Minute)
 			return backUp(m)
 		}
-		test := restore(startWithBackups(t, hclog.NewNullLogger(), target), want.Name)
+		restore(startWithBackups(t, hclog.NewNullLogger(), target), want.Name)
 		list := backups(production)
 		if got, err := list.Latest(); got.Name != want.Name || !list.Backups[0].Foreign {
 			t.Errorf("got %q, %v, want %q from %+v", got.Name, err, want.Name, list.Backups)
-		}
-		if b := restore(production, test.Name); len(b.Ancestry) > 0 {
-			t.Errorf("a restore in place has made production another cluster: %v", b.Ancestry)
 		}
 	})
 }

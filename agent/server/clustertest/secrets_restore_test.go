@@ -20,7 +20,9 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 		for _, name := range []string{"site", "stolen"} {
 			m.As("root").Expect(200, "", "POST /v1/certificates/"+name, certtest.SelfSigned(t, time.Hour, "a.test"))
 		}
-		state := m.Snapshot()
+		state, fresh := m.Snapshot(), cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s2"))
+		key, err := m.Keyring.ClusterKey()
+		cubetest.WantCode(t, err, "")
 		privateKey := func(name string) string {
 			return base64.StdEncoding.EncodeToString(state.CustomCertificate(name).SealedKey)
 		}
@@ -37,11 +39,11 @@ func TestAttackSwappedCiphertext(t *testing.T) {
 			end := len(forged) - sha256.Size
 			sum := sha256.Sum256(forged[:end])
 			copy(forged[end:], sum[:])
-			err := m.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(forged), api.RestoreOptions{},
-				api.WriteMeta{})
+			err := fresh.Snapshots.RestoreSnapshot(cubetest.AsOwner(), bytes.NewReader(forged),
+				api.RestoreOptions{RecoveryKey: key.RecoveryKey()}, api.WriteMeta{})
 			cubetest.WantWords(t, err, want)
 		}
-		if m.Snapshot().Epoch() != state.Epoch() {
+		if fresh.Snapshot().Epoch() != state.Epoch() {
 			t.Error("a forged snapshot was restored")
 		}
 	})

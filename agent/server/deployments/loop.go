@@ -167,8 +167,11 @@ func Assess(s *fsm.Snapshot, d *model.Deployment, now time.Time) rollout.Outcome
 	return rollout.Assess(d, s.Job(d.Job), Rows(s, d.Job), now, w)
 }
 
-// unplacedByOutage reports whether only a node's fault keeps one of the job's instances from being placed.
+// unplacedByOutage reports whether only a node's fault or the hold keeps an instance of the job from being placed.
 func unplacedByOutage(s *fsm.Snapshot, job string) bool {
+	if s.HoldOn(job) != "" {
+		return true
+	}
 	e := s.Open(job)
 	return e != nil && slices.ContainsFunc(e.Explanations, func(x api.Explanation) bool { return x.Outage })
 }

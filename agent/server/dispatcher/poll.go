@@ -143,7 +143,7 @@ func awaitPoll(ctx context.Context, deadline time.Time, allocations, node, elect
 func mustRegister(snapshot *fsm.Snapshot, r *rpc.PollRequest) bool {
 	node := snapshot.Node(r.Node)
 	return node == nil || node.Incarnation != r.Incarnation || node.Status == api.NodeDown ||
-		r.Epoch != snapshot.Epoch() || node.Network.Network != snapshot.Network()
+		r.Epoch != snapshot.Epoch() || node.Network.Network != snapshot.Network() || snapshot.HasOrphansToStop(r.Node)
 }
 
 // buildPollResponse fills in the server list, load balancing hints, and any assignments that changed since the node's

@@ -25,7 +25,8 @@ const NodeIDLength = 32
 func (s *Service) Register(ctx context.Context, r *rpc.Registration) (*rpc.RegistrationAnswer, error) {
 	if r.Node != nil {
 		r.Node.SourceAddress = session.RemoteIP(ctx)
-		if err := s.writes.spend(ctx, r.Node.ID, registrationCost+int(api.StoredSize(r.Node))); err != nil {
+		size := api.StoredSize(r.Node) + api.StoredSize(orphansOf(s.replica.Snapshot(), r))
+		if err := s.writes.spend(ctx, r.Node.ID, registrationCost+int(size)); err != nil {
 			return nil, err
 		}
 	}
@@ -100,7 +101,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	known := snapshot.Node(r.Node.ID)
 	directives, clean := reconcileInventory(snapshot, r)
 	if known != nil && known.Status != api.NodeDown && !known.Restored && sameNode(known, r.Node) &&
-		known.Network.Network == snapshot.Network() {
+		known.Network.Network == snapshot.Network() && sameOrphans(snapshot, r) {
 		if sizes := changedSizes(known, r.Node); len(sizes) > 0 {
 			c := &fsm.RecordVolumeSizes{Node: known.ID, Sizes: sizes}
 			_, err := s.replica.Apply(c, replica.NodeOrigin(known.ID))
@@ -114,21 +115,7 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 		}
 		return nil, nil, err
 	}
-	c := &fsm.RegisterNode{Node: r.Node, Ready: clean}
-	if known != nil {
-		c.SeenIndex = known.ModifyIndex
-		// An agent that has no cluster ID yet may not have discovered all of its containers, so don't mark its node as
-		// ready.
-		c.Ready = clean && r.ClusterID != ""
-		for _, item := range r.Inventory {
-			atWork := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
-			if (known.Restored && !item.Phase.Terminal()) ||
-				(known.Status == api.NodeDown && atWork && !item.Stopping) {
-				c.Running = append(c.Running, item.ID)
-			}
-		}
-	}
-	if _, err := s.replica.Apply(c, replica.NodeOrigin(r.Node.ID)); err != nil {
+	if _, err := s.replica.Apply(registerCommand(snapshot, r, clean), replica.NodeOrigin(r.Node.ID)); err != nil {
 		return nil, nil, err
 	}
 	// Reconcile again: the node may have been marked as down in the meantime, in which case its lost instances must be
@@ -136,6 +123,30 @@ func (s *Service) admitNode(ctx context.Context, l *replica.Leadership,
 	snapshot = s.replica.Snapshot()
 	directives, _ = reconcileInventory(snapshot, r)
 	return snapshot, directives, nil
+}
+
+func registerCommand(snapshot *fsm.Snapshot, r *rpc.Registration, clean bool) *fsm.RegisterNode {
+	c := &fsm.RegisterNode{Node: r.Node, Ready: clean, Orphans: orphansOf(snapshot, r)}
+	known := snapshot.Node(r.Node.ID)
+	if known == nil {
+		return c
+	}
+	c.SeenIndex = known.ModifyIndex
+	// An agent that has no cluster ID yet may not have discovered all of its containers, so its node isn't ready.
+	c.Ready = clean && r.ClusterID != ""
+	if known.Restored {
+		c.Present = slices.Clone(r.Completed)
+	}
+	for _, item := range r.Inventory {
+		if known.Restored {
+			c.Present = append(c.Present, item.ID)
+		}
+		atWork := item.Phase == api.PhaseRunning || item.Phase == api.PhasePreparing // as a prestart hook is
+		if known.Status == api.NodeDown && (atWork || snapshot.Held()) && !item.Stopping {
+			c.Running = append(c.Running, item.ID)
+		}
+	}
+	return c
 }
 
 func checkRegistration(r *rpc.Registration) error {
@@ -195,6 +206,9 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives
 	for i, item := range r.Inventory {
 		row, ok := snapshot.Row(item.ID)
 		switch {
+		case !ok && snapshot.Held():
+			directives[i] = model.DirectiveHold
+			continue
 		case !ok:
 			directives[i] = model.DirectiveUnknown
 		case row.Node != r.Node.ID || row.Phase.Terminal() || (row.SkipShutdownDelay && row.Desired == api.DesiredStop):

@@ -182,6 +182,9 @@ func (s *Service) PurgedJobs(_ context.Context, q *rpc.PurgeQuery) (*rpc.PurgeAn
 		return nil, api.Errorf(api.CodeUnavailable, "the node has not registered since the latest restore")
 	}
 	answer := &rpc.PurgeAnswer{Before: map[string]uint64{}}
+	if snapshot.Held() { // A newer snapshot may yet bring the jobs back.
+		return answer, nil
+	}
 	for _, name := range q.Jobs {
 		answer.Before[name] = snapshot.Index()
 		if job := snapshot.Job(name); job != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/api/wording"
 )
 
@@ -227,7 +228,8 @@ func (j *judge) reasons() (out []string) {
 		out = append(out, cause)
 	}
 	if e := j.Evaluation; e != nil {
-		if e.Status == api.EvalFailed {
+		held := reason.Has(e.Message, reason.ClusterHeld, reason.AwaitOrphan, reason.LostOrphan)
+		if e.Status == api.EvalFailed || (held && e.Status.Open()) {
 			out = append(out, wording.Reason(e.Message))
 		}
 		for i := range e.Explanations {

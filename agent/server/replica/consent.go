@@ -92,12 +92,3 @@ func (r *Replica) refuse(c *fsm.Command, refusal error) (fsm.Result, error) {
 	result.Err = refusal
 	return result, refusal
 }
-
-// CheckRestore is the guard for replacing the whole state, which Raft does without a log entry.
-func (r *Replica) CheckRestore(ctx context.Context, restored *fsm.Snapshot, c api.Consent) error {
-	suspected := fsm.Clearance{Consent: c}.Uncovered(r.Snapshot().RestoreLosses(restored))
-	if losses := r.inspector.Inspect(ctx, suspected, c); len(losses) > 0 {
-		return wording.LossError(losses)
-	}
-	return nil
-}

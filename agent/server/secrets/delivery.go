@@ -27,6 +27,9 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 			Action: "machine.call",
 			Object: "secrets", Detail: "the instance belongs to another node"})
 	}
+	if !ok && snapshot.Held() { // An orphan waits instead of failing.
+		return nil, api.Errorf(api.CodeUnavailable, "the restored state has no secrets for this instance")
+	}
 	if !ok || row.Node != q.Node || !row.Live() {
 		// Return the same error for all three cases, so that a node learns nothing about other nodes.
 		return nil, api.Errorf(api.CodeNotFound, "secrets are only available for this node's active instances")

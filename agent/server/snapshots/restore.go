@@ -68,9 +68,12 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 		return err
 	}
 	defer resume()
-	meta, err := s.raiseEpoch(ctx, f, from, o, w)
-	if code := api.CodeOf(err); code == api.CodeConflict || code == api.CodeDataLoss {
-		return err // These ask the user for a decision.
+	if err := s.CheckEmpty(header.ClusterID); err != nil {
+		return err
+	}
+	meta, err := s.raiseEpoch(f, from, o, w)
+	if api.CodeOf(err) == api.CodeConflict {
+		return err // This asks the user for the key.
 	}
 	if err != nil {
 		return fmt.Errorf("failed to restore snapshot: %w. Nothing was changed", err)
@@ -88,10 +91,21 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 	return nil
 }
 
+// CheckEmpty returns an error if a snapshot of the given cluster, which may be unknown, would replace a state in use.
+// One that is still on hold may be replaced, because it can be the wrong one.
+func (s *Service) CheckEmpty(cluster string) error {
+	now := s.replica.Snapshot()
+	used := len(slices.Collect(now.Jobs()))+len(slices.Collect(now.Secrets())) > 0
+	if !now.Held() && (used || now.ClusterID() == cluster) {
+		return api.Errorf(api.CodeInvalid, "this cluster is in use, and a backup can only be restored on new servers without jobs or secrets. To undo a change, see 'cube task revert -h'. To start over, see 'cube operator backup restore -h'")
+	}
+	return nil
+}
+
 // raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
 // the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
 // reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
-func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api.RestoreOptions,
+func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 	w api.WriteMeta) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
@@ -111,23 +125,10 @@ func (s *Service) raiseEpoch(ctx context.Context, f *os.File, from Origin, o api
 	}
 	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
 	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
-	raise.Grants = s.grantsAfterRestore(now, m.Snapshot())
-	raise.Tokens = new(s.tokensAfterRestore(now, m.Snapshot()))
-	if now.ClusterID() == m.Snapshot().ClusterID() {
-		if err := s.replica.CheckRestore(ctx, m.Snapshot(), w.Consent); err != nil {
-			return nil, err
-		}
-		raise.Replaced = now.ReplacedCopies()
-		raise.InPlace, raise.Ancestry = true, now.Ancestry()
-		raise.Bindings = now.AllVolumeBindings()
-		raise.HostBindings = now.AllHostBindings()
-		raise.WriteLocks = now.WriteLocks()
-		raise.BackedUp = now.BackedUpVolumes()
-	} else {
-		// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
-		// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
-		raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
-	}
+	raise.Tokens = new(s.tokensAfterRestore(m.Snapshot()))
+	// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
+	// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
+	raise.Above = max(raise.Above, m.Snapshot().Epoch()) + uint32(time.Now().Unix()%maxSkippedEpochs)
 	c := &fsm.Command{At: s.replica.Now(), Who: w.Who, Why: "snapshot restore", Body: raise}
 	if err := m.Apply(index, c).Err; err != nil {
 		return nil, err
@@ -181,22 +182,9 @@ func (in *snapshotReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// grantsAfterRestore returns the grants that replace those in the snapshot. It keeps the current grants, so that a
-// restore can't undo a revocation. For a new cluster it returns nil, and the snapshot's grants apply.
-func (s *Service) grantsAfterRestore(current, saved *fsm.Snapshot) *[]api.Grant {
-	if current.ClusterID() != saved.ClusterID() {
-		return nil
-	}
-	return new(current.Grants(s.replica.Time()))
-}
-
-// tokensAfterRestore returns the tokens that apply after a restore. It keeps the current tokens, so that a restore
-// can't undo a revocation. A new cluster inherits the snapshot's tokens, except for invitations and browser tokens.
-// Since the snapshot was taken, the invitations may have been used and the users may have signed out.
-func (s *Service) tokensAfterRestore(current, saved *fsm.Snapshot) []fsm.StoredToken {
-	if current.ClusterID() == saved.ClusterID() {
-		return current.Tokens(s.replica.Time())
-	}
+// tokensAfterRestore returns the snapshot's tokens, except for invitations and browser tokens. Since the snapshot was
+// taken, the invitations may have been used and the users may have signed out.
+func (s *Service) tokensAfterRestore(saved *fsm.Snapshot) []fsm.StoredToken {
 	return slices.DeleteFunc(saved.Tokens(s.replica.Time()), func(t fsm.StoredToken) bool {
 		return t.Kind == api.TokenInvitation || t.ForBrowser()
 	})

@@ -3,6 +3,8 @@
 package snapshots
 
 import (
+	"time"
+
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/audit"
@@ -19,6 +21,8 @@ type Service struct {
 	audit   *audit.Service
 	tempDir string
 	logger  hclog.Logger
+
+	leadingSince replica.LeaderLocal[time.Time]
 }
 
 // New returns the service.

@@ -123,6 +123,9 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
 	out.Problems = downProblems(s)
+	if s.Held() {
+		out.Problems = append(out.Problems, wording.HoldProblem())
+	}
 	for n, held := range s.Nodes() {
 		countNode(out, n, connected)
 		if n.Ready() && !n.Unhealthy() {

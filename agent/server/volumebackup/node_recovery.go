@@ -34,6 +34,9 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	r := &nodeRecovery{Service: s, state: s.replica.Snapshot()}
+	if err := r.state.CheckNotHeld(); err != nil {
+		return nil, err
+	}
 	if err := r.findNode(node); err != nil {
 		return nil, err
 	}
@@ -48,7 +51,6 @@ func (s *Service) PlanNodeRecovery(ctx context.Context, node string) (*api.NodeR
 		}
 	}
 	r.plan.Locked = r.state.LockedBy(r.plan.NodeID)
-	r.plan.AlsoOff = r.state.UnknownWriters(r.plan.NodeID)
 	r.addUnbound(seen)
 	r.chooseNodes(s.dispatcher.Directory(l).Loads(time.Now()))
 	for _, b := range r.state.HostBindingsOn(r.plan.NodeID) {

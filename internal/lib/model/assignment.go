@@ -34,4 +34,5 @@ const (
 	DirectiveStop                      // stop the instance; it should no longer be running
 	DirectiveUnknown                   // stop the instance; the servers have no record of it
 	DirectiveShutdown                  // stop the instance gracefully; its resources are still reserved
+	DirectiveHold                      // keep the instance for now, although the restored state has no record of it
 )

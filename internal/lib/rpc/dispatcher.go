@@ -53,6 +53,8 @@ type Registration struct {
 	Epoch     uint32 // last cluster epoch seen by the node
 	Index     uint64 // Index is the highest index that the node has seen. The response will be at least this recent.
 	Inventory []InventoryItem
+	// Completed lists the instances that have finished their work, which a restore must not repeat.
+	Completed []api.ID `json:",omitempty"`
 }
 
 // InventoryItem is an instance that exists on the node.
@@ -62,6 +64,10 @@ type InventoryItem struct {
 	Restarts uint32
 	Phase    api.Phase
 	Stopping bool `json:",omitempty"` // the node has begun to stop it
+
+	// The rest describes the instance to a restored state that doesn't know it. See api.Orphan.
+	Job, Name string
+	Writes    []string `json:",omitempty"`
 }
 
 // RegistrationAnswer is the response to a Registration.

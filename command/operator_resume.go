@@ -1,0 +1,159 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/internal/lib/signal"
+)
+
+const stillHeld = "The cluster is on hold. To end that, run 'cube operator resume'"
+
+// resumption is a run of 'cube operator resume', or the end of a restore.
+type resumption struct {
+	read          readFlags
+	yes, onlyPlan bool
+}
+
+func newOperatorResume(m *Meta) *command {
+	var r resumption
+	return &command{
+		meta: m, name: "operator resume", readsInput: true,
+		synopsis: "End the hold after a restore of the cluster",
+		description: `
+A cluster is on hold after 'cube operator backup restore' and 'cube operator raft recover', because its state may be out
+of date. Nodes keep what they run, and no job with data is placed or stopped.
+
+This command gives the nodes up to 30 seconds to report, shows how they differ from the state, and asks once. Then the
+instances that the state doesn't know stop, and absent nodes count as down. Jobs whose data is on such a node go on
+waiting for it. To keep a newer version of a job, run its file with -detach first.`,
+		example: `
+$ cube operator resume
+$ cube operator resume -plan -json`,
+		flags: func(f *flag.FlagSet) {
+			f.BoolVar(&r.onlyPlan, "plan", false, "Only show the differences.")
+			f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
+			r.read.declareData(f)
+		},
+		run: func(ctx context.Context, s *session, _ []string) error {
+			if err := r.read.check(); err != nil {
+				return err
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			if err := r.run(ctx, s, cluster); err != nil {
+				return failed(err, "resuming the cluster")
+			}
+			return nil
+		},
+	}
+}
+
+func (r *resumption) run(ctx context.Context, s *session, c api.Cluster) error {
+	h, err := awaitReports(ctx, s, c)
+	if err != nil {
+		return err
+	}
+	printedData, err := r.read.emit(s, h)
+	if err != nil {
+		return err
+	}
+	if !printedData {
+		r.print(s, h)
+	}
+	if !h.Held || r.onlyPlan {
+		return nil
+	}
+	if printedData && !r.yes {
+		return errors.New("with -json or -t, add -yes or -plan")
+	}
+	if err := s.confirm(r.yes, "Resume the cluster?"); err != nil {
+		return err
+	}
+	_, err = write(ctx, s, func(ctx context.Context, w api.WriteMeta) (any, error) { return nil, c.Resume(ctx, w) })
+	if err == nil && !printedData {
+		s.print("Resumed the cluster\n")
+	}
+	return err
+}
+
+func fetchHold(ctx context.Context, s *session, c api.Cluster) (*api.Hold, error) {
+	return retry(ctx, s, shouldRetryWrite, func() (*api.Hold, error) { return c.Hold(ctx) })
+}
+
+// awaitReports returns once all nodes have reported or have had their time.
+func awaitReports(ctx context.Context, s *session, c api.Cluster) (*api.Hold, error) {
+	defer s.showWork(ctx, "waiting for the nodes to report")()
+	for {
+		h, err := fetchHold(ctx, s, c)
+		if err != nil || h.Wait == 0 {
+			return h, err
+		}
+		if !signal.Pause(ctx, min(h.Wait, time.Second)) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (r *resumption) print(s *session, h *api.Hold) {
+	if !h.Held {
+		s.print("The cluster is not on hold\n")
+		return
+	}
+	s.print(fmt.Sprintf("Nodes that have reported: %d of %d\n", h.Reported, h.Reported+len(h.Absent)))
+	if len(h.Absent) > 0 {
+		s.print(printable("Absent: "+brief.List(h.Absent, 20)) + "\n")
+		s.print("An absent machine may have newer data, and may still write to it. Connect it first, or make sure that it is off.\n")
+	}
+	t := newTable("Difference", "Node", "After the Hold")
+	t.noTruncate = []string{"Difference", "After the Hold"}
+	for _, o := range h.Orphans {
+		t.add(orphanText(&o), o.NodeName, orphanOutcome(&o))
+	}
+	for _, v := range h.Volumes {
+		difference, outcome := volumeDifferenceTexts(&v)
+		t.add("volume "+v.Volume+" "+difference, v.NodeName, outcome)
+	}
+	if len(t.rows) > 0 {
+		s.print("\n")
+		s.printTable(r.read.format(s), t)
+		s.print("\n")
+	}
+	s.print("Tokens, roles and nodes that you revoked after this state was saved are valid again. Revoke them again.\n")
+	s.print("Machines that joined after that are not listed. They have to join again.\n")
+}
+
+func orphanText(o *api.Orphan) string {
+	text := fmt.Sprintf("newer %s, version %d", o.Instance, o.Version)
+	if len(o.Writes) > 0 {
+		text += ", writes to " + strings.Join(o.Writes, " and ")
+	}
+	return text
+}
+
+func orphanOutcome(o *api.Orphan) string {
+	if o.RestoredVersion == 0 {
+		return "stops, and nothing replaces it"
+	}
+	return fmt.Sprintf("stops, and version %d runs", o.RestoredVersion)
+}
+
+func volumeDifferenceTexts(v *api.VolumeDifference) (difference, outcome string) {
+	switch v.Kind {
+	case api.DifferenceNewer:
+		return "has a newer copy", v.Job + " uses it"
+	case api.DifferenceAbsent:
+		return "is out of reach", v.Job + " waits, or run 'cube node recover " + v.NodeName + "'"
+	case api.DifferenceMissing:
+		return "was moved, replaced or deleted", v.Job + " waits for it"
+	}
+	return "is bound to no instance", "is kept"
+}
