@@ -292,7 +292,7 @@ var schema = []tableSchema{
 		restore: (*loader).restoreHostBinding,
 	},
 	{
-		section: 40,
+		section: 36,
 		persist: (*tables).persistHold,
 		restore: func(l *loader, r *reader) { r.json(&l.hold) },
 	},

@@ -21,7 +21,7 @@ import (
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
-	"previews.Rows", "writeLocks",
+	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans",
 }
 
 // localFields are not replicated, so a restore may change them.
