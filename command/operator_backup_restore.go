@@ -32,7 +32,7 @@ To take a running cluster back, stop all of its servers, move the directory "ser
 start them as new ones.`,
 		example: `
 $ cube operator backup restore -recovery-key key.txt latest
-$ cube operator backup restore -recovery-key key.txt cube-20270104-130000-5e7e850c-0
+$ cube operator backup restore cube-20270104-130000-5e7e850c-0
 $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 		flags: r.declare,
 		run: func(ctx context.Context, s *session, args []string) error {

@@ -208,9 +208,9 @@ func (b *batch) process(e *api.Evaluation) model.JobPlan {
 	if job != nil {
 		result.JobModifyIndex = job.ModifyIndex
 	}
-	if why := b.state.HoldOn(e.Job); why != "" {
+	if why := b.state.HoldOn(e.Job); why != "" && job != nil {
 		result.Status = api.EvalBlocked
-		result.Message = why
+		result.Explanations = []api.Explanation{{Task: job.Tasks[0].Name, Note: why}}
 		return result
 	}
 	c := &reconciler{batch: b, job: job, toReplace: e.Stop, since: e.At, result: &result}

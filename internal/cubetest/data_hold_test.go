@@ -33,10 +33,11 @@ func TestHoldKeepsAMovedDatabaseRunning(t *testing.T) {
 		o.refuses("volume move db-data_db -to "+machineAfter(second.Name), "cube operator resume")
 
 		o.crashLeader()
+		second.Engine.Kill(orphan.handle.Key.Allocation, driver.Exit{Code: 1})
+		o.pause(30)
 		o.strike(second, crashed)
 		o.repair(second)
-		second.Engine.Kill(orphan.handle.Key.Allocation, driver.Exit{Code: 1})
-		o.pause(60)
+		o.pause(30)
 		if o.keepsWriting(db, second).id != orphan.id {
 			o.fail("the instance was replaced during the hold")
 		}

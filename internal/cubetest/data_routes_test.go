@@ -20,8 +20,9 @@ func irrelevantRoutes() map[string]string {
 			/trust/rotate`,
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete
 			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt /operator/network`,
-		"it only affects the images in the store": `/images /images/uploads /images/uploads/{digest} /images/delete`,
-		"it only affects which servers vote":      `/operator/leave /operator/restart-lock`,
+		"it only affects the images in the store":       `/images /images/uploads /images/uploads/{digest} /images/delete`,
+		"it only affects which servers vote":            `/operator/leave /operator/restart-lock`,
+		"it has the same effects as /operator/snapshot": `/operator/backups/{name}/restore`,
 		// TestSetSeveralSecrets in package command checks this.
 		"it has the same effects as /secrets/{name}": `/secrets`,
 		// TestRemovingAServerGuardsItsData in package command checks this.
@@ -44,6 +45,7 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 	})
 	replay(t, func(o *operator, db *app) { // The upload only follows if the operator consents.
 		o.importRows(db)
+		o.rebuildServers()
 		requests += o.requests.String()
 	})
 	withOperator(t, 5, func(o *operator) { // Only a shared directory has locks.

@@ -114,7 +114,8 @@ func TestSharedDirectoryNeverHasTwoWriters(t *testing.T) {
 			m := o.named(o.dataOf(db).machine)
 			o.strike(m, crashed)
 			o.pause(90)
-			o.refuses("node recover -machine-is-off "+m.Name+" "+m.Name, "is still on")
+			// The other app may be on the same machine.
+			o.refuses("node recover -accept-loss blog-data_blog -machine-is-off "+m.Name+" "+m.Name, "is still on")
 			o.repair(m)
 			o.pause(60)
 		},

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/reason"
 	"cube/api/wording"
 )
 
@@ -228,8 +227,7 @@ func (j *judge) reasons() (out []string) {
 		out = append(out, cause)
 	}
 	if e := j.Evaluation; e != nil {
-		held := reason.Has(e.Message, reason.ClusterHeld, reason.AwaitOrphan, reason.LostOrphan)
-		if e.Status == api.EvalFailed || (held && e.Status.Open()) {
+		if e.Status == api.EvalFailed {
 			out = append(out, wording.Reason(e.Message))
 		}
 		for i := range e.Explanations {
