@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/seal"
 )
@@ -21,18 +22,9 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 		return nil, err
 	}
 	snapshot := s.replica.Snapshot()
-	row, ok := snapshot.Row(q.Allocation)
-	if ok && row.Node != q.Node {
-		s.audit.RecordRefusal(api.AuditEntry{Who: "client/" + q.Node, Method: api.AuthCertificate,
-			Action: "machine.call",
-			Object: "secrets", Detail: "the instance belongs to another node"})
-	}
-	if !ok && snapshot.Held() { // An orphan waits instead of failing.
-		return nil, api.Errorf(api.CodeUnavailable, "the restored state has no secrets for this instance")
-	}
-	if !ok || row.Node != q.Node || !row.Live() {
-		// Return the same error for all three cases, so that a node learns nothing about other nodes.
-		return nil, api.Errorf(api.CodeNotFound, "secrets are only available for this node's active instances")
+	row, err := s.ownAllocation(snapshot, q)
+	if err != nil {
+		return nil, err
 	}
 	job := snapshot.JobVersion(row.Job, row.Version)
 	if job == nil || job.Task(row.Task) == nil {
@@ -73,6 +65,24 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 		answer.API, err = s.access.APIAccess(row.ID)
 	}
 	return answer, err
+}
+
+// ownAllocation returns the allocation of a query, if the node may have its secrets.
+func (s *Service) ownAllocation(snapshot *fsm.Snapshot, q *rpc.SecretQuery) (*model.AllocationRow, error) {
+	row, ok := snapshot.Row(q.Allocation)
+	if ok && row.Node != q.Node {
+		s.audit.RecordRefusal(api.AuditEntry{Who: "client/" + q.Node, Method: api.AuthCertificate,
+			Action: "machine.call",
+			Object: "secrets", Detail: "the instance belongs to another node"})
+	}
+	if !ok && snapshot.Held() { // An orphan waits instead of failing.
+		return nil, api.Errorf(api.CodeUnavailable, "the restored state has no secrets for this instance")
+	}
+	if !ok || row.Node != q.Node || !row.Live() {
+		// Return the same error for all three cases, so that a node learns nothing about other nodes.
+		return nil, api.Errorf(api.CodeNotFound, "secrets are only available for this node's active instances")
+	}
+	return &row, nil
 }
 
 // maxTaskSecrets keeps a response well below the size limit for messages between agents.
