@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -78,8 +79,9 @@ func (d *Driver) checkImageVolumes(ctx context.Context, c *driver.Config, p driv
 		i, err = d.inspectImage(ctx, c.Image)
 	}
 	if err != nil {
+		why := strings.TrimPrefix(d.errorText(err), "no such image: "+c.Image+": ") // said of an invalid name
 		return nil, startFailed(errdefs.IsInvalidArgument(err) || isNotFound(err),
-			fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), d.errorText(err))).err
+			fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), why)).err
 	}
 	volumes := volumesOf(i)
 	if len(volumes) == 0 {
