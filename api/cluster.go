@@ -63,6 +63,8 @@ type Submission struct {
 	More []SubmittedFile `json:",omitempty"`
 	// Set names the directory that the files come from. The jobs become its members; see Job.Set.
 	Set string `json:",omitempty"`
+	// Directory is like Set, but also for a single file, and makes no members. It tells a renamed job from a new one.
+	Directory string `json:",omitempty"`
 	// From is the namespace to promote from. Each task gets the images and uploaded programs that it has there, in a
 	// job of the same name. The caller needs CapRun there too.
 	From string `json:",omitempty"`

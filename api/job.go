@@ -77,6 +77,8 @@ type Job struct {
 	// Set is the Submission.Set that the job was last submitted with, qualified by that submission's namespace.
 	// Reverts and restarts keep it.
 	Set string `json:",omitempty"`
+	// File is the Submission.Directory and the name of the file that the job last came from. It is kept like Set.
+	File string `json:",omitempty"`
 	// Unreleased lists the tasks whose release step has yet to succeed for this version.
 	Unreleased []string `json:",omitempty"`
 	// Holds lists the tasks that wait for the release step of another task.

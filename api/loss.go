@@ -29,6 +29,8 @@ const (
 	LossTrash        LossKind = "trash"         // a copy in the trash leaves the cluster with its node
 	LossCovered      LossKind = "covered"       // a new mount, at Path, hides a part of the volume
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
+	LossRenamed      LossKind = "renamed"       // Job comes from the file of the volume's owner, but would start without it
+	LossHandedOver   LossKind = "handed-over"   // the volume of Job is now another job's; no consent helps
 	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
@@ -45,6 +47,7 @@ type Loss struct {
 	Data    VolumeData // whose data it is, and where
 
 	Path      string    `json:",omitempty"` // where the program sees the data, if that matters and is known
+	Job       string    `json:",omitempty"` // the job that is submitted, if the data is another's
 	Directory string    `json:",omitempty"` // set if the data is in a shared directory
 	HostPath  string    `json:",omitempty"` // set if the data is in a host path, and not in a volume
 	Secret    string    `json:",omitempty"` // for LossPassword
@@ -69,7 +72,7 @@ type Consent struct {
 
 // Covers reports whether the user has accepted the loss. A volume's name may have its namespace in front.
 func (c Consent) Covers(l *Loss) bool {
-	return l.Kind != LossSecondWriter && slices.ContainsFunc(c.Loss, func(name string) bool {
+	return l.Kind != LossSecondWriter && l.Name != "" && slices.ContainsFunc(c.Loss, func(name string) bool {
 		return name == l.Name || (l.Data.Volume != "" && ShortName(name) == l.Name)
 	})
 }

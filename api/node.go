@@ -70,8 +70,8 @@ type Node struct {
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`
-	// ReplacedVolumes lists the volumes whose instances have gone on without them, even if the node has yet to set
-	// CopyRecord.Replaced. They may have writes that exist nowhere else, so they stay until a user decides.
+	// ReplacedVolumes names the volumes whose copy here is CopyReplaced or CopyConflicting. They may have writes that
+	// exist nowhere else, so they stay until a user decides.
 	ReplacedVolumes []string `json:",omitempty"`
 	// EdgeRecords lists the DNS records that the leader manages for the node.
 	EdgeRecords []EdgeRecord `json:",omitempty"`

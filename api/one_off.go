@@ -84,7 +84,7 @@ func (j *Job) ReleaseJob(t *Task) *Job {
 
 // ConsoleJob is like ReleaseJob, but for a console.
 func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
-	c := t.oneOffTask()
+	c := t.ForSlot(uint32(r.Instance)).oneOffTask()
 	// The container is only stopped when its user is gone. Shells ignore SIGTERM, but not a hangup.
 	c.KillSignal = "SIGHUP"
 	c.KillTimeout = ConsoleKillTimeout

@@ -111,7 +111,7 @@ func (j *Job) RehearsalJob(t *Task, o *RehearsalOrder) *Job {
 	out.Priority = MinPriority // It must not preempt anything.
 	out.Together = false
 	out.OneOff = &OneOff{Console: true, Version: j.Version, Slot: o.Slot,
-		Rehearsal: &RehearsalVolumes{Mounts: onlyMounts(t.Mounts()), Restored: o.Restored}}
+		Rehearsal: &RehearsalVolumes{Mounts: onlyMounts(t.ForSlot(o.Slot).Mounts()), Restored: o.Restored}}
 	return out
 }
 

@@ -25,7 +25,7 @@ type SecretFile struct {
 func (a Artifact) SecretPrefix() string { return "artifact/" + a.Name }
 
 // SecretPrefix returns how the names of the seed's secret files begin.
-func (r *VolumeRequest) SecretPrefix() string { return "seed/" + PlainVolumeName(r.Source) }
+func (r *VolumeRequest) SecretPrefix() string { return "seed/" + r.AsDeclared() }
 
 // PathIn returns the file's relative path, if it belongs to the artifact or seed with the given prefix. The path is ""
 // if the file is the artifact itself.

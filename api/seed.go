@@ -22,6 +22,7 @@ type Seed struct {
 type SeedStatus struct {
 	Job     string
 	Volume  string // the full name
+	Source  string // as in the task file
 	Current Seed   // of the job's current version, if that has one
 	// Listing lists the files of Current, or else of the seed that the volume last got. Its format is internal.
 	Listing []byte `json:",omitempty"`
@@ -101,7 +102,7 @@ func (j *Job) validateSeeds() error {
 		for _, r := range t.Volumes {
 			if want := seeds[r.Source]; want != "" && (r.Seed == nil || r.Seed.Source != want) {
 				return in(fmt.Sprintf("task %q", t.Name), errorAt(fmt.Sprintf("volume %q", r.Name),
-					"every mount of volume %s needs the same seed: set seed = %.80q", PlainVolumeName(r.Source), want))
+					"every mount of volume %s needs the same seed: set seed = %.80q", r.AsDeclared(), want))
 			}
 		}
 	}

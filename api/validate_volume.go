@@ -92,8 +92,10 @@ func (t *Task) validateVolumes() error {
 }
 
 func (r *VolumeRequest) validate(driver string) error {
-	if err := CheckVolumeName(r.Source); err != nil {
-		return errorAt("source", "source %.80q %w", r.Source, err)
+	for _, source := range []string{r.Source, r.AsDeclared()} {
+		if err := CheckVolumeName(source); err != nil {
+			return errorAt("source", "source %.80q %w", source, err)
+		}
 	}
 	if modes := append(AccessModes(), AccessWriterPerTask); !slices.Contains(modes, r.Access) {
 		return notOneOf("access", r.Access, modes...)
@@ -127,10 +129,8 @@ func (r *VolumeRequest) validateFiles(driver string) error {
 		return errorAt("seed", "the %s driver does not support seed", driver)
 	case program && r.Subpath != "":
 		return errorAt("subpath", "the %s driver does not support subpath", driver)
-	case program && r.PerInstance:
-		return errorAt("per_instance", "the %s driver does not support per_instance", driver)
-	case r.PerInstance && (r.Seed != nil || r.Subpath != "" || r.Access == AccessSingleWriter):
-		return errorAt("per_instance", "per_instance can't be combined with seed, subpath or access: remove one")
+	case r.PerInstance && r.Access != AccessSingleWriter && !r.Reads():
+		return errorAt("per_instance", "per_instance can't be combined with access: remove one")
 	case r.Subpath != "" && !isSubpath(r.Subpath):
 		return errorAt("subpath", `subpath must be a normalized relative path such as "a/b", got %.80q`, r.Subpath)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -68,12 +67,14 @@ type VolumeRequest struct {
 	Bound bool `json:",omitempty"`
 	// Replicated means that the program copies its data between its instances, so each may have a volume of its own.
 	Replicated bool `json:",omitempty"`
-	// PerInstance gives each instance a directory of its own within the volume. Access is then AccessMultiWriter,
-	// although no two instances write to the same files.
-	PerInstance bool `json:",omitempty"`
-	// Borrowed is set by the servers if the task writes to a volume that belongs to another job.
-	Borrowed bool                `json:",omitempty"`
-	Backup   *VolumeBackupPolicy `json:",omitempty"`
+	// PerInstance means that the instances need not see each other's files, so the task scales without consent.
+	PerInstance bool                `json:",omitempty"`
+	Backup      *VolumeBackupPolicy `json:",omitempty"`
+
+	// The servers set these when they replace Source with the name of the volume that it stands for.
+	Kind     VolumeKind `json:",omitempty"`
+	Declared string     `json:",omitempty"` // the Source that was submitted
+	Slot     uint32     `json:",omitempty"` // see Task.ForSlot
 }
 
 // Volume returns the volume with the given name, or nil if there is none.
@@ -90,9 +91,6 @@ func canonicalizeMounts(mounts []VolumeRequest) {
 	slices.SortStableFunc(mounts, func(a, b VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range mounts {
 		v := &mounts[i]
-		if v.PerInstance {
-			v.Access = cmp.Or(v.Access, AccessMultiWriter)
-		}
 		v.Source, v.Access = cmp.Or(v.Source, v.Name), cmp.Or(v.Access, AccessSingleWriter)
 		v.Backup = v.Backup.canonical()
 	}
@@ -119,7 +117,7 @@ func (r *VolumeRequest) Reads() bool { return r.Access == AccessMultiReader }
 // OneWriter reports whether the files that an instance writes through this request must have no second writer
 // of the same task.
 func (r *VolumeRequest) OneWriter() bool {
-	return r.Access == AccessSingleWriter || r.Access == AccessWriterPerTask || (r.PerInstance && !r.Reads())
+	return r.Access == AccessSingleWriter || r.Access == AccessWriterPerTask
 }
 
 func (r *VolumeRequest) sameSource(o VolumeRequest) bool { return r.Source == o.Source }
@@ -187,14 +185,6 @@ func (h VolumeUsers) String() string {
 	return count(h.Writers, "writer") + " and " + count(h.Readers, "reader")
 }
 
-// A volume that Cube creates is named after the task file's source and its owner, as in Compose: db-data_shop, or
-// db-data_shop_staging outside the default namespace. The parts can't contain underscores, so owners never collide.
-// A volume that a user creates has no job in its name: db-data, or db-data__staging.
-
-// everyNodeSuffix marks the volumes of jobs that run on every node. They are never bound, so without it they would look
-// like volumes that were released for another job to adopt.
-const everyNodeSuffix = "node"
-
 // AttributeMissingVolumes is the node attribute that lists the unavailable volumes of the node's configuration,
 // separated by spaces.
 const AttributeMissingVolumes = "volume.missing"
@@ -202,91 +192,69 @@ const AttributeMissingVolumes = "volume.missing"
 // AttrRestic is the node attribute with the path of the restic program, if that is installed.
 const AttrRestic = "volume.restic"
 
-// OwnVolume returns the name of the volume that Cube creates for the job when a task file says source.
-func (j *Job) OwnVolume(source string) string {
-	name := source + "_" + ShortName(j.VolumeOwner())
-	switch {
-	case j.Type.EveryNode():
-		return name + "_" + j.Namespace() + "_" + everyNodeSuffix
-	case j.Namespace() != DefaultNamespace:
-		return name + "_" + j.Namespace()
-	}
-	return name
-}
-
-// VolumeNameIn completes a volume's name with a namespace, unless it has one.
-func VolumeNameIn(namespace, name string) string {
-	if missing := 2 - strings.Count(name, "_"); missing > 0 && cmp.Or(namespace, DefaultNamespace) != DefaultNamespace {
-		return name + strings.Repeat("_", missing) + namespace
-	}
-	return name
-}
-
-// NamespaceOfVolume returns the namespace in the complete name of a created volume.
-func NamespaceOfVolume(name string) string {
-	if parts := strings.Split(name, "_"); len(parts) > 2 {
-		return parts[2]
-	}
-	return DefaultNamespace
-}
-
-// OwnerOfVolume returns the full name of the job in a volume's name. Without one, only the namespace's prefix is left.
-func OwnerOfVolume(name string) string {
-	_, rest, _ := strings.Cut(name, "_")
-	job, _, _ := strings.Cut(rest, "_")
-	return QualifiedName(NamespaceOfVolume(name), job)
-}
-
-// PlainVolumeName returns a volume's name without its owner.
-func PlainVolumeName(name string) string {
-	plain, _, _ := strings.Cut(name, "_")
-	return plain
-}
-
-// HasOwnerInName reports whether the name has the form that OwnVolume returns.
-func HasOwnerInName(name string) bool {
-	return strings.Contains(name, "_") && !strings.Contains(name, "__")
-}
-
-// IsEveryNodeVolume reports whether Cube made the name for a job that runs on every node.
-func IsEveryNodeVolume(name string) bool { return strings.Count(name, "_") == 3 }
-
-// CheckVolumeName checks a volume's name, with or without an owner. Callers should prefix the error with the name.
-func CheckVolumeName(name string) error {
-	parts := strings.SplitN(name, "_", 4)
-	if len(parts) == 3 && parts[1] == "" {
-		parts = slices.Delete(parts, 1, 2)
-	}
-	for _, part := range parts {
-		if err := CheckName(part); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// Own reports whether the volume is one that Cube has named for the request's job.
+func (r *VolumeRequest) Own() bool { return r.Kind == VolumeOwn || r.Kind == VolumePerNode }
 
 // Creates reports whether a node that lacks the volume creates it when the instance starts.
-func (r *VolumeRequest) Creates() bool { return HasOwnerInName(r.Source) && (!r.Reads() || r.Bound) }
+func (r *VolumeRequest) Creates() bool { return r.Own() && (!r.Reads() || r.Bound) }
+
+// AsDeclared returns the source as the task file has it.
+func (r *VolumeRequest) AsDeclared() string { return cmp.Or(r.Declared, r.Source) }
+
+// Label returns the label of a volume that is made for this request of j.
+func (r *VolumeRequest) Label(j *Job) VolumeLabel {
+	return VolumeLabel{Kind: r.Kind, Owner: j.VolumeOwner(), Source: r.AsDeclared(), Slot: r.Slot}
+}
+
+// ForEachSlot reports whether each instance gets a volume of its own.
+func (r VolumeRequest) ForEachSlot() bool {
+	return r.Kind == VolumeOwn && r.Access == AccessSingleWriter && r.Slot == 0
+}
+
+// ForSlot returns the task with the names of the volumes that one of its instances uses. As it is stored, it has those
+// of the first. The result is t itself if there is no difference. t may be nil.
+func (t *Task) ForSlot(slot uint32) *Task {
+	if slot == 0 || t == nil || !slices.ContainsFunc(t.Volumes, VolumeRequest.ForEachSlot) {
+		return t
+	}
+	own := *t
+	own.Volumes = slices.Clone(t.Volumes)
+	for i, r := range t.Volumes {
+		if slices.ContainsFunc(t.Volumes, func(o VolumeRequest) bool { return r.sameSource(o) && o.ForEachSlot() }) {
+			own.Volumes[i].Source = slotVolume(r.Source, slot)
+			own.Volumes[i].Slot = slot
+		}
+	}
+	return &own
+}
+
+// ForSlot applies Task.ForSlot to all tasks. j may be nil.
+func (j *Job) ForSlot(slot uint32) *Job {
+	if slot == 0 || j == nil || !slices.ContainsFunc(j.Tasks, func(t *Task) bool { return t.ForSlot(slot) != t }) {
+		return j
+	}
+	own := *j
+	own.Tasks = nil
+	for _, t := range j.Tasks {
+		own.Tasks = append(own.Tasks, t.ForSlot(slot))
+	}
+	return &own
+}
 
 // NewVolume announces a volume that a task will get.
 type NewVolume struct {
 	Name        string
 	Task        string
 	PerInstance bool   `json:",omitempty"`
-	Adopted     bool   `json:",omitempty"` // the volume exists, and another job has released it
 	Seed        string `json:",omitempty"` // the local path that fills it
 }
 
 func (v NewVolume) String() string {
-	if v.Adopted {
-		return fmt.Sprintf("Cube will give the released volume %s to %s", v.Name, v.Task)
-	}
 	if v.Seed != "" {
 		return fmt.Sprintf("Cube will create volume %s for %s from %s", v.Name, v.Task, v.Seed)
 	}
 	if v.PerInstance {
-		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s, one per node",
-			v.Name, v.Task)
+		return fmt.Sprintf("Cube will create an empty volume %s for each new instance of %s", v.Name, v.Task)
 	}
 	return fmt.Sprintf("Cube will create an empty volume %s for %s", v.Name, v.Task)
 }

@@ -164,13 +164,10 @@ type VolumeRestore struct {
 	Replay    LogReplay `json:",omitempty"`
 	Lineage   string    // names the data in the backup
 	AfterStop bool      `json:",omitempty"` // see VolumeBackup
-	// The slot that was backed up. It gets the volume, unless other slots are bound to the one that is replaced.
-	Job, Task string
-	Slot      uint32
-	Bind      bool `json:",omitempty"` // false for a job that runs on every node
-	Replace   bool `json:",omitempty"` // the user has accepted the loss of the volume's data
-	NoUndo    bool `json:",omitempty"` // see VolumeRestoreRequest
-	Off       bool `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody has to stop its instances
+	Job       string    // the volume's owner, or only its namespace's prefix
+	Replace   bool      `json:",omitempty"` // the user has accepted the loss of the volume's data
+	NoUndo    bool      `json:",omitempty"` // see VolumeRestoreRequest
+	Off       bool      `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody has to stop its instances
 }
 
 // LogReplay says how much of a database's log a restore adds to its backup. It is empty for none.

@@ -84,7 +84,7 @@ func (j *Job) validateVolumeBackups() error {
 			err := r.validateBackup(j.Type)
 			if other, ok := bySource[r.Source]; err == nil && ok && !sameJSON(other.policy, r.Backup) {
 				err = errorAt("", "task %q has a different backup block for volume %s: remove one of them", other.task,
-					PlainVolumeName(r.Source))
+					r.AsDeclared())
 			}
 			if err != nil {
 				return in(fmt.Sprintf("task %q", t.Name), in(fmt.Sprintf("volume %q", r.Name), in("backup", err)))
@@ -99,7 +99,7 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 	switch {
 	case r.Reads():
 		return errorAt("", "backup is not allowed on a read-only volume: move it to the task that writes the data")
-	case r.Borrowed:
+	case r.Kind == VolumeBorrowed && !r.Reads():
 		return errorAt("", "volume %s belongs to another job: move the backup block to that job", r.Source)
 	case kind.EveryNode():
 		return errorAt("", "backup is not allowed in a %s job, whose data can't be restored to another node: use a service", kind)

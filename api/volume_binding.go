@@ -8,28 +8,33 @@ import (
 	"cube/api/reason"
 )
 
-// VolumeBinding records which node holds a slot's volume data. The slot is pinned to that node, because a volume with
-// the same name on another node contains different data. A binding outlives the slot's allocations, its job and the
-// node. It follows the data, and ends only when a user releases or deletes the volume.
+// VolumeBinding says that a slot uses a volume, which keeps it on the node of the volume's home. A binding outlives the
+// slot's allocations, its job and the node. It ends only when a user releases or deletes the volume.
 type VolumeBinding struct {
-	Job      string // see Job.VolumeOwner
-	Task     string
-	Slot     uint32 // the number in web[2]
-	Volume   string
-	NodeID   string
-	NodeName string    // NodeName is stored so that it can still be displayed after the node is removed.
-	Borrowed bool      `json:",omitempty"` // see VolumeRequest.Borrowed
-	Copy     string    `json:",omitempty"` // see CopyRecord.ID
+	Job      string    // see Job.VolumeOwner
+	Task     string    // empty until a task is placed on the volume
+	Slot     uint32    // the number in web[2]
+	Borrowed bool      `json:",omitempty"` // see VolumeBorrowed
 	Use      VolumeUse `json:",omitzero"`
-	// Pending is set until the node reports the volume that it creates for the slot.
-	Pending bool `json:",omitempty"`
+
+	// The rest describes the volume and its home.
+	VolumeID string
+	Volume   string      // its name
+	Label    VolumeLabel `json:"-"`
+	NodeID   string
+	NodeName string
+	Copy     string `json:",omitempty"` // see CopyRecord.ID
+	State    CopyState
 }
 
 // VolumeUse is how a job last used a volume. The next version is compared with it, even after a purge.
 type VolumeUse struct {
-	Mounts   []VolumeMount `json:",omitempty"`
-	BackedUp bool          `json:",omitempty"`
-	Unused   bool          `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
+	Mounts     []VolumeMount `json:",omitempty"`
+	BackedUp   bool          `json:",omitempty"`
+	Continuous bool          `json:",omitempty"` // see VolumeBackupPolicy
+	Unused     bool          `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
+
+	File, Set string `json:",omitempty"` // see Job
 }
 
 // VolumeMount says what a program sees of a volume at one path.
@@ -60,6 +65,7 @@ func (t *Task) UseOf(volume string) (u VolumeUse) {
 		}
 		u.Mounts = append(u.Mounts, m)
 		u.BackedUp = u.BackedUp || r.Backup != nil
+		u.Continuous = u.Continuous || (r.Backup != nil && r.Backup.Continuous != "")
 	}
 	return u
 }
@@ -76,13 +82,14 @@ func (m VolumeMount) Shows(p, subpath string) bool {
 }
 
 // Instance returns the name of the slot, such as db[0].
-func (b *VolumeBinding) Instance() string { return InstanceName(b.Job, b.Task, b.Slot) }
+func (b *VolumeBinding) Instance() string {
+	return InstanceName(b.Job, cmp.Or(b.Task, ShortName(b.Job)), b.Slot)
+}
 
 // Allows reports whether the binding allows the slot to run on n. It may return true even if the volume is currently
 // missing from n.
 func (b *VolumeBinding) Allows(n *Node) bool {
-	v := n.Volume(b.Volume)
-	return n.ID == b.NodeID && (v == nil || b.Pending || (v.ID == b.Copy && !v.Replaced && !v.Emptied))
+	return n.ID == b.NodeID && (b.State != CopyMissing || n.Volume(b.Volume) == nil)
 }
 
 // Lacks returns the reason the slot cannot run on n, or "" if the binding allows it.
@@ -100,36 +107,26 @@ func (b *VolumeBinding) Lacks(n *Node) Reason {
 	return reason.VolumeRecreated.New(b.Volume)
 }
 
-// Lost reports whether the slot had a volume on n that is gone, and that n would create again if it ran the slot.
-func (b *VolumeBinding) Lost(n *Node) bool {
-	return HasOwnerInName(b.Volume) && !b.Pending && n.Volume(b.Volume) == nil
-}
-
 // VolumeOwner returns the name under which the job's bindings are stored. All runs of a periodic or parameterized job
 // share the same bindings, so each run sees the previous run's data.
 func (j *Job) VolumeOwner() string { return cmp.Or(j.Parent, j.Name) }
 
-// BoundVolumes returns the names of the volumes that t writes to. Writing to a volume pins a slot to the node that
+// BoundClaims returns a request for each volume that t writes to. Writing to a volume pins a slot to the node that
 // holds the data. Jobs that run on every node don't need bindings because their instances never move. See also
 // VolumeRequest.Bound.
-func (j *Job) BoundVolumes(t *Task) (names []string) {
-	if j.OneOff != nil && j.OneOff.NoBindings {
+func (j *Job) BoundClaims(t *Task) []VolumeRequest {
+	if j.Type.EveryNode() || (j.OneOff != nil && j.OneOff.NoBindings) {
 		return nil
 	}
-	for i := range t.Volumes {
-		if v := &t.Volumes[i]; (!v.Reads() || v.Bound) && !j.Type.EveryNode() &&
-			!slices.Contains(names, v.Source) {
-			names = append(names, v.Source)
-		}
-	}
-	return names
+	return slices.DeleteFunc(VolumeClaims(t.Volumes), func(r VolumeRequest) bool { return r.Reads() && !r.Bound })
 }
 
-// WritesAlone reports whether t is a service with one instance, and needs to be the volume's only writer.
-func (j *Job) WritesAlone(t *Task, volume string) bool {
-	return j.Type == JobService && t.Count == 1 && slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool {
-		return r.Source == volume && r.Access == AccessSingleWriter
-	})
+// BoundVolumes returns the names of the volumes in BoundClaims.
+func (j *Job) BoundVolumes(t *Task) (names []string) {
+	for _, r := range j.BoundClaims(t) {
+		names = append(names, r.Source)
+	}
+	return names
 }
 
 // BindingOf selects the named task's binding from the given candidates, which must be the job's bindings for a single
@@ -140,11 +137,18 @@ func (j *Job) BindingOf(task string, candidates []VolumeBinding) (b VolumeBindin
 	if i < 0 {
 		i = slices.IndexFunc(candidates, func(b VolumeBinding) bool {
 			t := j.Task(b.Task)
-			return t == nil || !slices.Contains(j.BoundVolumes(t), b.Volume)
+			return t == nil || !slices.Contains(j.BoundVolumes(t.ForSlot(b.Slot)), b.Volume)
 		})
 	}
 	if i < 0 {
 		return b, false
 	}
 	return candidates[i], true
+}
+
+// Needs reports whether one of the job's tasks is bound to the volume of b, or would be with a higher count.
+func (j *Job) Needs(b VolumeBinding) bool {
+	return slices.ContainsFunc(j.ForSlot(b.Slot).Tasks, func(t *Task) bool {
+		return slices.Contains(j.BoundVolumes(t), b.Volume)
+	})
 }

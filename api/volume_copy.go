@@ -9,7 +9,8 @@ import (
 // node's identity and the state of the servers.
 type CopyRecord struct {
 	// ID tells this copy from all others. It is random, and empty for a system path.
-	ID string `json:",omitempty"`
+	ID    string      `json:",omitempty"`
+	Label VolumeLabel `json:",omitzero"`
 	// Replaces lists the copies whose place this one has taken through moves and restores, the latest first.
 	Replaces []string `json:",omitempty"`
 	// Replaced means that the volume's instances have gone on without this copy. No task may use it.
@@ -29,7 +30,7 @@ type CopyRecord struct {
 const MaxReplaces = 16
 
 func (r CopyRecord) equal(o CopyRecord) bool {
-	return r.ID == o.ID && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced &&
+	return r.ID == o.ID && r.Label == o.Label && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced &&
 		r.Emptied == o.Emptied && r.StartedEmpty.Equal(o.StartedEmpty)
 }
 
@@ -40,6 +41,7 @@ const TrashRetention = 5 * 24 * time.Hour
 type TrashedCopy struct {
 	ID           string
 	Volume       string
+	Label        VolumeLabel   `json:",omitzero"`
 	Namespaces   NamespaceList `json:",omitempty"`
 	SingleWriter bool          `json:",omitempty"`
 	Host         bool          `json:",omitempty"` // the volume came from the node's configuration

@@ -8,6 +8,7 @@ import (
 // VolumeData describes the data that one node's volume holds, and how well it is protected.
 type VolumeData struct {
 	Volume           string
+	Source           string `json:",omitempty"` // see VolumeLabel
 	NodeID, NodeName string
 	Job              string `json:",omitempty"` // "" if no slot is bound to the volume
 	Instance         string `json:",omitempty"`

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -21,6 +20,7 @@ type Volumes interface {
 	CancelVolumeMove(ctx context.Context, name string, from VolumeLocation, w WriteMeta) (*VolumeMove, error)
 	ListVolumeMoves(ctx context.Context, q Query) ([]*VolumeMove, ReadMeta, error)
 	ReleaseVolume(ctx context.Context, name string, on VolumeLocation, w WriteMeta) (*VolumeView, error)
+	HandOverVolume(ctx context.Context, name string, r VolumeHandover, w WriteMeta) (*VolumeView, error)
 }
 
 // VolumeLocation disambiguates between volumes that share a name.
@@ -40,7 +40,7 @@ func (l VolumeLocation) Matches(id, name string) bool {
 type VolumeOrder struct {
 	Name string // required
 	Node string // name, ID or unique ID prefix; optional if only one node is up
-	// Namespace is the only namespace that may use the volume, and becomes part of its name; see VolumeNameIn. If it
+	// Namespace is the only namespace that may use the volume, and becomes part of its name; see AskedVolume. If it
 	// is empty, the name decides.
 	Namespace string `json:",omitempty"`
 	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
@@ -49,19 +49,13 @@ type VolumeOrder struct {
 
 // Check validates the request without consulting the cluster state.
 func (o *VolumeOrder) Check() error {
-	if err := CheckVolumeName(o.Name); err != nil {
-		return Errorf(CodeInvalid, "volume name %.80q %w", o.Name, err)
+	if _, err := AskedVolume(o.Namespace, o.Name); err != nil {
+		return err
 	}
 	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {
 		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
 	}
-	namespace := NamespaceOfVolume(VolumeNameIn(o.Namespace, o.Name))
-	wanted := cmp.Or(o.Namespace, namespace)
-	if err := CheckNamespace(wanted); err != nil || wanted == namespace {
-		return err
-	}
-	return Errorf(CodeInvalid, "the name %s is for a volume of namespace %s: choose a name without underscores", o.Name,
-		namespace)
+	return nil
 }
 
 // VolumeRemoval is a request to delete a volume.
@@ -80,6 +74,7 @@ type VolumeView struct {
 	NodeID     string
 	NodeName   string
 	NodeStatus NodeStatus // "" if the node has been removed
+	State      CopyState  `json:",omitempty"` // empty for a directory that no job has written to
 	Hold       VolumeUsers
 	Claims     []VolumeClaim `json:",omitempty"` // non-terminal instances, sorted by name
 	// Gone is set if the volume is still in use or bound even though the node no longer reports it.

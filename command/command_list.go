@@ -63,6 +63,7 @@ func (m *Meta) leafCommands() []*command {
 		newSim(m), newTop(m), newClusterStatus(m), newRebalance(m), newRoute(m), newService(m),
 		newNodeStatus(m), newNodeEligibility(m), newNodeDrain(m), newNodeRemove(m), newNodeRecover(m),
 		newVolumeCreate(m), newVolumeList(m), newVolumeStatus(m), newVolumeMove(m), newVolumeRelease(m),
+		newVolumeHandover(m),
 		newVolumeDelete(m), newVolumeRestore(m), newVolumeBackupNow(m), newVolumeBackupList(m), newVolumeBackupGet(m),
 		newVolumeRecover(m), newVolumeImport(m),
 		newVolumeBackupVerify(m), newVolumeBackupRehearse(m), newVolumeBackupExpire(m), newVolumeBackupPassword(m),

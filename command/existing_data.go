@@ -67,7 +67,7 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 			d.newTasks[t.Name] = true
 		}
 		for _, r := range t.Volumes {
-			if r.Source == api.PlainVolumeName(r.Source) && !consent.CoversVolume(d.job.OwnVolume(r.Source)) {
+			if api.CheckName(r.Source) == nil && !consent.CoversVolume(d.job.OwnVolume(r.Source)) {
 				d.newSources[r.Source] = true
 			}
 		}
@@ -78,7 +78,7 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 		for _, t := range current.Job.Tasks {
 			delete(d.newTasks, t.Name)
 			for _, r := range t.Volumes {
-				delete(d.newSources, api.PlainVolumeName(r.Source))
+				delete(d.newSources, r.AsDeclared())
 			}
 		}
 	case api.CodeOf(err) != api.CodeNotFound:
@@ -86,14 +86,15 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 	}
 	volumes, _, err := cluster.ListVolumes(ctx, api.Query{})
 	for _, v := range volumes {
-		source := api.PlainVolumeName(v.Name)
-		imported := v.Name == d.job.OwnVolume(source) && !v.Gone && !v.Empty && !v.Replaced && v.Move == nil
-		bound := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Job == d.job.Name })
-		if bound && current == nil { // The job has run here, and was purged.
+		ran := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
+			return b.Job == d.job.Name && b.Task != ""
+		})
+		imported := v.Label.Owner == d.job.Name && v.State == api.CopyCurrent && !v.Empty && v.Move == nil
+		if ran && current == nil { // The job was purged.
 			clear(d.newTasks)
 		}
-		if imported || bound {
-			delete(d.newSources, source)
+		if imported || ran {
+			delete(d.newSources, v.Label.Source)
 		}
 	}
 	return err

@@ -52,6 +52,10 @@ func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFla
 	if err == nil && api.IsPreview(sub.Namespace) {
 		warnAboutUntracked(ctx, s, sub, v.project.secret)
 	}
+	sub.Directory = sub.Set
+	if sub.Set == "" && isFile(sub.FileName) && strings.Contains(sub.Source, "volume") { // Asking Git takes time.
+		sub.Directory = setName(ctx, s, filepath.Dir(sub.FileName))
+	}
 	sub.From = t.from
 	sub.Set = cmp.Or(t.set, sub.Set)
 	return sub, err

@@ -62,7 +62,7 @@ func mountsInside(outer api.Artifact, j *api.Job, t *api.Task, built []api.Built
 	}
 	for _, v := range t.Volumes {
 		single := slices.ContainsFunc(built, func(b api.BuiltImage) bool {
-			return b.Job == j.Name && b.Seed == api.PlainVolumeName(v.Source) && b.File != ""
+			return b.Job == j.Name && b.Seed == v.AsDeclared() && b.File != ""
 		})
 		add(v.Destination, !single && (v.Seed == nil || !isFile(v.Seed.Source, v.Subpath)) &&
 			!isFile(outer.Source, strings.TrimPrefix(v.Destination, outer.Path())))

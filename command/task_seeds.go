@@ -41,9 +41,9 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			p := seedPacker{s: s, job: j, request: r, root: files.repository(j.Source.FileName), copies: copies,
-				built: api.BuiltImage{Job: j.Name, Seed: api.PlainVolumeName(r.Source)}}
+				built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
 			for _, status := range answer.Seeds {
-				if status.Job == j.Name && api.PlainVolumeName(status.Volume) == p.built.Seed {
+				if status.Job == j.Name && status.Source == p.built.Seed {
 					p.status = status
 				}
 			}

@@ -14,7 +14,8 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 	if !strings.Contains(arg, ":") {
 		return s.general.namespace, arg, nil
 	}
-	full, err := s.qualify(api.PlainVolumeName(arg)) // Only the names of volumes have underscores.
+	prefix, _, _ := strings.Cut(arg, ":")
+	full, err := s.qualify(prefix + ":volume") // The name of a volume is no valid name for a job.
 	return api.NamespaceOf(full), api.ShortName(arg), err
 }
 
@@ -35,7 +36,7 @@ func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node 
 		case len(names) == 1:
 			args[i] = names[0]
 		case len(names) > 1:
-			return api.Errorf(api.CodeAmbiguous, "several jobs have a volume %s. Specify one of: %s", name,
+			return api.Errorf(api.CodeAmbiguous, "there are several volumes %s. Specify one of: %s", name,
 				strings.Join(names, ", "))
 		case namespace != "":
 			return api.Errorf(api.CodeNotFound, "volume %q not found in namespace %s", name, namespace)
@@ -47,13 +48,14 @@ func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node 
 // volumesMeant returns the names of the volumes that a user may mean by name: the one that has exactly that name, or
 // else the ones that Cube created for that source.
 func volumesMeant(all []*api.VolumeView, namespace, name, node string) (names []string) {
+	asked, _ := api.AskedVolume(namespace, name) // An invalid name matches nothing.
 	for _, v := range all {
 		switch {
 		case v.NodeName != node && !strings.HasPrefix(v.NodeID, node):
-		case (v.Name == name || v.Name == api.VolumeNameIn(namespace, name)) &&
+		case (v.Name == name || v.Name == asked.Name) &&
 			(namespace == "" || usableIn(v, namespace)):
 			return []string{v.Name}
-		case api.PlainVolumeName(v.Name) == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)):
+		case v.Label.Source == name && usableIn(v, cmp.Or(namespace, api.DefaultNamespace)):
 			names = append(names, v.Name)
 		}
 	}
@@ -78,7 +80,7 @@ func (s *session) explainShared(ctx context.Context, name string, failure error)
 	}
 	name = api.ShortName(name)
 	volumes, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
-	named := func(v *api.VolumeView) bool { return api.PlainVolumeName(v.Name) == name }
+	named := func(v *api.VolumeView) bool { return v.Name == name || v.Label.Source == name }
 	if err != nil || slices.ContainsFunc(volumes, named) {
 		return failure
 	}

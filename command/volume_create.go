@@ -16,10 +16,11 @@ func newVolumeCreate(m *Meta) *command {
 		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, namespaced: true,
 		synopsis: "Create a volume on a node",
 		description: `
-Cube creates volumes when tasks need them. Use this command to choose the node, or to fill the directory first. The
-volume belongs to the first job of its namespace that writes to it, and exists until you run 'cube volume delete'.`,
+Cube creates volumes when tasks need them. Use this command to choose the node, or to fill the directory first. Add
+the job's name to the volume's, as in db-data_shop. Without it, the node offers the directory to the namespace, like one
+in its configuration, until a job writes to it.`,
 		example: `
-$ cube volume create -node n1 db-data
+$ cube volume create -node n1 db-data_shop
 $ cube volume create -node n1 -access single-writer queue`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "",

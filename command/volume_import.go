@@ -69,7 +69,8 @@ func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg stri
 	if err != nil {
 		return "", err
 	}
-	return api.VolumeNameIn(namespace, name), (&api.VolumeOrder{Name: name, Namespace: namespace}).Check()
+	asked, err := api.AskedVolume(namespace, name)
+	return asked.Name, err
 }
 
 const (

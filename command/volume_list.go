@@ -43,7 +43,7 @@ func printVolumes(s *session, f format, all []*api.VolumeView) {
 		if v.Gone {
 			namespaces = ""
 		}
-		t.add(v.Name, volumeNode(v), volumeOwners(v), accessText(v), volumeSize(v), lastBackup(f, v), usedBy(v),
+		t.add(v.Name, volumeNode(v), v.Label.Owner, accessText(v), volumeSize(v), lastBackup(f, v), usedBy(v),
 			volumeSource(v), v.Path, namespaces)
 	}
 	if slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.Rehearsal != nil }) {

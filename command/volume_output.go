@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"cube/api"
 	"cube/api/wording"
@@ -132,6 +131,8 @@ func usedBy(v *api.VolumeView) string {
 	switch {
 	case v.Move != nil && v.Move.Backup != nil:
 		return "restore to " + v.Move.ToName
+	case v.State == api.CopyConflicting && v.Move == nil:
+		return "nobody (a conflicting copy)"
 	case v.Replaced && v.Move == nil && len(names) == 0:
 		return "nobody (an old copy)"
 	case v.Emptied:
@@ -142,24 +143,6 @@ func usedBy(v *api.VolumeView) string {
 		return boundTo(v) + " (not running)"
 	}
 	return someNames(names)
-}
-
-// volumeOwners lists the jobs whose data is in the volume. It returns "" if there are none.
-func volumeOwners(v *api.VolumeView) string {
-	var jobs []string
-	for _, b := range v.Bindings {
-		jobs = append(jobs, b.Job)
-	}
-	for _, c := range v.Claims {
-		if len(v.Bindings) == 0 && c.Access != api.AccessMultiReader { // Jobs that run on every node aren't bound.
-			jobs = append(jobs, c.Job)
-		}
-	}
-	if len(jobs) == 0 {
-		return ""
-	}
-	slices.Sort(jobs)
-	return someNames(slices.Compact(jobs))
 }
 
 // boundTo lists the instances whose data is stored in the volume.

@@ -72,7 +72,11 @@ func TestVolumesOfSeveralInstances(t *testing.T) {
 			fakeTask("app", "count = 3",
 				"volume \"data\" {\ndestination = \"/data\"\naccess = \"multi-writer\"\n}")+
 			fakeTask("files", "volume \"data\" {\ndestination = \"/data\"\nread_only = true\n}")+"}")
-		if v := u.volumesAre("data_etcd", "data_etcd", "data_etcd", "data_web")[3]; len(v.Claims) != 4 {
+		all := u.volumesAre("data_etcd", "data_etcd.1", "data_etcd.2", "data_web")
+		if nodes := (map[string]bool{all[0].NodeID: true, all[1].NodeID: true, all[2].NodeID: true}); len(nodes) != 3 {
+			u.t.Errorf("each replica must have a node of its own, got %v", nodes)
+		}
+		if v := all[3]; len(v.Claims) != 4 {
 			u.t.Errorf("all instances of web must use one volume, got %+v", v.Claims)
 		}
 	})
@@ -147,30 +151,77 @@ func TestSharingVolumeIsExplicit(t *testing.T) {
 	}
 }
 
-func TestAdviceOnSingleWritersOnOneNode(t *testing.T) {
+func TestSingleWritersShareTheOnlyNode(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(1, fakeTask("web", "count = 3", dataVolume))
 		u.complains("-accept-loss data_web")
-		u.runs(exitNotPlaced, fakeTask("web", "count = 3", dataVolume), "-accept-loss", "data_web")
-		u.shows("each instance needs its own volume data_web", `set access = "multi-writer"`)
-		u.runs(0, fakeTask("web", "count = 3",
-			"volume \"data\" {\ndestination = \"/data\"\naccess = \"multi-writer\"\n}"))
-		u.volumesAre("data_web")
+		u.runs(0, fakeTask("web", "count = 3", dataVolume), "-accept-loss", "data_web")
+		for i, v := range u.volumesAre("data_web", "data_web.1", "data_web.2") {
+			if len(v.Claims) != 1 || v.Claims[0].Name != fmt.Sprintf("web[%d]", i) {
+				u.t.Errorf("volume %s is used by %+v", v.Name, v.Claims)
+			}
+		}
+		u.types(1, "task", "scale", "web", "2")
+		u.complains("-accept-loss data_web.2")
+		u.types(0, "task", "stop", "web")
+		u.types(0, "volume", "handover", "data_web", "site")
+		u.runs(0, fakeTask("site", "count = 3", dataVolume))
+		u.volumesAre("data_web", "data_web.1", "data_web.2")
 	})
 }
 
-func TestAdviceOnDataOfStoppedJob(t *testing.T) {
-	for words, want := range map[string][]string{
-		`To give it to job "new", run`: {"data_old"},
-		"To start empty, run":          {"data_new", "data_old"},
-	} {
+// saves writes a file, and returns its path.
+func (u user) saves(dir, name, text string) string {
+	u.t.Helper()
+	file := filepath.Join(dir, name)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		u.t.Fatal(err)
+	}
+	return file
+}
+
+func TestStoppedJobBlocksNoOther(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		dir := u.t.TempDir()
+		u.types(0, "run", u.saves(dir, "wiki.hcl", fakeTask("wiki", dataVolume)))
+		u.saves(u.volumesAre("data_wiki")[0].Path, "rows", "1")
+		u.types(0, "task", "stop", "wiki")
+		u.types(1, "volume", "release", "data_wiki")
+		u.complains("is not lost")
+		u.types(0, "run", u.saves(dir, "shop.hcl", fakeTask("shop", dataVolume)))
+		u.shows("cube volume handover data_wiki shop")
+		u.volumesAre("data_shop", "data_wiki")
+
+		u.types(1, "volume", "handover", "data_wiki", "shop")
+		u.follows("first run") // stop
+		u.types(1, "volume", "handover", "data_wiki", "shop")
+		u.follows("first run") // delete
+		u.types(1, "volume", "handover", "data_wiki", "staging:shop")
+		u.complains("can't leave namespace")
+		u.types(0, "volume", "handover", "data_wiki", "shop")
+		u.types(0, "run", filepath.Join(dir, "shop.hcl"))
+		u.volumesAre("data_wiki")
+	})
+}
+
+func TestRenamedJobNeedsHandoverOrConsent(t *testing.T) {
+	for _, want := range [][]string{{"data_old"}, {"data_new", "data_old"}} {
 		withCluster(t, 2, func(u user) {
-			u.runs(0, fakeTask("old", dataVolume))
-			u.types(0, "task", "stop", "old")
-			u.runs(1, fakeTask("new", dataVolume))
-			u.follows(words)
-			u.runs(0, fakeTask("new", dataVolume))
-			if v := u.volumesAre(want...)[0]; len(v.Claims) != 1 || v.Claims[0].Job != "new" {
+			dir := u.t.TempDir()
+			u.types(0, "run", u.saves(dir, "db.hcl", fakeTask("old", dataVolume)))
+			u.saves(u.volumesAre("data_old")[0].Path, "rows", "1")
+			file := u.saves(dir, "db.hcl", fakeTask("new", dataVolume))
+			u.types(1, "run", file)
+			u.complains("-accept-loss data_old")
+			u.types(0, "task", "stop", "-purge", "old")
+			u.types(1, "run", file)
+			if len(want) == 1 {
+				u.follows("To keep the data, run")
+				u.types(0, "run", file)
+			} else {
+				u.types(0, "run", "-accept-loss", "data_old", file)
+			}
+			if v := u.volumesAre(want...)[0]; v.Label.Owner != "new" || len(v.Claims) != 1 {
 				u.t.Errorf("the new job does not use %+v", v)
 			}
 		})
@@ -222,17 +273,17 @@ func TestBorrowedVolumeIsNotTheJobsOwn(t *testing.T) {
 	})
 }
 
-func TestJobDoesNotReturnToAdoptedVolume(t *testing.T) {
+func TestJobDoesNotReturnToVolumeThatItHandedOver(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, fakeTask("old", multiWriter("data")))
 		u.types(0, "task", "stop", "old")
-		u.types(0, "volume", "release", "data_old")
+		u.types(0, "volume", "handover", "data_old", "new")
 		u.runs(0, fakeTask("new", multiWriter("data")))
 		u.types(1, "task", "revert", "old", "1")
 		u.complains(`now belongs to job "new"`)
 		u.types(0, "task", "stop", "new")
 		u.runs(1, fakeTask("old", multiWriter("data")))
-		u.follows("stop that job and run")
+		u.follows("To take the volume back, run")
 		u.runs(0, fakeTask("old", multiWriter("data")))
 		u.volumesAre("data_old")
 	})

@@ -15,17 +15,18 @@ func newVolumeRelease(m *Meta) *command {
 		meta: m, name: "volume release", args: "<name>", min: 1, max: 1, predict: predictVolumes,
 		mayLoseData: true, replacesCopy: true,
 		namespaced: true,
-		synopsis:   "Release a volume from the job that owns it",
+		synopsis:   "Give up a volume that is lost",
 		description: `
 An instance that has written to a volume can only run on the node that stores the data. If the node or its disk is
 permanently lost, release the volume. The instance then starts with a new volume, which is empty unless it has a seed.
 To restore a backup instead, use 'cube volume restore'.
 
-To give a stopped job's data to another job, release the volume and run that job.
+A directory from a node's configuration can be released at any time. It is then the machine's own again.
 
 An instance also stays with a host path that it writes to. To let it go, give that path in place of a name.
 
-No data is deleted. To get the data to another node, use 'cube volume move' instead.`,
+No data is deleted. To get the data to another node, use 'cube volume move'. To give it to another
+job, use 'cube volume handover'.`,
 		example: "$ cube volume release -node n1 db-data",
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
@@ -60,7 +61,7 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 			}
 			effect := released(v)
 			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {
-				effect = "the next job that asks for it gets its files"
+				effect = "the directory keeps its files, and belongs to no job"
 			}
 			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+effect) + "\n")
 			return nil
@@ -70,7 +71,7 @@ No data is deleted. To get the data to another node, use 'cube volume move' inst
 
 // released describes the effect of removing the volume's bindings.
 func released(v *api.VolumeView) string {
-	if api.HasOwnerInName(v.Name) {
+	if v.Label.Kind == api.VolumeOwn {
 		return boundTo(v) + " can now start without its data"
 	}
 	return boundTo(v) + " can now start on any node that has a volume named " + v.Name

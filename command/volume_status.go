@@ -33,7 +33,7 @@ Shows a volume and the instances that use it. If multiple nodes have a volume wi
 				return c.ListVolumes(ctx, q)
 			})
 			found := slices.DeleteFunc(all, func(v *api.VolumeView) bool {
-				named := v.Name == name || api.PlainVolumeName(v.Name) == name
+				named := v.Name == name || v.Label.Source == name
 				return !named || (namespace != "" && !usableIn(v, namespace))
 			})
 			if err == nil && len(found) == 0 {
@@ -60,11 +60,12 @@ func printVolume(s *session, f format, v *api.VolumeView) {
 	var b block
 	b.add("Name", "%s", v.Name)
 	b.add("Node", "%s (%s), %s", printable(v.NodeName), f.id(v.NodeID), cmp.Or(v.NodeStatus, "removed"))
-	b.addIf("Job", printable(volumeOwners(v)))
+	b.addIf("Job", printable(v.Label.Owner))
 	b.addIf("Path", v.Path)
 	if v.ID != "" {
 		b.add("Copy", "%s", printable(f.id(v.ID)))
 	}
+	b.addIf("State", string(v.State))
 	b.add("Access", "%s", accessText(v))
 	if list := v.Namespaces.String(); list != api.DefaultNamespace {
 		b.add("Namespaces", "%s", list)

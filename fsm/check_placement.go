@@ -46,7 +46,7 @@ func (s *state) checkPlacement(j *job, p *model.Placement, stops map[api.ID]bool
 	if reason := s.checkBindings(planned.job, p.Task, p.Slot, p.Node); reason != "" {
 		return task, reason
 	}
-	return task, s.checkLostVolumes(planned.job, p)
+	return task, s.checkOwnVolumes(planned.job, p)
 }
 
 // checkSlot ensures that a slot has at most one live allocation, plus at most one live replacement. If p.Beside is
@@ -105,7 +105,7 @@ func (s *state) checkFit(n nodeRow, p *model.Placement, j *api.Job, task *api.Ta
 	if reason := s.checkPorts(n.handle, p.Ports, task); reason != "" {
 		return reason
 	}
-	if reason := s.checkVolumes(n.node, n.handle, j, task); reason != "" {
+	if reason := s.checkVolumes(n.node, n.handle, j, task.ForSlot(p.Slot)); reason != "" {
 		return reason
 	}
 	return s.checkDevices(n.node, n.devices, task, p)

@@ -115,6 +115,7 @@ var commandTypes = [...]commandType{
 	90: command[DeletePreview]("delete-preview"),
 	91: command[ReleaseWriteLocks]("release-write-locks"),
 	92: command[ReleaseHostPath]("release-host-path"),
+	95: command[HandOverVolume]("hand-over-volume"),
 	99: command[Resume]("resume"),
 }
 

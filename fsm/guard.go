@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -115,12 +116,11 @@ func (s *state) fork() (trial *state, discard func()) {
 	}
 }
 
-// SubmissionLosses returns what the guard would suspect about the jobs, as they would be stored.
-func (t *tables) SubmissionLosses(jobs ...*api.Job) []api.Loss {
+// SubmissionLosses returns what the guard would suspect about one job of a submission.
+func (t *tables) SubmissionLosses(j *api.Job, submission *RegisterJobs) []api.Loss {
 	diff := comparison{before: t, after: t}
-	for _, j := range jobs {
-		diff.job(j.Name, j.KeepCounts(t.currentJob(j.Name)))
-	}
+	diff.renames(j, submission)
+	diff.job(j.Name, j.KeepCounts(t.currentJob(j.Name)))
 	return diff.Losses
 }
 
@@ -155,6 +155,10 @@ func (c *comparison) first(k WatchKey) bool {
 // command compares the rows that a command has changed.
 func (c *comparison) command(body Body, changes []WatchKey) {
 	switch b := body.(type) {
+	case *RegisterJobs:
+		for _, j := range b.Jobs {
+			c.renames(j, b)
+		}
 	case *DeleteVolume:
 		c.concernsData = true
 		c.deletion(b)
@@ -223,7 +227,7 @@ func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
 		if v.NoRevert == nil {
 			v.NoRevert = map[string]string{}
 		}
-		v.NoRevert[k.Key] = diff.Losses[0].Name
+		v.NoRevert[k.Key] = cmp.Or(diff.Losses[0].Name, diff.Losses[0].Data.Volume)
 	}
 }
 
@@ -233,7 +237,7 @@ func (c *comparison) job(name string, next *api.Job) {
 	if changesTasks(old, next) {
 		c.imageVolumes(old, next) // It has better advice than mounts.
 		c.mounts(old, next)
-		c.newMounts(old, next)
+		c.owners(old, next)
 		c.hostPaths(old, next)
 		c.splits(old, next)
 		c.passwordVariables(old, next)

@@ -12,7 +12,7 @@ import (
 func (c *comparison) mounts(old, next *api.Job) {
 	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
 		m := c.before.mountOf(next, bound)
-		retyped := old == nil && next.Type.EveryNode() && !api.IsEveryNodeVolume(bound[0].Volume)
+		retyped := old == nil && next.Type.EveryNode() && bound[0].Label.Kind == api.VolumeOwn
 		for _, b := range bound {
 			switch {
 			case b.Use.Unused || b.Borrowed:
@@ -22,7 +22,8 @@ func (c *comparison) mounts(old, next *api.Job) {
 				c.hide(b, api.Loss{Kind: api.LossUnmounted})
 			case len(m.seen) > 0:
 				c.paths(b, m)
-				c.parts(b, old, m)
+				c.parts(b, old.ForSlot(b.Label.Slot), m)
+				c.endedLogs(b, m)
 			case !c.before.isSpare(b, m):
 				c.hide(b, api.Loss{Kind: api.LossScaledDown})
 			}
@@ -89,6 +90,7 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 	}
 	l.Name = b.Volume
 	l.Data = c.before.VolumeData(b.NodeID, b.Volume)
+	l.Data.Source = b.Label.Source
 	l.Data.Job, l.Data.Instance = b.Job, b.Instance()
 	c.Losses = append(c.Losses, l)
 }
@@ -104,15 +106,8 @@ func (m mount) gives(path string) bool {
 // isSpare reports whether a count may leave a copy out: others have its data, or it is a directory of the node.
 func (t *tables) isSpare(b api.VolumeBinding, m mount) bool {
 	spare := func(r api.VolumeRequest) bool {
-		return r.Source == b.Volume && (r.Replicated || (r.Access == api.AccessMultiWriter && t.onHost(b)))
+		ofNode := r.Access == api.AccessMultiWriter && t.onHost(b.NodeID, b.Volume)
+		return r.Source == b.Volume && (r.Replicated || r.PerInstance || ofNode)
 	}
 	return slices.ContainsFunc(m.tasks, func(task *api.Task) bool { return slices.ContainsFunc(task.Volumes, spare) })
-}
-
-// onHost reports whether a binding's volume comes from its node's configuration, as far as the state knows.
-func (t *tables) onHost(b api.VolumeBinding) bool {
-	if n, ok := t.nodes.get(b.NodeID); ok && n.node.Volume(b.Volume) != nil {
-		return n.node.Volume(b.Volume).Made == nil
-	}
-	return b.Volume == api.PlainVolumeName(b.Volume)
 }

@@ -18,18 +18,29 @@ func (c *comparison) lose(kind api.LossKind, node, volume string) *api.Loss {
 	return &c.Losses[len(c.Losses)-1]
 }
 
-// unboundCopies is like copiesOf for the volumes that a job would use without being bound to them: they were released
-// or recovered, or the job runs on every node. A directory of the host only counts for a node's single writer.
+// nodesWith returns the nodes that have their own usable copy of a volume.
+func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
+	t.nodes.rows.Scan(func(n nodeRow) bool {
+		v := n.node.Volume(volume)
+		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
+			nodes = append(nodes, n.node)
+		}
+		return true
+	})
+	return nodes
+}
+
+// unboundCopies is like copiesOf for a job that runs on every node. A directory of the host only counts for a node's
+// single writer. The job may be nil.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 	for task, r := range writtenVolumes(j) {
-		alone := r.Access == api.AccessSingleWriter && (task.Count <= 1 || j.Type.EveryNode())
-		if (!r.Creates() && !alone) || r.Borrowed || len(t.volumes.nodesOf(j.Name, r.Source, false)) > 0 {
+		if !j.Type.EveryNode() || (!r.Own() && r.Access != api.AccessSingleWriter) {
 			continue
 		}
 		for _, n := range t.nodesWith(r.Source) {
-			if t.volumes.unbound(n.ID, r.Source) && (r.Creates() || n.LacksVolume(j, r) == "") {
+			if t.volumes.unbound(n.ID, r.Source) && (r.Own() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
-					NodeID: n.ID, Copy: n.Volume(r.Source).ID, Use: task.UseOf(r.Source)}})
+					Label: r.Label(j), NodeID: n.ID, State: api.CopyCurrent, Use: task.UseOf(r.Source)}})
 			}
 		}
 	}
@@ -39,13 +50,13 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 // mayHoldData reports false only if a binding's volume is known to be empty, and to stay so.
 func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	n, ok := t.nodes.get(b.NodeID)
-	if !ok || n.node.Status != api.NodeReady || !b.Allows(n.node) {
+	if !ok || n.node.Status != api.NodeReady || b.State == api.CopyMissing {
 		return true
 	}
 	switch v := n.node.Volume(b.Volume); {
 	case v != nil && v.System:
 		return false
-	case v != nil && !v.Empty, v == nil && !b.Pending:
+	case v != nil && !v.Empty:
 		return true
 	}
 	// The node takes a few seconds to notice the first file.
@@ -55,104 +66,83 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	})
 }
 
-// splits finds the volumes of which the next version of a service would write to more copies than before.
+// splits finds the sources under which the next version of a job would write to more volumes than before.
 func (c *comparison) splits(old, next *api.Job) {
-	if next.Type != api.JobService {
-		return
-	}
 	for task, r := range writtenVolumes(next) {
-		kind, copies, before := api.LossSplit, highestCount(task), 0
-		switch {
-		case copies < 2:
+		if highestCount(task) < 2 || r.Replicated || r.PerInstance || next.Type.EveryNode() {
 			continue
-		case r.Replicated:
+		}
+		kind, volumes := api.LossSplit, highestCount(task)
+		switch nodes := c.before.nodesWith(r.Source); {
+		case r.ForEachSlot():
+		case r.Kind != api.VolumeOffered || len(nodes) == 0:
 			continue
 		case r.Access == api.AccessMultiWriter:
-			kind, copies = api.LossScattered, min(copies, c.before.sharedCopies(next, r))
-			if !r.Creates() { // It may only be returning from a count of 0.
-				before = len(c.before.volumes.nodesOf(next.Name, r.Source, true))
-			}
-		case !r.Creates() && len(c.before.nodesWith(r.Source)) == 0:
-			continue // It is missing.
-		default:
-			before = len(c.before.volumes.nodesOf(next.Name, r.Source, true))
+			// A directory that several nodes offer, such as one for logs, may be meant to be separate on each. The user
+			// is asked about that once, and not again for each further instance.
+			kind, volumes = api.LossScattered, min(len(nodes), 2)
 		}
-		for task, o := range writtenVolumes(old) {
-			if o.Source == r.Source && o.Access == r.Access {
-				before = max(before, highestCount(task))
-			}
-		}
-		if copies > max(1, before) {
+		if volumes > c.before.volumesInUse(old, next.Name, r) {
 			c.Losses = append(c.Losses,
 				api.Loss{Kind: kind, Name: r.Source, Data: api.VolumeData{Job: next.Name, Volume: r.Source}})
 		}
 	}
 }
 
-// sharedCopies returns among how many copies the writers of a multi-writer volume may be spread. A directory that the
-// configurations of several nodes offer, such as one for logs, may be meant to be separate on each. The user is asked
-// about that once, and not again for each further instance.
-func (t *tables) sharedCopies(j *api.Job, r *api.VolumeRequest) int {
-	if bound := t.volumes.nodesOf(j.Name, r.Source, false); r.Creates() && len(bound) > 0 {
-		return len(bound)
-	}
-	nodes := t.nodesWith(r.Source)
-	if slices.ContainsFunc(nodes, func(n *api.Node) bool { return n.Volume(r.Source).Made == nil }) {
-		return min(len(nodes), 2)
-	}
-	return len(nodes)
-}
-
-// newMounts judges the volumes that a job begins to write to. Their data may come from another job.
-func (c *comparison) newMounts(old, next *api.Job) {
-	known := map[string]bool{}
-	for _, r := range writtenVolumes(old) {
-		known[r.Source] = true
-		c.endedLogs(r, next)
-	}
-	for _, r := range writtenVolumes(next) {
-		if !known[r.Source] && !r.Borrowed && !next.Type.EveryNode() &&
-			len(c.before.volumes.nodesOf(next.Name, r.Source, false)) == 0 {
-			c.adoption(next, r)
+// volumesInUse returns how many volumes a request may have without consent. It may be returning from a count of 0.
+func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) int {
+	used := map[string]bool{}
+	for _, b := range t.volumes.ofJob(job, "") {
+		if !b.Use.Unused && (b.Volume == r.Source || b.Label.Source == r.AsDeclared()) {
+			used[b.VolumeID] = true
 		}
 	}
+	n := max(1, len(used))
+	for task, o := range writtenVolumes(old) {
+		if o.Source == r.Source && o.Access == r.Access {
+			n = max(n, highestCount(task))
+		}
+	}
+	return n
 }
 
-// endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
-func (c *comparison) endedLogs(old *api.VolumeRequest, next *api.Job) {
-	if old.Backup == nil || old.Backup.Continuous == "" {
-		return
-	}
+// owners finds the volumes that a job takes for its own although they are another's, and those that it left behind
+// when it still ran on every node.
+func (c *comparison) owners(old, next *api.Job) {
 	for _, r := range writtenVolumes(next) {
-		if r.Source != old.Source || r.Backup == nil || r.Backup.Continuous != "" {
+		if r.Kind != api.VolumeOwn {
 			continue
 		}
-		for _, node := range c.before.volumes.nodesOf(next.Name, r.Source, false) {
-			current, _ := c.before.currentCopy(node, r.Source)
-			row, _ := c.before.backedUp(current)
-			if slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot }) {
-				c.lose(api.LossContinuous, node, r.Source)
+		v := c.before.OwnVolume(r.Source)
+		if v.ID != "" && v.Owner != next.Name {
+			c.Losses = append(c.Losses, api.Loss{Kind: api.LossHandedOver, Job: next.Name,
+				Data: api.VolumeData{Job: api.ShortName(v.Owner), Volume: v.Name}})
+		}
+		if old != nil || v.Home() != nil {
+			continue
+		}
+		earlier := (&api.Job{Name: next.Name, Type: api.JobSystem}).OwnVolume(r.AsDeclared())
+		for _, n := range c.before.nodesWith(earlier) {
+			if !n.Volume(earlier).Empty {
+				c.lose(api.LossRetyped, n.ID, earlier).Data.Job = next.Name
 			}
 		}
 	}
 }
 
-// adoption finds the backups that end when a job takes over a released volume, and the data that the job left behind
-// when it still ran on every node.
-func (c *comparison) adoption(j *api.Job, r *api.VolumeRequest) {
-	backedUp := j.BacksUp(r.Source)
-	for _, n := range c.before.nodesWith(r.Source) {
-		row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(r.Source)))
-		if row.Wanted && !backedUp && c.before.volumes.unbound(n.ID, r.Source) &&
-			n.Volume(r.Source).Namespaces.Allows(j.Namespace()) {
-			c.lose(api.LossBackups, n.ID, r.Source)
-		}
+// renames finds the data that a submitted job had under its former name.
+func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
+	for _, b := range c.before.leftByRename(j, submission.Set, submission.Jobs) {
+		c.hide(b, api.Loss{Kind: api.LossRenamed, Job: j.Name})
 	}
-	earlier := (&api.Job{Name: j.Name, Type: api.JobSystem}).OwnVolume(api.PlainVolumeName(r.Source))
-	for _, n := range c.before.nodesWith(earlier) {
-		if !n.Volume(earlier).Empty {
-			c.lose(api.LossRetyped, n.ID, earlier).Data.Job = j.Name
-		}
+}
+
+// endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
+func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
+	row, _ := c.before.backedUp(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})
+	worked := slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot })
+	if worked && b.Use.Continuous && m.backedUp && !m.continuous {
+		c.hide(b, api.Loss{Kind: api.LossContinuous})
 	}
 }
 
@@ -165,34 +155,25 @@ func highestCount(t *api.Task) int {
 	return max(highest, t.Count)
 }
 
-// releases finds the bindings that have ended. That is harmless if the next instance can only get the same data.
+// releases finds the volumes that have given up their home without getting another copy.
 func (c *comparison) releases() {
-	var last VolumeKey
-	c.before.volumes.byNode.Scan(func(b api.VolumeBinding) bool {
-		k := VolumeKey{b.NodeID, b.Volume}
-		if _, stays := c.after.volumes.bySlot.Get(b); stays || k == last {
-			return true
+	for _, v := range c.before.Volumes() {
+		b, had := v.Locate(api.VolumeBinding{})
+		home := new(c.after.volumes.get(refOf(&v))).Home()
+		if !had || v.Kind == api.VolumePerNode || (home != nil && (home.ID != "" || b.Copy == "")) {
+			continue
 		}
-		last = k
-		if c.before.mayHoldData(b) && (!c.before.intact(b) || c.before.hasRival(b)) {
+		_, known := c.before.nodes.get(b.NodeID)
+		if _, stays := c.after.nodes.get(b.NodeID); known && !stays {
+			continue // See removal.
+		}
+		if c.before.mayHoldData(b) {
 			c.lose(api.LossReleased, b.NodeID, b.Volume)
 		}
 		if !c.before.controls(b.NodeID) {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
-		return true
-	})
-}
-
-// hasRival reports whether another node has data that an unbound slot could take in place of the binding's, or whether
-// another slot could take the binding's.
-func (t *tables) hasRival(b api.VolumeBinding) bool {
-	if t.VolumeData(b.NodeID, b.Volume).Several {
-		return true
 	}
-	return slices.ContainsFunc(t.nodesWith(b.Volume), func(n *api.Node) bool {
-		return n.ID != b.NodeID && !n.Volume(b.Volume).Empty && t.volumes.unbound(n.ID, b.Volume)
-	})
 }
 
 // restores finds the data whose place a new restore would take.
@@ -219,20 +200,16 @@ func (c *comparison) restores() {
 	}
 }
 
-// strays finds a job's data that no slot is bound to, and that a restore would pass over. It may be the newest: it was
-// released, or the servers were rebuilt from an older snapshot.
+// strays finds the conflicting copies that a restore would pass over. They may have the newest data.
 func (c *comparison) strays(m *api.VolumeMove) {
 	name := m.Volume.Name
-	if api.IsEveryNodeVolume(name) {
-		return
-	}
-	for _, n := range c.before.nodesWith(name) {
-		if row, _ := c.before.backedUp(CopyOf(n.ID, n.Volume(name))); !api.HasOwnerInName(name) && !row.Wanted {
-			continue // Nothing says that this directory of a host has the job's data.
+	for _, held := range c.after.filling(m.To, name).Copies {
+		if held.State != api.CopyConflicting || held.NodeID == m.From || held.NodeID == m.To {
+			continue
 		}
-		if n.ID != m.From && n.ID != m.To && !n.Volume(name).Empty && c.before.volumes.unbound(n.ID, name) {
-			l := c.lose(api.LossReplaced, n.ID, name)
-			l.Since, l.Data.Lost = m.Backup.Time, !c.before.controls(n.ID)
+		if n, _ := c.before.nodes.get(held.NodeID); !n.node.Volume(name).Empty {
+			l := c.lose(api.LossReplaced, n.id, name)
+			l.Since, l.Data.Lost = m.Backup.Time, !c.before.controls(n.id)
 		}
 	}
 }
@@ -241,10 +218,10 @@ func (c *comparison) strays(m *api.VolumeMove) {
 func (c *comparison) removal(n *api.Node) {
 	for _, v := range n.Volumes {
 		bound := c.before.volumes.on(n.ID, v.Name)
-		switch {
-		case n.Status != api.NodeReady && slices.Contains(n.ReplacedVolumes, v.Name):
+		switch _, state := c.before.VolumeOfCopy(n.ID, v.Name, v.ID); {
+		case n.Status != api.NodeReady && (v.Replaced || state == api.CopyReplaced):
 		case len(bound) > 0 && c.before.mayHoldData(bound[0]),
-			!v.Empty && (v.Made != nil || c.before.awaited(n, v)):
+			!v.Empty && (v.Made != nil || state != "" || c.before.awaited(n, v)):
 			c.lose(api.LossNodeRemoved, n.ID, v.Name)
 		}
 	}
@@ -265,7 +242,7 @@ func (t *tables) trashedElsewhere(n *api.Node, id string) bool {
 	})
 }
 
-// awaited reports whether a job that is bound to no copy of a volume would use this one.
+// awaited reports whether a job for every node writes to the directory.
 func (t *tables) awaited(n *api.Node, v api.NodeVolume) bool {
 	for _, j := range t.jobs.all() {
 		for _, bound := range t.unboundCopies(j.current()) {

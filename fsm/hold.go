@@ -70,6 +70,11 @@ func (t *tables) writtenByJob(name string) (sources []string) {
 	if j == nil {
 		return nil
 	}
+	for _, b := range t.volumes.ofJob(name, "") { // Further instances have volumes of their own.
+		if !b.Use.Unused {
+			sources = append(sources, b.Volume)
+		}
+	}
 	for _, v := range j.versions {
 		for _, task := range v.job.Tasks {
 			sources = append(sources, task.WrittenSources()...)
@@ -80,7 +85,7 @@ func (t *tables) writtenByJob(name string) (sources []string) {
 
 func (s *state) beginHold() {
 	s.hold = hold{Active: true}
-	for _, b := range s.snapshot().AllVolumeBindings() {
+	for _, b := range s.AllVolumeBindings() {
 		s.hold.Copies = append(s.hold.Copies, b.Copy)
 	}
 	for _, n := range s.nodes.rows.Items() {
@@ -200,7 +205,7 @@ func (s *Snapshot) volumeDifferences() (found []api.VolumeDifference) {
 	}
 	for n := range s.Nodes() {
 		for _, v := range n.Volumes {
-			hasData := v.Made != nil && !v.Empty
+			hasData := (v.Made != nil || v.Label.Owner != "") && !v.Empty
 			if hasData && !n.Restored && !bound[VolumeKey{n.ID, v.Name}] {
 				found = append(found,
 					api.VolumeDifference{Kind: api.DifferenceUnbound, Volume: v.Name, NodeName: n.Name})
@@ -216,6 +221,8 @@ func (s *Snapshot) differenceOf(b api.VolumeBinding) api.DifferenceKind {
 		return api.DifferenceAbsent
 	case s.VolumeData(b.NodeID, b.Volume).Lost:
 		return api.DifferenceMissing
+	case b.Use.Unused && !slices.Contains(s.hold.Copies, b.Copy):
+		return api.DifferenceUnbound
 	case !slices.Contains(s.hold.Copies, b.Copy):
 		return api.DifferenceNewer
 	}

@@ -155,6 +155,7 @@ func Check(s *Snapshot) []error {
 	c.ports()
 	c.devices()
 	c.volumes()
+	c.volumeRows()
 	c.jobRows()
 	c.runs()
 	c.quotas()
@@ -545,4 +546,48 @@ func (c *checker) timelines() {
 		c.that(rows[j.name] <= timeline.MaxEntries, "job %q has too many timeline entries: %d", j.name, rows[j.name])
 		return true
 	})
+}
+
+// volumeRows checks the rules of volume/DESIGN.md, and the indexes.
+func (c *checker) volumeRows() {
+	t := &c.s.volumes
+	places, bindings := map[volumeOnNode]bool{}, 0
+	for _, v := range c.s.Volumes() {
+		c.that(v.Owner != "" && len(v.Copies) > 0, "volume %s has no owner or no copy", v.Name)
+		c.that(v.Kind != api.VolumeOwn || c.s.OwnVolume(v.Name).ID == v.ID, "two volumes are named %s", v.Name)
+		for i, held := range v.Copies {
+			c.volumeCopy(&v, &v.Copies[i])
+			places[volumeOnNode{held.NodeID, refOf(&v)}] = true
+		}
+		bound := t.boundTo(&v)
+		bindings += len(bound)
+		if v.Home() == nil || v.Kind == api.VolumePerNode {
+			c.that(len(bound) == 0, "slots are bound to volume %s, which has no home for them", v.Name)
+			continue
+		}
+		c.that(slices.ContainsFunc(bound, func(b slotBinding) bool { return b.Job == v.Owner }),
+			"the owner of volume %s is not bound to it", v.Name)
+	}
+	c.that(bindings == t.bySlot.Len() && bindings == t.byVolume.Len(), "a binding has no volume")
+	c.that(len(places) == t.byNode.Len(), "the index of copies has %d rows, want %d", t.byNode.Len(), len(places))
+	for n := range c.s.Nodes() {
+		c.that(slices.Equal(n.ReplacedVolumes, c.s.spareCopies(n)), "node %s lists the wrong spare copies", n.Name)
+	}
+}
+
+func (c *checker) volumeCopy(v *api.Volume, held *api.Copy) {
+	what := fmt.Sprintf("the %s copy of volume %s on %s", held.State, v.Name, held.NodeName)
+	if held.State.IsHome() {
+		c.that(held == v.Home(), "%s is a second home", what)
+		c.that(c.s.VolumeAt(held.NodeID, v.Name).ID == v.ID, "%s is another volume's home too", what)
+	}
+	switch n := c.s.Node(held.NodeID); held.State {
+	case api.CopyCurrent, api.CopyReplaced, api.CopyConflicting:
+		c.that(n != nil && n.Volume(v.Name) != nil && n.Volume(v.Name).ID == held.ID, "no node reports %s", what)
+	case api.CopyTrashed:
+		listed := func(t api.TrashedCopy) bool { return t.ID == held.ID }
+		c.that(n != nil && slices.ContainsFunc(n.Trash, listed), "no node reports %s", what)
+	case api.CopyIncoming:
+		c.that(slices.Contains(c.s.volumes.locked(held.NodeID), v.Name), "no move fills %s", what)
+	}
 }

@@ -168,8 +168,9 @@ func (s *state) queueFailures() {
 
 // queueVolumeProblems queues what is new about the volumes of a node that registers. old is nil for a new node.
 func (s *state) queueVolumeProblems(n, old *api.Node) {
+	spare := s.spareCopies(n)
 	for _, v := range n.Volumes {
-		v.Replaced = slices.Contains(n.ReplacedVolumes, v.Name)
+		v.Replaced = slices.Contains(spare, v.Name)
 		returned := v.Replaced && (old == nil || old.Status == api.NodeDown)
 		var was *api.NodeVolume
 		if old != nil {

@@ -141,10 +141,8 @@ func (t *tables) pinToData(parent, child *api.Job, instances []allocation) error
 		return nil
 	}
 	node := ""
-	for _, volume := range parent.BoundVolumes(parent.Task(task.Name)) {
-		if b, ok := t.volumes.of(parent, task.Name, o.Slot, volume); ok {
-			node = b.NodeID
-		}
+	for _, b := range t.homesOf(parent, task.Name, o.Slot) {
+		node = b.NodeID
 	}
 	for _, b := range t.HostBindings(parent, parent.Task(task.Name), o.Slot) {
 		node = b.NodeID

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/fsm/volume"
 )
 
 // previewTable is copy-on-write. Its changes count as changes of TableQuotas.
@@ -212,7 +213,7 @@ func (t *tables) isStray(namespace string) bool {
 }
 
 func (t *tables) bindingsIn(namespace string) []api.VolumeBinding {
-	return slices.DeleteFunc(t.volumes.bySlot.Items(), func(b api.VolumeBinding) bool {
+	return slices.DeleteFunc(t.AllVolumeBindings(), func(b api.VolumeBinding) bool {
 		return api.NamespaceOf(b.Job) != namespace
 	})
 }
@@ -261,7 +262,8 @@ func (s *state) forgetPreview(namespace string) {
 		s.forgetJob(j)
 	}
 	for _, b := range s.bindingsIn(namespace) {
-		s.volumes.remove(b)
+		s.stepVolume(s.VolumeAt(b.NodeID, b.Volume), volume.Released{})
+		s.noteCopies(b.NodeID, false)
 	}
 	for _, row := range s.addresses.freed.Items() {
 		if api.NamespaceOf(row.Job) == namespace {

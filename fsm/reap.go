@@ -179,6 +179,7 @@ func (s *state) deleteNode(n nodeRow) {
 	s.dropQuarantines(n.handle)
 	s.dropOrphans(func(o Orphan) bool { return o.NodeID == n.id })
 	s.nodes.rows.Delete(n)
+	s.noteCopies(n.id, false)
 	s.nodes.updateDisconnected(n.handle, false)
 	s.nodes.order = &nodeOrder{}
 	s.touch(WatchKey{Table: TableNodes, Key: n.id})

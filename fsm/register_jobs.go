@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -73,10 +74,11 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 	if err := s.CheckAddresses(pinned...); err != nil {
 		return refused(s.index, err)
 	}
+	s.noteRenames(b)
 	r := s.done()
 	for _, j := range pinned {
 		r.Registered = append(r.Registered, s.registerJob(j, registration{cause: api.CauseRegister, who: who}))
-		s.joinSet(j.Name, b.Set)
+		s.noteOrigin(j, b.Set)
 		if !strings.HasPrefix(who, api.TaskTokenPrefix) { // A preview must not keep itself alive.
 			s.renewPreview(j.Namespace())
 		}
@@ -84,12 +86,15 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 	return r
 }
 
-// joinSet records a job's set, or that it has none. That is no change to the job, so it needs no new version.
-func (s *state) joinSet(name, set string) {
-	if row := s.jobs.get(name); row.current().Set != set {
+// noteOrigin records a job's file and its set, or that it has none. That is no change that needs a new version.
+func (s *state) noteOrigin(j *api.Job, set string) {
+	row := s.jobs.get(j.Name)
+	file := cmp.Or(j.File, row.current().File)
+	if row.current().Set != set || row.current().File != file {
 		member := *row.current()
-		member.Set = set
+		member.Set, member.File = set, file
 		s.replaceVersion(row, 0, &member)
+		s.noteMounts(&member)
 	}
 }
 
@@ -145,7 +150,7 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	accepted.Launched = launch.FirstLaunch(old, &accepted, accepted.SubmittedAt)
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
-		accepted.Set = old.Set
+		accepted.Set, accepted.File = old.Set, old.File
 		accepted.Run = old.Run
 		accepted.DeletedResults = old.DeletedResults
 	}

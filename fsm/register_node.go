@@ -69,7 +69,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EdgeRecords = nil
 	s.recordEdgeAddresses(&node)
 	node.MovingVolumes = s.volumes.locked(node.ID)
-	s.noteReplaced(&node)
+	node.ReplacedVolumes = s.spareCopies(&node)
 	status, event := api.NodeInitializing, model.Event{Type: model.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	old := row.node
@@ -115,9 +115,9 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	if !known {
 		s.inheritLocks(&node)
 	}
-	s.followCopies(&node, old)
 	s.refreshHostBindings(&node, !known)
-	s.refreshBindings(&node)
+	s.noteRejoin(&node, !known)
+	s.noteCopies(node.ID, known && old.Restored)
 	s.noteOrphans(&node, b.Orphans)
 	s.stopVanishedWriters(old, b.Present)
 	s.recoverLost(old, b.Running)

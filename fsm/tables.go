@@ -261,8 +261,8 @@ var schema = []tableSchema{
 	},
 	{
 		section: 30,
-		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistReplaced(k) },
-		restore: (*loader).restoreReplaced,
+		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistRows(k) },
+		restore: (*loader).restoreVolume,
 	},
 	{
 		section: 31,

@@ -84,7 +84,7 @@ func volumeStory(t failer) *cluster {
 	c.run("db", 1, "n2")
 	c.ok(&NodesDown{Nodes: []string{"n2"}})
 	c.consenting(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n2", To: "n3",
-		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Task: "db", Replace: true, Off: true}})
+		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Replace: true, Off: true}})
 	advance(api.MoveStopping, api.MoveCopying, api.MoveSwitched, api.MoveComplete)
 	c.run("db", 1, "n3")
 	c.volumeNodes("n2")

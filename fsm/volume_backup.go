@@ -39,8 +39,6 @@ type BackedUpVolume struct {
 	Stores                []VolumeStore `json:",omitempty"` // immutable once stored
 	// Writer is kept for the last backup, which may come after the job was purged.
 	Writer VolumeWriter `json:",omitzero"`
-	// Wanted is set if the volume had a backup block when it was last released. Its next job should have one too.
-	Wanted bool `json:",omitempty"`
 
 	Rehearsal api.RehearsalRecord `json:",omitzero"` // the last one
 }
@@ -270,30 +268,11 @@ func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
 
 // moveBackups lets a volume's backups follow it to another node.
 func (s *state) moveBackups(from, to VolumeCopy) {
-	if v, ok := s.backedUp(from); ok {
+	if v, ok := s.backedUp(from); ok && from != to {
 		s.deleteBackedUp(from.VolumeKey)
 		v.VolumeCopy = to
 		s.putBackedUp(v)
 	}
-}
-
-// releaseBackups ends a volume's repositories, so that its next owner deletes none of the backups.
-func (s *state) releaseBackups(node, volume string) {
-	c, _ := s.currentCopy(node, volume)
-	v, ok := s.backedUp(c)
-	if !ok {
-		return
-	}
-	if n, ok := s.nodes.get(node); ok && n.node.Volume(volume) != nil && n.node.Volume(volume).Made == nil {
-		// Nothing tells whether a configured directory still has the same data.
-		v = BackedUpVolume{VolumeCopy: c, Lineage: s.text.Format(s.newID())}
-	}
-	bound := s.volumes.on(node, volume)
-	v.Wanted = slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return b.Use.BackedUp })
-	if !slices.ContainsFunc(bound, s.intact) { // Otherwise, its last backup may be outstanding.
-		v.Writer = VolumeWriter{}
-	}
-	s.changeStores(v, func(store *VolumeStore) { store.Repository = "" })
 }
 
 // doubtBackups marks the results in a restored snapshot as outdated, and ends all repositories. The backups from before
@@ -328,7 +307,7 @@ func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
 		return CopyOf(node, n.node.Volume(volume)), true
 	}
 	for _, b := range t.volumes.on(node, volume) {
-		if !b.Pending {
+		if b.State != api.CopyPending {
 			return VolumeCopy{VolumeKey{node, volume}, b.Copy}, true
 		}
 	}

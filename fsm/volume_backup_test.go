@@ -33,7 +33,7 @@ func (c *cluster) backupStore(node string) VolumeStore {
 // startRestore restores db[0] and returns a function that builds the command for a later stage.
 func (c *cluster) startRestore(from, to string, want ...api.LossKind) func(api.VolumeMoveStage) Body {
 	c.losing(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: from, To: to,
-		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Task: "db", Bind: true, Replace: len(want) > 0,
+		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Replace: len(want) > 0,
 			Off: slices.Contains(want, api.LossSecondWriter)}}, want...)
 	id := c.m.Snapshot().VolumeMoves()[0].ID
 	return func(stage api.VolumeMoveStage) Body { return &AdvanceVolumeMove{ID: id, Stage: stage} }

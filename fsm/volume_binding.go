@@ -7,138 +7,148 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/fsm/rowtree"
+	"cube/fsm/volume"
 	"cube/internal/lib/model"
 )
 
-// volumeTables holds slot-to-volume bindings and volume moves. Rows outlive the jobs and nodes they refer to, so they
-// store names instead of handles.
-type volumeTables struct {
-	bySlot rowtree.Tree[api.VolumeBinding]
-	byNode rowtree.Tree[api.VolumeBinding]
-	moves  []*api.VolumeMove // moves is ordered oldest first and is copy-on-write.
-
-	backups  rowtree.Tree[BackedUpVolume]
-	replaced rowtree.Dense[string] // see markReplaced
+// slotBinding is the stored part of an api.VolumeBinding. The volume knows where it is.
+type slotBinding struct {
+	Job, Task string
+	Slot      uint32
+	Volume    volumeRef
+	Borrowed  bool          `json:",omitempty"`
+	Use       api.VolumeUse `json:",omitzero"`
 }
 
-func newVolumeTables() volumeTables {
-	slots := func(a, b *api.VolumeBinding) int {
-		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Job, b.Job), cmp.Compare(a.Slot, b.Slot),
-			cmp.Compare(a.Task, b.Task))
-	}
-	return volumeTables{
-		bySlot: rowtree.New(func(a, b *api.VolumeBinding) bool {
-			return cmp.Or(cmp.Compare(a.Job, b.Job), slots(a, b)) < 0
-		}),
-		byNode: rowtree.New(func(a, b *api.VolumeBinding) bool {
-			return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), slots(a, b)) < 0
-		}),
-		backups:  newBackedUpVolumes(),
-		replaced: rowtree.NewDense(func(a, b string) bool { return a < b }),
-	}
+func bindingOf(b api.VolumeBinding) slotBinding {
+	return slotBinding{b.Job, b.Task, b.Slot, volumeRef{b.Volume, b.Label.Kind, b.VolumeID}, b.Borrowed, b.Use}
 }
 
-func (t *volumeTables) put(b api.VolumeBinding) {
-	t.remove(b)
+func (b *slotBinding) compare(o *slotBinding) int {
+	return cmp.Or(cmp.Compare(b.Job, o.Job), cmp.Compare(b.Volume.Name, o.Volume.Name), cmp.Compare(b.Slot, o.Slot),
+		cmp.Compare(b.Task, o.Task), b.Volume.compare(o.Volume))
+}
+
+func (t *volumeTables) put(b slotBinding) {
 	t.bySlot.Set(b)
-	t.byNode.Set(b)
+	t.byVolume.Set(b)
 }
 
-func (t *volumeTables) remove(b api.VolumeBinding) {
-	if old, ok := t.bySlot.Delete(b); ok {
-		t.byNode.Delete(old)
-	}
+func (t *volumeTables) remove(b slotBinding) {
+	t.bySlot.Delete(b)
+	t.byVolume.Delete(b)
 }
 
-func (t *volumeTables) copy() volumeTables {
-	return volumeTables{bySlot: t.bySlot.Copy(), byNode: t.byNode.Copy(), moves: t.moves, backups: t.backups.Copy(),
-		replaced: t.replaced.Copy()}
+func (t *volumeTables) locate(b slotBinding) api.VolumeBinding {
+	v := t.get(b.Volume)
+	located, _ := v.Locate(api.VolumeBinding{Job: b.Job, Task: b.Task, Slot: b.Slot, Borrowed: b.Borrowed, Use: b.Use})
+	return located
+}
+
+// from returns the bindings from first on, for as long as they match.
+func (t *volumeTables) from(first slotBinding, match func(slotBinding) bool) (all []api.VolumeBinding) {
+	t.bySlot.Ascend(first, func(b slotBinding) bool {
+		if !match(b) {
+			return false
+		}
+		all = append(all, t.locate(b))
+		return true
+	})
+	return all
+}
+
+// ofJob returns a job's bindings for the volumes of a name. The name "" stands for all.
+func (t *volumeTables) ofJob(job, name string) []api.VolumeBinding {
+	return t.from(slotBinding{Job: job, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+		return b.Job == job && (name == "" || b.Volume.Name == name)
+	})
+}
+
+func (t *volumeTables) ofSlot(job string, slot uint32, name string) []api.VolumeBinding {
+	return t.from(slotBinding{Job: job, Slot: slot, Volume: volumeRef{Name: name}}, func(b slotBinding) bool {
+		return b.Job == job && b.Slot == slot && b.Volume.Name == name
+	})
 }
 
 // of returns the binding for the given slot and volume.
-func (t *volumeTables) of(job *api.Job, task string, slot uint32, volume string) (api.VolumeBinding, bool) {
-	var candidates []api.VolumeBinding
-	first := api.VolumeBinding{Volume: volume, Job: job.VolumeOwner(), Slot: slot}
-	t.bySlot.Ascend(first, func(b api.VolumeBinding) bool {
-		same := b.Volume == volume && b.Job == first.Job && b.Slot == slot
-		if same {
-			candidates = append(candidates, b)
-		}
-		return same
-	})
-	return job.BindingOf(task, candidates)
+func (t *volumeTables) of(job *api.Job, task string, slot uint32, name string) (api.VolumeBinding, bool) {
+	return job.BindingOf(task, t.ofSlot(job.VolumeOwner(), slot, name))
 }
 
-// on returns all bindings for the named volume on the given node.
-func (t *volumeTables) on(node, volume string) (out []api.VolumeBinding) {
-	t.byNode.Ascend(api.VolumeBinding{NodeID: node, Volume: volume}, func(b api.VolumeBinding) bool {
-		same := b.NodeID == node && b.Volume == volume
-		if same {
-			out = append(out, b)
+func (t *volumeTables) boundTo(v *api.Volume) (all []slotBinding) {
+	t.byVolume.Ascend(slotBinding{Volume: refOf(v)}, func(b slotBinding) bool {
+		if b.Volume == refOf(v) {
+			all = append(all, b)
 		}
-		return same
+		return b.Volume == refOf(v)
 	})
-	return out
+	return all
 }
 
-// copiesOf returns a job's bindings, grouped by node, volume and task.
+// on returns the bindings of the volume whose home is a node's directory.
+func (t *volumeTables) on(node, name string) (all []api.VolumeBinding) {
+	for _, b := range t.boundTo(new(t.homeAt(node, name))) {
+		all = append(all, t.locate(b))
+	}
+	return all
+}
+
+// unbound reports whether on would return nothing.
+func (t *volumeTables) unbound(node, name string) bool {
+	v := t.homeAt(node, name)
+	return v.ID == "" || v.Kind == api.VolumePerNode
+}
+
+// copiesOf returns a job's bindings, grouped by volume and task.
 func (t *volumeTables) copiesOf(job string) (copies [][]api.VolumeBinding) {
-	position := map[[3]string]int{}
-	t.bySlot.Ascend(api.VolumeBinding{Job: job}, func(b api.VolumeBinding) bool {
-		if b.Job != job {
-			return false
-		}
-		k := [3]string{b.NodeID, b.Volume, b.Task}
+	position := map[[2]string]int{}
+	for _, b := range t.ofJob(job, "") {
+		k := [2]string{b.VolumeID, b.Task}
 		if _, ok := position[k]; !ok {
 			position[k] = len(copies)
 			copies = append(copies, nil)
 		}
 		copies[position[k]] = append(copies[position[k]], b)
-		return true
-	})
+	}
 	return copies
 }
 
-// nodesOf returns the IDs of the nodes on which a job is bound to a volume.
-func (t *volumeTables) nodesOf(job, volume string, onlyUsed bool) (nodes []string) {
-	for _, bound := range t.copiesOf(job) {
-		if b := bound[0]; b.Volume == volume && !(onlyUsed && b.Use.Unused) {
-			nodes = append(nodes, b.NodeID)
+// homesOf returns the volumes that keep a slot on a node. Another slot may have decided where a shared one is.
+func (t *tables) homesOf(job *api.Job, task string, slot uint32) (homes []api.VolumeBinding) {
+	for _, r := range job.BoundClaims(job.Task(task).ForSlot(slot)) {
+		b, ok := t.volumes.of(job, task, slot, r.Source)
+		if !ok && r.Own() {
+			b, ok = new(t.OwnVolume(r.Source)).Locate(b)
+		}
+		if ok {
+			homes = append(homes, b)
 		}
 	}
-	slices.Sort(nodes)
-	return slices.Compact(nodes)
+	return homes
 }
 
-// unbound reports whether no slot is bound to the named volume on the given node.
-func (t *volumeTables) unbound(node, volume string) bool {
-	found := false
-	t.byNode.Ascend(api.VolumeBinding{NodeID: node, Volume: volume}, func(b api.VolumeBinding) bool {
-		found = b.NodeID == node && b.Volume == volume
-		return false
-	})
-	return !found
-}
-
-// checkBindings returns the reason the slot cannot run on the given node, or "" if all of the slot's volume data is on
-// that node.
+// checkBindings returns the reason the slot cannot run on the given node, or "" if all of its data is there.
 func (t *tables) checkBindings(job *api.Job, task string, slot uint32, node string) api.Reason {
-	for _, volume := range job.BoundVolumes(job.Task(task)) {
-		n, _ := t.nodes.get(node)
-		if b, ok := t.volumes.of(job, task, slot, volume); ok && !b.Allows(n.node) {
+	for _, b := range t.homesOf(job, task, slot) {
+		if n, _ := t.nodes.get(node); !b.Allows(n.node) {
 			return b.Lacks(n.node)
 		}
 	}
 	return t.checkHostBindings(job, task, slot, node)
 }
 
-// checkLostVolumes returns a rejection reason if the placement would replace a slot's lost volume with an empty one.
-func (t *tables) checkLostVolumes(job *api.Job, p *model.Placement) api.Reason {
-	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
-		n, _ := t.nodes.get(p.Node)
-		if b, ok := t.volumes.of(job, p.Task, p.Slot, volume); ok && b.Lost(n.node) {
-			return reason.VolumeMissing.New(volume)
+// checkOwnVolumes returns a rejection reason if the placement would get a volume that is lost, or not the job's.
+func (t *tables) checkOwnVolumes(job *api.Job, p *model.Placement) api.Reason {
+	for _, r := range job.BoundClaims(job.Task(p.Task).ForSlot(p.Slot)) {
+		if r.Kind != api.VolumeOwn {
+			continue
+		}
+		v := t.OwnVolume(r.Source)
+		if why := v.Refuses(job); why != "" {
+			return why
+		}
+		if v.On(p.Node, api.CopyMissing) != nil {
+			return reason.VolumeMissing.New(v.Name)
 		}
 	}
 	return ""
@@ -147,64 +157,76 @@ func (t *tables) checkLostVolumes(job *api.Job, p *model.Placement) api.Reason {
 // bind binds the placement's slot to its writable volumes. This must happen at placement time, because an instance
 // could write data and its node could go down before reporting that the instance has started.
 func (s *state) bind(job *api.Job, p *model.Placement) {
-	for _, v := range job.Task(p.Task).Volumes {
-		if !v.Reads() && s.volumes.unbound(p.Node, v.Source) {
-			// This volume is being claimed, so wake any jobs that were waiting for it. They may now be able to use a
-			// different volume.
-			s.resourcesFreed()
+	task := job.Task(p.Task).ForSlot(p.Slot)
+	for _, r := range job.BoundClaims(task) {
+		old, bound := s.volumes.of(job, p.Task, p.Slot, r.Source)
+		v := s.placeVolume(job, &r, p)
+		if v.Kind == api.VolumePerNode {
+			continue
 		}
-	}
-	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
-		n, _ := s.nodes.get(p.Node)
-		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: p.Node,
-			NodeName: n.node.Name, Pending: true}
-		if v := n.node.Volume(volume); v != nil {
-			b.Copy = v.ID
-			b.Pending = false
-		}
-		requests := api.VolumeClaims(job.Task(p.Task).Volumes)
-		r := &requests[slices.IndexFunc(requests, func(r api.VolumeRequest) bool { return r.Source == volume })]
-		b.Borrowed, b.Use = r.Borrowed, job.Task(p.Task).UseOf(volume)
-		_, bound := s.volumes.of(job, p.Task, p.Slot, volume)
-		// The placement may be of a release step or an older version. If that version begins a new copy, nobody has
+		b, _ := v.Locate(api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot,
+			Borrowed: r.Kind == api.VolumeBorrowed, Use: task.UseOf(r.Source)})
+		// The placement may be of a release step or an older version. If that version begins a new volume, nobody has
 		// consented to its loss yet.
-		if owner := s.currentJob(b.Job); owner != nil {
-			if use := s.mountOf(owner, []api.VolumeBinding{b}).use(); bound || job.Parent != "" || !use.Unused {
-				b.Use = use
-			}
+		owner := cmp.Or(s.currentJob(b.Job), job)
+		if use := s.mountOf(owner, []api.VolumeBinding{b}).use(); bound || job.Parent != "" || !use.Unused {
+			b.Use = use
+		}
+		if bound && v.Kind == api.VolumeOwn && owner.Task(old.Task) == nil { // The task was renamed.
+			s.volumes.remove(bindingOf(old))
+		}
+		if b.Job == v.Owner {
+			s.volumes.remove(firstBinding(&v))
+		}
+		s.volumes.put(bindingOf(b))
+	}
+}
+
+// placeVolume returns the volume that a placement uses, and gives it a home if it has none.
+func (s *state) placeVolume(job *api.Job, r *api.VolumeRequest, p *model.Placement) api.Volume {
+	n, _ := s.nodes.get(p.Node)
+	placed := volume.Placed{Node: placeOf(n.node)}
+	if v := s.VolumeAt(p.Node, r.Source); v.ID != "" {
+		return s.stepVolume(v, placed)
+	}
+	label := r.Label(job)
+	if label.Kind != api.VolumeOwn {
+		label.Kind = api.VolumeOffered
+		label.Slot = p.Slot
+	}
+	s.stepVolume(s.homeless(p.Node, r.Source, label), placed)
+	s.noteCopies(p.Node, false) // The directory may exist.
+	return s.VolumeAt(p.Node, r.Source)
+}
+
+// firstBinding keeps a volume for its owner until a task is placed on it. It has no task, so any task inherits it.
+func firstBinding(v *api.Volume) slotBinding {
+	return slotBinding{Job: v.Owner, Slot: v.Slot, Volume: refOf(v), Use: api.VolumeUse{Unused: true}}
+}
+
+// followHome makes sure that a volume has bindings exactly if it has a home.
+func (s *state) followHome(v *api.Volume) {
+	switch bound := s.volumes.boundTo(v); {
+	case v.Home() == nil:
+		for _, b := range bound {
+			s.volumes.remove(b)
+		}
+	case len(bound) == 0 && v.Kind != api.VolumePerNode:
+		b := firstBinding(v)
+		if owner := s.currentJob(v.Owner); owner != nil {
+			b.Use = s.mountOf(owner, []api.VolumeBinding{s.volumes.locate(b)}).use()
 		}
 		s.volumes.put(b)
 	}
 }
 
-// refreshBindings updates a node's bindings when it registers. The node may have been renamed. After a restore, it
-// may also have replaced a volume since the snapshot was taken.
-func (s *state) refreshBindings(n *api.Node) {
-	replaced := false
-	for _, v := range n.Volumes {
-		for _, b := range s.volumes.on(n.ID, v.Name) {
-			if b.Pending {
-				b.Pending = false
-				b.Copy = v.ID
-				s.volumes.put(b)
-			}
-			if v.ID != b.Copy || v.Replaced || v.Emptied {
-				replaced = true
-			} else if b.NodeName != n.Name {
-				b.NodeName = n.Name
-				s.volumes.put(b)
-				s.resourcesFreed()
-			}
-		}
-	}
-	if replaced {
-		s.stopWithoutData(n.ID)
-	}
-}
-
-// stopWithoutData stops any instances on the given node whose volume data is not on that node.
+// stopWithoutData stops any instances on the given node whose volume data is not on that node. It may be gone.
 func (s *state) stopWithoutData(node string) {
-	for _, a := range s.liveAllocations(s.handles[node]) {
+	n, ok := s.nodes.get(node)
+	if !ok {
+		return
+	}
+	for _, a := range s.liveAllocations(n.handle) {
 		j := s.jobs.get(s.names[a.job])
 		version, task := j.version(uint64(a.version)).job, s.names[a.task]
 		stop := model.Stop{Allocation: a.id, Reason: s.checkBindings(version, task, a.slot, node)}
@@ -216,13 +238,9 @@ func (s *state) stopWithoutData(node string) {
 }
 
 // VolumeBindings yields a job's bindings for the given volume, ordered by slot and task. owner is the value of
-// Job.VolumeOwner.
+// Job.VolumeOwner. The volume "" stands for all.
 func (s *Snapshot) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
-	return func(yield func(api.VolumeBinding) bool) {
-		s.volumes.bySlot.Ascend(api.VolumeBinding{Volume: volume, Job: owner}, func(b api.VolumeBinding) bool {
-			return b.Volume == volume && b.Job == owner && yield(b)
-		})
-	}
+	return slices.Values(s.volumes.ofJob(owner, volume))
 }
 
 // VolumeBindingsOn returns the bindings of all jobs for the named volume on the given node.
@@ -231,59 +249,19 @@ func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 }
 
 // AllVolumeBindings returns all bindings, ordered by job, volume and slot.
-func (s *Snapshot) AllVolumeBindings() []api.VolumeBinding { return s.volumes.bySlot.Items() }
+func (t *tables) AllVolumeBindings() []api.VolumeBinding {
+	return t.volumes.from(slotBinding{}, func(slotBinding) bool { return true })
+}
 
 func (t *volumeTables) persistBindings(k *snapshotWriter) {
-	t.bySlot.Scan(func(b api.VolumeBinding) bool {
+	t.bySlot.Scan(func(b slotBinding) bool {
 		k.json(b)
 		return k.row()
 	})
 }
 
 func (s *state) restoreBinding(r *reader) {
-	var b api.VolumeBinding
-	if r.json(&b); r.Err == nil {
-		s.volumes.put(b)
-	}
-}
-
-// ReleaseVolume deletes all bindings for the named volume on the given node. If their data is out of reach, it
-// counts as replaced from then on.
-type ReleaseVolume struct {
-	Node, Volume string
-	Deleted      bool `json:",omitempty"` // the node has deleted the volume, so it can't turn up again
-}
-
-func (c *ReleaseVolume) apply(s *state, _ string) Result {
-	if n, ok := s.nodes.get(c.Node); ok {
-		if slices.Contains(n.node.MovingVolumes, c.Volume) {
-			return refused(s.index, volumeMoving(n.node, c.Volume))
-		}
-		// Refuse to release a volume while an instance is writing to it. Without the binding, the scheduler could move
-		// that instance to a node whose volume holds different data.
-		if hold := s.volumeUsers(n.handle)[c.Volume]; hold.Writers > 0 {
-			return refused(s.index, api.Errorf(api.CodeConflict,
-				"volume %s on node %s is in use by %s: stop the job first", c.Volume, n.node.Name, hold))
-		}
-	}
-	s.releaseBackups(c.Node, c.Volume)
-	var jobs []string
-	for _, b := range s.volumes.on(c.Node, c.Volume) {
-		n, _ := s.nodes.get(c.Node)
-		if !c.Deleted && (!s.controls(c.Node) || n.node.Volume(c.Volume) == nil) {
-			s.markReplaced(c.Node, b.Copy)
-		}
-		s.volumes.remove(b)
-		jobs = append(jobs, b.Job)
-	}
-	// Create new evaluations so that any resulting placements are attributed to the volume release. Blocked evaluations
-	// would be retried anyway, but they would still report their original cause.
-	for _, name := range slices.Compact(jobs) {
-		if j := s.jobs.get(name); j != nil && !s.fullyStopped(j) && s.counters(j.handle).open != 0 {
-			s.evaluate(j, api.CauseRelease, "", nil)
-		}
-	}
-	s.touch(WatchKey{Table: TableVolumes})
-	s.resourcesFreed()
-	return s.done()
+	var b slotBinding
+	r.json(&b)
+	s.volumes.put(b)
 }

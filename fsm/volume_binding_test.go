@@ -48,7 +48,7 @@ func TestRecreatedVolumeHasOtherData(t *testing.T) {
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "desired state", row.Desired, api.DesiredStop)
 	c.report(id, api.PhaseComplete)
-	equal(t, "placement", c.try("db", 0, "n1"), reason.VolumeRecreated.New("data"))
+	equal(t, "placement", c.try("db", 0, "n1"), reason.VolumeReplaced.New("data"))
 }
 
 func TestVolumeMoveLocks(t *testing.T) {

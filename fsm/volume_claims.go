@@ -46,7 +46,7 @@ func (t *tables) volumeUsers(node uint32) map[string]api.VolumeUsers {
 // taskOf returns an allocation's task, as defined in the allocation's version of the job.
 func (t *tables) taskOf(a *allocation) *api.Task {
 	if v := t.jobs.get(t.names[a.job]).version(uint64(a.version)); v != nil {
-		return v.job.Task(t.names[a.task])
+		return v.job.Task(t.names[a.task]).ForSlot(a.slot)
 	}
 	return nil
 }

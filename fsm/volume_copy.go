@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/fsm/volume"
 )
 
-// Each node records which copy of the data its volumes hold; see api.CopyRecord. The state follows those records,
-// because they survive a rejoin and a restore of the cluster.
+// This file turns what a node reports about its copies into events for their volumes.
 
 // controls reports whether the servers can stop what runs on a node, as far as the state knows.
 func (t *tables) controls(node string) bool {
@@ -15,200 +15,174 @@ func (t *tables) controls(node string) bool {
 	return ok && n.node.Status == api.NodeReady && !n.node.EngineDown()
 }
 
-// intact reports whether a binding's data is on a node that works.
-func (t *tables) intact(b api.VolumeBinding) bool {
-	n, _ := t.nodes.get(b.NodeID)
-	return t.controls(b.NodeID) && n.node.Volume(b.Volume) != nil && b.Allows(n.node)
-}
+func placeOf(n *api.Node) volume.Node { return volume.Node{ID: n.ID, Name: n.Name} }
 
-// nodesWith returns the nodes that have their own usable copy of a volume.
-func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
-	t.nodes.rows.Scan(func(n nodeRow) bool {
-		v := n.node.Volume(volume)
-		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
-			nodes = append(nodes, n.node)
-		}
-		return true
-	})
-	return nodes
-}
-
-// followCopies gives a node that registers the bindings whose data it has. old is its previous row, if any.
-func (s *state) followCopies(n, old *api.Node) {
-	isNew := old == nil
+// noteCopies brings the volumes in line with a node's latest report. A node that is gone has no copies. restored is set
+// for the first report after a restore of the cluster.
+func (s *state) noteCopies(node string, restored bool) {
+	n := &api.Node{ID: node}
+	if row, ok := s.nodes.get(node); ok {
+		n = row.node
+	}
+	seen, trashed := map[string]bool{}, map[string][]string{}
 	for i := range n.Volumes {
-		v := &n.Volumes[i]
-		here := s.volumes.on(n.ID, v.Name)
-		taken := slices.ContainsFunc(here, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
-		if v.ID == "" || taken || (!isNew && v.Made == nil && len(v.Replaces) == 0) {
+		seen[s.noteCopy(n, &n.Volumes[i], restored).ID] = true
+	}
+	for _, t := range n.Trash {
+		v, _ := s.VolumeOfCopy(node, t.Volume, t.ID)
+		isNew := v.ID == ""
+		if isNew {
+			v = s.volumeByLabel(node, t.Volume, t.Label, t.Namespaces)
+		}
+		trashed[v.ID] = append(trashed[v.ID], t.ID)
+		if isNew {
+			s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
+		}
+	}
+	for _, v := range s.volumes.at(node, "") {
+		v = s.stepVolume(v, volume.Trashed{Node: placeOf(n), IDs: trashed[v.ID]})
+		if !seen[v.ID] {
+			s.stepVolume(v, volume.Unseen{Node: node})
+		}
+	}
+	s.noteSpareCopies(node)
+}
+
+func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.Volume {
+	v := s.volumeOf(n, found)
+	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord,
+		Trusted: s.Held() || (restored && !s.inReach(v.Home()))})
+	if v.On(n.ID, api.CopyMissing) != nil {
+		s.stopWithoutData(n.ID)
+	}
+	if v.ID != "" && (found.Label != v.VolumeLabel || v.On(n.ID, api.CopyReplaced) != nil) {
+		s.touch(WatchKey{Table: TableVolumes}) // The leader has something to tell the node.
+	}
+	return v
+}
+
+// inReach reports whether tasks may have been using a home. It may be nil.
+func (t *tables) inReach(home *api.Copy) bool {
+	if home == nil || home.State != api.CopyCurrent || !t.controls(home.NodeID) {
+		return false
+	}
+	n, _ := t.nodes.get(home.NodeID)
+	return !n.node.Restored
+}
+
+// volumeOf returns the volume that a node's directory is a copy of, or the zero Volume if it is the machine's own.
+func (s *state) volumeOf(n *api.Node, found *api.NodeVolume) api.Volume {
+	known, _ := s.VolumeOfCopy(n.ID, found.Name, found.ID)
+	for _, v := range []api.Volume{s.VolumeAt(n.ID, found.Name), known, s.filling(n.ID, found.Name)} {
+		if v.ID != "" {
+			return v
+		}
+	}
+	if found.Label.Owner == "" && len(found.Replaces) == 0 {
+		return api.Volume{}
+	}
+	related := func(c api.Copy) bool {
+		return c.ID != "" && (c.ID == found.ID || slices.Contains(found.Replaces, c.ID))
+	}
+	for _, v := range s.relatives(found) {
+		if slices.ContainsFunc(v.Copies, related) {
+			return v
+		}
+	}
+	return s.volumeByLabel(n.ID, found.Name, found.Label, found.Namespaces)
+}
+
+// relatives returns the volumes that a directory could be a copy of, wherever they are.
+func (t *tables) relatives(found *api.NodeVolume) []api.Volume {
+	all := append(t.volumes.named(found.Name, api.VolumeOwn), t.volumes.named(found.Name, api.VolumeOffered)...)
+	return slices.DeleteFunc(all, func(v api.Volume) bool { return !found.Namespaces.Allows(api.NamespaceOf(v.Owner)) })
+}
+
+func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces api.NamespaceList) api.Volume {
+	if v := s.labeled(node, name, l); l.Owner != "" && namespaces.Allows(api.NamespaceOf(v.Owner)) {
+		return v
+	}
+	return api.Volume{}
+}
+
+// filling returns the volume that has an incoming copy in a node's directory.
+func (t *tables) filling(node, name string) api.Volume {
+	return firstVolume(t.volumes.at(node, name), func(v *api.Volume) bool { return v.On(node, api.CopyIncoming) != nil })
+}
+
+// noteRejoin gives a node the copies that its machine had under an earlier identity. isNew is set for its first
+// registration. A created volume may only turn up later, with its disk.
+func (s *state) noteRejoin(n *api.Node, isNew bool) {
+	for i := range n.Volumes {
+		found := &n.Volumes[i]
+		if _, state := s.VolumeOfCopy(n.ID, found.Name, found.ID); state != "" || found.ID == "" {
 			continue
 		}
-		var from api.VolumeBinding
-		s.volumes.bySlot.Scan(func(b api.VolumeBinding) bool {
-			if b.Volume == v.Name && b.Copy != "" && v.Namespaces.Allows(api.NamespaceOf(b.Job)) &&
-				(s.succeeds(n, old, v, b) || (b.Copy == v.ID && s.rejoins(n, b, isNew))) {
-				from = b
+		if isNew || found.Made != nil {
+			s.takeCopy(n, found, isNew)
+		}
+		if isNew && found.Made != nil {
+			for _, old := range s.nodes.rows.Items() {
+				s.forgetCopy(old.id, n, found)
 			}
-			return from.Copy == ""
-		})
-		if from.Copy != "" {
-			s.follow(from, n, v)
-		} else if isNew && v.Made != nil {
-			s.forgetEarlierIdentity(n, v)
 		}
 	}
 }
 
-// succeeds reports whether a node's volume has replaced a binding's copy. Another node is only believed if the state
-// may have missed that, or any node could claim a volume.
-func (t *tables) succeeds(n, old *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
-	late := old != nil && old.Restored && !t.intact(b)
-	return slices.Contains(v.Replaces, b.Copy) && (b.NodeID == n.ID || t.Held() || late)
-}
-
-// rejoins reports whether a node that has a binding's copy is the binding's machine under a new identity. Otherwise,
-// it may be a clone with older data, and only a user can tell.
-func (t *tables) rejoins(n *api.Node, b api.VolumeBinding, isNew bool) bool {
-	old, known := t.nodes.get(b.NodeID)
-	if known && sameDirectory(old.node, n, b.Volume) {
-		return true
-	}
-	return isNew && b.NodeName == n.Name && !known
-}
-
-func sameDirectory(old, n *api.Node, volume string) bool {
-	return old.Address == n.Address && old.Volume(volume) != nil && old.Volume(volume).Path == n.Volume(volume).Path
-}
-
-// forgetEarlierIdentity calls forgetCopy for a rejoined machine's volume that no binding leads to.
-func (s *state) forgetEarlierIdentity(n *api.Node, v *api.NodeVolume) {
-	for _, old := range s.nodes.rows.Items() {
-		if old.id != n.ID && sameDirectory(old.node, n, v.Name) && s.volumes.unbound(old.id, v.Name) {
-			s.forgetCopy(old, v.ID)
+// takeCopy leaves alone what may be a clone with older data, because only a user can tell.
+func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
+	for _, v := range s.relatives(found) {
+		for _, c := range v.Copies {
+			if c.ID != found.ID || c.State == api.CopyIncoming || s.VolumeAt(n.ID, v.Name).ID != "" {
+				continue
+			}
+			old, known := s.nodes.get(c.NodeID)
+			if (known && sameDirectory(old.node, n, found)) || (!known && isNew && c.NodeName == n.Name) {
+				s.stepVolume(v, volume.Rejoined{Copy: c, As: placeOf(n)})
+				s.forgetCopy(c.NodeID, n, found)
+				return
+			}
 		}
 	}
 }
 
-// forgetCopy takes a volume from a machine's old identity, where it would look like a second copy.
-func (s *state) forgetCopy(old nodeRow, id string) {
+func sameDirectory(old, n *api.Node, found *api.NodeVolume) bool {
+	had := old.Volume(found.Name)
+	return old.ID != n.ID && old.Address == n.Address && had != nil && had.Path == found.Path && had.ID == found.ID
+}
+
+// forgetCopy takes a directory from the report of a machine's old identity, where it would look like a second copy.
+func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
+	old, known := s.nodes.get(node)
+	if !known || !sameDirectory(old.node, n, found) {
+		return
+	}
 	old.node = new(*old.node)
 	old.node.Volumes = slices.DeleteFunc(slices.Clone(old.node.Volumes),
-		func(o api.NodeVolume) bool { return o.ID == id })
+		func(o api.NodeVolume) bool { return o.Name == found.Name })
 	s.putNode(old)
+	s.noteCopies(node, false)
 }
 
-// follow moves a binding, and the others of its copy, to the volume that continues the data.
-func (s *state) follow(b api.VolumeBinding, n *api.Node, v *api.NodeVolume) {
-	s.rebind(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy}, n)
-	if b.NodeID == n.ID {
+// noteSpareCopies updates api.Node.ReplacedVolumes.
+func (s *state) noteSpareCopies(node string) {
+	n, ok := s.nodes.get(node)
+	if !ok {
 		return
 	}
-	old, known := s.nodes.get(b.NodeID)
-	if b.Copy != v.ID {
-		s.markReplaced(b.NodeID, b.Copy)
-	} else if known {
-		s.forgetCopy(old, v.ID)
-	}
-	if known {
-		s.stopWithoutData(b.NodeID)
-	}
-	if b.Copy == v.ID {
-		return
-	}
-	b.NodeID, b.Copy = n.ID, v.ID
-	// A still newer copy may have connected first, and only know of this one.
-	for _, other := range s.nodesWith(v.Name) {
-		next := other.Volume(v.Name)
-		if other.ID != n.ID && slices.Contains(next.Replaces, v.ID) && s.volumes.unbound(other.ID, v.Name) &&
-			next.Namespaces.Allows(api.NamespaceOf(b.Job)) {
-			s.follow(b, other, next)
-			return
-		}
-	}
-}
-
-// rebind gives the bindings and the backups of a copy to the volume of the same name on a node.
-func (s *state) rebind(from VolumeCopy, to *api.Node) {
-	v := to.Volume(from.Volume)
-	s.moveBackups(from, CopyOf(to.ID, v))
-	for _, b := range s.volumes.on(from.NodeID, from.Volume) {
-		if b.Copy == from.ID {
-			b.NodeID, b.NodeName = to.ID, to.Name
-			b.Copy = v.ID
-			s.volumes.put(b)
-		}
-	}
-	s.touch(WatchKey{Table: TableVolumes})
-	s.resourcesFreed()
-}
-
-// markReplaced keeps all tasks away from a copy, wherever it turns up, until its node has recorded that.
-func (s *state) markReplaced(node, id string) {
-	if id == "" {
-		return
-	}
-	s.volumes.replaced.Set(id)
-	if n, ok := s.nodes.get(node); ok {
+	if names := s.spareCopies(n.node); !slices.Equal(names, n.node.ReplacedVolumes) {
 		n.node = new(*n.node)
-		n.node.ReplacedVolumes = s.replacedVolumes(n.node)
+		n.node.ReplacedVolumes = names
 		s.putNode(n)
 	}
-	s.touch(WatchKey{Table: TableVolumes})
 }
 
-// noteReplaced sets the ReplacedVolumes of a node that registers.
-func (s *state) noteReplaced(n *api.Node) {
+func (t *tables) spareCopies(n *api.Node) (names []string) {
 	for _, v := range n.Volumes {
-		if v.Replaced {
-			s.volumes.replaced.Delete(v.ID)
-		}
-	}
-	if n.ReplacedVolumes = s.replacedVolumes(n); len(n.ReplacedVolumes) > 0 {
-		s.touch(WatchKey{Table: TableVolumes})
-	}
-}
-
-func (t *tables) replacedVolumes(n *api.Node) (names []string) {
-	for _, v := range n.Volumes {
-		if _, marked := t.volumes.replaced.Get(v.ID); marked || v.Replaced {
+		_, state := t.VolumeOfCopy(n.ID, v.Name, v.ID)
+		if v.Replaced || state == api.CopyReplaced || state == api.CopyConflicting {
 			names = append(names, v.Name)
 		}
 	}
 	return names
-}
-
-// ReplacedCopies returns the IDs of the replaced copies whose nodes have yet to record that.
-func (s *Snapshot) ReplacedCopies() []string { return s.volumes.replaced.Items() }
-
-// historyOf returns the api.CopyRecord.Replaces for the successor of a copy.
-func (t *tables) historyOf(c VolumeCopy) []string {
-	ids := []string{c.ID}
-	if n, ok := t.nodes.get(c.NodeID); ok && n.node.Volume(c.Volume) != nil && n.node.Volume(c.Volume).ID == c.ID {
-		ids = append(ids, n.node.Volume(c.Volume).Replaces...)
-	}
-	return ids
-}
-
-func (t *volumeTables) persistReplaced(k *snapshotWriter) {
-	t.replaced.Scan(func(id string) bool {
-		k.String(id)
-		return k.row()
-	})
-}
-
-func (s *state) restoreReplaced(r *reader) { s.volumes.replaced.Set(r.String()) }
-
-// DeleteVolume asks the guard before a node deletes a volume, or a copy in its trash. It changes nothing, because the
-// node reports what it has.
-type DeleteVolume struct {
-	Node, Volume string
-	Trashed      string `json:",omitempty"` // see api.TrashedCopy.ID
-	NoUndo       bool   `json:",omitempty"`
-}
-
-func (c *DeleteVolume) apply(s *state, _ string) Result {
-	if _, ok := s.nodes.get(c.Node); !ok {
-		return refused(s.index, noNode(c.Node))
-	}
-	return s.done()
 }

@@ -34,28 +34,22 @@ func (b *RecordVolumeSizes) apply(s *state, _ string) Result {
 // VolumeData describes the data in a node's volume. The node and the volume may be gone.
 func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, Backups: t.VolumeBackups(node, volume)}
-	bindings := t.volumes.on(node, volume)
-	pending := false
-	if len(bindings) > 0 {
-		b := bindings[max(0, slices.IndexFunc(bindings, func(b api.VolumeBinding) bool { return !b.Borrowed }))]
+	var b api.VolumeBinding
+	if bound := t.volumes.on(node, volume); len(bound) > 0 {
+		b = bound[max(0, slices.IndexFunc(bound, func(b api.VolumeBinding) bool { return b.Job == b.Label.Owner }))]
 		d.NodeName = b.NodeName
-		d.Job = b.Job
-		d.Instance = b.Instance()
-		pending = b.Pending
-		if seed := t.currentJob(b.Job).SeedOf(volume); seed.Digest != "" {
+		d.Source = b.Label.Source
+		d.Job, d.Instance = b.Job, b.Instance()
+		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.Digest != "" {
 			d.Seed = seed.Source
 		}
-		t.volumes.bySlot.Ascend(api.VolumeBinding{Volume: volume, Job: b.Job}, func(o api.VolumeBinding) bool {
-			same := o.Volume == volume && o.Job == b.Job
-			d.Several = same && o.NodeID != node
-			return same && !d.Several
-		})
+		d.Several = slices.ContainsFunc(t.volumes.ofJob(b.Job, volume),
+			func(o api.VolumeBinding) bool { return o.NodeID != node })
 	}
 	if row, ok := t.nodes.get(node); ok {
 		v := row.node.Volume(volume)
 		d.NodeName = row.node.Name
-		d.Lost = row.node.Status == api.NodeDown || (v == nil && !pending) ||
-			(len(bindings) > 0 && !bindings[0].Allows(row.node))
+		d.Lost = row.node.Status == api.NodeDown || b.State == api.CopyMissing || (v == nil && b.State == "")
 		if v != nil {
 			d.Size = v.Size
 		}
@@ -75,10 +69,7 @@ func (s *Snapshot) DataOnNode(n *api.Node) (out []api.VolumeData) {
 }
 
 // NeedsRecovery reports whether instances would wait for the node if it were lost, for its data or its locks.
-func (s *Snapshot) NeedsRecovery(node string) (found bool) {
-	s.volumes.byNode.Ascend(api.VolumeBinding{NodeID: node}, func(b api.VolumeBinding) bool {
-		found = b.NodeID == node
-		return false
-	})
-	return found || len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
+func (s *Snapshot) NeedsRecovery(node string) bool {
+	bound := func(v api.Volume) bool { return !s.volumes.unbound(node, v.Name) }
+	return slices.ContainsFunc(s.volumes.at(node, ""), bound) || len(s.LockedBy(node))+len(s.HostBindingsOn(node)) > 0
 }

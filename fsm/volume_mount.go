@@ -9,16 +9,20 @@ import (
 
 // mount is how a version of a job uses one copy of a volume.
 type mount struct {
-	seen     []api.VolumeMount // where instances see the copy; empty if none does
-	tasks    []*api.Task       // those with a block for it, though their counts may leave the copy out
-	backedUp bool
+	job                  *api.Job
+	seen                 []api.VolumeMount // where instances see the copy; empty if none does
+	tasks                []*api.Task       // those with a block for it, though their counts may leave the copy out
+	backedUp, continuous bool
 }
 
 // mountOf returns how j would use the copy that one task has the given bindings to. If that task is gone, it may
 // have been renamed, so any other counts.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
+	j = j.ForSlot(bound[0].Label.Slot)
+	m.job = j
 	m.backedUp = j.BacksUp(bound[0].Volume)
 	for _, task := range j.Tasks {
+		m.continuous = m.continuous || task.UseOf(bound[0].Volume).Continuous
 		if task.Name != bound[0].Task && j.Task(bound[0].Task) != nil {
 			continue
 		}
@@ -46,7 +50,8 @@ func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 
 // use returns what a binding must remember from now on.
 func (m mount) use() api.VolumeUse {
-	return api.VolumeUse{Mounts: m.seen, BackedUp: m.backedUp, Unused: len(m.seen) == 0}
+	return api.VolumeUse{Mounts: m.seen, BackedUp: m.backedUp, Continuous: m.continuous, Unused: len(m.seen) == 0,
+		File: m.job.File, Set: m.job.Set}
 }
 
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
@@ -62,7 +67,7 @@ func (s *state) noteMounts(j *api.Job) {
 		m := s.mountOf(j, bound)
 		for _, b := range bound {
 			b.Use = m.use()
-			s.volumes.put(b)
+			s.volumes.put(bindingOf(b))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/fsm/volume"
 	"cube/internal/lib/model"
 )
 
@@ -21,10 +22,53 @@ func (c *MoveVolume) apply(s *state, _ string) Result {
 	}
 	from, _ := s.nodes.get(c.From)
 	to, _ := s.nodes.get(c.To)
-	s.putMove(&api.VolumeMove{ID: s.text.Format(s.newID()), Volume: *from.node.Volume(c.Volume), From: c.From, To: c.To,
-		FromName: from.node.Name, ToName: to.node.Name, Stage: api.MoveStopping, By: s.by, StartedAt: s.time()})
+	s.beginMove(s.VolumeAt(c.From, c.Volume), &api.VolumeMove{Volume: *from.node.Volume(c.Volume), From: c.From,
+		To: c.To, FromName: from.node.Name, Stage: api.MoveStopping})
 	s.stopUsers(c.From, c.Volume, reason.VolumeMovesTo.New(c.Volume, to.node.Name))
 	return s.done()
+}
+
+// beginMove gives a volume its incoming copy. v is zero for a directory that no job has written to.
+func (s *state) beginMove(v api.Volume, m *api.VolumeMove) {
+	to, _ := s.nodes.get(m.To)
+	m.ID = s.text.Format(s.newID())
+	m.ToName = to.node.Name
+	m.By, m.StartedAt = s.by, s.time()
+	m.Volume.Label = cmp.Or(v.VolumeLabel, m.Volume.Label)
+	s.putMove(m)
+	s.stepVolume(v, volume.Filling{Node: placeOf(to.node)})
+}
+
+// switchCopies makes the incoming copy of a move or a restore the current one.
+func (s *state) switchCopies(m *api.VolumeMove) {
+	to, _ := s.nodes.get(m.To)
+	found := to.node.Volume(m.Volume.Name)
+	v := s.filling(m.To, found.Name)
+	switch home := v.Home(); {
+	case home != nil && home.ID != "":
+		m.Replaces = append([]string{home.ID}, home.Replaces...)
+	case m.Backup == nil:
+		m.Replaces = []string{m.Volume.ID}
+	case m.Backup.Source == api.FromTrash:
+		m.Replaces = m.Volume.Replaces // A snapshot of the cluster may still know the copy that was deleted.
+	}
+	for _, other := range s.volumes.at(m.To, found.Name) {
+		if other.ID != v.ID {
+			s.stepVolume(other, volume.Unseen{Node: m.To})
+		}
+	}
+	s.stepVolume(v, volume.Switched{Node: placeOf(to.node), ID: found.ID})
+	if m.From != m.To {
+		s.noteCopies(m.From, false) // The old home may be gone.
+	}
+	if m.Backup != nil {
+		s.restartBackups(m, CopyOf(m.To, found))
+	}
+}
+
+func (s *state) abandonCopy(m *api.VolumeMove) {
+	s.stepVolume(s.filling(m.To, m.Volume.Name), volume.Abandoned{Node: m.To})
+	s.noteCopies(m.To, false)
 }
 
 // stopUsers stops the instances that use a node's volume.
@@ -75,19 +119,9 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 			s.stopUsers(node, m.Volume.Name, reason.VolumeRestoring.New(m.Volume.Name))
 		}
 	case api.MoveSwitched:
-		if m.Backup != nil {
-			s.switchToRestored(&m)
-			break
-		}
-		to, _ := s.nodes.get(m.To)
-		original := CopyOf(m.From, &m.Volume)
-		m.Replaces = s.historyOf(original)
-		s.rebind(original, to.node)
-		s.markReplaced(m.From, original.ID)
-	case api.MoveComplete:
-		if from, ok := s.nodes.get(m.From); ok && m.Backup == nil && from.node.Volume(m.Volume.Name) == nil {
-			s.volumes.replaced.Delete(m.Volume.ID)
-		}
+		s.switchCopies(&m)
+	case api.MoveFailed:
+		s.abandonCopy(&m)
 	}
 	s.putMove(&m)
 	return s.done()
@@ -128,6 +162,7 @@ func (s *state) abandonMoves() {
 			m := *old
 			m.Stage = api.MoveFailed
 			m.Failure = reason.VolumeRestored.New()
+			s.abandonCopy(&m)
 			s.putMove(&m)
 		}
 	}

@@ -19,15 +19,16 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	if err := s.checkRestore(c); err != nil {
 		return refused(s.index, err)
 	}
-	to, _ := s.nodes.get(c.To)
-	m := &api.VolumeMove{ID: s.text.Format(s.newID()), Volume: c.Volume, From: c.From, To: c.To, ToName: to.node.Name,
-		Stage: api.MoveChecking, By: s.by, StartedAt: s.time(), Backup: new(c.Backup)}
-	if from, ok := s.nodes.get(c.From); ok {
-		m.FromName = from.node.Name
-	} else if bound := s.volumes.on(c.From, c.Volume.Name); len(bound) > 0 {
-		m.FromName = bound[0].NodeName
+	m := &api.VolumeMove{Volume: c.Volume, From: c.From, To: c.To, Stage: api.MoveChecking, Backup: new(c.Backup),
+		FromName: s.VolumeData(c.From, c.Volume.Name).NodeName}
+	v := s.VolumeAt(c.From, c.Volume.Name)
+	if v.ID == "" && c.Volume.Label.Owner != "" {
+		v = s.homeless(c.To, c.Volume.Name, c.Volume.Label)
 	}
-	s.putMove(m)
+	if err := checkHomeUnmoved(v, m); err != nil {
+		return refused(s.index, err)
+	}
+	s.beginMove(v, m)
 	if c.Backup.Off { // After a restore of the cluster, its lost nodes look ready for minutes.
 		s.nodesDown(&NodesDown{Nodes: []string{c.From}, Reason: reason.MachineOff.New()})
 	}
@@ -103,7 +104,7 @@ func (t *tables) checkNoLiveData(node, volume string) error {
 
 // CheckDisplaced returns an error if what the user has agreed to for a restore no longer holds.
 func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
-	if err := t.checkSlotUnmoved(m); err != nil || m.From == "" || m.From == m.To {
+	if err := checkHomeUnmoved(t.filling(m.To, m.Volume.Name), m); err != nil || m.From == "" || m.From == m.To {
 		return err
 	}
 	from, ok := t.nodes.get(m.From)
@@ -119,21 +120,13 @@ func (t *tables) CheckDisplaced(m *api.VolumeMove) error {
 	return t.checkNoLiveData(m.From, m.Volume.Name)
 }
 
-// checkSlotUnmoved returns an error if the slot of a restore has got another volume since the restore began.
-func (t *tables) checkSlotUnmoved(m *api.VolumeMove) error {
-	if m.IsImport() && m.Backup.Task == "" && len(t.volumes.nodesOf(m.Backup.Job, m.Volume.Name, false)) > 0 {
-		return api.Errorf(api.CodeConflict, "job %q has started with another volume: run the command again",
-			m.Backup.Job)
-	}
-	if b, ok := t.volumes.bySlot.Get(restoredSlot(m)); ok && t.volumes.unbound(m.From, b.Volume) {
-		return api.Errorf(api.CodeConflict, "%s has started with another volume on node %s: run the command again",
-			b.Instance(), b.NodeName)
+// checkHomeUnmoved returns an error if the volume has got a home that the restore wasn't planned for.
+func checkHomeUnmoved(v api.Volume, m *api.VolumeMove) error {
+	if home := v.Home(); home != nil && home.NodeID != m.From {
+		return api.Errorf(api.CodeConflict, "job %q has started with another volume on node %s: run the command again",
+			v.Owner, home.NodeName)
 	}
 	return nil
-}
-
-func restoredSlot(m *api.VolumeMove) api.VolumeBinding {
-	return api.VolumeBinding{Job: m.Backup.Job, Task: m.Backup.Task, Slot: m.Backup.Slot, Volume: m.Volume.Name}
 }
 
 // mayTakeOver reports whether a restore may stop the instances, copy the data, or switch over to it.
@@ -157,16 +150,9 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 	return m.Stage == api.MoveCopying && to.node.Volume(name) != nil
 }
 
-// switchToRestored binds the slots to the restored volume, and keeps all tasks away from the one that it replaces.
-func (s *state) switchToRestored(m *api.VolumeMove) {
-	name := m.Volume.Name
-	restored, _ := s.currentCopy(m.To, name)
-	replaced, ok := s.currentCopy(m.From, name)
-	bindings := s.volumes.on(m.From, name)
-	if len(bindings) > 0 && !bindings[0].Pending {
-		replaced.ID = bindings[0].Copy
-	}
-	v, _ := s.backedUp(replaced)
+// restartBackups keeps the schedule of a restored volume, but not the results of the data that it had before.
+func (s *state) restartBackups(m *api.VolumeMove, restored VolumeCopy) {
+	v, _ := s.backedUp(restored)
 	backup := ""
 	if m.Backup.Source == api.FromBackup {
 		backup = m.Backup.ID
@@ -181,27 +167,6 @@ func (s *state) switchToRestored(m *api.VolumeMove) {
 		}
 		stores = append(stores, store)
 	}
-	if ok && replaced != restored {
-		m.Replaces = s.historyOf(replaced)
-		s.deleteBackedUp(replaced.VolumeKey)
-		s.markReplaced(m.From, replaced.ID)
-	} else if _, marked := s.volumes.replaced.Get(restored.ID); marked {
-		m.Replaces = s.historyOf(restored) // It gets a new ID that way.
-	} else if m.Backup.Source == api.FromTrash {
-		m.Replaces = m.Volume.Replaces // A snapshot of the cluster may still know the copy that was deleted.
-	}
 	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
 		RestoredFrom: backup, Stores: stores})
-	if len(bindings) == 0 && m.Backup.Bind {
-		bindings = append(bindings, restoredSlot(m))
-	}
-	for _, b := range bindings {
-		b.NodeID, b.NodeName = m.To, m.ToName
-		b.Copy = restored.ID
-		b.Pending = false
-		s.volumes.put(b)
-	}
-	if j := s.currentJob(m.Backup.Job); j != nil {
-		s.noteMounts(j)
-	}
 }

@@ -98,7 +98,7 @@ type placer struct {
 
 // next reserves resources for a slot on the best node; see ranking.nextAvoiding. The task's counts must be up to date.
 func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given grant, ok bool) {
-	if r = r.forSlot(slot); p.ranking == nil || p.ranking.request != r {
+	if r = r.forSlot(slot).apart(); p.ranking == nil || p.ranking.request != r {
 		p.ranking = p.c.rank(r)
 	}
 	return p.ranking.nextAvoiding(avoid)

@@ -48,8 +48,10 @@ type State interface {
 	// that request volumes.
 	VolumesHeld(node int) map[string]api.VolumeUsers
 	// VolumeBindings yields a job's bindings for the given volume, sorted by slot and task. owner is the job's
-	// VolumeOwner.
+	// VolumeOwner. The volume "" stands for all.
 	VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding]
+	// OwnVolume returns the api.VolumeOwn with the given name, or the zero Volume.
+	OwnVolume(name string) api.Volume
 	// VolumeBindingsOn returns the bindings of all jobs for a volume on the node with the given ID.
 	VolumeBindingsOn(node, volume string) []api.VolumeBinding
 	// HostBindings returns the host paths that keep a slot of a task on its node.

@@ -108,7 +108,7 @@ func taskLine(t *api.Task, words []string) error {
 	case "shared":
 		t.SharedMounts = append(t.SharedMounts, api.VolumeRequest{Name: at(1), Source: at(1), Access: at(2)})
 	case "volume":
-		v := api.VolumeRequest{Name: at(1), Source: at(1), Access: api.AccessSingleWriter}
+		v := api.VolumeRequest{Name: at(1), Source: at(1), Access: api.AccessSingleWriter, Kind: api.VolumeKind(at(3))}
 		if at(2) != "" {
 			v.Access = at(2)
 		}

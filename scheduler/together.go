@@ -286,18 +286,15 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 			latest = row
 		}
 	}
-	for _, t := range r.job.Tasks {
-		for _, volume := range r.job.BoundVolumes(t) {
-			for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
-				switch n := r.view.node(b.NodeID); {
-				case n == from:
-					volumes = append(volumes, volume)
-				case n == nil || !n.Ready() || n.ID == latest.Node:
-					return "" // That volume has to come here, which its own task says.
-				default:
-					to = n.Name
-				}
-			}
+	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), "") {
+		switch n := r.view.node(b.NodeID); {
+		case !r.job.Needs(b):
+		case n == from:
+			volumes = append(volumes, b.Volume)
+		case n == nil || !n.Ready() || n.ID == latest.Node:
+			return "" // That volume has to come here, which its own task says.
+		default:
+			to = n.Name
 		}
 	}
 	slices.Sort(volumes)

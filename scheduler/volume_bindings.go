@@ -17,7 +17,7 @@ import (
 
 // bindings holds a task's volume bindings.
 type bindings struct {
-	bySlot map[uint32][]api.VolumeBinding // never iterated
+	bySlot map[uint32][]api.VolumeBinding // for what isn't the job's own; never iterated
 	// taken records the single-writer volumes that are already bound to a slot, keyed by node ID.
 	taken map[string]string
 	// foreign records the volumes that belong to other jobs, keyed by node ID.
@@ -26,8 +26,10 @@ type bindings struct {
 	requests map[string]*request
 	// unclaimed holds the volumes that unbound slots must use before any other.
 	unclaimed []*unclaimedVolumes
-	// common holds the volumes that all slots share.
-	common []commonVolume
+	// claims has the requests that bind a slot.
+	claims []api.VolumeRequest
+	// siblings counts the slots by the ID of the node with their volumes. It is nil unless each has its own.
+	siblings map[string]int
 	// hostPaths is set if the task writes to any.
 	hostPaths bool
 }
@@ -35,36 +37,93 @@ type bindings struct {
 // loadBindings loads the task's volume bindings.
 func (r *request) loadBindings() {
 	r.bound.hostPaths = len(r.job.BoundHostPaths(r.task, nil)) > 0
-	for _, volume := range r.job.BoundVolumes(r.task) {
-		single := slices.ContainsFunc(r.task.Volumes, func(v api.VolumeRequest) bool {
-			return v.Source == volume && v.Access == api.AccessSingleWriter
-		})
-		for rest := slices.Collect(r.view.state.VolumeBindings(r.job.VolumeOwner(), volume)); len(rest) > 0; {
-			end := 1
-			for end < len(rest) && rest[end].Slot == rest[0].Slot {
-				end++
+	r.bound.claims = r.job.BoundClaims(r.task)
+	for _, claim := range r.bound.claims {
+		r.bound.requests = map[string]*request{} // The copies for the slots must share it. See claimVolumes.
+		if !claim.Own() {
+			r.loadDirectories(claim)
+			r.loadForeignVolumes(claim.Source)
+		}
+	}
+	if r.task.Count > 1 && slices.ContainsFunc(r.bound.claims, api.VolumeRequest.ForEachSlot) {
+		r.bound.siblings = map[string]int{}
+		for slot := range uint32(r.task.Count) {
+			if homes := r.homesOf(slot); len(homes) > 0 {
+				r.bound.siblings[homes[0].NodeID]++
 			}
-			if b, ok := r.job.BindingOf(r.task.Name, rest[:end]); ok {
-				set(&r.bound.bySlot, b.Slot, append(r.bound.bySlot[b.Slot], b))
-				if single {
-					set(&r.bound.taken, b.NodeID, volume)
-				}
+		}
+	}
+}
+
+// loadDirectories finds out whose data is in the directories that nodes offer under one name.
+func (r *request) loadDirectories(claim api.VolumeRequest) {
+	volume, single := claim.Source, claim.Access == api.AccessSingleWriter
+	for rest := slices.Collect(r.view.state.VolumeBindings(r.job.VolumeOwner(), volume)); len(rest) > 0; {
+		end := 1
+		for end < len(rest) && rest[end].Slot == rest[0].Slot {
+			end++
+		}
+		if b, ok := r.job.BindingOf(r.task.Name, rest[:end]); ok {
+			set(&r.bound.bySlot, b.Slot, append(r.bound.bySlot[b.Slot], b))
+			if single {
+				set(&r.bound.taken, b.NodeID, volume)
 			}
-			rest = rest[end:]
 		}
-		if single && !r.job.Type.Completes() {
-			r.loadOtherTasksVolumes(volume)
+		rest = rest[end:]
+	}
+	if single && !r.job.Type.Completes() {
+		r.loadOtherTasksVolumes(volume)
+	}
+	r.bound.unclaimed = append(r.bound.unclaimed, r.findUnclaimed(claim))
+}
+
+// homesOf returns the volumes that keep a slot on a node, with those that this batch has placed.
+func (r *request) homesOf(slot uint32) []api.VolumeBinding {
+	homes := slices.Clone(r.bound.bySlot[slot])
+	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
+		if !claim.Own() {
+			continue
 		}
-		r.loadForeignVolumes(volume)
-		if u := r.findUnclaimed(volume); u != nil {
-			r.bound.unclaimed = append(r.bound.unclaimed, u)
+		if b, ok := new(r.view.state.OwnVolume(claim.Source)).Locate(api.VolumeBinding{}); ok {
+			homes = append(homes, b)
+		} else if node, ok := r.view.volumeHomes[claim.Source]; ok {
+			n := r.view.nodes[node]
+			homes = append(homes,
+				api.VolumeBinding{Volume: claim.Source, NodeID: n.ID, NodeName: n.Name, State: api.CopyPending})
 		}
-		if (!single || r.hasBoundReader(volume)) && api.HasOwnerInName(volume) {
-			r.bound.common = append(r.bound.common, r.findCommonVolume(volume))
+	}
+	return homes
+}
+
+// refusing returns one of a slot's own volumes that it must not start on, or the zero Volume.
+func (r *request) refusing(slot uint32) *api.Volume {
+	for _, claim := range r.job.BoundClaims(r.task.ForSlot(slot)) {
+		if v := r.view.state.OwnVolume(claim.Source); claim.Own() && v.Refuses(r.job) != "" {
+			return &v
 		}
-		if len(r.bound.unclaimed)+len(r.bound.common) > 0 {
-			// Create the map now so that the per-slot copies of this request share it. See claimVolumes.
-			r.bound.requests = map[string]*request{}
+	}
+	return &api.Volume{}
+}
+
+// claimVolumes records a placement on the node. It decides where new volumes are created. Once the directories with
+// data are taken, the task's remaining slots may start empty.
+func (r *request) claimVolumes(node int) {
+	n, isNew := r.view.nodes[node], false
+	for _, claim := range r.job.BoundClaims(r.task) {
+		if claim.Own() && n.Volume(claim.Source) == nil {
+			set(&r.view.volumeHomes, claim.Source, node)
+			isNew = true
+		}
+	}
+	if isNew && r.bound.siblings != nil {
+		r.bound.siblings[n.ID]++
+	}
+	for _, u := range r.bound.unclaimed {
+		if i := slices.Index(u.withData, n); i >= 0 {
+			u.withData = slices.Delete(u.withData, i, i+1)
+			if len(u.withData) == 0 {
+				clear(r.bound.requests)
+			}
 		}
 	}
 }
@@ -86,12 +145,14 @@ func (r *request) loadOtherTasksVolumes(volume string) {
 // forSlot returns the request for the given slot. A bound slot must run on the node that holds its data. Unbound slots
 // must not use a single-writer volume that is bound to another slot, even if the volume is idle.
 func (r *request) forSlot(slot uint32) *request {
-	own, onHost := r.bound.bySlot[slot], r.hostBindings(slot)
-	if len(own)+len(r.bound.taken)+len(r.bound.foreign)+len(r.bound.unclaimed)+len(r.bound.common) == 0 &&
-		len(onHost) == 0 {
+	onHost := r.hostBindings(slot)
+	if len(r.bound.claims)+len(onHost) == 0 {
 		return r
 	}
-	key := ""
+	own, key := r.homesOf(slot), ""
+	if r.task.ForSlot(slot) != r.task {
+		key = fmt.Sprint(slot)
+	}
 	for _, b := range own {
 		key += " " + b.Volume + "@" + b.NodeID
 	}
@@ -99,7 +160,7 @@ func (r *request) forSlot(slot uint32) *request {
 		key += " " + b.Source + "@" + b.NodeID
 	}
 	if r.bound.requests[key] == nil {
-		q := r.narrow(own)
+		q := r.narrow(slot, own)
 		for _, b := range onHost {
 			q.stayWith(b)
 		}
@@ -109,7 +170,7 @@ func (r *request) forSlot(slot uint32) *request {
 }
 
 // narrow returns a copy of r with an additional filter that enforces the given bindings.
-func (r *request) narrow(own []api.VolumeBinding) *request {
+func (r *request) narrow(slot uint32, own []api.VolumeBinding) *request {
 	nodes := r.view.nodes
 	allowed := newBitmap(len(nodes))
 	if len(own) == 0 {
@@ -126,15 +187,22 @@ func (r *request) narrow(own []api.VolumeBinding) *request {
 			seen = func(int) api.Reason { return why }
 		}
 	}
+	if why := r.refusing(slot).Refuses(r.job); why != "" {
+		clear(allowed)
+		seen = func(int) api.Reason { return why }
+	}
 	q := *r
 	q.narrowed = true
 	q.feasible = slices.Clone(r.feasible)
+	if task := r.task.ForSlot(slot); task != r.task {
+		q.useVolumesOf(task)
+	}
 	q.feasible.intersect(allowed)
 	q.fixed = append([]filter{{
 		Filter: api.Filter{Kind: api.FilterVolumeData},
 		passes: allowed.has,
 		seen:   seen,
-	}}, r.fixed...)
+	}}, q.fixed...)
 	for i := range q.fixed {
 		if q.fixed[i].Kind == api.FilterVolume {
 			// Don't report the volume as missing on nodes that the slot can't use anyway. That could mislead users into
@@ -154,13 +222,8 @@ func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
 		if why := b.Lacks(n); why != "" {
 			return why
 		}
-		if b.Lost(n) {
+		if b.State == api.CopyMissing && b.Label.Kind == api.VolumeOwn { // The node would create it again.
 			return reason.VolumeMissing.New(b.Volume)
-		}
-	}
-	for _, c := range r.bound.common {
-		if len(c.homes) > 0 && !c.homes[n.ID] {
-			return reason.VolumeMissing.New(c.volume)
 		}
 	}
 	if f, ok := r.bound.foreign[n.ID]; ok {
@@ -206,14 +269,17 @@ func (r *request) dataAdvice(slot uint32) api.Reason {
 // volumeAdvice suggests a command to create, move or release the slot's volumes. It returns "" if no command would
 // help.
 func (r *request) volumeAdvice(slot uint32) api.Reason {
-	own, name := r.bound.bySlot[slot], api.InstanceName(r.job.Name, r.task.Name, slot)
+	own, name := r.homesOf(slot), api.InstanceName(r.job.Name, r.task.Name, slot)
+	if v := r.refusing(slot); v.ID != "" {
+		return r.refusalAdvice(v)
+	}
 	var home *api.Node
 	var volumes []string
 	for _, b := range own {
 		switch n := r.view.node(b.NodeID); {
 		case n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume):
 			return reason.BoundMoving.New(name, b.Volume)
-		case n == nil || n.Status == api.NodeDown || (n.Volume(b.Volume) == nil && !b.Pending) || !b.Allows(n):
+		case n == nil || n.Status == api.NodeDown || b.State == api.CopyMissing:
 			return r.lostAdvice(name, b)
 		case home == nil || home == n:
 			home = n
@@ -222,7 +288,7 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	}
 	if home == nil {
 		return cmp.Or(r.createAdvice(r.view.nodes), r.unclaimedAdvice(), r.ownerAdvice(), r.scaledDownAdvice(),
-			r.perInstanceAdvice(), r.downAdvice())
+			r.perInstanceAdvice())
 	}
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create
@@ -266,13 +332,13 @@ func (r *request) lostAdvice(name string, b api.VolumeBinding) api.Reason {
 // mayContinue reports whether a node's volume is unused, and likely to hold the data of a binding.
 func (r *request) mayContinue(n *api.Node, v *api.NodeVolume, b api.VolumeBinding) bool {
 	if n.Status != api.NodeReady || v.ID == "" || v.Empty || v.Emptied || !v.Namespaces.Allows(r.job.Namespace()) ||
-		slices.Contains(n.ReplacedVolumes, v.Name) || slices.Contains(n.MovingVolumes, v.Name) {
+		v.Replaced || slices.Contains(n.MovingVolumes, v.Name) {
 		return false
 	}
 	used := slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, v.Name), func(o api.VolumeBinding) bool {
 		return n.ID != b.NodeID || o.Copy == v.ID
 	})
-	return !used && (v.Made != nil || v.ID == b.Copy || n.Name == b.NodeName)
+	return !used && (v.Made != nil || v.Label.Owner == r.job.VolumeOwner() || v.ID == b.Copy || n.Name == b.NodeName)
 }
 
 // createAdvice suggests a command to create a required volume on one of the candidate nodes if no node has it yet. It
@@ -285,14 +351,15 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	}
 	for _, v := range r.task.Volumes {
 		has := func(n *api.Node) bool {
-			return n.Volume(v.Source) != nil &&
-				(n.Status != api.NodeDown || !slices.Contains(n.ReplacedVolumes, v.Source))
+			return n.Volume(v.Source) != nil && n.Status != api.NodeDown &&
+				!slices.Contains(n.ReplacedVolumes, v.Source)
 		}
 		switch {
-		case len(candidates) == 0, api.HasOwnerInName(v.Source), slices.ContainsFunc(r.view.nodes, has):
-		case v.Source != api.VolumeNameIn(namespace, v.Source) && !v.Reads():
+		case len(candidates) == 0, v.Kind != api.VolumeOffered, slices.ContainsFunc(r.view.nodes, has):
+		case v.Source != api.OfferedVolume(namespace, v.AsDeclared()) && !v.Reads():
 			// Only a node's configuration can give a volume this name.
-			return reason.CreateInstead.New(v.Source, api.QualifiedName(namespace, r.job.OwnVolume(v.Source)), node)
+			return reason.CreateInstead.New(v.Source, api.QualifiedName(namespace, r.job.OwnVolume(v.AsDeclared())),
+				node)
 		default:
 			return reason.CreateVolume.New(api.QualifiedName(namespace, v.Source), node)
 		}

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"cube/api"
@@ -14,7 +15,7 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	job := r.job
 	r.addFixed(
 		fmt.Sprintf("volume %s %t %s %s %t", job.Namespace(), job.NoHostVolumes, wanted.Source, wanted.Access,
-			wanted.Bound),
+			wanted.Creates()),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
 		func(n *api.Node) bool { return n.LacksVolume(job, &wanted) == "" },
 		func(n *api.Node) api.Reason { return n.LacksVolume(job, &wanted) },
@@ -31,39 +32,39 @@ func (r *request) requireVolume(wanted api.VolumeRequest) {
 	})
 }
 
-// commonVolume keeps the writers that share a created volume on one node. On another node, they would get a second one.
-type commonVolume struct {
-	volume string
-	homes  map[string]bool // by node ID; empty until the first writer is placed
+// useVolumesOf replaces the filters for the volumes of the first slot. r must be a copy that only this slot uses.
+func (r *request) useVolumesOf(task *api.Task) {
+	forVolume := func(f filter) bool { return f.Kind == api.FilterVolume || f.Kind == api.FilterFreeVolume }
+	r.task = task
+	r.shape = nil
+	r.fixed = slices.DeleteFunc(slices.Clone(r.fixed), forVolume)
+	r.others = slices.DeleteFunc(slices.Clone(r.others), forVolume)
+	for node := range r.view.nodes {
+		r.feasible.put(node, !slices.ContainsFunc(r.fixed, func(f filter) bool { return !f.passes(node) }))
+	}
+	for _, claim := range api.VolumeClaims(task.Volumes) {
+		r.requireVolume(claim)
+	}
 }
 
-// hasBoundReader reports whether a reader may create the volume, so that even a single writer has to follow it.
-func (r *request) hasBoundReader(volume string) bool {
-	return slices.ContainsFunc(r.job.Tasks, func(t *api.Task) bool {
-		return slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume && v.Bound })
-	})
-}
-
-func (r *request) findCommonVolume(volume string) commonVolume {
-	homes := map[string]bool{}
-	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), volume) {
-		homes[b.NodeID] = true
+// apart narrows a slot that gets new volumes to the nodes that have the fewest of the task's others. They are probably
+// replicas, and never move by themselves.
+func (r *request) apart() *request {
+	if r.bound.siblings == nil {
+		return r
 	}
-	if len(homes) > 0 {
-		return commonVolume{volume, homes}
-	}
-	if node, ok := r.view.volumeHomes[volume]; ok {
-		return commonVolume{volume, map[string]bool{r.view.nodes[node].ID: true}}
-	}
-	for _, n := range r.view.nodes {
-		bound := len(r.view.state.VolumeBindingsOn(n.ID, volume)) > 0
-		v := n.Volume(volume)
-		if bound ||
-			(v != nil && !slices.Contains(n.ReplacedVolumes, volume) && (n.Status != api.NodeDown || !v.Empty)) {
-			homes[n.ID] = true
+	fewest := math.MaxInt
+	for node := range r.feasibleNodes() {
+		if r.fits(node) {
+			fewest = min(fewest, r.bound.siblings[r.view.nodes[node].ID])
 		}
 	}
-	return commonVolume{volume, homes}
+	q := *r
+	q.feasible = slices.Clone(r.feasible)
+	for node := range r.feasibleNodes() {
+		q.feasible.put(node, r.bound.siblings[r.view.nodes[node].ID] == fewest)
+	}
+	return &q
 }
 
 // volumes returns the users of each volume on a node, including the instances placed in this batch.
@@ -86,8 +87,5 @@ func (v *view) useVolumes(node int, wanted []api.VolumeRequest) {
 		hold := held[wanted[i].Source]
 		hold.Add(wanted[i].Access)
 		held[wanted[i].Source] = hold
-		if wanted[i].Creates() {
-			set(&v.volumeHomes, wanted[i].Source, node)
-		}
 	}
 }

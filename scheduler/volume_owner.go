@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"cube/api"
@@ -67,10 +68,19 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		if f := r.bound.foreign[n.ID]; f.left {
-			return reason.StoppedJobData.New(f.volume, n.Name, f.owner)
+			return reason.StoppedJobData.New(f.volume, n.Name, f.owner, r.job.VolumeOwner())
 		}
 	}
 	return ""
+}
+
+// refusalAdvice explains what to do about api.Volume.Refuses.
+func (r *request) refusalAdvice(v *api.Volume) api.Reason {
+	if c := v.Undecided(); c != nil {
+		return reason.ChooseCopy.New(v.Name, c.NodeName, fmt.Sprintf("%.8s", c.ID))
+	}
+	node := cmp.Or(v.Home(), &v.Copies[0]).NodeName
+	return reason.StoppedJobData.New(v.Name, node, model.NameSeenBy(r.job.Name, v.Owner), r.job.VolumeOwner())
 }
 
 // scaledDownAdvice explains how to use a volume that is reserved for a slot above the task's count. It returns "" if
@@ -84,7 +94,7 @@ func (r *request) scaledDownAdvice() api.Reason {
 		volume := r.bound.taken[n.ID]
 		if volume != "" && r.feasible.has(node) && r.view.volumes(node)[volume].Writers == 0 &&
 			!slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
-			return reason.StoppedJobData.New(volume, n.Name, r.job.Name)
+			return reason.SlotData.New(volume, n.Name)
 		}
 	}
 	return ""
@@ -94,7 +104,7 @@ func (r *request) scaledDownAdvice() api.Reason {
 // that is not the problem.
 func (r *request) perInstanceAdvice() api.Reason {
 	for _, v := range r.task.Volumes {
-		if v.Access != api.AccessSingleWriter || r.task.Count < 2 || r.job.Type.EveryNode() {
+		if v.Access != api.AccessSingleWriter || v.Own() || r.task.Count < 2 || r.job.Type.EveryNode() {
 			continue
 		}
 		used, free := 0, 0
@@ -107,11 +117,7 @@ func (r *request) perInstanceAdvice() api.Reason {
 				free++
 			}
 		}
-		switch {
-		case used == 0 || free > 0:
-		case v.Creates():
-			return reason.VolumePerInstance.New(v.Source)
-		default:
+		if used > 0 && free == 0 {
 			return reason.TooFewVolumes.New(v.Source)
 		}
 	}

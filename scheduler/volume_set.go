@@ -18,6 +18,8 @@ type VolumeSet struct {
 	// PlaceVolumes sets one of these.
 	Node     *api.Node
 	Refusals []NodeRefusal // of the nodes that are not down
+
+	siblings []int32 // how many instances of its tasks each node has
 }
 
 // TaskOfJob is a task with its job.
@@ -33,7 +35,7 @@ type NodeRefusal struct {
 }
 
 // PlaceVolumes chooses for each set a node that can run its instances once it has the volumes, and counts them against
-// that node for the other sets. It prefers the node with the most free memory, and preempts nothing.
+// that node for the other sets. It keeps replicas apart, then prefers the most free memory, and preempts nothing.
 func PlaceVolumes(s State, sets []*VolumeSet) {
 	v := newView(s, Options{})
 	choices := map[*VolumeSet]int{}
@@ -51,7 +53,9 @@ func PlaceVolumes(s State, sets []*VolumeSet) {
 			set.Refusals = refusals
 			continue
 		}
-		node := slices.MaxFunc(fitting, func(a, b int) int { return cmp.Compare(v.free[a].Memory, v.free[b].Memory) })
+		node := slices.MaxFunc(fitting, func(a, b int) int {
+			return cmp.Or(cmp.Compare(set.siblings[b], set.siblings[a]), cmp.Compare(v.free[a].Memory, v.free[b].Memory))
+		})
 		set.Node = v.nodes[node]
 		v.assign(node, set.total(), grant{ports: set.staticPorts()})
 	}
@@ -77,6 +81,7 @@ func (set *VolumeSet) staticPorts() (ports []api.PortBinding) {
 
 func (set *VolumeSet) candidates(v *view) (fitting []int, refusals []NodeRefusal) {
 	why := make([]api.Reason, len(v.nodes))
+	set.siblings = make([]int32, len(v.nodes))
 	for _, i := range slices.Compact(slices.Clone(set.Instances)) {
 		t := *i.Task
 		t.Volumes = slices.DeleteFunc(slices.Clone(t.Volumes), func(r api.VolumeRequest) bool {
@@ -85,6 +90,7 @@ func (set *VolumeSet) candidates(v *view) (fitting []int, refusals []NodeRefusal
 		r := newRequest(v, i.Job, &t)
 		r.count(slices.Collect(v.state.JobRows(i.Job.Name)), nil)
 		for node, n := range v.nodes {
+			set.siblings[node] += int32(v.counts.task[node])
 			for f := range r.failedFilters(node) {
 				why[node] = cmp.Or(why[node], reason.TogetherTask.New(t.Name, new(f.failure(n)).Reason()))
 			}

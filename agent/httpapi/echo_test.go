@@ -270,6 +270,11 @@ func (e *echo) ReleaseVolume(_ context.Context, name string, r api.VolumeLocatio
 	e.sent, e.write = r, w
 	return &api.VolumeView{NodeID: name}, e.err
 }
+func (e *echo) HandOverVolume(_ context.Context, name string, r api.VolumeHandover,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	e.sent, e.write = r, w
+	return &api.VolumeView{NodeID: name}, e.err
+}
 func (e *echo) MoveVolume(_ context.Context, name string, r api.VolumeMoveRequest,
 	w api.WriteMeta) (*api.VolumeMove, error) {
 	e.sent, e.write = r, w

@@ -194,6 +194,9 @@ func TestEchoThroughClient(t *testing.T) {
 		"ReleaseVolume": func(c api.Cluster) (any, error) {
 			return c.ReleaseVolume(ctx, "db", api.VolumeLocation{Node: "n1"}, w)
 		},
+		"HandOverVolume": func(c api.Cluster) (any, error) {
+			return c.HandOverVolume(ctx, "db", api.VolumeHandover{To: "shop"}, w)
+		},
 		"CancelVolumeMove": func(c api.Cluster) (any, error) {
 			return c.CancelVolumeMove(ctx, "db", api.VolumeLocation{Node: "n1"}, w)
 		},

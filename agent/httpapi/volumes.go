@@ -23,9 +23,13 @@ func (h *handler) volumeRoutes(service api.Volumes) []Route {
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.delete",
 		handler: writeOptions("name", service.DeleteVolume),
 	}, {
-		Pattern: "POST /v1/volumes/{name}/release", summary: "Release a volume's bindings",
+		Pattern: "POST /v1/volumes/{name}/release", summary: "Give up a volume that is lost",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.release",
 		handler: writeOptions("name", service.ReleaseVolume),
+	}, {
+		Pattern: "POST /v1/volumes/{name}/handover", summary: "Give a volume to another job",
+		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.handover",
+		handler: writeOptions("name", service.HandOverVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/recover", summary: "Bring back data that was deleted or replaced",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.recover",

@@ -54,9 +54,7 @@ const (
 	BoundToLost     = Args3[string, string, string]("bound-to-lost")  // instance, volume, node
 	// instance, volume, node, other node, its copy
 	BoundToCopy     = Args5[string, string, string, string, string]("bound-to-copy")
-	SeveralCopies   = Args1[string]("several-copies")                // volume
-	ReleasedData    = Args2[string, string]("released-data")         // volume, node
-	ReleasedLost    = Args3[string, string, string]("released-lost") // volume, node, short node ID
+	SeveralCopies   = Args1[string]("several-copies") // volume
 	ClusterHeld     = Plain("cluster-held")
 	NotReported     = Plain("not-reported")
 	AwaitOrphan     = Args1[string]("await-orphan")            // node
@@ -67,10 +65,11 @@ const (
 	VolumeRestored  = Plain("volume-restored")
 	VolumeNodeLost  = Args1[string]("volume-node-lost") // node
 
-	VolumeEmpty    = Args2[string, string]("volume-empty")             // volume, node with data
-	VolumeOfJob    = Args2[string, string]("volume-of-job")            // volume, job
-	UnboundData    = Args2[string, string]("unbound-data")             // volume, node
-	StoppedJobData = Args3[string, string, string]("stopped-job-data") // volume, node, job
+	VolumeEmpty    = Args2[string, string]("volume-empty")                     // volume, node with data
+	VolumeOfJob    = Args2[string, string]("volume-of-job")                    // volume, job
+	UnboundData    = Args2[string, string]("unbound-data")                     // volume, node
+	StoppedJobData = Args4[string, string, string, string]("stopped-job-data") // volume, node, owner, job
+	SlotData       = Args2[string, string]("slot-data")                        // volume, node
 	// volume, node, node ID, node status
 	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")
 	// instance, volume, node, node ID, node status
@@ -78,8 +77,8 @@ const (
 	// args: instance, volume, node, the node's name or ID, VolumeData.Several, VolumeBackupStatus.Dump
 	BoundToBackup = Args6[string, string, string, string, string, string]("bound-to-backup")
 
-	VolumePerInstance = Args1[string]("volume-per-instance") // volume
-	TooFewVolumes     = Args1[string]("too-few-volumes")     // volume
+	ChooseCopy    = Args3[string, string, string]("choose-copy") // volume, node, its copy
+	TooFewVolumes = Args1[string]("too-few-volumes")             // volume
 
 	Devices         = Args3[int, string, string]("devices")          // count, model (optional), constraints (optional)
 	NoDevices       = Plain("no-devices")                            // the node has no devices of this type

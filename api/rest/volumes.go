@@ -33,6 +33,12 @@ func (c *Client) ReleaseVolume(ctx context.Context, name string, on api.VolumeLo
 	return post[*api.VolumeView](ctx, c, expand("/v1/volumes/{name}/release", name), on, w)
 }
 
+// HandOverVolume gives a volume and its backups to another job. It returns [api.CodeConflict] if the volume is in use.
+func (c *Client) HandOverVolume(ctx context.Context, name string, r api.VolumeHandover,
+	w api.WriteMeta) (*api.VolumeView, error) {
+	return post[*api.VolumeView](ctx, c, expand("/v1/volumes/{name}/handover", name), r, w)
+}
+
 // MoveVolume starts moving a volume and its data to another node. Instances using the volume are stopped. If the same
 // move is already in progress, MoveVolume returns the existing move.
 func (c *Client) MoveVolume(ctx context.Context, name string, r api.VolumeMoveRequest,

@@ -16,6 +16,8 @@ func Loss(l *api.Loss) string {
 	switch {
 	case l.Kind == api.LossSecondWriter:
 		return secondWriter(l)
+	case l.Job != "":
+		return otherOwner(l)
 	case l.HostPath != "":
 		return hostPathLoss(l)
 	case l.Directory != "":
@@ -32,7 +34,7 @@ func volumeLoss(l *api.Loss) string {
 	}
 	switch l.Kind {
 	case api.LossUnmounted:
-		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep mounting the volume with source %q", d.Job, volume, api.PlainVolumeName(d.Volume))
+		return fmt.Sprintf("job %q would no longer see its data in %s. To keep using it, keep mounting the volume with source %q", d.Job, volume, cmp.Or(d.Source, d.Volume))
 	case api.LossRemounted:
 		return fmt.Sprintf("job %q would no longer find the data of %s at %.200[3]q, and may start empty. Unless the program looks in the new place, keep mounting it there", d.Job, volume, l.Path)
 	case api.LossSubpath:
@@ -47,11 +49,8 @@ func volumeLoss(l *api.Loss) string {
 		return fmt.Sprintf(`each instance of job %q would get its own volume %s, so what one writes is missing from the others. Keep a database at one instance, or set replicated = true in the volume block if it copies its data between them. For files such as uploads, but never for a database, set access = "multi-writer"`,
 			d.Job, d.Volume)
 	case api.LossScattered:
-		if !api.HasOwnerInName(d.Volume) {
-			return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. If that is one network file system, set shared = true in their configuration",
-				d.Job, d.Volume)
-		}
-		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. Scale to 1, and merge and delete the others: see 'cube volume status %[2]s'", d.Job, d.Volume)
+		return fmt.Sprintf("the instances of job %q would not share their files, because several nodes have their own volume %s. If that is one network file system, set shared = true in their configuration",
+			d.Job, d.Volume)
 	case api.LossBackups, api.LossContinuous:
 		return endedBackups(l, volume)
 	case api.LossDeleted:
@@ -69,6 +68,21 @@ func volumeLoss(l *api.Loss) string {
 		return fmt.Sprintf("%s has data, and uses %s as a password. A database keeps its password in its data, so the new value would lock out its clients. Change it in the database first, for PostgreSQL with ALTER USER", d.Instance, source)
 	}
 	return newImageVolume(l, volume)
+}
+
+func otherOwner(l *api.Loss) string {
+	d := &l.Data
+	handover := fmt.Sprintf("'cube volume handover %s %s'", d.Volume, l.Job)
+	if l.Kind == api.LossHandedOver {
+		return fmt.Sprintf("volume %s now belongs to job %q. To start job %q empty, choose another source. To take the volume back, run %s", d.Volume, d.Job, l.Job, handover)
+	}
+	return fmt.Sprintf("job %q takes the place of job %q in its file or directory, but would start without its data in volume %s on %s. To keep the data, run %s, and keep the source %q", l.Job, d.Job, d.Volume, d.NodeName, handover, d.Source)
+}
+
+// StartsBeside tells a job with a new volume that another job has one of the same name.
+func StartsBeside(job string, v *api.Volume) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q gets a new volume %s, and doesn't see the data that job %q has in %s", job, v.Source, v.Owner, v.Name),
+		fmt.Sprintf("If it is that job under a new name, run 'cube volume handover %s %s'.", v.Name, job))
 }
 
 // SeedConflict is the message of an api.LossSeedConflict.

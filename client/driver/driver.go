@@ -130,8 +130,7 @@ type Volume struct {
 	Own      bool   // the job may change the volume, even if this mount is read-only
 	NoWriter bool   // no task writes to the volume, so a reader's image fills it
 
-	Scratch     bool // an ephemeral disk; at a VOLUME, it gets the image's files despite NoCopy
-	InstanceDir bool // Subpath is the instance's own directory; see api.VolumeRequest.PerInstance
+	Scratch bool // an ephemeral disk; at a VOLUME, it gets the image's files despite NoCopy
 }
 
 // File is a secret file or template that needs an owner. Drivers that run containers set the owner before the program

@@ -2,7 +2,6 @@
 package launch
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -64,7 +63,7 @@ func (r *Request) Task() (*api.Task, error) {
 	a, name := r.Main, r.Instance.Part
 	var t *api.Task
 	if r.Job != nil {
-		t = r.Job.Task(a.Task)
+		t = r.Job.Task(a.Task).ForSlot(a.Slot)
 	}
 	if t == nil && r.JobErr != nil {
 		return nil, fmt.Errorf("failed to decode version %d of job %s: %w", a.Version, a.Job, r.JobErr)
@@ -93,7 +92,7 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	if err != nil {
 		return nil, err
 	}
-	volumes, err := driverVolumes(j, t, a.Slot, n)
+	volumes, err := driverVolumes(j, t, n)
 	if err != nil {
 		return nil, err
 	}
@@ -173,10 +172,7 @@ func driverDevices(a *instance.State, n *api.Node) ([]driver.Device, error) {
 
 // driverVolumes returns the task's volumes. It returns an error if a volume no longer exists on the node or the
 // requested access mode is no longer allowed.
-func driverVolumes(j *api.Job, t *api.Task, slot uint32, n *api.Node) ([]driver.Volume, error) {
-	if j.OneOff != nil {
-		slot = j.OneOff.Slot
-	}
+func driverVolumes(j *api.Job, t *api.Task, n *api.Node) ([]driver.Volume, error) {
 	var out []driver.Volume
 	for i := range t.Volumes {
 		v := &t.Volumes[i]
@@ -188,14 +184,13 @@ func driverVolumes(j *api.Job, t *api.Task, slot uint32, n *api.Node) ([]driver.
 			return nil, fmt.Errorf("on node %s: %s", n.Name, wording.Reason(why))
 		}
 		configured := n.Volume(v.Source).Made == nil
-		own := instanceDir(j, v, slot)
-		subpath := cmp.Or(own, v.MountedPath())
+		subpath := v.MountedPath()
 		if configured && subpath != "" { // It would go around the checks of the host's paths.
 			return nil, fmt.Errorf("volume %s comes from the node's configuration, so it can't have a subpath", v.Source)
 		}
-		written := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })
+		written := slices.ContainsFunc(j.ForSlot(v.Slot).Tasks, func(t *api.Task) bool { return t.Writes(v.Source) })
 		out = append(out, driver.Volume{Name: v.Name, Path: n.Volume(v.Source).Path, Destination: v.Destination,
-			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: subpath, InstanceDir: own != "",
+			ReadOnly: v.Reads(), Source: v.Source, Configured: configured, Subpath: subpath,
 			NoCopy: !v.CopiesImage(), Own: !configured && (written || v.Bound), NoWriter: !written && v.Bound})
 	}
 	for _, m := range t.SharedMounts {
@@ -206,13 +201,4 @@ func driverVolumes(j *api.Job, t *api.Task, slot uint32, n *api.Node) ([]driver.
 			Destination: m.Destination, ReadOnly: m.Reads(), Source: m.Source, Configured: true, NoCopy: true})
 	}
 	return out, nil
-}
-
-// instanceDir returns the slot's own directory within a volume, or "". The first slot has the volume itself, so that a
-// task with one instance has an ordinary volume, which can be imported and needs no root.
-func instanceDir(j *api.Job, v *api.VolumeRequest, slot uint32) string {
-	if !v.PerInstance || slot == 0 || j.Type.EveryNode() {
-		return ""
-	}
-	return fmt.Sprint(".cube-instances/", slot)
 }

@@ -50,7 +50,9 @@ func (r *Loop) Job(a *instance.Allocation) *api.Job {
 }
 
 // Task returns the allocation's task, or nil if it is unknown. Don't modify it.
-func (r *Loop) Task(a *instance.Allocation) *api.Task { return r.spec(a).task(a.Task()) }
+func (r *Loop) Task(a *instance.Allocation) *api.Task {
+	return r.spec(a).task(a.Task()).ForSlot(a.Slot())
+}
 
 // addSpec stores a job version received from a server. After a snapshot restore, the servers use the later version
 // numbers again, so it may take the place of another one.

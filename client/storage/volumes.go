@@ -148,7 +148,7 @@ func (s *Service) CreateVolumes(j *api.Job, t *api.Task, a *instance.State) erro
 			continue
 		}
 		if !a.EverStarted() && !slices.Contains(a.HadVolumes, v.Source) {
-			err := s.cfg.Volumes.CreateOnce(model.VolumeChange{Name: v.Source, By: "Cube",
+			err := s.cfg.Volumes.CreateOnce(model.VolumeChange{Name: v.Source, By: "Cube", Label: v.Label(j),
 				Namespaces: api.NamespaceList{j.Namespace()}})
 			if err != nil {
 				return fmt.Errorf("volume %s: %w", v.Source, err)
@@ -186,7 +186,7 @@ func (s *Service) CheckVolumeData(r *launch.Request, t *api.Task) error {
 		if v.Reads() || machinesOwn {
 			continue
 		}
-		if err := s.cfg.Volumes.CheckStart(v.Source, r.Job.BacksUp(v.Source)); err != nil {
+		if err := s.cfg.Volumes.CheckStart(v.Source, r.Job.ForSlot(v.Slot).BacksUp(v.Source)); err != nil {
 			s.registerVolumes()
 			return err
 		}

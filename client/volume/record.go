@@ -53,7 +53,7 @@ type observed struct {
 func newRecord(c model.VolumeChange) record {
 	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
 		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
-		CopyRecord: api.CopyRecord{ID: newID(), Filled: c.Filled}}
+		CopyRecord: api.CopyRecord{ID: newID(), Label: c.Label, Filled: c.Filled}}
 }
 
 func newID() string {
@@ -144,14 +144,20 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 	r.Continued, r.Emptied = c.Request, false
 	r.Directory = identify(s.volume(c.Name).Path)
 	r.Store = identify(s.dir)
-	if len(c.Replaces) > 0 || r.Replaced {
+	if len(c.Replaces) > 0 || !s.createdBy(c) {
 		id, history := r.ID, slices.Concat(c.Replaces, r.Replaces)
 		if !s.createdBy(c) { // Other copies may say that they have replaced this one, so it needs a new ID.
 			id, history = newID(), slices.Insert(history, 0, r.ID)
 		}
+		for i := len(history) - 1; i > 0; i-- { // The two histories overlap.
+			if slices.Contains(history[:i], history[i]) {
+				history = slices.Delete(history, i, i+1)
+			}
+		}
 		r.CopyRecord = api.CopyRecord{ID: id, Replaces: history[:min(len(history), api.MaxReplaces)],
 			Filled: r.Filled}
 	}
+	r.Label = c.Label
 	return s.write(c.Name, r)
 }
 
@@ -162,11 +168,14 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 		return s.continueHistory(c)
 	case c.Step == model.VolumeContinue, r.ID == "", r.ID != c.Copy:
 		return nil // The copy has gone on to something else.
+	case c.Step == model.VolumeRelabel:
+		r.Label = c.Label
+		return s.write(c.Name, r)
 	case c.Step == model.VolumeMarkReplaced:
 		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
 		return s.write(c.Name, r)
 	default:
-		r.CopyRecord = api.CopyRecord{ID: newID()}
+		r.CopyRecord = api.CopyRecord{ID: newID(), Label: c.Label}
 		r.observed = observed{}
 		return s.write(c.Name, r)
 	}

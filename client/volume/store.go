@@ -124,7 +124,7 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 		return s.discard(c)
 	case model.VolumeInstall:
 		return s.install(c)
-	case model.VolumeContinue, model.VolumeMarkReplaced, model.VolumeRenew:
+	case model.VolumeContinue, model.VolumeMarkReplaced, model.VolumeRelabel, model.VolumeRenew:
 		err := s.changeRecord(c)
 		return &model.VolumeDone{Volume: s.volume(c.Name)}, err
 	case model.VolumeErase:
@@ -139,7 +139,7 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 }
 
 // CreateOnce creates a volume unless it exists. Normally, the servers decide whether a volume that has disappeared may
-// be replaced. They don't track the volumes of jobs that run on every node, so CreateOnce never replaces those.
+// be replaced. They bind no slots to the volumes of jobs for every node, so CreateOnce never replaces those.
 func (s *Store) CreateOnce(c model.VolumeChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +148,7 @@ func (s *Store) CreateOnce(c model.VolumeChange) error {
 	}
 	problem := s.load()
 	_, known := s.made[c.Name]
-	if known && (s.exists(c.Name) || api.IsEveryNodeVolume(c.Name)) {
+	if known && (s.exists(c.Name) || c.Label.Kind == api.VolumePerNode) {
 		return nil
 	}
 	if _, err := os.Stat(s.path(c.Name) + ".json"); !known && err == nil && problem != nil {

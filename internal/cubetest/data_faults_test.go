@@ -329,17 +329,6 @@ func (o *operator) excuseForgottenEdits() {
 	}
 }
 
-// excuseOwnerless models a limit of the promise: once a job is purged and its volume released, nothing says how the
-// next job should mount that volume.
-func (o *operator) excuseOwnerless(a *app) {
-	volumes, _, err := o.Up().ListVolumes(o.t.Context(), api.Query{Prefix: a.volume})
-	bound := func(v *api.VolumeView) bool { return v.Name == a.volume && len(v.Bindings) > 0 }
-	if err == nil && strings.Contains(o.requests.String(), a.volume+"/release") && o.jobOf(a) == nil &&
-		!slices.ContainsFunc(volumes, bound) {
-		o.excuse(func(t dataset) bool { return t.name == a.volume })
-	}
-}
-
 // reconnect waits for the working machines. Those that the servers don't know join again.
 func (o *operator) reconnect() {
 	for _, m := range o.Clients {

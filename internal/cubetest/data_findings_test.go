@@ -74,13 +74,13 @@ func TestRecoveredCopyReturnsToItsInstance(t *testing.T) {
 	})
 }
 
-func TestReleasedDataSurvivesARejoin(t *testing.T) {
+func TestHandoverSurvivesARejoin(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.consents = false
 		o.must("stop db")
-		o.must("volume release db-data_db")
+		o.must("volume handover db-data_db db2")
 		o.rejoin(o.named(o.dataOf(db).machine))
-		o.must(o.unchanged(db))
+		o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
 	})
 }
 
@@ -102,7 +102,7 @@ func TestRestoreAsksAboutAForgottenCopy(t *testing.T) {
 // handOver gives db's volume to a job with another name.
 func (o *operator) handOver(db *app) {
 	o.must("stop db")
-	o.must("volume release db-data_db")
+	o.must("volume handover db-data_db db2")
 	o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
 }
 
@@ -161,7 +161,7 @@ func TestBackupOfARenamedJobGoesToItsSuccessor(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		backup, home := o.withBackup(db), o.dataOf(db).machine
 		o.must("stop -purge db")
-		o.must("volume release db-data_db")
+		o.must("volume handover db-data_db db2")
 		o.must("node eligibility -disable " + home)
 		o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }) + " -detach")
 		o.must("volume restore -to " + machineAfter(home) + " db-data_db " + backup)
@@ -216,12 +216,12 @@ func TestRenamedJobsNeverSwapTheirData(t *testing.T) {
 		o.consents = false
 		for _, a := range []*app{db, wiki} {
 			o.must("stop " + a.job)
-			o.must("volume release " + a.volume)
 		}
-		o.refuses(o.edit(wiki, func(f *taskFile) { f.job = "wiki2" }), "db-data_db, db-data_wiki")
+		o.refuses(o.edit(wiki, func(f *taskFile) { f.job = "wiki2" }), "volume handover db-data_wiki wiki2")
+		o.must("volume handover db-data_wiki wiki2")
 		o.must(o.edit(wiki, func(f *taskFile) { f.job, f.source = "wiki2", "db-data_wiki" }))
 		o.must(o.edit(wiki, func(f *taskFile) { f.backup = true })) // Only an owner may do that.
-		o.shows(o.edit(db, func(f *taskFile) { f.job = "db2" }), "give the released volume db-data_db")
+		o.shows(o.edit(db, func(f *taskFile) { f.job = "db2" }), "volume handover db-data_db db2")
 	})
 }
 
@@ -229,9 +229,9 @@ func TestBackupsSurviveTheRenamingOfAJob(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.withBackup(db)
 		o.shows("stop db", "last backup")
-		o.must("volume release db-data_db")
+		o.must("volume handover db-data_db db2")
 		if !o.isBackedUp(o.dataOf(db)) {
-			o.fail("the release has dropped the last backup")
+			o.fail("the handover has dropped the last backup")
 		}
 		o.refuses(o.edit(db, func(f *taskFile) { f.job, f.backup = "db2", false }), "backups of volume db-data_db")
 	})
@@ -312,17 +312,6 @@ func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
 	})
 }
 
-func TestReleasedHostVolumeKeepsItsNode(t *testing.T) {
-	tier.Slow(t)
-	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
-		o.must("stop db")
-		o.must("volume release -node n1 db-data")
-		o.strike(o.named("n1"), poweredOff)
-		o.pause(60)
-		o.refuses("node remove n1", "-accept-loss db-data")
-	})
-}
-
 func TestNewestCopyConnectsBeforeItsPredecessor(t *testing.T) {
 	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {
@@ -364,18 +353,18 @@ func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
 	tier.Slow(t)
 	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
 		o.must("stop db")
-		o.must("volume release -node n1 db-data")
+		o.must("volume release -node n1 -accept-loss db-data db-data")
 		o.strike(o.named("n1"), poweredOff)
 		o.pause(60)
 		o.must(o.unchanged(o.apps[0]) + " -detach")
-		o.shows("status db", "cube node remove")
+		o.shows("status db", "cube volume create")
 	})
 }
 
 func TestAdviceIfANamespaceLosesItsHostVolume(t *testing.T) {
 	withOperator(t, 3, func(o *operator) { // The job is in a namespace, and only n1 has the directory.
 		o.must("stop db")
-		o.must("volume release -node n1 db-data")
+		o.must("volume release -node n1 -accept-loss db-data db-data")
 		o.strike(o.named("n1"), diskLost)
 		o.pause(60)
 		o.must(o.unchanged(o.apps[0]) + " -detach")
@@ -408,19 +397,26 @@ func TestAdviceIfARemovedInstanceHasTheOnlyHostVolume(t *testing.T) {
 	})
 }
 
-func TestReleasedHostVolumeOnADownNodeIsAwaited(t *testing.T) {
+// Only the record of the second directory says that it has the job's data.
+func TestRestoreAsksAboutAForgottenHostVolume(t *testing.T) {
 	tier.Slow(t)
-	withOperator(t, 7, func(o *operator) { // n1 and n2 have the directory.
+	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
-		node := o.dataOf(db).machine
+		o.consents = true
+		o.must(o.edit(db, func(f *taskFile) { f.backup = true }))
+		o.must("volume backup now db-data")
+		backup, first := o.backupsOf(db.volume)[1], o.dataOf(db).machine
+		o.saveCluster()
+		o.must("node eligibility -disable " + first)
+		o.wipeVolume(db)
 		o.must("stop db")
-		o.must("volume release -node " + node + " db-data")
-		o.strike(o.named(node), poweredOff)
+		o.strike(o.named(first), poweredOff)
 		o.pause(60)
-		o.must(o.unchanged(db) + " -detach")
-		o.pause(30)
-		o.shows("status db", "cube node remove")
-		o.repair(o.named(node))
-		o.bringBack(db)
-	})
+		o.must("volume release -node " + first + " db-data")
+		o.must(o.unchanged(db))
+		o.repair(o.named(first))
+		o.must("volume release -node " + first + " db-data")
+		o.rebuildServers()
+		o.refuses("volume restore -to "+first+" db-data "+backup, "on "+o.dataOf(db).machine)
+	}, func(o *operator) { o.hosts = []string{"n1", "n2", "n3"} })
 }

@@ -127,16 +127,14 @@ func (o *operator) edit(a *app, change func(*taskFile)) string {
 	if o.shared && f.source == "db-data" {
 		f.backup = false // Cube would refuse it.
 	}
-	if f.source != a.source || f.destination != a.destination {
-		o.excuseOwnerless(a)
-	}
 	was := strings.Fields(strings.Trim(fmt.Sprintf("%+v", a.taskFile), "{}"))
 	for field := range strings.FieldsSeq(strings.Trim(fmt.Sprintf("%+v", f), "{}")) {
 		if !slices.Contains(was, field) {
-			o.tell("in %s.hcl, set %s", a.name, field)
+			o.tell("in %s/app.hcl, set %s", a.name, field)
 		}
 	}
-	file := filepath.Join(o.dir, a.name+".hcl")
+	file := filepath.Join(o.dir, a.name, "app.hcl")
+	o.Servers[0].check(os.MkdirAll(filepath.Dir(file), 0o700))
 	o.Servers[0].check(os.WriteFile(file, []byte(a.render(f)), 0o600))
 	return "run " + file
 }
@@ -260,10 +258,19 @@ func (o *operator) volumeCommands() []action {
 		{1, func(a *app) { o.try("volume create -node %s %s", o.machine(a).Name, pick(o.r, a.volume, a.source)) }},
 		{2, func(a *app) { o.try("volume release -node %s %s", o.machine(a).Name, a.volume) }},
 		{2, func(a *app) { o.try("volume delete -node %s %s", o.machine(a).Name, a.volume) }},
+		{1, o.renameWithHandover},
 		{3, o.recoverAnyCopy},
 		{2, o.importRows},
 		{3, o.destroyAndUndo},
 		{8, func(a *app) { o.follow(o.advice(a)) }},
+	}
+}
+
+// renameWithHandover renames an app's job in the way that the manual describes.
+func (o *operator) renameWithHandover(a *app) {
+	job := fmt.Sprint(a.name, o.r.IntN(1e4))
+	if !o.harmless(a, "stop %s", a.job).refused() && !o.try("volume handover %s %s", a.volume, job).refused() {
+		o.try("%s", o.edit(a, func(f *taskFile) { f.job = job }))
 	}
 }
 

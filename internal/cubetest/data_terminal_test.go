@@ -18,7 +18,7 @@ import (
 const patience = 30 * time.Second
 
 var (
-	consentFlag = regexp.MustCompile(`(-accept-loss|-machine-is-off) ['"]?([\w:/\[\]-]+)`)
+	consentFlag = regexp.MustCompile(`(-accept-loss|-machine-is-off) ['"]?([\w:/\[\]-]+(?:\.\d+)?)`)
 	suggestion  = regexp.MustCompile(`(?m)(?:'|^ +|: +)cube ([^',\n]+)`)
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
 	notAdvice = regexp.MustCompile(

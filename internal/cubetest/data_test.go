@@ -189,7 +189,7 @@ func (o *operator) readFile(a *app, j *api.Job) {
 	a.backup = false
 	for _, v := range t.Mounts() {
 		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
-		a.source, _, _ = strings.Cut(v.Source, "_")
+		a.source = v.AsDeclared()
 		a.backup = v.Backup != nil
 	}
 	hasData := len(o.find(func(t dataset) bool { return t.name == before.volume && !t.excused })) > 0
@@ -237,10 +237,6 @@ func (o *operator) bringBack(a *app) {
 		o.pause(20)
 		if o.observe(); !a.settled {
 			status := o.cube("status " + a.job)
-			if strings.Contains(status.out, "Delete those that you don't want") {
-				o.consents = true
-				o.insist("volume delete -node " + o.workingMachine().Name + " " + a.volume)
-			}
 			if strings.Contains(status.out, "lower the count") {
 				o.insist("task scale " + a.job + "/" + a.task + " 1")
 			}

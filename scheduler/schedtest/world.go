@@ -371,7 +371,7 @@ func (w *World) VolumesHeld(node int) map[string]api.VolumeUsers {
 				continue
 			}
 			if j := w.JobVersion(rows[i].Job, rows[i].Version); j != nil && j.Task(rows[i].Task) != nil {
-				for _, v := range api.VolumeClaims(j.Task(rows[i].Task).Volumes) {
+				for _, v := range api.VolumeClaims(j.Task(rows[i].Task).ForSlot(rows[i].Slot).Volumes) {
 					hold := held[v.Source]
 					hold.Add(v.Access)
 					held[v.Source] = hold
@@ -491,11 +491,14 @@ func (w *World) OneOffs(string) []model.OneOffRun { return nil }
 
 // bind binds p's slot to the volumes that its task writes to.
 func (w *World) bind(job *api.Job, p *model.Placement) {
-	for _, volume := range job.BoundVolumes(job.Task(p.Task)) {
+	for _, r := range job.BoundClaims(job.Task(p.Task).ForSlot(p.Slot)) {
 		i, _ := w.ordinal(p.Node)
 		n := w.nodes[i]
-		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: volume, NodeID: n.ID,
-			NodeName: n.Name, Pending: n.Volume(volume) == nil}
+		b := api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot, Volume: r.Source, NodeID: n.ID,
+			NodeName: n.Name, Label: r.Label(job), State: api.CopyCurrent}
+		if n.Volume(r.Source) == nil {
+			b.State = api.CopyPending
+		}
 		at, found := slices.BinarySearchFunc(w.bindings, b, func(a, b api.VolumeBinding) int {
 			return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Job, b.Job),
 				cmp.Compare(a.Volume, b.Volume))
@@ -509,7 +512,7 @@ func (w *World) bind(job *api.Job, p *model.Placement) {
 // VolumeBindings implements State.
 func (w *World) VolumeBindings(owner, volume string) iter.Seq[api.VolumeBinding] {
 	return slices.Values(slices.DeleteFunc(slices.Clone(w.bindings), func(b api.VolumeBinding) bool {
-		return b.Job != owner || b.Volume != volume
+		return b.Job != owner || (volume != "" && b.Volume != volume)
 	}))
 }
 
@@ -532,6 +535,17 @@ func (w *World) WriteLocks() (locks []api.WriteLock) {
 		}
 	}
 	return locks
+}
+
+// OwnVolume implements State.
+func (w *World) OwnVolume(name string) api.Volume {
+	for _, b := range w.bindings {
+		if b.Volume == name && b.Label.Kind == api.VolumeOwn {
+			return api.Volume{ID: name, Name: name, VolumeLabel: b.Label,
+				Copies: []api.Copy{{NodeID: b.NodeID, NodeName: b.NodeName, State: b.State}}}
+		}
+	}
+	return api.Volume{}
 }
 
 // VolumeBindingsOn implements State.

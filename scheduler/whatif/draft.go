@@ -181,7 +181,7 @@ func (d *draft) VolumesHeld(node int) map[string]api.VolumeUsers {
 // holdVolumes records the instance's volume usage in the given map.
 func (d *draft) holdVolumes(held map[string]api.VolumeUsers, row *model.AllocationRow) {
 	if j := d.JobVersion(row.Job, row.Version); row.Live() && j != nil && j.Task(row.Task) != nil {
-		for _, v := range api.VolumeClaims(j.Task(row.Task).Volumes) {
+		for _, v := range api.VolumeClaims(j.Task(row.Task).ForSlot(row.Slot).Volumes) {
 			hold := held[v.Source]
 			hold.Add(v.Access)
 			held[v.Source] = hold

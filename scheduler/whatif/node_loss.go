@@ -114,7 +114,7 @@ func volumeOnNode(d *draft, job *api.Job, task string, slot uint32, nodeID strin
 	if t == nil {
 		return ""
 	}
-	for _, volume := range job.BoundVolumes(t) {
+	for _, volume := range job.BoundVolumes(t.ForSlot(slot)) {
 		candidates := slices.DeleteFunc(slices.Collect(d.VolumeBindings(job.VolumeOwner(), volume)),
 			func(b api.VolumeBinding) bool { return b.Slot != slot })
 		if b, ok := job.BindingOf(task, candidates); ok && b.NodeID == nodeID {

@@ -88,7 +88,13 @@ func (c *HostCheck) placedOnHostVolume(j *api.Job, volume string) bool {
 
 // isCreated reports whether Cube has created a volume of this name for the job's namespace, or would do so.
 func (c *HostCheck) isCreated(j *api.Job, volume string) bool {
-	return api.HasOwnerInName(volume) || c.volumesOf(j.Namespace())[volume].created
+	kinds := c.volumesOf(j.Namespace())[volume]
+	named := func(r api.VolumeRequest) bool {
+		return r.Source == volume && (r.Own() || (r.Kind == api.VolumeBorrowed && !kinds.host))
+	}
+	return kinds.created || slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
+		return slices.ContainsFunc(t.Volumes, named)
+	})
 }
 
 // NewVersion checks a version that is about to be submitted. Volumes that Cube does not create must already
@@ -190,7 +196,7 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 	if j == nil || j.Task(row.Task) == nil {
 		return view.JobNotFound(row.Job)
 	}
-	t, n := j.Task(row.Task), c.snapshot().Node(row.Node)
+	t, n := j.Task(row.Task).ForSlot(row.Slot), c.snapshot().Node(row.Node)
 	if use := t.HostUse(); use != "" {
 		return c.refusal(j.Name, use)
 	}

@@ -225,7 +225,7 @@ func hadVolumes(s *fsm.Snapshot, row *model.AllocationRow) (names []string) {
 	if t == nil || row.Desired != api.DesiredRun {
 		return nil
 	}
-	reported := func(b api.VolumeBinding) bool { return !b.Pending }
+	reported := func(b api.VolumeBinding) bool { return b.State != api.CopyPending }
 	for _, v := range t.Volumes {
 		if v.Creates() && slices.ContainsFunc(s.VolumeBindingsOn(row.Node, v.Source), reported) {
 			names = append(names, v.Source)

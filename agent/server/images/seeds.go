@@ -30,7 +30,7 @@ func (p pinner) pinSeeds(j *api.Job, t *api.Task) (err error) {
 // pinnedSeed follows the rule of resultOf: without an upload, an unchanged seed keeps its current content.
 func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) {
 	i := slices.IndexFunc(p.built, func(b api.BuiltImage) bool {
-		return b.Job == j.Name && b.Seed == api.PlainVolumeName(r.Source)
+		return b.Job == j.Name && b.Seed == r.AsDeclared()
 	})
 	s := p.snapshot.Job(j.Name).SeedOf(r.Source)
 	if i >= 0 {

@@ -88,8 +88,8 @@ func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
 			for n := 2; hasVolume(j, name); n++ {
 				name = api.VolumeNameAt(t.Name, fmt.Sprint(path, "-", n))
 			}
-			t.Volumes = append(slices.Clip(t.Volumes), api.VolumeRequest{Name: name, Source: j.OwnVolume(name),
-				Destination: path, Access: api.AccessMultiWriter, PerInstance: true})
+			t.Volumes = append(slices.Clip(t.Volumes), api.VolumeRequest{Name: name, Source: name,
+				Destination: path, Access: api.AccessSingleWriter, PerInstance: true})
 			slices.SortFunc(t.Volumes, func(a, b api.VolumeRequest) int { return cmp.Compare(a.Name, b.Name) })
 		}
 	}
@@ -97,6 +97,6 @@ func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
 }
 
 func hasVolume(j *api.Job, name string) bool {
-	named := func(r api.VolumeRequest) bool { return r.Name == name || r.Source == j.OwnVolume(name) }
+	named := func(r api.VolumeRequest) bool { return r.Name == name || r.AsDeclared() == name }
 	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return slices.ContainsFunc(t.Mounts(), named) })
 }

@@ -17,10 +17,13 @@ func (s *Service) volumeProblems(ctx context.Context, snapshot *fsm.Snapshot, j 
 	var bindings []api.VolumeBinding
 	for _, t := range j.Tasks {
 		written = append(written, j.BoundVolumes(t)...)
-		for _, r := range t.Volumes {
-			if r.Backup != nil {
-				bindings = slices.AppendSeq(bindings, snapshot.VolumeBindings(j.Name, r.Source))
-			}
+	}
+	for b := range snapshot.VolumeBindings(j.Name, "") {
+		if j.Needs(b) {
+			written = append(written, b.Volume)
+		}
+		if j.ForSlot(b.Slot).BacksUp(b.Volume) {
+			bindings = append(bindings, b)
 		}
 	}
 	if len(written) == 0 || j.Parent != "" {

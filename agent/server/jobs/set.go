@@ -7,7 +7,6 @@ import (
 	"strings"
 	"unicode"
 
-	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/fsm"
 )
@@ -21,6 +20,8 @@ func checkSet(sub api.Submission) error {
 		size += len(f.Source) + len(f.FileName)
 	}
 	switch {
+	case len(sub.Directory) > 4*MaxFileName:
+		return api.Errorf(api.CodeInvalid, "the name of the directory is too long")
 	case len(sub.Set) > MaxFileName || strings.ContainsFunc(sub.Set, unicode.IsControl):
 		return api.Errorf(api.CodeInvalid, "the name of a set must be one line of at most %d bytes", MaxFileName)
 	case len(sub.More) == 0:
@@ -61,50 +62,18 @@ func orphans(ctx context.Context, snapshot *fsm.Snapshot, sub api.Submission, jo
 	return names
 }
 
-// checkRenamed refuses a job that may be an orphan under a new name: it wants its route, or would start without its
-// data. Once the orphan is stopped, the usual question about the volumes that it has left follows.
+// checkRenamed refuses a job that may be an orphan under a new name, and wants its route.
 func checkRenamed(snapshot *fsm.Snapshot, jobs []*api.Job, orphans []string) error {
 	for _, name := range orphans {
 		old := snapshot.Job(name)
 		for _, j := range jobs {
-			why := cmp.Or(replacedData(old, freshPaths(snapshot, j)), takenRoute(j, old))
+			why := takenRoute(j, old)
 			if why != "" && j.Namespace() == old.Namespace() {
 				return api.Errorf(api.CodeConflict, "job %[1]q is no longer in any file, and job %[2]q %[3]s. Keep the old name, or run 'cube task stop %[1]s' first", name, j.Name, why)
 			}
 		}
 	}
 	return nil
-}
-
-// freshPaths returns where j would mount storage that is new to it.
-func freshPaths(snapshot *fsm.Snapshot, j *api.Job) map[string]bool {
-	fresh := map[string]bool{}
-	for _, v := range volumes.ToCreate(snapshot, j) {
-		for _, r := range j.Task(v.Task).Volumes {
-			fresh[r.Destination] = fresh[r.Destination] || r.Source == v.Name
-		}
-	}
-	for _, t := range j.Tasks {
-		if snapshot.Job(j.Name) != nil {
-			break
-		}
-		for _, r := range t.Mounts() { // Of a host volume, it would get another node's directory.
-			fresh[r.Destination] = fresh[r.Destination] || r.Access == api.AccessSingleWriter
-		}
-	}
-	return fresh
-}
-
-// replacedData says which data the old job has at one of the fresh paths, or returns "".
-func replacedData(old *api.Job, fresh map[string]bool) string {
-	for _, t := range old.Tasks {
-		for _, v := range t.Volumes {
-			if !v.Reads() && fresh[v.Destination] {
-				return "would start without its data in volume " + v.Source
-			}
-		}
-	}
-	return ""
 }
 
 func takenRoute(j, old *api.Job) string {

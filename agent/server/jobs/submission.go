@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/images"
@@ -56,6 +58,9 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 	}
 	for _, j := range file.Jobs {
 		j.Source.Commit = sub.Commit
+		if sub.Directory != "" {
+			j.File = path.Join(sub.Directory, path.Base(strings.ReplaceAll(j.Source.FileName, `\`, "/")))
+		}
 	}
 	return file.Jobs, sub.Commit.Check()
 }
@@ -203,11 +208,7 @@ func (s *Service) resolveImages(ctx context.Context, sub parsed, pull api.PullPo
 	}
 	warnings, err := s.images.SettleVolumes(ctx, sub.jobs, sub.built, p)
 	pins.Warnings = append(pins.Warnings, warnings...)
-	for i := 0; err == nil && i < len(sub.jobs); i++ {
-		if sub.jobs[i].AutoVolumes {
-			err = volumes.CheckNotAdopted(s.replica.Snapshot(), sub.jobs[i])
-		}
-	}
+	volumes.NameAdded(s.replica.Snapshot(), sub.jobs)
 	return pins, err
 }
 

@@ -10,7 +10,6 @@ import (
 	"cube/agent/server/ingress"
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
-	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -132,9 +131,6 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 			return nil, err
 		}
 		if err := ingress.CheckWebPorts(ctx, snapshot, target); err != nil {
-			return nil, err
-		}
-		if err := volumes.CheckNotAdopted(snapshot, target); err != nil {
 			return nil, err
 		}
 		if err := s.images.CheckVolumes(ctx, target, ""); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cube/agent/server/images"
+	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -25,6 +26,7 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 			envFileWarnings(current, j),
 			lostSecretFiles(current, j),
 			outdatedSecrets(before, j),
+			volumes.Namesakes(before, j),
 		)...)
 	}
 	seen := map[string]bool{}

@@ -82,7 +82,7 @@ func drainProgress(s *fsm.Snapshot, job *api.Job, row *model.AllocationRow) api.
 // localVolumes returns a space-separated list of the volumes that pin a live instance to its node.
 func localVolumes(s *fsm.Snapshot, row *model.AllocationRow) string {
 	job := s.JobVersion(row.Job, row.Version)
-	return strings.Join(job.BoundVolumes(job.Task(row.Task)), " ")
+	return strings.Join(job.BoundVolumes(job.Task(row.Task).ForSlot(row.Slot)), " ")
 }
 
 // ReplacementProgress describes the progress of a replacement that is not healthy yet.

@@ -199,6 +199,7 @@ func filterNode(p *api.Permissions, v *api.NodeView) *api.NodeView {
 	v.VolumeUse = use
 	for i := range v.Volumes {
 		v.Volumes[i].Namespaces = view.FilterNamespaces(p, v.Volumes[i].Namespaces)
+		v.Volumes[i].Label = view.FilterLabel(p, v.Volumes[i].Label)
 	}
 	v.SharedDirectories = slices.DeleteFunc(slices.Clone(v.SharedDirectories),
 		func(d api.SharedDirectory) bool { return !view.SeesAnyOf(p, d.Namespaces) })

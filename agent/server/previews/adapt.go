@@ -77,7 +77,8 @@ func CheckVolumes(jobs []*api.Job) error {
 				return refusal(j, t, fmt.Sprintf("volume %q", m.Name), "the shared directory "+m.Source)
 			}
 			for _, v := range t.Volumes {
-				if inPreview(j) && api.NamespaceOfVolume(v.Source) != j.Namespace() {
+				ofNode := v.Kind == api.VolumeOffered && v.Source != api.OfferedVolume(j.Namespace(), v.AsDeclared())
+				if inPreview(j) && ofNode {
 					return refusal(j, t, fmt.Sprintf("volume %q", v.Name), "the existing volume "+v.Source)
 				}
 			}

@@ -102,7 +102,7 @@ func FindAllocation(p *api.Permissions, snapshot *fsm.Snapshot, id string) (api.
 // TaskOf returns the allocation's task, or nil if the job version has been deleted.
 func TaskOf(s *fsm.Snapshot, row *model.AllocationRow) *api.Task {
 	if job := s.JobVersion(row.Job, row.Version); job != nil {
-		return job.Task(row.Task)
+		return job.Task(row.Task).ForSlot(row.Slot)
 	}
 	return nil
 }

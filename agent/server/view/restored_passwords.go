@@ -18,7 +18,7 @@ func RestoredPasswords(s *fsm.Snapshot, namespace, volume string, at time.Time) 
 			continue
 		}
 		for _, t := range j.Tasks {
-			if slices.ContainsFunc(t.Volumes, writes) {
+			if slices.ContainsFunc(t.ForSlot(s.OwnVolume(volume).Slot).Volumes, writes) {
 				found = append(found, changedPasswords(s, j, t, at)...)
 			}
 		}

@@ -52,10 +52,19 @@ func VisibleMoves(p *api.Permissions, moves []*api.VolumeMove) (out []*api.Volum
 	return out
 }
 
+// FilterLabel hides an owner that the caller cannot see. A node may offer a directory to several namespaces.
+func FilterLabel(p *api.Permissions, l api.VolumeLabel) api.VolumeLabel {
+	if l.Owner != "" && !p.Sees(l.Owner) {
+		l.Owner = model.HiddenName
+	}
+	return l
+}
+
 // FilterMove returns a copy of m that only names the namespaces that the caller sees.
 func FilterMove(p *api.Permissions, m *api.VolumeMove) *api.VolumeMove {
 	view := *m
 	view.Volume.Namespaces = FilterNamespaces(p, m.Volume.Namespaces)
+	view.Volume.Label = FilterLabel(p, m.Volume.Label)
 	return &view
 }
 

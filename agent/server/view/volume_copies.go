@@ -26,11 +26,9 @@ func CopyProblems(p *api.Permissions, s *fsm.Snapshot, selects func(*api.NodeVol
 func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 	switch {
 	case n.Status == api.NodeDown || slices.Contains(n.MovingVolumes, v.Name):
-	case slices.Contains(n.ReplacedVolumes, v.Name), isStray(s, n, v):
-		lost := func(b api.VolumeBinding) bool {
-			return b.Volume == v.Name && b.Copy != v.ID && s.VolumeData(b.NodeID, b.Volume).Lost
-		}
-		if !v.Empty && slices.ContainsFunc(s.AllVolumeBindings(), lost) {
+	case slices.Contains(n.ReplacedVolumes, v.Name):
+		row, _ := s.VolumeOfCopy(n.ID, v.Name, v.ID)
+		if home := row.Home(); !v.Empty && home != nil && home.ID != v.ID && s.VolumeData(home.NodeID, v.Name).Lost {
 			return new(wording.LastCopyProblem(n.Name, v))
 		}
 		return new(wording.SpareCopyProblem(n.Name, v))
@@ -40,22 +38,12 @@ func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 	return nil
 }
 
-// isStray reports whether a volume has a job's data, although the job has another copy. That happens if a machine is
-// cloned, or if the servers are restored from a snapshot that doesn't know the copy.
-func isStray(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) bool {
-	if v.Made == nil || v.Empty || api.IsEveryNodeVolume(v.Name) || len(s.VolumeBindingsOn(n.ID, v.Name)) > 0 {
-		return false
-	}
-	return slices.ContainsFunc(s.AllVolumeBindings(), func(b api.VolumeBinding) bool {
-		return b.Volume == v.Name && (api.HasOwnerInName(v.Name) || b.Copy == v.ID || len(v.Replaces) > 0)
-	})
-}
-
 // FilterTrash returns the copies that the caller can see.
 func FilterTrash(p *api.Permissions, all []api.TrashedCopy) (seen []api.TrashedCopy) {
 	for _, t := range all {
 		if p.SeesAll() || SeesAnyOf(p, t.Namespaces) {
 			t.Namespaces = FilterNamespaces(p, t.Namespaces)
+			t.Label = FilterLabel(p, t.Label)
 			seen = append(seen, t)
 		}
 	}

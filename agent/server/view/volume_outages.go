@@ -33,7 +33,7 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 // isNeeded reports whether a binding ties a slot that should run to its node.
 func isNeeded(s *fsm.Snapshot, b *api.VolumeBinding) bool {
 	j := s.Job(b.Job)
-	if j == nil || j.Stopped || b.Pending || b.Use.Unused {
+	if j == nil || j.Stopped || b.State == api.CopyPending || b.Use.Unused {
 		return false
 	}
 	t := j.Task(b.Task) // nil if it was renamed

@@ -22,7 +22,8 @@ func matches(name, namespace, volume string) bool {
 	if in, short, qualified := strings.Cut(name, ":"); qualified {
 		return in == namespace && matches(short, namespace, volume)
 	}
-	return name == "" || name == volume || name == api.PlainVolumeName(volume)
+	abbreviates := api.CheckName(name) == nil && strings.HasPrefix(volume, name+"_")
+	return name == "" || name == volume || abbreviates
 }
 
 // resolve picks the volume that a name means from the qualified names of those that match.

@@ -250,13 +250,9 @@ func (m *manifest) isPastOf(v fsm.BackedUpVolume) bool {
 
 // spareCopy returns a node with data of the volume that nobody uses or has given up, or nil.
 func (r *nodeRecovery) spareCopy(b api.VolumeBinding) *api.Node {
-	for n := range r.state.Nodes() {
-		v := n.Volume(b.Volume)
-		if v == nil || v.Empty || slices.Contains(n.ReplacedVolumes, v.Name) ||
-			slices.Contains(n.MovingVolumes, v.Name) || len(r.state.VolumeBindingsOn(n.ID, v.Name)) > 0 {
-			continue
-		}
-		if row, _ := r.state.BackedUpVolume(fsm.CopyOf(n.ID, v)); api.HasOwnerInName(v.Name) || row.Wanted {
+	for _, c := range r.state.VolumeAt(b.NodeID, b.Volume).Copies {
+		n := r.state.Node(c.NodeID)
+		if c.State == api.CopyConflicting && n != r.node && !n.Volume(b.Volume).Empty {
 			return n
 		}
 	}
@@ -265,11 +261,10 @@ func (r *nodeRecovery) spareCopy(b api.VolumeBinding) *api.Node {
 
 // wasEmpty reports whether the volume had no files when its node last looked, and another node would create it again.
 func (r *nodeRecovery) wasEmpty(b api.VolumeBinding) bool {
-	if r.node == nil || r.node.Restored || !api.HasOwnerInName(b.Volume) {
+	if r.node == nil || r.node.Restored || b.Label.Kind != api.VolumeOwn {
 		return false
 	}
-	v := r.node.Volume(b.Volume)
-	return b.Pending || (v != nil && v.Empty && b.Allows(r.node))
+	return b.State == api.CopyPending || (b.State == api.CopyCurrent && r.node.Volume(b.Volume).Empty)
 }
 
 // addUnbound adds the rest of the data that would leave with the node.

@@ -89,7 +89,7 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 	r.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	state := r.replica.Snapshot()
 	m = forPresentOwner(state, m)
-	j := state.Job(m.Job)
+	j := state.Job(m.Job).ForSlot(m.Slot)
 	t := writerOf(j, m.Task, m.Volume)
 	if t == nil {
 		return api.Errorf(api.CodeNotFound, "job %q no longer has a task with volume %s, so there is no image to start",

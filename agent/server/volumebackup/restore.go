@@ -70,28 +70,16 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }
 
-// forPresentOwner returns the manifest with the job that has adopted the volume since the backup, if one has.
+// forPresentOwner returns the manifest with the job that has got the volume since the backup, if one has.
 func forPresentOwner(state *fsm.Snapshot, m *manifest) *manifest {
-	if !api.HasOwnerInName(m.Volume) || m.EveryNode { // Unrelated jobs may use the same name.
-		return m
+	present := *m
+	present.Source.Label.Owner = m.Job
+	present.Source.Label = state.OwnLabel(m.Volume, present.Source.Label)
+	present.Job = cmp.Or(homeOf(state, m).Job, present.Source.Label.Owner)
+	if m.EveryNode && m.Source.Label.Kind == api.VolumeOffered {
+		present.Source.Label.Owner = "" // The directory is the machine's own.
 	}
-	owners := slices.DeleteFunc(state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
-		return b.Volume != m.Volume || b.Borrowed || api.NamespaceOf(b.Job) != m.namespace()
-	})
-	owns := func(r api.VolumeRequest) bool { return r.Source == m.Volume && r.Creates() && !r.Borrowed }
-	for j := range state.Jobs() { // It may still wait for its first placement.
-		for _, t := range j.Tasks {
-			if !j.Stopped && j.Namespace() == m.namespace() && slices.ContainsFunc(t.Volumes, owns) {
-				owners = append(owners, api.VolumeBinding{Job: j.VolumeOwner(), Task: t.Name})
-			}
-		}
-	}
-	if len(owners) == 0 || slices.ContainsFunc(owners, func(b api.VolumeBinding) bool { return b.Job == m.Job }) {
-		return m
-	}
-	adopted := *m
-	adopted.Job, adopted.Task = owners[0].Job, owners[0].Task
-	return &adopted
+	return &present
 }
 
 // checkChangesData refuses the last backup of a stopped job while the node still has the files that it was made from.
@@ -138,8 +126,7 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 		return nil, err
 	}
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
-		Time: m.Time, Lineage: m.Lineage, Job: m.Job, Task: m.Task, Slot: m.Slot, Bind: !m.EveryNode,
-		AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
+		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
 	c.Volume.Made = &api.VolumeOrigin{}
 	if m.EveryNode { // Each node keeps its own data.
 		c.From = to.ID
@@ -160,6 +147,13 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 // homeOf returns where the volume is whose place the backup would take. Job is empty if no slot is bound to that
 // volume, and NodeID is empty too if there is no such volume.
 func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
+	if m.Source.Label.Kind == api.VolumeOwn {
+		for b := range state.VolumeBindings(state.OwnLabel(m.Volume, m.Source.Label).Owner, m.Volume) {
+			b.Task = cmp.Or(b.Task, m.Task)
+			return b
+		}
+		return home
+	}
 	for _, v := range state.BackedUpVolumes() {
 		if v.Volume == m.Volume && v.Lineage == m.Lineage {
 			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Copy: v.ID}

@@ -366,6 +366,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}
+	m.Source.Label = from.label
 	if m.Dump {
 		m.Loader = loaderFor(from.policy.Command)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
@@ -15,6 +16,7 @@ type source struct {
 	job    *api.Job
 	task   *api.Task
 	slot   uint32
+	label  api.VolumeLabel
 	policy api.VolumeBackupPolicy
 	row    model.AllocationRow // the slot's running instance; zero if it has none
 	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
@@ -57,11 +59,11 @@ func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
 		every = max(every, store.Every)
 	}
 	if found[v.VolumeKey] != nil || w.Job == "" || every == 0 || !s.HasVolumeCopy(v.VolumeCopy) ||
-		declines(s.Job(w.Job), v.Volume) {
+		declines(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
 		return
 	}
 	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
-		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host}
+		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host, label: s.VolumeAt(v.NodeID, v.Volume).VolumeLabel}
 	found[v.VolumeKey].noteBorrowers(s)
 }
 
@@ -121,10 +123,10 @@ func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
 		return false
 	}
 	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
+		for i, r := range t.Volumes {
 			if r.Backup != nil {
 				asked = true
-				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, r.Source)
+				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, i)
 			}
 		}
 	}
@@ -132,30 +134,33 @@ func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
 }
 
 // addSlots adds the volumes that a task's instances use, and those that its slots are bound to.
-func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
+func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
 	j := task.job
+	nameFor := func(slot uint32) string { return task.task.ForSlot(slot).Volumes[request].Source }
 	for row := range s.JobRows(j.Name) {
-		if row.Task == task.task.Name && row.Wanted() && mounts(s, row, volume) {
+		if row.Task == task.task.Name && row.Wanted() && mounts(s, row, nameFor(row.Slot)) {
 			v := task
 			v.slot, v.NodeID = row.Slot, row.Node
 			v.active = !j.Stopped
 			if row.Phase == api.PhaseRunning {
 				v.row = row
 			}
-			found.add(s, v, volume)
+			found.add(s, v, nameFor(row.Slot))
 		}
 	}
 	bySlot := map[uint32][]api.VolumeBinding{}
-	for b := range s.VolumeBindings(j.Name, volume) {
-		bySlot[b.Slot] = append(bySlot[b.Slot], b)
+	for b := range s.VolumeBindings(j.Name, "") {
+		if b.Volume == nameFor(b.Slot) {
+			bySlot[b.Slot] = append(bySlot[b.Slot], b)
+		}
 	}
 	for slot, candidates := range bySlot {
 		b, ok := j.BindingOf(task.task.Name, candidates)
-		if c, _ := s.VolumeCopy(b.NodeID, volume); ok && c.ID == b.Copy {
+		if c, _ := s.VolumeCopy(b.NodeID, b.Volume); ok && c.ID == b.Copy {
 			v := task
 			v.slot, v.NodeID = slot, b.NodeID
 			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
-			found.add(s, v, volume)
+			found.add(s, v, b.Volume)
 		}
 	}
 }
@@ -163,9 +168,8 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, volume string) {
 // mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
 // stranger's.
 func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
-	j := s.JobVersion(row.Job, row.Version)
-	return j != nil && j.Task(row.Task) != nil &&
-		slices.ContainsFunc(j.Task(row.Task).Volumes, func(r api.VolumeRequest) bool { return r.Source == volume })
+	t := view.TaskOf(s, &row)
+	return t != nil && slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == volume })
 }
 
 func (found sources) add(s *fsm.Snapshot, v source, volume string) {
@@ -176,6 +180,7 @@ func (found sources) add(s *fsm.Snapshot, v source, volume string) {
 	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
 		v.host = n.Volume(volume).Made == nil
 	}
+	v.label = s.VolumeAt(v.NodeID, volume).VolumeLabel
 	if !v.active && v.dump() {
 		v.policy = atRest(v.policy.Every, v.policy.Keep)
 	}
@@ -199,7 +204,7 @@ func (v *source) check(s *fsm.Snapshot) error {
 		n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
 		return failure("the job may not use the volume on node %s", n.Name)
 	case slices.Contains(n.ReplacedVolumes, v.Volume):
-		return failure("the volume on node %s is an old copy that was replaced", n.Name)
+		return failure("the volume on node %s is not the current copy", n.Name)
 	case slices.Contains(n.MovingVolumes, v.Volume):
 		return failure("the volume is being moved or restored")
 	case v.dump() && v.row.ID == 0:

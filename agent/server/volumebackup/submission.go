@@ -25,8 +25,7 @@ func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error
 					continue
 				}
 				if err := s.checkTools(state, j, t, r); err != nil {
-					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name,
-						api.PlainVolumeName(r.Source), err)
+					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, r.AsDeclared(), err)
 				}
 			}
 		}
@@ -54,8 +53,8 @@ func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api
 // nodesWithoutRestic looks at the ready nodes that have the task's volume, or could get it.
 func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) (names []string) {
 	homes, slots := map[string]bool{}, map[uint32]bool{}
-	for b := range state.VolumeBindings(j.Name, r.Source) {
-		if int64(b.Slot) < int64(t.Count) {
+	for b := range state.VolumeBindings(j.Name, "") {
+		if int64(b.Slot) < int64(t.Count) && t.ForSlot(b.Slot).Writes(b.Volume) {
 			homes[b.NodeID] = true
 			slots[b.Slot] = true
 		}

@@ -126,7 +126,7 @@ func (r *nodeRecovery) tiedTo(volume string) []api.VolumeBinding {
 
 // unitOf names what a binding ties to its node, and returns the instances of that. The key is "" if it ties nothing.
 func (r *nodeRecovery) unitOf(b api.VolumeBinding) (key string, instances []scheduler.TaskOfJob) {
-	j := r.state.Job(b.Job)
+	j := r.state.Job(b.Job).ForSlot(b.Slot)
 	if j == nil { // It was purged, and may have run together.
 		return fmt.Sprint(b.Job, " ", b.Slot), nil
 	}
@@ -140,7 +140,7 @@ func (r *nodeRecovery) unitOf(b api.VolumeBinding) (key string, instances []sche
 	case !j.Together:
 		return api.InstanceName(j.Name, t.Name, b.Slot), []scheduler.TaskOfJob{{Job: j, Task: t}}
 	}
-	for _, t := range j.Tasks {
+	for _, t := range r.state.Job(b.Job).Tasks {
 		instances = append(instances, slices.Repeat([]scheduler.TaskOfJob{{Job: j, Task: t}}, t.Count)...)
 	}
 	return j.Name, instances

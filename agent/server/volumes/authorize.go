@@ -55,6 +55,7 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
 	for _, v := range volumes {
 		v.Namespaces = view.FilterNamespaces(p, v.Namespaces)
+		v.Label = view.FilterLabel(p, v.Label)
 		v.Trash = view.FilterTrash(p, v.Trash)
 		if v.Move != nil {
 			v.Move = view.FilterMove(p, v.Move)

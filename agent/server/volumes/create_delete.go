@@ -3,7 +3,6 @@ package volumes
 import (
 	"cmp"
 	"context"
-	"path"
 	"slices"
 	"time"
 
@@ -21,10 +20,13 @@ const registerWait = 10 * time.Second
 
 // create asks a node to create a volume and waits until the node has registered it. The caller must have validated the
 // request.
-func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
+func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder, label api.VolumeLabel,
 	w api.WriteMeta) (*api.VolumeView, error) {
 	if slices.Contains(n.MovingVolumes, o.Name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s is being moved to or from node %s", o.Name, n.Name)
+	}
+	if v := c.snapshot().OwnVolume(o.Name); v.Home() != nil && v.On(n.ID, api.CopyCurrent) == nil {
+		return nil, api.Errorf(api.CodeConflict, "volume %s already exists, on node %s: see 'cube volume status %[1]s'", o.Name, v.Home().NodeName)
 	}
 	if n.SharedDirectory(o.Name) != nil {
 		return nil, api.Errorf(api.CodeConflict, "%s is the name of a shared directory on node %s", o.Name, n.Name)
@@ -34,7 +36,7 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder,
 		return nil, err
 	}
 	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, Access: o.Access,
-		By:      w.Who,
+		By: w.Who, Label: label,
 		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
 	if err != nil {
 		return nil, withNode(n, err)
@@ -179,8 +181,8 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	o.Name = api.VolumeNameIn(o.Namespace, o.Name)
-	o.Namespace = api.NamespaceOfVolume(o.Name)
+	asked, _ := api.AskedVolume(o.Namespace, o.Name) // The order is valid.
+	o.Name, o.Namespace = asked.Name, asked.Namespaces[0]
 	if err := api.PermissionsFrom(ctx).Require(api.CapRun, o.Namespace); err != nil {
 		return nil, err
 	}
@@ -195,7 +197,7 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
-	created, err := s.catalog().create(ctx, n, o, w)
+	created, err := s.catalog().create(ctx, n, o, s.replica.Snapshot().OwnLabel(o.Name, asked.Label), w)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return created, err
 }
@@ -259,7 +261,7 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 		return deleted, err
 	}
 	permitted := replica.UserOrigin(api.WriteMeta{Who: w.Who, Consent: api.Consent{Loss: []string{name}}})
-	release := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name, Deleted: true}
+	release := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name}
 	if _, err := s.replica.Apply(release, permitted); err != nil {
 		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). Run 'cube volume release -node %s %s'", err, v.NodeName, name)
 	}
@@ -270,57 +272,6 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 func (s *Service) Discard(ctx context.Context, p fsm.PreviewVolume) (err error) {
 	if v := s.catalog().get(s.replica.Snapshot(), p.NodeID, p.Name); v != nil {
 		_, err = s.catalog().delete(ctx, v, true, func() error { return nil })
-	}
-	return err
-}
-
-// ReleaseVolume implements api.Volumes.
-func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeLocation,
-	w api.WriteMeta) (*api.VolumeView, error) {
-	p := api.PermissionsFrom(ctx)
-	if err := s.replica.CheckWrite(w); err != nil {
-		return nil, err
-	}
-	if path.IsAbs(name) {
-		return s.releaseHostPath(ctx, path.Clean(name), on, w)
-	}
-	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
-	// and another node may now have its name.
-	found := slices.DeleteFunc(s.catalog().named(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
-		return (len(v.Bindings) == 0 && !needsRenewal(v)) || !on.Matches(v.NodeID, v.NodeName)
-	})
-	switch {
-	case len(found) == 0 && on.Node != "":
-		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q on node %.80q", name, on.Node)
-	case len(found) == 0:
-		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
-	case len(found) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to select a node. See 'cube volume status %[1]s'", name, len(found))
-	}
-	if err := authorizeVolume(p, api.CapRun, found[0]); err != nil {
-		return nil, err
-	}
-	w = auditlog.About(w, name, auditlog.Fields("node", found[0].NodeName))
-	command := &fsm.ReleaseVolume{Node: found[0].NodeID, Volume: name}
-	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
-		return nil, err
-	}
-	return found[0], s.catalog().renew(ctx, found[0])
-}
-
-// needsRenewal reports whether a release must also lift a mark on the node. A created volume is deleted instead.
-func needsRenewal(v *api.VolumeView) bool {
-	return v.NodeStatus == api.NodeReady && (v.Emptied || (v.Replaced && v.Made == nil))
-}
-
-// renew makes a released volume usable again, if it is marked.
-func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
-	if !needsRenewal(v) {
-		return nil
-	}
-	worker, err := c.worker(v.NodeID)
-	if err == nil {
-		_, err = worker.Volume(ctx, model.VolumeChange{Step: model.VolumeRenew, Name: v.Name, Copy: v.ID})
 	}
 	return err
 }

@@ -112,7 +112,7 @@ func newVolumeRig(t *testing.T) *volumeRig {
 
 func (w *volumeRig) create(node, name string) (*api.VolumeView, error) {
 	return w.cluster().create(w.Context(), w.m.Snapshot().Node(node), api.VolumeOrder{Name: name, Node: node},
-		api.WriteMeta{Who: "ann"})
+		api.VolumeLabel{}, api.WriteMeta{Who: "ann"})
 }
 
 func (w *volumeRig) remove(name, node string, noUndo bool) (*api.VolumeView, error) {

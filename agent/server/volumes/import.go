@@ -19,24 +19,26 @@ import (
 // ImportVolume implements api.Volumes. An import is a restore whose files come from UploadVolume.
 func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLocation,
 	w api.WriteMeta) (*api.VolumeMove, error) {
-	if err := (&api.VolumeOrder{Name: name}).Check(); err != nil {
+	asked, err := api.AskedVolume("", name)
+	if err != nil {
 		return nil, err
 	}
+	name = asked.Name
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	if api.IsPreview(api.NamespaceOfVolume(name)) {
+	if api.IsPreview(asked.Namespaces[0]) {
 		return nil, api.Errorf(api.CodeInvalid, "volume %s belongs to a preview, which takes no existing data: load sample data in a release step", name)
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	copies := s.currentCopies(p, snapshot, name)
-	if err := authorizeImport(p, snapshot, name, copies); err != nil {
+	if err := authorizeImport(p, snapshot, asked.Namespaces[0], asked, copies); err != nil {
 		return nil, err
 	}
 	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
 	if importWithID(snapshot, id) == nil { // Otherwise, this is a retry.
-		c, err := s.planImport(snapshot, name, to, copies)
+		c, err := s.planImport(snapshot, asked, to, copies)
 		if err != nil {
 			return nil, err
 		}
@@ -68,8 +70,8 @@ func (s *Service) currentCopies(p *api.Permissions, snapshot *fsm.Snapshot, name
 }
 
 // authorizeImport checks that the caller may give files to every job that has the volume or waits for it.
-func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []*api.VolumeView) error {
-	namespace := api.NamespaceOfVolume(name)
+func authorizeImport(p *api.Permissions, s *fsm.Snapshot, namespace string, v api.NodeVolume,
+	copies []*api.VolumeView) error {
 	if len(copies) == 0 {
 		if err := p.Require(api.CapExec, namespace); err != nil {
 			return err
@@ -81,10 +83,10 @@ func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []
 		}
 	}
 	mounts := func(t *api.Task) bool {
-		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == name })
+		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == v.Name })
 	}
 	for j := range s.Jobs() {
-		if j.Namespace() == namespace && slices.ContainsFunc(j.Tasks, mounts) &&
+		if j.Namespace() == namespace && slices.ContainsFunc(j.ForSlot(v.Label.Slot).Tasks, mounts) &&
 			slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
 			if err := p.RequireFor(api.CapHost, j.Name); err != nil {
 				return err
@@ -94,26 +96,27 @@ func authorizeImport(p *api.Permissions, s *fsm.Snapshot, name string, copies []
 	return nil
 }
 
-func (s *Service) planImport(snapshot *fsm.Snapshot, name string, at api.VolumeLocation,
+func (s *Service) planImport(snapshot *fsm.Snapshot, asked api.NodeVolume, at api.VolumeLocation,
 	copies []*api.VolumeView) (*fsm.RestoreVolume, error) {
+	name := asked.Name
+	asked.Label = snapshot.OwnLabel(name, asked.Label)
 	for _, m := range snapshot.VolumeMoves() {
 		if m.Volume.Name == name && m.Undecided() {
 			return nil, api.Errorf(api.CodeConflict, "volume %[1]s is already being moved, restored or imported. To stop that, run 'cube volume move -cancel %[1]s'", name)
 		}
 	}
-	old, err := replacedByImport(name, at, copies)
+	old, err := replacedByImport(asked, at, copies)
 	if err != nil {
 		return nil, err
 	}
-	c := &fsm.RestoreVolume{Backup: api.VolumeRestore{Source: api.FromUpload, Job: api.OwnerOfVolume(name)},
-		Volume: api.NodeVolume{Name: name, Made: &api.VolumeOrigin{},
-			Namespaces: api.NamespaceList{api.NamespaceOfVolume(name)}}}
+	c := &fsm.RestoreVolume{Volume: asked, Backup: api.VolumeRestore{Source: api.FromUpload,
+		Job: cmp.Or(asked.Label.Owner, api.QualifiedName(asked.Namespaces[0], ""))}}
 	if old != nil {
 		if !old.Gone {
 			c.Volume.Namespaces = snapshot.Node(old.NodeID).Volume(name).Namespaces
 			c.Volume.SingleWriter = old.SingleWriter
 		}
-		if len(old.Namespaces) > 0 && !api.HasOwnerInName(name) {
+		if len(old.Namespaces) > 0 && asked.Label.Owner == "" {
 			c.Backup.Job = api.QualifiedName(old.Namespaces[0], "")
 		}
 		s.takePlaceOf(snapshot, c, old)
@@ -130,7 +133,8 @@ func (s *Service) planImport(snapshot *fsm.Snapshot, name string, at api.VolumeL
 }
 
 // replacedByImport returns the copy whose place the files take, or nil if they make a new one.
-func replacedByImport(name string, at api.VolumeLocation, all []*api.VolumeView) (*api.VolumeView, error) {
+func replacedByImport(asked api.NodeVolume, at api.VolumeLocation, all []*api.VolumeView) (*api.VolumeView, error) {
+	name := asked.Name
 	copies := slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return len(v.Bindings) == 0 })
 	if len(copies) == 0 {
 		copies = slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return v.Replaced })
@@ -139,9 +143,9 @@ func replacedByImport(name string, at api.VolumeLocation, all []*api.VolumeView)
 	switch {
 	case slices.ContainsFunc(all, func(v *api.VolumeView) bool { return v.System }):
 		return nil, api.Errorf(api.CodeInvalid, "volume %s is a system path: stop its jobs, and copy the files to its directory", name)
-	case len(copies) == 0 && !api.HasOwnerInName(name):
-		return nil, api.Errorf(api.CodeNotFound, "volume %[1]s not found. For a job that has not run yet, add the job's name, as in %[1]s_myjob", api.PlainVolumeName(name))
-	case len(copies) == 0, selected < 0 && api.IsEveryNodeVolume(name):
+	case len(copies) == 0 && asked.Label.Owner == "":
+		return nil, api.Errorf(api.CodeNotFound, "volume %[1]s not found. For a job that has not run yet, add the job's name, as in %[1]s_myjob", asked.Label.Source)
+	case len(copies) == 0, selected < 0 && asked.Label.Kind == api.VolumePerNode:
 		return nil, nil
 	case len(copies) == 1:
 		return copies[0], nil
@@ -173,20 +177,10 @@ func (s *Service) nodeForImport(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, na
 
 // homeOfJob returns the ID of a node that has or is getting one of the job's volumes, or runs the job. It may be "".
 func homeOfJob(s *fsm.Snapshot, job string) string {
-	for _, m := range s.VolumeMoves() {
-		if m.Undecided() && api.OwnerOfVolume(m.Volume.Name) == job {
-			return m.To
-		}
-	}
-	for _, b := range s.AllVolumeBindings() {
-		if b.Job == job && s.Node(b.NodeID) != nil {
-			return b.NodeID
-		}
-	}
-	for n := range s.Nodes() {
-		for _, v := range n.Volumes {
-			if api.OwnerOfVolume(v.Name) == job && !slices.Contains(n.ReplacedVolumes, v.Name) {
-				return n.ID
+	for _, v := range s.Volumes() {
+		for _, c := range v.Copies {
+			if v.Owner == job && (c.State.IsHome() || c.State == api.CopyIncoming) && s.Node(c.NodeID) != nil {
+				return c.NodeID
 			}
 		}
 	}
@@ -208,7 +202,8 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 	if m == nil || !m.IsImport() || !m.Undecided() || m.By != w.Who {
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}
-	if err := authorizeImport(p, snapshot, m.Volume.Name, s.currentCopies(p, snapshot, m.Volume.Name)); err != nil {
+	copies := s.currentCopies(p, snapshot, m.Volume.Name)
+	if err := authorizeImport(p, snapshot, api.NamespaceOf(m.Backup.Job), m.Volume, copies); err != nil {
 		return err
 	}
 	return s.uploads.offer(m.ID, archive)

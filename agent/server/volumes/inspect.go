@@ -35,7 +35,7 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
 		case api.LossCovered:
 			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) })
-		case api.LossUnmounted, api.LossRemounted, api.LossSubpath:
+		case api.LossUnmounted, api.LossRemounted, api.LossSubpath, api.LossRenamed:
 			probes.Go(func() {
 				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.unused(ctx, snapshot, &l.Data)
 			})
@@ -64,7 +64,7 @@ func (s *Service) coversNothing(ctx context.Context, l *api.Loss) bool {
 
 // unused reports whether a volume with PerInstance is empty right now. Many programs never write to their VOLUME.
 func (s *Service) unused(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
-	n, j := snapshot.Node(d.NodeID), snapshot.Job(d.Job)
+	n, j := snapshot.Node(d.NodeID), snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot)
 	perInstance := func(t *api.Task) bool {
 		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
 			return r.Source == d.Volume && r.PerInstance && r.Backup == nil
@@ -144,8 +144,8 @@ func (s *Service) answers(ctx context.Context, n *api.Node, at string) bool {
 }
 
 // WarnAboutLosses adds to a forecast what the guard would refuse.
-func (s *Service) WarnAboutLosses(ctx context.Context, f *api.Forecast, jobs []*api.Job) {
-	for i, j := range jobs {
-		f.Jobs[i].Losses = s.Inspect(ctx, s.replica.Snapshot().SubmissionLosses(j), api.Consent{})
+func (s *Service) WarnAboutLosses(ctx context.Context, f *api.Forecast, submission *fsm.RegisterJobs) {
+	for i, j := range submission.Jobs {
+		f.Jobs[i].Losses = s.Inspect(ctx, s.replica.Snapshot().SubmissionLosses(j, submission), api.Consent{})
 	}
 }

@@ -89,6 +89,9 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 	for _, v := range views {
 		v.Replaced = slices.Contains(s.Node(v.NodeID).ReplacedVolumes, v.Name)
 		if !v.Gone {
+			row, state := s.VolumeOfCopy(v.NodeID, v.Name, v.ID)
+			v.Label = cmp.Or(row.VolumeLabel, v.Label)
+			v.State = state
 			v.Problem = view.CopyProblem(s, s.Node(v.NodeID), &v.NodeVolume)
 		}
 		byKey[key{v.NodeID, v.Name}] = v
@@ -108,6 +111,8 @@ func withBindings(s *fsm.Snapshot, views []*api.VolumeView, prefix string) []*ap
 			byKey[key{b.NodeID, b.Volume}] = v
 			views = append(views, v)
 		}
+		v.Label = b.Label
+		v.State = cmp.Or(v.State, b.State)
 		v.Bindings = append(v.Bindings, b)
 	}
 	return views
@@ -125,6 +130,9 @@ func withTrash(p *api.Permissions, s *fsm.Snapshot, views []*api.VolumeView, pre
 				i = len(views)
 				views = append(views, &api.VolumeView{NodeVolume: api.NodeVolume{Name: t.Volume}, NodeID: n.ID,
 					NodeName: n.Name, NodeStatus: n.Status, Gone: true, Move: lockingMove(s, n.ID, t.Volume)})
+				row, state := s.VolumeOfCopy(n.ID, t.Volume, t.ID)
+				views[i].Label = cmp.Or(row.VolumeLabel, t.Label)
+				views[i].State = state
 			}
 			views[i].Trash = append(views[i].Trash, t)
 		}

@@ -144,6 +144,7 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 	c := model.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
 		Namespaces: m.Volume.Namespaces, Replaces: m.Replaces, NoUndo: m.Backup != nil && m.Backup.NoUndo}
+	c.Label = m.Volume.Label
 	c.Filled = m.Volume.Filled
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]

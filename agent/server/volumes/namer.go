@@ -2,13 +2,12 @@ package volumes
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
+	"iter"
 	"slices"
 	"strings"
 
 	"cube/api"
-	"cube/api/brief"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -26,45 +25,19 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 	if err := separateShared(state, jobs); err != nil {
 		return err
 	}
-	type reference struct {
-		job     *api.Job
-		request *api.VolumeRequest
-	}
-	var references []reference
+	references := make([][]*api.VolumeRequest, len(jobs))
 	for i, j := range jobs {
-		namer := namer{state, j, jobs[:i]}
-		names := map[string]string{}
-		requests := cloneVolumeRequests(j)
-		for _, r := range requests {
-			if api.HasOwnerInName(r.Source) && r.Source != j.OwnVolume(api.PlainVolumeName(r.Source)) {
-				references = append(references, reference{j, r})
-			} else if name, err := namer.name(r.Source); err == nil {
-				names[r.Source] = name
-			} else {
-				return err
-			}
-		}
-		for _, r := range requests {
-			r.Source = cmp.Or(names[r.Source], r.Source)
-			r.Borrowed = false
-		}
-		if err := namer.claimOwn(names); err != nil {
-			return err
-		}
-	}
-	for _, r := range references {
-		namer := namer{state, r.job, jobs}
-		name, err := namer.nameOthers(r.request.Source)
+		var err error
+		references[i], err = namer{state, j, jobs[:i]}.nameAll(cloneVolumeRequests(j))
 		if err != nil {
 			return err
 		}
-		r.request.Source = name
-		r.request.Borrowed = !r.request.Reads() && name != namer.inUse(api.PlainVolumeName(name)) &&
-			!namer.adopts(name)
 	}
-	for _, j := range jobs {
-		if err := CheckNotAdopted(state, j); err != nil {
-			return err
+	for i, j := range jobs {
+		for _, r := range references[i] {
+			if err := (namer{state, j, jobs}).borrow(r); err != nil {
+				return err
+			}
 		}
 		if err := checkSingleWriters(j); err != nil {
 			return err
@@ -78,20 +51,59 @@ func Name(state *fsm.Snapshot, jobs []*api.Job) error {
 	return nil
 }
 
-// claimOwn sets VolumeRequest.Bound, and refuses what only the job's own volumes allow. names has those as its values.
-func (v namer) claimOwn(names map[string]string) error {
-	named := slices.Collect(maps.Values(names))
+// NameAdded follows Name, for the volumes that the jobs have since got for the VOLUMEs of their images.
+func NameAdded(state *fsm.Snapshot, jobs []*api.Job) {
+	for _, j := range jobs {
+		for _, r := range cloneVolumeRequests(j) {
+			if r.Declared != "" {
+				continue
+			}
+			r.Declared, r.Kind = r.Source, j.OwnVolumeKind()
+			r.Source = j.OwnVolume(r.Declared)
+			if used := (namer{state, j, nil}).inUse(r.Declared); used.kind == r.Kind {
+				r.Source = used.name
+			}
+		}
+	}
+}
+
+// meaning is what a source stands for.
+type meaning struct {
+	name string
+	kind api.VolumeKind
+}
+
+// nameAll names the job's requests, and returns those that refer to another job.
+func (v namer) nameAll(requests []*api.VolumeRequest) (references []*api.VolumeRequest, _ error) {
+	meanings := make([]meaning, len(requests))
+	for i, r := range requests { // Each decision needs the other sources as they were submitted.
+		var err error
+		meanings[i], err = v.name(r)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for i, r := range requests {
+		r.Declared = r.AsDeclared()
+		r.Source, r.Kind = meanings[i].name, meanings[i].kind
+		r.Slot = 0
+		if r.Kind == api.VolumeBorrowed {
+			references = append(references, r)
+		}
+	}
+	return references, v.claimOwn()
+}
+
+// claimOwn sets VolumeRequest.Bound, and refuses what only the job's own volumes allow.
+func (v namer) claimOwn() error {
 	for _, t := range v.job.Tasks {
 		for i := range t.Volumes {
 			r := &t.Volumes[i]
-			own := slices.Contains(named, r.Source)
-			r.Bound = own && api.HasOwnerInName(r.Source) && !t.Writes(r.Source) && v.readsFirst(t, r.Source)
+			r.Bound = r.Own() && !t.Writes(r.Source) && v.readsFirst(t, r.Source)
 			switch {
 			case (r.Seed != nil || r.Subpath != "") && v.onHost(r.Source):
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have a seed or a subpath", v.job.Name, r.Source)
-			case r.PerInstance && v.onHost(r.Source):
-				return api.Errorf(api.CodeInvalid, "job %q: volume %s comes from a node's configuration, so it can't have per_instance", v.job.Name, r.Source)
-			case r.Seed != nil && !own:
+			case r.Seed != nil && r.Kind == api.VolumeBorrowed:
 				return api.Errorf(api.CodeInvalid, "job %q: volume %s belongs to another job, so it can't have a seed",
 					v.job.Name, r.Source)
 			}
@@ -108,7 +120,7 @@ func (v namer) readsFirst(reader *api.Task, volume string) bool {
 			switch {
 			case r.Source != volume || r.Reads():
 			case r.Access == api.AccessSingleWriter && (t.Count > 1 || t.Scale != nil):
-				return false // There are several volumes with this name.
+				return false // Each instance has its own volume.
 			case slices.Contains(v.job.WithDependencies(t.Name), reader.Name):
 				first = true
 			}
@@ -123,26 +135,6 @@ func (v namer) needsNoWriter(source string) bool {
 	return v.job.Together || v.job.SeedOf(source).Source != ""
 }
 
-// CheckNotAdopted refuses a job that returns to its volume after the user has handed that volume to another job.
-func CheckNotAdopted(state *fsm.Snapshot, j *api.Job) error {
-	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
-			if !r.Creates() || r.Borrowed {
-				continue
-			}
-			owners := slices.DeleteFunc(state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
-				return b.Volume != r.Source || b.Borrowed || api.NamespaceOf(b.Job) != j.Namespace()
-			})
-			own := func(b api.VolumeBinding) bool { return b.Job == j.VolumeOwner() }
-			if len(owners) > 0 && !slices.ContainsFunc(owners, own) {
-				return api.Errorf(api.CodeConflict, "job %q: volume %s now belongs to job %q. To start empty, choose another source. To take it back, stop that job and run 'cube volume release -node %s %s'",
-					j.Name, r.Source, owners[0].Job, owners[0].NodeName, api.QualifiedName(j.Namespace(), r.Source))
-			}
-		}
-	}
-	return nil
-}
-
 // checkSingleWriters refuses tasks that name the same created volume without agreeing to share it. Whether they got one
 // directory or two would depend on where they are placed.
 func checkSingleWriters(j *api.Job) error {
@@ -155,7 +147,7 @@ func checkSingleWriters(j *api.Job) error {
 			if o := first[r.Source]; o != "" && o != t.Name &&
 				slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
 				return api.Errorf(api.CodeInvalid, `job %q: tasks %s and %s both write to volume %s. Give each its own source, or set access = "multi-writer" in both to share it`,
-					j.Name, o, t.Name, api.PlainVolumeName(r.Source))
+					j.Name, o, t.Name, r.AsDeclared())
 			}
 			first[r.Source] = t.Name
 		}
@@ -179,128 +171,128 @@ func cloneVolumeRequests(j *api.Job) (requests []*api.VolumeRequest) {
 	return requests
 }
 
-// name resolves a source that doesn't refer to another job.
-func (v namer) name(source string) (string, error) {
-	own := v.job.OwnVolume(api.PlainVolumeName(source))
-	if source != api.PlainVolumeName(source) { // It is already complete.
-		return source, nil
+// name decides what a request means. Nothing here gives a job data that another job has written.
+func (v namer) name(r *api.VolumeRequest) (meaning, error) {
+	source := r.Source
+	if owner := v.state.OwnVolume(source).Owner; owner != "" && owner != v.job.Name {
+		return meaning{source, api.VolumeBorrowed}, nil
 	}
-	switch name := v.inUse(source); {
-	case name != "":
-		return name, nil
-	case v.exists(own):
+	own := meaning{v.job.OwnVolume(source), v.job.OwnVolumeKind()}
+	switch used := v.inUse(source); {
+	case used.name != "":
+		return used, nil
+	case api.CheckName(source) != nil:
+		return v.inFull(source), nil
+	case r.PerInstance || v.exists(own.name):
 		return own, nil
 	case v.onHost(source):
-		return source, v.checkLeftOnHost(source)
+		return meaning{name: source}, nil
 	case len(writers(v.job, source)) == 0 && !v.needsNoWriter(source):
-		return v.unowned(source), v.checkReader(source)
+		return meaning{name: v.offered(source)}, v.checkReader(source)
+	case v.mayTake(source):
+		return meaning{name: v.offered(source)}, nil
 	}
-	withData, empty := v.adoptable(source)
-	if len(withData) == 0 {
-		return cmp.Or(empty, own), v.checkLeftData(source)
-	}
-	return withData[0], v.checkOneCandidate(source, withData)
+	return own, nil
 }
 
-// adoptable returns the names of the volumes with data that the job may take, and that of an empty one or "".
-func (v namer) adoptable(source string) (withData []string, empty string) {
-	for n := range v.state.Nodes() {
-		for i := range n.Volumes {
-			switch o := &n.Volumes[i]; {
-			case api.PlainVolumeName(o.Name) != source || !v.mayTake(n, o):
-			case o.Empty:
-				empty = cmp.Or(empty, o.Name)
-			case !slices.Contains(withData, o.Name):
-				withData = append(withData, o.Name)
-			}
-		}
+// inFull is like name for a source that is spelled as a volume's whole name.
+func (v namer) inFull(source string) meaning {
+	switch asked, _ := api.AskedVolume("", source); { // The job is valid.
+	case asked.Label.Owner == "" || v.onHost(source):
+		return meaning{name: source}
+	case v.job.OwnVolume(asked.Label.Source) == source:
+		return meaning{source, v.job.OwnVolumeKind()}
 	}
-	return withData, empty
+	return meaning{source, api.VolumeBorrowed}
 }
 
-// adopts reports whether the job takes over the volume that it names in full, because its owner has released it.
-func (v namer) adopts(name string) bool {
-	released, _ := v.adoptable(api.PlainVolumeName(name))
-	current := v.state.Job(v.job.Name)
-	return slices.Contains(released, name) && (current == nil || len(writers(current, name)) == 0)
-}
-
-// checkOneCandidate refuses a job that could be the successor of several others. A guess could swap their databases.
-func (v namer) checkOneCandidate(source string, released []string) error {
-	all := slices.Clone(released)
-	for _, b := range v.leftData(source) {
-		all = append(all, b.Volume)
-	}
-	slices.Sort(all)
-	if all = slices.Compact(all); len(all) == 1 {
-		return v.checkLeftData(source)
-	}
-	return api.Errorf(api.CodeConflict, "job %q: several unused volumes have data under the name %s: %s. To take over one that is released, give its full name, as in source = %q. To start empty, run 'cube volume create -node <node> %s'", v.job.Name, source, brief.List(all, 5), slices.Max(released),
-		api.QualifiedName(v.job.Namespace(), v.job.OwnVolume(source)))
-}
-
-// unowned returns the name of the volume that a user has created, or would create, under a plain name.
-func (v namer) unowned(source string) string {
+// offered returns the name of the directory that a user has created, or would create, under a plain name.
+func (v namer) offered(source string) string {
 	if v.exists(source) { // It came from a node's configuration, and was moved or restored.
 		return source
 	}
-	return api.VolumeNameIn(v.job.Namespace(), source)
+	return api.OfferedVolume(v.job.Namespace(), source)
 }
 
-// nameOthers resolves a source that names another job's volume, which is how jobs share a volume. The result differs
-// from source if that job uses a volume that it adopted or that a user created.
-func (v namer) nameOthers(source string) (string, error) {
-	plain, name := api.PlainVolumeName(source), ""
-	if v.exists(source) || v.inUse(plain) == source ||
-		len(slices.Collect(v.state.VolumeBindings(v.job.VolumeOwner(), source))) > 0 {
-		name = source
-	}
+// borrow names a request for another job's volume, which is how jobs share a volume.
+func (v namer) borrow(r *api.VolumeRequest) error {
+	source, namespace := r.Source, v.job.Namespace()
+	row := v.state.OwnVolume(source)
+	known := v.exists(source) || (row.ID != "" && api.NamespaceOf(row.Owner) == namespace)
 	for _, j := range v.neighbors() {
-		// The namespace is optional, so that one task file works in all of them.
-		if j.OwnVolume(plain) == source || plain+"_"+api.ShortName(j.Name) == source {
-			name = cmp.Or(writtenAs(j, plain), name)
+		for o := range ownRequests(j) {
+			// The namespace is optional, so that one task file works in all of them.
+			names := []string{o.Source, j.OwnVolume(o.AsDeclared()), o.AsDeclared() + "_" + api.ShortName(j.Name)}
+			if slices.Contains(names, source) && (o.Own() || !o.Reads()) {
+				known = true
+				r.Source = o.Source
+			}
 		}
 	}
-	if name == "" { // Don't let a job create volumes under a name that is meant for another job.
-		return "", api.Errorf(api.CodeInvalid, "job %q: namespace %s has no volume %s: see 'cube volume list'",
-			v.job.Name, v.job.Namespace(), source)
+	if !known {
+		return api.Errorf(api.CodeInvalid, "job %q: namespace %s has no volume %s: see 'cube volume list'",
+			v.job.Name, namespace, source)
 	}
-	mine := writers(v.job, source)
-	for _, j := range v.neighbors() {
-		theirs := writers(j, name)
-		if len(mine) > 0 && len(theirs) > 0 && !j.Stopped &&
-			slices.ContainsFunc(append(theirs, mine...), func(m string) bool { return m != api.AccessMultiWriter }) {
-			return "", api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, source)
-		}
-	}
-	return name, nil
+	return v.checkSharing(r)
 }
 
-// inUse returns the volume that the job already uses for source, or "" if there is none or it is borrowed.
-func (v namer) inUse(source string) string {
-	if current := v.state.Job(v.job.Name); current != nil {
-		for _, t := range current.Tasks {
+func (v namer) checkSharing(r *api.VolumeRequest) error {
+	if r.Reads() {
+		return nil
+	}
+	alone := func(access string) bool { return access != api.AccessMultiWriter }
+	for _, j := range v.neighbors() {
+		theirs := writers(j, r.Source)
+		if len(theirs) > 0 && !j.Stopped && slices.ContainsFunc(append(theirs, r.Access), alone) {
+			return api.Errorf(api.CodeConflict, `job %q: job %q writes to volume %s. To share it, set read_only = true, or set access = "multi-writer" in both jobs`, v.job.Name, j.Name, r.Declared)
+		}
+	}
+	if owner := v.state.OwnVolume(r.Source).Owner; owner != "" && alone(r.Access) {
+		return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To take it over, run 'cube volume handover %[2]s %[1]s'", v.job.Name, r.Source, owner)
+	}
+	return nil
+}
+
+// ownRequests yields the requests of a job that don't refer to another job. j may be nil.
+func ownRequests(j *api.Job) iter.Seq[api.VolumeRequest] {
+	return func(yield func(api.VolumeRequest) bool) {
+		for _, t := range cmp.Or(j, &api.Job{}).Tasks {
 			for _, r := range t.Volumes {
-				if r.Borrowed {
-					continue
-				}
-				if api.PlainVolumeName(r.Source) == source && (r.Creates() ||
-					(current.Type.EveryNode() && !r.Reads())) {
-					return r.Source
-				}
-				if r.Source == source && len(writers(v.job, source)) == 0 {
-					return source
+				if r.Kind != api.VolumeBorrowed && !yield(r) {
+					return
 				}
 			}
 		}
 	}
-	for _, b := range v.state.AllVolumeBindings() {
-		retyped := v.job.Type.EveryNode() && api.HasOwnerInName(b.Volume) // Every node would get an empty copy.
-		if b.Job == v.job.VolumeOwner() && !b.Borrowed && api.PlainVolumeName(b.Volume) == source && !retyped {
-			return b.Volume
+}
+
+// inUse returns the volume that the job already has for a source, or the zero value. One with data comes first.
+func (v namer) inUse(source string) (found meaning) {
+	current := v.requested(source)
+	for b := range v.state.VolumeBindings(v.job.Name, "") {
+		further := b.Label.Kind == api.VolumeOwn && (b.Label.Slot > 0 || v.job.Type.EveryNode())
+		switch {
+		case b.Borrowed || further:
+		case b.Volume == current.name:
+			return current
+		case b.Volume == source || b.Label.Source == source:
+			found = cmp.Or(found, meaning{b.Volume, b.Label.Kind})
 		}
 	}
-	return ""
+	if current.kind == api.VolumeOffered && !v.job.Type.EveryNode() && len(writers(v.job, source)) > 0 {
+		return found // It has never written there, or has released the directory.
+	}
+	return cmp.Or(found, current)
+}
+
+// requested returns what the job's current version means by a source, or the zero value.
+func (v namer) requested(source string) meaning {
+	for r := range ownRequests(v.state.Job(v.job.Name)) {
+		if r.AsDeclared() == source || r.Source == source {
+			return meaning{r.Source, r.Kind}
+		}
+	}
+	return meaning{}
 }
 
 // neighbors returns the other jobs of the namespace, including those in this submission.
@@ -314,20 +306,17 @@ func (v namer) neighbors() []*api.Job {
 // checkReader refuses a job that would read another job's volume, or wait forever for one, because of a common name.
 func (v namer) checkReader(source string) error {
 	for _, j := range v.neighbors() {
-		if name := writtenAs(j, source); name == v.unowned(source) || (name != "" && !v.exists(v.unowned(source))) {
-			return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
-				v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
+		for r := range ownRequests(j) {
+			if r.AsDeclared() != source || r.Reads() {
+				continue
+			}
+			if offered := v.offered(source); r.Source == offered || !v.exists(offered) {
+				return api.Errorf(api.CodeConflict, "job %q: volume %s belongs to job %q. To read it, set source = %q",
+					v.job.Name, source, j.Name, source+"_"+api.ShortName(j.Name))
+			}
 		}
 	}
 	return nil
-}
-
-// checkLeftOnHost is checkLeftData for a host volume. A job that shares the volume expects other jobs' data in it.
-func (v namer) checkLeftOnHost(source string) error {
-	if v.job.Type.EveryNode() || !slices.Contains(writers(v.job, source), api.AccessSingleWriter) {
-		return nil
-	}
-	return v.checkLeftData(source)
 }
 
 func (v namer) exists(name string) bool {
@@ -350,75 +339,24 @@ func (v namer) onHost(name string) bool {
 	return false
 }
 
-// leftData returns the bindings to the data that stopped and purged jobs of the namespace have under the name.
-func (v namer) leftData(source string) []api.VolumeBinding {
-	running := func(b api.VolumeBinding) bool {
-		j := v.state.Job(b.Job)
-		return j != nil && !j.Stopped
+// mayTake reports whether a user has created a directory for a source, which no job has written to or could end up in.
+func (v namer) mayTake(source string) bool {
+	name, free := v.offered(source), false
+	for n := range v.state.Nodes() {
+		if o := n.Volume(name); o != nil && o.Namespaces.Allows(v.job.Namespace()) && !o.Replaced {
+			_, state := v.state.VolumeOfCopy(n.ID, name, o.ID)
+			free = free || state == ""
+		}
 	}
-	return slices.DeleteFunc(v.state.AllVolumeBindings(), func(b api.VolumeBinding) bool {
-		return b.Borrowed || b.Job == v.job.VolumeOwner() || api.NamespaceOf(b.Job) != v.job.Namespace() ||
-			api.PlainVolumeName(b.Volume) != source ||
-			slices.ContainsFunc(v.state.VolumeBindingsOn(b.NodeID, b.Volume), running)
+	// If the name exists on several nodes, the scheduler keeps single writers apart.
+	keptApart := !v.job.Type.EveryNode() &&
+		!slices.ContainsFunc(writers(v.job, source), func(mode string) bool { return mode != api.AccessSingleWriter })
+	return free && !slices.ContainsFunc(v.neighbors(), func(j *api.Job) bool {
+		uses := slices.ContainsFunc(slices.Collect(ownRequests(j)),
+			func(r api.VolumeRequest) bool { return r.Source == name })
+		placed := len(slices.Collect(v.state.VolumeBindings(j.Name, name))) > 0
+		return uses && !j.Stopped && !(keptApart && placed)
 	})
-}
-
-// checkLeftData refuses the job if there is leftData. The job may be the old one under a new name, so only the user
-// knows whether it should have that data.
-func (v namer) checkLeftData(source string) error {
-	namespace, left := v.job.Namespace(), v.leftData(source)
-	if len(left) == 0 {
-		return nil
-	}
-	b := left[0]
-	adopt := fmt.Sprintf("run 'cube volume release -node %s %s'", b.NodeName, api.QualifiedName(namespace, b.Volume))
-	node := b.NodeName
-	if n := v.state.Node(b.NodeID); n == nil || n.Status == api.NodeDown {
-		adopt = "bring that node back first"
-		node = "<node>"
-	}
-	if slices.ContainsFunc(left, func(o api.VolumeBinding) bool { return o.Volume != b.Volume }) {
-		adopt += ". Other jobs also left data under that name: see 'cube volume list'"
-	}
-	return api.Errorf(api.CodeConflict, "job %q left data in volume %s on node %s. To give it to job %q, %s. To start empty, run 'cube volume create -node %s %s'. Then run the job again", b.Job, b.Volume, b.NodeName,
-		v.job.Name, adopt, node, api.QualifiedName(namespace, v.job.OwnVolume(source)))
-}
-
-// mayTake reports whether the job may use a volume that was not made for it. That is so if a user created or released
-// the volume, and no other job could end up in it.
-func (v namer) mayTake(n *api.Node, o *api.NodeVolume) bool {
-	if !o.Namespaces.Allows(v.job.Namespace()) || api.IsEveryNodeVolume(o.Name) ||
-		slices.Contains(n.ReplacedVolumes, o.Name) || len(v.state.VolumeBindingsOn(n.ID, o.Name)) > 0 {
-		return false
-	}
-	// If a user created the name on several nodes, the scheduler keeps single writers apart.
-	keptApart := !api.HasOwnerInName(o.Name) && !v.job.Type.EveryNode() &&
-		!slices.ContainsFunc(writers(v.job, o.Name), func(mode string) bool { return mode != api.AccessSingleWriter })
-	for _, j := range v.neighbors() {
-		uses := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool {
-			return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == o.Name })
-		})
-		placed := len(slices.Collect(v.state.VolumeBindings(j.Name, o.Name))) > 0
-		// Readers that follow a released volume have asked for it by its full name.
-		follows := api.HasOwnerInName(o.Name) && len(writers(j, o.Name)) == 0
-		if uses && !j.Stopped && !follows && !(keptApart && placed) {
-			return false
-		}
-	}
-	return true
-}
-
-// writtenAs returns the volume that a stored job writes to under the given plain name, or "" if there is none.
-// The job's own volume comes before one that it borrows.
-func writtenAs(j *api.Job, plain string) (name string) {
-	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
-			if api.PlainVolumeName(r.Source) == plain && !r.Reads() && (name == "" || !r.Borrowed) {
-				name = r.Source
-			}
-		}
-	}
-	return name
 }
 
 // writers returns the access mode of each task that writes to the volume.
@@ -433,33 +371,49 @@ func writers(j *api.Job, volume string) (modes []string) {
 	return modes
 }
 
-// ToCreate returns the volumes that the jobs need and that don't exist yet, or that they take over.
+// ToCreate returns the volumes that the jobs need and that don't exist yet.
 func ToCreate(s *fsm.Snapshot, jobs ...*api.Job) (out []api.NewVolume) {
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
-			for _, r := range t.Volumes {
-				if !r.Creates() {
-					continue
-				}
-				have := map[string]bool{} // by node ID
-				for b := range s.VolumeBindings(j.VolumeOwner(), r.Source) {
-					have[b.NodeID] = true
-				}
-				adopted := len(have) == 0 && !r.Borrowed && r.Source != j.OwnVolume(api.PlainVolumeName(r.Source))
-				for n := range s.Nodes() {
-					if n.Volume(r.Source) != nil {
-						have[n.ID] = true
-					}
-				}
-				each := r.Access == api.AccessSingleWriter && t.Count > 1
-				if (adopted || len(have) == 0 || (each && len(have) < int(t.Count))) &&
-					!slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source }) {
-					each = each || j.Type.EveryNode()
-					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, PerInstance: each,
-						Adopted: adopted && len(have) > 0, Seed: j.SeedOf(r.Source).Source})
+			for i, r := range t.Volumes {
+				last := t.ForSlot(uint32(max(t.Count, 1) - 1)).Volumes[i]
+				listed := slices.ContainsFunc(out, func(v api.NewVolume) bool { return v.Name == r.Source })
+				if !listed && (namer{s, j, nil}).isNew(last) {
+					out = append(out, api.NewVolume{Name: r.Source, Task: t.Name, Seed: j.SeedOf(r.Source).Source,
+						PerInstance: last.Slot > 0 || j.Type.EveryNode()})
 				}
 			}
 		}
 	}
 	return out
+}
+
+func (v namer) isNew(r api.VolumeRequest) bool {
+	if r.Kind == api.VolumePerNode {
+		return r.Creates() && !v.exists(r.Source)
+	}
+	return r.Creates() && new(v.state.OwnVolume(r.Source)).Home() == nil
+}
+
+// Namesakes tells a new job about the volumes that other jobs have under the sources of its new ones.
+func Namesakes(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
+	for r := range ownRequests(j) {
+		if s.Job(j.Name) != nil || r.Kind != api.VolumeOwn || !(namer{s, j, nil}).isNew(r) {
+			continue
+		}
+		var likeliest *api.Volume
+		for _, v := range s.Volumes() {
+			namesake := v.Source == r.AsDeclared() && v.Slot == 0 && api.NamespaceOf(v.Owner) == j.Namespace()
+			if !namesake || v.Kind == api.VolumePerNode || v.Home() == nil {
+				continue
+			}
+			if owner := s.Job(v.Owner); likeliest == nil || owner == nil || owner.Stopped {
+				likeliest = &v
+			}
+		}
+		if likeliest != nil {
+			notices = append(notices, wording.StartsBeside(j.Name, likeliest))
+		}
+	}
+	return notices
 }

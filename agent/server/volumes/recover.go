@@ -30,13 +30,12 @@ func (c spareCopy) volume() api.NodeVolume {
 		return c.in.NodeVolume
 	}
 	v := api.NodeVolume{Name: t.Volume, Namespaces: t.Namespaces, SingleWriter: t.SingleWriter, Size: t.Size}
+	v.Label = t.Label
 	if !t.Host {
 		v.Made = &api.VolumeOrigin{}
 	}
 	return v
 }
-
-func (c spareCopy) wasDeleted() bool { return c.trashed != nil && c.trashed.Move == "" }
 
 // answer returns the move that recovers the copy, as its caller sees it.
 func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove) *api.VolumeMove {
@@ -60,8 +59,7 @@ func (c *catalog) named(p *api.Permissions, s *fsm.Snapshot, name string) []*api
 func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocation) (spareCopy, error) {
 	var found []spareCopy
 	for _, v := range views {
-		used := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Copy == v.ID })
-		if v.ID != "" && !v.Empty && (!used || v.Replaced) {
+		if v.ID != "" && !v.Empty && (v.State == "" || v.Replaced) {
 			found = append(found, spareCopy{id: v.ID, in: v})
 		}
 		for i, t := range v.Trash {
@@ -93,6 +91,19 @@ func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocati
 
 // placeFor returns the volume whose place the copy would take, or nil if no instance has one.
 func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
+	if row, _ := s.VolumeOfCopy(c.in.NodeID, c.in.Name, c.id); row.ID != "" && instance == "" {
+		for _, v := range views {
+			if row.Home() != nil && v.NodeID == row.Home().NodeID {
+				return v, nil
+			}
+		}
+		return nil, nil
+	}
+	return placeOfInstance(c, views, instance)
+}
+
+// placeOfInstance is placeFor if the user chooses, or if the copy is a directory whose record is lost.
+func placeOfInstance(c spareCopy, views []*api.VolumeView, instance string) (*api.VolumeView, error) {
 	bound := slices.DeleteFunc(slices.Clone(views), func(v *api.VolumeView) bool {
 		return !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
 			return c.volume().Namespaces.Allows(api.NamespaceOf(b.Job)) &&
@@ -105,8 +116,6 @@ func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance st
 	switch {
 	case slices.Contains(bound, c.in):
 		return c.in, nil
-	case instance == "" && c.wasDeleted() && len(bound) > 0 && hasUnboundSlot(s, bound[0].Bindings[0]):
-		return nil, nil // The copy was that slot's, which gets it back at its next start.
 	case len(bound) == 1:
 		return bound[0], nil
 	case len(lost) == 1:
@@ -116,22 +125,9 @@ func placeFor(s *fsm.Snapshot, c spareCopy, views []*api.VolumeView, instance st
 	case instance != "":
 		return nil, api.Errorf(api.CodeNotFound, "instance %.80q has no volume %s", instance, c.in.Name)
 	case c.trashed == nil && !c.in.Replaced:
-		return nil, api.Errorf(api.CodeConflict, "copy %.8s is already free for the next job that asks for volume %s. If there are other copies, delete those", c.id, c.in.Name)
+		return nil, api.Errorf(api.CodeConflict, "copy %.8s is a directory that no job has written to. To use it, run a job that mounts volume %s", c.id, c.in.Name)
 	}
 	return nil, nil
-}
-
-// hasUnboundSlot reports whether another slot of a binding's task has no copy of the volume.
-func hasUnboundSlot(s *fsm.Snapshot, b api.VolumeBinding) bool {
-	bound, slots := map[uint32]bool{}, 0
-	for o := range s.VolumeBindings(b.Job, b.Volume) {
-		bound[o.Slot] = true
-		slots = max(slots, int(o.Slot)+1)
-		if j := s.Job(o.Job); j != nil && j.Task(o.Task) != nil {
-			slots = max(slots, j.Task(o.Task).Count)
-		}
-	}
-	return len(bound) < slots
 }
 
 // RecoverVolume implements api.Volumes. It only starts the move; moveLoop carries it out.
@@ -188,8 +184,10 @@ func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *ap
 		c.Volume.Replaces = spare.trashed.History
 	}
 	if from == nil {
+		row, _ := snapshot.VolumeOfCopy(c.To, c.Volume.Name, spare.id)
+		c.Volume.Label = cmp.Or(row.VolumeLabel, c.Volume.Label)
 		if len(c.Volume.Namespaces) > 0 {
-			c.Backup.Job = api.QualifiedName(c.Volume.Namespaces[0], "")
+			c.Backup.Job = cmp.Or(row.Owner, api.QualifiedName(c.Volume.Namespaces[0], ""))
 		}
 		return c
 	}
@@ -204,9 +202,8 @@ func (s *Service) takePlaceOf(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, from
 		c.Backup.Lineage = row.Lineage
 	}
 	c.From = from.NodeID
-	if len(from.Bindings) > 0 {
-		b := from.Bindings[0]
-		c.Backup.Job, c.Backup.Task, c.Backup.Slot = b.Job, b.Task, b.Slot
+	if from.Label.Owner != "" {
+		c.Backup.Job = from.Label.Owner
 	}
 	c.Backup.Off = !s.dispatcher.Reaches(snapshot.Node(c.From))
 }

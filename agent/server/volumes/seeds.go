@@ -21,16 +21,29 @@ type SeedStore interface {
 	SeedListing(ctx context.Context, namespace, digest string) ([]byte, error)
 }
 
-// copiesOf returns the nodes that have a usable copy of one of the job's volumes.
-func (s *Service) copiesOf(j *api.Job, volume string) (nodes []*api.Node) {
-	for n := range s.replica.Snapshot().Nodes() {
-		v := n.Volume(volume)
-		if v != nil && v.Made != nil && v.Namespaces.Allows(j.Namespace()) && !v.Replaced &&
-			!slices.Contains(n.ReplacedVolumes, volume) {
-			nodes = append(nodes, n)
+// seededCopy is a volume on its node.
+type seededCopy struct {
+	*api.Node
+	volume string
+}
+
+// copiesOf returns the usable copies of the volumes that the job's instances have for a request.
+func (s *Service) copiesOf(j *api.Job, r api.VolumeRequest) (copies []seededCopy) {
+	snapshot, names := s.replica.Snapshot(), []string{r.Source}
+	for b := range snapshot.VolumeBindings(j.Name, "") {
+		if b.Label.Source == r.AsDeclared() && j.Needs(b) {
+			names = append(names, b.Volume)
 		}
 	}
-	return nodes
+	for n := range snapshot.Nodes() {
+		for _, v := range n.Volumes {
+			usable := v.Made != nil && v.Namespaces.Allows(j.Namespace()) && !slices.Contains(n.ReplacedVolumes, v.Name)
+			if usable && slices.Contains(names, v.Name) {
+				copies = append(copies, seededCopy{n, v.Name})
+			}
+		}
+	}
+	return copies
 }
 
 func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
@@ -50,7 +63,8 @@ func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
 
 // onlyHasSeed reports whether a volume is a mere copy of a file, such as a config file that is mounted writable.
 func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
-	n, digest := snapshot.Node(d.NodeID), snapshot.Job(d.Job).SeedOf(d.Volume).Digest
+	n := snapshot.Node(d.NodeID)
+	digest := snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot).SeedOf(d.Volume).Digest
 	if n == nil || digest == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.
 		return false
 	}
@@ -62,7 +76,7 @@ func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *ap
 func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*api.Job) (all []api.SeedStatus, _ error) {
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
-			status, err := s.describeSeed(ctx, store, j, r.Source)
+			status, err := s.describeSeed(ctx, store, j, r)
 			if err != nil {
 				return nil, err
 			}
@@ -73,15 +87,16 @@ func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*ap
 }
 
 func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
-	volume string) (status api.SeedStatus, err error) {
-	status = api.SeedStatus{Job: j.Name, Volume: volume, Current: s.replica.Snapshot().Job(j.Name).SeedOf(volume)}
+	r api.VolumeRequest) (status api.SeedStatus, err error) {
+	status = api.SeedStatus{Job: j.Name, Volume: r.Source, Source: r.AsDeclared(),
+		Current: s.replica.Snapshot().Job(j.Name).SeedOf(r.Source)}
 	if status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), status.Current.Digest); err != nil {
 		return status, err
 	}
-	nodes := s.copiesOf(j, volume)
+	nodes := s.copiesOf(j, r)
 	status.Foreign = len(nodes) > 0
 	for _, n := range nodes {
-		a, err := s.askAboutSeed(ctx, n, volume, model.SeedQuery{WantListing: status.Listing == nil})
+		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantListing: status.Listing == nil})
 		if err != nil && status.Current.Source == "" {
 			return status, err // Without the last seed, every file that this computer lacks would count as deleted.
 		}
@@ -108,19 +123,19 @@ func (s *Service) CheckSeeds(ctx context.Context, store SeedStore, c api.Consent
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			changed := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source).Digest != r.Seed.Digest
-			for _, n := range s.copiesOf(j, r.Source) {
+			for _, n := range s.copiesOf(j, r) {
 				a, err := s.findConflicts(ctx, store, j, r, n)
 				switch {
 				case err != nil && changed && n.Status != api.NodeDown:
 					return err
 				case a.Conflicts == "":
-				case c.CoversVolume(r.Source):
+				case c.CoversVolume(n.volume):
 					accepted = append(accepted, func() error {
-						_, err := s.askAboutSeed(ctx, n, r.Source, model.SeedQuery{Accept: r.Seed.Digest})
+						_, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{Accept: r.Seed.Digest})
 						return err
 					})
 				default:
-					refused = append(refused, seedConflict(j, r.Source, n, a.Conflicts))
+					refused = append(refused, seedConflict(j, n.volume, n.Node, a.Conflicts))
 				}
 			}
 		}
@@ -172,12 +187,12 @@ func (s *Service) WarnAboutSeeds(ctx context.Context, store SeedStore, built []a
 }
 
 func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job, r api.VolumeRequest,
-	n *api.Node) (a model.SeedAnswer, err error) {
+	n seededCopy) (a model.SeedAnswer, err error) {
 	if r.Seed.Digest == "" {
 		return a, nil
 	}
 	var q model.SeedQuery
-	if a, err = s.askAboutSeed(ctx, n, r.Source, q); err != nil || a.Digest == "" || a.Digest == r.Seed.Digest {
+	if a, err = s.askAboutSeed(ctx, n.Node, n.volume, q); err != nil || a.Digest == "" || a.Digest == r.Seed.Digest {
 		return a, err
 	}
 	if !a.HasListing {
@@ -190,5 +205,5 @@ func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job
 	if err != nil {
 		return a, err
 	}
-	return s.askAboutSeed(ctx, n, r.Source, q)
+	return s.askAboutSeed(ctx, n.Node, n.volume, q)
 }

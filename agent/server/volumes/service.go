@@ -44,5 +44,5 @@ func (s *Service) Lead(l *replica.Leadership, backups BackupSender) {
 	moves := &moveLoop{State: s.replica.LoopState("volumes"), Worker: s.dispatcher.WorkerOf, Backups: backups,
 		Uploads: &s.uploads}
 	l.Go(moves.Run)
-	l.Go((&replacedLoop{State: moves.State, Worker: moves.Worker}).Run)
+	l.Go((&recordLoop{State: moves.State, Worker: moves.Worker}).Run)
 }

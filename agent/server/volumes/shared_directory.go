@@ -56,7 +56,7 @@ func (v namer) meansShared(source string) (bool, error) {
 	if !configured {
 		return false, nil
 	}
-	switch used := v.inUse(source); {
+	switch used := v.inUse(source).name; {
 	case used != "" && used != source, v.exists(v.job.OwnVolume(source)):
 		return false, nil
 	case !v.exists(source) && !v.onHost(source):

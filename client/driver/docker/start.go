@@ -132,9 +132,6 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	c, unpin, err := d.pinSubpaths(c)
 	defer unpin()
 	if err == nil {
-		err = d.fillInstanceDirs(ctx, c, progress)
-	}
-	if err == nil {
 		err = makeMountPoints(c.Volumes)
 	}
 	if err != nil {

@@ -78,36 +78,17 @@ func (d *Driver) fillVolume(ctx context.Context, c *driver.Config, v driver.Volu
 	if err != nil {
 		return err
 	}
-	// If another task was faster, its container would not notice that the directory is replaced.
-	return d.copyImageFiles(ctx, c.Image, v, mounted, progress)
-}
-
-// fillInstanceDirs is like fillVolumes for the instance's own directories within volumes. It follows pinSubpaths.
-func (d *Driver) fillInstanceDirs(ctx context.Context, c *driver.Config, progress driver.Progress) error {
-	for _, v := range c.Volumes {
-		if !v.InstanceDir || v.NoCopy || v.ReadOnly || !isNew(v) {
-			continue
-		}
-		if err := d.copyImageFiles(ctx, c.Image, v, true, progress); err != nil {
-			return fmt.Errorf("failed to fill volume %s: %s", v.Name, d.errorText(err))
-		}
-	}
-	return nil
-}
-
-func (d *Driver) copyImageFiles(ctx context.Context, image string, v driver.Volume, inPlace bool,
-	progress driver.Progress) error {
-	return d.withHelper(ctx, image, nil, func(id string) error {
+	return d.withHelper(ctx, c.Image, nil, func(id string) error {
 		files, name, err := d.openDir(ctx, id, v.Destination)
 		if files == nil {
 			return err
 		}
 		defer files.Close()
 		archive := io.TeeReader(files, &fillProgress{volume: v.Name, report: progress})
-		if inPlace {
-			return d.extract(ctx, image, archive, name, v.Path)
+		if mounted { // Another task was faster. Its container would not notice if the directory were replaced.
+			return d.extract(ctx, c.Image, archive, name, v.Path)
 		}
-		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, image, archive, name, dir) })
+		return replaceEmptyDir(v.Path, func(dir string) error { return d.extract(ctx, c.Image, archive, name, dir) })
 	})
 }
 

@@ -32,6 +32,8 @@ const (
 	VolumeContinue VolumeStep = "continue"
 	// VolumeMarkReplaced sets CopyRecord.Replaced.
 	VolumeMarkReplaced VolumeStep = "mark-replaced"
+	// VolumeRelabel sets CopyRecord.Label.
+	VolumeRelabel VolumeStep = "relabel"
 	// VolumeRenew makes an emptied or replaced volume a new one, with the files that it has.
 	VolumeRenew VolumeStep = "renew"
 	// VolumeErase deletes a copy from the trash.
@@ -53,8 +55,9 @@ type VolumeChange struct {
 	// Namespaces lists the namespaces that may use the new volume.
 	Namespaces api.NamespaceList `json:",omitempty"`
 	// Copy is the ID of the copy that the step is meant for, so that a delayed request can't hit a newer one.
-	Copy   string `json:",omitempty"`
-	Filled bool   `json:",omitempty"` // for the new volume
+	Copy   string          `json:",omitempty"`
+	Filled bool            `json:",omitempty"` // for the new volume
+	Label  api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
 	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
 	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then

@@ -1,0 +1,227 @@
+// Package volume is the life of a volume and its copies, as one pure function. See DESIGN.md.
+package volume
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+)
+
+// Event is something that happens to a volume.
+type Event interface{ apply(*row) }
+
+// Step returns what becomes of a volume. It doesn't modify v. If no copy is left, the volume has ended.
+func Step(v api.Volume, e Event) api.Volume {
+	r := &row{v}
+	r.Copies = slices.Clone(v.Copies)
+	e.apply(r)
+	slices.SortStableFunc(r.Copies, func(a, b api.Copy) int {
+		return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), cmp.Compare(a.State, b.State), cmp.Compare(a.ID, b.ID))
+	})
+	return r.Volume
+}
+
+// Node is where an event happens.
+type Node struct{ ID, Name string }
+
+func (n Node) copy(id string, state api.CopyState) api.Copy {
+	return api.Copy{ID: id, NodeID: n.ID, NodeName: n.Name, State: state}
+}
+
+type row struct{ api.Volume }
+
+func (r *row) add(c api.Copy) { r.Copies = append(r.Copies, c) }
+
+func (r *row) drop(node string, states ...api.CopyState) {
+	r.Copies = slices.DeleteFunc(r.Copies, func(c api.Copy) bool {
+		return c.NodeID == node && slices.Contains(states, c.State)
+	})
+}
+
+func (r *row) has(state api.CopyState, id string) bool {
+	return slices.ContainsFunc(r.Copies, func(c api.Copy) bool { return c.State == state && c.ID == id })
+}
+
+// leaveHome makes the home a replaced copy. One without an ID could never be recognized again.
+func (r *row) leaveHome() {
+	switch home := r.Home(); {
+	case home == nil:
+	case home.ID == "":
+		r.drop(home.NodeID, home.State)
+	default:
+		home.State = api.CopyReplaced
+	}
+}
+
+// Placed is the placement of a slot that writes to the volume.
+type Placed struct{ Node Node }
+
+func (e Placed) apply(r *row) {
+	r.Found = false
+	if r.Home() == nil {
+		r.add(e.Node.copy("", api.CopyPending))
+	}
+}
+
+// Seen is a node's report of the copy that it has under the volume's name.
+type Seen struct {
+	Node   Node
+	Record api.CopyRecord
+	// Trusted means that the servers may have missed a switch, so they believe what the copy says it has replaced.
+	Trusted bool
+}
+
+func (e Seen) apply(r *row) {
+	c := e.Node.copy(e.Record.ID, api.CopyCurrent)
+	c.Replaces = e.Record.Replaces
+	if e.Record.Emptied || e.Record.Replaced {
+		c.State = api.CopyMissing
+	}
+	if e.isHome(r) {
+		*r.Home() = c
+		r.drop(e.Node.ID, api.CopyConflicting, api.CopyReplaced)
+		return
+	}
+	replaced := e.isReplaced(r)
+	conflicting := r.has(api.CopyConflicting, c.ID)
+	Unseen{e.Node.ID}.apply(r)
+	switch incoming := r.On(e.Node.ID, api.CopyIncoming); {
+	case replaced:
+		c.State = api.CopyReplaced
+	case incoming != nil && !conflicting:
+		incoming.ID = c.ID
+		return
+	case r.Home() != nil || conflicting:
+		c.State = api.CopyConflicting
+	case r.Found && e.Record.Label.Kind == r.Kind: // The row may come from the trash, which has an earlier owner.
+		r.Owner = cmp.Or(e.Record.Label.Owner, r.Owner)
+	}
+	r.add(c)
+	if e.Trusted || r.Found {
+		r.followSuccessors()
+	}
+}
+
+func (e Seen) isHome(r *row) bool {
+	switch home := r.Home(); {
+	case home == nil || home.NodeID != e.Node.ID:
+		return false
+	case home.State == api.CopyPending:
+		return !e.isReplaced(r)
+	default: // A copy that is filled in the same directory gets its ID once the files are in place.
+		return home.ID == e.Record.ID || slices.Contains(e.Record.Replaces, home.ID)
+	}
+}
+
+func (e Seen) isReplaced(r *row) bool {
+	if home := r.Home(); home != nil && slices.Contains(home.Replaces, e.Record.ID) {
+		return true
+	}
+	return e.Record.Replaced || r.has(api.CopyReplaced, e.Record.ID)
+}
+
+// followSuccessors catches up on the switches that the servers have missed. The nodes may connect in any order.
+func (r *row) followSuccessors() {
+	for home := r.Home(); home != nil && home.ID != ""; home = r.Home() {
+		i := slices.IndexFunc(r.Copies, func(c api.Copy) bool {
+			return c.State == api.CopyConflicting && slices.Contains(c.Replaces, home.ID)
+		})
+		if i < 0 {
+			return
+		}
+		r.Copies[i].State = api.CopyCurrent
+		if home.State == api.CopyMissing { // Its successor recognizes it if it returns.
+			r.drop(home.NodeID, api.CopyMissing)
+		} else {
+			home.State = api.CopyReplaced
+		}
+	}
+}
+
+// Unseen means that a node has no copy under the volume's name.
+type Unseen struct{ Node string }
+
+func (e Unseen) apply(r *row) {
+	r.drop(e.Node, api.CopyConflicting, api.CopyReplaced)
+	if r.Found || r.Kind == api.VolumePerNode {
+		r.drop(e.Node, api.CopyCurrent, api.CopyMissing)
+	}
+	if c := r.On(e.Node, api.CopyCurrent); c != nil {
+		c.State = api.CopyMissing
+	}
+}
+
+// Trashed is a node's report of all the volume's copies in its trash.
+type Trashed struct {
+	Node Node
+	IDs  []string
+}
+
+func (e Trashed) apply(r *row) {
+	r.drop(e.Node.ID, api.CopyTrashed)
+	for _, id := range e.IDs {
+		r.add(e.Node.copy(id, api.CopyTrashed))
+	}
+}
+
+// Rejoined means that the machine with a copy has become another node.
+type Rejoined struct {
+	Copy api.Copy
+	As   Node
+}
+
+func (e Rejoined) apply(r *row) {
+	if c := r.On(e.Copy.NodeID, e.Copy.State); c != nil {
+		c.NodeID, c.NodeName = e.As.ID, e.As.Name
+	}
+}
+
+// Filling is the start of a move, a restore, an import or a recovery.
+type Filling struct{ Node Node }
+
+func (e Filling) apply(r *row) {
+	r.drop(e.Node.ID, api.CopyIncoming)
+	r.add(e.Node.copy("", api.CopyIncoming))
+}
+
+// Abandoned ends a Filling that has failed.
+type Abandoned struct{ Node string }
+
+func (e Abandoned) apply(r *row) { r.drop(e.Node, api.CopyIncoming) }
+
+// Switched makes the incoming copy the current one. What was in its directory comes back as Trashed.
+type Switched struct {
+	Node Node
+	ID   string
+}
+
+func (e Switched) apply(r *row) {
+	r.leaveHome()
+	r.drop(e.Node.ID, api.CopyIncoming, api.CopyConflicting, api.CopyReplaced)
+	r.add(e.Node.copy(e.ID, api.CopyCurrent))
+	r.Found = false
+}
+
+// Released gives up the home. With Stay, the next copy that its node reports takes its place.
+type Released struct{ Stay bool }
+
+func (e Released) apply(r *row) {
+	home := r.Home()
+	if home == nil {
+		return
+	}
+	node := Node{home.NodeID, home.NodeName}
+	r.leaveHome()
+	if e.Stay {
+		r.add(node.copy("", api.CopyPending))
+	}
+}
+
+// HandedOver gives the volume to another job.
+type HandedOver struct{ Owner string }
+
+func (e HandedOver) apply(r *row) {
+	r.Owner = e.Owner
+	r.Found = r.Undecided() != nil
+}

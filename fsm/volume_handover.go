@@ -1,0 +1,130 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"cube/api"
+	"cube/fsm/volume"
+)
+
+// HandOverVolume gives the volumes that a job has under a source to another job, for all of its instances. Their
+// bindings go along, so the new owner's file is compared with how the old one used them.
+type HandOverVolume struct{ From, Source, To string }
+
+func (c *HandOverVolume) apply(s *state, _ string) Result {
+	all := s.ownedAs(c.From, c.Source)
+	if err := s.checkHandover(c, all); err != nil {
+		return refused(s.index, err)
+	}
+	for _, v := range all {
+		for _, b := range s.volumes.boundTo(&v) {
+			if b.Job == c.From || b.Job == c.To {
+				s.volumes.remove(b)
+				b.Job = c.To
+				b.Borrowed = false
+				s.volumes.put(b)
+			}
+		}
+		home := cmp.Or(v.Home(), &api.Copy{})
+		if row, ok := s.backedUp(VolumeCopy{VolumeKey{home.NodeID, v.Name}, home.ID}); ok && row.Writer.Job != "" {
+			row.Writer.Job = c.To
+			s.putBackedUp(row)
+		}
+		s.stepVolume(v, volume.HandedOver{Owner: c.To})
+	}
+	return s.done()
+}
+
+// ownedAs returns the volumes that a job has under a source.
+func (t *tables) ownedAs(job, source string) []api.Volume {
+	return slices.DeleteFunc(t.Volumes(), func(v api.Volume) bool {
+		return v.Owner != job || v.Source != source || v.Kind == api.VolumePerNode
+	})
+}
+
+func (t *tables) checkHandover(c *HandOverVolume, all []api.Volume) error {
+	if len(all) == 0 {
+		return api.Errorf(api.CodeNotFound, "job %q has no volume %s: see 'cube volume list'", c.From, c.Source)
+	}
+	if err := t.checkStopped(c, all); err != nil {
+		return err
+	}
+	if v := firstVolume(t.ownedAs(c.To, c.Source), func(v *api.Volume) bool { return v.Home() != nil }); v.ID != "" {
+		verb := "delete"
+		if !t.inReach(v.Home()) || t.onHost(v.Home().NodeID, v.Name) {
+			verb = "release"
+		}
+		return api.Errorf(api.CodeConflict, "job %q already has the volume %s. If you don't need that one, first run 'cube volume %s -node %s %[2]s'", c.To, v.Name, verb, v.Home().NodeName)
+	}
+	for _, v := range all {
+		for _, held := range v.Copies {
+			if err := t.checkIdle(held.NodeID, v.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *tables) checkStopped(c *HandOverVolume, all []api.Volume) error {
+	for _, name := range []string{c.From, c.To} {
+		j := t.currentJob(name)
+		for _, r := range writtenVolumes(j) {
+			goesAlong := slices.ContainsFunc(all, func(v api.Volume) bool { return v.Name == r.Source })
+			waitsForIt := name == c.To && goesAlong
+			if !j.Stopped && !waitsForIt && (goesAlong || r.AsDeclared() == c.Source) {
+				return api.Errorf(api.CodeConflict, "job %q is using volume %s: first run 'cube task stop %[1]s'", name, r.Source)
+			}
+		}
+	}
+	return nil
+}
+
+// onHost reports whether a node's configuration has the volume.
+func (t *tables) onHost(node, name string) bool {
+	n, ok := t.nodes.get(node)
+	return ok && n.node.Volume(name) != nil && n.node.Volume(name).Made == nil
+}
+
+// leftByRename returns the bindings of the volumes that a job would have if it were not renamed: their owner came from
+// the same file or set, which no longer has it, and the job begins to use another volume in their place.
+func (t *tables) leftByRename(j *api.Job, set string, submitted []*api.Job) (left []api.VolumeBinding) {
+	known := map[string]bool{}
+	for _, r := range writtenVolumes(t.currentJob(j.Name)) {
+		known[r.Source] = true
+	}
+	for _, r := range writtenVolumes(j) {
+		if known[r.Source] || r.Kind == api.VolumeBorrowed {
+			continue
+		}
+		for _, b := range t.AllVolumeBindings() {
+			sameOrigin := (j.File != "" && b.Use.File == j.File) || (set != "" && b.Use.Set == set)
+			gone := !slices.ContainsFunc(submitted, func(o *api.Job) bool { return o.Name == b.Job })
+			if sameOrigin && gone && api.NamespaceOf(b.Job) == j.Namespace() && t.takesPlaceOf(j, r, b) {
+				left = append(left, b)
+			}
+		}
+	}
+	return left
+}
+
+func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBinding) bool {
+	shared := r.Source == b.Volume && r.Access == api.AccessMultiWriter
+	if b.Job != b.Label.Owner || b.Use.Unused || shared {
+		return false
+	}
+	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
+	startsEmpty := len(t.volumes.ofJob(j.Name, r.Source)) == 0
+	return b.Label.Source == r.AsDeclared() || (startsEmpty && slices.ContainsFunc(b.Use.Mounts, samePath))
+}
+
+// noteRenames records that a file now stands for other volumes, so that the next rename is only asked about those.
+func (s *state) noteRenames(c *RegisterJobs) {
+	for _, j := range c.Jobs {
+		for _, b := range s.leftByRename(j, c.Set, c.Jobs) {
+			b.Use.File, b.Use.Set = "", ""
+			s.volumes.put(bindingOf(b))
+		}
+	}
+}
