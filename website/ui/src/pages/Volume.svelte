@@ -15,7 +15,16 @@
   import { bytes, dateAndTime, duration, plural, sentence } from '../lib/format';
   import { watch } from '../lib/live.svelte';
   import type { BackupUpdate, VolumeView } from '../lib/schema';
-  import { argumentsFor, fullName, isDeleted, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
+  import {
+    argumentsFor,
+    fullName,
+    isDeleted,
+    jobsOf,
+    lastGoodBackup,
+    ownerOf,
+    sizeOf,
+    statusOf,
+  } from './volumes/volume';
   import VolumeBackups from './volumes/VolumeBackups.svelte';
 
   let { name }: { name: string } = $props();
@@ -80,6 +89,12 @@
         <Card title="On {volume.NodeName}">
           {#snippet actions()}<Status {...statusOf(volume)} />{/snippet}
           <dl class="facts">
+            <dt>Owner</dt>
+            <dd><JobLinks jobs={ownerOf(volume)} /></dd>
+            {#if volume.State}
+              <dt>Copy</dt>
+              <dd>{volume.State}</dd>
+            {/if}
             {#if !isDeleted(volume)}<dt>Used by</dt>
               <dd><JobLinks jobs={jobsOf(volume)} /></dd>
               <dt>Size</dt>

@@ -10,7 +10,7 @@
   import { watch } from '../lib/live.svelte';
   import { nodeURL, volumeURL } from '../lib/router.svelte';
   import type { VolumeView } from '../lib/schema';
-  import { fullName, isContinuous, jobsOf, lastGoodBackup, sizeOf, statusOf } from './volumes/volume';
+  import { fullName, isContinuous, lastGoodBackup, ownerOf, sizeOf, statusOf } from './volumes/volume';
 
   const volumes = watch<VolumeView[]>(() => '/v1/volumes');
 </script>
@@ -22,7 +22,7 @@
     {#snippet children(rows)}
       <List
         label="Volumes"
-        headers={['Volume', 'Node', 'Status', 'Used by', 'Size', 'Last backup']}
+        headers={['Volume', 'Node', 'Status', 'Owner', 'Size', 'Last backup']}
         {rows}
         keyOf={(v) => `${v.Name} ${v.NodeName} ${v.NodeID}`}
       >
@@ -36,7 +36,7 @@
             {#if volume.NodeStatus}<a href={nodeURL(volume.NodeID)}>{volume.NodeName}</a>{:else}{volume.NodeName}{/if}
           </td>
           <td><Status {...statusOf(volume)} /></td>
-          <td data-label="Used by"><JobLinks jobs={jobsOf(volume)} /></td>
+          <td data-label="Owner"><JobLinks jobs={ownerOf(volume)} /></td>
           <td class="nowrap" data-label="Size">{sizeOf(volume)}</td>
           <td data-label="Last backup">
             {#if isContinuous(volume)}Continuous{:else}<Time at={lastGoodBackup(volume)} />{/if}

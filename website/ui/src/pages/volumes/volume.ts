@@ -5,12 +5,15 @@ import type { Tone } from '../../lib/tone';
 
 export const jobsOf = ({ Claims = [], Bindings = [] }: VolumeView) => [...Bindings, ...Claims].map(({ Job }) => Job);
 
+/** Returns the job that owns a volume, as a list that is empty if no job has written to it. */
+export const ownerOf = ({ Label }: VolumeView) => (Label?.Owner ? [Label.Owner] : []);
+
 /** Reports whether nothing is left of a volume but its trash. */
 export const isDeleted = (volume: VolumeView) => !!volume.Gone && jobsOf(volume).length === 0;
 
 /** Returns a volume's name with the namespace that its backups belong to. */
 export function fullName(volume: VolumeView): string {
-  const [job] = jobsOf(volume);
+  const [job] = [...ownerOf(volume), ...jobsOf(volume)];
   const namespaces = volume.Namespaces ?? volume.Trash?.at(-1)?.Namespaces;
   return qualified(job ? namespaceOf(job) : (namespaces?.find((name) => name !== '*') ?? 'default'), volume.Name);
 }
@@ -27,16 +30,17 @@ export function sizeOf(volume: VolumeView): string {
 }
 
 export function statusOf(volume: VolumeView): { tone: Tone; status: string } {
-  const { Move, Replaced, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
+  const { Move, State, Replaced, NodeStatus, Gone, Claims, Problem, Emptied } = volume;
   if (Move) {
     const verb = Move.Backup ? 'restoring' : 'moving';
     return { tone: 'busy', status: `${verb} to ${Move.ToName}, ${percent(Move.Copied, Move.Total)}%` };
   }
   if (isDeleted(volume)) return { tone: 'idle', status: 'deleted' };
+  if (Replaced) return { tone: Problem?.Severity ?? 'idle', status: `${State ?? 'replaced'} copy` };
   if (Problem) return { tone: Problem.Severity, status: Emptied ? 'emptied or swapped' : 'second copy' };
-  if (Replaced) return { tone: 'idle', status: 'replaced by a restore' };
   if (!NodeStatus || NodeStatus === 'down') return { tone: 'error', status: `node ${NodeStatus || 'removed'}` };
-  if (Gone) return { tone: 'error', status: 'missing' };
+  if (State === 'pending') return { tone: 'busy', status: 'being created' };
+  if (Gone || State === 'missing') return { tone: 'error', status: 'missing' };
   return Claims?.length ? { tone: 'ok', status: 'in use' } : { tone: 'idle', status: 'unused' };
 }
 
