@@ -160,7 +160,7 @@ func (c *trio) move(redis *example) {
 	waittest.Eventually(c.t, "n4 is ready", generous, func() error { return c.nodesReady(4) })
 
 	failures := c.whileWriting(redis, func() {
-		c.does("volume", "move", "-from", "n1", "-to", "n4", "data_redis")
+		c.does("volume", "move", "-to", "n4", "data_redis.1")
 		waittest.Eventually(c.t, "the member has moved", generous, func() error {
 			if now := c.of(redis.job); len(now) != 3 || len(placedOn(now, "n4")) != 1 {
 				return errors.New(names(now))

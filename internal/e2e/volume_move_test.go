@@ -97,7 +97,7 @@ func TestVolumeMove(t *testing.T) {
 	f.rebuildFrom(backup)
 	runsOn("n2")
 
-	f.says(1, "stop the job first", "volume", "release", "dbdata")
+	f.says(1, "is not lost", "volume", "release", "dbdata")
 	n2.end(t, syscall.SIGKILL)
 	f.comesToSay(generous, "cube volume release -node n2 dbdata", "task", "status", "db")
 	f.says(0, ", down)", "volume", "list")

@@ -89,8 +89,8 @@ func TestVolumes(t *testing.T) {
 		f.comesToSay(100*time.Second, want, "task", "explain", name)
 	}
 	f.does("task", "stop", "db")
-	f.comesToSay(generous, "cube volume release -node n1 data", "task", "explain", "second")
-	f.comesToSay(generous, "Released volume data", "volume", "release", "data")
+	f.comesToSay(generous, "cube volume handover -node n1 data second", "task", "explain", "second")
+	f.comesToSay(generous, `now belongs to job "second"`, "volume", "handover", "-node", "n1", "data", "second")
 	waittest.Eventually(f.t, "the second task gets the volume", 150*time.Second, func() error { return f.placed("second", 1) })
 
 	// A reader cannot write to a read-only volume.
