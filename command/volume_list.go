@@ -13,8 +13,8 @@ func newVolumeList(m *Meta) *command {
 		meta: m, name: "volume list", namespaced: true,
 		synopsis: "List volumes on all nodes",
 		description: `
-Lists volumes on all nodes, with their approximate size and the age of their last good backup. Volumes with the same
-name on different nodes do not share data. The list ends with the trash: data that was deleted or replaced.`,
+Lists volumes on all nodes, with their owner, their approximate size and the age of their last good backup. The list
+ends with the trash: data that was deleted or replaced.`,
 		example: "$ cube volume list",
 		flags:   read.declare,
 		run: readAndShow(&read, "listing volumes", func(ctx context.Context, s *session, c api.Cluster,
