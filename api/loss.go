@@ -29,7 +29,7 @@ const (
 	LossTrash        LossKind = "trash"         // a copy in the trash leaves the cluster with its node
 	LossCovered      LossKind = "covered"       // a new mount, at Path, hides a part of the volume
 	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
-	LossRenamed      LossKind = "renamed"       // Job comes from the file of the volume's owner, but would start without it
+	LossRenamed      LossKind = "renamed"       // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver   LossKind = "handed-over"   // the volume of Job is now another job's; no consent helps
 	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
 
@@ -54,6 +54,7 @@ type Loss struct {
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
+	PerNode   bool      `json:",omitempty"` // for LossRenamed: see VolumePerNode
 	Permanent bool      `json:",omitempty"` // the data doesn't go to the trash
 	// Subpath is the part of the volume that a LossCovered hides. With Given, the job has the new content. A single
 	// file then doesn't count, because that is how a program gets its configuration.
@@ -70,8 +71,8 @@ type Consent struct {
 	Off []string `json:",omitempty"`
 }
 
-// Covers reports whether the user has accepted the loss. A volume's name may have its namespace in front.
-func (c Consent) Covers(l *Loss) bool {
+// CoversLoss reports whether the user has accepted the loss. A volume's name may have its namespace in front.
+func (c Consent) CoversLoss(l *Loss) bool {
 	return l.Kind != LossSecondWriter && l.Name != "" && slices.ContainsFunc(c.Loss, func(name string) bool {
 		return name == l.Name || (l.Data.Volume != "" && ShortName(name) == l.Name)
 	})
@@ -79,7 +80,7 @@ func (c Consent) Covers(l *Loss) bool {
 
 // CoversVolume reports whether the user has accepted losses of the volume.
 func (c Consent) CoversVolume(name string) bool {
-	return c.Covers(&Loss{Name: name, Data: VolumeData{Volume: name}})
+	return c.CoversLoss(&Loss{Name: name, Data: VolumeData{Volume: name}})
 }
 
 // SaysOff reports whether the user has stated that a node's machine is off.

@@ -121,6 +121,9 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	case slices.Contains(n.ReplacedVolumes, r.Source):
 		return reason.VolumeReplaced.New(r.Source)
 	case v == nil && r.Creates():
+		if len(n.Volumes) >= MaxNodeVolumes {
+			return reason.VolumeLimit.New(MaxNodeVolumes)
+		}
 	case v == nil:
 		return reason.VolumeMissing.New(r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):

@@ -167,7 +167,7 @@ type VolumeRestore struct {
 	Job       string    // the volume's owner, or only its namespace's prefix
 	Replace   bool      `json:",omitempty"` // the user has accepted the loss of the volume's data
 	NoUndo    bool      `json:",omitempty"` // see VolumeRestoreRequest
-	Off       bool      `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody has to stop its instances
+	Off       bool      `json:",omitempty"` // the machine of VolumeMove.From is off, so nobody stops its instances
 }
 
 // LogReplay says how much of a database's log a restore adds to its backup. It is empty for none.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 )
@@ -50,16 +49,16 @@ func CheckVolumeName(name string) error {
 // splitVolumeName returns the source, the job, the namespace and the suffix. All but the first may be empty.
 func splitVolumeName(name string) (parts [4]string, slot uint32, _ error) {
 	first, number, _ := strings.Cut(name, ".")
-	_, _ = fmt.Sscan(number, &slot) // The comparison finds what is not a number.
+	_, _ = fmt.Sscan(number, &slot)
+	if slotVolume(first, slot) != name || !strings.Contains(first, "_") || strings.Contains(first, "__") {
+		first = name // The dot is not that of an instance, and CheckName refuses it.
+	}
 	n := copy(parts[:], strings.SplitN(first, "_", len(parts)))
 	for i, part := range parts[:n] {
 		noJob := n == 3 && i == 1 && part == ""
 		if err := CheckName(part); err != nil && !noJob {
 			return parts, 0, err
 		}
-	}
-	if slotVolume(first, slot) != name || (slot > 0 && parts[1] == "") {
-		return parts, 0, errors.New("must not contain a dot")
 	}
 	return parts, slot, nil
 }
@@ -91,4 +90,14 @@ func AskedVolume(namespace, typed string) (v NodeVolume, _ error) {
 	v.Name = slotVolume(owner.OwnVolume(source), slot)
 	v.Label = VolumeLabel{Kind: owner.OwnVolumeKind(), Owner: owner.Name, Source: source, Slot: slot}
 	return v, nil
+}
+
+// Fits reports whether Cube could have given a volume this label and name. Labels come from nodes, and must not take
+// names away from other namespaces.
+func (l VolumeLabel) Fits(name string) bool {
+	if CheckName(ShortName(l.Owner)) != nil || CheckVolumeName(l.Source) != nil {
+		return false
+	}
+	asked, err := AskedVolume(NamespaceOf(l.Owner), name)
+	return l.Kind == VolumeOffered || (err == nil && asked.Name == name && asked.Label.Kind == l.Kind)
 }

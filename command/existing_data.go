@@ -63,7 +63,7 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 	d.newSources, d.newTasks = map[string]bool{}, map[string]bool{}
 	consent := d.s.general.consent
 	for _, t := range d.job.Tasks {
-		if !consent.Covers(&api.Loss{Name: d.job.Name}) {
+		if !consent.CoversLoss(&api.Loss{Name: d.job.Name}) {
 			d.newTasks[t.Name] = true
 		}
 		for _, r := range t.Volumes {

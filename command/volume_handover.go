@@ -13,8 +13,8 @@ func newVolumeHandover(m *Meta) *command {
 	var r api.VolumeHandover
 	return &command{
 		meta: m, name: "volume handover", args: "<volume> <job>", min: 2, max: 2, predict: predictVolumes,
-		namespaced: true,
-		synopsis:   "Give a volume to another job",
+		namespaced: true, mayLoseData: true,
+		synopsis: "Give a volume to another job",
 		description: `
 Use this when you rename a job: stop the old one, hand its volumes over, and run the new one. The new job need not
 exist yet, but must be in the same namespace.

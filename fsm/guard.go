@@ -22,7 +22,7 @@ type Clearance struct {
 // Uncovered returns the losses that the clearance doesn't cover.
 func (c Clearance) Uncovered(losses []api.Loss) []api.Loss {
 	return slices.DeleteFunc(slices.Clone(losses), func(l api.Loss) bool {
-		return c.Covers(&l) || slices.ContainsFunc(c.Disproved, func(o api.Loss) bool {
+		return c.CoversLoss(&l) || slices.ContainsFunc(c.Disproved, func(o api.Loss) bool {
 			return o.Kind == l.Kind && o.Path == l.Path && o.Data.Volume == l.Data.Volume &&
 				o.Data.NodeID == l.Data.NodeID
 		})
@@ -159,6 +159,8 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 		for _, j := range b.Jobs {
 			c.renames(j, b)
 		}
+	case *HandOverVolume:
+		c.handover(b)
 	case *DeleteVolume:
 		c.concernsData = true
 		c.deletion(b)

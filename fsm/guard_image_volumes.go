@@ -71,6 +71,7 @@ func newVolumeOfTask(was, is *api.Task, source string) string {
 
 // writerOf returns the binding's task. If that was renamed, it returns another that writes to the volume, or nil.
 func writerOf(j *api.Job, b api.VolumeBinding) *api.Task {
+	j = j.ForSlot(b.Label.Slot)
 	if t := j.Task(b.Task); t != nil {
 		return t
 	}

@@ -130,13 +130,6 @@ func (c *comparison) owners(old, next *api.Job) {
 	}
 }
 
-// renames finds the data that a submitted job had under its former name.
-func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
-	for _, b := range c.before.leftByRename(j, submission.Set, submission.Jobs) {
-		c.hide(b, api.Loss{Kind: api.LossRenamed, Job: j.Name})
-	}
-}
-
 // endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
 func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
 	row, _ := c.before.backedUp(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})

@@ -40,7 +40,7 @@ func TestCommandsThatAreOnlyHarmlessAloneDoNotBothPass(t *testing.T) {
 func TestPlacementEndsAVerdictAboutData(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1")
-	c.ok(dbWith(otherSource))
+	c.ok(dbWith(otherSource, func(t *api.Task) { t.Volumes[0].Kind = api.VolumeOwn }))
 	unmount := c.judged(dbWith(func(t *api.Task) { t.Volumes = nil }))
 	c.report(c.run("db", 1, "n1")[0], api.PhaseRunning)
 	c.stale(unmount)

@@ -203,7 +203,8 @@ func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 	s.volumes.set(v)
 	s.followHome(&v)
 	if was, is := old.Home(), v.Home(); was != nil && is != nil && is.State != api.CopyPending {
-		s.moveBackups(VolumeCopy{VolumeKey{was.NodeID, v.Name}, was.ID}, VolumeCopy{VolumeKey{is.NodeID, v.Name}, is.ID})
+		s.moveBackups(VolumeCopy{VolumeKey{was.NodeID, v.Name}, was.ID},
+			VolumeCopy{VolumeKey{is.NodeID, v.Name}, is.ID})
 		if was.NodeID != is.NodeID {
 			s.stopWithoutData(was.NodeID)
 		}

@@ -165,7 +165,7 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 			continue
 		}
 		b, _ := v.Locate(api.VolumeBinding{Job: job.VolumeOwner(), Task: p.Task, Slot: p.Slot,
-			Borrowed: r.Kind == api.VolumeBorrowed, Use: task.UseOf(r.Source)})
+			Borrowed: r.Kind == api.VolumeBorrowed && v.Owner != job.VolumeOwner(), Use: task.UseOf(r.Source)})
 		// The placement may be of a release step or an older version. If that version begins a new volume, nobody has
 		// consented to its loss yet.
 		owner := cmp.Or(s.currentJob(b.Job), job)

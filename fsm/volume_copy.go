@@ -51,7 +51,7 @@ func (s *state) noteCopies(node string, restored bool) {
 func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.Volume {
 	v := s.volumeOf(n, found)
 	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord,
-		Trusted: s.Held() || (restored && !s.inReach(v.Home()))})
+		Trusted: s.Held() || (restored && !s.mayBeInUse(v.Home()))})
 	if v.On(n.ID, api.CopyMissing) != nil {
 		s.stopWithoutData(n.ID)
 	}
@@ -61,13 +61,13 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 	return v
 }
 
-// inReach reports whether tasks may have been using a home. It may be nil.
-func (t *tables) inReach(home *api.Copy) bool {
-	if home == nil || home.State != api.CopyCurrent || !t.controls(home.NodeID) {
+// mayBeInUse reports whether tasks may have used a home since the cluster was restored. It may be nil.
+func (t *tables) mayBeInUse(home *api.Copy) bool {
+	if home == nil || home.State == api.CopyMissing {
 		return false
 	}
-	n, _ := t.nodes.get(home.NodeID)
-	return !n.node.Restored
+	n, known := t.nodes.get(home.NodeID)
+	return known && !n.node.Restored
 }
 
 // volumeOf returns the volume that a node's directory is a copy of, or the zero Volume if it is the machine's own.
@@ -99,7 +99,7 @@ func (t *tables) relatives(found *api.NodeVolume) []api.Volume {
 }
 
 func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces api.NamespaceList) api.Volume {
-	if v := s.labeled(node, name, l); l.Owner != "" && namespaces.Allows(api.NamespaceOf(v.Owner)) {
+	if v := s.labeled(node, name, l); l.Fits(name) && namespaces.Allows(api.NamespaceOf(v.Owner)) {
 		return v
 	}
 	return api.Volume{}
@@ -107,7 +107,9 @@ func (s *state) volumeByLabel(node, name string, l api.VolumeLabel, namespaces a
 
 // filling returns the volume that has an incoming copy in a node's directory.
 func (t *tables) filling(node, name string) api.Volume {
-	return firstVolume(t.volumes.at(node, name), func(v *api.Volume) bool { return v.On(node, api.CopyIncoming) != nil })
+	return firstVolume(t.volumes.at(node, name), func(v *api.Volume) bool {
+		return v.On(node, api.CopyIncoming) != nil
+	})
 }
 
 // noteRejoin gives a node the copies that its machine had under an earlier identity. isNew is set for its first

@@ -51,11 +51,11 @@ func (t *tables) checkHandover(c *HandOverVolume, all []api.Volume) error {
 		return err
 	}
 	if v := firstVolume(t.ownedAs(c.To, c.Source), func(v *api.Volume) bool { return v.Home() != nil }); v.ID != "" {
-		verb := "delete"
-		if !t.inReach(v.Home()) || t.onHost(v.Home().NodeID, v.Name) {
+		home, verb := v.Home(), "delete"
+		if home.State != api.CopyCurrent || !t.controls(home.NodeID) || t.onHost(home.NodeID, v.Name) {
 			verb = "release"
 		}
-		return api.Errorf(api.CodeConflict, "job %q already has the volume %s. If you don't need that one, first run 'cube volume %s -node %s %[2]s'", c.To, v.Name, verb, v.Home().NodeName)
+		return api.Errorf(api.CodeConflict, "job %q already has the volume %s. If you don't need that one, first run 'cube volume %s -node %s %[2]s'", c.To, v.Name, verb, home.NodeName)
 	}
 	for _, v := range all {
 		for _, held := range v.Copies {
@@ -87,44 +87,37 @@ func (t *tables) onHost(node, name string) bool {
 	return ok && n.node.Volume(name) != nil && n.node.Volume(name).Made == nil
 }
 
-// leftByRename returns the bindings of the volumes that a job would have if it were not renamed: their owner came from
-// the same file or set, which no longer has it, and the job begins to use another volume in their place.
-func (t *tables) leftByRename(j *api.Job, set string, submitted []*api.Job) (left []api.VolumeBinding) {
+// cameFrom reports whether a binding's job came from the file or the set of j, and is no longer in it.
+func (c *RegisterJobs) cameFrom(j *api.Job, b api.VolumeBinding) bool {
+	sameOrigin := (j.File != "" && b.Use.File == j.File) || (c.Set != "" && b.Use.Set == c.Set)
+	return sameOrigin && api.NamespaceOf(b.Job) == j.Namespace() &&
+		!slices.ContainsFunc(c.Jobs, func(o *api.Job) bool { return o.Name == b.Job })
+}
+
+// newlyWritten returns the requests of j for the volumes that its current version doesn't write to.
+func (t *tables) newlyWritten(j *api.Job) (added []*api.VolumeRequest) {
 	known := map[string]bool{}
 	for _, r := range writtenVolumes(t.currentJob(j.Name)) {
 		known[r.Source] = true
 	}
 	for _, r := range writtenVolumes(j) {
-		if known[r.Source] || r.Kind == api.VolumeBorrowed {
-			continue
-		}
-		for _, b := range t.AllVolumeBindings() {
-			sameOrigin := (j.File != "" && b.Use.File == j.File) || (set != "" && b.Use.Set == set)
-			gone := !slices.ContainsFunc(submitted, func(o *api.Job) bool { return o.Name == b.Job })
-			if sameOrigin && gone && api.NamespaceOf(b.Job) == j.Namespace() && t.takesPlaceOf(j, r, b) {
-				left = append(left, b)
-			}
+		if !known[r.Source] && r.Kind != api.VolumeBorrowed {
+			added = append(added, r)
 		}
 	}
-	return left
+	return added
 }
 
-func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBinding) bool {
-	shared := r.Source == b.Volume && r.Access == api.AccessMultiWriter
-	if b.Job != b.Label.Owner || b.Use.Unused || shared {
-		return false
-	}
-	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
-	startsEmpty := len(t.volumes.ofJob(j.Name, r.Source)) == 0
-	return b.Label.Source == r.AsDeclared() || (startsEmpty && slices.ContainsFunc(b.Use.Mounts, samePath))
-}
-
-// noteRenames records that a file now stands for other volumes, so that the next rename is only asked about those.
+// noteRenames records that a source in a file now stands for another job's volume.
 func (s *state) noteRenames(c *RegisterJobs) {
 	for _, j := range c.Jobs {
-		for _, b := range s.leftByRename(j, c.Set, c.Jobs) {
-			b.Use.File, b.Use.Set = "", ""
-			s.volumes.put(bindingOf(b))
+		for _, r := range s.newlyWritten(j) {
+			for _, b := range s.AllVolumeBindings() {
+				if b.Label.Source == r.AsDeclared() && c.cameFrom(j, b) {
+					b.Use.File, b.Use.Set = "", ""
+					s.volumes.put(bindingOf(b))
+				}
+			}
 		}
 	}
 }

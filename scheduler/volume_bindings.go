@@ -215,7 +215,10 @@ func (r *request) narrow(slot uint32, own []api.VolumeBinding) *request {
 
 // lacksData returns the reason a slot with the given bindings cannot use the volumes on n, or "" if it can.
 func (r *request) lacksData(own []api.VolumeBinding, n *api.Node) api.Reason {
-	if volume := r.bound.taken[n.ID]; len(own) == 0 && volume != "" {
+	has := func(volume string) bool {
+		return slices.ContainsFunc(own, func(b api.VolumeBinding) bool { return b.Volume == volume })
+	}
+	if volume := r.bound.taken[n.ID]; volume != "" && !has(volume) {
 		return reason.VolumeOfOther.New(volume)
 	}
 	for _, b := range own {

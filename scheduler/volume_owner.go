@@ -13,9 +13,10 @@ import (
 // foreignVolume is a volume that holds another job's data. The task must not write to it, even while it is idle:
 // its owner may only be restarting.
 type foreignVolume struct {
-	volume string
-	owner  string // as the task's namespace may see it
-	left   bool   // the owner is stopped or purged
+	volume    string
+	owner     string // as the task's namespace may see it
+	left      bool   // the owner is stopped or purged
+	elsewhere bool   // it is in another namespace, so there is no handover
 }
 
 // loadForeignVolumes records the nodes on which the named volume belongs to another job.
@@ -30,7 +31,8 @@ func (r *request) loadForeignVolumes(volume string) {
 		if len(bound) == 0 || own || r.sharesWith(bound, n.Volume(volume).Made == nil) {
 			continue
 		}
-		f := foreignVolume{volume: volume, owner: model.NameSeenBy(r.job.Name, bound[0].Job), left: true}
+		f := foreignVolume{volume: volume, owner: model.NameSeenBy(r.job.Name, bound[0].Job), left: true,
+			elsewhere: api.NamespaceOf(bound[0].Job) != r.job.Namespace()}
 		for _, b := range bound {
 			if job := r.view.state.Job(b.Job); job != nil && !job.Stopped {
 				f.owner = model.NameSeenBy(r.job.Name, b.Job)
@@ -67,7 +69,10 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 // ownerAdvice explains how to adopt or avoid the data of a stopped or purged job. It returns "" if there is none.
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
-		if f := r.bound.foreign[n.ID]; f.left {
+		switch f := r.bound.foreign[n.ID]; {
+		case f.left && f.elsewhere:
+			return reason.LeftData.New(f.volume, n.Name, f.owner)
+		case f.left:
 			return reason.StoppedJobData.New(f.volume, n.Name, f.owner, r.job.VolumeOwner())
 		}
 	}
@@ -94,7 +99,7 @@ func (r *request) scaledDownAdvice() api.Reason {
 		volume := r.bound.taken[n.ID]
 		if volume != "" && r.feasible.has(node) && r.view.volumes(node)[volume].Writers == 0 &&
 			!slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
-			return reason.SlotData.New(volume, n.Name)
+			return reason.LeftData.New(volume, n.Name, r.job.Name)
 		}
 	}
 	return ""

@@ -54,7 +54,8 @@ func PlaceVolumes(s State, sets []*VolumeSet) {
 			continue
 		}
 		node := slices.MaxFunc(fitting, func(a, b int) int {
-			return cmp.Or(cmp.Compare(set.siblings[b], set.siblings[a]), cmp.Compare(v.free[a].Memory, v.free[b].Memory))
+			return cmp.Or(cmp.Compare(set.siblings[b], set.siblings[a]),
+				cmp.Compare(v.free[a].Memory, v.free[b].Memory))
 		})
 		set.Node = v.nodes[node]
 		v.assign(node, set.total(), grant{ports: set.staticPorts()})

@@ -69,7 +69,8 @@ const (
 	VolumeOfJob    = Args2[string, string]("volume-of-job")                    // volume, job
 	UnboundData    = Args2[string, string]("unbound-data")                     // volume, node
 	StoppedJobData = Args4[string, string, string, string]("stopped-job-data") // volume, node, owner, job
-	SlotData       = Args2[string, string]("slot-data")                        // volume, node
+	LeftData       = Args3[string, string, string]("left-data")                // volume, node, job
+	VolumeLimit    = Args1[int]("volume-limit")                                // volumes
 	// volume, node, node ID, node status
 	VolumeOnOldNode = Args4[string, string, string, string]("volume-on-old-node")
 	// instance, volume, node, node ID, node status

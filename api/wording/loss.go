@@ -76,7 +76,11 @@ func otherOwner(l *api.Loss) string {
 	if l.Kind == api.LossHandedOver {
 		return fmt.Sprintf("volume %s now belongs to job %q. To start job %q empty, choose another source. To take the volume back, run %s", d.Volume, d.Job, l.Job, handover)
 	}
-	return fmt.Sprintf("job %q takes the place of job %q in its file or directory, but would start without its data in volume %s on %s. To keep the data, run %s, and keep the source %q", l.Job, d.Job, d.Volume, d.NodeName, handover, d.Source)
+	advice := fmt.Sprintf("run %s, and keep the source %q", handover, d.Source)
+	if l.PerNode {
+		advice = "keep the name"
+	}
+	return fmt.Sprintf("job %q takes the place of job %q in its file or directory, but would start without its data in volume %s on %s. To keep the data, %s", l.Job, d.Job, d.Volume, d.NodeName, advice)
 }
 
 // StartsBeside tells a job with a new volume that another job has one of the same name.

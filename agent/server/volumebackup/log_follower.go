@@ -336,7 +336,7 @@ func locator(state *fsm.Snapshot, from *source) func(string) string {
 	}
 	return func(directory string) (inVolume string) {
 		directory, longest := path.Clean(directory)+"/", 0
-		for _, r := range task.Volumes {
+		for _, r := range task.ForSlot(from.slot).Volumes {
 			mount, part := path.Clean(r.Destination)+"/", r.MountedPath()
 			n := state.Node(from.NodeID)
 			if api.TraitsOf(task.Driver).HostFiles && n != nil && n.Volume(r.Source) != nil {

@@ -27,7 +27,8 @@ func (l *recordLoop) Run(ctx context.Context) error {
 		for _, v := range s.Volumes() {
 			for _, c := range v.Copies {
 				if step := missingStep(s.Node(c.NodeID), &v, c); step != "" {
-					l.tell(ctx, c.NodeID, model.VolumeChange{Step: step, Name: v.Name, Copy: c.ID, Label: v.VolumeLabel})
+					l.tell(ctx, c.NodeID,
+						model.VolumeChange{Step: step, Name: v.Name, Copy: c.ID, Label: v.VolumeLabel})
 					next.At = l.Now().Add(copyInterval)
 				}
 			}
