@@ -32,7 +32,9 @@ func (c *cluster) backupStore(node string) VolumeStore {
 
 // startRestore restores db[0] and returns a function that builds the command for a later stage.
 func (c *cluster) startRestore(from, to string, want ...api.LossKind) func(api.VolumeMoveStage) Body {
-	c.losing(&RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: from, To: to,
+	v := api.NodeVolume{Name: "data"}
+	v.Label = api.VolumeLabel{Owner: "db", Source: "data"}
+	c.losing(&RestoreVolume{Volume: v, From: from, To: to,
 		Backup: api.VolumeRestore{ID: "1", Lineage: "old", Job: "db", Replace: len(want) > 0,
 			Off: slices.Contains(want, api.LossSecondWriter)}}, want...)
 	id := c.m.Snapshot().VolumeMoves()[0].ID

@@ -130,7 +130,6 @@ func TestRecoveryAsksOnceForEverything(t *testing.T) {
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
 			writingTask("plain", "", "")+"}\n"+writingTask("unused", "", "")+writingTask("deleted", "", ""))
 		o.must("stop unused")
-		o.must("volume release unused_unused")
 		o.must("stop deleted")
 		o.must("volume delete deleted_deleted")
 		o.lose(m)

@@ -41,7 +41,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	v := found[0]
 	works := s.dispatcher.Reaches(s.replica.Snapshot().Node(v.NodeID))
 	if works && v.State == api.CopyCurrent && v.Made != nil {
-		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and run 'cube volume delete -node %[2]s %[1]s'", name, v.NodeName)
+		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and use 'cube volume delete'", name, v.NodeName)
 	}
 	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName))
 	command := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name}
