@@ -128,8 +128,9 @@ func TestRecoveryAsksOnceForEverything(t *testing.T) {
 	withBackups(t, 1, func(o *operator, _ *app) {
 		m := o.machineOf("db")
 		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("a", backedUp, "")+
-			writingTask("plain", "", "")+"}\n"+writingTask("unused", "", "")+writingTask("deleted", "", ""))
-		o.must("stop unused")
+			writingTask("plain", "", "")+"}\n"+writingTask("deleted", "", ""))
+		o.must("volume create -node " + m.Name + " unused")
+		m.check(os.WriteFile(filepath.Join(m.DataDir(), "client/volumes/unused/file"), nil, 0o600))
 		o.must("stop deleted")
 		o.must("volume delete deleted_deleted")
 		o.lose(m)
@@ -194,10 +195,10 @@ func TestRecoveryOfOneSlot(t *testing.T) {
 		}
 		o.lose(m)
 		o.eligible(free, false)
-		o.expect(2, "node recover -plan "+m.Name, "no node can take it", "already has a volume db-data_db")
+		o.expect(0, "node recover -plan "+m.Name, "restore to "+slots[0].machine)
 		o.eligible(free, true)
 		o.expect(0, "node remove "+m.Name) // Its instances still wait for their data.
-		o.expect(0, "node recover "+m.Name, "db[1]", "Restored volume db-data_db to "+free.Name)
+		o.expect(0, "node recover "+m.Name, "db[1]", "Restored volume db-data_db.1 to "+free.Name)
 		o.Runs("db", 2, time.Minute)
 		for i, now := range o.find(func(t dataset) bool { return t.app == "db" }) {
 			if now.rows[0] != slots[i].rows[0] {
