@@ -137,6 +137,7 @@ type comparison struct {
 	before, after *tables
 	// automatic is set for the leader's own decisions. Nobody could consent, so only data that is known counts.
 	automatic bool
+	deleted   bool // see ReleaseVolume
 	// concernsData is set if there could be a loss in a slightly different state. See Verdict.Data.
 	concernsData bool
 	compared     map[WatchKey]bool
@@ -159,6 +160,8 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 		for _, j := range b.Jobs {
 			c.renames(j, b)
 		}
+	case *ReleaseVolume:
+		c.deleted = b.Deleted
 	case *HandOverVolume:
 		c.handover(b)
 	case *DeleteVolume:

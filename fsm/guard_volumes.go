@@ -166,6 +166,7 @@ func (c *comparison) releases() {
 		if !c.before.controls(b.NodeID) {
 			c.lose(api.LossSecondWriter, b.NodeID, b.Volume)
 		}
+		c.absentWriters(b.NodeID, b.Volume)
 	}
 }
 
@@ -177,6 +178,7 @@ func (c *comparison) restores() {
 		}
 		name := m.Volume.Name
 		c.strays(m)
+		c.absentWriters(m.From, name)
 		for _, node := range slices.Compact([]string{m.From, m.To}) {
 			if node == "" || (node == m.To && m.Backup.Source == api.FromVolume) {
 				continue
@@ -189,6 +191,20 @@ func (c *comparison) restores() {
 			if away {
 				c.lose(api.LossSecondWriter, node, name)
 			}
+		}
+	}
+}
+
+// absentWriters suspects the nodes that have not reported since the cluster was restored, if a working node no longer
+// has a volume. It may have moved to one of them.
+func (c *comparison) absentWriters(node, name string) {
+	v := c.before.VolumeAt(node, name)
+	if v.On(node, api.CopyMissing) == nil || !c.before.controls(node) || c.deleted {
+		return
+	}
+	for _, n := range c.before.nodes.rows.Items() {
+		if n.node.Restored {
+			c.lose(api.LossSecondWriter, n.id, name)
 		}
 	}
 }

@@ -218,7 +218,10 @@ func (s *state) stepVolume(old api.Volume, e volume.Event) api.Volume {
 }
 
 // ReleaseVolume gives up the home that a volume has on a node, so that its slots can start without it.
-type ReleaseVolume struct{ Node, Volume string }
+type ReleaseVolume struct {
+	Node, Volume string
+	Deleted      bool `json:",omitempty"` // the node has just deleted it, which explains why it is missing
+}
 
 func (c *ReleaseVolume) apply(s *state, _ string) Result {
 	if err := s.checkIdle(c.Node, c.Volume); err != nil {

@@ -182,8 +182,9 @@ func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
 		restore := "volume restore -to " + first + " db-data_db " + backup
 		o.refuses(restore, "cube operator resume")
 		o.expect(0, "operator resume -plan", "Absent: "+second.Name, "was moved")
+		o.expect(0, "operator resume -yes")
+		o.refuses(restore, "-machine-is-off "+second.Name)
 		o.strike(second, poweredOff)
-		o.resumeCluster()
 		o.must(restore)
 	})
 }

@@ -261,7 +261,7 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 		return deleted, err
 	}
 	permitted := replica.UserOrigin(api.WriteMeta{Who: w.Who, Consent: api.Consent{Loss: []string{name}}})
-	release := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name}
+	release := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name, Deleted: true}
 	if _, err := s.replica.Apply(release, permitted); err != nil {
 		return nil, api.Errorf(api.CodeInternal, "the volume was deleted, but instances are still bound to it (%w). Run 'cube volume release -node %s %s'", err, v.NodeName, name)
 	}
