@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"io"
-	"net"
 	"path"
 	"sync"
 	"time"
@@ -32,7 +31,7 @@ func forwardPort(ctx context.Context, v runner.View, port uint16, session *drive
 	var sending sync.WaitGroup
 	sending.Go(func() { // The other direction reports errors.
 		_, _ = io.Copy(conn, session.Stdin)
-		_ = conn.(*net.TCPConn).CloseWrite()
+		_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 	})
 	_, err = io.Copy(session.Stdout, conn)
 	conn.Close()

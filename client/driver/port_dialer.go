@@ -10,7 +10,7 @@ import (
 
 // PortDialer is implemented by drivers whose instances have real sockets.
 type PortDialer interface {
-	// DialPort returns a *net.TCPConn to a port of a running instance. The port is the one that the program sees.
+	// DialPort connects to a port of a running instance, as the program sees it. The result has CloseWrite.
 	DialPort(ctx context.Context, h Handle, port uint16) (net.Conn, error)
 }
 
