@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -57,7 +58,11 @@ func (o *operator) addMachine(name, ip string) {
 		c.Restic = resticTwin{}
 	}
 	m.cfg.Client.Drivers = func(owner driver.Owner) ([]driver.Driver, error) {
-		return []driver.Driver{programDriver{m.Engine.Driver(owner), o.programs, name}}, nil
+		d := programDriver{m.Engine.Driver(owner), o.programs, name, filepath.Join(o.disks(), name+"-root"), o.postgres}
+		if o.compose {
+			return []driver.Driver{dockerTwin{d}}, nil
+		}
+		return []driver.Driver{d}, nil
 	}
 	o.Clients = append(o.Clients, m)
 }
@@ -181,7 +186,9 @@ func (o *operator) awaitNode(m *Agent) (connected bool) {
 
 // wipeVolume empties a volume behind Cube's back. Its program crashes.
 func (o *operator) wipeVolume(a *app) {
-	writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name && !p.place.scratch })
+	writers := o.programs.find(func(p *program) bool {
+		return p.dataset.app == a.name && p.dataset.path == "/data" && !p.place.scratch && !p.left
+	})
 	o.pause(15) // A node takes some seconds to notice a volume's first file.
 	if len(writers) == 0 || !writers[0].driver.Alive(writers[0].handle) {
 		return
@@ -194,8 +201,14 @@ func (o *operator) wipeVolume(a *app) {
 	o.tell("FAULT: %s is wiped", p.place)
 	o.programs.mu.Lock()
 	o.destroy(rowsBelow(p.dir.Name()))
-	m.check(p.dir.Remove(rowsFile))
-	o.update(p.dataset, func(t *dataset) { t.wiped, t.backedUp = true, a.backup && a.settled })
+	entries, err := fs.ReadDir(p.dir.FS(), ".")
+	m.check(err)
+	for _, entry := range entries {
+		m.check(p.dir.RemoveAll(entry.Name()))
+	}
+	for _, t := range o.find(func(t dataset) bool { return t.place == p.place }) {
+		o.update(t.datasetKey, func(t *dataset) { t.wiped, t.backedUp = true, a.backup && a.settled })
+	}
 	m.Engine.Kill(p.handle.Key.Allocation, driver.Exit{Code: 1})
 	o.programs.mu.Unlock()
 }
@@ -297,23 +310,21 @@ func (o *operator) excuseAbsentCopies() {
 			o.update(t.datasetKey, func(t *dataset) { t.stranded = true }) // It has started over since.
 		}
 		moved := t.place != then || t.arrived.After(o.saved.at) // If it has come back, it is a new copy too.
-		if t.name != then.name || (moved && o.faults[m] != "") {
-			o.update(t.datasetKey, func(t *dataset) { t.excused, t.forgotten = true, true })
+		same := func(other dataset) bool { return other.datasetKey == t.datasetKey }
+		if moved && o.faults[m] != "" {
+			o.applyLimit(absentCopy, same)
+		} else if t.name != then.name {
+			o.applyLimit(forgottenEdit, same)
 		}
 	}
 }
 
 // excuseReleasedCopies models a limit of the promise: only the servers know which of two copies was released.
 func (o *operator) excuseReleasedCopies() {
-	usable := map[string]int{}
-	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{}) // There may be no leader.
-	for _, v := range volumes {
-		if !v.Empty && (!v.Replaced || v.NodeStatus == api.NodeDown) { // That node has no record yet.
-			usable[v.Name]++
-		}
-	}
-	o.excuse(func(t dataset) bool {
-		return usable[t.name] > 1 && strings.Contains(o.requests.String(), t.name+"/release")
+	o.applyLimit(releasedCopy, func(t dataset) bool {
+		return slices.ContainsFunc(o.consented, func(c *consent) bool {
+			return c.kind == "released" && c.volume == t.name && !c.revoked && !c.given.Before(o.saved.at)
+		})
 	})
 }
 
@@ -321,8 +332,9 @@ func (o *operator) excuseReleasedCopies() {
 // later version had other mounts or backups.
 func (o *operator) excuseForgottenEdits() {
 	for a, then := range o.saved.files {
-		remounted := then.job != a.job || then.source != a.source || then.destination != a.destination
-		o.excuse(func(t dataset) bool {
+		remounted := then.job != a.job || then.source != a.source || then.destination != a.destination ||
+			then.inner != a.inner
+		o.applyLimit(forgottenEdit, func(t dataset) bool {
 			return t.app == a.name && (remounted || t.slot >= then.count || then.count > a.count)
 		})
 		a.taskFile = then

@@ -185,6 +185,7 @@ func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
 		o.expect(0, "operator resume -yes")
 		o.refuses(restore, "-machine-is-off "+second.Name)
 		o.strike(second, poweredOff)
+		o.excuseAbsentCopies()
 		o.must(restore)
 	})
 }
@@ -354,7 +355,8 @@ func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
 	tier.Slow(t)
 	withOperator(t, 10, func(o *operator) { // Only n1 has the directory.
 		o.must("stop db")
-		o.must("volume release -node n1 -accept-loss db-data db-data")
+		o.consents = true
+		o.must("volume release -node n1 db-data")
 		o.strike(o.named("n1"), poweredOff)
 		o.pause(60)
 		o.must(o.unchanged(o.apps[0]) + " -detach")
@@ -365,11 +367,11 @@ func TestAdviceIfOnlyALostNodeHasTheHostVolume(t *testing.T) {
 func TestAdviceIfANamespaceLosesItsHostVolume(t *testing.T) {
 	withOperator(t, 3, func(o *operator) { // The job is in a namespace, and only n1 has the directory.
 		o.must("stop db")
-		o.must("volume release -node n1 -accept-loss db-data db-data")
+		o.consents = true
+		o.must("volume release -node n1 db-data")
 		o.strike(o.named("n1"), diskLost)
 		o.pause(60)
 		o.must(o.unchanged(o.apps[0]) + " -detach")
-		o.consents = true
 		o.insist("node remove n1")
 		o.pause(10)
 		o.shows("status db", "cube volume create -node <node> shop:db-data_db_shop")

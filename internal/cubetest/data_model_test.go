@@ -3,6 +3,7 @@ package cubetest
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -14,7 +15,8 @@ type dataModel struct {
 	mu        sync.Mutex
 	datasets  map[datasetKey]*dataset
 	stored    map[string]place // the rows in volumes that no fault has destroyed, and where they were written
-	ownCopies []ownCopy
+	consented []*consent
+	excuses   map[string]int // how often each was needed
 	writes    int
 	story     []string
 	violation string // the first one
@@ -30,16 +32,15 @@ func (k datasetKey) String() string { return fmt.Sprintf("%s of %s #%d", k.path,
 
 // place is where a program keeps a dataset.
 type place struct {
-	name    string // the volume, which consent must name
+	name    string // the volume or the host path, which consent must name
 	machine string
 	scratch bool // the task file calls it scratch space
 	shared  bool // it is a shared directory
 }
 
-func (p place) String() string { return p.name + " on " + p.machine }
+func (p place) isHostPath() bool { return strings.HasPrefix(p.name, "/") }
 
-// ownCopy is a backup that the operator has restored to a machine for a job that it has named.
-type ownCopy struct{ job, machine string }
+func (p place) String() string { return p.name + " on " + p.machine }
 
 // dataset is what a program has last served. The next one must serve at least these rows.
 type dataset struct {
@@ -47,25 +48,19 @@ type dataset struct {
 	place
 	arrived time.Time // when it was first served in this place
 	rows    []string
-	// excused allows the rows to be lost. A command can take effect much later, so it lasts until the app has settled.
-	excused bool
+	written time.Time
+	// A command can take effect much later, so these last until the app has settled. Each consent is good for one loss.
+	consents []*consent
+	limit    string
+	limited  time.Time
 	// wiped is set if a fault has emptied the volume. Once Cube has reported that, older rows may take its place.
 	wiped, reported bool
 	// backedUp is set if the volume had backups when it was wiped. Otherwise, its program may start empty.
 	backedUp bool
-	// forgotten is set if the servers can't know the copy, which may therefore return later.
-	forgotten bool
-	// unseen has the rows of such a copy. Cube goes back to it when its machine returns, and keeps the older one.
+	// unseen has the rows of an absentCopy. Cube goes back to it when its machine returns, and keeps the older one.
 	unseen []string
 	// stranded is set if Cube can't recognize the data. It may wait for consent, but not start without the rows.
 	stranded bool
-}
-
-// mayLose reports whether a program may find other rows than the dataset's.
-func (t *dataset) mayLose(found []string) bool {
-	justStarted := len(t.rows) <= 2 // A node takes a few seconds to notice the first file.
-	returned := len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen)
-	return t.excused || justStarted || returned || (t.reported && len(found) > 0) || (t.wiped && !t.backedUp)
 }
 
 func (m *dataModel) tell(format string, args ...any) {
@@ -102,46 +97,90 @@ func (m *dataModel) failed() bool {
 	return m.violation != ""
 }
 
-// write checks the rows that a program has found, and returns the one that it adds.
-func (m *dataModel) write(k datasetKey, at place, found []string) string {
+// serve checks the rows that a program has found, and notes the one that it adds.
+func (m *dataModel) serve(k datasetKey, at place, found []string, row string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t := m.datasets[k]
 	if t == nil {
-		first := m.datasets[datasetKey{k.app, k.path, 0}]
-		if first != nil && !first.excused && !at.scratch && len(first.rows) > 1 {
-			m.failLocked("split without consent: %s is in %s, beside %s", k, at, first.place)
-		}
-		t = &dataset{datasetKey: k}
-		m.datasets[k] = t
+		t = m.addDataset(k, at)
 	}
-	switch lost := !continues(found, t.rows); {
-	case t.shared && at.name != t.name:
-		t.excused = true // As after a consent, a failed deployment may still take it back.
-		m.tellLocked("    %s has left its shared directory, which Cube doesn't own, for %s", k, at)
-	case lost && !t.mayLose(found):
-		m.failLocked("lost without consent: %s had %d rows in %s, and now has %d in %s", k, len(t.rows), t.place,
-			len(found), at)
-	case lost:
-		if t.forgotten {
-			t.unseen = t.rows
-		}
-		m.tellLocked("    %s has other rows, in %s", k, at)
+	switch {
+	case !continues(found, t.rows):
+		m.lose(t, at, found)
 	case at != t.place:
 		m.tellLocked("    %s is in %s", k, at)
 	}
-	m.writes++
-	row := fmt.Sprint(m.writes)
 	if at != t.place {
 		t.place, t.arrived = at, time.Now()
 	}
 	t.wiped, t.reported = false, false
+	t.written = time.Now()
 	t.rows = nil
 	if !at.scratch {
 		t.rows = append(found, row)
+	}
+	for _, c := range t.consents {
+		if c.permanent && c.kind == "replaced" && c.names(t) { // The writer only stops at the switch.
+			c.rows = append(c.rows, row)
+		}
+	}
+}
+
+func (m *dataModel) addDataset(k datasetKey, at place) *dataset {
+	t, first := &dataset{datasetKey: k}, m.datasets[datasetKey{k.app, k.path, 0}]
+	m.datasets[k] = t
+	if first == nil {
+		return t
+	}
+	t.consents = first.consents
+	t.limit, t.limited = first.limit, first.limited
+	if !at.scratch && len(first.rows) > 1 {
+		m.need(first.excuseForSplit(at), "split without consent: %s is in %s, beside %s", k, at, first.place)
+	}
+	return t
+}
+
+func (m *dataModel) lose(t *dataset, at place, found []string) {
+	excuse, used := t.excuseFor(at, found), t.consentTo(at, found)
+	what := "lost without consent"
+	if t.givenUp() {
+		what = "lost more than Cube has named"
+	}
+	m.need(excuse, "%s: %s had %d rows in %s, and now has %d in %s", what, t.datasetKey, len(t.rows), t.place,
+		len(found), at)
+	m.tellLocked("    %s has other rows, in %s (%s)", t.datasetKey, at, excuse)
+	t.consents = slices.DeleteFunc(slices.Clone(t.consents), func(c *consent) bool { return c == used })
+	if t.limit == absentCopy {
+		t.unseen = t.rows
+	}
+}
+
+// need counts an excuse, or fails if there is none. The caller must hold mu.
+func (m *dataModel) need(excuse, format string, args ...any) {
+	if excuse == "" {
+		m.failLocked(format, args...)
+		return
+	}
+	m.excuses[excuse]++
+}
+
+// newRow returns a row that is unique, and has the time.
+func (m *dataModel) newRow(at place) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writes++
+	row := fmt.Sprint(m.writes, "@", time.Now().UnixNano())
+	if !at.scratch {
 		m.stored[row] = at
 	}
 	return row
+}
+
+func timeOf(row string) time.Time {
+	_, text, _ := strings.Cut(row, "@")
+	nanoseconds, _ := strconv.ParseInt(text, 10, 64) // All rows come from newRow.
+	return time.Unix(0, nanoseconds)
 }
 
 // continues reports whether rows has all the earlier ones. Programs only append.
@@ -170,50 +209,6 @@ func (m *dataModel) update(k datasetKey, change func(*dataset)) {
 	change(m.datasets[k])
 }
 
-// addWriter notes that a program starts while another one still writes to the same dataset.
-func (m *dataModel) addWriter(k datasetKey, first, second place) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if first.name == second.name && !second.scratch {
-		m.failLocked("two writers: %s is written in %s and in %s", k, first, second)
-	}
-}
-
-func (m *dataModel) addOwnCopy(c ownCopy) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.ownCopies = append(m.ownCopies, c)
-}
-
-// areSeparate models a limit of the promise: a job with a new name is a new job. If the operator has given the second
-// job a copy of its own, and has given up the data of the first, the second needn't wait for the first.
-func (m *dataModel) areSeparate(first, second *program) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return first.job != second.job && first.place.machine != second.place.machine &&
-		slices.Contains(m.ownCopies, ownCopy{second.job, second.place.machine}) && m.datasets[first.dataset].excused
-}
-
-// excuse allows the loss of the datasets that match, unless revoke is called.
-func (m *dataModel) excuse(match func(dataset) bool) (revoke func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var changed []*dataset
-	for _, t := range m.datasets {
-		if !t.excused && match(*t) {
-			t.excused = true
-			changed = append(changed, t)
-		}
-	}
-	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		for _, t := range changed {
-			t.excused = false
-		}
-	}
-}
-
 // settle notes that an app runs as it should, with count instances. What it doesn't serve now is hidden.
 func (m *dataModel) settle(app string, count int) {
 	m.mu.Lock()
@@ -221,13 +216,19 @@ func (m *dataModel) settle(app string, count int) {
 	for k, t := range m.datasets {
 		switch {
 		case k.app != app:
-		case k.slot < count:
-			t.excused, t.forgotten = false, false
-			t.stranded = false
-		case t.mayLose(nil):
+		case k.slot < count: // An array that is complete only meets a loss in its next run.
+			t.consents = slices.DeleteFunc(slices.Clone(t.consents), func(c *consent) bool {
+				awaitsPlacement := c.kind == "released" && t.isHostPath() && c.names(t)
+				return c.given.Before(t.written) && !awaitsPlacement
+			})
+			if t.limited.Before(t.written) {
+				t.limit, t.stranded = "", false
+			}
+		case t.scratch:
 			delete(m.datasets, k)
 		default:
-			m.failLocked("hidden without consent: nothing serves %s, which is in %s", k, t.place)
+			m.need(t.excuseFor(place{}, nil), "hidden without consent: nothing serves %s, which is in %s", k, t.place)
+			delete(m.datasets, k)
 		}
 	}
 }
@@ -241,13 +242,24 @@ func (m *dataModel) destroy(files [][]string) {
 	}
 }
 
-// checkStored checks that no command has destroyed a row of a volume, not even with consent.
+// checkStored checks that no command has destroyed a row of a volume, unless Cube has said that it would.
 func (m *dataModel) checkStored(files [][]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	found := map[string]bool{}
 	for _, row := range slices.Concat(files...) {
 		found[row] = true
+	}
+	for _, c := range m.consented {
+		before := len(m.stored)
+		for _, row := range c.rows {
+			if c.permanent && !c.revoked && !found[row] {
+				delete(m.stored, row)
+			}
+		}
+		if len(m.stored) < before {
+			m.excuses["consent: destroyed for good"]++
+		}
 	}
 	for row, at := range m.stored {
 		if !found[row] {

@@ -24,12 +24,14 @@ type operator struct {
 	machines map[string]*Agent // by the IDs that they have had as nodes
 	saved    snapshotFacts
 	setting
+	variety
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
-	together    bool // the apps run together with a second task, like Compose projects
 
-	consents bool     // its mood in this step
-	accepted []string // the losses that it has accepted in this step
-	pasting  bool     // it copies one of Cube's commands, which must work without $CUBE_NAMESPACE
+	consents bool       // its mood in this step
+	asked    []api.Loss // what Cube has named since the last line without consent
+	accepted []*consent // the losses that it has accepted in this step
+	pasting  bool       // it copies one of Cube's commands, which must work without $CUBE_NAMESPACE
+	entered  time.Time  // its latest command
 	stdin    string
 	requests log // the method and path of each request that the CLI has sent
 
@@ -60,44 +62,7 @@ type app struct {
 	taskFile           // what the cluster last had
 	volume      string // the full name of its latest volume
 	settled     bool   // it runs as its file says, and nothing is under way
-	together    bool
-}
-
-// taskFile is what the operator varies in an app's file.
-type taskFile struct {
-	job, task                  string
-	label, source, destination string // of the volume block, which is left out if it has no destination
-	backup                     bool
-	count                      int
-	edit                       string
-}
-
-func (a *app) render(f taskFile) string {
-	volume := ""
-	if f.backup {
-		volume = `backup { every = "1m" }`
-	}
-	volume = fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source, f.destination, volume)
-	if f.destination == "" {
-		volume = ""
-	}
-	if f.destination != "/data" {
-		volume += "\nephemeral_disk { destination = \"/data\" }"
-	}
-	companion := ""
-	if a.together {
-		companion = fmt.Sprintf("together = true\ntask \"worker\" {\ndriver = \"fake\"\ndepends_on %q { restart = true }\n}", f.task)
-	}
-	return fmt.Sprintf(`job %q {
-		task %q {
-			driver = "fake"
-			count  = %d
-			env    = { APP = %q, PATHS = %q, EDIT = %q, API_TOKEN = secret(%[4]q) }
-			update { min_healthy_time = "2s" }
-			%[7]s
-		}
-		%[8]s
-	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, volume, companion)
+	variety
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -116,6 +81,13 @@ type action struct {
 	do     func(*app)
 }
 
+func weightIf(applies bool, weight int) int {
+	if applies {
+		return weight
+	}
+	return 0
+}
+
 func (o *operator) commands() []action {
 	return slices.Concat(o.jobCommands(), o.volumeCommands(), o.clusterCommands())
 }
@@ -130,12 +102,15 @@ func (o *operator) edit(a *app, change func(*taskFile)) string {
 	was := strings.Fields(strings.Trim(fmt.Sprintf("%+v", a.taskFile), "{}"))
 	for field := range strings.FieldsSeq(strings.Trim(fmt.Sprintf("%+v", f), "{}")) {
 		if !slices.Contains(was, field) {
-			o.tell("in %s/app.hcl, set %s", a.name, field)
+			o.tell("in the file of %s, set %s", a.name, field)
 		}
 	}
-	file := filepath.Join(o.dir, a.name, "app.hcl")
+	file, text := filepath.Join(o.dir, a.name, "app.hcl"), a.render(f)
+	if a.compose {
+		file, text = filepath.Join(o.dir, a.name, "compose.yaml"), a.renderCompose(f)
+	}
 	o.Servers[0].check(os.MkdirAll(filepath.Dir(file), 0o700))
-	o.Servers[0].check(os.WriteFile(file, []byte(a.render(f)), 0o600))
+	o.Servers[0].check(os.WriteFile(file, []byte(text), 0o600))
 	return "run " + file
 }
 
@@ -148,6 +123,9 @@ func (o *operator) jobCommands() []action {
 	risky := func(change func(*taskFile)) func(*app) {
 		return func(a *app) { o.try("%s", o.edit(a, change)) }
 	}
+	mountInside := risky(func(f *taskFile) {
+		f.inner = pick(o.r, "", "volume", "scratch", "host", when(o.compose, "image"))
+	})
 	return []action{
 		{2, func(a *app) { o.harmless(a, "task restart %s", a.job) }},
 		{1, o.stopInstance},
@@ -161,16 +139,18 @@ func (o *operator) jobCommands() []action {
 		{1, risky(func(f *taskFile) { f.destination = pick(o.r, "", "/elsewhere", "/uploads") })},
 		{2, risky(func(f *taskFile) { f.destination = "/data" })},
 		{1, risky(func(f *taskFile) { f.backup = false })},
-		{2, harmless(func(f *taskFile) { f.backup = true })},
-		{1, risky(func(f *taskFile) { f.count = 3 - f.count })},
+		{2, harmless(func(f *taskFile) { f.backup, f.continuous = true, o.postgres })},
+		{weightIf(o.postgres, 1), risky(func(f *taskFile) { f.continuous = false })},
+		{weightIf(o.nested, 10), mountInside},
+		{weightIf(!o.compose, 1), risky(func(f *taskFile) { f.count = 3 - f.count })},
 		{3, func(a *app) { o.try("task revert %s %s", a.job, pick(o.r, "", "previous", "1", "2")) }},
-		{2, func(a *app) { o.try("task scale %s/%s %d", a.job, a.task, 3-a.count) }},
+		{weightIf(!o.compose, 2), func(a *app) { o.try("task scale %s/%s %d", a.job, a.task, 3-a.count) }},
 		{1, func(a *app) { o.harmless(a, "task scale %s/%s 0", a.job, a.task) }},
 		{2, func(a *app) { o.harmless(a, "stop %s", a.job) }},
 		{2, func(a *app) { o.harmless(a, "stop -purge %s", a.job) }},
 		{1, o.renameJob},
-		{2, o.prune},
-		{2, o.preview},
+		{weightIf(!o.compose, 2), o.prune},
+		{weightIf(!o.compose, 2), o.preview},
 		{6, harmless(func(f *taskFile) { f.edit = renamed(f.edit) })},
 	}
 }
@@ -191,7 +171,9 @@ func (o *operator) prune(a *app) {
 		f.job = fmt.Sprint(a.name, o.r.IntN(1e4))
 		o.tell("in %s/app.hcl, rename the job to %s", a.name, f.job)
 		save("app.hcl", a.render(f))
-		o.try("run -prune %s", dir)
+		if !o.try("run -prune %s", dir).refused() {
+			o.enter("stop " + a.job) // Nothing is pruned until the new job runs.
+		}
 		return
 	}
 	o.Servers[0].check(os.Remove(filepath.Join(dir, "app.hcl")))
@@ -258,6 +240,12 @@ func (o *operator) volumeCommands() []action {
 		{1, func(a *app) { o.try("volume create -node %s %s", o.machine(a).Name, pick(o.r, a.volume, a.source)) }},
 		{2, func(a *app) { o.try("volume release -node %s %s", o.machine(a).Name, a.volume) }},
 		{2, func(a *app) { o.try("volume delete -node %s %s", o.machine(a).Name, a.volume) }},
+		{weightIf(o.postgres, 6), func(a *app) {
+			moment := time.Now().Add(-pick(o.r, 8*time.Second, 20*time.Second, 90*time.Second))
+			o.try("volume restore -at %s %s", moment.Format(time.RFC3339), a.volume)
+		}},
+		{weightIf(o.nested, 2), func(a *app) { o.try("volume release -node %s /srv/%s", o.machine(a).Name, a.name) }},
+		{4, o.destroyForGood},
 		{1, o.renameWithHandover},
 		{3, o.recoverAnyCopy},
 		{2, o.importRows},
@@ -278,7 +266,8 @@ func (o *operator) renameWithHandover(a *app) {
 func (o *operator) importRows(a *app) {
 	dir := filepath.Join(o.dir, "import")
 	o.Servers[0].check(os.MkdirAll(dir, 0o700))
-	o.Servers[0].check(os.WriteFile(filepath.Join(dir, rowsFile), []byte("imported\n"), 0o600))
+	row := o.newRow(place{scratch: true})
+	o.Servers[0].check(os.WriteFile(filepath.Join(dir, rowsFile), []byte(row+"\n"), 0o600))
 	o.try("volume import %s %s %s", pick(o.r, "", "-node "+o.workingMachine().Name), a.volume, dir)
 }
 
@@ -296,14 +285,28 @@ func (o *operator) recoverAnyCopy(a *app) {
 	o.try("volume recover %s %s %.8s", o.maybeDetach(), a.volume, pick(o.r, copies...))
 }
 
+// destroyForGood frees the space of a volume, or of a copy in the trash. All other copies must stay.
+func (o *operator) destroyForGood(a *app) {
+	lines := []string{"volume restore -no-undo " + a.volume + " latest",
+		"volume delete -no-undo -node " + o.machine(a).Name + " " + a.volume}
+	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{Prefix: a.volume}) // There may be no leader.
+	for _, v := range volumes {
+		for _, t := range v.Trash {
+			lines = append(lines, fmt.Sprintf("volume delete %s %.8s", v.Name, t.ID))
+		}
+	}
+	o.try("%s", pick(o.r, lines...))
+}
+
 // destroyAndUndo deletes or replaces a volume's data, and regrets it. The command that Cube prints must bring it back.
 func (o *operator) destroyAndUndo(a *app) {
-	inVolume := func(t dataset) bool { return t.name == a.volume }
+	inVolume := func(t dataset) bool { return t.name == a.volume && t.path == "/data" }
 	before := o.find(inVolume)
-	if !a.settled || len(before) != 1 || len(o.faults) > 0 {
+	if !a.settled || len(before) != 1 || before[0].givenUp() || len(o.faults) > 0 {
 		return
 	}
 	o.consents = true
+	o.cube("node eligibility -enable " + o.named(before[0].machine).nodeID()) // An array settles on a drained node.
 	o.insist("stop " + a.job)
 	s := o.insist(fmt.Sprintf(pick(o.r, "volume delete -node %s %s", "volume restore -to %s %s latest"),
 		before[0].machine, a.volume))
@@ -314,7 +317,7 @@ func (o *operator) destroyAndUndo(a *app) {
 		o.insist(o.unchanged(a))
 	}
 	o.follow(slices.DeleteFunc(s.suggestions(), func(line string) bool { return !strings.Contains(line, "recover") }))
-	o.insist(o.unchanged(a))
+	o.insist(o.edit(a, func(f *taskFile) { f.edit += when(a.array, "-again") }))
 	o.pause(10)
 	if o.observe(); a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {
 		o.fail("no undo: the rows of %s are not back\n%s", before[0].place, s.out)

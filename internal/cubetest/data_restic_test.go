@@ -1,26 +1,33 @@
 package cubetest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
+	"testing/fstest"
 	"time"
 
 	"cube/internal/lib/restic"
 	"cube/internal/lib/signal"
 )
 
-// resticTwin stands in for restic. It only knows the programs' one file, and keeps that in the snapshot itself.
+// resticTwin stands in for restic. It keeps the files in the snapshot itself.
 type resticTwin struct{}
 
-type twinSnapshot struct{ Salt, Rows string }
+type twinSnapshot struct {
+	Salt  string
+	Files fstest.MapFS
+}
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
@@ -50,18 +57,22 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 	case args[0] == "backup":
 		return r.backUp(ctx, send, dir, out)
 	case args[0] == "dump":
-		rows, err := r.read(ctx, send, args[last-1])
+		files, err := r.read(ctx, send, args[last-1])
 		if err != nil {
 			return err
 		}
-		_, err = out.Write(rows)
+		content, err := files.ReadFile(cmp.Or(strings.TrimPrefix(args[last], "/"), rowsFile)) // It makes no archives.
+		if err != nil {
+			return err
+		}
+		_, err = out.Write(content)
 		return err
 	case args[0] == "restore":
-		rows, err := r.read(ctx, send, args[last])
+		files, err := r.read(ctx, send, args[last])
 		if err != nil {
 			return err
 		}
-		return os.WriteFile(filepath.Join(dir, rowsFile), rows, 0o600)
+		return os.CopyFS(dir, files)
 	}
 	return fmt.Errorf("the twin of restic doesn't know %q", args)
 }
@@ -70,25 +81,36 @@ func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, o
 	if _, err := send(ctx, http.MethodGet, "index/", nil); err != nil {
 		return err
 	}
-	rows, err := os.ReadFile(filepath.Join(dir, rowsFile))
+	files, size := fstest.MapFS{}, 0
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+		files[name] = &fstest.MapFile{Mode: entry.Type()}
+		if !entry.IsDir() {
+			files[name].Data, err = os.ReadFile(filepath.Join(dir, name))
+			size += len(files[name].Data)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	snapshot, _ := json.Marshal(twinSnapshot{rand.Text(), string(rows)}) // Strings always encode.
+	snapshot, _ := json.Marshal(twinSnapshot{rand.Text(), files}) // Files always encode.
 	id := fmt.Sprintf("%x", sha256.Sum256(snapshot))
 	if _, err := send(ctx, http.MethodPost, "snapshots/"+id, snapshot); err != nil {
 		return err
 	}
 	return json.NewEncoder(out).Encode(map[string]any{"message_type": "summary", "snapshot_id": id,
-		"total_files_processed": 1, "total_bytes_processed": len(rows)})
+		"total_files_processed": len(files), "total_bytes_processed": size})
 }
 
-func (resticTwin) read(ctx context.Context, send restic.Request, id string) ([]byte, error) {
+func (resticTwin) read(ctx context.Context, send restic.Request, id string) (fstest.MapFS, error) {
 	var s twinSnapshot
 	text, err := send(ctx, http.MethodGet, "snapshots/"+id, nil)
 	if err != nil {
 		return nil, err
 	}
 	err = json.Unmarshal(text, &s)
-	return []byte(s.Rows), err
+	return s.Files, err
 }

@@ -39,7 +39,9 @@ func TestOperatorUsesEveryWriteRoute(t *testing.T) {
 	var requests string
 	withOperator(t, 1, func(o *operator) {
 		for _, c := range o.commands() {
-			o.step(c.do, o.apps[0])
+			if c.weight > 0 {
+				o.step(c.do, o.apps[0])
+			}
 		}
 		requests = o.requests.String()
 	})

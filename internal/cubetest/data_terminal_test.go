@@ -1,12 +1,17 @@
 package cubetest
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"cube/api"
@@ -23,19 +28,20 @@ var (
 	// notAdvice matches commands that only read, that need a real machine, or that are mentioned without arguments.
 	notAdvice = regexp.MustCompile(
 		`^(agent|task init)|<copy>|\b(status|list|explain|timeline|history|logs)\b|^\S+( \S+)?$`)
-	backupID      = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
-	instanceName  = regexp.MustCompile(`[\w/]+\[\d\]`)
-	restoreForJob = regexp.MustCompile(`^volume restore .*-to (\S+) .*-instance (\w+)`)
-	startEmpty    = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)
-	permanentLoss = regexp.MustCompile(`can't be undone`)
-	emptySize     = regexp.MustCompile(`Size += empty`)
-	usageError    = regexp.MustCompile(`For help, run|Usage: cube`)
+	backupID     = regexp.MustCompile(`\b[0-9a-f]{8}\b`)
+	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
+	startEmpty   = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)
+	trashedCopy  = regexp.MustCompile(`^volume delete (?:-node \S+ )?[^-]\S* ([0-9a-f]{8})( |$)`)
+	emptySize    = regexp.MustCompile(`Size += empty`)
+	usageError   = regexp.MustCompile(`For help, run|Usage: cube`)
 )
 
 // screen is the outcome of a command.
 type screen struct {
-	code     int
-	out, err string
+	code        int
+	out, err    string
+	losses      []api.Loss // those that the servers have named
+	tookConsent bool       // a request with consent was not refused
 }
 
 func (s screen) refused() bool { return s.code == 1 }
@@ -67,14 +73,24 @@ func (o *operator) cube(line string) screen {
 	defer cancel()
 	server := o.Servers[slices.IndexFunc(o.Servers, (*Agent).Running)]
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: server.dialAPI}
+	var s screen
+	var mu sync.Mutex // guards s
 	client := rest.NewTransportClient(roundTripper(func(r *http.Request) (*http.Response, error) {
 		fmt.Fprintln(&o.requests, r.Method, r.URL.EscapedPath())
-		return transport.RoundTrip(r)
+		response, err := transport.RoundTrip(r)
+		losses := lossesIn(response)
+		mu.Lock()
+		defer mu.Unlock()
+		s.losses = append(s.losses, losses...)
+		if r.Header.Get(rest.HeaderAcceptLoss) != "" && (err != nil || response.StatusCode/100 != 4) {
+			s.tookConsent = true
+		}
+		return response, err
 	}))
 	var out, err log
 	meta := &command.Meta{Stdin: strings.NewReader(o.stdin), Stdout: &out, Stderr: &err, Context: ctx, Now: time.Now,
 		Getenv:  o.getenv,
-		Environ: func() []string { return nil },
+		Environ: func() []string { return []string{"DOCKER_HOST=unix:///none"} },
 		Size:    func() (int, int, bool) { return 0, 0, false },
 		Connect: func(string) (api.Cluster, error) { return client, nil },
 		Interrupt: func(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -82,7 +98,64 @@ func (o *operator) cube(line string) screen {
 		},
 	}
 	code := meta.Run(strings.Fields(line))
-	return screen{code, out.String(), err.String()}
+	s.code, s.out, s.err = code, out.String(), err.String()
+	return s
+}
+
+// lossesIn returns what a refusal or the plan for a lost node names. The response may be nil, and stays readable.
+func lossesIn(r *http.Response) []api.Loss {
+	if r == nil || (r.StatusCode < 400 && !strings.HasSuffix(r.Request.URL.Path, "/recovery")) {
+		return nil
+	}
+	var body struct {
+		Losses []api.Loss
+		api.NodeRecovery
+	}
+	text, _ := io.ReadAll(r.Body) // The CLI reports what is wrong with it.
+	r.Body.Close()
+	r.Body = io.NopCloser(bytes.NewReader(text))
+	_ = json.Unmarshal(text, &body)
+	kinds := map[api.RecoveryAction]api.LossKind{api.RecoverRestore: api.LossReplaced,
+		api.RecoverEmpty: api.LossReleased, api.RecoverSeed: api.LossReleased, api.RecoverDrop: api.LossNodeRemoved}
+	for _, step := range body.Steps {
+		body.Losses = append(body.Losses, api.Loss{Kind: kinds[step.Action], Name: step.Volume, Since: step.Until,
+			Data: api.VolumeData{NodeName: body.NodeName}})
+	}
+	return body.Losses
+}
+
+// consentsIn returns the losses that a line accepts, of those that Cube has named when it refused the line.
+func (o *operator) consentsIn(line string) (accepted []*consent) {
+	if !consentFlag.MatchString(line) {
+		o.asked = nil
+	}
+	for _, l := range o.asked {
+		if !strings.Contains(line+" ", "-accept-loss "+l.Name+" ") {
+			continue
+		}
+		c := &consent{kind: string(l.Kind), volume: l.Name, machine: l.Data.NodeName, since: l.Since,
+			path: when(l.Kind == api.LossCovered, l.Path), permanent: l.Permanent, given: time.Now()}
+		patterns := []string{"/client/volumes/" + l.Name}
+		if m := trashedCopy.FindStringSubmatch(line); m != nil {
+			c.kind = "trash"
+			patterns = []string{"/client/volumes/.trash/*" + m[1] + "*"}
+		} else if l.Name == "db-data" {
+			patterns = append(patterns, "-srv")
+		}
+		c.rows = rowsIn(filepath.Join(o.disks(), c.machine), patterns)
+		accepted = append(accepted, c)
+	}
+	return accepted
+}
+
+func rowsIn(prefix string, patterns []string) (rows []string) {
+	for _, pattern := range patterns {
+		dirs, _ := filepath.Glob(prefix + pattern) // The patterns are valid.
+		for _, dir := range dirs {
+			rows = append(rows, slices.Concat(rowsBelow(dir)...)...)
+		}
+	}
+	return rows
 }
 
 func (o *operator) getenv(name string) string {
@@ -96,22 +169,17 @@ func (o *operator) getenv(name string) string {
 func (o *operator) enter(line string) screen {
 	o.readReports()
 	o.tell("cube %s", line)
-	var accepted []string
-	for _, m := range consentFlag.FindAllStringSubmatch(line, -1) {
-		accepted = append(accepted, m[2])
-	}
-	revoke := o.excuse(func(t dataset) bool { return slices.Contains(accepted, t.name) })
+	o.entered = time.Now()
+	accepted := o.consentsIn(line)
+	o.grant(accepted)
 	s := o.cube(line)
 	if s.refused() && strings.Contains(s.err, "-yes") && strings.Contains(o.cube(line+" -h").out, "  -yes") {
 		s = o.cube(line + " -yes")
 	}
-	if s.wantsConsent() != nil {
-		revoke()
-	} else {
-		o.accepted = append(o.accepted, accepted...)
-	}
-	if m := restoreForJob.FindStringSubmatch(line); m != nil && s.code == 0 {
-		o.addOwnCopy(ownCopy{job: o.qualified(m[2]), machine: m[1]})
+	o.asked = append(o.asked, s.losses...)
+	o.accepted = append(o.accepted, accepted...)
+	if !s.tookConsent || strings.Contains(s.out, "Failed to restore") {
+		o.revoke(accepted)
 	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
@@ -125,13 +193,13 @@ func (o *operator) enter(line string) screen {
 }
 
 // insist runs a line. If the operator is in the mood, it adds the flags that Cube asks for. But it never says that a
-// machine is off unless that is true, and never accepts what can't be undone.
+// machine is off unless that is true.
 func (o *operator) insist(line string) screen {
 	s := o.enter(line)
 	if chosen := o.choose(line, s); chosen != line {
 		return o.insist(chosen)
 	}
-	if !o.consents || s.wantsConsent() == nil || permanentLoss.MatchString(s.err) {
+	if !o.consents || s.wantsConsent() == nil {
 		return s
 	}
 	longer := line
@@ -176,9 +244,13 @@ func (o *operator) try(format string, args ...any) screen {
 // harmless is like try for a command that endangers no volume. Unless some of its data is given up, Cube must not ask
 // for consent. If all is well, it must not refuse for any other reason either.
 func (o *operator) harmless(a *app, format string, args ...any) screen {
-	atRisk := o.find(func(t dataset) bool { return t.app == a.name && t.excused })
+	atRisk := o.find(func(t dataset) bool { return t.app == a.name && t.givenUp() })
 	if len(atRisk) > 0 {
-		return o.try(format, args...)
+		s := o.try(format, args...)
+		if len(o.asked) > 0 {
+			o.count("asked about a harmless command: data is given up")
+		}
+		return s
 	}
 	s := o.enter(fmt.Sprintf(format, args...))
 	if s.wantsConsent() != nil || (s.refused() && a.settled && o.allIsWell(false)) {
@@ -200,7 +272,11 @@ func (o *operator) follow(suggestions []string) {
 	o.tell("follow Cube's advice:")
 	o.pasting = true
 	defer func() { o.pasting = false }()
-	if !o.insist(line).deadEnd() || line != suggested || !well {
+	if !o.insist(line).deadEnd() {
+		return
+	}
+	if line != suggested || !well {
+		o.count("advice failed: a fault, or a random node")
 		return
 	}
 	o.pause(5) // An instance may be stopping.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -27,32 +28,52 @@ const operatorSteps = 25 // The story of a longer history is hard to read.
 // operator types random commands, says yes to every question and follows Cube's advice. It checks that:
 //
 //   - a program finds every acknowledged write, unless Cube has named the loss and got consent;
+//   - a restore loses no write from before the moment that Cube has stated;
 //   - no volume has two writers;
-//   - no command destroys the data of a volume for good;
+//   - no command destroys the data of a volume for good, unless Cube has said so about that copy;
 //   - backups don't end without consent;
 //   - harmless commands are not refused, and suggested ones work;
 //   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
 func TestCarelessOperator(t *testing.T) {
+	history := countingExcuses(t)
 	tier.Search(t, tier.Seeds{Short: 2, CI: 8, Long: 500}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, (*operator).history)
+		withOperator(t, seed, history, varietyFor(seed).apply)
 	})
 }
 
 // TestCarelessTogether is like TestCarelessOperator for jobs that only move as a whole.
 func TestCarelessTogether(t *testing.T) {
+	history := countingExcuses(t)
 	tier.Search(t, tier.Seeds{Short: 1, CI: 2, Long: 100}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, (*operator).history, func(o *operator) { o.together = true })
+		withOperator(t, seed, history, variety{together: true}.apply)
 	})
+}
+
+// countingExcuses returns operator.history. When the test ends, it logs the excuses that all histories have needed.
+func countingExcuses(t *testing.T) func(*operator) {
+	totals := map[string]int{}
+	t.Cleanup(func() {
+		for _, name := range slices.Sorted(maps.Keys(totals)) {
+			t.Logf("excused %5d: %s", totals[name], name)
+		}
+	})
+	return func(o *operator) {
+		o.history()
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		for name, n := range o.excuses {
+			totals[name] += n
+		}
+	}
 }
 
 func withOperator(t *testing.T, seed uint64, work func(*operator), options ...func(*operator)) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := &dataModel{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}}
+		m := &dataModel{datasets: map[datasetKey]*dataset{}, stored: map[string]place{}, excuses: map[string]int{}}
 		o := &operator{Cluster: newCluster(t), dataModel: m, programs: &programs{dataModel: m}, dir: t.TempDir(),
 			r: rand.New(rand.NewPCG(seed, 3)), faults: map[*Agent]fault{}, machines: map[string]*Agent{}}
 		o.quiet = !*verbose
 		o.setting = settingFor(seed)
-		o.tell("%+v", o.setting)
 		defer o.report()
 		ctx, cancel := context.WithCancel(t.Context())
 		var writing sync.WaitGroup
@@ -62,6 +83,7 @@ func withOperator(t *testing.T, seed uint64, work func(*operator), options ...fu
 		for _, set := range options {
 			set(o)
 		}
+		o.tell("%+v %+v", o.setting, o.variety)
 		o.setUp()
 		work(o)
 	})
@@ -93,13 +115,22 @@ func (o *operator) setUp() {
 	}
 	for _, a := range o.apps {
 		a.taskFile = taskFile{job: a.name, task: a.name, label: "data", source: a.name + "-data", destination: "/data",
-			backup: o.r.IntN(4) > 0, count: 1, edit: "v"}
-		a.together = o.together
+			backup: o.r.IntN(4) > 0 || o.postgres, continuous: o.postgres, count: 1, edit: "v"}
+		a.variety = o.variety
+		a.paths += when(o.nested, " "+innerPath)
+		if o.onHost {
+			a.destination, a.inner = "", "host"
+			a.volume = a.source
+		}
 		o.tell("%s.hcl says %+v", a.name, a.taskFile)
 		o.changeSecret(a)
 		if s := o.enter(o.unchanged(a)); s.code != 0 {
 			o.t.Fatal(s.out, s.err)
 		}
+	}
+	if o.array {
+		o.consents = true
+		o.insist(o.edit(o.apps[0], func(f *taskFile) { f.count = 2 }))
 	}
 	o.pause(35)
 	o.observe()
@@ -158,6 +189,7 @@ func (o *operator) observe() {
 			a.settled = o.hasSettled(a, status)
 		}
 		if a.settled {
+			o.programs.settle(a.name)
 			o.settle(a.name, a.count)
 		}
 	}
@@ -178,22 +210,21 @@ func (o *operator) jobOf(a *app) (found *api.JobStatus) {
 	return found
 }
 
-// readFile updates the operator's file to what the cluster has, for example after a revert.
+// readFile calls app.read, and checks that no backups have ended.
 func (o *operator) readFile(a *app, j *api.Job) {
-	before, t := *a, j.Tasks[0]
-	a.job, a.task = api.ShortName(j.Name), t.Name
-	if t.Count > 0 {
-		a.count = t.Count
-	}
-	a.destination = ""
-	a.backup = false
-	for _, v := range t.Mounts() {
-		a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
-		a.source = v.AsDeclared()
-		a.backup = v.Backup != nil
-	}
-	hasData := len(o.find(func(t dataset) bool { return t.name == before.volume && !t.excused })) > 0
-	if before.backup && !a.backup && hasData && !slices.Contains(o.accepted, before.volume) {
+	before := *a
+	a.read(j)
+	data := o.find(func(t dataset) bool { return t.name == before.volume && !t.givenUp() })
+	named := slices.ContainsFunc(o.accepted, func(c *consent) bool {
+		return !c.revoked && c.volume == before.volume && c.kind == "backups"
+	})
+	switch ended := before.backup && !a.backup && len(data) > 0; {
+	case !ended:
+	case named:
+		o.count("consent: backups")
+	case o.entered.Sub(timeOf(data[0].rows[0])) < 2*writeInterval:
+		o.count("just started")
+	default:
 		o.fail("backups ended without consent: %s", before.volume)
 	}
 }
@@ -203,6 +234,9 @@ func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 	if err != nil || slices.ContainsFunc(moves, (*api.VolumeMove).Undecided) ||
 		(status.Deployment != nil && status.Deployment.Status.Active()) {
 		return false
+	}
+	if a.array {
+		return isComplete(a, status) && len(o.programs.find(func(p *program) bool { return p.dataset.app == a.name })) == 0
 	}
 	running := map[string]bool{}
 	for _, in := range status.Allocations {
@@ -219,10 +253,15 @@ func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 		})
 }
 
+func isComplete(a *app, status *api.JobStatus) bool {
+	return status.Summary.Status == api.JobComplete && status.Job.Tasks[0].Count == a.count
+}
+
 // bringBack gets an app running on the repaired machines, with nothing but its file and Cube's advice.
 func (o *operator) bringBack(a *app) {
 	o.tell("bring back %s", a.name)
 	o.reconnect()
+	a.settled = a.settled && !a.array // It has to run once more.
 	for round := 0; !a.settled && !o.failed(); round++ {
 		if round == 12 {
 			o.fail("Cube's advice doesn't bring back %s (consent: %t):\n%s%s", a.name, o.consents,
@@ -232,7 +271,8 @@ func (o *operator) bringBack(a *app) {
 			o.cube("node drain -cancel " + m.nodeID())
 			o.cube("node eligibility -enable " + m.nodeID())
 		}
-		o.consents = !o.isIntact(a) || a.count > 1 || o.lostRecords
+		intact, before := o.isIntact(a), len(o.consented)
+		o.consents = !intact || a.count > 1 || o.lostRecords
 		o.try("%s -detach", o.edit(a, func(f *taskFile) { f.edit = fmt.Sprint("round", round) }))
 		o.pause(20)
 		if o.observe(); !a.settled {
@@ -250,6 +290,9 @@ func (o *operator) bringBack(a *app) {
 			o.pause(10 + 10*round)
 			o.observe()
 		}
+		if intact && len(o.consented) > before {
+			o.count("asked about intact data: two instances, or lost records")
+		}
 	}
 }
 
@@ -259,13 +302,14 @@ func (o *operator) isIntact(a *app) bool {
 	files := rowsBelow(o.disks())
 	return o.find(func(t dataset) bool {
 		exists := slices.ContainsFunc(files, func(rows []string) bool { return continues(rows, t.rows) })
-		return t.app == a.name && (t.excused || t.scratch || t.stranded || !exists)
+		return t.app == a.name && (t.givenUp() || t.scratch || t.stranded || !exists)
 	}) == nil
 }
 
 // checkBackups checks that what an app serves now gets into a backup, if its file asks for that.
 func (o *operator) checkBackups(a *app) {
-	for _, t := range o.find(func(t dataset) bool { return a.backup && t.app == a.name && !t.scratch }) {
+	wanted := func(t dataset) bool { return a.backup && t.app == a.name && t.path == "/data" && !t.scratch }
+	for _, t := range o.find(wanted) {
 		for start := time.Now(); !o.isBackedUp(t); o.pause(30) {
 			if time.Since(start) > 10*time.Minute {
 				o.fail("backups have ended: %s\n%s", t.place, o.cube("status").out)

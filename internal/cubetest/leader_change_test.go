@@ -114,6 +114,7 @@ func TestDataCommandsSurviveLeaderChange(t *testing.T) {
 			survives("volume backup now db-data_db", midway)
 			survives("volume backup verify db-data_db", midway)
 			survives("volume backup get db-data_db latest", midway)
+			o.refuses("volume restore db-data_db latest", "-accept-loss")
 			survives("volume restore -accept-loss db-data_db db-data_db latest", midway)
 			survives("volume move -to "+machineAfter(o.dataOf(db).machine)+" db-data_db", 50*time.Millisecond)
 			o.Eventually("the restore and the move", time.Minute, func(ctx context.Context) error {

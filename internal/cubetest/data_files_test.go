@@ -1,0 +1,129 @@
+package cubetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+)
+
+// variety is the kind of apps in a history.
+type variety struct {
+	postgres bool // their backups can be continuous
+	compose  bool // they are Compose projects
+	together bool // they run together with a second task
+	array    bool // they are batch jobs, whose instances run in turn
+	nested   bool // they also write to innerPath
+	onHost   bool // they begin with a host path there, and without a volume
+}
+
+func varietyFor(seed uint64) variety {
+	return []variety{{}, {postgres: true}, {compose: true, nested: true}, {nested: true}, {array: true}, {},
+		{compose: true, postgres: true}, {nested: true, onHost: true}}[seed%8]
+}
+
+func (v variety) apply(o *operator) {
+	o.variety = v
+	if v.array || (v.postgres && o.shared) { // They need volumes of their own.
+		o.hosts, o.shared = nil, false
+	}
+}
+
+const (
+	innerPath       = "/data/uploads"
+	imageWithVolume = "app:2" // It has a VOLUME at innerPath.
+)
+
+// taskFile is what the operator varies in an app's file.
+type taskFile struct {
+	job, task                  string
+	label, source, destination string // of the volume block, which is left out if it has no destination
+	backup, continuous         bool
+	inner                      string // what is mounted at innerPath: "", "volume", "scratch", "host" or "image"
+	count                      int
+	edit                       string
+}
+
+func when(condition bool, text string) string {
+	if condition {
+		return text
+	}
+	return ""
+}
+
+func (a *app) render(f taskFile) string {
+	backup := when(f.backup, "backup {\nevery = \"1m\"\n"+when(f.continuous, "continuous = \"postgres\"\n")+"}")
+	blocks := []string{
+		when(f.destination != "", fmt.Sprintf("volume %q {\nsource = %q\ndestination = %q\n%s\n}", f.label, f.source,
+			f.destination, backup)),
+		when(f.destination != "/data", `ephemeral_disk { destination = "/data" }`),
+		when(f.inner == "volume", fmt.Sprintf(`volume "uploads" { destination = %q }`, innerPath)),
+		when(f.inner == "scratch", fmt.Sprintf(`ephemeral_disk { destination = %q }`, innerPath)),
+		when(f.inner == "host", fmt.Sprintf(`config { host_paths = ["/srv/%s:%s"] }`, a.name, innerPath)),
+		when(a.array, "parallel = 1\nconfig { run_for = \"10s\" }"),
+		when(!a.array, `update { min_healthy_time = "2s" }`),
+	}
+	rest := when(a.array, `type = "batch"`) + when(a.together,
+		fmt.Sprintf("together = true\ntask \"worker\" {\ndriver = \"fake\"\ndepends_on %q { restart = true }\n}", f.task))
+	return fmt.Sprintf(`job %q {
+		task %q {
+			driver = "fake"
+			count  = %d
+			env    = { APP = %q, PATHS = %q, EDIT = %q, API_TOKEN = secret(%[4]q) }
+			%[7]s
+		}
+		%[8]s
+	}`, f.job, f.task, f.count, a.name, a.paths, f.edit, strings.Join(blocks, "\n"), rest)
+}
+
+func (a *app) renderCompose(f taskFile) string {
+	image := "app:1"
+	if f.inner == "image" {
+		image = imageWithVolume
+	}
+	volumes := when(f.destination != "", f.source+":"+f.destination+",") +
+		when(f.inner == "volume", "uploads:"+innerPath) + when(f.inner == "host", "/srv/"+a.name+":"+innerPath)
+	scratch := when(f.destination != "/data", "/data,") + when(f.inner == "scratch", innerPath)
+	backups := when(f.backup && f.destination != "",
+		f.destination+": {every: 1m"+when(f.continuous, ", continuous: postgres")+"}")
+	return fmt.Sprintf(`name: %s
+services:
+  %s:
+    image: %s
+    scale: 1
+    environment: {APP: %s, PATHS: %s, EDIT: %s}
+    volumes: [%s]
+    x-cube: {scratch: [%s], backups: {%s}}
+  worker: {image: "app:1"}
+volumes: {%s: {}, uploads: {}}
+`, f.job, f.task, image, a.name, a.paths, f.edit, volumes, scratch, backups, f.source)
+}
+
+// read updates the operator's file to what the cluster has, for example after a revert.
+func (a *app) read(j *api.Job) {
+	t := j.Tasks[0]
+	a.job, a.task = api.ShortName(j.Name), t.Name
+	if t.Count > 0 {
+		a.count = t.Count
+	}
+	a.destination = ""
+	a.backup = false
+	a.inner = when(len(t.WrittenHostPaths()) > 0, "host")
+	if slices.ContainsFunc(t.EphemeralDisks, func(d api.EphemeralDisk) bool { return d.Destination == innerPath }) {
+		a.inner = "scratch"
+	}
+	for _, v := range t.Mounts() {
+		switch {
+		case v.PerInstance:
+			a.inner = "image"
+		case v.Destination == innerPath:
+			a.inner = "volume"
+		default:
+			a.label, a.volume, a.destination = v.Name, v.Source, v.Destination
+			a.source = v.AsDeclared()
+			a.backup = v.Backup != nil
+			a.continuous = a.backup && v.Backup.Continuous != ""
+		}
+	}
+}
