@@ -49,8 +49,9 @@ func (s *state) switchCopies(m *api.VolumeMove) {
 		m.Replaces = append([]string{home.ID}, home.Replaces...)
 	case m.Backup == nil:
 		m.Replaces = []string{m.Volume.ID}
-	case m.Backup.Source == api.FromTrash:
-		m.Replaces = m.Volume.Replaces // A snapshot of the cluster may still know the copy that was deleted.
+	}
+	if m.Backup != nil && m.Backup.Source == api.FromTrash { // A snapshot may still know the copy that was deleted.
+		m.Replaces = slices.Concat(m.Replaces, m.Volume.Replaces)
 	}
 	for _, other := range s.volumes.at(m.To, found.Name) {
 		if other.ID != v.ID {

@@ -423,3 +423,17 @@ func TestRestoreAsksAboutAForgottenHostVolume(t *testing.T) {
 		o.refuses("volume restore -to "+first+" db-data "+backup, "on "+o.dataOf(db).machine)
 	}, func(o *operator) { o.hosts = []string{"n1", "n2", "n3"} })
 }
+
+func TestRebuiltServersRecognizeACopyThatWasRecoveredOverAnother(t *testing.T) {
+	tier.Slow(t)
+	replay(t, func(o *operator, db *app) {
+		o.must("stop db")
+		o.must("volume delete db-data_db")
+		o.must(o.unchanged(db))
+		o.must("volume recover db-data_db")
+		o.rebuildServers()
+		if !db.settled {
+			o.fail("db doesn't run:\n%s", o.cube("status db").out)
+		}
+	})
+}
