@@ -248,7 +248,7 @@ func (t *tables) checkMove(c *MoveVolume) error {
 			return noNode(id)
 		case slices.Contains(n.node.MovingVolumes, c.Volume):
 			return volumeMoving(n.node, c.Volume)
-		case n.node.Status == api.NodeDown && id == c.From:
+		case n.node.Status == api.NodeDown && id == c.From && !t.volumes.unbound(id, c.Volume):
 			data := t.VolumeData(id, c.Volume)
 			return api.Errorf(api.CodeConflict, "node %s is down, so its data cannot be copied. If the node is permanently lost, run '%s'", n.node.Name,
 				cmp.Or(data.RestoreCommand(), "cube volume release -node "+n.node.Name+" "+c.Volume))
@@ -281,6 +281,19 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 			"node %[1]s is not eligible for scheduling: run 'cube node eligibility -enable %[1]s' first", to.node.Name)
 	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
 		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
+	}
+	return t.checkUsersCanFollow(c)
+}
+
+// checkUsersCanFollow refuses a move that would stop an instance, and leave it no node to start on.
+func (t *tables) checkUsersCanFollow(c *MoveVolume) error {
+	for _, b := range t.volumes.on(c.From, c.Volume) {
+		for _, h := range t.hostBindingsOfJob(b.Job) {
+			bothUsed := !h.Unused && !b.Use.Unused
+			if bothUsed && h.Task == b.Task && h.Slot == b.Slot && h.NodeID == c.From {
+				return api.Errorf(api.CodeConflict, "%s could not follow the volume, because it has written to %s on %s. Copy those files if you need them, and run 'cube volume release -node %[3]s %[2]s'", h.Instance(), h.Source, h.NodeName)
+			}
+		}
 	}
 	return nil
 }

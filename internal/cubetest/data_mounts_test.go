@@ -91,3 +91,21 @@ func TestSidecarKeepsSeeingItsVolume(t *testing.T) {
 		c.deploys(dbTaskOf("plain:1", outerVolume))
 	})
 }
+
+func TestVolumeDoesNotMoveAwayFromAHostPath(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.must(o.edit(db, func(f *taskFile) { f.inner = "host" }))
+		first := o.machineOf("db")
+		move := "volume move db-data_db -from " + first.Name + " -to " + machineAfter(first.Name)
+		release := "volume release -node " + first.Name + " /srv/db"
+		o.refuses(move, release)
+		o.must(release)
+		o.must(move)
+		o.lose(first)
+		if s := o.enter(move); !db.settled || s.suggestions() != nil {
+			o.fail("db doesn't run, or the advice is about a copy that has left: %s", s.err)
+		}
+	}, variety{nested: true}.apply)
+}
