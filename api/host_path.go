@@ -22,6 +22,7 @@ type HostBinding struct {
 	NodeID, NodeName string
 	Machine          string // see Node.Machine
 	Unused           bool   `json:",omitempty"` // the job has dropped the path
+	File, Set        string `json:",omitempty"` // see VolumeUse
 }
 
 // Instance returns the name of the slot, such as db[0].

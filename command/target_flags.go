@@ -53,7 +53,8 @@ func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFla
 		warnAboutUntracked(ctx, s, sub, v.project.secret)
 	}
 	sub.Directory = sub.Set
-	if sub.Set == "" && isFile(sub.FileName) && strings.Contains(sub.Source, "volume") { // Asking Git takes time.
+	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
+	if sub.Set == "" && isFile(sub.FileName) && mayHaveData { // Asking Git takes time.
 		sub.Directory = setName(ctx, s, filepath.Dir(sub.FileName))
 	}
 	sub.From = t.from

@@ -32,6 +32,20 @@ func (c *comparison) hostPaths(old, next *api.Job) {
 	}
 }
 
+// renamedHostPaths finds the paths that a new job has written to under its former name.
+func (c *comparison) renamedHostPaths(j *api.Job, submission *RegisterJobs) {
+	if c.before.currentJob(j.Name) != nil || len(c.before.hostBindingsOfJob(j.Name)) > 0 {
+		return
+	}
+	for _, b := range c.before.AllHostBindings() {
+		writes := func(t *api.Task) bool { return slices.Contains(j.BoundHostPaths(t, nil), b.HostPath) }
+		origin := api.VolumeBinding{Job: b.Job, Use: api.VolumeUse{File: b.File, Set: b.Set}}
+		if !b.Unused && submission.cameFrom(j, origin) && slices.ContainsFunc(j.Tasks, writes) {
+			c.loseHostPath(api.LossRenamed, b)
+		}
+	}
+}
+
 // runsSeveral reports whether a task can have several instances at once, if only during an update.
 func runsSeveral(t *api.Task) bool {
 	return highestCount(t) > 1 || t.Update.Canary > 0 || t.Update.Order == api.OrderStartFirst

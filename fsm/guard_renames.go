@@ -10,6 +10,7 @@ import (
 
 // renames finds the data that a submitted job had under its former name.
 func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
+	c.renamedHostPaths(j, submission)
 	for _, r := range c.before.newlyWritten(j) {
 		for _, b := range c.before.candidatesFor(j) {
 			if submission.cameFrom(j, b) && c.before.takesPlaceOf(j, r, b) {

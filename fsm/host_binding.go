@@ -82,7 +82,7 @@ func (s *state) bindHostPaths(j *api.Job, p *model.Placement) {
 	n, _ := s.nodes.get(p.Node)
 	for _, path := range j.BoundHostPaths(task, n.node) {
 		s.hostBindings.Set(api.HostBinding{Job: j.VolumeOwner(), Task: p.Task, Slot: p.Slot, HostPath: path,
-			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine()})
+			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine(), File: j.File, Set: j.Set})
 	}
 }
 
@@ -102,6 +102,7 @@ func (s *state) noteHostPaths(j *api.Job) {
 		p, used := s.writerOfHostPath(j, b).WrittenHostPath(b.Source)
 		b.Destination = p.Destination
 		b.Unused = !used
+		b.File, b.Set = j.File, j.Set
 		s.hostBindings.Set(b)
 	}
 }

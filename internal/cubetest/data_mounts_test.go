@@ -109,3 +109,16 @@ func TestVolumeDoesNotMoveAwayFromAHostPath(t *testing.T) {
 		}
 	}, variety{nested: true}.apply)
 }
+
+func TestRenamedJobIsAskedAboutItsHostPath(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		o.must("stop -purge db")
+		rename := o.edit(o.apps[0], func(f *taskFile) { f.job = "db2" })
+		o.refuses(rename, "-accept-loss /srv/db")
+		o.must(rename)
+		o.consents = false
+		o.must("stop -purge db2")
+		o.must(rename)
+	}, variety{nested: true, onHost: true}.apply)
+}
