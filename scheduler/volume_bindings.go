@@ -299,16 +299,20 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if _, ok := r.bound.foreign[home.ID]; ok {
 		return r.ownerAdvice()
 	}
-	return r.moveAdvice(name, volumes, home)
+	return r.moveAdvice(name, volumes, home, own)
 }
 
 // moveAdvice suggests how to move the named instance away from the node that has its volumes.
-func (r *request) moveAdvice(name string, volumes []string, home *api.Node) api.Reason {
+func (r *request) moveAdvice(name string, volumes []string, home *api.Node, own []api.VolumeBinding) api.Reason {
 	if len(r.view.nodes) == 1 || home.EngineDown() { // The data can't be moved.
 		return ""
 	}
 	if r.job.Together && r.job.OneOff == nil {
-		return r.togetherAdvice(home)
+		var advice api.Reason
+		for _, b := range own { // A restore may have taken one of them to another node.
+			advice = cmp.Or(advice, r.togetherAdvice(r.view.node(b.NodeID)))
+		}
+		return advice
 	}
 	return reason.Bound.New(name, strings.Join(volumes, " "), home.Name)
 }
