@@ -85,7 +85,8 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 		same := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
 		return same && o.Path == l.Path && o.Name == b.Volume && o.Data.NodeID == b.NodeID
 	})
-	if named || !c.before.mayHoldData(b) {
+	matters := c.before.mayHoldData(b) || (l.Kind == api.LossBackups && c.before.hadFiles(b))
+	if named || !matters {
 		return
 	}
 	l.Name = b.Volume
@@ -93,6 +94,12 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 	l.Data.Source = b.Label.Source
 	l.Data.Job, l.Data.Instance = b.Job, b.Instance()
 	c.Losses = append(c.Losses, l)
+}
+
+// hadFiles reports whether a binding's copy has ever had files. If it is empty now, only its backups have them.
+func (t *tables) hadFiles(b api.VolumeBinding) bool {
+	n, ok := t.nodes.get(b.NodeID)
+	return ok && n.node.Volume(b.Volume) != nil && n.node.Volume(b.Volume).Filled
 }
 
 // gives reports whether the job itself has the content that is mounted at a path.

@@ -69,6 +69,7 @@ func (t *dataset) givenUp() bool {
 
 // excuseFor is like consent.allows for all excuses. It returns the name of one, or "".
 func (t *dataset) excuseFor(at place, found []string) string {
+	endsBackups := func(c *consent) bool { return !c.revoked && c.kind == "backups" && c.volume == t.name }
 	switch c := t.consentTo(at, found); {
 	case c != nil && !c.since.IsZero():
 		return "consent: replaced since a stated time"
@@ -78,7 +79,7 @@ func (t *dataset) excuseFor(at place, found []string) string {
 		return "left a shared directory"
 	case t.isHostPath() && at == place{}: // The slot stays bound to the machine's directory.
 		return "scaled down beside a host path"
-	case t.wiped && !t.backedUp:
+	case t.wiped && (!t.backedUp || slices.ContainsFunc(t.consents, endsBackups)):
 		return "wiped without backups"
 	case t.reported && len(found) > 0:
 		return "older rows after a reported wipe"

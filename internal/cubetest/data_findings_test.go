@@ -437,3 +437,14 @@ func TestRebuiltServersRecognizeACopyThatWasRecoveredOverAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestEndingTheBackupsOfAWipedVolumeNeedsConsent(t *testing.T) {
+	withOperator(t, 1, func(o *operator) { // Compose doesn't restart the program, so no start reveals the wipe.
+		db := o.apps[0]
+		o.wipeVolume(db)
+		o.pause(10)
+		o.enter("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
+		o.pause(10)
+		o.refuses(o.edit(db, func(f *taskFile) { f.backup = false }), "-accept-loss db-data_db")
+	}, variety{compose: true, postgres: true}.apply)
+}
