@@ -92,6 +92,9 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 	l.Name = b.Volume
 	l.Data = c.before.VolumeData(b.NodeID, b.Volume)
 	l.Data.Source = b.Label.Source
+	if l.Kind == api.LossRenamed { // A handover must also tell it from the volumes of other jobs.
+		l.Data.Several = len(c.before.volumes.named(b.Volume, api.VolumeOffered)) > 1
+	}
 	l.Data.Job, l.Data.Instance = b.Job, b.Instance()
 	c.Losses = append(c.Losses, l)
 }

@@ -73,6 +73,9 @@ func volumeLoss(l *api.Loss) string {
 func otherOwner(l *api.Loss) string {
 	d := &l.Data
 	handover := fmt.Sprintf("'cube volume handover %s %s'", d.Volume, l.Job)
+	if d.Several {
+		handover = fmt.Sprintf("'cube volume handover -node %s %s %s'", d.NodeName, d.Volume, l.Job)
+	}
 	if l.Kind == api.LossHandedOver {
 		return fmt.Sprintf("volume %s now belongs to job %q. To start job %q empty, choose another source. To take the volume back, run %s", d.Volume, d.Job, l.Job, handover)
 	}

@@ -448,3 +448,19 @@ func TestEndingTheBackupsOfAWipedVolumeNeedsConsent(t *testing.T) {
 		o.refuses(o.edit(db, func(f *taskFile) { f.backup = false }), "-accept-loss db-data_db")
 	}, variety{compose: true, postgres: true}.apply)
 }
+
+func TestAdviceSelectsTheDirectoryToHandOver(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.must("stop db")
+		o.must(o.edit(db, func(f *taskFile) { f.job = "db2" }))
+		o.must("stop db2")
+		rename := o.edit(db, func(f *taskFile) { f.job = "db3" })
+		advice := "volume handover -node " + o.dataOf(db).machine + " db-data db3"
+		o.refuses(rename, advice)
+		o.consents = false
+		o.must(advice)
+		o.must(rename)
+	}, func(o *operator) { o.hosts = []string{"n1", "n2"} })
+}
