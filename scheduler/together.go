@@ -291,7 +291,7 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 		case !r.job.Needs(b):
 		case n == from:
 			volumes = append(volumes, b.Volume)
-		case n == nil || !n.Ready() || n.ID == latest.Node:
+		case n == nil || !n.Ready() || r.blocksMove(n, from) || (n.ID == latest.Node && !r.blocksMove(from, n)):
 			return "" // That volume has to come here, which its own task says.
 		default:
 			to = n.Name
@@ -299,4 +299,15 @@ func (r *request) togetherAdvice(from *api.Node) api.Reason {
 	}
 	slices.Sort(volumes)
 	return reason.TogetherBound.New(from.Name, to, strings.Join(slices.Compact(volumes), " "))
+}
+
+// blocksMove reports whether a node's configuration has a directory under the name of a volume that the job has on
+// another node. No move replaces that.
+func (r *request) blocksMove(to, from *api.Node) bool {
+	for b := range r.view.state.VolumeBindings(r.job.VolumeOwner(), "") {
+		if v := to.Volume(b.Volume); v != nil && v.Made == nil && b.NodeID == from.ID && r.job.Needs(b) {
+			return true
+		}
+	}
+	return false
 }

@@ -138,3 +138,22 @@ func TestAdviceIfARestoreSeparatesTheVolumesOfAService(t *testing.T) {
 		}
 	}, variety{compose: true, nested: true}.apply)
 }
+
+func TestNoAdviceMovesAVolumeOntoAConfiguredDirectory(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.must(o.edit(db, func(f *taskFile) { f.inner, f.backup = "volume", true }))
+		o.must("volume backup now db-data")
+		backup := o.backupsOf(db.volume)[1]
+		first := o.dataOf(db).machine
+		other := map[string]string{"n1": "n2", "n2": "n1"}[first]
+		o.must("volume move -from " + first + " -to n3 db-data uploads_db")
+		o.must("volume restore -to " + other + " db-data " + backup)
+		o.must("stop db")
+		o.must("volume move -from n3 -to " + other + " uploads_db")
+		o.must("volume restore -to n3 db-data " + backup)
+		o.must(o.unchanged(db) + " -detach")
+		o.shows("status db", "volume move -from "+other+" -to n3 uploads_db")
+	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
+}
