@@ -287,6 +287,10 @@ func (o *operator) recoverAnyCopy(a *app) {
 
 // destroyForGood frees the space of a volume, or of a copy in the trash. All other copies must stay.
 func (o *operator) destroyForGood(a *app) {
+	for range o.r.IntN(3) { // This fills the trash.
+		o.importRows(a)
+		o.pause(10)
+	}
 	lines := []string{"volume restore -no-undo " + a.volume + " latest",
 		"volume delete -no-undo -node " + o.machine(a).Name + " " + a.volume}
 	volumes, _, _ := o.Up().ListVolumes(o.t.Context(), api.Query{Prefix: a.volume}) // There may be no leader.
