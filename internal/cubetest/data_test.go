@@ -236,7 +236,8 @@ func (o *operator) hasSettled(a *app, status *api.JobStatus) bool {
 		return false
 	}
 	if a.array {
-		return isComplete(a, status) && len(o.programs.find(func(p *program) bool { return p.dataset.app == a.name })) == 0
+		writers := o.programs.find(func(p *program) bool { return p.dataset.app == a.name })
+		return isComplete(a, status) && len(writers) == 0
 	}
 	running := map[string]bool{}
 	for _, in := range status.Allocations {
@@ -289,6 +290,9 @@ func (o *operator) bringBack(a *app) {
 			o.follow(status.suggestions())
 			o.pause(10 + 10*round)
 			o.observe()
+		}
+		if a.array && len(o.consented) > before {
+			a.settled = false // It may not have seen what the advice did.
 		}
 		if intact && len(o.consented) > before {
 			o.count("asked about intact data: two instances, or lost records")
