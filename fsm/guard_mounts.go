@@ -85,7 +85,7 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 		same := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
 		return same && o.Path == l.Path && o.Name == b.Volume && o.Data.NodeID == b.NodeID
 	})
-	matters := c.before.mayHoldData(b) || (l.Kind == api.LossBackups && c.before.hadFiles(b))
+	matters := c.before.mayHoldData(b) || (b.Use.BackedUp && c.before.hadFiles(b))
 	if named || !matters {
 		return
 	}

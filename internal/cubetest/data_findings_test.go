@@ -438,7 +438,7 @@ func TestRebuiltServersRecognizeACopyThatWasRecoveredOverAnother(t *testing.T) {
 	})
 }
 
-func TestEndingTheBackupsOfAWipedVolumeNeedsConsent(t *testing.T) {
+func TestWipedVolumeWithBackupsStaysGuarded(t *testing.T) {
 	withOperator(t, 1, func(o *operator) { // Compose doesn't restart the program, so no start reveals the wipe.
 		db := o.apps[0]
 		o.wipeVolume(db)
@@ -446,6 +446,7 @@ func TestEndingTheBackupsOfAWipedVolumeNeedsConsent(t *testing.T) {
 		o.enter("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
 		o.pause(10)
 		o.refuses(o.edit(db, func(f *taskFile) { f.backup = false }), "-accept-loss db-data_db")
+		o.refuses(o.edit(db, func(f *taskFile) { f.inner = "volume" }), "-accept-loss db-data_db")
 	}, variety{compose: true, postgres: true}.apply)
 }
 

@@ -34,7 +34,7 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 		case api.LossSecondWriter:
 			probes.Go(func() { disproved[i] = !s.mayStillWrite(ctx, snapshot, l, c) })
 		case api.LossCovered:
-			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) })
+			probes.Go(func() { disproved[i] = s.coversNothing(ctx, l) && !s.awaitsRestore(ctx, snapshot, &l.Data) })
 		case api.LossUnmounted, api.LossRemounted, api.LossSubpath, api.LossRenamed:
 			probes.Go(func() {
 				disproved[i] = s.onlyHasSeed(ctx, snapshot, &l.Data) || s.unused(ctx, snapshot, &l.Data)
@@ -48,6 +48,19 @@ func (s *Service) Inspect(ctx context.Context, suspected []api.Loss, c api.Conse
 		}
 	}
 	return losses
+}
+
+// awaitsRestore reports whether a volume has lost its files, and has backups that can bring them back.
+func (s *Service) awaitsRestore(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
+	n := snapshot.Node(d.NodeID)
+	if n == nil || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) == 0 {
+		return false
+	}
+	if v := n.Volume(d.Volume); v == nil || !v.Filled {
+		return false
+	}
+	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{}) // The node's report may be some seconds old.
+	return n.Volume(d.Volume).Empty || (err == nil && a.Empty)
 }
 
 // coversNothing judges an api.LossCovered.
