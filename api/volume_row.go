@@ -116,6 +116,6 @@ func (v *Volume) Locate(b VolumeBinding) (_ VolumeBinding, ok bool) {
 
 // VolumeHandover is a request to give a volume to another job.
 type VolumeHandover struct {
-	To string // required; a job of the same namespace, which need not exist yet
-	VolumeLocation
+	To   string // required; a job of the same namespace, which need not exist yet
+	Node string `json:",omitempty"` // see VolumeLocation
 }

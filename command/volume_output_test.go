@@ -24,6 +24,9 @@ func TestVolumeOutput(t *testing.T) {
 			Claims: []api.VolumeClaim{
 				{Allocation: "c99f515c", Name: instance, Job: job, Access: access, Phase: api.PhaseRunning}}}
 		view.Hold.Add(access)
+		if v.Made != nil {
+			view.Label.Owner = job
+		}
 		return view
 	}
 	now := time.Now()

@@ -189,7 +189,7 @@ func TestStoppedJobBlocksNoOther(t *testing.T) {
 		u.types(1, "volume", "release", "data_wiki")
 		u.complains("is not lost")
 		u.types(0, "run", u.saves(dir, "shop.hcl", fakeTask("shop", dataVolume)))
-		u.shows("cube volume handover data_wiki shop")
+		u.complains("cube volume handover data_wiki shop")
 		u.volumesAre("data_shop", "data_wiki")
 
 		u.types(1, "volume", "handover", "data_wiki", "shop")

@@ -169,7 +169,10 @@ func (s *state) bind(job *api.Job, p *model.Placement) {
 		// The placement may be of a release step or an older version. If that version begins a new volume, nobody has
 		// consented to its loss yet.
 		owner := cmp.Or(s.currentJob(b.Job), job)
-		if use := s.mountOf(owner, []api.VolumeBinding{b}).use(); bound || job.Parent != "" || !use.Unused {
+		switch use := s.mountOf(owner, []api.VolumeBinding{b}).use(); {
+		case bound && use.Unused:
+			b.Use = old.Use
+		case job.Parent != "" || !use.Unused:
 			b.Use = use
 		}
 		if bound && v.Kind == api.VolumeOwn && owner.Task(old.Task) == nil { // The task was renamed.

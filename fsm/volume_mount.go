@@ -55,9 +55,10 @@ func (m mount) use() api.VolumeUse {
 }
 
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
+// A restart counts, because it also replaces the instances that a failed deployment has left on an older version.
 func changesTasks(old, next *api.Job) bool {
 	return next != nil && !next.Stopped && next.Parent == "" &&
-		(old == nil || old.Stopped || !slices.Equal(old.Tasks, next.Tasks))
+		(old == nil || old.Stopped || old.Version != next.Version || !slices.Equal(old.Tasks, next.Tasks))
 }
 
 // noteMounts makes a job's bindings remember how its current version uses them.

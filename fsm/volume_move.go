@@ -282,15 +282,17 @@ func (t *tables) checkMovedVolume(c *MoveVolume) error {
 	case len(t.volumes.on(c.To, c.Volume)) > 0 || t.volumeUsers(to.handle)[c.Volume] != api.VolumeUsers{}:
 		return api.Errorf(api.CodeConflict, "node %[1]s already has a volume named %[2]s that is used by other instances. See 'cube volume status %[2]s'", to.node.Name, c.Volume)
 	}
-	return t.checkUsersCanFollow(c)
+	return t.checkUsersCanFollow(c.From, c.Volume)
 }
 
 // checkUsersCanFollow refuses a move that would stop an instance, and leave it no node to start on.
-func (t *tables) checkUsersCanFollow(c *MoveVolume) error {
-	for _, b := range t.volumes.on(c.From, c.Volume) {
+func (t *tables) checkUsersCanFollow(from, name string) error {
+	for _, b := range t.volumes.on(from, name) {
+		j := t.currentJob(b.Job)
 		for _, h := range t.hostBindingsOfJob(b.Job) {
 			bothUsed := !h.Unused && !b.Use.Unused
-			if bothUsed && h.Task == b.Task && h.Slot == b.Slot && h.NodeID == c.From {
+			sameNode := (j != nil && j.Together) || (h.Task == b.Task && h.Slot == b.Slot)
+			if bothUsed && sameNode && h.NodeID == from {
 				return api.Errorf(api.CodeConflict, "%s could not follow the volume, because it has written to %s on %s. Copy those files if you need them, and run 'cube volume release -node %[3]s %[2]s'", h.Instance(), h.Source, h.NodeName)
 			}
 		}

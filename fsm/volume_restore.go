@@ -25,6 +25,11 @@ func (c *RestoreVolume) apply(s *state, _ string) Result {
 	if v.ID == "" && c.Volume.Label.Owner != "" {
 		v = s.homeless(c.To, c.Volume.Name, c.Volume.Label)
 	}
+	if c.From != c.To && !c.Backup.Off {
+		if err := s.checkUsersCanFollow(c.From, c.Volume.Name); err != nil {
+			return refused(s.index, err)
+		}
+	}
 	if err := checkHomeUnmoved(v, m); err != nil {
 		return refused(s.index, err)
 	}

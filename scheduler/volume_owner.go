@@ -70,7 +70,7 @@ func (r *request) sharesWith(bound []api.VolumeBinding, onHost bool) bool {
 func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		switch f := r.bound.foreign[n.ID]; {
-		case f.left && f.elsewhere:
+		case f.left && (f.elsewhere || len(r.bound.taken) > 0): // A handover is for all of a job's instances.
 			return reason.LeftData.New(f.volume, n.Name, f.owner)
 		case f.left:
 			return reason.StoppedJobData.New(f.volume, n.Name, f.owner, r.job.VolumeOwner())

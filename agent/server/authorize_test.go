@@ -43,6 +43,8 @@ func requestFor(w cubetest.Tenants, r httpapi.Route, namespace string) (request 
 		return request, api.VolumeOrder{Name: "new", Namespace: namespace}, true
 	case "volume.backup.now", "volume.backup.verify", "volume.backup.get", "volume.backup.rehearse", "volume.restore":
 		request = strings.Replace(request, "volumes/", "volumes/"+namespace+":", 1) // Backups belong to a namespace.
+	case "volume.handover":
+		body = api.VolumeHandover{To: "other"}
 	case "volume.move":
 		body = api.VolumeMoveRequest{To: "node-1", From: "node-1"}
 	case "instance.exec":

@@ -311,6 +311,7 @@ func TestCopyThatAnOldVersionBeginsIsGuarded(t *testing.T) {
 		o.must("deployment fail db")
 		o.must("task scale -detach db 2")
 		o.refuses(o.edit(db, func(f *taskFile) { f.edit = "again" }), "-accept-loss db-data_db")
+		o.refuses("task restart db", "-accept-loss db-data_db")
 	})
 }
 

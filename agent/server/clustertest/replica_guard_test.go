@@ -60,7 +60,8 @@ func TestRefusedCommandOnlyLeavesItsAuditEntry(t *testing.T) {
 
 func databases(name string, count int) fsm.Body {
 	j := cubetest.Job(name, count)
-	j.Tasks[0].Volumes = []api.VolumeRequest{{Name: "data", Source: j.OwnVolume("data"), Destination: "/data",
+	j.Tasks[0].Volumes = []api.VolumeRequest{{Kind: api.VolumeOwn,
+		Name: "data", Source: j.OwnVolume("data"), Destination: "/data",
 		Access: api.AccessSingleWriter}}
 	return &fsm.RegisterJobs{Jobs: []*api.Job{j}}
 }

@@ -97,6 +97,8 @@ func addVolumes(j, current *api.Job) (warnings []api.Problem, _ error) {
 }
 
 func hasVolume(j *api.Job, name string) bool {
-	named := func(r api.VolumeRequest) bool { return r.Name == name || r.AsDeclared() == name }
+	named := func(r api.VolumeRequest) bool {
+		return r.Name == name || r.AsDeclared() == name || r.Source == j.OwnVolume(name)
+	}
 	return slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return slices.ContainsFunc(t.Mounts(), named) })
 }

@@ -19,7 +19,7 @@ func TestAddedVolumesKeepClearOfDeclaredOnes(t *testing.T) {
 		return j.Tasks[0], err
 	}
 	task, err := add(api.VolumeRequest{Name: "a", Source: "db-pg-data_shop", Destination: "/other"})
-	if err != nil || task.Volumes[1].Source != "db-pg-data-2_shop" {
+	if err != nil || task.Volumes[1].Source != "db-pg-data-2" {
 		t.Errorf("beside a volume with its name: %v, %+v", err, task.Volumes)
 	}
 	_, err = add(api.VolumeRequest{Name: "data", Destination: "/pg", Backup: &api.VolumeBackupPolicy{}})

@@ -100,6 +100,12 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 		f.backups = append(f.backups, l.backups...)
 	}
 	arrange(f.backups)
+	if len(ofInstance(f.backups, instance)) == 0 { // The volume may have been handed over since its last backup.
+		state := s.replica.Snapshot()
+		for _, m := range f.backups {
+			m.Job = forPresentOwner(state, m).Job
+		}
+	}
 	f.backups = ofInstance(f.backups, instance)
 	return f, err
 }

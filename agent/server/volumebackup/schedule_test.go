@@ -133,11 +133,11 @@ func TestOnlyNodesThatCouldHoldTheVolumeNeedRestic(t *testing.T) {
 	state := clusterWithBackups(t).Machine.Snapshot()
 	job := state.Job("web")
 	task := *job.Tasks[0]
-	missing := func(source string) string {
-		return fmt.Sprint(nodesWithoutRestic(state, job, &task, api.VolumeRequest{Source: source}))
+	missing := func(source string, kind api.VolumeKind) string {
+		return fmt.Sprint(nodesWithoutRestic(state, job, &task, api.VolumeRequest{Source: source, Kind: kind}))
 	}
-	equal(t, "a bound volume", missing("data"), "[n2]")
-	equal(t, "a new volume", missing("new_web"), "[n1 n2]")
+	equal(t, "a bound volume", missing("data", api.VolumeOffered), "[n2]")
+	equal(t, "a new volume", missing("new_web", api.VolumeOwn), "[n1 n2]")
 	task.Constraints = []api.Constraint{{Attribute: "node.name", Operator: api.OpEqual, Value: "n1"}}
-	equal(t, "with a constraint", missing("new_web"), "[n1]")
+	equal(t, "with a constraint", missing("new_web", api.VolumeOwn), "[n1]")
 }

@@ -54,7 +54,8 @@ func (s *Service) checkTools(state *fsm.Snapshot, j *api.Job, t *api.Task, r api
 func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.VolumeRequest) (names []string) {
 	homes, slots := map[string]bool{}, map[uint32]bool{}
 	for b := range state.VolumeBindings(j.Name, "") {
-		if int64(b.Slot) < int64(t.Count) && t.ForSlot(b.Slot).Writes(b.Volume) {
+		same := b.Volume == r.Source || b.Label.Source == r.AsDeclared()
+		if same && int64(b.Slot) < int64(t.Count) {
 			homes[b.NodeID] = true
 			slots[b.Slot] = true
 		}

@@ -20,7 +20,14 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 		return nil, err
 	}
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
-	v, err := findOwned(s.catalog().named(p, snapshot, name), name, r.VolumeLocation)
+	on := api.VolumeLocation{Node: r.Node}
+	views := s.catalog().named(p, snapshot, name)
+	if len(views) == 1 { // A caller who lacks the role should hear that first.
+		if err := authorizeVolume(p, api.CapRun, views[0]); err != nil {
+			return nil, err
+		}
+	}
+	v, err := findOwned(views, name, on)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +45,7 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 			return nil, err
 		}
 	}
-	return findOwned(filterVolumes(p, s.catalog().named(p, s.replica.Snapshot(), name)), name, r.VolumeLocation)
+	return findOwned(filterVolumes(p, s.catalog().named(p, s.replica.Snapshot(), name)), name, on)
 }
 
 // findOwned returns one of the volumes of a name, if they all have the same owner.

@@ -40,20 +40,3 @@ func (s *Service) releaseHostPath(ctx context.Context, path string, on api.Volum
 	}
 	return v, nil
 }
-
-// checkNoHostPathStays refuses to move a volume away from a host path that its writer needs too.
-func checkNoHostPathStays(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.MoveVolume) error {
-	for _, h := range snapshot.HostBindingsOn(m.From) {
-		j := snapshot.Job(h.Job)
-		if j == nil || h.Unused || !p.Sees(h.Job) {
-			continue
-		}
-		for _, b := range snapshot.VolumeBindingsOn(m.From, m.Volume) {
-			sameNode := j.Together || (b.Task == h.Task && b.Slot == h.Slot)
-			if b.Job == h.Job && !b.Use.Unused && sameNode {
-				return api.Errorf(api.CodeConflict, "%s has also written to %s, which keeps it on %s. To leave those files behind, first run 'cube volume release -node %[3]s %[2]s'", h.Instance(), h.Source, h.NodeName)
-			}
-		}
-	}
-	return nil
-}

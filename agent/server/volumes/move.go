@@ -84,7 +84,7 @@ func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.Mo
 		}
 		return api.Errorf(api.CodeConflict, "%s cannot run on node %s because of its constraints, datacenters or driver. Update the job to allow both nodes, or stop it, and then move the volume", writer, to.Name)
 	}
-	return checkNoHostPathStays(p, snapshot, m)
+	return nil
 }
 
 func (s *Service) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name, from string) error {

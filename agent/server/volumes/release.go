@@ -38,6 +38,9 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	if err := authorizeVolume(p, api.CapRun, found[0]); err != nil {
 		return nil, err
 	}
+	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
+		return nil, err
+	}
 	v := found[0]
 	works := s.dispatcher.Reaches(s.replica.Snapshot().Node(v.NodeID))
 	if works && v.State == api.CopyCurrent && v.Made != nil {
