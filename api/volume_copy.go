@@ -26,6 +26,9 @@ type CopyRecord struct {
 	StartedEmpty time.Time `json:",omitzero"`
 }
 
+// Continues reports whether this is the copy with the given ID, or has taken its place.
+func (r CopyRecord) Continues(id string) bool { return r.ID == id || slices.Contains(r.Replaces, id) }
+
 // MaxReplaces limits CopyRecord.Replaces.
 const MaxReplaces = 16
 

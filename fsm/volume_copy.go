@@ -82,7 +82,7 @@ func (s *state) volumeOf(n *api.Node, found *api.NodeVolume) api.Volume {
 		return api.Volume{}
 	}
 	related := func(c api.Copy) bool {
-		return c.ID != "" && (c.ID == found.ID || slices.Contains(found.Replaces, c.ID))
+		return c.ID != "" && found.Continues(c.ID)
 	}
 	for _, v := range s.relatives(found) {
 		if slices.ContainsFunc(v.Copies, related) {
@@ -135,7 +135,7 @@ func (s *state) noteRejoin(n *api.Node, isNew bool) {
 func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 	for _, v := range s.relatives(found) {
 		for _, c := range v.Copies {
-			if c.ID != found.ID || c.State == api.CopyIncoming || s.VolumeAt(n.ID, v.Name).ID != "" {
+			if !found.Continues(c.ID) || c.State == api.CopyIncoming || s.VolumeAt(n.ID, v.Name).ID != "" {
 				continue
 			}
 			old, known := s.nodes.get(c.NodeID)
@@ -150,7 +150,8 @@ func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 
 func sameDirectory(old, n *api.Node, found *api.NodeVolume) bool {
 	had := old.Volume(found.Name)
-	return old.ID != n.ID && old.Address == n.Address && had != nil && had.Path == found.Path && had.ID == found.ID
+	return old.ID != n.ID && old.Address == n.Address && had != nil && had.Path == found.Path &&
+		found.Continues(had.ID)
 }
 
 // forgetCopy takes a directory from the report of a machine's old identity, where it would look like a second copy.

@@ -74,3 +74,13 @@ func TestLateSuccessorHidesNoWrites(t *testing.T) {
 		equal(t, "home", c.home(), home)
 	}
 }
+
+// The state is from before a restore in place, and from before the machine got a new identity.
+func TestBindingFollowsARejoinedMachineWithANewerCopy(t *testing.T) {
+	c := boundCluster(t)
+	c.ok(&NodesDown{Nodes: []string{"n1"}})
+	rejoin := holder("n3", "host-n1", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}})
+	rejoin.Node.Address = testNode("n1").Address
+	c.ok(rejoin)
+	equal(t, "placement", c.try("db", 0, "n3"), "")
+}

@@ -29,6 +29,7 @@ func (h *handler) volumeRoutes(service api.Volumes) []Route {
 	}, {
 		Pattern: "POST /v1/volumes/{name}/handover", summary: "Give a volume to another job",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.handover",
+		body:    requiredBody,
 		handler: writeOptions("name", service.HandOverVolume),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/recover", summary: "Bring back data that was deleted or replaced",

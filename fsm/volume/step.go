@@ -110,7 +110,7 @@ func (e Seen) isHome(r *row) bool {
 	case home.State == api.CopyPending:
 		return !e.isReplaced(r)
 	default: // A copy that is filled in the same directory gets its ID once the files are in place.
-		return home.ID == e.Record.ID || slices.Contains(e.Record.Replaces, home.ID)
+		return e.Record.Continues(home.ID)
 	}
 }
 
