@@ -238,8 +238,6 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
-	defer cancel()
 	host := hostConfig(c, o, init)
 	if o.needsFileLimit() {
 		host.Ulimits = append(slices.Clip(host.Ulimits), fileLimit(d.engine.DaemonHost()))
