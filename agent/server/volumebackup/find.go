@@ -101,9 +101,8 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 	}
 	arrange(f.backups)
 	if len(ofInstance(f.backups, instance)) == 0 { // The volume may have been handed over since its last backup.
-		state := s.replica.Snapshot()
 		for _, m := range f.backups {
-			m.Job = forPresentOwner(state, m).Job
+			m.Job = forPresentOwner(s.replica.Snapshot(), m).Job
 		}
 	}
 	f.backups = ofInstance(f.backups, instance)
