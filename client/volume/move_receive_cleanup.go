@@ -3,12 +3,9 @@ package volume
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 
 	"cube/api"
@@ -16,10 +13,7 @@ import (
 	"cube/internal/lib/model"
 )
 
-const (
-	incomingPrefix = ".incoming-"
-	movedPrefix    = ".moved-"
-)
+const incomingPrefix = ".incoming-"
 
 // transfer tracks an attempt to receive a volume. The "running" and "failure" fields are guarded by Store.mu.
 type transfer struct {
@@ -31,14 +25,12 @@ type transfer struct {
 
 // accept returns an error if the node cannot receive the named volume. A move may replace an empty volume but never
 // overwrites data.
-func (s *Store) accept(name string) error {
+func (s *Store) accept(c model.VolumeChange) error {
+	name := c.Name
 	if s.named(name) {
 		return api.Errorf(api.CodeConflict,
 			"volume %s is defined in the node's configuration and must be removed there first",
 			name)
-	}
-	if _, ok := s.made[name]; !ok && len(s.made)+len(s.static) >= api.MaxNodeVolumes {
-		return api.Errorf(api.CodeConflict, "the node has reached its limit of %d volumes", api.MaxNodeVolumes)
 	}
 	switch files, err := os.ReadDir(s.path(name)); {
 	case len(files) > 0:
@@ -46,18 +38,13 @@ func (s *Store) accept(name string) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return api.Errorf(api.CodeConflict, "failed to read volume %s: %w", name, err)
 	}
-	return api.CheckVolumes([]api.NodeVolume{{Name: name, Path: s.path(name)}})
+	return s.checkLimits(c)
 }
 
 // Receive creates a volume from a stream written by migrate.Pack. c.Request is the move ID. Receive returns
 // CodeUnavailable if the stream is interrupted and CodeConflict if the failure is not retryable.
 func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
-	t, err := s.beginTransfer(c, func() error {
-		if err := s.accept(c.Name); err != nil {
-			return err
-		}
-		return s.checkShare(c)
-	})
+	t, err := s.beginTransfer(c, func() error { return s.accept(c) })
 	if err != nil {
 		return err
 	}
@@ -161,60 +148,31 @@ func (s *Store) progress(c model.VolumeChange) (*model.VolumeDone, error) {
 }
 
 // discard cleans up after a failed move. It only deletes files created by that move.
-func (s *Store) discard(c model.VolumeChange) (*model.VolumeDone, error) {
+func (s *Store) discard(c model.VolumeChange) error {
 	if t := s.incoming[c.Name]; t != nil && t.running {
-		return nil, api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
+		return api.Errorf(api.CodeBusy, "volume %s is still being received", c.Name)
 	}
 	delete(s.incoming, c.Name)
 	incomingErr := os.RemoveAll(s.path(incomingPrefix + c.Name))
 	stagedErr := s.discardStaged(c)
-	if err := cmp.Or(incomingErr, stagedErr); err != nil {
-		return nil, err
+	if err := cmp.Or(incomingErr, stagedErr); err != nil || !s.createdBy(c) {
+		return err
 	}
-	if s.createdBy(c) {
-		c.NoUndo = true
-		return s.remove(c)
-	}
-	_, made := s.made[c.Name]
-	return &model.VolumeDone{Kept: made || s.named(c.Name)}, nil
+	c.NoUndo = true
+	_, err := s.remove(c)
+	return err
 }
 
 // retire deletes the source copy of a moved volume. Cube does not own the files in a statically configured volume, so
-// they are left in place and the volume is just made unavailable to tasks.
-func (s *Store) retire(c model.VolumeChange) (*model.VolumeDone, error) {
-	r, made := s.made[c.Name]
-	switch {
-	case s.named(c.Name):
-		return &model.VolumeDone{},
-			errors.Join(os.MkdirAll(s.dir, 0o711), os.WriteFile(s.path(movedPrefix+c.Name), nil, 0o600), s.sync())
-	case made && r.ID == c.Copy:
-		return s.remove(c)
+// they stay as a replaced copy.
+func (s *Store) retire(c model.VolumeChange) error {
+	if s.named(c.Name) {
+		c.Step = model.VolumeMarkReplaced
+		return s.changeRecord(c)
 	}
-	return &model.VolumeDone{Kept: made}, nil
-}
-
-// configured returns the statically configured volumes, excluding any that have been moved. The moved volumes are
-// listed in the error.
-func (s *Store) configured() (volumes []api.NodeVolume, moved error) {
-	for _, v := range s.static {
-		if _, err := os.Stat(s.path(movedPrefix + v.Name)); err == nil {
-			moved = errors.Join(moved,
-				fmt.Errorf("volume %s has moved to another node: remove it from the configuration", v.Name))
-		} else {
-			volumes = append(volumes, v)
-		}
+	if r, made := s.made[c.Name]; !made || r.ID != c.Copy {
+		return nil
 	}
-	return volumes, moved
-}
-
-// forgetMoved deletes the "moved" markers for volumes that are no longer configured, so that their names can be reused.
-func (s *Store) forgetMoved() error {
-	marks, err := filepath.Glob(s.path(movedPrefix + "*"))
-	for _, mark := range marks {
-		if name := strings.TrimPrefix(filepath.Base(mark), movedPrefix); !s.named(name) {
-			delete(s.hosted, name)
-			err = errors.Join(err, os.RemoveAll(s.path(hostPrefix+name)), os.Remove(mark))
-		}
-	}
+	_, err := s.remove(c)
 	return err
 }

@@ -107,16 +107,15 @@ func TestReceive(t *testing.T) {
 }
 
 func TestRetireConfiguredVolume(t *testing.T) {
-	dir, static := t.TempDir(), []api.NodeVolume{{Name: "data", Path: t.TempDir()}}
-	_, err := New(dir, static, NewGuard(nil, nil, "")).Change(model.VolumeChange{Step: model.VolumeRetire,
-		Name: "data"})
+	n := newNode(t)
+	found, err := n.s.Find()
 	succeed(t, err)
-	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) > 0 || err == nil {
-		t.Errorf("the outdated data is still offered: %v, %v", found, err)
+	done := n.change(model.VolumeChange{Step: model.VolumeRetire, Name: "assets", Copy: found[0].ID})
+	n.start()
+	if found, err := n.s.Find(); len(found) != 1 || !found[0].Replaced || !found[0].Same(done.Volume) {
+		t.Errorf("the old files are not reported as replaced: %v, %v", found, err)
 	}
-	_, err = New(dir, nil, NewGuard(nil, nil, "")).Find()
-	succeed(t, err)
-	if found, err := New(dir, static, NewGuard(nil, nil, "")).Find(); len(found) != 1 {
-		t.Errorf("the volume cannot be configured again: %v", err)
-	}
+	wantError(t, n.s.CheckStart("assets", false), "was replaced")
+	n.change(model.VolumeChange{Step: model.VolumeRenew, Name: "assets", Copy: found[0].ID})
+	succeed(t, n.s.CheckStart("assets", false))
 }

@@ -171,6 +171,8 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 	case c.Step == model.VolumeRelabel:
 		r.Label = c.Label
 		return s.write(c.Name, r)
+	case c.Step == model.VolumeMarkReplaced && r.Replaced:
+		return nil
 	case c.Step == model.VolumeMarkReplaced:
 		r.Replaced, r.LastWrite = true, lastWrite(s.directory(c.Name))
 		return s.write(c.Name, r)

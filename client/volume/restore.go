@@ -110,10 +110,7 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 		if err := s.checkMounted(c.Name, resolve(s.dir)); err != nil {
 			return r, err
 		}
-		if err := s.accept(c.Name); err != nil {
-			return r, err
-		}
-		if err := s.checkShare(c); err != nil {
+		if err := s.accept(c); err != nil {
 			return r, err
 		}
 		return r, os.MkdirAll(s.dir, 0o711)
@@ -221,8 +218,7 @@ func (s *Store) workDir(name string) string {
 func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 	name := o.Change.Name
 	if s.named(name) {
-		usable, _ := s.configured()
-		usable, _ = s.guard.filter(usable)
+		usable, _ := s.guard.filter(s.static)
 		if !slices.ContainsFunc(usable, func(v api.NodeVolume) bool {
 			return v.Name == name && !v.System && !v.ReadOnly
 		}) {

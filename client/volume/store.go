@@ -31,7 +31,6 @@ const withdrawTime = 30 * time.Second
 //	.host-NAME       the record of a configured volume
 //	.trash/          data that was deleted or replaced
 //	.incoming-NAME/  data that is being received from another node
-//	.moved-NAME      marks a configured volume whose data has moved to another node
 //	.mount-NAME      the mount point that held the volume when it was last backed up
 //	.staged-NAME     a restore that replaces the volume's files; see phaseStaged for its later names
 //
@@ -64,7 +63,7 @@ func (s *Store) SetStatic(static []api.NodeVolume) {
 	defer s.mu.Unlock()
 	s.static = static
 	s.guard.static.Store(&static)
-	s.loaded = false // The next load deletes the markers of moved volumes that are no longer configured.
+	s.loaded = false // The next load reads the records of the new ones.
 }
 
 // Find returns the volumes available to tasks, sorted by name. If some volumes are unavailable, it returns a partial
@@ -73,9 +72,8 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.load()
-	all, outdated := s.configured()
-	all, unsafe := s.guard.filter(all)
-	err = errors.Join(err, outdated, unsafe)
+	all, unsafe := s.guard.filter(s.static)
+	err = errors.Join(err, unsafe)
 	for _, name := range slices.Sorted(maps.Keys(s.made)) {
 		switch until, gone := s.withdrawn[name]; {
 		case s.named(name):
@@ -110,32 +108,31 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 			return nil, api.Errorf(api.CodeInternal, "failed to read volume %s: %w", c.Name, problem)
 		}
 	}
+	var err error
 	switch c.Step {
 	case model.VolumeMake:
 		return s.create(c)
-	case model.VolumeAccept:
-		if err := s.accept(c.Name); err != nil {
-			return nil, err
-		}
-		return &model.VolumeDone{}, s.checkShare(c)
 	case model.VolumeProgress:
 		return s.progress(c)
-	case model.VolumeDiscard:
-		return s.discard(c)
 	case model.VolumeInstall:
 		return s.install(c)
+	case model.VolumeAccept:
+		err = s.accept(c)
+	case model.VolumeDiscard:
+		err = s.discard(c)
+	case model.VolumeRetire:
+		err = s.retire(c)
 	case model.VolumeContinue, model.VolumeMarkReplaced, model.VolumeRelabel, model.VolumeRenew:
-		err := s.changeRecord(c)
-		return &model.VolumeDone{Volume: s.volume(c.Name)}, err
+		err = s.changeRecord(c)
 	case model.VolumeErase:
 		if err := s.checkTrashed(c.Name, c.Copy); err != nil {
 			return nil, err
 		}
-		return &model.VolumeDone{}, s.erase(c.Name, c.Copy)
-	case model.VolumeRetire:
-		return s.retire(c)
+		err = s.erase(c.Name, c.Copy)
+	default:
+		return s.removalStep(c)
 	}
-	return s.removalStep(c)
+	return &model.VolumeDone{Volume: s.volume(c.Name)}, err
 }
 
 // CreateOnce creates a volume unless it exists. Normally, the servers decide whether a volume that has disappeared may
@@ -239,7 +236,7 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("failed to list volumes in %s: %w", s.dir, err)
 	}
-	problems := errors.Join(s.forgetMoved(), s.loadHosted())
+	problems := s.loadHosted()
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		var r record
@@ -274,19 +271,13 @@ func (s *Store) create(c model.VolumeChange) (*model.VolumeDone, error) {
 	if s.named(c.Name) {
 		return nil, api.Errorf(api.CodeConflict, "volume %s already exists in this node's configuration", c.Name)
 	}
-	if n := len(s.made) + len(s.static); n >= api.MaxNodeVolumes {
-		return nil, api.Errorf(api.CodeInvalid, "the node has reached its limit of %d volumes", n)
-	}
-	path := s.path(c.Name)
-	if err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: path, Namespaces: c.Namespaces}}); err != nil {
-		return nil, err
-	}
-	if err := s.checkShare(c); err != nil {
+	if err := s.checkLimits(c); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.dir, 0o711); err != nil {
 		return nil, fmt.Errorf("failed to create volumes directory: %w", err)
 	}
+	path := s.path(c.Name)
 	err := os.Mkdir(path, 0o777)
 	done := &model.VolumeDone{Kept: errors.Is(err, fs.ErrExist)}
 	if err == nil {
@@ -303,9 +294,16 @@ func (s *Store) create(c model.VolumeChange) (*model.VolumeDone, error) {
 	return done, nil
 }
 
-// checkShare returns an error if another volume for c's namespace would leave too few for the other namespaces.
-func (s *Store) checkShare(c model.VolumeChange) error {
-	_, replaces := s.made[c.Name]
+// checkLimits returns an error if a new volume would be invalid, or leave too few for the other namespaces.
+func (s *Store) checkLimits(c model.VolumeChange) error {
+	err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: s.path(c.Name), Namespaces: c.Namespaces}})
+	if _, replaces := s.made[c.Name]; err != nil || replaces {
+		return err
+	}
+	all := len(s.made) + len(s.static)
+	if all >= api.MaxNodeVolumes {
+		return api.Errorf(api.CodeInvalid, "the node has reached its limit of %d volumes", api.MaxNodeVolumes)
+	}
 	own := 0
 	for _, r := range s.made {
 		if slices.Equal(r.Namespaces, c.Namespaces) {
@@ -313,7 +311,7 @@ func (s *Store) checkShare(c model.VolumeChange) error {
 		}
 	}
 	singleTeam := own == len(s.made) && c.Namespaces.Allows(api.DefaultNamespace)
-	if replaces || singleTeam || share.Hard(api.MaxNodeVolumes)(int64(own), int64(len(s.made)+len(s.static)), 1) {
+	if singleTeam || share.Hard(api.MaxNodeVolumes)(int64(own), int64(all), 1) {
 		return nil
 	}
 	return api.Errorf(api.CodeInvalid, "the namespace has %d volumes on this node, and the rest are kept for other namespaces: delete a volume, or use another node", own)

@@ -281,8 +281,8 @@ func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, 
 		if err != nil {
 			return err
 		}
-		if !done.Kept && n.Volume(m.Volume.Name) != nil {
-			return nil // Keep the volume locked until the node re-registers without it.
+		if !registered(n, done) {
+			return nil // Keep the volume locked until the node has registered the change.
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: end})
@@ -322,20 +322,27 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 		if err != nil {
 			return err
 		}
-		if known := to.Volume(m.Volume.Name); (known != nil && !known.Same(done.Volume)) || !listsTrashed(to, done) {
+		if !registered(to, done) || !listsTrashed(to, done) {
 			return nil // Wait for the node to register the change.
 		}
 	}
 	if from := s.Node(m.From); from != nil && m.From != m.To && !m.Backup.Off && from.Status == api.NodeReady {
 		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
 			// If the old data can't go to the trash, it stays as a replaced copy.
-			if done, err := v.change(ctx, m.From, changeFor(m, model.VolumeRetire)); err == nil && !done.Kept {
+			done, err := v.change(ctx, m.From, changeFor(m, model.VolumeRetire))
+			if err == nil && !registered(from, done) {
 				return nil // Wait for the node to register the change.
 			}
 		}
 	}
 	v.advance(m, fsm.AdvanceVolumeMove{Stage: api.MoveComplete})
 	return nil
+}
+
+// registered reports whether the servers no longer list a node's volume as it was before a step.
+func registered(n *api.Node, done *model.VolumeDone) bool {
+	known := n.Volume(done.Volume.Name)
+	return known == nil || known.Same(done.Volume)
 }
 
 func listsTrashed(n *api.Node, done *model.VolumeDone) bool {

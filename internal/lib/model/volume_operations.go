@@ -23,7 +23,7 @@ const (
 	VolumeProgress VolumeStep = "progress"
 	// VolumeDiscard deletes any copy left behind by a failed move.
 	VolumeDiscard VolumeStep = "discard"
-	// VolumeRetire deletes the original volume, if it still exists, after a move to another node.
+	// VolumeRetire deletes the original after a move to another node. A configured one is marked as replaced.
 	VolumeRetire VolumeStep = "retire"
 	// VolumeInstall replaces a volume's files with the restored ones that wait beside them, if there are any. It can't
 	// be undone, so it follows MoveSwitched. The volume must stay locked on the node until this step has succeeded.
@@ -92,10 +92,8 @@ type SeedAnswer struct {
 
 // VolumeDone is a node's response to a VolumeChange.
 type VolumeDone struct {
-	Volume api.NodeVolume
-	// Kept normally has the same meaning as VolumeView.Kept. For VolumeDiscard and VolumeRetire, it means that the node
-	// has an unrelated volume with the same name, which was left untouched.
-	Kept bool
+	Volume api.NodeVolume // has no ID if VolumeDiscard or VolumeRetire has left none with that name
+	Kept   bool           // from VolumeMake; see VolumeView.Kept
 	// Trashed, from VolumeRemove and VolumeInstall, is what has become of the old data, if there was any.
 	Trashed *api.TrashedCopy `json:",omitempty"`
 
