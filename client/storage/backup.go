@@ -102,8 +102,7 @@ func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, d
 	}
 	h := archive.Root
 	root := rpc.VolumeRoot{UID: uint32(h.Uid), GID: uint32(h.Gid), Mode: uint32(h.Mode & 0o7777), Modified: h.ModTime}
-	order := rpc.RestoreOrder{Change: change, Replace: change.Overwrite, Root: root}
-	return s.restore(ctx, order, func(dir string, _ func(int64)) error {
+	return s.restore(ctx, rpc.RestoreOrder{Change: change, Root: root}, func(dir string, _ func(int64)) error {
 		if err := os.Remove(dir); err != nil {
 			return err
 		}

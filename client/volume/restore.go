@@ -99,7 +99,7 @@ func (s *Store) howToMakeRoom(name string) string {
 // planRestore checks the order, and decides where the new and the old files go. dir is empty if there is no volume.
 func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error) {
 	c, work := o.Change, s.workDir(o.Change.Name)
-	r := replacement{Move: c.Request, Work: work, Replace: o.Replace, Root: o.Root, Source: o.Trashed,
+	r := replacement{Move: c.Request, Work: work, Replace: c.Overwrite, Root: o.Root, Source: o.Trashed,
 		New: filepath.Join(work, "new"), Old: filepath.Join(work, "old")}
 	if o.Trashed != "" {
 		if err := s.checkTrashed(c.Name, o.Trashed); err != nil {
@@ -237,7 +237,7 @@ func (s *Store) acceptReplacement(o rpc.RestoreOrder, dir string) error {
 	if err := checkMovable(dir); err != nil {
 		return err
 	}
-	if !o.Replace && !isEmpty(dir) {
+	if !o.Change.Overwrite && !isEmpty(dir) {
 		return fmt.Errorf("%s already contains data: run the command again", dir)
 	}
 	return os.RemoveAll(s.path(phaseStaged + name)) // of an abandoned restore

@@ -37,8 +37,8 @@ type restoreScene struct {
 }
 
 func newRestoreScene(t *testing.T) *restoreScene {
-	s := &restoreScene{T: t, data: t.TempDir(), order: rpc.RestoreOrder{Replace: true,
-		Change: model.VolumeChange{Name: "data", Request: "move"},
+	s := &restoreScene{T: t, data: t.TempDir(), order: rpc.RestoreOrder{
+		Change: model.VolumeChange{Name: "data", Request: "move", Overwrite: true},
 		Root:   rpc.VolumeRoot{UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Mode: 0o750}}}
 	static := []api.NodeVolume{{Name: "data", Path: s.data}}
 	s.Store = New(t.TempDir(), static, NewGuard(nil, static, filepath.Join(t.TempDir(), "history")))
@@ -76,9 +76,9 @@ func (s *restoreScene) want(want string) {
 
 func TestRestoreChangesNothingUntilInstalled(t *testing.T) {
 	s := newRestoreScene(t)
-	s.order.Replace = false
+	s.order.Change.Overwrite = false
 	wantError(t, s.restore(nil), "contains data")
-	s.order.Replace = true
+	s.order.Change.Overwrite = true
 	for failure, code := range map[error]api.Code{syscall.ENOSPC: api.CodeConflict,
 		io.ErrUnexpectedEOF: api.CodeUnavailable} {
 		if err := s.restore(failure); api.CodeOf(err) != code {
@@ -114,13 +114,13 @@ func TestRestoreCreatesAVolume(t *testing.T) {
 
 	// The next restore keeps out of the volume, where an instance can go on writing.
 	s.order.Change.Request = "next"
-	s.order.Replace = false
+	s.order.Change.Overwrite = false
 	noError(t, os.Remove(s.data+"/b"), os.Remove(s.data+"/c"), s.restore(nil), os.WriteFile(s.data+"/d", nil, 0o600))
 	s.want("d=")
 	_, err := s.progress(s.order.Change)
 	wantError(t, err, "contains data")
 	s.step(model.VolumeDiscard)
-	s.order.Replace = true
+	s.order.Change.Overwrite = true
 	noError(t, s.restore(nil))
 	s.step(model.VolumeInstall)
 	s.want("b=new c=new")

@@ -282,7 +282,7 @@ func loaderFor(command []string) string {
 // SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
 func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error {
 	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
-		order := rpc.RestoreOrder{Change: c, Replace: move.Backup.Replace, Password: m.repository.password(),
+		order := rpc.RestoreOrder{Change: c, Password: m.repository.password(),
 			Snapshot: m.ID, Size: m.Size, Root: m.Root}
 		log, err := m.openLog(ctx)
 		if err != nil {

@@ -30,9 +30,20 @@ const (
 // is idempotent, so a new leader resumes a move by restarting the current stage.
 type moveLoop struct {
 	loop.State
-	Worker  func(node string) (rpc.Worker, error)
+	Worker  workerFunc
 	Backups BackupSender
 	Uploads *uploads
+}
+
+// workerFunc returns the connection to a node.
+type workerFunc func(node string) (rpc.Worker, error)
+
+func (f workerFunc) change(ctx context.Context, node string, c model.VolumeChange) (*model.VolumeDone, error) {
+	worker, err := f(node)
+	if err != nil {
+		return nil, err
+	}
+	return worker.Volume(ctx, c)
 }
 
 // Run starts a goroutine for each move. It blocks until ctx is done and all of the goroutines have exited.
@@ -145,6 +156,7 @@ func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 	c := model.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
 		Namespaces: m.Volume.Namespaces, Replaces: m.Replaces, NoUndo: m.Backup != nil && m.Backup.NoUndo}
 	c.Label = m.Volume.Label
+	c.Overwrite = m.Backup != nil && m.Backup.Replace
 	c.Filled = m.Volume.Filled
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]
@@ -156,13 +168,9 @@ func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 }
 
 func (v *moveLoop) progress(ctx context.Context, m *api.VolumeMove) (*model.VolumeDone, error) {
-	to, err := v.Worker(m.To)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
-	done, err := to.Volume(ctx, changeFor(m, model.VolumeProgress))
+	done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeProgress))
 	if err != nil || m.Backup == nil || m.Backup.Source != api.FromVolume {
 		return done, err
 	}
@@ -204,9 +212,7 @@ func (v *moveLoop) copy(ctx context.Context, m *api.VolumeMove) error {
 		return v.copyUpload(ctx, m, to)
 	}
 	if m.Backup != nil && m.Backup.Source == api.FromTrash {
-		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Replace: m.Backup.Replace,
-			Trashed: m.Backup.ID,
-			Size:    m.Volume.Size}
+		order := rpc.RestoreOrder{Change: changeFor(m, model.VolumeMake), Trashed: m.Backup.ID, Size: m.Volume.Size}
 		return to.RestoreVolume(ctx, order, http.NotFoundHandler())
 	}
 	if m.Backup != nil {
@@ -234,7 +240,6 @@ func (v *moveLoop) copyUpload(ctx context.Context, m *api.VolumeMove, to rpc.Wor
 	defer context.AfterFunc(ctx, func() { archive.Close() })()
 	c := changeFor(m, model.VolumeMake)
 	c.Import = true
-	c.Overwrite = m.Backup.Replace
 	if err = to.ReceiveVolume(ctx, c, archive); err == nil {
 		return nil
 	}
@@ -251,7 +256,7 @@ func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMov
 		// Otherwise, the original goes to the trash, because it may be all that is left.
 		c.NoUndo = slices.Contains(to.Volume(c.Name).Replaces, c.Copy)
 		if !c.NoUndo {
-			done, err := v.change(ctx, m.To, changeFor(m, model.VolumeContinue))
+			done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeContinue))
 			if err != nil {
 				return err
 			}
@@ -259,14 +264,6 @@ func (v *moveLoop) retire(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMov
 		}
 	}
 	return v.cleanUp(ctx, m, s.Node(m.From), c, api.MoveComplete)
-}
-
-func (v *moveLoop) change(ctx context.Context, node string, c model.VolumeChange) (*model.VolumeDone, error) {
-	worker, err := v.Worker(node)
-	if err != nil {
-		return nil, err
-	}
-	return worker.Volume(ctx, c)
 }
 
 // cleanUp deletes the unused copy of the data from n and finishes the move. If n is down, its copy stays locked until
@@ -277,7 +274,7 @@ func (v *moveLoop) cleanUp(ctx context.Context, m *api.VolumeMove, n *api.Node, 
 		if n.Status == api.NodeDown {
 			return nil
 		}
-		done, err := v.change(ctx, n.ID, c)
+		done, err := v.Worker.change(ctx, n.ID, c)
 		if err != nil {
 			return err
 		}
@@ -318,7 +315,7 @@ func (v *moveLoop) checkBackup(ctx context.Context, s *fsm.Snapshot, m *api.Volu
 // until it reconnects or is removed.
 func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMove) error {
 	if to := s.Node(m.To); to != nil {
-		done, err := v.change(ctx, m.To, changeFor(m, model.VolumeInstall))
+		done, err := v.Worker.change(ctx, m.To, changeFor(m, model.VolumeInstall))
 		if err != nil {
 			return err
 		}
@@ -329,7 +326,7 @@ func (v *moveLoop) install(ctx context.Context, s *fsm.Snapshot, m *api.VolumeMo
 	if from := s.Node(m.From); from != nil && m.From != m.To && !m.Backup.Off && from.Status == api.NodeReady {
 		if old := from.Volume(m.Volume.Name); old != nil && old.Made != nil {
 			// If the old data can't go to the trash, it stays as a replaced copy.
-			done, err := v.change(ctx, m.From, changeFor(m, model.VolumeRetire))
+			done, err := v.Worker.change(ctx, m.From, changeFor(m, model.VolumeRetire))
 			if err == nil && !registered(from, done) {
 				return nil // Wait for the node to register the change.
 			}

@@ -9,14 +9,13 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
-	"cube/internal/lib/rpc"
 )
 
 // recordLoop tells nodes whose their copies are, and which have been replaced. If only the servers knew, a restore of
 // the cluster could bring an old copy back into use.
 type recordLoop struct {
 	loop.State
-	Worker func(node string) (rpc.Worker, error)
+	Worker workerFunc
 }
 
 // Run blocks until ctx is done.
@@ -55,11 +54,7 @@ func missingStep(n *api.Node, v *api.Volume, c api.Copy) model.VolumeStep {
 func (l *recordLoop) tell(ctx context.Context, node string, c model.VolumeChange) {
 	ctx, cancel := context.WithTimeout(ctx, copyCallTimeout)
 	defer cancel()
-	worker, err := l.Worker(node)
-	if err == nil {
-		_, err = worker.Volume(ctx, c)
-	}
-	if err != nil {
+	if _, err := l.Worker.change(ctx, node, c); err != nil {
 		l.Logger.Debug("failed to update the record of a volume, will retry", "volume", c.Name, "error", err)
 	}
 }

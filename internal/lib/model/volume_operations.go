@@ -60,9 +60,10 @@ type VolumeChange struct {
 	Label  api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
 	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
-	// Import means that the received data is a user's archive, which the node treats like a backup. Overwrite then
-	// allows the volume to have files.
-	Import, Overwrite bool `json:",omitempty"`
+	// Import means that the received data is a user's archive, which the node treats like a backup.
+	Import bool `json:",omitempty"`
+	// Overwrite allows a restore or an import into a volume that has files.
+	Overwrite bool `json:",omitempty"`
 	// Rehearsal is the allocation that gets a restored backup, in place of the node's volume.
 	Rehearsal api.ID `json:",omitempty"`
 

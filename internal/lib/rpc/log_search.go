@@ -39,7 +39,7 @@ func serveLogSearch(worker Worker) http.HandlerFunc {
 
 func (w worker) SearchLogs(ctx context.Context, q LogSearch) (iter.Seq[api.LogEntry], error) {
 	v := url.Values{"job": {q.Job}, "child": {q.Child}, "created": {strconv.FormatUint(q.Created, 10)}}
-	body, err := w.openLog(ctx, pathLogSearch+httpio.LogSearchQuery(q.LogSearch)+"&"+v.Encode())
+	body, err := w.openStream(ctx, pathLogSearch+httpio.LogSearchQuery(q.LogSearch)+"&"+v.Encode())
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,6 @@ type VolumeRoot struct {
 // RestoreOrder asks a node to restore a volume's files.
 type RestoreOrder struct {
 	Change   model.VolumeChange // as for Worker.ReceiveVolume
-	Replace  bool               // the node's volume may have files
 	Trashed  string             // the ID of a copy in the node's trash, in place of the fields below
 	Password string
 	Snapshot string

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -147,13 +148,13 @@ func (w worker) SetEdgeMode(ctx context.Context, mode api.EdgeMode) error {
 }
 
 func (w worker) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) (io.ReadCloser, error) {
-	return w.openLog(ctx, pathLogs+strconv.FormatUint(uint64(allocation), 10)+httpio.LogQuery(r))
+	return w.openStream(ctx, pathLogs+strconv.FormatUint(uint64(allocation), 10)+httpio.LogQuery(r))
 }
 
-func (w worker) openLog(ctx context.Context, path string) (io.ReadCloser, error) {
+func (w worker) openStream(ctx context.Context, path string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cube"+path, nil)
 	if err != nil {
-		return nil, fmt.Errorf("failed to create log request: %w", err)
+		return nil, fmt.Errorf("failed to create the request: %w", err)
 	}
 	resp, err := w.http.Do(req)
 	if err != nil {
@@ -214,11 +215,11 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 		}
 	})
 	r.Put(pathVolumeData+"{name}", func(w http.ResponseWriter, r *http.Request) {
-		q := r.URL.Query()
-		c := model.VolumeChange{Name: chi.URLParam(r, "name"), Access: q.Get("access"), By: q.Get("by"),
-			Request: q.Get("move"), Namespaces: q["namespace"],
-			Import: q.Get("import") == "true", Overwrite: q.Get("overwrite") == "true",
-			Filled: q.Get("filled") == "true"}
+		var c model.VolumeChange
+		if err := json.Unmarshal([]byte(r.URL.Query().Get("change")), &c); err != nil {
+			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "invalid order: %w", err))
+			return
+		}
 		if err := worker.ReceiveVolume(r.Context(), c, r.Body); err != nil {
 			httpio.WriteError(w, err)
 		}
@@ -226,25 +227,12 @@ func volumeDataRoutes(r chi.Router, worker Worker) {
 }
 
 func (w worker) SendVolume(ctx context.Context, name string) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://cube"+pathVolumeData+name, nil)
-	if err != nil {
-		return nil, fmt.Errorf("failed to create volume request: %w", err)
-	}
-	resp, err := w.http.Do(req)
-	if err != nil {
-		return nil, api.Errorf(api.CodeUnavailable, "no response from the node: %w", err)
-	}
-	if resp.StatusCode/100 != 2 {
-		defer resp.Body.Close()
-		return nil, httpio.ResponseError(resp, "the node")
-	}
-	return resp.Body, nil
+	return w.openStream(ctx, pathVolumeData+name)
 }
 
 func (w worker) ReceiveVolume(ctx context.Context, c model.VolumeChange, data io.Reader) error {
-	q := url.Values{"access": {c.Access}, "by": {c.By}, "move": {c.Request}, "namespace": c.Namespaces,
-		"import": {fmt.Sprint(c.Import)}, "overwrite": {fmt.Sprint(c.Overwrite)},
-		"filled": {fmt.Sprint(c.Filled)}}
+	change, _ := json.Marshal(c) // never fails
+	q := url.Values{"change": {string(change)}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://cube"+pathVolumeData+c.Name+"?"+q.Encode(),
 		io.NopCloser(data))
 	if err != nil {
