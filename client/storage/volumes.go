@@ -215,13 +215,10 @@ func (s *Service) checkNameUnmounted(ctx context.Context, name string) error {
 	started := func(a *instance.Allocation) bool {
 		return a.Stage() != instance.StagePending && !a.Ended()
 	}
-	mounted := false
-	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
-		for a := range r.Allocations() {
-			mounted = mounted || (usesVolume(r, a, name) && slices.ContainsFunc(a.Containers(), started))
-		}
+	user, err := s.findUser(ctx, name, func(a *instance.Allocation) bool {
+		return slices.ContainsFunc(a.Containers(), started)
 	})
-	if err != nil || !mounted {
+	if err != nil || user == "" {
 		return err
 	}
 	// Don't name the instance, which may belong to another namespace.
@@ -236,23 +233,15 @@ const orphanPoll = 250 * time.Millisecond
 // done. No command could stop those.
 func (s *Service) awaitOrphansUsing(ctx context.Context, name string) {
 	for {
-		var orphans []*instance.Allocation
-		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
-			for a := range r.Allocations() {
-				if a.IsOrphan() && usesVolume(r, a, name) {
-					orphans = append(orphans, a)
-				}
-			}
-		})
-		if err != nil || len(orphans) == 0 || !signal.Pause(ctx, orphanPoll) {
+		orphan, err := s.findUser(ctx, name, (*instance.Allocation).IsOrphan)
+		if err != nil || orphan == "" || !signal.Pause(ctx, orphanPoll) {
 			return
 		}
 	}
 }
 
 func (s *Service) checkVolumeUnused(ctx context.Context, name string) error {
-	user := ""
-	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { user = volumeUser(r, name) })
+	user, err := s.findUser(ctx, name, func(*instance.Allocation) bool { return true })
 	if err != nil || user == "" {
 		return err
 	}
@@ -260,21 +249,23 @@ func (s *Service) checkVolumeUnused(ctx context.Context, name string) error {
 		s.cfg.NodeName)
 }
 
-// volumeUser returns the name of a local instance that is using the volume, or "" if there is none. An instance can
-// still be running even though the servers consider it lost.
-func volumeUser(r *runner.Loop, volume string) string {
-	for a := range r.Allocations() {
-		if usesVolume(r, a, volume) {
-			return api.InstanceName(a.Job(), a.Task(), a.Slot())
+// findUser returns the name of a local instance that uses the volume and matches, or "" if there is none. An instance
+// can still be running even though the servers consider it lost.
+func (s *Service) findUser(ctx context.Context, name string, matches func(*instance.Allocation) bool) (string, error) {
+	mounts := func(v api.VolumeRequest) bool { return v.Source == name }
+	user := ""
+	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+		for a := range r.Allocations() {
+			if t := r.Task(a); !a.Ended() && t != nil && slices.ContainsFunc(t.Volumes, mounts) && matches(a) {
+				user = api.InstanceName(a.Job(), a.Task(), a.Slot())
+				return
+			}
 		}
+	})
+	if err != nil {
+		return "", err
 	}
-	return ""
-}
-
-func usesVolume(r *runner.Loop, a *instance.Allocation, volume string) bool {
-	t := r.Task(a)
-	return !a.Ended() && t != nil &&
-		slices.ContainsFunc(t.Volumes, func(v api.VolumeRequest) bool { return v.Source == volume })
+	return user, nil
 }
 
 // ReleaseHostPaths tells Config.HostPaths which volumes are no longer being written to.

@@ -2,11 +2,8 @@ package volume
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 
 	"cube/api"
 )
@@ -40,25 +37,4 @@ func Static(blocks []Block) (volumes, shared []api.NodeVolume, _ error) {
 		}
 	}
 	return volumes, shared, api.CheckVolumes(all)
-}
-
-// Find returns the volumes whose directories exist. If some are missing, the error explains why.
-func Find(static []api.NodeVolume) ([]api.NodeVolume, error) {
-	var found []api.NodeVolume
-	var problems []string
-	for _, v := range static {
-		info, err := os.Stat(v.Path)
-		switch {
-		case err != nil:
-			problems = append(problems, fmt.Sprintf("volume %s: %s", v.Name, err))
-		case !info.IsDir() && !v.System:
-			problems = append(problems, fmt.Sprintf("volume %s: %s is not a directory", v.Name, v.Path))
-		default:
-			found = append(found, v)
-		}
-	}
-	if len(problems) > 0 {
-		return found, errors.New(strings.Join(problems, "; "))
-	}
-	return found, nil
 }

@@ -27,7 +27,10 @@ func TestFind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := Find(static)
+	found, err := New(t.TempDir(), static, NewGuard(nil, nil, "")).Find()
+	for i := range found {
+		found[i].ID = ""
+	}
 	want := []api.NodeVolume{{Name: "a", Path: root + "/srv/a", ReadOnly: true}, {Name: "b", Path: root + "/srv/b"}}
 	if !slices.EqualFunc(found, want, api.NodeVolume.Same) {
 		t.Errorf("found %v, want %v", found, want)
@@ -36,9 +39,6 @@ func TestFind(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), said) {
 			t.Errorf("%v does not contain %q", err, said)
 		}
-	}
-	if found, err := Find(nil); len(found) != 0 || err != nil {
-		t.Errorf("of nothing: %v, %v", found, err)
 	}
 	if _, _, err := Static([]Block{{Name: "a", Path: "/x"}, {Name: "a", Path: "/y"}}); err == nil {
 		t.Error("duplicate volume names were accepted")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
@@ -154,7 +155,7 @@ func (s *Store) gather(r *replacement, dir string, fill func(dir string) error) 
 		return copyTree(kept, r.New)
 	}
 	r.New = kept
-	return syncDir(r.Work)
+	return atomicfile.SyncDir(r.Work)
 }
 
 // awaitInstall records that the new files are ready. A deleted volume is created again, to receive them.
@@ -176,11 +177,8 @@ func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 
 // directory returns the real path of a volume that is configured or exists, and "" otherwise.
 func (s *Store) directory(name string) string {
-	if i := slices.IndexFunc(s.static, func(v api.NodeVolume) bool { return v.Name == name }); i >= 0 {
-		return resolve(s.static[i].Path)
-	}
-	if _, made := s.made[name]; made && s.exists(name) {
-		return resolve(s.path(name))
+	if _, made := s.made[name]; s.named(name) || (made && s.exists(name)) {
+		return resolve(s.volume(name).Path)
 	}
 	return ""
 }
@@ -444,7 +442,7 @@ func (s *Store) keepOldFiles(r replacement, dir string) error {
 		return err
 	}
 	_ = writeRoot(kept, root) // The files matter more than the mode of their directory.
-	return syncDir(s.trashPath(r.Trash))
+	return atomicfile.SyncDir(s.trashPath(r.Trash))
 }
 
 // moveEntries moves all data between two directories, and writes that to disk.
@@ -459,18 +457,6 @@ func moveEntries(from, to string) error {
 		}
 	}
 	return flush(to) // fails for an unmounted disk, which otherwise looks as if all files had moved
-}
-
-// finishReplacements returns the volumes that are whole, after finishing what a crash has interrupted.
-func (s *Store) finishReplacements(all []api.NodeVolume) (whole []api.NodeVolume, problems error) {
-	for _, v := range all {
-		if err := s.finishReplacement(v.Name); err != nil {
-			problems = errors.Join(problems, err)
-		} else {
-			whole = append(whole, v)
-		}
-	}
-	return whole, problems
 }
 
 // discardStaged deletes the files of a restore that wasn't installed.

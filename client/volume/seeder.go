@@ -68,7 +68,7 @@ func (r seedRecord) write(dir string) error {
 	if err != nil {
 		return fmt.Errorf("failed to set an extended attribute on %s: %w", dir, err)
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // Seeder fills volumes from their seeds, and applies later seeds to them. It is safe for concurrent use.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/model"
 	"cube/internal/lib/share"
@@ -85,13 +86,30 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.NodeVolume) int { return cmp.Compare(a.Name, b.Name) })
-	all, unfinished := s.finishReplacements(all)
-	found, problem := Find(all)
-	s.markEmpty(found)
-	if err = errors.Join(err, unfinished, problem); err != nil {
-		err = errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
+	var found []api.NodeVolume
+	for _, v := range all {
+		if problem := s.makeReady(v); problem != nil {
+			err = errors.Join(err, problem)
+		} else {
+			found = append(found, v)
+		}
 	}
+	s.markEmpty(found)
 	return found, err
+}
+
+// makeReady finishes a restore that a crash has interrupted. It returns an error unless the volume is whole.
+func (s *Store) makeReady(v api.NodeVolume) error {
+	if err := s.finishReplacement(v.Name); err != nil {
+		return err
+	}
+	switch info, err := os.Stat(v.Path); {
+	case err != nil:
+		return fmt.Errorf("volume %s: %w", v.Name, err)
+	case !info.IsDir() && !v.System:
+		return fmt.Errorf("volume %s: %s is not a directory", v.Name, v.Path)
+	}
+	return nil
 }
 
 // Change performs one step of a volume create, move or remove operation. Invalid requests return an *api.Error and have
@@ -99,16 +117,10 @@ func (s *Store) Find() ([]api.NodeVolume, error) {
 func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	problem := s.load()
-	if err := api.CheckVolumeName(c.Name); err != nil { // Validate the name because it is used in file paths.
-		return nil, api.Errorf(api.CodeInvalid, "volume name %.80q %w", c.Name, err)
+	err := s.loadFor(c.Name)
+	if err != nil {
+		return nil, err
 	}
-	if _, ok := s.made[c.Name]; !ok && problem != nil {
-		if _, err := os.Stat(s.path(c.Name) + ".json"); err == nil {
-			return nil, api.Errorf(api.CodeInternal, "failed to read volume %s: %w", c.Name, problem)
-		}
-	}
-	var err error
 	switch c.Step {
 	case model.VolumeMake:
 		return s.create(c)
@@ -140,16 +152,12 @@ func (s *Store) Change(c model.VolumeChange) (*model.VolumeDone, error) {
 func (s *Store) CreateOnce(c model.VolumeChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := api.CheckVolumeName(c.Name); err != nil {
+	if err := s.loadFor(c.Name); err != nil {
 		return err
 	}
-	problem := s.load()
 	_, known := s.made[c.Name]
 	if known && (s.exists(c.Name) || c.Label.Kind == api.VolumePerNode) {
 		return nil
-	}
-	if _, err := os.Stat(s.path(c.Name) + ".json"); !known && err == nil && problem != nil {
-		return problem
 	}
 	_, err := s.create(c)
 	return err
@@ -224,6 +232,18 @@ func (s *Store) volume(name string) api.NodeVolume {
 		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly, SingleWriter: r.SingleWriter,
 		Made: &api.VolumeOrigin{By: r.By, At: r.At}, Namespaces: r.Namespaces, CopyRecord: r.CopyRecord,
 	}
+}
+
+// loadFor returns an error if a volume's name is invalid, or its record can't be read.
+func (s *Store) loadFor(name string) error {
+	if err := api.CheckVolumeName(name); err != nil { // Validate the name because it is used in file paths.
+		return api.Errorf(api.CodeInvalid, "volume name %.80q %w", name, err)
+	}
+	problem := s.load()
+	if _, known := s.made[name]; !known && problem != nil && exists(s.path(name)+".json") {
+		return api.Errorf(api.CodeInternal, "failed to read volume %s: %w", name, problem)
+	}
+	return nil
 }
 
 // load reads dir the first time it is called. Unreadable files are listed in the error, and the corresponding volumes
@@ -333,7 +353,7 @@ func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
 	}
 	err := os.Rename(s.path(c.Name), to)
 	if err == nil || !s.exists(c.Name) {
-		err = syncDir(filepath.Dir(to))
+		err = atomicfile.SyncDir(filepath.Dir(to))
 		if err == nil {
 			err = os.RemoveAll(s.path(c.Name) + ".json")
 		}
@@ -350,13 +370,4 @@ func (s *Store) remove(c model.VolumeChange) (*model.VolumeDone, error) {
 	return done, nil
 }
 
-func (s *Store) sync() error { return syncDir(s.dir) }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func (s *Store) sync() error { return atomicfile.SyncDir(s.dir) }

@@ -169,8 +169,8 @@ func TestUnavailableVolumes(t *testing.T) {
 	}
 	for _, want := range []string{"volume spoilt: failed to read ", "volume gone: stat ",
 		"volume mine is overridden by a volume"} {
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%v does not contain %q in one line", err, want)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v does not contain %q", err, want)
 		}
 	}
 	n.refuses(model.VolumeChange{Step: model.VolumeMake, Name: "spoilt"}, api.CodeInternal,

@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/migrate"
+	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/share"
 )
@@ -104,7 +105,7 @@ func (s *Store) writeTrashEntry(t api.TrashedCopy) error {
 	if err := writeJSON(s.trashPath(t.ID, trashRecord), t); err != nil {
 		return err
 	}
-	if err := syncDir(s.path(trashDir)); err != nil {
+	if err := atomicfile.SyncDir(s.path(trashDir)); err != nil {
 		return err
 	}
 	return s.sync()

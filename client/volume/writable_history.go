@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,8 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-
-	"cube/internal/lib/atomicfile"
 )
 
 // writableDir is a configured volume that has been mounted with write access.
@@ -76,11 +73,7 @@ func (w *writableHistory) load() error {
 	if w.loaded {
 		return nil
 	}
-	text, err := os.ReadFile(w.file)
-	if err == nil {
-		err = json.Unmarshal(text, &w.dirs)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := readJSON(w.file, &w.dirs); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("failed to read %s (restore it, or drain the node and delete it): %w", w.file, err)
 	}
 	w.loaded = true
@@ -88,15 +81,12 @@ func (w *writableHistory) load() error {
 }
 
 func (w *writableHistory) save(dirs []writableDir) error {
-	text, err := json.Marshal(dirs)
-	if err == nil {
-		err = os.MkdirAll(filepath.Dir(w.file), 0o700)
+	if err := os.MkdirAll(filepath.Dir(w.file), 0o700); err != nil {
+		return err
 	}
-	if err == nil {
-		err = atomicfile.Write(w.file, append(text, '\n'))
+	if err := writeJSON(w.file, dirs); err != nil {
+		return err
 	}
-	if err == nil {
-		w.dirs = dirs
-	}
-	return err
+	w.dirs = dirs
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"cube/api"
+	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/ociarchive"
 )
 
@@ -145,20 +146,11 @@ func (s *Store) publish(f *os.File, path string) error {
 	}
 	// Sync the parent directories too, since they may have just been created.
 	for _, dir := range []string{filepath.Dir(path), s.dir, filepath.Dir(s.dir)} {
-		if err := syncDir(dir); err != nil {
+		if err := atomicfile.SyncDir(dir); err != nil {
 			return diskError(err)
 		}
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }
 
 func diskError(err error) error {

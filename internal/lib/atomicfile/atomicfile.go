@@ -99,7 +99,9 @@ func publish(files fileSystem, f *os.File, temp, path string, fill func(*os.File
 	return err
 }
 
-// syncDir syncs a directory, so that new and renamed files survive a power failure.
+// SyncDir syncs a directory, so that new and renamed files survive a power failure.
+func SyncDir(path string) error { return syncDir(host{}, path) }
+
 func syncDir(files fileSystem, path string) error {
 	dir, err := files.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
