@@ -14,7 +14,7 @@ import (
 // newCreatedScene is like newRestoreScene, with a volume that Cube has created.
 func newCreatedScene(t *testing.T) *restoreScene {
 	s := newRestoreScene(t)
-	s.order.Change = model.VolumeChange{Name: "made"}
+	s.order.Change = model.VolumeChange{Name: "made", Overwrite: true}
 	s.data = s.step(model.VolumeMake).Volume.Path
 	s.order.Change.Request = "move"
 	noError(t, os.WriteFile(s.data+"/a", []byte("old"), 0o600), os.WriteFile(s.data+"/b", []byte("old"), 0o600))
