@@ -28,7 +28,8 @@ type RecoveryStep struct {
 	Action   RecoveryAction
 	Volume   string
 	Job      string `json:",omitempty"`
-	Instance string `json:",omitempty"` // for a restore, the one that selects the backup
+	Instance string `json:",omitempty"`
+	BackupOf string `json:",omitempty"` // the instance that selects the backup, which may be an earlier owner
 	Size     int64  `json:",omitempty"` // bytes
 	Seed     string `json:",omitempty"` // see VolumeData
 	// To and ToName are the node that gets a restored volume.

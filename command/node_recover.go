@@ -177,7 +177,7 @@ func (r *machineRecovery) printPlan() {
 			size = wording.Size(step.Size)
 		}
 		action, lost := recoveryTexts(&step)
-		t.add(step.Volume, cmp.Or(step.Instance, step.Job), size, action, lost)
+		t.add(step.Volume, step.Instance, size, action, lost)
 	}
 	if len(t.rows) == 0 {
 		r.s.print(printable("No data is left to recover from "+r.plan.NodeName) + "\n")
@@ -335,7 +335,7 @@ func (r *machineRecovery) forEachStep(ctx context.Context,
 func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
 	if step.Action == api.RecoverRestore && step.Move == nil {
 		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID,
-			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.Instance, Backup: "latest"}}
+			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.BackupOf, Backup: "latest"}}
 		step.Move, err = r.cluster.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, w)
 	}
 	return err
@@ -388,9 +388,7 @@ func (r *machineRecovery) noteRemaining(ctx context.Context, failures []error) e
 		}
 		step.Action = api.RecoverBlocked
 		step.Problem = cmp.Or(step.Problem, "its plan has changed")
-		i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool {
-			return s.Volume == step.Volume && (s.Volume != "" || s.Instance == step.Instance)
-		})
+		i := slices.IndexFunc(r.plan.Steps, func(s api.RecoveryStep) bool { return s.Volume == step.Volume })
 		if i < 0 {
 			r.plan.Steps = append(r.plan.Steps, step)
 			continue

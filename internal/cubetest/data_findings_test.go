@@ -171,6 +171,17 @@ func TestBackupOfARenamedJobGoesToItsSuccessor(t *testing.T) {
 	})
 }
 
+func TestRecoveryPlanNamesTheNewOwner(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.withBackup(db)
+		home := o.named(o.dataOf(db).machine)
+		o.must("stop -purge db")
+		o.must("volume handover db-data_db db2")
+		o.lose(home)
+		o.expect(0, "node recover "+home.Name, "db2[0]", "Restored volume db-data_db")
+	})
+}
+
 func TestRebuiltServersAskAboutEverySilentMachine(t *testing.T) {
 	tier.Slow(t)
 	replay(t, func(o *operator, db *app) {

@@ -191,7 +191,7 @@ func blocked(step api.RecoveryStep, format string, args ...any) api.RecoveryStep
 
 func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.RecoveryStep {
 	step.Action = api.RecoverRestore
-	step.Instance = m.Instance
+	step.BackupOf = m.Instance
 	step.Size = m.Size
 	step.Until = m.Time
 	for _, move := range r.state.VolumeMoves() {
