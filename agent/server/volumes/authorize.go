@@ -52,6 +52,14 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 	return p.Require(c, api.AllNamespaces)
 }
 
+// authorizeFilesFor checks that the caller has host access if the job has, because it may run the files that it gets.
+func authorizeFilesFor(p *api.Permissions, j *api.Job) error {
+	if j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
+		return p.RequireFor(api.CapHost, j.Name)
+	}
+	return nil
+}
+
 func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {
 	for _, v := range volumes {
 		v.Namespaces = view.FilterNamespaces(p, v.Namespaces)

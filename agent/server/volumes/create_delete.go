@@ -18,6 +18,14 @@ import (
 // the timeout gives a disconnected node time to find another server.
 const registerWait = 10 * time.Second
 
+// catalog asks nodes to change their volumes, and waits until the state has their reports. Tests give it fake nodes.
+type catalog struct {
+	snapshot func() *fsm.Snapshot
+	// watch returns a channel that is closed the next time the key changes.
+	watch  func(fsm.WatchKey) <-chan struct{}
+	worker func(node string) (rpc.Worker, error)
+}
+
 // create asks a node to create a volume and waits until the node has registered it. The caller must have validated the
 // request.
 func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder, label api.VolumeLabel,
@@ -41,19 +49,15 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder, la
 	if err != nil {
 		return nil, withNode(n, err)
 	}
+	var v *api.VolumeView
 	err = c.await(ctx, n.ID, func(s *fsm.Snapshot) bool {
-		v := c.get(s, n.ID, o.Name)
+		v = viewOn(s, n.ID, o.Name)
 		return v != nil && !v.Gone
 	})
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnknown,
 			"node %s created volume %s, but has not registered it with the leader yet (%w). See 'cube volume list'",
 			n.Name, o.Name, err)
-	}
-	v := c.get(c.snapshot(), n.ID, o.Name)
-	if v == nil {
-		return nil, api.Errorf(api.CodeConflict, "volume %s was created on node %s but has since been deleted",
-			o.Name, n.Name)
 	}
 	v.Kept = done.Kept
 	return v, nil
@@ -113,14 +117,14 @@ func (c *catalog) delete(ctx context.Context, v *api.VolumeView, noUndo bool,
 // at that point.
 func (c *catalog) awaitUnused(ctx context.Context, n *api.Node, name string) error {
 	err := c.await(ctx, n.ID, func(s *fsm.Snapshot) bool {
-		v := c.get(s, n.ID, name)
+		v := viewOn(s, n.ID, name)
 		return v == nil || v.Gone
 	})
 	if err != nil {
 		return api.Errorf(api.CodeUnavailable,
 			"failed to delete volume %s: node %s did not register the change with the leader: %w", name, n.Name, err)
 	}
-	if v := c.get(c.snapshot(), n.ID, name); v != nil {
+	if v := viewOn(c.snapshot(), n.ID, name); v != nil {
 		return volumeInUse(v)
 	}
 	return nil
@@ -197,7 +201,7 @@ func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.Wri
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
-	created, err := s.catalog().create(ctx, n, o, s.replica.Snapshot().OwnLabel(o.Name, asked.Label), w)
+	created, err := s.catalog.create(ctx, n, o, s.replica.Snapshot().OwnLabel(o.Name, asked.Label), w)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return created, err
 }
@@ -237,7 +241,7 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 			return nil, err
 		}
 	}
-	v, err := s.catalog().find(p, snapshot, name, node)
+	v, err := findView(p, snapshot, name, node)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +253,7 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 		return nil, err
 	}
 	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName, "no-undo", r.NoUndo))
-	deleted, err := s.catalog().delete(ctx, v, r.NoUndo, func() error {
+	deleted, err := s.catalog.delete(ctx, v, r.NoUndo, func() error {
 		permit := &fsm.DeleteVolume{Node: v.NodeID, Volume: name, NoUndo: r.NoUndo}
 		_, err := s.replica.Apply(permit, replica.UserOrigin(w))
 		return err
@@ -270,8 +274,8 @@ func (s *Service) DeleteVolume(ctx context.Context, name string, r api.VolumeRem
 
 // Discard deletes the volume of an expired preview for good. It leaves the bindings to fsm.DeletePreview.
 func (s *Service) Discard(ctx context.Context, p fsm.PreviewVolume) (err error) {
-	if v := s.catalog().get(s.replica.Snapshot(), p.NodeID, p.Name); v != nil {
-		_, err = s.catalog().delete(ctx, v, true, func() error { return nil })
+	if v := viewOn(s.replica.Snapshot(), p.NodeID, p.Name); v != nil {
+		_, err = s.catalog.delete(ctx, v, true, func() error { return nil })
 	}
 	return err
 }

@@ -85,14 +85,6 @@ func (w *volumeRig) cluster() *catalog {
 			}
 			return volumeNode{w: w, id: id}, nil
 		},
-		allocations: func(s *fsm.Snapshot, id string) (out []*api.Allocation) {
-			for r := range s.NodeRows(id, 0) {
-				if a, ok := s.Allocation(r.ID); ok && !a.Phase.Terminal() {
-					out = append(out, a)
-				}
-			}
-			return out
-		},
 	}
 }
 
@@ -116,7 +108,7 @@ func (w *volumeRig) create(node, name string) (*api.VolumeView, error) {
 }
 
 func (w *volumeRig) remove(name, node string, noUndo bool) (*api.VolumeView, error) {
-	v, err := w.cluster().find(owner, w.m.Snapshot(), name, w.m.Snapshot().Node(node))
+	v, err := findView(owner, w.m.Snapshot(), name, w.m.Snapshot().Node(node))
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +128,7 @@ func (w *volumeRig) refused(err error, code api.Code, says string) {
 // text lists the volumes whose names begin with prefix.
 func (w *volumeRig) text(prefix string) string {
 	var all []string
-	for _, v := range w.cluster().list(owner, w.m.Snapshot(), prefix) {
+	for _, v := range listViews(owner, w.m.Snapshot(), prefix) {
 		line := v.Name + " on " + v.NodeName + " used by " + v.Hold.String()
 		for _, c := range v.Claims {
 			line += " (" + c.Name + ")"
@@ -172,7 +164,7 @@ func TestVolumes(t *testing.T) {
 	_, err = w.remove("assets", "n1", false)
 	w.refused(err, api.CodeConflict, "is defined in the agent configuration on node host-1")
 	_, err = w.remove("assets", "", false)
-	w.refused(err, api.CodeAmbiguous, "4 nodes have a volume named assets, including host-0, host-1")
+	w.refused(err, api.CodeAmbiguous, "4 nodes have a volume assets: select one, for example with -node host-0")
 	_, err = w.remove("nothing", "", false)
 	w.refused(err, api.CodeNotFound, `volume "nothing" not found`)
 	_, err = w.remove("data", "n0", false)

@@ -21,7 +21,7 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 	}
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	on := api.VolumeLocation{Node: r.Node}
-	views := s.catalog().named(p, snapshot, name)
+	views := viewsNamed(p, snapshot, name)
 	if len(views) == 1 { // A caller who lacks the role should hear that first.
 		if err := authorizeVolume(p, api.CapRun, views[0]); err != nil {
 			return nil, err
@@ -33,7 +33,7 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 	}
 	namespace := api.NamespaceOf(v.Label.Owner)
 	c := &fsm.HandOverVolume{From: v.Label.Owner, Source: v.Label.Source, To: api.ResolveName(namespace, r.To)}
-	if err := s.authorizeHandover(p, snapshot, c); err != nil {
+	if err := authorizeHandover(p, snapshot, c); err != nil {
 		return nil, err
 	}
 	if api.NamespaceOf(c.To) != namespace {
@@ -45,7 +45,7 @@ func (s *Service) HandOverVolume(ctx context.Context, name string, r api.VolumeH
 			return nil, err
 		}
 	}
-	return findOwned(filterVolumes(p, s.catalog().named(p, s.replica.Snapshot(), name)), name, on)
+	return findOwned(filterVolumes(p, viewsNamed(p, s.replica.Snapshot(), name)), name, on)
 }
 
 // findOwned returns one of the volumes of a name, if they all have the same owner.
@@ -64,9 +64,9 @@ func findOwned(views []*api.VolumeView, name string, on api.VolumeLocation) (*ap
 	return found[0], nil
 }
 
-// authorizeHandover checks each volume that goes along. A job with host access may run the files that it gets.
-func (s *Service) authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, c *fsm.HandOverVolume) error {
-	for _, v := range s.catalog().list(p, snapshot, "") {
+// authorizeHandover checks each volume that goes along, and both jobs.
+func authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, c *fsm.HandOverVolume) error {
+	for _, v := range listViews(p, snapshot, "") {
 		if v.Label.Owner != c.From || v.Label.Source != c.Source {
 			continue
 		}
@@ -79,8 +79,5 @@ func (s *Service) authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, 
 			return err
 		}
 	}
-	if j := snapshot.Job(c.To); j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-		return p.RequireFor(api.CapHost, c.To)
-	}
-	return nil
+	return authorizeFilesFor(p, snapshot.Job(c.To))
 }

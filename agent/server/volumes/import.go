@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"cube/agent/server/auditlog"
-	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
@@ -32,41 +31,28 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
-	copies := s.currentCopies(p, snapshot, name)
+	copies := currentCopies(p, snapshot, name)
 	if err := authorizeImport(p, snapshot, asked.Namespaces[0], asked, copies); err != nil {
 		return nil, err
 	}
 	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
-	if importWithID(snapshot, id) == nil { // Otherwise, this is a retry.
-		c, err := s.planImport(snapshot, asked, to, copies)
-		if err != nil {
-			return nil, err
-		}
-		c.Backup.ID = id
-		c.Backup.Lineage = cmp.Or(c.Backup.Lineage, id)
-		c.Backup.Replace = w.Consent.CoversVolume(name)
-		w = auditlog.About(w, name, auditlog.Fields("node", snapshot.NodeName(c.To)))
-		if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
-			return nil, err
-		}
+	isThis := func(m *api.VolumeMove) bool { return m.IsImport() && m.Backup.ID == id }
+	if m := latestMove(snapshot, isThis); m != nil { // This is a retry.
+		return view.FilterMove(p, m), nil
 	}
-	if m := importWithID(s.replica.Snapshot(), id); m != nil {
-		return view.FilterMove(p, viewMove(m)), nil
+	c, err := s.planImport(snapshot, asked, to, copies)
+	if err != nil {
+		return nil, err
 	}
-	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+	c.Backup.ID = id
+	c.Backup.Lineage = cmp.Or(c.Backup.Lineage, id)
+	c.Backup.Replace = w.Consent.CoversVolume(name)
+	w = auditlog.About(w, name, auditlog.Fields("node", snapshot.NodeName(c.To)))
+	return s.startMove(p, c, w, isThis)
 }
 
-func importWithID(s *fsm.Snapshot, id string) *api.VolumeMove {
-	for _, m := range s.VolumeMoves() {
-		if m.IsImport() && m.Backup.ID == id {
-			return m
-		}
-	}
-	return nil
-}
-
-func (s *Service) currentCopies(p *api.Permissions, snapshot *fsm.Snapshot, name string) []*api.VolumeView {
-	return slices.DeleteFunc(s.catalog().named(p, snapshot, name), (*api.VolumeView).Deleted)
+func currentCopies(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {
+	return slices.DeleteFunc(viewsNamed(p, s, name), (*api.VolumeView).Deleted)
 }
 
 // authorizeImport checks that the caller may give files to every job that has the volume or waits for it.
@@ -86,9 +72,8 @@ func authorizeImport(p *api.Permissions, s *fsm.Snapshot, namespace string, v ap
 		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == v.Name })
 	}
 	for j := range s.Jobs() {
-		if j.Namespace() == namespace && slices.ContainsFunc(j.ForSlot(v.Label.Slot).Tasks, mounts) &&
-			slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-			if err := p.RequireFor(api.CapHost, j.Name); err != nil {
+		if j.Namespace() == namespace && slices.ContainsFunc(j.ForSlot(v.Label.Slot).Tasks, mounts) {
+			if err := authorizeFilesFor(p, j); err != nil {
 				return err
 			}
 		}
@@ -147,20 +132,17 @@ func replacedByImport(asked api.NodeVolume, at api.VolumeLocation, all []*api.Vo
 		return nil, api.Errorf(api.CodeNotFound, "volume %[1]s not found. For a job that has not run yet, add the job's name, as in %[1]s_myjob", asked.Label.Source)
 	case len(copies) == 0, selected < 0 && asked.Label.Kind == api.VolumePerNode:
 		return nil, nil
-	case len(copies) == 1:
-		return copies[0], nil
 	case at.Node != "" && selected >= 0:
 		return copies[selected], nil
 	}
-	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: select one, for example with -node %s",
-		len(copies), name, copies[0].NodeName)
+	return onlyView(copies, name, "-node")
 }
 
 // nodeForImport returns the named node, the one that has the job's data, or else the one with the most memory.
 func (s *Service) nodeForImport(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, name string) (*api.Node, error) {
 	if name = cmp.Or(name, c.From, homeOfJob(snapshot, c.Backup.Job)); name != "" {
 		n, err := s.dispatcher.FindNode(snapshot, name)
-		if err == nil && (n.Status != api.NodeReady || !s.dispatcher.Reaches(n)) {
+		if err == nil && !s.dispatcher.Reaches(n) {
 			err = api.Errorf(api.CodeConflict, "node %s is not ready: use -node to select another node", n.Name)
 		}
 		return n, err
@@ -202,7 +184,7 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 	if m == nil || !m.IsImport() || !m.Undecided() || m.By != w.Who {
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}
-	copies := s.currentCopies(p, snapshot, m.Volume.Name)
+	copies := currentCopies(p, snapshot, m.Volume.Name)
 	if err := authorizeImport(p, snapshot, api.NamespaceOf(m.Backup.Job), m.Volume, copies); err != nil {
 		return err
 	}

@@ -40,11 +40,11 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if err := s.authorizeMove(p, snapshot, name, from); err != nil {
+	if err := authorizeVolume(p, api.CapRun, from); err != nil {
 		return nil, err
 	}
-	w = auditlog.About(w, name, auditlog.Fields("from", snapshot.NodeName(from), "to", to.Name))
-	move := &fsm.MoveVolume{Volume: name, From: from, To: to.ID}
+	w = auditlog.About(w, name, auditlog.Fields("from", from.NodeName, "to", to.Name))
+	move := &fsm.MoveVolume{Volume: name, From: from.NodeID, To: to.ID}
 	if err := snapshot.CheckMove(move); err != nil {
 		return nil, err
 	}
@@ -52,20 +52,24 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 		return nil, err
 	}
 	// Check with the destination node first to avoid stopping instances for a move that can't succeed.
-	worker, err := s.catalog().connected(to, "move volume "+name)
+	worker, err := s.catalog.connected(to, "move volume "+name)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeAccept, Name: name}); err != nil {
 		return nil, withNode(to, err)
 	}
-	if _, err := s.replica.Apply(move, replica.UserOrigin(w)); err != nil {
+	return s.startMove(p, move, w, func(m *api.VolumeMove) bool { return m.Volume.Name == name && m.From == move.From })
+}
+
+// startMove applies a command, and returns the move that it has started, as the caller sees it.
+func (s *Service) startMove(p *api.Permissions, c fsm.Body, w api.WriteMeta,
+	matches func(*api.VolumeMove) bool) (*api.VolumeMove, error) {
+	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
-		if m.Volume.Name == name && m.From == from {
-			return viewMove(m), nil
-		}
+	if m := latestMove(s.replica.Snapshot(), matches); m != nil {
+		return view.FilterMove(p, m), nil
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }
@@ -87,41 +91,23 @@ func checkWritersMayFollow(p *api.Permissions, snapshot *fsm.Snapshot, m *fsm.Mo
 	return nil
 }
 
-func (s *Service) authorizeMove(p *api.Permissions, snapshot *fsm.Snapshot, name, from string) error {
-	if p.Allows(api.CapNode, api.AllNamespaces) {
-		return nil
-	}
-	v, err := s.catalog().find(p, snapshot, name, snapshot.Node(from))
-	if err != nil {
-		return err
-	}
-	return authorizeVolume(p, api.CapRun, v)
-}
-
-// moveSource returns the ID of the source node for a volume move.
+// moveSource returns the copy to move.
 func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, from string,
-	to *api.Node) (string, error) {
+	to *api.Node) (*api.VolumeView, error) {
 	if from != "" {
 		n, err := s.dispatcher.FindNode(snapshot, from)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		return n.ID, nil
+		return findView(p, snapshot, name, n)
 	}
-	found := slices.DeleteFunc(s.catalog().list(p, snapshot, name), func(v *api.VolumeView) bool {
-		return v.Name != name || v.Gone || v.Replaced || v.NodeID == to.ID
+	found := slices.DeleteFunc(viewsNamed(p, snapshot, name), func(v *api.VolumeView) bool {
+		return v.Gone || v.Replaced || v.NodeID == to.ID
 	})
-	switch {
-	case len(found) == 1:
-		return found[0].NodeID, nil
-	case len(found) > 1:
-		return "", api.Errorf(api.CodeAmbiguous,
-			"%[1]d other nodes have a volume named %[2]s: use -from to select the source node. See 'cube volume status %[2]s'",
-			len(found), name)
-	case to.Volume(name) != nil && view.SeesVolume(p, to.Volume(name)):
-		return to.ID, nil // let CheckMove report the error
+	if v := to.Volume(name); len(found) == 0 && v != nil && view.SeesVolume(p, v) {
+		return findView(p, snapshot, name, to) // let CheckMove report the error
 	}
-	return "", api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
+	return onlyView(found, name, "-from")
 }
 
 // CancelVolumeMove implements api.Volumes.
@@ -170,8 +156,12 @@ func (s *Service) ListVolumeMoves(ctx context.Context, q api.Query) ([]*api.Volu
 
 // lockingMove returns the move that is preventing tasks from using a volume on the given node, or nil if there is none.
 func lockingMove(s *fsm.Snapshot, node, volume string) *api.VolumeMove {
-	for _, m := range s.VolumeMoves() {
-		if m.Volume.Name == volume && m.Locks(node) {
+	return latestMove(s, func(m *api.VolumeMove) bool { return m.Volume.Name == volume && m.Locks(node) })
+}
+
+func latestMove(s *fsm.Snapshot, matches func(*api.VolumeMove) bool) *api.VolumeMove {
+	for _, m := range slices.Backward(s.VolumeMoves()) {
+		if matches(m) {
 			return viewMove(m)
 		}
 	}

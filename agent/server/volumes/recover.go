@@ -50,11 +50,6 @@ func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove
 	return m
 }
 
-// named returns the views of one name.
-func (c *catalog) named(p *api.Permissions, s *fsm.Snapshot, name string) []*api.VolumeView {
-	return slices.DeleteFunc(c.list(p, s, name), func(v *api.VolumeView) bool { return v.Name != name })
-}
-
 // findSpare returns the one copy whose ID has the prefix.
 func findSpare(views []*api.VolumeView, name, prefix string, on api.VolumeLocation) (spareCopy, error) {
 	var found []spareCopy
@@ -138,7 +133,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
-	views := s.catalog().named(p, snapshot, name)
+	views := viewsNamed(p, snapshot, name)
 	spare, err := findSpare(views, name, r.Copy, api.VolumeLocation{Node: r.Node})
 	if err != nil && len(views) > 0 { // A caller who lacks the role should hear that first.
 		err = cmp.Or(authorizeVolume(p, api.CapExec, views[0]), err)
@@ -156,7 +151,8 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err := authorizeSwap(p, snapshot, cmp.Or(from, spare.in)); err != nil {
 		return nil, err
 	}
-	if m := spare.in.Move; m != nil && m.Backup != nil && m.Backup.ID == spare.id {
+	isThis := func(m *api.VolumeMove) bool { return m.Backup != nil && m.Backup.ID == spare.id }
+	if m := spare.in.Move; m != nil && isThis(m) {
 		return spare.answer(p, snapshot, m), nil
 	}
 	if !s.dispatcher.Reaches(snapshot.Node(spare.in.NodeID)) {
@@ -165,15 +161,11 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	c := s.planRecovery(snapshot, spare, from)
 	c.Backup.Replace, c.Backup.NoUndo = w.Consent.CoversVolume(name), r.NoUndo
 	w = auditlog.About(w, name, auditlog.Fields("copy", spare.id, "node", spare.in.NodeName, "no-undo", r.NoUndo))
-	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+	m, err := s.startMove(p, c, w, isThis)
+	if err != nil {
 		return nil, err
 	}
-	for _, m := range slices.Backward(s.replica.Snapshot().VolumeMoves()) {
-		if m.Backup != nil && m.Backup.ID == spare.id {
-			return spare.answer(p, snapshot, viewMove(m)), nil
-		}
-	}
-	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+	return spare.answer(p, snapshot, m), nil
 }
 
 func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *api.VolumeView) *fsm.RestoreVolume {
@@ -222,10 +214,8 @@ func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error
 		return err
 	}
 	for _, name := range volumeJobs(v) {
-		if j := s.Job(name); j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-			if err := p.RequireFor(api.CapHost, name); err != nil {
-				return err
-			}
+		if err := authorizeFilesFor(p, s.Job(name)); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -235,7 +225,7 @@ func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error
 func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 	w api.WriteMeta) (*api.VolumeView, error) {
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
-	spare, err := findSpare(s.catalog().named(p, snapshot, name), name, r.Copy, api.VolumeLocation{Node: r.Node})
+	spare, err := findSpare(viewsNamed(p, snapshot, name), name, r.Copy, api.VolumeLocation{Node: r.Node})
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +237,7 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 		return nil, err
 	}
 	n := snapshot.Node(spare.in.NodeID)
-	worker, err := s.catalog().connected(n, "delete a copy of volume "+name)
+	worker, err := s.catalog.connected(n, "delete a copy of volume "+name)
 	if err != nil {
 		return nil, err
 	}
@@ -261,7 +251,7 @@ func (s *Service) erase(ctx context.Context, name string, r api.VolumeRemoval,
 		s.audit.RecordFailure(ctx, w.Audit, err)
 		return nil, withNode(n, err)
 	}
-	s.catalog().awaitTrash(ctx, n.ID, spare.id, false)
+	s.catalog.awaitTrash(ctx, n.ID, spare.id, false)
 	return &api.VolumeView{NodeVolume: api.NodeVolume{Name: name}, NodeID: n.ID, NodeName: n.Name}, nil
 }
 

@@ -24,7 +24,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	}
 	// Match the node against the volume's bindings rather than looking it up by name. The node may have been removed,
 	// and another node may now have its name.
-	found := slices.DeleteFunc(s.catalog().named(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
+	found := slices.DeleteFunc(viewsNamed(p, s.replica.Snapshot(), name), func(v *api.VolumeView) bool {
 		return (len(v.Bindings) == 0 && !isMarked(v)) || !on.Matches(v.NodeID, v.NodeName)
 	})
 	switch {
@@ -32,16 +32,17 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q on node %.80q", name, on.Node)
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no instance is bound to volume %.80q", name)
-	case len(found) > 1:
-		return nil, api.Errorf(api.CodeAmbiguous, "instances are bound to volume %[1]s on %[2]d nodes: use -node to select a node. See 'cube volume status %[1]s'", name, len(found))
 	}
-	if err := authorizeVolume(p, api.CapRun, found[0]); err != nil {
+	v, err := onlyView(found, name, "-node")
+	if err != nil {
+		return nil, err
+	}
+	if err := authorizeVolume(p, api.CapRun, v); err != nil {
 		return nil, err
 	}
 	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
 		return nil, err
 	}
-	v := found[0]
 	works := s.dispatcher.Reaches(s.replica.Snapshot().Node(v.NodeID))
 	if works && v.State == api.CopyCurrent && v.Made != nil {
 		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and use 'cube volume delete'", name, v.NodeName)
@@ -54,7 +55,7 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	if !works {
 		return v, nil
 	}
-	return v, s.catalog().renew(ctx, v)
+	return v, s.catalog.renew(ctx, v)
 }
 
 // isMarked reports whether a directory needs a release before a task can use it. A created copy is deleted instead.
@@ -83,7 +84,7 @@ func (c *catalog) renew(ctx context.Context, v *api.VolumeView) error {
 		return err
 	}
 	return c.await(ctx, v.NodeID, func(s *fsm.Snapshot) bool {
-		now := c.get(s, v.NodeID, v.Name)
+		now := viewOn(s, v.NodeID, v.Name)
 		return now == nil || now.ID != v.ID
 	})
 }

@@ -23,12 +23,14 @@ type Service struct {
 	dispatcher *dispatcher.Service
 	dial       func(ctx context.Context, address string) (net.Conn, error)
 	uploads    uploads
+	catalog    catalog
 }
 
 // New returns the service.
 func New(r *replica.Replica, roster *members.Roster, audit *audit.Service, dispatcher *dispatcher.Service,
 	dial func(context.Context, string) (net.Conn, error)) *Service {
-	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, dial: dial}
+	return &Service{replica: r, roster: roster, audit: audit, dispatcher: dispatcher, dial: dial,
+		catalog: catalog{snapshot: r.Snapshot, watch: r.Watch, worker: dispatcher.WorkerOf}}
 }
 
 // BackupSender is the source of the moves that restore a backup.
