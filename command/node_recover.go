@@ -52,29 +52,17 @@ $ cube node recover -machine-is-off m2 -accept-loss data_db m2`,
 			f.BoolVar(&r.onlyPlan, "plan", false, "Only show the plan.")
 			r.read.declareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) (err error) {
-			if err := r.read.check(); err != nil {
-				return err
-			}
-			r.s = s
-			if r.cluster, err = s.cluster(); err != nil {
-				return err
-			}
-			if err := r.run(ctx, args[0]); err != nil {
-				return failed(err, "recovering %q", args[0])
-			}
-			return nil
-		},
+		run: onCluster(&r.read, "recovering", r.run),
 	}
 }
 
-func (r *machineRecovery) printsData() bool { return r.read.json || r.read.template != "" }
-
-func (r *machineRecovery) run(ctx context.Context, name string) error {
-	if err := r.find(ctx, name); err != nil {
+func (r *machineRecovery) run(ctx context.Context, s *session, c api.Cluster, args []string) error {
+	r.s = s
+	r.cluster = c
+	if err := r.find(ctx, args[0]); err != nil {
 		return err
 	}
-	if !r.printsData() {
+	if !r.read.printsData() {
 		r.printPlan()
 	}
 	if !r.onlyPlan && r.hasWork() {
@@ -239,7 +227,7 @@ func (r *machineRecovery) ask() error {
 	if len(flags) == 0 {
 		return nil
 	}
-	if !r.s.isTerminal() || r.printsData() {
+	if !r.s.isTerminal() || r.read.printsData() {
 		return fmt.Errorf("this needs your consent, so nothing was changed. To go ahead, add %s",
 			strings.Join(flags, " "))
 	}
@@ -257,10 +245,7 @@ func (r *machineRecovery) ask() error {
 }
 
 func (r *machineRecovery) carryOut(ctx context.Context) error {
-	r.monitor = newMonitor(r.s, r.cluster, timeoutFlag{}, false)
-	if r.printsData() {
-		r.monitor.screen = &plainScreen{out: r.s.Stderr, now: r.s.Now}
-	}
+	r.monitor = r.read.monitor(r.s, r.cluster)
 	failures := r.forEachStep(ctx, r.startRestore)
 	if err := r.refusedOutright(failures); err != nil {
 		return err
@@ -411,7 +396,7 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("its volumes are recovered, but the machine was not removed: %w", err)
 	}
-	if r.plan.Removed = true; !r.printsData() {
+	if r.plan.Removed = true; !r.read.printsData() {
 		removal.print(r.s, format{}, r.machine)
 	}
 	return nil

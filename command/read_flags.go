@@ -119,3 +119,32 @@ func readAndShow[T any](r *readFlags, what string,
 }
 
 func (r *readFlags) format(s *session) format { return format{now: s.Now(), verbose: r.verbose} }
+
+// onCluster is like readAndShow for a command that prints as it goes. Errors name the action and the first argument.
+func onCluster(r *readFlags, action string,
+	run func(context.Context, *session, api.Cluster, []string) error) func(context.Context, *session, []string) error {
+	return func(ctx context.Context, s *session, args []string) error {
+		if err := r.check(); err != nil {
+			return err
+		}
+		cluster, err := s.cluster()
+		if err != nil {
+			return err
+		}
+		if err := run(ctx, s, cluster, args); err != nil {
+			return failed(err, "%s %q", action, args[0])
+		}
+		return nil
+	}
+}
+
+func (r *readFlags) printsData() bool { return r.json || r.template != "" }
+
+// monitor returns a monitor that leaves standard output to the data, if the user has asked for that.
+func (r *readFlags) monitor(s *session, c api.Cluster) *monitor {
+	m := newMonitor(s, c, timeoutFlag{}, false)
+	if r.printsData() {
+		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
+	}
+	return m
+}

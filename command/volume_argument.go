@@ -19,30 +19,39 @@ func (s *session) volumeName(arg string) (namespace, name string, err error) {
 	return api.NamespaceOf(full), api.ShortName(arg), err
 }
 
-// resolveVolumes replaces each of args with the volume's full name, without a namespace prefix. It also checks that
-// each volume is available to the selected namespace on the given node. An empty node matches any node.
-func (s *session) resolveVolumes(ctx context.Context, cluster api.Cluster, node string, args []string) error {
-	for i, arg := range args {
-		namespace, name, err := s.volumeName(arg)
-		if err != nil {
-			return err
-		}
-		all, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
-		if err != nil {
-			return failed(err, "reading volume %q", arg)
-		}
-		args[i] = name
-		switch names := volumesMeant(all, namespace, name, node); {
-		case len(names) == 1:
-			args[i] = names[0]
-		case len(names) > 1:
-			return api.Errorf(api.CodeAmbiguous, "there are several volumes %s. Specify one of: %s", name,
-				strings.Join(names, ", "))
-		case namespace != "":
-			return api.Errorf(api.CodeNotFound, "volume %q not found in namespace %s", name, namespace)
-		}
+// resolveVolume returns a volume's full name, without a namespace prefix. It also checks that the volume is available
+// to the selected namespace on the given node. An empty node matches any node. A host path stays as it is.
+func (s *session) resolveVolume(ctx context.Context, cluster api.Cluster, node, arg string) (string, error) {
+	if strings.HasPrefix(arg, "/") {
+		return arg, nil
 	}
-	return nil
+	namespace, name, err := s.volumeName(arg)
+	if err != nil {
+		return "", err
+	}
+	all, _, err := cluster.ListVolumes(ctx, api.Query{Prefix: name})
+	switch names := volumesMeant(all, namespace, name, node); {
+	case err != nil:
+		return "", err
+	case len(names) == 1:
+		return names[0], nil
+	case len(names) > 1:
+		return "", api.Errorf(api.CodeAmbiguous, "there are several volumes %s. Specify one of: %s", name,
+			strings.Join(names, ", "))
+	case namespace != "":
+		return "", api.Errorf(api.CodeNotFound, "volume %q not found in namespace %s", name, namespace)
+	}
+	return name, nil
+}
+
+// changeVolume sends a request about the volume that arg means.
+func changeVolume[R, T any](ctx context.Context, s *session, c api.Cluster, node, arg string,
+	send func(context.Context, string, R, api.WriteMeta) (*T, error), request R) (*T, error) {
+	name, err := s.resolveVolume(ctx, c, node, arg)
+	if err != nil {
+		return nil, err
+	}
+	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*T, error) { return send(ctx, name, request, w) })
 }
 
 // volumesMeant returns the names of the volumes that a user may mean by name: the one that has exactly that name, or

@@ -47,28 +47,17 @@ func (s *session) backupVolumeName(arg string) (string, error) {
 	return namespace + ":" + name, err
 }
 
-// onVolumeBackups builds the run function of a command whose first argument is a volume that may be gone. The action
-// is for error messages.
+// onVolumeBackups is onCluster for a command whose first argument is a volume that may be gone.
 func onVolumeBackups(read *readFlags, action string,
 	run func(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error,
 ) func(context.Context, *session, []string) error {
-	return func(ctx context.Context, s *session, args []string) error {
+	return onCluster(read, action, func(ctx context.Context, s *session, c api.Cluster, args []string) error {
 		name, err := s.backupVolumeName(args[0])
 		if err != nil {
 			return err
 		}
-		if err := read.check(); err != nil {
-			return err
-		}
-		cluster, err := s.cluster()
-		if err != nil {
-			return err
-		}
-		if err := run(ctx, s, cluster, name, args[1:]); err != nil {
-			return failed(err, "%s %q", action, args[0])
-		}
-		return nil
-	}
+		return run(ctx, s, c, name, args[1:])
+	})
 }
 
 func newVolumeBackupNow(m *Meta) *command {
@@ -130,7 +119,6 @@ func volumeBackupContents(b api.VolumeBackup) string {
 const backupProgressEvery = 5 * time.Second
 
 func backupProgressPrinter(s *session) func(api.VolumeBackupProgress) {
-	screen := &plainScreen{out: s.Stderr, now: s.Now}
 	printed := map[string]time.Time{}
 	return func(p api.VolumeBackupProgress) {
 		stages := map[api.VolumeBackupStage]string{api.BackupWaiting: "waiting for its turn",
@@ -146,7 +134,7 @@ func backupProgressPrinter(s *session) func(api.VolumeBackupProgress) {
 		case p.Copied > 0:
 			line += ", " + wording.Size(p.Copied)
 		}
-		screen.log(false, printable(line))
+		s.logStep(false, "%s", line)
 	}
 }
 

@@ -50,8 +50,7 @@ $ cube volume backup rehearse data -- psql -U postgres -c 'TABLE orders'`,
 
 func (o *rehearseFlags) rehearse(ctx context.Context, s *session, c api.Cluster, name string, rest []string) error {
 	o.Command = rest
-	screen := &plainScreen{out: s.Stderr, now: s.Now}
-	progress := func(p api.VolumeBackupProgress) { screen.log(false, printable(p.Instance+": "+p.Message)) }
+	progress := func(p api.VolumeBackupProgress) { s.logStep(false, "%s: %s", p.Instance, p.Message) }
 	r, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Rehearsal, error) {
 		return c.RehearseVolumeBackup(ctx, name, o.RehearsalRequest, progress, w)
 	})

@@ -29,38 +29,26 @@ $ cube volume create -node n1 -access single-writer queue`,
 				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
-				return err
-			}
+		run: readAndShow(&read, "creating volume %q", func(ctx context.Context, s *session, c api.Cluster,
+			args []string) (*api.VolumeView, error) {
 			namespace, name, err := s.volumeName(args[0])
 			if err != nil {
-				return err
+				return nil, err
 			}
 			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node, Access: access}
 			if err := order.Check(); err != nil {
-				return err
+				return nil, err
 			}
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			v, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
-				return cluster.CreateVolume(ctx, order, w)
+			return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
+				return c.CreateVolume(ctx, order, w)
 			})
-			if err != nil {
-				return failed(err, "creating volume %q", args[0])
-			}
-			if done, err := read.emit(s, v); done {
-				return err
-			}
+		}, func(s *session, _ format, v *api.VolumeView) {
 			with := "empty"
 			if v.Kept {
 				with = "with the files that were already there"
 			}
 			s.print(printable(fmt.Sprintf("Created volume %s on node %s at %s (%s)",
 				v.Name, v.NodeName, v.Path, with)) + "\n")
-			return nil
-		},
+		}),
 	}
 }

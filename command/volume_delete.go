@@ -28,23 +28,13 @@ $ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
 				"`Node` that hosts the volume. Required if multiple nodes have a volume with this name.")
 			noUndoVar(f, &r.NoUndo)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			if err := s.resolveVolumes(ctx, cluster, r.Node, args[:1]); err != nil {
-				return err
-			}
+		run: readAndShow(&readFlags{}, "deleting volume %q", func(ctx context.Context, s *session, c api.Cluster,
+			args []string) (*api.VolumeView, error) {
 			if len(args) > 1 {
 				r.Copy = args[1]
 			}
-			v, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
-				return cluster.DeleteVolume(ctx, args[0], r, w)
-			})
-			if err != nil {
-				return failed(err, "deleting volume %q", args[0])
-			}
+			return changeVolume(ctx, s, c, r.Node, args[0], c.DeleteVolume, r)
+		}, func(s *session, _ format, v *api.VolumeView) {
 			what := "volume " + v.Name
 			if r.Copy != "" {
 				what = "copy " + r.Copy + " of " + what
@@ -58,7 +48,6 @@ $ cube volume delete -accept-loss db-data_db db-data 7c1e04b9`,
 			if len(v.Bindings) > 0 {
 				s.print(printable(released(v)) + "\n")
 			}
-			return nil
-		},
+		}),
 	}
 }

@@ -25,30 +25,13 @@ The volume keeps its name, its node and its backups. If each instance has its ow
 			f.StringVar(&r.Node, "node", "", "`Node` with the volume, if several jobs have one of this name.")
 			read.declareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
-				return err
-			}
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			if err := s.resolveVolumes(ctx, cluster, r.Node, args[:1]); err != nil {
-				return err
-			}
+		run: readAndShow(&read, "handing over volume %q", func(ctx context.Context, s *session, c api.Cluster,
+			args []string) (*api.VolumeView, error) {
 			r.To = args[1]
-			v, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
-				return cluster.HandOverVolume(ctx, args[0], r, w)
-			})
-			if err != nil {
-				return failed(err, "handing over volume %q", args[0])
-			}
-			if done, err := read.emit(s, v); done {
-				return err
-			}
+			return changeVolume(ctx, s, c, r.Node, args[0], c.HandOverVolume, r)
+		}, func(s *session, _ format, v *api.VolumeView) {
 			s.print(printable(fmt.Sprintf("Volume %s now belongs to job %q. Run that job with the source %q",
 				v.Name, v.Label.Owner, v.Label.Source)) + "\n")
-			return nil
-		},
+		}),
 	}
 }

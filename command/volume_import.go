@@ -45,7 +45,7 @@ $ cube volume import -node n2 uploads_shop ./uploads`,
 			}
 			name, err := importTarget(ctx, s, cluster, args[0])
 			if err != nil {
-				return err
+				return failed(err, "reading volume %q", args[0])
 			}
 			source, err := openImportSource(ctx, s, args[1])
 			if err == nil {
@@ -61,9 +61,8 @@ $ cube volume import -node n2 uploads_shop ./uploads`,
 
 // importTarget returns the full name of a volume that need not exist.
 func importTarget(ctx context.Context, s *session, cluster api.Cluster, arg string) (string, error) {
-	names := []string{arg}
-	if err := s.resolveVolumes(ctx, cluster, "", names); api.CodeOf(err) != api.CodeNotFound {
-		return names[0], err
+	if name, err := s.resolveVolume(ctx, cluster, "", arg); api.CodeOf(err) != api.CodeNotFound {
+		return name, err
 	}
 	namespace, name, err := s.volumeName(arg)
 	if err != nil {

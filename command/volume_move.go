@@ -72,8 +72,12 @@ $ cube volume move -cancel db-data`,
 			if err != nil {
 				return err
 			}
-			if err := s.resolveVolumes(ctx, cluster, o.From, names); err != nil {
-				return err
+			for i, arg := range names {
+				name, err := s.resolveVolume(ctx, cluster, o.From, arg)
+				if err != nil {
+					return failed(err, "moving volume %q", arg)
+				}
+				names[i] = name
 			}
 			return moveVolumes(ctx, s, cluster, &o, names)
 		},
@@ -86,10 +90,7 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 			return failed(err, "moving volume %q", names[0])
 		}
 	}
-	m := newMonitor(s, cluster, timeoutFlag{}, false)
-	if o.read.json || o.read.template != "" {
-		m.screen = &plainScreen{out: s.Stderr, now: s.Now}
-	}
+	m := o.read.monitor(s, cluster)
 	var moves []*api.VolumeMove
 	for _, name := range names {
 		move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {

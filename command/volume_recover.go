@@ -31,28 +31,17 @@ $ cube volume recover -accept-loss db-data_db db-data 7c1e04b9`,
 			noUndoVar(f, &r.NoUndo)
 			o.declare(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := o.read.check(); err != nil {
-				return err
-			}
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			if err := s.resolveVolumes(ctx, cluster, r.Node, args[:1]); err != nil {
-				return err
-			}
+		run: onCluster(&o.read, "recovering volume", func(ctx context.Context, s *session, c api.Cluster,
+			args []string) error {
 			if len(args) > 1 {
 				r.Copy = args[1]
 			}
-			move, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeMove, error) {
-				return cluster.RecoverVolume(ctx, args[0], r, w)
-			})
+			move, err := changeVolume(ctx, s, c, r.Node, args[0], c.RecoverVolume, r)
 			if err != nil {
-				return failed(err, "recovering volume %q", args[0])
+				return err
 			}
-			return o.follow(ctx, s, cluster, move, fmt.Sprintf("copy %.8s", move.Backup.ID))
-		},
+			return o.follow(ctx, s, c, move, fmt.Sprintf("copy %.8s", move.Backup.ID))
+		}),
 	}
 }
 

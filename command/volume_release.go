@@ -32,40 +32,20 @@ job, use 'cube volume handover'.`,
 			f.StringVar(&on.Node, "node", "", "`Node` where the data was stored (name or ID).")
 			read.declareData(f)
 		},
-		run: func(ctx context.Context, s *session, args []string) error {
-			if err := read.check(); err != nil {
-				return err
-			}
-			cluster, err := s.cluster()
-			if err != nil {
-				return err
-			}
-			onHost := path.IsAbs(args[0])
-			if !onHost {
-				if err := s.resolveVolumes(ctx, cluster, on.Node, args); err != nil {
-					return err
-				}
-			}
-			v, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {
-				return cluster.ReleaseVolume(ctx, args[0], on, w)
-			})
-			if err != nil {
-				return failed(err, "releasing volume %q", args[0])
-			}
-			if done, err := read.emit(s, v); done {
-				return err
-			}
-			if onHost {
+		run: readAndShow(&read, "releasing volume %q", func(ctx context.Context, s *session, c api.Cluster,
+			args []string) (*api.VolumeView, error) {
+			return changeVolume(ctx, s, c, on.Node, args[0], c.ReleaseVolume, on)
+		}, func(s *session, _ format, v *api.VolumeView) {
+			if path.IsAbs(v.Name) {
 				s.print(printable("Released "+v.Name+" on node "+volumeNode(v)+": "+boundTo(v)+" can now start on another node") + "\n")
-				return nil
+				return
 			}
 			effect := released(v)
 			if len(v.Bindings) == 0 || (v.NodeStatus == api.NodeReady && !v.Gone && v.Problem == nil) {
 				effect = "the directory keeps its files, and belongs to no job"
 			}
 			s.print(printable("Released volume "+v.Name+" on node "+volumeNode(v)+": "+effect) + "\n")
-			return nil
-		},
+		}),
 	}
 }
 
