@@ -39,29 +39,35 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 		Pattern: "POST /v1/volumes/{name}/backups", summary: "Back up a volume to every store",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.now",
 		signature: updates, body: requiredBody, media: mediaLines,
-		handler: backupCall[api.VolumeBackupSelector](service.BackUpVolume),
+		handler: backupCall[api.VolumeBackupSelector](func(ctx context.Context, name string,
+			of api.VolumeBackupSelector, progress func(api.VolumeBackupProgress),
+			m api.WriteMeta) (last rest.BackupUpdate, err error) {
+			last.Backups, err = service.BackUpVolume(ctx, name, of, progress, m)
+			return last, err
+		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/verify", summary: "Read back a volume's backups",
 		Capability: api.CapRun, Scope: ScopeFiltered, Action: "volume.backup.verify",
 		signature: updates, body: requiredBody, media: mediaLines,
 		handler: backupCall[api.VolumeBackupSelector](func(ctx context.Context, name string,
 			of api.VolumeBackupSelector, _ func(api.VolumeBackupProgress),
-			m api.WriteMeta) ([]api.VolumeBackup, error) {
-			return nil, service.VerifyVolumeBackups(ctx, name, of, m)
+			m api.WriteMeta) (rest.BackupUpdate, error) {
+			return rest.BackupUpdate{}, service.VerifyVolumeBackups(ctx, name, of, m)
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/expire", summary: "Let a volume's backups expire early",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "volume.backup.expire",
 		signature: expiry, body: requiredBody, media: mediaLines,
 		handler: backupCall[api.VolumeBackupExpiry](func(ctx context.Context, name string, r api.VolumeBackupExpiry,
-			_ func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error) {
-			return service.ExpireVolumeBackups(ctx, name, r, m)
+			_ func(api.VolumeBackupProgress), m api.WriteMeta) (last rest.BackupUpdate, err error) {
+			last.Backups, err = service.ExpireVolumeBackups(ctx, name, r, m)
+			return last, err
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/rehearse", summary: "Try a task on a copy of its backup",
 		Capability: api.CapExec, Scope: ScopeFiltered, Action: "volume.backup.rehearse",
 		signature: rehearsal, body: requiredBody, media: mediaLines,
-		handler: updatesCall[api.RehearsalRequest](func(ctx context.Context, name string, r api.RehearsalRequest,
+		handler: backupCall[api.RehearsalRequest](func(ctx context.Context, name string, r api.RehearsalRequest,
 			progress func(api.VolumeBackupProgress), m api.WriteMeta) (last rest.BackupUpdate, err error) {
 			last.Rehearsal, err = service.RehearseVolumeBackup(ctx, name, r, progress, m)
 			return last, err
@@ -104,21 +110,9 @@ func backupSelector(r *http.Request) api.VolumeBackupSelector {
 // backupCall is a call that can take hours. It is served as lines of rest.BackupUpdate. The response only begins with
 // the first line, so a request that is refused at once gets an ordinary error, and can be forwarded to a new leader.
 type backupCall[In any] func(ctx context.Context, name string, in In,
-	progress func(api.VolumeBackupProgress), m api.WriteMeta) ([]api.VolumeBackup, error)
-
-func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	updatesCall[In](func(ctx context.Context, name string, in In, progress func(api.VolumeBackupProgress),
-		m api.WriteMeta) (last rest.BackupUpdate, err error) {
-		last.Backups, err = call(ctx, name, in, progress, m)
-		return last, err
-	}).ServeHTTP(w, r)
-}
-
-// updatesCall is like backupCall, with any result that fits into the last line.
-type updatesCall[In any] func(ctx context.Context, name string, in In,
 	progress func(api.VolumeBackupProgress), m api.WriteMeta) (rest.BackupUpdate, error)
 
-func (call updatesCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (call backupCall[In]) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var in In
 	m, err := writeMeta(r)
 	if err == nil {

@@ -32,13 +32,14 @@ type BackupDownload struct {
 // error unless all of them succeeded. Calls to progress don't overlap.
 func (c *Client) BackUpVolume(ctx context.Context, name string, of api.VolumeBackupSelector,
 	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
-	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups", name), of, progress, w)
+	last, err := c.lastUpdate(ctx, expand("/v1/volumes/{name}/backups", name), of, progress, w)
+	return last.Backups, err
 }
 
 // VerifyVolumeBackups reads back all stored data of a volume, and returns an error if any of it is damaged.
 func (c *Client) VerifyVolumeBackups(ctx context.Context, name string, of api.VolumeBackupSelector,
 	w api.WriteMeta) error {
-	_, err := c.followBackup(ctx, expand("/v1/volumes/{name}/backups/verify", name), of, nil, w)
+	_, err := c.lastUpdate(ctx, expand("/v1/volumes/{name}/backups/verify", name), of, nil, w)
 	return err
 }
 
@@ -46,12 +47,7 @@ func (c *Client) VerifyVolumeBackups(ctx context.Context, name string, of api.Vo
 // returns those whose expiry has changed.
 func (c *Client) ExpireVolumeBackups(ctx context.Context, name string, r api.VolumeBackupExpiry,
 	w api.WriteMeta) ([]api.VolumeBackup, error) {
-	return c.followBackup(ctx, expand("/v1/volumes/{name}/backups/expire", name), r, nil, w)
-}
-
-func (c *Client) followBackup(ctx context.Context, path string, request any,
-	progress func(api.VolumeBackupProgress), w api.WriteMeta) ([]api.VolumeBackup, error) {
-	last, err := c.lastUpdate(ctx, path, request, progress, w)
+	last, err := c.lastUpdate(ctx, expand("/v1/volumes/{name}/backups/expire", name), r, nil, w)
 	return last.Backups, err
 }
 
