@@ -164,7 +164,7 @@ func TestVolumes(t *testing.T) {
 	_, err = w.remove("assets", "n1", false)
 	w.refused(err, api.CodeConflict, "is defined in the agent configuration on node host-1")
 	_, err = w.remove("assets", "", false)
-	w.refused(err, api.CodeAmbiguous, "4 nodes have a volume assets: select one, for example with -node host-0")
+	w.refused(err, api.CodeAmbiguous, "4 nodes have a volume assets: use -node to select one")
 	_, err = w.remove("nothing", "", false)
 	w.refused(err, api.CodeNotFound, `volume "nothing" not found`)
 	_, err = w.remove("data", "n0", false)

@@ -152,5 +152,5 @@ func onlyView(found []*api.VolumeView, name, flag string) (*api.VolumeView, erro
 	case 1:
 		return found[0], nil
 	}
-	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: select one, for example with %s %s. See 'cube volume status %[2]s'", len(found), name, flag, found[0].NodeName)
+	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: use %s to select one. See 'cube volume status %[2]s'", len(found), name, flag)
 }
