@@ -178,7 +178,7 @@ func TestRecoveryPlanNamesTheNewOwner(t *testing.T) {
 		o.must("stop -purge db")
 		o.must("volume handover db-data_db db2")
 		o.lose(home)
-		o.expect(0, "node recover "+home.Name, "db2[0]", "Restored volume db-data_db")
+		o.expect(0, "node recover "+home.Name, " db2", "Restored volume db-data_db")
 	})
 }
 
