@@ -157,6 +157,16 @@ func TestImageVolumesAreReadBeforeAnInstanceStops(t *testing.T) {
 	})
 }
 
+func TestUnreadableImageStopsNoRenamedOrDisconnectedInstance(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		c.deploys(dbTaskOf("local:1", outerVolume))
+		c.locked(func() { c.origin = "" })
+		c.refuses("job \"db\" {\n"+fakeTask("sql", outerVolume, `image = "local:2"`)+"}", "can't get")
+		c.Clients[0].check(c.Clients[0].Stop())
+		c.refuses(dbTaskOf("db@sha256:"+strings.Repeat("1", 64), outerVolume), "would stop for an image")
+	})
+}
+
 func TestImageVolumesNearDataNeedConsent(t *testing.T) {
 	const scratch = `ephemeral_disk { destination = "/pg" }`
 	for _, files := range [][2]string{

@@ -102,22 +102,19 @@ func (r imageReader) assumed() []string {
 	return r.before.ImageVolumes
 }
 
-// askNodes tries the cheap ways first. It only pulls if the check at the instance's start would come too late.
+// askNodes only pulls if the check at the instance's start would come too late.
 func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error) {
 	nodes, running := r.nodes()
+	// The task has yet to get its automatic volumes, which the current version has.
+	stopsFirst := running != nil && (r.task.StopsFirst(r.job.Type) != "" || (r.job.AutoVolumes && r.before.KeepsData()))
+	needed := r.purpose == ForSubmit && r.changed() && (stopsFirst || r.job.AutoVolumes)
 	if len(nodes) == 0 {
+		if needed && stopsFirst && !r.service.dispatcher.Reaches(running) {
+			return nil, api.Errorf(api.CodeConflict, "task %q would stop for an image that no node can read now, so nothing was changed: see 'cube node status %s'", r.task.Name, running.Name)
+		}
 		return r.assumed(), nil
 	}
-	paths, err := r.ask(ctx, nodes, model.FromNode)
-	if err != nil && pinned && r.changed() {
-		paths, err = r.ask(ctx, nodes[:1], model.FromRegistry)
-	}
-	// The task has yet to get its automatic volumes, which the current version has.
-	stopsFirst := running && (r.task.StopsFirst(r.job.Type) != "" || (r.job.AutoVolumes && r.before.KeepsData()))
-	needed := r.purpose == ForSubmit && r.changed() && (stopsFirst || r.job.AutoVolumes)
-	if err != nil && needed {
-		paths, err = r.ask(ctx, nodes[:1], model.FromPull)
-	}
+	paths, err := r.askInTurn(ctx, nodes, pinned, needed)
 	switch {
 	case err == nil:
 		return paths, nil
@@ -130,17 +127,33 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error
 	return r.assumed(), nil
 }
 
-// nodes returns whom to ask. A node that has had the task comes first, and running says whether it runs there now.
-func (r imageReader) nodes() (nodes []*api.Node, running bool) {
+// askInTurn tries the cheap ways first.
+func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, pull bool) ([]string, error) {
+	paths, err := r.ask(ctx, nodes, model.FromNode)
+	if err != nil && pinned && r.changed() {
+		paths, err = r.ask(ctx, nodes[:1], model.FromRegistry)
+	}
+	if err != nil && pull {
+		return r.ask(ctx, nodes[:1], model.FromPull)
+	}
+	return paths, err
+}
+
+// nodes returns whom to ask, and a node on which the task runs now, or nil. A node that has had the task comes first.
+func (r imageReader) nodes() (nodes []*api.Node, running *api.Node) {
 	var own *api.Node
 	for row := range r.snapshot.JobRows(r.job.Name) {
-		n := r.snapshot.Node(row.Node)
-		if row.Task != r.task.Name || !r.service.mayAsk(n, r.query(model.FromNode)) {
+		if row.Task != r.task.Name && r.job.Task(row.Task) != nil { // One that is gone may have been renamed.
 			continue
 		}
-		own = n
-		running = row.Wanted() && row.Phase == api.PhaseRunning
-		if running {
+		n := r.snapshot.Node(row.Node)
+		if r.service.mayAsk(n, r.query(model.FromNode)) {
+			own = n
+		}
+		if row.Wanted() && row.Phase == api.PhaseRunning {
+			running = n
+		}
+		if own != nil && own == running {
 			break
 		}
 	}
