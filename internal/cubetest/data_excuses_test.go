@@ -26,15 +26,20 @@ func (c *consent) names(t *dataset) bool {
 	return !c.revoked && c.volume == t.name && there && cmp.Or(c.path, t.path) == t.path
 }
 
+// hides reports whether the consent is to an edit after which the program doesn't see the volume.
+func (c *consent) hides() bool {
+	return slices.Contains([]string{"unmounted", "remounted", "covered", "image-volume", "scaled-down"}, c.kind)
+}
+
 // allows reports whether a program may find these rows at a place, instead of the dataset's. The place is zero if no
 // program is left.
 func (c *consent) allows(t *dataset, at place, found []string) bool {
-	switch c.kind {
-	case "unmounted", "remounted", "covered", "image-volume", "scaled-down":
+	switch {
+	case c.hides():
 		return at.name != t.name
-	case "renamed":
+	case c.kind == "renamed":
 		return at != t.place
-	case "replaced":
+	case c.kind == "replaced":
 		return at.name != t.name || !c.understates(t.rows, found)
 	}
 	return c.kind == "released" || c.kind == "deleted"
@@ -88,7 +93,7 @@ func (t *dataset) excuseFor(at place, found []string) string {
 	case len(t.unseen) > 0 && continues(found, t.unseen) && !continues(t.rows, t.unseen):
 		return "cluster restore: absent copy returned"
 	}
-	return t.limit
+	return when(at != t.place, t.limit)
 }
 
 // excuseForSplit is like excuseFor for a second instance that gets other data than the first, which serves t.
@@ -115,7 +120,8 @@ func (m *dataModel) checkSecondWriter(k datasetKey, first, second place) {
 	m.need(when(named, "consent: sharing a host path"), "two writers: %s is written in %s and in %s", k, first, second)
 }
 
-// The limits of the promise after a restore of the cluster. Each allows any loss until the app has settled.
+// The limits of the promise after a restore of the cluster. Until the app has settled, it may get another copy. The
+// one that it had must keep its rows.
 const (
 	absentCopy    = "cluster restore: newer copy on an absent machine"
 	releasedCopy  = "cluster restore: released copy"

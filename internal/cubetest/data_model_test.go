@@ -151,6 +151,11 @@ func (m *dataModel) lose(t *dataset, at place, found []string) {
 		len(found), at)
 	m.tellLocked("    %s has other rows, in %s (%s)", t.datasetKey, at, excuse)
 	t.consents = slices.DeleteFunc(slices.Clone(t.consents), func(c *consent) bool { return c == used })
+	for _, c := range t.consents { // After a failed deployment, a restore can come before an edit takes effect.
+		if used != nil && used.kind == "replaced" && c.names(t) && c.hides() {
+			c.machine = at.machine
+		}
+	}
 	if t.limit == absentCopy {
 		t.unseen = t.rows
 	}

@@ -133,7 +133,13 @@ func (o *operator) jobCommands() []action {
 		{1, func(a *app) { o.try("secret revert %s", a.name) }},
 		{1, func(a *app) { o.try("secret delete %s", a.name); o.changeSecret(a) }},
 		{1, o.failDeployment},
-		{2, harmless(func(f *taskFile) { f.task = renamed(f.task) })},
+		{2, func(a *app) {
+			rename := harmless
+			if a.inner == "image" { // As under Compose, the volume for a VOLUME goes with its service's name.
+				rename = risky
+			}
+			rename(func(f *taskFile) { f.task = renamed(f.task) })(a)
+		}},
 		{1, harmless(func(f *taskFile) { f.label = renamed(f.label) })},
 		{2, risky(func(f *taskFile) { f.source = renamed(f.source) })},
 		{1, risky(func(f *taskFile) { f.destination = pick(o.r, "", "/elsewhere", "/uploads") })},
