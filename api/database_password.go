@@ -36,7 +36,7 @@ func (t *Task) passwords() (found []password) {
 	for _, name := range passwordVariables() {
 		p := password{variable: name, text: t.Env[name], secrets: secretsIn(t.Env[name])}
 		if slices.Contains(t.Sensitive, name) {
-			p.sealedAt = name
+			p.sealedAt = t.Name + " " + name
 		}
 		for _, f := range t.Templates {
 			if f.Destination != t.Env[name+"_FILE"] {
@@ -44,7 +44,7 @@ func (t *Task) passwords() (found []password) {
 			}
 			p = password{variable: name, text: f.Data, secrets: sortedKeys(f.Secrets)}
 			if f.Sensitive {
-				p.sealedAt = f.Destination
+				p.sealedAt = t.Name + " " + f.Destination
 			}
 		}
 		if p.text != "" {

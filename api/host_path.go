@@ -15,14 +15,20 @@ type HostPath struct {
 // HostBinding keeps a slot on the node where it has written to a host path, because another node has other files there.
 // Like a VolumeBinding, it outlives its job. It ends when a user releases the path or removes the node.
 type HostBinding struct {
-	Job  string // see Job.VolumeOwner
-	Task string
-	Slot uint32
-	HostPath
+	Job              string // see Job.VolumeOwner
+	Task             string
+	Slot             uint32
+	Source           string // see HostPath
 	NodeID, NodeName string
 	Machine          string // see Node.Machine
-	Unused           bool   `json:",omitempty"` // the job has dropped the path
-	File, Set        string `json:",omitempty"` // see VolumeUse
+	VolumeUse
+}
+
+// AsVolume returns the binding for code that treats volumes and host paths alike.
+func (b *HostBinding) AsVolume() VolumeBinding {
+	return VolumeBinding{Job: b.Job, Task: b.Task, Slot: b.Slot, Use: b.VolumeUse, Volume: b.Source,
+		Label:  VolumeLabel{Kind: VolumeHostPath, Owner: b.Job, Source: b.Source},
+		NodeID: b.NodeID, NodeName: b.NodeName}
 }
 
 // Instance returns the name of the slot, such as db[0].
@@ -59,18 +65,6 @@ func mayHaveData(hostPath string) bool {
 // PathWithin reports whether the clean path p is dir or lies below it.
 func PathWithin(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// WrittenHostPath returns the task's writable mount of a host path. t may be nil.
-func (t *Task) WrittenHostPath(source string) (_ HostPath, ok bool) {
-	if t != nil {
-		for _, p := range t.WrittenHostPaths() {
-			if p.Source == source {
-				return p, true
-			}
-		}
-	}
-	return HostPath{}, false
-}
-
 // KeepsFilesAt reports whether what a program writes to a host path may stay on this node, and only there.
 func (n *Node) KeepsFilesAt(hostPath string) bool {
 	shared := func(d SharedDirectory) bool { return PathWithin(hostPath, d.Path) }
@@ -92,8 +86,8 @@ func (j *Job) HostBindingsOf(t *Task, candidates []HostBinding) (own []HostBindi
 		i := slices.IndexFunc(candidates, func(b HostBinding) bool { return b.Source == p.Source && b.Task == t.Name })
 		if i < 0 {
 			i = slices.IndexFunc(candidates, func(b HostBinding) bool {
-				_, taken := j.Task(b.Task).WrittenHostPath(b.Source)
-				return b.Source == p.Source && !taken
+				writer := j.Task(b.Task)
+				return b.Source == p.Source && (writer == nil || len(writer.UseOf(b.Source).Mounts) == 0)
 			})
 		}
 		if i >= 0 {

@@ -111,8 +111,11 @@ func (r *VolumeRequest) NestsWith(p string) bool {
 
 // LastingMounts is Mounts together with the main container's written host paths. Those have no Name.
 func (t *Task) LastingMounts() []VolumeRequest {
-	mounts := slices.Clone(t.Mounts())
-	for _, p := range (&Task{Config: t.Config}).WrittenHostPaths() {
+	return slices.Concat(t.Mounts(), (&Task{Config: t.Config}).hostMounts())
+}
+
+func (t *Task) hostMounts() (mounts []VolumeRequest) {
+	for _, p := range t.WrittenHostPaths() {
 		mounts = append(mounts, VolumeRequest{Source: p.Source, Destination: p.Destination})
 	}
 	return mounts

@@ -118,7 +118,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 	switch v := n.Volume(r.Source); {
 	case slices.Contains(n.MovingVolumes, r.Source):
 		return reason.VolumeMoving.New(r.Source)
-	case slices.Contains(n.ReplacedVolumes, r.Source):
+	case slices.Contains(n.SpareCopies, r.Source):
 		return reason.VolumeReplaced.New(r.Source)
 	case v == nil && r.Creates():
 		if len(n.Volumes) >= MaxNodeVolumes {

@@ -34,7 +34,8 @@ type VolumeUse struct {
 	Continuous bool          `json:",omitempty"` // see VolumeBackupPolicy
 	Unused     bool          `json:",omitempty"` // the job has dropped the volume, or has no instance for this copy
 
-	File, Set string `json:",omitempty"` // see Job
+	File, Set string   `json:",omitempty"` // see Job
+	Passwords []string `json:",omitempty"` // see Job.DataPasswords
 }
 
 // VolumeMount says what a program sees of a volume at one path.
@@ -46,9 +47,9 @@ type VolumeMount struct {
 	ImageVolumes []string `json:",omitempty"`
 }
 
-// UseOf returns the use that the task makes of a volume.
+// UseOf returns the use that the task makes of a volume, or of a host path that it writes to.
 func (t *Task) UseOf(volume string) (u VolumeUse) {
-	for _, r := range t.Volumes {
+	for _, r := range slices.Concat(t.Volumes, t.hostMounts()) {
 		if r.Source != volume {
 			continue
 		}

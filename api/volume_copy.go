@@ -13,6 +13,8 @@ type CopyRecord struct {
 	Label VolumeLabel `json:",omitzero"`
 	// Replaces lists the copies whose place this one has taken through moves and restores, the latest first.
 	Replaces []string `json:",omitempty"`
+	// Restore is the ID of the latest restore, import or recovery of the data. It goes along when the volume is moved.
+	Restore string `json:",omitempty"`
 	// Replaced means that the volume's instances have gone on without this copy. No task may use it.
 	Replaced bool `json:",omitempty"`
 	// LastWrite is when a file of a replaced copy last changed, or zero if that is unknown.

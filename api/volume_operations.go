@@ -171,7 +171,7 @@ func (m *VolumeMove) Ended() bool { return m.Stage == MoveComplete || m.Stage ==
 // one of its two nodes until it ends, so the original and the copy are never in use at the same time.
 func (m *VolumeMove) Locks(node string) bool {
 	if m.Backup != nil && m.Stage == MoveSwitched {
-		return node == m.To // The other copy is among its node's ReplacedVolumes.
+		return node == m.To // The other copy is among its node's SpareCopies.
 	}
 	return (node == m.From && (m.Undecided() || m.Stage == MoveSwitched)) ||
 		(node == m.To && (m.Undecided() || m.Stage == MoveReverting))

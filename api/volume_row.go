@@ -15,6 +15,8 @@ type Volume struct {
 	Copies []Copy
 	// Found is set while the servers only know the volume from a node's report.
 	Found bool `json:",omitempty"`
+	// LastUse is how the owner used a VolumePerNode until it was purged. Other volumes have bindings for that.
+	LastUse VolumeUse `json:",omitzero"`
 }
 
 // VolumeLabel says whose data a volume holds. Nodes and backups keep it too, for servers that have lost their state.
@@ -30,10 +32,11 @@ type VolumeKind string
 
 // The kinds of volume.
 const (
-	VolumeOffered  VolumeKind = ""         // a directory that a node offers; other nodes may have one of the same name
-	VolumeOwn      VolumeKind = "own"      // Cube creates it for the job, under a name that is unique
-	VolumePerNode  VolumeKind = "per-node" // Cube creates one on each node, for a job that runs on all
-	VolumeBorrowed VolumeKind = "borrowed" // only in a VolumeRequest: the volume is another job's
+	VolumeOffered  VolumeKind = ""          // a directory that a node offers; other nodes may have one of the same name
+	VolumeOwn      VolumeKind = "own"       // Cube creates it for the job, under a name that is unique
+	VolumePerNode  VolumeKind = "per-node"  // Cube creates one on each node, for a job that runs on all
+	VolumeBorrowed VolumeKind = "borrowed"  // only in a VolumeRequest: the volume is another job's
+	VolumeHostPath VolumeKind = "host-path" // only from HostBinding.AsVolume
 )
 
 // OwnVolumeKind returns the kind of the volumes that Cube creates for the job.

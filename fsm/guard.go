@@ -242,7 +242,7 @@ func (c *comparison) job(name string, next *api.Job) {
 	if changesTasks(old, next) {
 		c.imageVolumes(old, next) // It has better advice than mounts.
 		c.mounts(old, next)
-		c.owners(old, next)
+		c.owners(next)
 		c.hostPaths(old, next)
 		c.splits(old, next)
 		c.passwordVariables(old, next)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"cube/api"
@@ -8,26 +9,26 @@ import (
 
 // This part of the guard keeps a program with the files that it has written to a host path.
 
-func (c *comparison) loseHostPath(kind api.LossKind, b api.HostBinding) {
-	l := api.Loss{Kind: kind, Name: b.Source, HostPath: b.Source, Path: b.Destination,
-		Data: api.VolumeData{Job: b.Job, Instance: b.Instance(), NodeID: b.NodeID, NodeName: b.NodeName}}
-	if kind == api.LossSecondWriter {
-		l.Name = b.NodeName
-	}
+// loseHostPath completes and adds a loss.
+func (c *comparison) loseHostPath(b api.VolumeBinding, l api.Loss) {
+	l.HostPath = b.Volume
+	l.Name = cmp.Or(l.Name, b.Volume)
+	l.Data = api.VolumeData{Job: b.Job, Instance: b.Instance(), NodeID: b.NodeID, NodeName: b.NodeName}
 	c.Losses = append(c.Losses, l)
 }
 
-// hostPaths finds the paths that a job would no longer see in their place, or that would get a second instance.
+// hostPaths is like mounts and imageVolumes. It also finds the paths that would get a second instance.
 func (c *comparison) hostPaths(old, next *api.Job) {
 	all := c.before.hostBindingsOfJob(next.Name)
 	for _, b := range all {
+		if b.Unused {
+			continue
+		}
 		task := c.before.writerOfHostPath(next, b)
-		switch p, _ := task.WrittenHostPath(b.Source); {
-		case b.Unused:
-		case p != b.HostPath:
-			c.loseHostPath(api.LossUnmounted, b)
-		case runsSeveral(task) && wroteAlone(old, b, all):
-			c.loseHostPath(api.LossSplit, b)
+		c.imageVolume(b.AsVolume(), old, task)
+		c.paths(b.AsVolume(), mountOfHostPath(next, task, b.Source))
+		if task != nil && runsSeveral(task) && c.before.wroteAlone(old, b, all) {
+			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossSplit})
 		}
 	}
 }
@@ -38,10 +39,9 @@ func (c *comparison) renamedHostPaths(j *api.Job, submission *RegisterJobs) {
 		return
 	}
 	for _, b := range c.before.AllHostBindings() {
-		writes := func(t *api.Task) bool { return slices.Contains(j.BoundHostPaths(t, nil), b.HostPath) }
-		origin := api.VolumeBinding{Job: b.Job, Use: api.VolumeUse{File: b.File, Set: b.Set}}
-		if !b.Unused && submission.cameFrom(j, origin) && slices.ContainsFunc(j.Tasks, writes) {
-			c.loseHostPath(api.LossRenamed, b)
+		writes := func(t *api.Task) bool { return len(j.HostBindingsOf(t, []api.HostBinding{b})) > 0 }
+		if !b.Unused && submission.cameFrom(j, b.AsVolume()) && slices.ContainsFunc(j.Tasks, writes) {
+			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossRenamed})
 		}
 	}
 }
@@ -52,8 +52,8 @@ func runsSeveral(t *api.Task) bool {
 }
 
 // wroteAlone reports whether a binding's task has only had one instance. The job may be nil.
-func wroteAlone(j *api.Job, b api.HostBinding, all []api.HostBinding) bool {
-	if j != nil && j.Task(b.Task) != nil && runsSeveral(j.Task(b.Task)) {
+func (t *tables) wroteAlone(j *api.Job, b api.HostBinding, all []api.HostBinding) bool {
+	if task := t.writerOfHostPath(cmp.Or(j, &api.Job{}), b); task != nil && runsSeveral(task) {
 		return false
 	}
 	return !slices.ContainsFunc(all, func(o api.HostBinding) bool {
@@ -68,12 +68,12 @@ func (c *comparison) hostReleases() {
 		if _, stays := c.after.hostBindings.Get(b); stays || b.Unused {
 			continue
 		}
-		c.loseHostPath(api.LossReleased, b)
+		c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossReleased})
 		// A removal must be able to revoke a machine that is still on.
 		_, remains := c.after.nodes.get(b.NodeID)
 		if remains && !c.before.controls(b.NodeID) && !asked[b.NodeID] {
 			asked[b.NodeID] = true
-			c.loseHostPath(api.LossSecondWriter, b)
+			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossSecondWriter, Name: b.NodeName})
 		}
 	}
 }

@@ -10,31 +10,11 @@ import (
 // imageVolumes finds the data above or inside which an image has a new VOLUME. The program has probably moved its data
 // directory, as PostgreSQL did between versions 17 and 18, and would start empty.
 func (c *comparison) imageVolumes(old, next *api.Job) {
-	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
-		b := bound[0]
-		var path string
-		if is := writerOf(next, b); old != nil {
-			path = newVolumeOfTask(writerOf(old, b), is, b.Volume)
-		} else if is != nil && !b.Use.Unused {
-			path = newVolumeNear(purgedWriter(b.Use), is, b.Volume)
-		}
-		if path != "" {
-			c.hide(b, api.Loss{Kind: api.LossImageVolume, Path: path})
-		}
+	for _, bound := range c.before.guardedCopies(next.Name) {
+		c.imageVolume(bound[0], old, writerOf(next, bound[0]))
 	}
-	if old != nil {
-		c.imageVolumesOnHosts(old, next)
-	}
-}
-
-// imageVolumesOnHosts is imageVolumes for host paths and shared directories.
-func (c *comparison) imageVolumesOnHosts(old, next *api.Job) {
-	for _, b := range c.before.hostBindingsOfJob(next.Name) {
-		was, is := c.before.writerOfHostPath(old, b), c.before.writerOfHostPath(next, b)
-		if path := newVolumeOfTask(was, is, b.Source); path != "" {
-			b.Destination = path
-			c.loseHostPath(api.LossImageVolume, b)
-		}
+	if old == nil {
+		return
 	}
 	for _, was := range old.Tasks {
 		for _, r := range was.SharedMounts {
@@ -43,6 +23,19 @@ func (c *comparison) imageVolumesOnHosts(old, next *api.Job) {
 					Path: path, Data: dataOfTask(old, was)})
 			}
 		}
+	}
+}
+
+// imageVolume is imageVolumes for one binding. The job and the task may be nil.
+func (c *comparison) imageVolume(b api.VolumeBinding, old *api.Job, is *api.Task) {
+	var path string
+	if old != nil {
+		path = newVolumeOfTask(writerOf(old, b), is, b.Volume)
+	} else if is != nil && !b.Use.Unused {
+		path = newVolumeNear(purgedWriter(b.Use), is, b.Volume)
+	}
+	if path != "" {
+		c.hide(b, api.Loss{Kind: api.LossImageVolume, Path: path})
 	}
 }
 
@@ -75,8 +68,9 @@ func writerOf(j *api.Job, b api.VolumeBinding) *api.Task {
 	if t := j.Task(b.Task); t != nil {
 		return t
 	}
-	for t, r := range writtenVolumes(j) {
-		if r.Source == b.Volume {
+	for _, t := range j.Tasks {
+		writes := func(r api.VolumeRequest) bool { return r.Source == b.Volume && !r.Reads() }
+		if slices.ContainsFunc(t.LastingMounts(), writes) {
 			return t
 		}
 	}

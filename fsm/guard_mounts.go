@@ -10,9 +10,9 @@ import (
 
 // mounts finds the data that the next version of a job would no longer serve or back up.
 func (c *comparison) mounts(old, next *api.Job) {
-	for _, bound := range append(c.before.volumes.copiesOf(next.Name), c.before.unboundCopies(old)...) {
+	for _, bound := range c.before.guardedCopies(next.Name) {
 		m := c.before.mountOf(next, bound)
-		retyped := old == nil && next.Type.EveryNode() && bound[0].Label.Kind == api.VolumeOwn
+		retyped := bound[0].Label.Kind != api.VolumeOffered && bound[0].Label.Kind != next.OwnVolumeKind()
 		for _, b := range bound {
 			switch {
 			case b.Use.Unused || b.Borrowed:
@@ -85,8 +85,16 @@ func (c *comparison) hide(b api.VolumeBinding, l api.Loss) {
 		same := o.Kind == l.Kind || (o.Kind == api.LossImageVolume && l.Kind == api.LossCovered)
 		return same && o.Path == l.Path && o.Name == b.Volume && o.Data.NodeID == b.NodeID
 	})
-	matters := c.before.mayHoldData(b) || (b.Use.BackedUp && c.before.hadFiles(b))
-	if named || !matters {
+	if named {
+		return
+	}
+	if b.Label.Kind == api.VolumeHostPath {
+		if !l.Given { // Nobody looks into a host path, so the job's own content counts as configuration.
+			c.loseHostPath(b, l)
+		}
+		return
+	}
+	if matters := c.before.mayHoldData(b) || (b.Use.BackedUp && c.before.hadFiles(b)); !matters {
 		return
 	}
 	l.Name = b.Volume

@@ -15,6 +15,7 @@ func (c *comparison) passwords() {
 			for _, j := range c.before.jobs.all() {
 				c.password(j.current(), old, next)
 			}
+			c.passwordWithoutJob(next.Name)
 		}
 		return true
 	})
@@ -34,6 +35,16 @@ func (c *comparison) password(j *api.Job, old, next *Secret) {
 	}
 }
 
+// passwordWithoutJob finds the data of a purged job, and that which waits for its new owner after a handover.
+func (c *comparison) passwordWithoutJob(secret string) {
+	for _, b := range c.before.AllVolumeBindings() {
+		if !b.Use.Unused && slices.Contains(b.Use.Passwords, secret) && !c.before.isJob(b.Job) {
+			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: api.PasswordConsent(b.Job),
+				Secret: secret, Data: api.VolumeData{Job: b.Job, Instance: b.Instance(), NodeName: b.NodeName}})
+		}
+	}
+}
+
 // passwordVariables finds the passwords that change in the task file or in its .env file. An automatic revert may
 // take back one that has just failed.
 func (c *comparison) passwordVariables(old, next *api.Job) {
@@ -41,7 +52,13 @@ func (c *comparison) passwordVariables(old, next *api.Job) {
 		return
 	}
 	for _, t := range old.Tasks {
-		if key := t.ChangedPassword(next.Task(t.Name)); key != "" {
+		successor := next.Task(t.Name)
+		for _, r := range t.Volumes {
+			if successor == nil && !r.Reads() { // It may have been renamed.
+				successor = writerOf(next, api.VolumeBinding{Volume: r.Source})
+			}
+		}
+		if key := t.ChangedPassword(successor); key != "" {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: api.PasswordConsent(old.Name),
 				Variable: key, Data: dataOfTask(old, t)})
 		}

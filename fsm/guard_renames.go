@@ -12,7 +12,7 @@ import (
 func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
 	c.renamedHostPaths(j, submission)
 	for _, r := range c.before.newlyWritten(j) {
-		for _, b := range c.before.candidatesFor(j) {
+		for _, b := range c.before.neighboringData(j) {
 			if submission.cameFrom(j, b) && c.before.takesPlaceOf(j, r, b) {
 				c.hide(b, api.Loss{Kind: api.LossRenamed, Job: j.Name, PerNode: b.Label.Kind == api.VolumePerNode})
 			}
@@ -20,18 +20,13 @@ func (c *comparison) renames(j *api.Job, submission *RegisterJobs) {
 	}
 }
 
-// candidatesFor returns the bindings that j may have had. A job for every node only has any until it is purged.
-func (t *tables) candidatesFor(j *api.Job) []api.VolumeBinding {
-	all := t.AllVolumeBindings()
-	if !j.Type.EveryNode() {
-		return all
-	}
-	for _, row := range t.rowsIn(j.Namespace()) {
-		for _, bound := range t.unboundCopies(row.current()) {
-			if b := bound[0]; b.Label.Kind == api.VolumePerNode {
-				b.Use.File, b.Use.Set = row.current().File, row.current().Set
-				all = append(all, b)
-			}
+// neighboringData returns guardedCopies for all owners in the namespace of j.
+func (t *tables) neighboringData(j *api.Job) (all []api.VolumeBinding) {
+	seen := map[string]bool{}
+	for _, v := range t.Volumes() {
+		if !seen[v.Owner] && api.NamespaceOf(v.Owner) == j.Namespace() {
+			seen[v.Owner] = true
+			all = append(all, slices.Concat(t.guardedCopies(v.Owner)...)...)
 		}
 	}
 	return all

@@ -22,12 +22,28 @@ func (c *comparison) lose(kind api.LossKind, node, volume string) *api.Loss {
 func (t *tables) nodesWith(volume string) (nodes []*api.Node) {
 	t.nodes.rows.Scan(func(n nodeRow) bool {
 		v := n.node.Volume(volume)
-		if v != nil && !v.System && !slices.Contains(n.node.ReplacedVolumes, volume) {
+		if v != nil && !v.System && !slices.Contains(n.node.SpareCopies, volume) {
 			nodes = append(nodes, n.node)
 		}
 		return true
 	})
 	return nodes
+}
+
+// guardedCopies returns the volumes that the next version of a job is compared with. See volumeTables.copiesOf.
+func (t *tables) guardedCopies(job string) [][]api.VolumeBinding {
+	if j := t.currentJob(job); j != nil {
+		return append(t.volumes.copiesOf(job), t.unboundCopies(j)...)
+	}
+	copies := t.volumes.copiesOf(job)
+	t.volumes.rows.Scan(func(v api.Volume) bool {
+		if v.Kind == api.VolumePerNode && v.Owner == job && v.Home() != nil {
+			b, _ := v.Locate(api.VolumeBinding{Job: job, Use: v.LastUse})
+			copies = append(copies, []api.VolumeBinding{b})
+		}
+		return true
+	})
+	return copies
 }
 
 // unboundCopies is like copiesOf for a job that runs on every node. A directory of the host only counts for a node's
@@ -37,10 +53,12 @@ func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
 		if !j.Type.EveryNode() || (!r.Own() && r.Access != api.AccessSingleWriter) {
 			continue
 		}
+		use := task.UseOf(r.Source)
+		use.File, use.Set = j.File, j.Set
 		for _, n := range t.nodesWith(r.Source) {
 			if t.volumes.unbound(n.ID, r.Source) && (r.Own() || n.LacksVolume(j, r) == "") {
 				copies = append(copies, []api.VolumeBinding{{Job: j.Name, Task: task.Name, Volume: r.Source,
-					Label: r.Label(j), NodeID: n.ID, State: api.CopyCurrent, Use: task.UseOf(r.Source)}})
+					Label: r.Label(j), NodeID: n.ID, State: api.CopyCurrent, Use: use}})
 			}
 		}
 	}
@@ -106,26 +124,12 @@ func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) in
 	return n
 }
 
-// owners finds the volumes that a job takes for its own although they are another's, and those that it left behind
-// when it still ran on every node.
-func (c *comparison) owners(old, next *api.Job) {
+// owners finds the volumes that a job takes for its own although they are another's.
+func (c *comparison) owners(next *api.Job) {
 	for _, r := range writtenVolumes(next) {
-		if r.Kind != api.VolumeOwn {
-			continue
-		}
-		v := c.before.OwnVolume(r.Source)
-		if v.ID != "" && v.Owner != next.Name {
+		if v := c.before.OwnVolume(r.Source); r.Kind == api.VolumeOwn && v.ID != "" && v.Owner != next.Name {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossHandedOver, Job: next.Name,
 				Data: api.VolumeData{Job: api.ShortName(v.Owner), Volume: v.Name}})
-		}
-		if old != nil || v.Home() != nil {
-			continue
-		}
-		earlier := (&api.Job{Name: next.Name, Type: api.JobSystem}).OwnVolume(r.AsDeclared())
-		for _, n := range c.before.nodesWith(earlier) {
-			if !n.Volume(earlier).Empty {
-				c.lose(api.LossRetyped, n.ID, earlier).Data.Job = next.Name
-			}
 		}
 	}
 }

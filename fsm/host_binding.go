@@ -81,30 +81,30 @@ func (s *state) bindHostPaths(j *api.Job, p *model.Placement) {
 	}
 	n, _ := s.nodes.get(p.Node)
 	for _, path := range j.BoundHostPaths(task, n.node) {
-		s.hostBindings.Set(api.HostBinding{Job: j.VolumeOwner(), Task: p.Task, Slot: p.Slot, HostPath: path,
-			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine(), File: j.File, Set: j.Set})
+		s.hostBindings.Set(api.HostBinding{Job: j.VolumeOwner(), Task: p.Task, Slot: p.Slot, Source: path.Source,
+			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine(),
+			VolumeUse: mountOfHostPath(j, task, path.Source).use()})
 	}
 }
 
 // writerOfHostPath returns the task of j that goes on with a binding, or nil.
 func (t *tables) writerOfHostPath(j *api.Job, b api.HostBinding) *api.Task {
 	for _, task := range j.Tasks {
-		if slices.Contains(t.HostBindings(j, task, b.Slot), b) {
-			return task
+		for _, o := range t.HostBindings(j, task, b.Slot) {
+			if o.Task == b.Task && o.Source == b.Source {
+				return task
+			}
 		}
 	}
 	return nil
 }
 
-// noteHostPaths is like noteMounts.
-func (s *state) noteHostPaths(j *api.Job) {
-	for _, b := range s.hostBindingsOfJob(j.Name) {
-		p, used := s.writerOfHostPath(j, b).WrittenHostPath(b.Source)
-		b.Destination = p.Destination
-		b.Unused = !used
-		b.File, b.Set = j.File, j.Set
-		s.hostBindings.Set(b)
+// mountOfHostPath is like mountOf. The count doesn't matter, because the directory is the machine's. task may be nil.
+func mountOfHostPath(j *api.Job, task *api.Task, source string) mount {
+	if task == nil {
+		return mount{job: j}
 	}
+	return mount{job: j, tasks: []*api.Task{task}, seen: task.UseOf(source).Mounts}
 }
 
 // refreshHostBindings follows a machine that has rejoined, and ends the bindings to what has turned out to be no data.

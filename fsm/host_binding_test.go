@@ -30,8 +30,8 @@ func TestHostPathKeepsItsWriterUntilSomebodyAgrees(t *testing.T) {
 	for body, want := range map[Body][]api.LossKind{
 		&ReleaseHostPath{Node: "n1", Path: "/srv/db"}: {api.LossReleased, api.LossSecondWriter},
 		&RemoveNode{Node: "n1"}:                       {api.LossReleased},
-		dbOnHost("/srv/other:/data"):                  {api.LossUnmounted},
-		dbOnHost("/srv/db:/data:ro"):                  {api.LossUnmounted},
+		dbOnHost("/srv/other:/data"):                  {api.LossRemounted},
+		dbOnHost("/srv/db:/data:ro"):                  {api.LossRemounted},
 	} {
 		c := hostPathStory(t)
 		equal(t, "before", c.try("db", 0, "n2"), reason.HostPathElsewhere.New("/srv/db", "host-n1"))
@@ -44,12 +44,15 @@ func TestEditsThatKeepAHostPath(t *testing.T) {
 	c := hostPathStory(t)
 	renamed := func(t *api.Task) { t.Name = "sql" }
 	c.ok(dbOnHost("/srv/db/:/data:rw", renamed))
-	c.losing(dbOnHost("/srv/db:/elsewhere", renamed), api.LossUnmounted)
+	c.losing(dbOnHost("/srv/db:/elsewhere", renamed), api.LossRemounted)
 	s := c.m.Snapshot()
 	equal(t, "node", s.HostBindings(s.Job("db"), s.Job("db").Task("sql"), 0)[0].NodeID, "n1")
 	c.ok(dbOnHost("/srv/db:/elsewhere"))
 	c.losing(&ScaleJob{Name: "db", Count: 2}, api.LossSplit)
 	c.ok(&ScaleJob{Name: "db", Count: 3})
+	for _, image := range []string{"db:2", "db:3"} { // The binding keeps the old name while its node is down.
+		c.ok(dbOnHost("/srv/db:/elsewhere", renamed, func(t *api.Task) { t.Count, t.Image = 3, image }))
+	}
 }
 
 func TestHostPathFollowsOnlyItsOwnMachine(t *testing.T) {
@@ -80,7 +83,11 @@ func TestEditsThatEndangerAHostPath(t *testing.T) {
 	for want, edit := range map[api.LossKind]func(*api.Task){
 		api.LossSplit:       func(t *api.Task) { t.Update.Order = api.OrderStartFirst },
 		api.LossImageVolume: func(t *api.Task) { t.Image, t.ImageVolumes = "db:17", []string{"/data/17"} },
+		api.LossCovered:     func(t *api.Task) { t.EphemeralDisks = []api.EphemeralDisk{{Destination: "/data/tmp"}} },
 	} {
 		hostPathStory(t).losing(dbOnHost("/srv/db:/data", edit), want)
+		c := hostPathStory(t)
+		c.purge("db")
+		c.losing(dbOnHost("/srv/db:/data", edit), want)
 	}
 }

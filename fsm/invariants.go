@@ -571,7 +571,7 @@ func (c *checker) volumeRows() {
 	c.that(bindings == t.bySlot.Len() && bindings == t.byVolume.Len(), "a binding has no volume")
 	c.that(len(places) == t.byNode.Len(), "the index of copies has %d rows, want %d", t.byNode.Len(), len(places))
 	for n := range c.s.Nodes() {
-		c.that(slices.Equal(n.ReplacedVolumes, c.s.spareCopies(n)), "node %s lists the wrong spare copies", n.Name)
+		c.that(slices.Equal(n.SpareCopies, c.s.spareCopies(n)), "node %s lists the wrong spare copies", n.Name)
 	}
 }
 

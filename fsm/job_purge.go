@@ -105,6 +105,7 @@ func (s *state) deleteJob(j *job) {
 	}
 	s.pruneDeployments(j.name, 0)
 	s.noteDeletedResult(j.current())
+	s.notePurge(j.current())
 	purged := &job{name: j.name, handle: j.handle, next: j.next}
 	s.dropCompleted(purged)
 	s.timeline.Delete(j.name)

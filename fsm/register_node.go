@@ -69,7 +69,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.EdgeRecords = nil
 	s.recordEdgeAddresses(&node)
 	node.MovingVolumes = s.volumes.locked(node.ID)
-	node.ReplacedVolumes = s.spareCopies(&node)
+	node.SpareCopies = s.spareCopies(&node)
 	status, event := api.NodeInitializing, model.Event{Type: model.EventRegistered, Node: node.ID}
 	row, known := s.nodes.get(node.ID)
 	old := row.node

@@ -266,12 +266,19 @@ func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
 			Job: s.VolumeData(k.NodeID, k.Volume).Job}})
 }
 
-// moveBackups lets a volume's backups follow it to another node.
+// moveBackups lets a volume's backups follow it to another copy.
 func (s *state) moveBackups(from, to VolumeCopy) {
-	if v, ok := s.backedUp(from); ok && from != to {
-		s.deleteBackedUp(from.VolumeKey)
-		v.VolumeCopy = to
-		s.putBackedUp(v)
+	v, ok := s.backedUp(from)
+	if !ok || from == to {
+		return
+	}
+	s.deleteBackedUp(from.VolumeKey)
+	v.VolumeCopy = to
+	s.putBackedUp(v)
+	n, _ := s.nodes.get(to.NodeID)
+	if found := n.node.Volume(to.Volume); found != nil && !slices.Contains(n.node.MovingVolumes, to.Volume) &&
+		cmp.Or(found.Restore, v.Restore) != v.Restore { // It was restored after the cluster's snapshot.
+		s.restartBackups(v, found.Restore, VolumeBackupResults{})
 	}
 }
 

@@ -134,7 +134,11 @@ func (s *state) noteRejoin(n *api.Node, isNew bool) {
 // takeCopy leaves alone what may be a clone with older data, because only a user can tell.
 func (s *state) takeCopy(n *api.Node, found *api.NodeVolume, isNew bool) {
 	for _, v := range s.relatives(found) {
-		for _, c := range v.Copies {
+		copies := v.Copies
+		if home := v.Home(); home != nil { // An even earlier identity of the machine may have a replaced copy.
+			copies = append([]api.Copy{*home}, copies...)
+		}
+		for _, c := range copies {
 			if !found.Continues(c.ID) || c.State == api.CopyIncoming || s.VolumeAt(n.ID, v.Name).ID != "" {
 				continue
 			}
@@ -167,15 +171,15 @@ func (s *state) forgetCopy(node string, n *api.Node, found *api.NodeVolume) {
 	s.noteCopies(node, false)
 }
 
-// noteSpareCopies updates api.Node.ReplacedVolumes.
+// noteSpareCopies updates api.Node.SpareCopies.
 func (s *state) noteSpareCopies(node string) {
 	n, ok := s.nodes.get(node)
 	if !ok {
 		return
 	}
-	if names := s.spareCopies(n.node); !slices.Equal(names, n.node.ReplacedVolumes) {
+	if names := s.spareCopies(n.node); !slices.Equal(names, n.node.SpareCopies) {
 		n.node = new(*n.node)
-		n.node.ReplacedVolumes = names
+		n.node.SpareCopies = names
 		s.putNode(n)
 	}
 }

@@ -47,7 +47,7 @@ func TestBindingFollowsASuccessor(t *testing.T) {
 	row, _ := c.m.Snapshot().Row(id)
 	equal(t, "the instance on the old copy", row.Desired, api.DesiredStop)
 	equal(t, "home", c.home(), "n3")
-	equals(t, "replaced", c.m.Snapshot().Node("n1").ReplacedVolumes, []string{"data"})
+	equals(t, "replaced", c.m.Snapshot().Node("n1").SpareCopies, []string{"data"})
 }
 
 func TestMarkedCopyDoesNotStart(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/fsm/volume"
 )
 
 // mount is how a version of a job uses one copy of a volume.
@@ -51,7 +52,7 @@ func hasInstance(t *api.Task, bound []api.VolumeBinding) bool {
 // use returns what a binding must remember from now on.
 func (m mount) use() api.VolumeUse {
 	return api.VolumeUse{Mounts: m.seen, BackedUp: m.backedUp, Continuous: m.continuous, Unused: len(m.seen) == 0,
-		File: m.job.File, Set: m.job.Set}
+		File: m.job.File, Set: m.job.Set, Passwords: m.job.DataPasswords}
 }
 
 // changesTasks reports whether a job may use its volumes in a new way. Stopping and purging leave them as they are.
@@ -63,12 +64,27 @@ func changesTasks(old, next *api.Job) bool {
 
 // noteMounts makes a job's bindings remember how its current version uses them.
 func (s *state) noteMounts(j *api.Job) {
-	s.noteHostPaths(j)
+	for _, b := range s.hostBindingsOfJob(j.Name) {
+		b.VolumeUse = mountOfHostPath(j, s.writerOfHostPath(j, b), b.Source).use()
+		s.hostBindings.Set(b)
+	}
 	for _, bound := range s.volumes.copiesOf(j.Name) {
 		m := s.mountOf(j, bound)
 		for _, b := range bound {
 			b.Use = m.use()
 			s.volumes.put(bindingOf(b))
+		}
+	}
+}
+
+// notePurge does for a job's per-node volumes what bindings do for the others.
+func (s *state) notePurge(j *api.Job) {
+	if j == nil || j.Parent != "" {
+		return
+	}
+	for _, v := range s.Volumes() {
+		if v.Kind == api.VolumePerNode && v.Owner == j.Name {
+			s.stepVolume(v, volume.Purged{Use: s.mountOf(j, []api.VolumeBinding{{Volume: v.Name}}).use()})
 		}
 	}
 }

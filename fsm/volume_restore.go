@@ -155,23 +155,27 @@ func (t *tables) mayTakeOver(m *api.VolumeMove, stage api.VolumeMoveStage) bool 
 	return m.Stage == api.MoveCopying && to.node.Volume(name) != nil
 }
 
-// restartBackups keeps the schedule of a restored volume, but not the results of the data that it had before.
-func (s *state) restartBackups(m *api.VolumeMove, restored VolumeCopy) {
-	v, _ := s.backedUp(restored)
-	backup := ""
-	if m.Backup.Source == api.FromBackup {
-		backup = m.Backup.ID
-	}
-	var stores []VolumeStore
-	for _, old := range v.Stores {
-		store := VolumeStore{To: old.To, Every: old.Every, Since: s.time(),
+// restartBackups keeps the schedule of a restored volume, but not the results of the data that it had before. from is
+// the backup that it has got, or zero.
+func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBackupResults) {
+	v = BackedUpVolume{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, Restore: restore, RestoredFrom: from.LastID,
+		Stores: v.Stores}
+	s.changeStores(v, func(store *VolumeStore) {
+		old := *store
+		*store = VolumeStore{To: old.To, Every: old.Every, Since: s.time(),
 			Log: VolumeLog{On: old.Log.On, Starting: old.Log.On, Slot: old.Log.Slot}}
-		if backup != "" && !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
-			store.VolumeBackupResults = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total,
-				LastGood: api.Earliest(m.Backup.Time, s.time())}
+		if !old.LastGood.IsZero() && old.Damage == "" { // The leader asks the store in a moment.
+			store.VolumeBackupResults = from
 		}
-		stores = append(stores, store)
+	})
+}
+
+func (s *state) noteRestore(m *api.VolumeMove, restored VolumeCopy) {
+	v, _ := s.backedUp(restored)
+	v.Lineage = m.Backup.Lineage
+	var from VolumeBackupResults
+	if m.Backup.Source == api.FromBackup {
+		from = VolumeBackupResults{LastID: m.Backup.ID, Size: m.Total, LastGood: api.Earliest(m.Backup.Time, s.time())}
 	}
-	s.putBackedUp(BackedUpVolume{VolumeCopy: restored, Lineage: m.Backup.Lineage, Restore: m.ID,
-		RestoredFrom: backup, Stores: stores})
+	s.restartBackups(v, m.ID, from)
 }

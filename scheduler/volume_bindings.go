@@ -359,7 +359,7 @@ func (r *request) createAdvice(candidates []*api.Node) api.Reason {
 	for _, v := range r.task.Volumes {
 		has := func(n *api.Node) bool {
 			return n.Volume(v.Source) != nil && n.Status != api.NodeDown &&
-				!slices.Contains(n.ReplacedVolumes, v.Source)
+				!slices.Contains(n.SpareCopies, v.Source)
 		}
 		switch {
 		case len(candidates) == 0, v.Kind != api.VolumeOffered, slices.ContainsFunc(r.view.nodes, has):

@@ -9,7 +9,9 @@ import (
 func hostPathLoss(l *api.Loss) string {
 	d := &l.Data
 	switch l.Kind {
-	case api.LossUnmounted:
+	case api.LossCovered:
+		return fmt.Sprintf("a new mount at %.200q would hide any files that %s has there in %s on %s. To keep using them, leave that mount out", l.Path, d.Instance, l.HostPath, d.NodeName)
+	case api.LossRemounted:
 		return fmt.Sprintf("%s would no longer write to %s on %s, and may start without the files that it has there. To keep using them, keep mounting the path at %s", d.Instance, l.HostPath, d.NodeName, l.Path)
 	case api.LossRenamed:
 		return fmt.Sprintf("this job takes the place of job %q in its file or directory, which has written to %s on %s. It could start on another node without those files, or write to them beside that job. Before you go ahead, stop that job, and give this one a constraint for %[3]s", d.Job, l.HostPath, d.NodeName)

@@ -158,6 +158,7 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 			Filled: r.Filled}
 	}
 	r.Label = c.Label
+	r.Restore = c.Restore
 	return s.write(c.Name, r)
 }
 

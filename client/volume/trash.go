@@ -112,7 +112,7 @@ func (s *Store) writeTrashEntry(t api.TrashedCopy) error {
 }
 
 func noRoom(cause error) error {
-	return api.Errorf(api.CodeConflict, "the node's trash has no room for the current data (%w). Make room, or add -no-undo to delete that data for good", cause)
+	return api.Errorf(api.CodeConflict, "the node's trash has no room for the current data (%w). Make room, or add -no-undo to delete that data for good. For an import, first use 'cube volume delete -no-undo'", cause)
 }
 
 // crowds reports whether keeping size bytes is what leaves a disk short of space. free is what would be left. Below a

@@ -225,3 +225,8 @@ func (e HandedOver) apply(r *row) {
 	r.Owner = e.Owner
 	r.Found = r.Undecided() != nil
 }
+
+// Purged sets api.Volume.LastUse.
+type Purged struct{ Use api.VolumeUse }
+
+func (e Purged) apply(r *row) { r.LastUse = e.Use }

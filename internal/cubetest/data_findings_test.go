@@ -282,6 +282,14 @@ func TestChangeOfTypeNeedsConsent(t *testing.T) {
 		o.Clients[0].check(os.WriteFile(file, nil, 0o600))
 		o.must("stop -purge db")
 		o.refuses(o.unchanged(db), "keep the job's type")
+		edited := func(job, destination string) string {
+			return o.rewritten(db, `job "db" {`, "job \""+job+"\" {\ntype = \"system\"", "count  = 1", "",
+				`destination = "/data"`, `destination = "`+destination+`"`)
+		}
+		o.refuses(edited("db", "/elsewhere"), "would no longer find the data")
+		o.refuses(edited("db2", "/data"), "keep the name")
+		o.consents = false
+		o.must(edited("db", "/data"))
 	})
 }
 
@@ -476,4 +484,23 @@ func TestAdviceSelectsTheDirectoryToHandOver(t *testing.T) {
 		o.must(advice)
 		o.must(rename)
 	}, func(o *operator) { o.hosts = []string{"n1", "n2"} })
+}
+
+func TestMachineRejoinsAfterARestoreOntoItsNewDisk(t *testing.T) {
+	tier.Slow(t)
+	replay(t, func(o *operator, db *app) {
+		m := o.named(o.dataOf(db).machine)
+		o.withBackup(db)
+		for range 3 { // The order of the machine's identities is random.
+			o.strike(m, diskLost)
+			o.repair(m)
+			o.pause(60)
+			o.must("volume restore -to " + m.nodeID() + " db-data_db latest")
+		}
+		o.rejoin(m)
+		o.pause(60)
+		if o.observe(); !db.settled {
+			o.fail("db doesn't run:\n%s", o.cube("status db").out)
+		}
+	})
 }

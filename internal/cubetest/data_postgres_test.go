@@ -164,3 +164,15 @@ func TestDeadMachineCostsSecondsWithContinuousBackups(t *testing.T) {
 		}
 	}, variety{postgres: true}.apply)
 }
+
+func TestImportAfterTheSnapshotIsNoDatabaseThatStartedOver(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.importRows(db)
+		o.pause(30)
+		o.must("volume move db-data_db -to " + machineAfter(o.dataOf(db).machine))
+		o.rebuildServers()
+		o.checkBackups(db)
+	}, variety{postgres: true}.apply)
+}

@@ -64,6 +64,10 @@ func TestSecretChangesUnderData(t *testing.T) {
 		expect("", "secret revert in-env", 1, "-accept-loss shop/password")
 		o.Servers[0].check(o.Up().DeleteSecret(t.Context(), "in-file", api.WriteMeta{}))
 		expect("new", "secret set in-file", 1, "-accept-loss shop/password")
+		expect("", "task stop -purge shop", 0, "")
+		expect("newer", "secret set in-env", 1, "-accept-loss shop/password")
+		expect("", "volume handover data_shop store", 0, "")
+		expect("newer", "secret set in-env", 1, "-accept-loss store/password")
 	})
 }
 
@@ -88,6 +92,17 @@ func TestPasswordChangesInAFile(t *testing.T) {
 				t.Fatalf("%+v: got %+v", step, s)
 			}
 		}
+	})
+}
+
+func TestPasswordChangesWithTheNameOfItsTask(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		file := func(task, password string) string {
+			return "job \"db\" {\n" + fakeTask(task, outerVolume, `env = { MYSQL_PASSWORD = "`+password+`" }`) + "}"
+		}
+		c.deploys(file("db", "a"))
+		c.refuses(file("sql", "b"), "MYSQL_PASSWORD")
+		c.deploys(file("sql", "a"))
 	})
 }
 

@@ -26,7 +26,7 @@ func CopyProblems(p *api.Permissions, s *fsm.Snapshot, selects func(*api.NodeVol
 func CopyProblem(s *fsm.Snapshot, n *api.Node, v *api.NodeVolume) *api.Problem {
 	switch {
 	case n.Status == api.NodeDown || slices.Contains(n.MovingVolumes, v.Name):
-	case slices.Contains(n.ReplacedVolumes, v.Name):
+	case slices.Contains(n.SpareCopies, v.Name):
 		row, _ := s.VolumeOfCopy(n.ID, v.Name, v.ID)
 		if home := row.Home(); !v.Empty && home != nil && home.ID != v.ID && s.VolumeData(home.NodeID, v.Name).Lost {
 			return new(wording.LastCopyProblem(n.Name, v))

@@ -43,7 +43,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	m = forPresentOwner(state, m)
 	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
 		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
-		return move, nil
+		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
 	}
 	c, err := s.planRestore(state, m, r)
 	if err == nil {
@@ -65,7 +65,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 		return nil, err
 	}
 	if move := latestRestore(s.replica.Snapshot(), m); move != nil {
-		return move, nil
+		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
 }

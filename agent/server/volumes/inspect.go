@@ -68,7 +68,7 @@ func (s *Service) coversNothing(ctx context.Context, l *api.Loss) bool {
 	ctx, cancel := context.WithTimeout(ctx, registerWait)
 	defer cancel()
 	w, err := s.dispatcher.WorkerOf(l.Data.NodeID)
-	if err != nil || l.Data.Lost {
+	if err != nil || l.Data.Lost || l.HostPath != "" {
 		return false
 	}
 	found, err := w.Volume(ctx, model.VolumeChange{Step: model.VolumeLook, Name: l.Data.Volume, Subpath: l.Subpath})

@@ -80,7 +80,7 @@ func (all viewSet) addNode(s *fsm.Snapshot, n *api.Node) {
 		v := all.at(n, reported.Name)
 		v.NodeVolume = reported
 		v.Gone = false
-		v.Replaced = slices.Contains(n.ReplacedVolumes, v.Name)
+		v.Replaced = slices.Contains(n.SpareCopies, v.Name)
 		v.Label = cmp.Or(row.VolumeLabel, v.Label)
 		v.State = state
 		v.Problem = view.CopyProblem(s, n, &v.NodeVolume)

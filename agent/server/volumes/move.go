@@ -56,7 +56,8 @@ func (s *Service) MoveVolume(ctx context.Context, name string, r api.VolumeMoveR
 	if err != nil {
 		return nil, err
 	}
-	if _, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeAccept, Name: name}); err != nil {
+	accept := model.VolumeChange{Step: model.VolumeAccept, Name: name, Namespaces: from.Namespaces}
+	if _, err := worker.Volume(ctx, accept); err != nil {
 		return nil, withNode(to, err)
 	}
 	return s.startMove(p, move, w, func(m *api.VolumeMove) bool { return m.Volume.Name == name && m.From == move.From })
@@ -136,7 +137,7 @@ func (s *Service) CancelVolumeMove(ctx context.Context, name string, from api.Vo
 	if _, err := s.replica.Apply(cancel, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
-	return viewMove(cmp.Or(s.replica.Snapshot().VolumeMove(cancel.ID), found[0])), nil
+	return view.FilterMove(p, viewMove(cmp.Or(s.replica.Snapshot().VolumeMove(cancel.ID), found[0]))), nil
 }
 
 // ListVolumeMoves implements api.Volumes.

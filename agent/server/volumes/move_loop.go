@@ -153,16 +153,18 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 }
 
 func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
-	c := model.VolumeChange{Step: step, Name: m.Volume.Name, Access: m.Volume.Access(), By: m.By, Request: m.ID,
-		Namespaces: m.Volume.Namespaces, Replaces: m.Replaces, NoUndo: m.Backup != nil && m.Backup.NoUndo}
-	c.Label = m.Volume.Label
-	c.Overwrite = m.Backup != nil && m.Backup.Replace
-	c.Filled = m.Volume.Filled
+	v := &m.Volume
+	c := model.VolumeChange{Step: step, Name: v.Name, Access: v.Access(), By: m.By, Request: m.ID,
+		Namespaces: v.Namespaces, Replaces: m.Replaces, Restore: v.Restore, Label: v.Label, Filled: v.Filled}
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]
 	}
-	if made := m.Volume.Made; made != nil && m.Backup == nil {
-		c.By = made.By
+	if m.Backup != nil {
+		c.Restore = m.ID
+		c.NoUndo = m.Backup.NoUndo
+		c.Overwrite = m.Backup.Replace
+	} else if v.Made != nil {
+		c.By = v.Made.By
 	}
 	return c
 }

@@ -58,8 +58,9 @@ type VolumeChange struct {
 	Copy   string          `json:",omitempty"`
 	Filled bool            `json:",omitempty"` // for the new volume
 	Label  api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
-	// Replaces is for VolumeInstall and VolumeContinue. See CopyRecord.
+	// Replaces and Restore are for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
+	Restore  string   `json:",omitempty"`
 	// Import means that the received data is a user's archive, which the node treats like a backup.
 	Import bool `json:",omitempty"`
 	// Overwrite allows a restore or an import into a volume that has files.
