@@ -296,6 +296,9 @@ func (r *request) volumeAdvice(slot uint32) api.Reason {
 	if create := r.createAdvice([]*api.Node{home}); len(own) < len(r.task.Volumes) && create != "" {
 		return create
 	}
+	if tooFew := r.perInstanceAdvice(); len(own) < len(r.bound.claims) && tooFew != "" { // No move would help.
+		return tooFew
+	}
 	if _, ok := r.bound.foreign[home.ID]; ok {
 		return r.ownerAdvice()
 	}

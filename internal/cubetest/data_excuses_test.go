@@ -162,3 +162,9 @@ func (m *dataModel) count(excuse string) {
 	defer m.mu.Unlock()
 	m.excuses[excuse]++
 }
+
+// hasDropped reports whether a failed deployment has left an instance on a volume that is no longer in the app's file.
+// Any update leaves that volume, so Cube may ask.
+func (a *app) hasDropped(t dataset) bool {
+	return a.destination != "" && t.path == "/data" && t.slot == 0 && !t.scratch && t.name != a.volume
+}

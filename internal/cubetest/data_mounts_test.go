@@ -157,3 +157,14 @@ func TestNoAdviceMovesAVolumeOntoAConfiguredDirectory(t *testing.T) {
 		o.shows("status db", "volume move -from "+other+" -to n3 uploads_db")
 	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
 }
+
+func TestNoAdviceMovesAnInstanceThatLacksADirectory(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
+		o.must(o.edit(db, func(f *taskFile) { f.destination, f.count = "", 2 }))
+		o.must(o.edit(db, func(f *taskFile) { f.destination = "/data" }) + " -detach")
+		o.shows("status db", "lower the count")
+	}, variety{nested: true}.apply, func(o *operator) { o.hosts = []string{"n1"} })
+}

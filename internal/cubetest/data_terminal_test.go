@@ -244,11 +244,7 @@ func (o *operator) try(format string, args ...any) screen {
 // harmless is like try for a command that endangers no volume. Unless some of its data is given up, Cube must not ask
 // for consent. If all is well, it must not refuse for any other reason either.
 func (o *operator) harmless(a *app, format string, args ...any) screen {
-	// A failed deployment can leave an instance on a volume that the job has dropped, so that any update leaves it.
-	dropped := func(t dataset) bool {
-		return a.destination != "" && t.path == "/data" && t.slot == 0 && !t.scratch && t.name != a.volume
-	}
-	atRisk := o.find(func(t dataset) bool { return t.app == a.name && (t.givenUp() || dropped(t)) })
+	atRisk := o.find(func(t dataset) bool { return t.app == a.name && (t.givenUp() || a.hasDropped(t)) })
 	if len(atRisk) > 0 {
 		s := o.try(format, args...)
 		if len(o.asked) > 0 {

@@ -306,7 +306,7 @@ func (o *operator) isIntact(a *app) bool {
 	files := rowsBelow(o.disks())
 	return o.find(func(t dataset) bool {
 		exists := slices.ContainsFunc(files, func(rows []string) bool { return continues(rows, t.rows) })
-		return t.app == a.name && (t.givenUp() || t.scratch || t.stranded || !exists)
+		return t.app == a.name && (t.givenUp() || t.scratch || t.stranded || !exists || a.hasDropped(t))
 	}) == nil
 }
 
