@@ -55,6 +55,5 @@ type BuiltImage struct {
 	Seed         string       `json:",omitempty"` // for a seed, in place of Task: the volume's name without its owner
 	File         string       `json:",omitempty"` // see Seed.File
 	SecretFiles  []SecretFile `json:",omitempty"`
-	// Listing lets a plan find the conflicts of a seed that has not been uploaded. See SeedStatus.Listing.
-	Listing []byte `json:",omitempty"`
+	Use          SeedUse      `json:",omitempty"` // see Seed.Use
 }

@@ -26,12 +26,11 @@ const (
 	LossImageVolume LossKind = "image-volume" // the image has a new VOLUME, at Path, above or inside the volume
 	LossPassword    LossKind = "password"     // a password changes, but the data may still need its old value
 
-	LossTrash        LossKind = "trash"         // a copy in the trash leaves the cluster with its node
-	LossCovered      LossKind = "covered"       // a new mount, at Path, hides a part of the volume
-	LossSubpath      LossKind = "subpath"       // the job mounts another part of the volume
-	LossRenamed      LossKind = "renamed"       // Job comes from the file of the volume's owner, and starts without it
-	LossHandedOver   LossKind = "handed-over"   // the volume of Job is now another job's; no consent helps
-	LossSeedConflict LossKind = "seed-conflict" // a seed replaces files that the program has changed; Path lists them
+	LossTrash      LossKind = "trash"       // a copy in the trash leaves the cluster with its node
+	LossCovered    LossKind = "covered"     // a new mount, at Path, hides a part of the volume
+	LossSubpath    LossKind = "subpath"     // the job mounts another part of the volume
+	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
+	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"

@@ -8,15 +8,32 @@ import (
 	"strings"
 )
 
-// Seed is a local directory or file that fills a volume, and whose later changes are applied to it.
+// Seed is a local directory or file that fills a volume. Until a program changes the volume, an edit replaces it whole.
 type Seed struct {
 	Source string // required; a path relative to the task file
 	// File is the source's name in the volume, if it is a single file. The servers set it from Submission.Built.
 	File string `json:",omitempty"`
 	// Digest identifies the image with the files. The servers set it from Submission.Built. In a stored job, it is only
 	// empty if the volume is left alone.
-	Digest string `json:",omitempty"`
+	Digest string  `json:",omitempty"`
+	Use    SeedUse `json:",omitempty"` // the servers set it from Submission.Built
 }
+
+// SeedUse says what a node does with a seed.
+type SeedUse string
+
+// The uses of a seed.
+const (
+	SeedReplaces SeedUse = ""        // it fills a new volume, and replaces an earlier seed that no program has changed
+	SeedSkipped  SeedUse = "skipped" // it only fills a new volume, because the user has gone on without its edits
+	SeedListed   SeedUse = "listed"  // its image has no files, and only serves to notice local edits
+)
+
+// HasContent reports whether the seed would fill a new volume.
+func (s Seed) HasContent() bool { return s.Digest != "" && s.Use != SeedListed }
+
+// EditConsent is what Consent.Loss names to go on without the edits to a volume's seed. It covers nothing else.
+func EditConsent(volume string) string { return volume + "/edit" }
 
 // SeedStatus is what the command line has to know about a volume before it packs the volume's seed.
 type SeedStatus struct {
@@ -24,12 +41,15 @@ type SeedStatus struct {
 	Volume  string // the full name
 	Source  string // as in the task file
 	Current Seed   // of the job's current version, if that has one
-	// Listing lists the files of Current, or else of the seed that the volume last got. Its format is internal.
+	// Listing lists the files that local edits are measured against. Its format is internal.
 	Listing []byte `json:",omitempty"`
 	HasData bool   `json:",omitempty"` // the volume has files, or its node can't be asked
-	Foreign bool   `json:",omitempty"` // the files don't come from a seed, so the volume is left alone
-	// Forgotten means that the volume's last seed is unknown, so the next one is recorded without changing any file.
-	Forgotten bool `json:",omitempty"`
+	// Changed means that a program has changed the files, or that they were imported or restored.
+	// No seed replaces them.
+	Changed bool `json:",omitempty"`
+	// Missed means that this has kept Current from arriving, and that nobody has agreed to go on without it.
+	Missed bool   `json:",omitempty"`
+	Error  string `json:",omitempty"` // why a node that is not down has not answered
 }
 
 // SeededVolumes returns one request for each of the job's volumes that has a seed. The job may be nil.
@@ -58,12 +78,10 @@ func (j *Job) SeedOf(volume string) Seed {
 }
 
 // SeedDigest returns the digest of the request's seed, or "" if it has none.
-func (r *VolumeRequest) SeedDigest() string {
-	if r.Seed == nil {
-		return ""
-	}
-	return r.Seed.Digest
-}
+func (r *VolumeRequest) SeedDigest() string { return cmp.Or(r.Seed, &Seed{}).Digest }
+
+// Seeded reports whether a seed would fill the volume if it were new.
+func (r *VolumeRequest) Seeded() bool { return r.Seed != nil && r.Seed.HasContent() }
 
 // MountedPath returns the path within the volume that the task sees, or "" for all of it.
 func (r *VolumeRequest) MountedPath() string {
@@ -82,6 +100,8 @@ func (s *Seed) Check() error {
 		return errorAt("seed", `seed must be a local path such as "./uploads", without runtime variables`)
 	case s.File != "" && !isSubpath(s.File):
 		return errorAt("seed", "invalid file name %.80q", s.File)
+	case !slices.Contains([]SeedUse{SeedReplaces, SeedSkipped, SeedListed}, s.Use):
+		return errorAt("seed", "invalid use %.80q", s.Use)
 	case s.Digest != "" && CheckDigest(s.Digest) != nil:
 		return errorAt("seed", "%w", CheckDigest(s.Digest))
 	}
@@ -108,9 +128,6 @@ func (j *Job) validateSeeds() error {
 	}
 	return nil
 }
-
-// ReplacedSuffix is added to the name of a program's file when a seed replaces it with the user's consent.
-const ReplacedSuffix = ".cube-old"
 
 // CopiesImage reports whether a new volume may get the files that the image has at the destination.
 func (r *VolumeRequest) CopiesImage() bool { return !r.NoCopy && r.Seed == nil && r.Subpath == "" }

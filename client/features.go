@@ -20,7 +20,6 @@ import (
 	"cube/client/runner"
 	"cube/client/shutdown"
 	"cube/client/storage"
-	"cube/client/volume"
 )
 
 // features lists the node's features. Each owns its state, and this file connects them to the runner and to each other.
@@ -55,8 +54,7 @@ func (c *Client) buildFeatures() {
 	c.pauses = pause.New(pause.Config{Runner: c.runner, Drivers: c.drivers, Log: c.log, Guard: cfg.GuardPause})
 	c.storage = storage.New(storage.Config{Runner: c.runner, Node: c.node, NodeName: cfg.Name, Log: c.log,
 		Volumes: cfg.Volumes, HostPaths: cfg.HostPaths, Restic: cfg.Restic, Register: c.link.registerIfChanged,
-		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Seeder: c.newSeeder(),
-		Rehearsals: c.rehearsalsDir()})
+		Redactor: c.inputs.Redactor, HoldWriters: c.pauses.PauseWriters, Rehearsals: c.rehearsalsDir()})
 	c.network = network.New(network.Config{Runner: c.runner, Node: c.node, Log: c.log,
 		PrivateNetwork: cfg.PrivateNetwork, YieldEdgePorts: cfg.YieldEdgePorts, EdgeChanged: c.FingerprintSoon})
 	forLogs := logs.Config{Runner: c.runner, NodeName: cfg.Name, Dir: c.dir, Log: c.log}
@@ -69,13 +67,6 @@ func (c *Client) buildFeatures() {
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
 		Dir: c.dir, SpaceOf: diskpressure.SpaceOf, Reclaim: c.logHistory.Free})
 	c.scores = oomscore.New(c.runner)
-}
-
-func (c *Client) newSeeder() *volume.Seeder {
-	if c.dir == nil {
-		return nil
-	}
-	return &volume.Seeder{Dir: filepath.Join(c.dir.Path(), "seeds")}
 }
 
 func (c *Client) rehearsalsDir() string {

@@ -14,6 +14,7 @@ type session struct {
 	general   generalFlags
 	errorCode int           // exit code to use on error
 	compose   *composeInput // nil unless the command has read a Compose project
+	reseeded  []string      // the volumes whose files the submission is meant to replace
 }
 
 // generalFlags are the flags shared by all commands. Offline commands omit -address.

@@ -94,7 +94,10 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return failed(err, "running %q", input.name())
 			}
-			return followRun(ctx, s, cluster, &o, registered, prunes)
+			if err := followRun(ctx, s, cluster, &o, registered, prunes); err != nil || o.detach {
+				return err
+			}
+			return checkSeedsArrived(ctx, s, cluster, submission)
 		},
 	}
 }

@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -31,18 +30,16 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 	if err != nil {
 		return nil, err
 	}
-	query := *sub
-	query.OnlySeeds = true
-	answer, err := cluster.PlanJobs(ctx, query)
+	statuses, err := askAboutSeeds(ctx, cluster, *sub)
 	if err != nil {
 		return nil, err
 	}
-	room := api.MaxSourceBytes / 2 // for the listings, in a plan's request
+	var sources []string
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			p := seedPacker{s: s, job: j, request: r, root: files.repository(j.Source.FileName), copies: copies,
 				built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
-			for _, status := range answer.Seeds {
+			for _, status := range statuses {
 				if status.Job == j.Name && status.Source == p.built.Seed {
 					p.status = status
 				}
@@ -55,15 +52,37 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 				p.built.Digest = archive.Digest()
 				images = append(images, builtImage{namespace: j.RootNamespace(), seed: p.built.Seed, archive: archive})
 			}
-			if len(p.built.Listing) > room {
-				p.built.Listing = nil
-				s.logStep(false, "%s has too many files to plan, so only 'cube run' checks it for conflicts", r.Seed.Source)
-			}
-			room -= len(p.built.Listing)
 			sub.Built = append(sub.Built, p.built)
+			sources = append(sources, r.Seed.Source)
 		}
 	}
+	s.logStep(false, "not live: %s. Programs write to copies in volumes, and nothing comes back to this computer",
+		strings.Join(sources, ", "))
 	return images, nil
+}
+
+func askAboutSeeds(ctx context.Context, cluster api.Cluster, sub api.Submission) ([]api.SeedStatus, error) {
+	sub.OnlySeeds = true
+	sub.CheckIndex = nil
+	answer, err := cluster.PlanJobs(ctx, sub)
+	if err != nil {
+		return nil, err
+	}
+	return answer.Seeds, nil
+}
+
+// checkSeedsArrived follows a deployment. A program may have changed its volume for the first time when it stopped.
+func checkSeedsArrived(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
+	if len(s.reseeded) == 0 {
+		return nil
+	}
+	statuses, err := askAboutSeeds(ctx, cluster, sub)
+	for _, status := range statuses {
+		if status.Missed && slices.Contains(s.reseeded, status.Volume) {
+			return fmt.Errorf("the new version runs without your edits to %s, because the program changed volume %s before it stopped: run the command again to see the choices", status.Current.Source, status.Volume)
+		}
+	}
+	return err
 }
 
 // seedPacker decides what one volume gets from this computer.
@@ -83,32 +102,34 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.built.Digest = p.status.Current.Digest
-	p.built.File = cmp.Or(p.status.Current.File, base.File)
+	current, inUse := p.status.Current, p.status.HasData || p.status.Changed
+	if !inUse && !current.HasContent() {
+		current, base = api.Seed{}, seed.Listing{}
+	}
+	p.built.Digest, p.built.Use = current.Digest, current.Use
+	p.built.File = cmp.Or(current.File, base.File)
 	source := resolvePath(filepath.Dir(p.job.Source.FileName), p.request.Seed.Source)
-	if p.status.Foreign {
-		if info, err := os.Stat(source); err == nil && !info.IsDir() {
-			p.built.File = cmp.Or(p.built.File, info.Name())
-		}
-		p.s.logStep(false, "volume %s has data from elsewhere, so %s is not copied to it", p.built.Seed,
-			p.request.Seed.Source)
-		return nil, nil
+	if info, err := os.Stat(source); err == nil && !info.IsDir() {
+		p.built.File = cmp.Or(p.built.File, info.Name())
 	}
 	local, err := p.read(ctx, source, base)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
 	}
-	usable := p.status.HasData || (p.built.Digest != "" && base.Complete())
-	if usable && (local.Dir == "" || (!local.HasFiles(".") && (base.HasFiles(".") || p.status.Forgotten))) {
-		if base.HasFiles(".") {
-			p.s.logStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source,
-				p.built.Seed)
-		}
+	if cleaned := !local.HasFiles() && base.HasFiles(); cleaned {
+		p.s.logStep(false, "%s is missing or empty, so volume %s keeps its files", p.request.Seed.Source, p.built.Seed)
 		return nil, nil
 	}
-	p.built.File = local.File
+	if local.Dir == "" && (inUse || current.Digest != "") {
+		return nil, nil
+	}
+	p.askGit(ctx, local)
+	local.Inherit(base)
 	p.built.SecretFiles = prefixed(p.request.SecretPrefix(), local.Secrets)
-	return p.packChanges(ctx, local, base, usable)
+	if p.status.Changed {
+		return p.skipEdits(ctx, local, base)
+	}
+	return p.replace(ctx, source, local, base)
 }
 
 // read lists the source. A preview only gets what a fresh clone would have, because the rest may be real data.
@@ -141,51 +162,105 @@ func (p *seedPacker) read(ctx context.Context, source string, base seed.Listing)
 	return p.root.ReadSeed(ctx, source, base, leftOut)
 }
 
-// packChanges packs the local files, unless they add nothing to a usable base.
-func (p *seedPacker) packChanges(ctx context.Context, local *project.Seed, base seed.Listing,
-	usable bool) (*ociarchive.Archive, error) {
-	volume, source := p.built.Seed, p.request.Seed.Source
-	p.askGit(ctx, local)
-	next, kept := local.Follow(base, p.mountedPaths())
-	unchanged := usable && p.built.Digest != "" && next.Same(base)
-	if len(kept) > 0 && !p.status.HasData && !unchanged {
-		p.s.logStep(false, "volume %s starts without files that the last version had: %s", volume, brief.List(kept, 3))
-	} else if len(kept) > 0 {
-		p.s.logStep(false, "volume %s keeps files that are neither in %s nor in Git: %s", volume, source,
-			brief.List(kept, 3))
-	}
+// replace packs the local files for a volume that is new, or that no program has changed.
+func (p *seedPacker) replace(ctx context.Context, source string, local *project.Seed,
+	base seed.Listing) (*ociarchive.Archive, error) {
+	edits, missing := local.Compare(base)
+	accepted := p.s.general.consent.CoversVolume(p.status.Volume)
 	switch {
-	case unchanged:
+	case len(edits) == 0 && len(missing) == 0 && p.built.Digest != "":
 		return nil, nil
-	case p.status.HasData:
-		local.Listing = next
-		p.announceDeletions(base, next)
-	case !local.HasFiles("."):
-		p.s.logStep(false, "%s is missing or empty, so volume %s starts empty", source, volume)
+	case len(edits) == 0 && len(missing) > 0 && !accepted:
+		p.s.logStep(false, "volume %s keeps files that are neither in %s nor in Git: %s. To drop them, add -accept-loss %s",
+			p.built.Seed, p.request.Seed.Source, brief.List(missing, 3), p.status.Volume)
+		return nil, nil
+	case p.status.Error != "":
+		return nil, errors.New(p.status.Error)
+	case len(missing) > 0 && !accepted:
+		return nil, fmt.Errorf("that would drop files that are neither here nor in Git: %s.\nNothing was changed. Run it on the computer that has them, or add -accept-loss %s", brief.List(missing, 5), p.status.Volume)
+	case local.CheckSize() != nil:
+		return nil, p.unreadable(source, local.CheckSize())
+	case !local.HasFiles():
+		p.s.logStep(false, "%s is missing or empty, so volume %s starts empty", p.request.Seed.Source, p.built.Seed)
+	case base.Entries != nil && len(edits)+len(missing) > 0:
+		p.s.reseeded = append(p.s.reseeded, p.status.Volume)
+		p.s.logStep(false, "%s replaces the files of volume %s, with edits to %s", p.request.Seed.Source, p.built.Seed,
+			brief.List(append(edits, missing...), 5))
 	}
-	if p.copies && !api.IsPreview(p.job.Namespace()) && local.Dir != "" && local.HasFiles(".") {
+	p.built.File = local.File
+	return p.packAs(ctx, local, api.SeedReplaces)
+}
+
+// skipEdits is for a volume with data of its own. It only records the local files, so that each edit is refused once.
+func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
+	base seed.Listing) (*ociarchive.Archive, error) {
+	edits, _ := local.Compare(base)
+	edits = slices.DeleteFunc(edits, func(name string) bool {
+		return local.Entries[name].Kind == seed.Dir || !p.isSeen(name)
+	})
+	consent := api.EditConsent(p.status.Volume)
+	switch {
+	case base.Entries == nil && !p.status.Missed:
+		p.s.logStep(false, "volume %s has data of its own, so %s is not copied to it", p.built.Seed, p.request.Seed.Source)
+	case len(edits) > 0 && !p.s.general.consent.CoversVolume(consent):
+		return nil, fmt.Errorf("the volume has data of its own, so it can't take your edits to %s.\nNothing was changed. Choose one:\n%s  Go on without the edits: add -accept-loss %s",
+			brief.List(edits, 5), p.waysToEdit(local, edits[0]), consent)
+	case len(edits) == 0 && p.built.Digest != "" && !p.status.Missed:
+		return nil, nil
+	}
+	if p.status.Current.HasContent() && local.CheckSize() == nil {
+		return p.packAs(ctx, local, api.SeedSkipped)
+	}
+	return p.packAs(ctx, local, api.SeedListed)
+}
+
+func (p *seedPacker) packAs(ctx context.Context, local *project.Seed, use api.SeedUse) (*ociarchive.Archive, error) {
+	if p.copies && use != api.SeedListed && !api.IsPreview(p.job.Namespace()) && local.HasFiles() {
 		if err := refuseRunningWriter(ctx, p.s, filepath.Join(local.Dir, local.File)); err != nil {
 			return nil, err
 		}
 	}
-	if p.status.Forgotten {
-		p.s.logStep(false, "Cube no longer knows what volume %s was filled with, so only later changes to %s reach it",
-			volume, source)
-	}
-	if !p.copies && p.status.HasData {
-		p.built.Listing, _ = json.Marshal(local.Listing) // Pack reports the error.
-	}
-	return local.Pack(ctx)
+	p.built.Use = use
+	return local.Pack(ctx, use)
 }
 
-func (p *seedPacker) announceDeletions(base, next seed.Listing) {
-	gone := slices.DeleteFunc(base.Names(), func(name string) bool {
-		return base.Entries[name].Kind == seed.Dir || next.Entries[name].Kind != ""
-	})
-	if len(gone) > 0 {
-		p.s.logStep(false, "volume %s loses the files that you deleted from %s: %s. 'cube task revert %s' undoes that",
-			p.built.Seed, p.request.Seed.Source, brief.List(gone, 5), p.s.hintName(p.job.Name))
+// seenBy returns a task that sees a file of the volume, and where. It prefers a writer, and is nil if all tasks have
+// something else mounted over that file.
+func (p *seedPacker) seenBy(name string) (task *api.Task, at string) {
+	for _, t := range p.job.Tasks {
+		for _, m := range t.UseOf(p.request.Source).Mounts {
+			m.Subpath = cmp.Or(m.Subpath, p.built.File)
+			place := path.Join(m.Path, strings.TrimPrefix(name, m.Subpath))
+			if m.Shows(place, name) && (task == nil || t.Writes(p.request.Source)) {
+				task, at = t, place
+			}
+		}
 	}
+	return task, at
+}
+
+func (p *seedPacker) isSeen(name string) bool {
+	task, _ := p.seenBy(name)
+	return task != nil
+}
+
+// waysToEdit returns a line for each way to get an edit to the program.
+func (p *seedPacker) waysToEdit(local *project.Seed, name string) string {
+	task, at := p.seenBy(name)
+	target := p.s.hintName(p.job.Name) + "/" + task.Name
+	if local.Entries[name].Kind == "" {
+		return fmt.Sprintf("  Delete it there too, and then go on as below: cube exec %s -- rm %s\n", target, shellQuote(at))
+	}
+	file := p.request.Seed.Source
+	if local.File == "" {
+		file = strings.TrimSuffix(file, "/") + "/" + name
+	}
+	mount := fmt.Sprintf("an artifact with source = %q and destination = %q", file, at)
+	if p.s.compose != nil {
+		mount = file + ":" + at + ":ro"
+	}
+	return fmt.Sprintf("  If only you write the file, mount it on its own in %s: %s\n  Unless it is a database, copy it, and then go on as below: cube cp %s %s\n",
+		task.Name, mount, shellQuote(resolvePath(filepath.Dir(p.job.Source.FileName), file)), shellQuote(target+":"+at))
 }
 
 // unreadable returns nil if the job can run without the source. A volume must never start without its data.
@@ -197,8 +272,8 @@ func (p *seedPacker) unreadable(source string, err error) error {
 	switch {
 	case !errors.Is(err, fs.ErrPermission) && !errors.As(err, new(*project.TooLarge)):
 		return withAllowHint(err)
-	case p.status.HasData:
-		p.s.logStep(false, "volume %s stays as it is, because %s can't be copied: %v", p.built.Seed,
+	case p.status.Changed || p.status.Error != "":
+		p.s.logStep(false, "volume %s stays as it is, and %s can't be checked for edits: %v", p.built.Seed,
 			p.request.Seed.Source, err)
 		return nil
 	}
@@ -209,35 +284,17 @@ func (p *seedPacker) unreadable(source string, err error) error {
 		shellQuote(source))
 }
 
-func (p *seedPacker) mountedPaths() (paths []string) {
-	for _, t := range p.job.Tasks {
-		for _, r := range t.Volumes {
-			if r.Source == p.request.Source && r.Subpath != "" {
-				paths = append(paths, r.Subpath)
-			}
-		}
-	}
-	return paths
-}
-
-// askGit marks the files that Git tracks or ignores. Outside a repository, they are neither.
+// askGit marks the files that Git tracks. Outside a repository, there are none.
 func (p *seedPacker) askGit(ctx context.Context, local *project.Seed) {
 	if local.Dir == "" || local.File != "" {
 		return
 	}
-	list := func(flags ...string) map[string]bool {
-		out, _ := runGit(ctx, p.s, local.Dir, append([]string{"ls-files", "-z"}, flags...)...)
-		names := map[string]bool{}
-		for name := range strings.SplitSeq(out, "\x00") {
-			names[name] = true
+	tracked, _ := runGit(ctx, p.s, local.Dir, "ls-files", "-z")
+	for name := range strings.SplitSeq(tracked, "\x00") {
+		if e, ok := local.Entries[name]; ok {
+			e.Tracked = true
+			local.Entries[name] = e
 		}
-		return names
-	}
-	tracked, ignored := list(), list("--others", "--ignored", "--exclude-standard")
-	for name, e := range local.Entries {
-		e.Tracked = tracked[name]
-		e.Ignored = ignored[name]
-		local.Entries[name] = e
 	}
 }
 

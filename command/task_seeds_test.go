@@ -82,49 +82,93 @@ func TestSeed(t *testing.T) {
 		clone.sh("umask 077; git clone -q " + mine.dir + " .")
 		clone.run(0)
 		u.shows("No changes")
-		volume.write("db", "more rows")
 		clone.sh("echo 2 >data/conf; rm data/old")
-		clone.run(0)
-		volume.sh("grep 2 conf; grep more db; grep hunter2 .env; test -f upload -a -d empty -a ! -e old")
-		u.types(0, "task", "revert", "web", "1")
-		volume.sh("grep 1 conf; grep more db; test -f old")
-
-		mine.sh("echo 3 >data/conf; echo PASSWORD=hunter3 >data/.env; rm data/db data/upload")
+		clone.run(1)
+		u.complains("neither here nor in Git: .env, db, upload")
+		mine.sh("echo 2 >data/conf; rm data/old; echo PASSWORD=hunter3 >data/.env")
 		u.types(1, "task", "plan", filepath.Join(mine.dir, "web.hcl"))
 		u.shows("seed/data/.env", "<sensitive>")
-		volume.write("conf", "the program's")
-		u.neverShows("-accept-loss")
-		u.types(1, "task", "plan", filepath.Join(mine.dir, "web.hcl"))
-		u.shows("Needs -accept-loss data_web", ": conf.")
-		mine.run(1)
-		u.complains(": conf.", "-accept-loss data_web")
-		if version := u.job("web").Job.Version; version != 3 {
-			u.t.Errorf("the refused run has made version %d", version)
-		}
-		mine.run(0, "-accept-loss", "data_web")
-		volume.sh("grep 3 conf; grep program conf.cube-old; grep hunter3 .env; grep more db; test ! -e upload")
-
+		mine.run(0)
+		u.complains("not live: ./data", "with edits to .env, conf, old")
+		volume.sh("diff -r . " + mine.dir + "/data")
+		u.types(0, "task", "revert", "web", "1")
+		volume.sh("grep 1 conf; test -f old")
 		mine.sh("mv data away")
 		mine.run(0)
 		u.shows("No changes")
-		u.complains("keeps its files")
 
 		// The volume outlives the job's history.
 		u.types(0, "task", "stop", "-purge", "web")
 		u.idles(2 * time.Hour)
-		mine.sh("mv away data; echo 4 >data/conf")
-		mine.run(0)
-		volume.sh("grep 4 conf; grep more db")
-
-		mine.write("web.hcl", strings.Replace(seededTask, "seed ", "subpath = \"empty\"\nseed ", 1))
-		mine.run(1)
-		u.complains("keep the subpath")
-
-		u.types(0, "volume", "import", "-accept-loss", "data_web", "data_web", clone.dir+"/data")
-		clone.sh("echo 5 >data/conf")
-		clone.run(0)
-		u.shows("No changes")
+		clone.run(1)
+		u.complains("neither here nor in Git")
+		clone.run(0, "-accept-loss", "data_web")
 		volume.sh("grep 2 conf; test ! -e db")
+
+		clone.write("web.hcl", strings.Replace(seededTask, "seed ", "subpath = \"empty\"\nseed ", 1))
+		clone.run(1)
+		u.complains("keep the subpath")
+	})
+}
+
+func TestEditsToTheSeedOfChangedData(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine := seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		for _, content := range []string{"1", "2"} {
+			mine.write("data/conf", content)
+			mine.run(0)
+		}
+		volume := u.onlyVolume()
+		volume.write("db-wal", "rows")
+		mine.run(0)
+		u.types(0, "task", "revert", "web", "1")
+		u.complains("doesn't go back")
+		mine.write("data/conf", "1") // It is in the job, but has not arrived.
+		mine.run(1, "-accept-loss", "data_web")
+		u.complains("your edits to conf", "web/web:/data/conf", "-accept-loss data_web/edit")
+		mine.run(0, "-accept-loss", "data_web/edit")
+		mine.run(0)
+		u.shows("No changes")
+
+		mine.write("data/conf", "3")
+		mine.run(1)
+		mine.write("web.hcl", strings.Replace(seededTask, "volume ",
+			"artifact \"conf\" {\nsource = \"./data/conf\"\ndestination = \"/data/conf\"\n}\nvolume ", 1))
+		mine.run(0)
+		volume.sh("grep 2 conf; grep rows db-wal")
+	})
+}
+
+func TestEditsBesideALargeImport(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine := seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		mine.write("data/conf", "1")
+		u.types(0, "volume", "import", "data_web", mine.dir+"/data")
+		mine.sh("dd if=/dev/null of=data/huge bs=1048576 seek=600")
+		mine.run(0)
+		mine.run(0)
+		u.shows("No changes")
+		mine.write("data/conf", "2")
+		mine.run(1)
+		u.complains("your edits to conf.")
+	})
+}
+
+func TestSeedStopsWritersThatWaitForTheirTurn(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine := seedDir{u, u.t.TempDir()}
+		web := strings.Replace(seededTask, "seed ", "access = \"multi-writer\"\nseed ", 1)
+		worker := strings.Replace(web, `"web" {`, "\"worker\" {\ncount = 2\ndepends_on \"web\" {}", 1)
+		mine.write("web.hcl", "job \"app\" {\n"+web+"\n"+worker+"\n}")
+		for _, content := range []string{"1", "2"} {
+			mine.write("data/conf", content)
+			mine.run(0)
+		}
+		u.onlyVolume().sh("grep 2 conf")
+		u.types(0, "task", "timeline", "app")
+		u.shows("is getting the files of a new version")
 	})
 }
 

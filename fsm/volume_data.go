@@ -40,7 +40,7 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		d.NodeName = b.NodeName
 		d.Source = b.Label.Source
 		d.Job, d.Instance = b.Job, b.Instance()
-		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.Digest != "" {
+		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.HasContent() {
 			d.Seed = seed.Source
 		}
 		d.Several = slices.ContainsFunc(t.volumes.ofJob(b.Job, volume),

@@ -43,6 +43,7 @@ const (
 	VolumeAccess    = Args1[string]("volume-access")                  // requested access
 	VolumeReplaced  = Args1[string]("volume-replaced")                // volume
 	VolumeEmptied   = Args1[string]("volume-emptied")                 // volume
+	VolumeReseeding = Args1[string]("volume-reseeding")               // volume
 	VolumeRestoring = Args1[string]("volume-restoring")               // volume
 	VolumeMoving    = Args1[string]("volume-moving")                  // volume
 	VolumeElsewhere = Args2[string, string]("volume-elsewhere")       // volume, node

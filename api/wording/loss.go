@@ -92,9 +92,10 @@ func StartsBeside(job string, v *api.Volume) api.Problem {
 		fmt.Sprintf("If it is that job under a new name, run 'cube volume handover %s %s'.", v.Name, job))
 }
 
-// SeedConflict is the message of an api.LossSeedConflict.
-func SeedConflict(l *api.Loss) string {
-	return fmt.Sprintf("both you and the program have changed these files of volume %s: %s. To keep the program's, undo your change, or fetch them with 'cube task cp'. If you go ahead, they are renamed to NAME%s, which would corrupt a database", l.Data.Volume, l.Path, api.ReplacedSuffix)
+// SeedNotApplied says that a revert leaves a volume as it is.
+func SeedNotApplied(job, volume, source string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("volume %s has data of its own, so it doesn't go back to that version's %s", volume, source),
+		"To change its files, use 'cube cp', or restore a backup.")
 }
 
 // PasswordKept says that a revert leaves a secret as it is.

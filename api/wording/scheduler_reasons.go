@@ -40,6 +40,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeAccess:    "{1}",
 	reason.VolumeReplaced:  "volume {1} is not the current copy",
 	reason.VolumeEmptied:   "volume {1} had data, and is now empty or another directory",
+	reason.VolumeReseeding: "volume {1} is getting the files of a new version",
 	reason.VolumeRestoring: "volume {1} is being restored",
 	reason.VolumeMoving:    "volume {1} is being moved",
 	reason.VolumeElsewhere: "the data for volume {1} is on {2}",

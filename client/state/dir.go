@@ -23,7 +23,6 @@ import (
 //	previous   earlier identities that may still have instances; see PreviousIdentity
 //	alloc/ID/  an allocation's directory
 //	artifacts/ see package artifact
-//	seeds/     see volume.Seeder
 //	log-positions.json  how far each log has been shipped; see package logship
 //	writable-volumes.json  the host directories that tasks have had write access to; see volume.Guard
 type Dir struct {

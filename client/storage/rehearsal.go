@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -79,25 +80,33 @@ func (s *Service) PrepareRehearsal(ctx context.Context, r *launch.Request, image
 	if volumes == nil {
 		return nil
 	}
-	dir := s.rehearsalDir(r.Main.ID)
-	seeder := &volume.Seeder{Dir: filepath.Join(dir, ".seeds")}
 	for _, request := range api.VolumeClaims(volumes.Mounts) {
-		v := &api.NodeVolume{Name: request.Source, Path: filepath.Join(dir, request.Source), Made: &api.VolumeOrigin{}}
-		var err error
-		if !slices.Contains(volumes.Restored, v.Name) {
-			err = os.MkdirAll(v.Path, 0o711)
-			if err == nil {
-				err = os.Chmod(v.Path, 0o777) // Containers can run as any user.
-			}
+		if slices.Contains(volumes.Restored, request.Source) {
+			continue
 		}
-		if err == nil && request.SeedDigest() != "" {
-			err = seeder.Apply(ctx, v, r.Job, request.Seed.Digest, seedSource{r, request, images})
-		}
-		if err != nil {
-			return fmt.Errorf("volume %s: %w", v.Name, err)
+		dir := filepath.Join(s.rehearsalDir(r.Main.ID), request.Source)
+		if err := createForRehearsal(ctx, dir, seedSource{r, request, images}); err != nil {
+			return fmt.Errorf("volume %s: %w", request.Source, errors.Join(err, os.RemoveAll(dir)))
 		}
 	}
 	return nil
+}
+
+func createForRehearsal(ctx context.Context, dir string, source seedSource) error {
+	if _, err := os.Stat(dir); err == nil { // A hook has started before.
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o711); err != nil {
+		return err
+	}
+	if !source.volume.Seeded() {
+		return os.Chmod(dir, 0o777) // Containers can run as any user.
+	}
+	l, err := source.Listing(ctx)
+	if err != nil {
+		return err
+	}
+	return volume.WriteSeed(ctx, dir, l, source)
 }
 
 // RehearsalMounts returns the mounts of a rehearsal, and nil for any other instance.

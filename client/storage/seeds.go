@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,56 +9,77 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/client/driver"
+	"cube/client/instance"
 	"cube/client/launch"
+	"cube/client/runner"
 	"cube/client/volume"
 	"cube/internal/lib/model"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/seed"
+	"cube/internal/lib/signal"
 )
 
-// ApplySeeds brings the task's volumes up to date with their seeds.
+// ApplySeeds gives the task's volumes their seeds, before an instance's first container starts.
 func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task, images driver.ImageSource) error {
 	for _, request := range api.VolumeClaims(t.Volumes) {
 		n := s.cfg.Node.Describe()
 		v := n.Volume(request.Source)
-		if request.SeedDigest() == "" || s.cfg.Seeder == nil || v == nil {
+		if s.cfg.Volumes == nil || v == nil || (v.Made == nil && !request.Seeded()) {
 			continue
 		}
-		if v.Made == nil || v.ReadOnly || n.LacksVolume(r.Job, &request) != "" {
-			return fmt.Errorf("volume %s can't take a seed on node %s: see 'cube volume status %[1]s'", v.Name, n.Name)
+		o := volume.SeedOrder{Job: r.Job, Source: seedSource{r, request, images}, Mounts: t.UseOf(v.Name).Mounts,
+			StopWriters: func(ctx context.Context) error { return s.stopWriters(ctx, r.Main.ID, request) }}
+		if request.Seeded() && r.Main.Status.StartedAt == 0 {
+			o.Seed = *request.Seed
+			if v.Made == nil || v.ReadOnly || n.LacksVolume(r.Job, &request) != "" {
+				return fmt.Errorf("volume %s can't take a seed on node %s: see 'cube volume status %[1]s'", v.Name, n.Name)
+			}
 		}
-		err := s.cfg.Seeder.Apply(ctx, v, r.Job, request.Seed.Digest, seedSource{r, request, images})
-		if err == nil {
-			continue
+		if err := s.cfg.Volumes.ApplySeed(ctx, v, o); err != nil {
+			return fmt.Errorf("cannot copy %s to volume %s: %w", o.Seed.Source, v.Name, err)
 		}
-		err = fmt.Errorf("cannot copy %s to volume %s: %w", request.Seed.Source, v.Name, err)
-		if errors.Is(err, volume.ErrSeedRefused) {
-			return launch.PermanentFailure(err)
-		}
-		return err
 	}
 	return nil
+}
+
+// stopWriters ends the other instances that write to a volume, unless they are waiting for the same seed. The servers
+// may only replace them once this one is healthy, so waiting would not do.
+func (s *Service) stopWriters(ctx context.Context, own api.ID, request api.VolumeRequest) error {
+	for {
+		var writers []*instance.Allocation
+		err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
+			for a := range r.Allocations() {
+				sameSeed := r.Job(a).ForSlot(request.Slot).SeedOf(request.Source) == *request.Seed
+				waits := !a.EverStarted() && (sameSeed || r.Task(a) == nil)
+				if a.ID() != own && !waits && r.WritesTo(a, request.Source) {
+					writers = append(writers, a)
+				}
+			}
+			for _, a := range writers {
+				if r.Task(a) != nil && a.StopReason() == "" { // Without its job, it may be no writer.
+					r.Step(a, instance.Stop{Reason: reason.VolumeReseeding.New(request.Source)})
+				}
+			}
+		})
+		if err != nil || len(writers) == 0 || !signal.Pause(ctx, orphanPoll) {
+			return cmp.Or(err, ctx.Err())
+		}
+	}
 }
 
 // checkSeed performs model.VolumeCheckSeed.
 func (s *Service) checkSeed(ctx context.Context, change model.VolumeChange) (*model.VolumeDone, error) {
 	v := s.cfg.Node.Describe().Volume(change.Name)
-	if v == nil || v.Made == nil || s.cfg.Seeder == nil {
+	if v == nil || v.Made == nil {
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80s is not available", change.Name)
 	}
-	answer, err := s.cfg.Seeder.Check(ctx, v, change.Seed)
+	answer, err := s.cfg.Volumes.CheckSeed(ctx, v, change.Seed)
 	if err != nil {
 		return nil, api.Errorf(api.CodeConflict, "%w", err)
 	}
 	return &model.VolumeDone{Seed: answer}, nil
-}
-
-// forgetSeeds drops what the node knows about the seeds of volumes that are gone.
-func (s *Service) forgetSeeds() {
-	if s.cfg.Seeder != nil {
-		s.cfg.Seeder.Forget(s.cfg.Volumes.Knows)
-	}
 }
 
 // seedSource gets the seeds of a starting instance from the servers. It implements volume.SeedSource.
@@ -67,23 +89,30 @@ type seedSource struct {
 	images driver.ImageSource
 }
 
-func (s seedSource) Listing(ctx context.Context, digest string) ([]byte, error) {
-	content, layer, err := s.open(ctx, digest, 0)
-	if api.CodeOf(err) == api.CodeForbidden { // No version of the job has this seed.
-		return nil, nil
-	} else if err != nil {
-		return nil, err
+func (s seedSource) Listing(ctx context.Context) (l seed.Listing, _ error) {
+	content, layer, err := s.open(ctx, 0)
+	if err != nil {
+		return l, err
 	}
 	defer content.Close()
-	return io.ReadAll(io.LimitReader(ociarchive.Verify(content, layer), seed.MaxListingBytes+1))
+	data, err := io.ReadAll(io.LimitReader(ociarchive.Verify(content, layer), seed.MaxListingBytes+1))
+	if err != nil {
+		return l, err
+	}
+	l, err = seed.Parse(data)
+	if err == nil && (l.Entries == nil || l.Size() > seed.MaxBytes) {
+		return l, errors.New("the seed is empty or too large")
+	}
+	return l, err
 }
 
-func (s seedSource) Content(ctx context.Context, digest string) (io.ReadCloser, error) {
-	content, _, err := s.open(ctx, digest, 1) // The listing has a checksum for each file.
+func (s seedSource) Content(ctx context.Context) (io.ReadCloser, error) {
+	content, _, err := s.open(ctx, 1) // The listing has a checksum for each file.
 	return &seedDownload{ReadCloser: content, source: s}, err
 }
 
-func (s seedSource) open(ctx context.Context, digest string, layer int) (io.ReadCloser, api.Blob, error) {
+func (s seedSource) open(ctx context.Context, layer int) (io.ReadCloser, api.Blob, error) {
+	digest := s.volume.Seed.Digest
 	manifest, err := s.images.Manifest(ctx, digest)
 	if err == nil && len(manifest.Layers) != 2 {
 		err = fmt.Errorf("image %s is not a seed", api.ShortDigest(digest))

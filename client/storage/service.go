@@ -28,10 +28,9 @@ type Config struct {
 	Node       *fingerprint.Node
 	NodeName   string
 	Log        hclog.Logger
-	Volumes    Volumes        // optional
-	HostPaths  HostPaths      // optional
-	Seeder     *volume.Seeder // optional
-	Rehearsals string         // the directory for the volumes of rehearsals; optional
+	Volumes    Volumes   // optional
+	HostPaths  HostPaths // optional
+	Rehearsals string    // the directory for the volumes of rehearsals; optional
 	Restic     restic.Twin
 
 	// Register sends the node's description to the servers if it has changed.
@@ -86,8 +85,10 @@ type Volumes interface {
 	BeginBackup(api.NodeVolume) error
 	// CheckStart returns an error if the volume was swapped or replaced, or was emptied and has backups.
 	CheckStart(name string, backedUp bool) error
-	// Knows reports whether the node has a created volume, if only in its trash.
-	Knows(name string) bool
+	// ApplySeed fills a new volume, or replaces a seed that no program has changed.
+	ApplySeed(context.Context, *api.NodeVolume, volume.SeedOrder) error
+	// CheckSeed performs model.VolumeCheckSeed.
+	CheckSeed(context.Context, *api.NodeVolume, model.SeedQuery) (model.SeedAnswer, error)
 	// SpoolPath returns the name of a temporary file for a volume's backup.
 	SpoolPath(volume string) string
 }

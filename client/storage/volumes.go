@@ -44,9 +44,6 @@ func (s *Service) Volume(ctx context.Context, change model.VolumeChange) (*model
 	}
 	defer s.registerVolumes() // Re-register even on error, because the change may have been partly applied.
 	done, err := s.cfg.Volumes.Change(change)
-	if change.Step != model.VolumeProgress {
-		s.forgetSeeds()
-	}
 	if done != nil && done.NeedsStop {
 		done.NeedsStop = s.checkVolumeUnused(ctx, change.Name) != nil
 	}

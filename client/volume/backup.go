@@ -9,7 +9,6 @@ import (
 	"cube/api"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
-	"cube/internal/lib/seed"
 	"cube/internal/lib/signal"
 )
 
@@ -119,7 +118,7 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 }
 
 func (b Backup) pass(stage api.VolumeBackupStage) restic.Pass {
-	exclude := []string{lostAndFound, restoreDir, seed.StagingDir}
+	exclude := []string{lostAndFound, restoreDir}
 	return restic.Pass{Exclude: exclude, Progress: func(copied, total int64) {
 		b.Progress(api.VolumeBackupProgress{Stage: stage, Copied: copied, Total: total})
 	}}

@@ -18,7 +18,6 @@ import (
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
-	"cube/internal/lib/seed"
 )
 
 const (
@@ -291,7 +290,7 @@ func ownEntries(dir string) ([]fs.DirEntry, error) {
 }
 
 func isData(name string) bool {
-	return name != lostAndFound && name != restoreDir && name != seed.StagingDir
+	return name != lostAndFound && name != restoreDir
 }
 
 // checkMovable returns an error if the agent may not move the entries of dir, or change its mode.

@@ -37,8 +37,9 @@ const withdrawTime = 30 * time.Second
 //
 // A volume exists if its JSON file exists. A Store must be created with New and is safe for concurrent use.
 type Store struct {
-	dir   string
-	guard *Guard
+	dir     string
+	guard   *Guard
+	seeding share.Pool // one unit for each volume
 
 	mu     sync.Mutex // guards the fields below and the files in dir
 	static []api.NodeVolume
@@ -161,12 +162,6 @@ func (s *Store) CreateOnce(c model.VolumeChange) error {
 	}
 	_, err := s.create(c)
 	return err
-}
-
-// Knows reports whether the node has a created volume with this name, if only in its trash.
-func (s *Store) Knows(name string) bool {
-	return exists(s.path(name)+".json") ||
-		slices.ContainsFunc(s.Trash(), func(t api.TrashedCopy) bool { return t.Volume == name })
 }
 
 // Missing returns the names of the configured volumes that are not among those that Find returned.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cube/api"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/seed"
 )
@@ -32,7 +33,7 @@ func TestSecretFilesStayOutOfImages(t *testing.T) {
 	check(err)
 	local, err := root.ReadSeed(t.Context(), dir, seed.Listing{}, nil)
 	check(err)
-	packed, err := local.Pack(t.Context())
+	packed, err := local.Pack(t.Context(), api.SeedReplaces)
 	check(err)
 	if len(secrets) != 6 || len(local.Secrets) != 6 {
 		t.Errorf("secret files: %v in the artifact, %v in the seed", secrets, local.Secrets)

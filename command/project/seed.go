@@ -26,6 +26,18 @@ type Seed struct {
 	seed.Listing
 	Dir     string           // where the listing's paths start; "" if the source is missing
 	Secrets []api.SecretFile // under their relative paths
+	size    int64
+}
+
+// maxCompared is the size of the largest file that is read in a source that is too large to copy.
+const maxCompared = 1 << 20
+
+// CheckSize returns a *TooLarge if the seed can only be listed.
+func (s *Seed) CheckSize() error {
+	if s.size > seed.MaxBytes {
+		return &TooLarge{api.FormatBytes(seed.MaxBytes)}
+	}
+	return nil
 }
 
 // ReadSeed lists a directory or a file, which may be missing. The checksums can be compared with those in base. The
@@ -43,18 +55,18 @@ func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing, l
 	s.Dir = source
 	s.Origin = r.origin(source)
 	found := map[string]fs.FileInfo{}
-	var size int64
 	err = r.walk(ctx, source, leftOut, func(_, name string, info fs.FileInfo) error {
 		if name == "." && !info.IsDir() {
 			s.Dir, s.File = filepath.Split(source)
 			name = s.File
 		}
 		found[name] = info
-		if size += info.Size(); size > seed.MaxBytes || len(found) > seed.MaxEntries {
-			return &TooLarge{fmt.Sprintf("%s or %d files", api.FormatBytes(seed.MaxBytes), seed.MaxEntries)}
+		s.size += info.Size()
+		if len(found) > seed.MaxEntries {
+			return &TooLarge{fmt.Sprint(seed.MaxEntries, " files")}
 		}
 		if !seed.ValidName(name) {
-			return fmt.Errorf("the name %.80q is reserved, too long or not UTF-8", name)
+			return fmt.Errorf("the name %.80q is too long or not UTF-8", name)
 		}
 		return nil
 	})
@@ -95,6 +107,9 @@ func (s *Seed) readEntry(name string, info fs.FileInfo, secrets *secretFiles, sa
 	}
 	e.Mode = seed.KeptMode(seed.File, mode)
 	e.Size = info.Size()
+	if s.size > seed.MaxBytes && e.Size > maxCompared {
+		return e, nil
+	}
 	secret, err := secrets.take(file, name, info)
 	if err != nil {
 		return e, err
@@ -115,7 +130,7 @@ func (s *Seed) readEntry(name string, info fs.FileInfo, secrets *secretFiles, sa
 }
 
 // Pack turns the seed into an image, which the caller must close.
-func (s *Seed) Pack(ctx context.Context) (*ociarchive.Archive, error) {
+func (s *Seed) Pack(ctx context.Context, use api.SeedUse) (*ociarchive.Archive, error) {
 	listing, err := json.Marshal(s.Listing)
 	if err == nil {
 		_, err = seed.Parse(listing)
@@ -126,17 +141,21 @@ func (s *Seed) Pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if len(listing) > seed.MaxListingBytes {
 		return nil, &TooLarge{api.FormatBytes(seed.MaxListingBytes) + " of file names"}
 	}
+	content := s
+	if use == api.SeedListed {
+		content = &Seed{}
+	}
 	return ociarchive.Pack(ctx, func(w io.Writer) error {
 		_, err := w.Write(listing)
 		return err
-	}, s.writeContent)
+	}, content.writeContent)
 }
 
 func (s *Seed) writeContent(w io.Writer) error {
 	archive := tar.NewWriter(w)
 	for _, name := range s.Names() {
 		e, file, sum := s.Entries[name], filepath.Join(s.Dir, name), sha256.New()
-		if e.Kind != seed.File || e.Absent || e.Salt != "" {
+		if e.Kind != seed.File || e.Salt != "" {
 			continue
 		}
 		h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: e.Size}

@@ -92,7 +92,7 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 	if m.Bind != nil && !slices.Contains([]string{"", "private", "rprivate"}, m.Bind.Propagation) {
 		s.refuse(s.key+".volumes", "propagation only works with an absolute path outside the project")
 	}
-	if root := writtenRoot(m.Source, all); root != "" {
+	if root := writtenRoot(m.Source, all); root != "" && (!exists || isWritten(m.Source, all)) {
 		s.addProjectVolume(m, root)
 		return
 	}
@@ -113,6 +113,19 @@ func writtenRoot(file string, all []serviceMount) (root string) {
 		}
 	}
 	return root
+}
+
+// isWritten reports whether a service can write to a path or below it. One that mounts the path again, read-only and in
+// the same place, can't.
+func isWritten(file string, all []serviceMount) bool {
+	return slices.ContainsFunc(all, func(w serviceMount) bool {
+		way := below(w.Source, file)
+		protects := func(r serviceMount) bool {
+			return r.user == w.user && r.ReadOnly && r.Source == file && r.Target == path.Join(w.Target, way)
+		}
+		reaches := below(file, w.Source) != "" || (way != "" && !slices.ContainsFunc(all, protects))
+		return w.inProject() && !w.ReadOnly && reaches
+	})
 }
 
 // addInnerVolumes lets a read-only mount show what services write below it. It reports whether there is any such path.

@@ -25,8 +25,7 @@ func (s *Service) assignedImage(ctx context.Context, r rpc.ImageRequest) (*api.I
 	}
 	var image *api.Image
 	if t := view.TaskOf(snapshot, &row); row.Node == r.Node && t != nil &&
-		(slices.Contains(t.ImageDigests(), r.Image) || snapshot.Job(row.Job).Rehearsal().HasSeed(r.Image) ||
-			wasSeed(snapshot, snapshot.Job(row.Job), t, r.Image)) {
+		(slices.Contains(t.ImageDigests(), r.Image) || snapshot.Job(row.Job).Rehearsal().HasSeed(r.Image)) {
 		image = snapshot.Image(fsm.ImageKey{Namespace: api.RootNamespaceOf(row.Job), Digest: r.Image})
 	}
 	if image == nil {

@@ -34,7 +34,7 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 	})
 	s := p.snapshot.Job(j.Name).SeedOf(r.Source)
 	if i >= 0 {
-		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest}
+		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest, Use: p.built[i].Use}
 	}
 	switch {
 	case s.Source != r.Seed.Source && p.purpose == ForSimulate:
@@ -71,14 +71,4 @@ func (s *Service) SeedListing(ctx context.Context, namespace, digest string) ([]
 	}
 	defer content.Close()
 	return io.ReadAll(content)
-}
-
-// wasSeed reports whether any version of a job has had the image as the seed of one of t's volumes. A node compares a
-// new seed with the one that the volume last got.
-func wasSeed(snapshot *fsm.Snapshot, job *api.Job, t *api.Task, digest string) bool {
-	return job != nil && slices.ContainsFunc(snapshot.Versions(job.VolumeOwner()), func(version *api.Job) bool {
-		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool {
-			return r.Seed != nil && version.SeedOf(r.Source).Digest == digest
-		})
-	})
 }

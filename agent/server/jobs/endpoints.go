@@ -67,9 +67,6 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		j.NoRevertTo = check.ForbiddenVersions(j.Name)
 		j.DataPasswords = j.DatabaseSecrets(j.Tasks...)
 	}
-	if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, jobs...); err != nil {
-		return nil, err
-	}
 	if err := s.keyring.SealJobs(jobs); err != nil {
 		return nil, err
 	}

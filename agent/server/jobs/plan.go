@@ -68,7 +68,6 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
 		s.volumes.WarnAboutLosses(ctx, f, &fsm.RegisterJobs{Jobs: jobs, Set: setOf(ctx, sub)})
-		s.volumes.WarnAboutSeeds(ctx, s.images, sub.Built, f, jobs)
 	}
 	return f, err
 }

@@ -54,7 +54,7 @@ func (s *Service) addArtifactSecrets(j, current *api.Job, t *api.Task, built []a
 
 func (s *Service) addSeedSecrets(j, current *api.Job, t *api.Task, built []api.BuiltImage) (err error) {
 	for _, r := range api.VolumeClaims(t.Volumes) {
-		if r.SeedDigest() == "" {
+		if !r.Seeded() {
 			continue
 		}
 		var files []api.SecretFile

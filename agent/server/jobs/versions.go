@@ -136,9 +136,6 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		if err := s.images.CheckVolumes(ctx, target, ""); err != nil {
 			return nil, err
 		}
-		if err := s.volumes.CheckSeeds(ctx, s.images, w.Consent, target); err != nil {
-			return nil, err
-		}
 	}
 	// The target is only resolved when the command is applied, so the command has to carry the restriction.
 	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.ForbiddenVersions(name)}
@@ -153,6 +150,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 		out.Warnings = append(out.Warnings, wording.LostRestrictions(snapshot.Job(name), target)...)
 		out.Warnings = append(out.Warnings, wording.Downgrades(snapshot.Job(name), target)...)
 		out.Warnings = append(out.Warnings, publicDatabaseWarnings(newPublicDatabases(snapshot, target), "")...)
+		out.Warnings = append(out.Warnings, s.volumes.SeedsNotReverted(ctx, snapshot.Job(name), target)...)
 		_, kept := snapshot.WithDataPasswords(target)
 		for _, secret := range kept {
 			out.Warnings = append(out.Warnings, wording.PasswordKept(name, secret))

@@ -187,7 +187,7 @@ func (r *rehearsal) addVolume(ctx context.Context, stores []store, j *api.Job, v
 			return fmt.Errorf("the task also needs volume %s: %w", v.Source, err)
 		}
 	}
-	if v.SeedDigest() != "" {
+	if v.Seeded() {
 		r.note("Volume %s has no backup, so it started from the project's %s", v.Source, v.Seed.Source)
 	} else {
 		r.note("Volume %s has no backup, so it started empty", v.Source)

@@ -1,7 +1,9 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -10,9 +12,10 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/model"
+	"cube/internal/lib/seed"
 )
 
-// seedTimeout limits a question about a seed. The node may have to read all files that the seed changes.
+// seedTimeout limits a question about a seed. The node may have to read as much as the seed has.
 const seedTimeout = time.Minute
 
 // SeedStore has the seeds of the retained job versions.
@@ -64,12 +67,13 @@ func (s *Service) askAboutSeed(ctx context.Context, n *api.Node, volume string,
 // onlyHasSeed reports whether a volume is a mere copy of a file, such as a config file that is mounted writable.
 func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *api.VolumeData) bool {
 	n := snapshot.Node(d.NodeID)
-	digest := snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot).SeedOf(d.Volume).Digest
-	if n == nil || digest == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.
+	// A directory or an empty file may be meant for data that the program only writes when it stops.
+	file := snapshot.Job(d.Job).ForSlot(snapshot.OwnVolume(d.Volume).Slot).SeedOf(d.Volume).File
+	if n == nil || file == "" || len(snapshot.VolumeBackups(d.NodeID, d.Volume)) > 0 { // Backups say that it is data.
 		return false
 	}
-	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{Compare: true})
-	return err == nil && a.Untouched
+	a, err := s.askAboutSeed(ctx, n, d.Volume, model.SeedQuery{})
+	return err == nil && a.Untouched && a.Size > 0
 }
 
 // DescribeSeeds returns the status of each volume that has a seed.
@@ -88,122 +92,50 @@ func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*ap
 
 func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 	r api.VolumeRequest) (status api.SeedStatus, err error) {
-	status = api.SeedStatus{Job: j.Name, Volume: r.Source, Source: r.AsDeclared(),
-		Current: s.replica.Snapshot().Job(j.Name).SeedOf(r.Source)}
-	if status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), status.Current.Digest); err != nil {
-		return status, err
-	}
-	nodes := s.copiesOf(j, r)
-	status.Foreign = len(nodes) > 0
-	for _, n := range nodes {
-		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantListing: status.Listing == nil})
-		if err != nil && status.Current.Source == "" {
-			return status, err // Without the last seed, every file that this computer lacks would count as deleted.
-		}
+	current := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source)
+	status = api.SeedStatus{Job: j.Name, Volume: r.Source, Source: r.AsDeclared(), Current: current}
+	base := current.Digest
+	var files []string
+	for _, n := range s.copiesOf(j, r) {
+		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantFiles: base == ""})
 		status.HasData = status.HasData || !a.Empty
-		status.Foreign = status.Foreign && (a.Foreign || (err != nil && status.Listing == nil))
-		if a.Digest != "" && !a.HasListing {
-			if a.Listing, err = store.SeedListing(ctx, j.RootNamespace(), a.Digest); err != nil {
-				return status, err
-			}
-			status.Forgotten = a.Listing == nil && !a.Empty
-		}
-		if status.Listing == nil {
-			status.Listing = a.Listing
-		}
-	}
-	return status, nil
-}
-
-// CheckSeeds refuses jobs whose seeds would overwrite what a program has changed. With consent, it tells the nodes to
-// go ahead instead. A node checks again before it changes any file, but the old instances have stopped by then.
-func (s *Service) CheckSeeds(ctx context.Context, store SeedStore, c api.Consent, jobs ...*api.Job) error {
-	var refused []api.Loss
-	var accepted []func() error
-	for _, j := range jobs {
-		for _, r := range j.SeededVolumes() {
-			changed := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source).Digest != r.Seed.Digest
-			for _, n := range s.copiesOf(j, r) {
-				a, err := s.findConflicts(ctx, store, j, r, n)
-				switch {
-				case err != nil && changed && n.Status != api.NodeDown:
-					return err
-				case a.Conflicts == "":
-				case c.CoversVolume(n.volume):
-					accepted = append(accepted, func() error {
-						_, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{Accept: r.Seed.Digest})
-						return err
-					})
-				default:
-					refused = append(refused, seedConflict(j, n.volume, n.Node, a.Conflicts))
-				}
-			}
-		}
-	}
-	if len(refused) > 0 {
-		return wording.LossError(refused)
-	}
-	for _, accept := range accepted {
-		if err := accept(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func seedConflict(j *api.Job, volume string, n *api.Node, paths string) api.Loss {
-	l := api.Loss{Kind: api.LossSeedConflict, Name: volume, Path: paths,
-		Data: api.VolumeData{Job: j.Name, Volume: volume, NodeID: n.ID, NodeName: n.Name}}
-	l.Message = wording.SeedConflict(&l)
-	return l
-}
-
-// plannedSeeds adds the seeds that a plan has packed, but not uploaded.
-type plannedSeeds struct {
-	SeedStore
-	built []api.BuiltImage
-}
-
-func (p plannedSeeds) SeedListing(ctx context.Context, namespace, digest string) ([]byte, error) {
-	for _, b := range p.built {
-		if b.Digest == digest && b.Listing != nil {
-			return b.Listing, nil
-		}
-	}
-	return p.SeedStore.SeedListing(ctx, namespace, digest)
-}
-
-// WarnAboutSeeds adds to a forecast what CheckSeeds would refuse.
-func (s *Service) WarnAboutSeeds(ctx context.Context, store SeedStore, built []api.BuiltImage, f *api.Forecast,
-	jobs []*api.Job) {
-	for i, j := range jobs {
-		err := s.CheckSeeds(ctx, plannedSeeds{store, built}, api.Consent{}, j)
-		if losses := api.LossesOf(err); losses != nil {
-			f.Jobs[i].Losses = append(f.Jobs[i].Losses, losses...)
-		} else if err != nil {
-			f.Warnings = append(f.Warnings, wording.JobWarning(j.Name, err.Error(), "Check the node."))
-		}
-	}
-}
-
-func (s *Service) findConflicts(ctx context.Context, store SeedStore, j *api.Job, r api.VolumeRequest,
-	n seededCopy) (a model.SeedAnswer, err error) {
-	if r.Seed.Digest == "" {
-		return a, nil
-	}
-	var q model.SeedQuery
-	if a, err = s.askAboutSeed(ctx, n.Node, n.volume, q); err != nil || a.Digest == "" || a.Digest == r.Seed.Digest {
-		return a, err
-	}
-	if !a.HasListing {
-		q.Base, err = store.SeedListing(ctx, j.RootNamespace(), a.Digest)
 		if err != nil {
-			return a, err
+			if n.Status != api.NodeDown || !current.HasContent() {
+				status.Error = err.Error()
+			}
+			continue
+		}
+		status.Changed = status.Changed || !a.Untouched
+		files = append(files, a.Files...)
+		if n.hasMissed(a, current) {
+			status.Missed = true
+			base = a.Digest
+		}
+		base = cmp.Or(base, a.Digest)
+	}
+	status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), base)
+	if err == nil && status.Listing == nil && len(files) > 0 { // A checkout that lacks them must still be noticed.
+		status.Listing, err = json.Marshal(seed.OfNames(files))
+	}
+	return status, err
+}
+
+// hasMissed decides api.SeedStatus.Missed.
+func (n seededCopy) hasMissed(a model.SeedAnswer, s api.Seed) bool {
+	expected := s.Digest != "" && s.Use == api.SeedReplaces && n.Volume(n.volume).Restore == ""
+	return expected && !a.Untouched && a.Digest != "" && a.Digest != s.Digest
+}
+
+// SeedsNotReverted warns about the volumes that won't get the seeds of an earlier version.
+func (s *Service) SeedsNotReverted(ctx context.Context, current, target *api.Job) (warnings []api.Problem) {
+	for _, r := range target.SeededVolumes() {
+		keepsFiles := func(n seededCopy) bool {
+			a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{})
+			return err == nil && !a.Untouched && a.Digest != r.Seed.Digest
+		}
+		if current.SeedOf(r.Source) != *r.Seed && slices.ContainsFunc(s.copiesOf(target, r), keepsFiles) {
+			warnings = append(warnings, wording.SeedNotApplied(target.Name, r.Source, r.Seed.Source))
 		}
 	}
-	q.Next, err = store.SeedListing(ctx, j.RootNamespace(), r.Seed.Digest)
-	if err != nil {
-		return a, err
-	}
-	return s.askAboutSeed(ctx, n.Node, n.volume, q)
+	return warnings
 }

@@ -72,24 +72,18 @@ type VolumeChange struct {
 	Seed    SeedQuery `json:",omitzero"`
 }
 
-// SeedQuery asks a node about a volume's seed. Listings have the format of package seed.
+// SeedQuery asks a node about a volume's seed.
 type SeedQuery struct {
-	WantListing bool   `json:",omitempty"`
-	Compare     bool   `json:",omitempty"` // asks for SeedAnswer.Untouched
-	Next        []byte `json:",omitempty"` // the listing whose conflicts the node should find
-	Base        []byte `json:",omitempty"` // the listing of the volume's last seed, if the node lacks it
-	Accept      string `json:",omitempty"` // the digest of a seed that may be applied despite its conflicts
+	WantFiles bool `json:",omitempty"`
 }
 
 // SeedAnswer is the answer to a SeedQuery.
 type SeedAnswer struct {
-	Digest     string // of the seed that the volume last got
-	HasListing bool   // of that seed
-	Listing    []byte `json:",omitempty"`
-	Empty      bool
-	Foreign    bool   // the volume has files, and has never got a seed
-	Untouched  bool   // the seed is a single file, and the volume has exactly that
-	Conflicts  string // the first few paths
+	Digest    string // of the seed that the volume last got
+	Size      int64  // of that seed's files
+	Empty     bool
+	Untouched bool     // it has nothing but that seed, if any
+	Files     []string `json:",omitempty"` // of an untouched volume, with WantFiles
 }
 
 // VolumeDone is a node's response to a VolumeChange.

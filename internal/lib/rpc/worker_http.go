@@ -71,7 +71,7 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	r.Post(pathEdgeMode, internalHandler(func(ctx context.Context, mode *api.EdgeMode) (*struct{}, error) {
 		return &struct{}{}, worker.SetEdgeMode(ctx, *mode)
 	}))
-	r.Post(pathVolume, limitedHandler(maxSeedBody,
+	r.Post(pathVolume, limitedHandler(maxInternalBody,
 		func(ctx context.Context, c *model.VolumeChange) (*model.VolumeDone, error) {
 			return worker.Volume(ctx, *c)
 		}))
@@ -177,14 +177,11 @@ func (w worker) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest) 
 
 func (w worker) Volume(ctx context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
 	limit := int64(maxInternalBody)
-	if c.Seed.WantListing {
-		limit = maxSeedBody / 2
+	if c.Seed.WantFiles {
+		limit = seed.MaxListingBytes
 	}
 	return askNode[model.VolumeDone](ctx, w, pathVolume, &c, limit)
 }
-
-// maxSeedBody has room for two listings in base64.
-const maxSeedBody = 3 * seed.MaxListingBytes
 
 const pathFacts = "/v1/worker/facts"
 

@@ -27,9 +27,6 @@ const (
 	maxPath = 1024
 )
 
-// StagingDir is the name in a volume under which new files wait during an update. No seed has it.
-const StagingDir = ".cube-seed"
-
 // Kind is the type of an Entry. The zero value means that there is none.
 type Kind string
 
@@ -43,7 +40,7 @@ const (
 // Entry is a file, a directory or a symbolic link.
 type Entry struct {
 	Kind Kind
-	// Content is a file's checksum, or a link's target.
+	// Content is a file's checksum, or a link's target. In a listing above MaxBytes, large files have none.
 	Content  string `json:",omitempty"`
 	Salt     string `json:",omitempty"` // only for secret files; see Sum
 	Size     int64  `json:",omitempty"`
@@ -53,17 +50,18 @@ type Entry struct {
 
 	Origin  string `json:",omitempty"` // see Listing; that of the first seed with this entry
 	Tracked bool   `json:",omitempty"` // by Git
-	Ignored bool   `json:",omitempty"` // by Git
-	// Absent means that the entry comes from an earlier seed, and that this one lacks its content. See Follow.
-	Absent bool `json:",omitempty"`
 }
 
-// SameContent ignores owners, modes and times.
-func (e Entry) SameContent(o Entry) bool { return e.Kind == o.Kind && e.Content == o.Content }
-
-// Same ignores times, which every checkout sets anew.
-func (e Entry) Same(o Entry) bool {
-	return e.SameContent(o) && e.Mode == o.Mode && e.UID == o.UID && e.GID == o.GID
+// UnixMode returns Mode as chmod takes it.
+func (e Entry) UnixMode() uint32 {
+	mode := uint32(e.Mode.Perm())
+	if e.Mode&fs.ModeSetgid != 0 {
+		mode |= 0o2000
+	}
+	if e.Mode&fs.ModeSticky != 0 {
+		mode |= 0o1000
+	}
+	return mode
 }
 
 // Sum returns the checksum of a file. With a salt, it is a password hash, so that a listing doesn't give away the
@@ -94,28 +92,25 @@ func Parse(data []byte) (l Listing, err error) {
 	if json.Unmarshal(data, &l) != nil || len(l.Entries) > MaxEntries || l.Entries["."].Kind != Dir {
 		return l, errors.New("the list of the seed's files is invalid")
 	}
-	var size, secrets int64
+	secrets := 0
 	for name, e := range l.Entries {
 		if e.Salt != "" {
 			secrets++
-		}
-		if !e.Absent {
-			size += min(e.Size, MaxBytes+1)
 		}
 		if !ValidName(name) || l.Entries[path.Dir(name)].Kind != Dir || e.Size < 0 ||
 			!slices.Contains([]Kind{File, Dir, Link}, e.Kind) || e.Mode != KeptMode(e.Kind, e.Mode) {
 			return l, fmt.Errorf("the seed's entry %.80q is invalid", name)
 		}
 	}
-	if size > MaxBytes || secrets > api.MaxSecretFiles {
-		return l, errors.New("the seed is too large")
+	if secrets > api.MaxSecretFiles {
+		return l, errors.New("the seed has too many secret files")
 	}
 	return l, nil
 }
 
 // ValidName reports whether a seed can have an entry with this path.
 func ValidName(name string) bool {
-	return fs.ValidPath(name) && len(name) <= maxPath && name != StagingDir
+	return fs.ValidPath(name) && len(name) <= maxPath
 }
 
 // KeptMode returns the bits of a mode that a seed keeps. A setuid program would be open to the users of the node.
@@ -132,17 +127,22 @@ func KeptMode(kind Kind, mode fs.FileMode) fs.FileMode {
 // Names returns the paths in order. Apart from ".", a directory comes before what is in it.
 func (l Listing) Names() []string { return slices.Sorted(maps.Keys(l.Entries)) }
 
-// Same reports whether an update from one listing to the other would change nothing.
-func (l Listing) Same(o Listing) bool {
-	return l.File == o.File && maps.EqualFunc(l.Entries, o.Entries, Entry.Same)
+// Size returns the bytes of all files, or more than MaxBytes if they don't fit into a seed.
+func (l Listing) Size() (size int64) {
+	for _, e := range l.Entries {
+		size += min(e.Size, MaxBytes+1)
+	}
+	return size
 }
 
-// Complete reports whether the seed can fill a new volume.
-func (l Listing) Complete() bool {
-	for _, e := range l.Entries {
-		if e.Absent {
-			return false
+// OfNames returns a listing of files about which nothing else is known.
+func OfNames(files []string) Listing {
+	l := Listing{Entries: map[string]Entry{}}
+	for _, name := range files {
+		for kind := File; l.Entries[name].Kind == ""; name = path.Dir(name) {
+			l.Entries[name] = Entry{Kind: kind}
+			kind = Dir
 		}
 	}
-	return true
+	return l
 }
