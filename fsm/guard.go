@@ -245,6 +245,7 @@ func (c *comparison) job(name string, next *api.Job) {
 		c.owners(next)
 		c.hostPaths(old, next)
 		c.splits(old, next)
+		c.hostSplits(next)
 		c.passwordVariables(old, next)
 	}
 }

@@ -17,20 +17,33 @@ func (c *comparison) loseHostPath(b api.VolumeBinding, l api.Loss) {
 	c.Losses = append(c.Losses, l)
 }
 
-// hostPaths is like mounts and imageVolumes. It also finds the paths that would get a second instance.
+// hostPaths is like mounts and imageVolumes.
 func (c *comparison) hostPaths(old, next *api.Job) {
-	all := c.before.hostBindingsOfJob(next.Name)
-	for _, b := range all {
+	for _, b := range c.before.hostBindingsOfJob(next.Name) {
 		if b.Unused {
 			continue
 		}
 		task := c.before.writerOfHostPath(next, b)
 		c.imageVolume(b.AsVolume(), old, task)
 		c.paths(b.AsVolume(), mountOfHostPath(next, task, b.Source))
-		if task != nil && runsSeveral(task) && c.before.wroteAlone(old, b, all) {
-			c.loseHostPath(b.AsVolume(), api.Loss{Kind: api.LossSplit})
+	}
+}
+
+// hostSplits finds the paths to which several instances of a task would write for the first time.
+func (c *comparison) hostSplits(next *api.Job) {
+	for _, task := range next.Tasks {
+		for _, p := range next.BoundHostPaths(task, nil) {
+			if runsSeveral(task) && !c.before.hasSeveralWriters(next.Name, task, p.Source) && c.before.keepsFiles(p) {
+				c.loseHostPath(api.VolumeBinding{Job: next.Name, Task: task.Name, Volume: p.Source},
+					api.Loss{Kind: api.LossSplit})
+			}
 		}
 	}
+}
+
+// keepsFiles reports false if a node knows a path to be a socket, a device or in a shared directory.
+func (t *tables) keepsFiles(p api.HostPath) bool {
+	return !slices.ContainsFunc(t.nodes.rows.Items(), func(n nodeRow) bool { return !n.node.KeepsFilesAt(p.Source) })
 }
 
 // renamedHostPaths finds the paths that a new job has written to under its former name.
@@ -51,13 +64,14 @@ func runsSeveral(t *api.Task) bool {
 	return highestCount(t) > 1 || t.Update.Canary > 0 || t.Update.Order == api.OrderStartFirst
 }
 
-// wroteAlone reports whether a binding's task has only had one instance. The job may be nil.
-func (t *tables) wroteAlone(j *api.Job, b api.HostBinding, all []api.HostBinding) bool {
-	if task := t.writerOfHostPath(cmp.Or(j, &api.Job{}), b); task != nil && runsSeveral(task) {
-		return false
+// hasSeveralWriters reports whether a task has already been allowed that, perhaps under another name.
+func (t *tables) hasSeveralWriters(job string, task *api.Task, source string) bool {
+	was := writerOf(cmp.Or(t.currentJob(job), &api.Job{}), api.VolumeBinding{Task: task.Name, Volume: source})
+	if was != nil && runsSeveral(was) && len(was.UseOf(source).Mounts) > 0 {
+		return true
 	}
-	return !slices.ContainsFunc(all, func(o api.HostBinding) bool {
-		return o.Slot > 0 && o.Task == b.Task && o.Source == b.Source
+	return slices.ContainsFunc(t.hostBindingsOfJob(job), func(b api.HostBinding) bool {
+		return b.Slot > 0 && b.Source == source && (was == nil || b.Task == was.Name || was.Count == 0)
 	})
 }
 

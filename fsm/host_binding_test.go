@@ -91,3 +91,10 @@ func TestEditsThatEndangerAHostPath(t *testing.T) {
 		c.losing(dbOnHost("/srv/db:/data", edit), want)
 	}
 }
+
+func TestReplicasOnANewHostPathNeedConsent(t *testing.T) {
+	c, two := newCluster(t), func(t *api.Task) { t.Count = 2 }
+	c.losing(dbOnHost("/srv/db:/data", two), api.LossSplit)
+	c.ok(dbOnHost("/srv/other:/data:ro", two))
+	c.losing(dbOnHost("/srv/other:/data", two), api.LossSplit)
+}

@@ -52,6 +52,13 @@ func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.
 	v := s.volumeOf(n, found)
 	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord,
 		Trusted: s.Held() || (restored && !s.mayBeInUse(v.Home()))})
+	if home := v.Home(); home != nil && home.State == api.CopyCurrent { // A successor may have been emptied since.
+		at, _ := s.nodes.get(home.NodeID)
+		held := at.node.Volume(v.Name)
+		if held != nil && held.Emptied && !slices.Contains(at.node.MovingVolumes, v.Name) {
+			v = s.stepVolume(v, volume.Seen{Node: placeOf(at.node), Record: held.CopyRecord})
+		}
+	}
 	if v.On(n.ID, api.CopyMissing) != nil {
 		s.stopWithoutData(n.ID)
 	}

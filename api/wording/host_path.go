@@ -18,7 +18,7 @@ func hostPathLoss(l *api.Loss) string {
 	case api.LossImageVolume:
 		return newImageVolume(l, l.HostPath+" on "+d.NodeName)
 	case api.LossSplit:
-		return fmt.Sprintf("more instances would write to %s than %s. On one node that corrupts a database, and on several they don't see each other's files. Keep one instance at a time, without canaries or start-first, or mount the path with :ro", l.HostPath, d.Instance)
+		return fmt.Sprintf("other instances would write to %s beside %s. On one node that corrupts a database, and on several they don't see each other's files. Keep one instance at a time, without canaries or start-first, or mount the path with :ro", l.HostPath, d.Instance)
 	}
 	return fmt.Sprintf("%s could start on another node, without the files that it has written to %s on %s. Cube doesn't move a host path, so copy them first if you need them. If Cube can't reach the machine, switch it off, or two instances may run", d.Instance, l.HostPath, d.NodeName)
 }

@@ -110,14 +110,27 @@ func (t *dataset) excuseForSplit(at place) string {
 	return t.limit
 }
 
-// checkSecondWriter fails unless Cube has said that a host path, which has no owner, would get another writer.
+// checkSecondWriter fails unless Cube has said that a machine's own directory would get another writer.
 func (m *dataModel) checkSecondWriter(k datasetKey, first, second place) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	named := second.isHostPath() && slices.ContainsFunc(m.consented, func(c *consent) bool {
-		return !c.revoked && c.volume == second.name && (c.kind == "split" || c.kind == "renamed")
-	})
-	m.need(when(named, "consent: sharing a host path"), "two writers: %s is written in %s and in %s", k, first, second)
+	named := func(kind string) bool {
+		return slices.ContainsFunc(m.consented, func(c *consent) bool {
+			return !c.revoked && c.volume == second.name && c.kind == kind
+		})
+	}
+	excuse := when(second.isHostPath() && (named("split") || named("renamed")), "consent: sharing a host path")
+	if first != second && named("renamed") && slices.Contains(m.released, second) {
+		excuse = "consent: a renamed job gets the old rows in a released directory"
+	}
+	m.need(excuse, "two writers: %s is written in %s and in %s", k, first, second)
+}
+
+// noteRelease records that a directory is the machine's own again.
+func (m *dataModel) noteRelease(p place) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.released = append(m.released, p)
 }
 
 // The limits of the promise after a restore of the cluster. Until the app has settled, it may get another copy. The

@@ -81,3 +81,15 @@ func TestNewerFileCanBeRunDuringTheHold(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptiedSuccessorCanBeReleased(t *testing.T) {
+	tier.Slow(t)
+	replay(t, func(o *operator, db *app) {
+		o.withBackup(db)
+		o.must("volume restore -to " + machineAfter(o.dataOf(db).machine) + " db-data_db latest")
+		o.wipeVolume(db)
+		o.pause(30)
+		o.rebuildServers()
+		o.must("volume release db-data_db")
+	})
+}

@@ -16,6 +16,7 @@ type dataModel struct {
 	datasets  map[datasetKey]*dataset
 	stored    map[string]place // the rows in volumes that no fault has destroyed, and where they were written
 	consented []*consent
+	released  []place
 	excuses   map[string]int // how often each was needed
 	writes    int
 	story     []string

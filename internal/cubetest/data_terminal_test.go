@@ -32,6 +32,7 @@ var (
 	instanceName = regexp.MustCompile(`[\w/]+\[\d\]`)
 	startEmpty   = regexp.MustCompile(`To start empty instead, run 'cube (volume create [^']*)`)
 	trashedCopy  = regexp.MustCompile(`^volume delete (?:-node \S+ )?[^-]\S* ([0-9a-f]{8})( |$)`)
+	releaseLine  = regexp.MustCompile(`^volume release -node (\S+) db-data( |$)`)
 	emptySize    = regexp.MustCompile(`Size += empty`)
 	usageError   = regexp.MustCompile(`For help, run|Usage: cube`)
 )
@@ -180,6 +181,9 @@ func (o *operator) enter(line string) screen {
 	o.accepted = append(o.accepted, accepted...)
 	if !s.tookConsent || strings.Contains(s.out, "Failed to restore") {
 		o.revoke(accepted)
+	}
+	if m := releaseLine.FindStringSubmatch(line); m != nil && s.code == 0 {
+		o.noteRelease(place{name: "db-data", machine: o.named(m[1]).Name})
 	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
