@@ -127,6 +127,7 @@ func (ps *programs) start(p *program, dir string) (err error) {
 			return p.dir.Close() // The agent has repeated its call.
 		case p.collides(other):
 			ps.dataModel.checkSecondWriter(p.dataset, other.place, p.place)
+			other.left = other.left || (other.dataset == p.dataset && other.place != p.place)
 		case other.dataset == p.dataset:
 			other.left = true
 		}
