@@ -81,14 +81,17 @@ type follower struct {
 	checkDue time.Time
 	writer   *walarchive.Writer
 
+	// recording keeps the changes to the row in order. Unlike mu, it is held while Raft commits.
+	recording share.Pool
+	reported  time.Time // when the row was last written; guarded by recording
+
 	mu       sync.Mutex    // guards the fields below
 	log      fsm.VolumeLog // health derives Until and Error
 	stored   time.Time     // the store has all commits up to this moment
 	began    time.Time     // lag before this time is not the log's problem
 	last     round
-	gap      string    // why the latest archive ended
-	reported time.Time // when the row was last written
-	bases    int       // backups that the log has asked for in quick succession
+	gap      string // why the latest archive ended
+	bases    int    // backups that the log has asked for in quick succession
 	lastBase time.Time
 }
 
@@ -452,15 +455,18 @@ func (f *follower) report() bool {
 
 // change edits the log, and brings the row up to date.
 func (f *follower) change(edit func(*fsm.VolumeLog)) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	edit(&f.log)
+	_ = f.recording.Wait(context.Background(), "", share.Each(1)) // Only the context could fail it.
+	defer f.recording.Release("", 1)
 	v, from, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	f.mu.Lock()
+	edit(&f.log)
+	l := f.health(row, f.service.replica.Time())
+	f.mu.Unlock()
 	if from == nil {
 		return errVolumeChanged()
 	}
-	row, _ := v.Store(f.key.to)
-	return f.record(v, f.health(row, f.service.replica.Time()))
+	return f.record(v, l)
 }
 
 func (f *follower) record(v fsm.BackedUpVolume, l fsm.VolumeLog) error {
