@@ -49,7 +49,7 @@ type SeedStatus struct {
 	Changed bool `json:",omitempty"`
 	// Missed means that this has kept Current from arriving, and that nobody has agreed to go on without it.
 	Missed bool   `json:",omitempty"`
-	Error  string `json:",omitempty"` // why a node that is not down has not answered
+	Error  string `json:",omitempty"` // why its node has not answered
 }
 
 // SeededVolumes returns one request for each of the job's volumes that has a seed. The job may be nil.

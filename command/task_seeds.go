@@ -42,6 +42,7 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 			for _, status := range statuses {
 				if status.Job == j.Name && status.Source == p.built.Seed {
 					p.status = status
+					p.built.Base = status.Current.Digest
 				}
 			}
 			archive, err := p.pack(ctx)
@@ -78,7 +79,11 @@ func checkSeedsArrived(ctx context.Context, s *session, cluster api.Cluster, sub
 	}
 	statuses, err := askAboutSeeds(ctx, cluster, sub)
 	for _, status := range statuses {
-		if status.Missed && slices.Contains(s.reseeded, status.Volume) {
+		switch {
+		case !slices.Contains(s.reseeded, status.Volume):
+		case status.Error != "":
+			return errors.New(status.Error)
+		case status.Missed:
 			return fmt.Errorf("the new version runs without your edits to %s, because the program changed volume %s before it stopped: run the command again to see the choices", status.Current.Source, status.Volume)
 		}
 	}
@@ -194,7 +199,7 @@ func (p *seedPacker) replace(ctx context.Context, source string, local *project.
 // skipEdits is for a volume with data of its own. It only records the local files, so that each edit is refused once.
 func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
-	edits, _ := local.Compare(base)
+	edits, missing := local.Compare(base)
 	edits = slices.DeleteFunc(edits, func(name string) bool {
 		return local.Entries[name].Kind == seed.Dir || !p.isSeen(name)
 	})
@@ -208,8 +213,11 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 	case len(edits) == 0 && p.built.Digest != "" && !p.status.Missed:
 		return nil, nil
 	}
-	if p.status.Current.HasContent() && local.CheckSize() == nil {
+	if p.status.Current.HasContent() && local.CheckSize() == nil && len(missing) == 0 {
 		return p.packAs(ctx, local, api.SeedSkipped)
+	}
+	for _, name := range missing { // They must not look new on the computer that has them.
+		local.Keep(base, name)
 	}
 	return p.packAs(ctx, local, api.SeedListed)
 }
@@ -224,14 +232,15 @@ func (p *seedPacker) packAs(ctx context.Context, local *project.Seed, use api.Se
 	return local.Pack(ctx, use)
 }
 
-// seenBy returns a task that sees a file of the volume, and where. It prefers a writer, and is nil if all tasks have
-// something else mounted over that file.
+// seenBy returns a task that sees a file of the volume, and where. It prefers a writable mount, and is nil if all tasks
+// have something else mounted over that file.
 func (p *seedPacker) seenBy(name string) (task *api.Task, at string) {
 	for _, t := range p.job.Tasks {
 		for _, m := range t.UseOf(p.request.Source).Mounts {
 			m.Subpath = cmp.Or(m.Subpath, p.built.File)
 			place := path.Join(m.Path, strings.TrimPrefix(name, m.Subpath))
-			if m.Shows(place, name) && (task == nil || t.Writes(p.request.Source)) {
+			writable := func(r api.VolumeRequest) bool { return r.Destination == m.Path && !r.Reads() }
+			if m.Shows(place, name) && (task == nil || slices.ContainsFunc(t.Volumes, writable)) {
 				task, at = t, place
 			}
 		}
@@ -259,7 +268,7 @@ func (p *seedPacker) waysToEdit(local *project.Seed, name string) string {
 	if p.s.compose != nil {
 		mount = file + ":" + at + ":ro"
 	}
-	return fmt.Sprintf("  If only you write the file, mount it on its own in %s: %s\n  Unless it is a database, copy it, and then go on as below: cube cp %s %s\n",
+	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: cube cp %s %s\n",
 		task.Name, mount, shellQuote(resolvePath(filepath.Dir(p.job.Source.FileName), file)), shellQuote(target+":"+at))
 }
 

@@ -140,6 +140,27 @@ func TestEditsToTheSeedOfChangedData(t *testing.T) {
 	})
 }
 
+func TestSkippingAnEditForgetsNoUploads(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine, ci := seedDir{u, u.t.TempDir()}, seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		mine.sh("mkdir -p data/uploads; echo 1 >data/conf; echo 1 >data/uploads/photo")
+		mine.run(0)
+		volume := u.onlyVolume()
+		volume.write("pid", "1")
+		ci.write("web.hcl", seededTask)
+		ci.write("data/conf", "2")
+		ci.run(0, "-accept-loss", "data_web/edit")
+		mine.write("data/conf", "2")
+		mine.run(0)
+		volume.sh("rm pid")
+		ci.run(1)
+		u.complains("uploads/photo")
+		mine.run(0)
+		volume.sh("grep 2 conf; test -f uploads/photo")
+	})
+}
+
 func TestEditsBesideALargeImport(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		mine := seedDir{u, u.t.TempDir()}
@@ -160,7 +181,14 @@ func TestSeedStopsWritersThatWaitForTheirTurn(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		mine := seedDir{u, u.t.TempDir()}
 		web := strings.Replace(seededTask, "seed ", "access = \"multi-writer\"\nseed ", 1)
-		worker := strings.Replace(web, `"web" {`, "\"worker\" {\ncount = 2\ndepends_on \"web\" {}", 1)
+		worker := strings.Replace(web, `"web" {`, `"worker" {
+			count = 2
+			depends_on "web" {}
+			poststop "tidy" {
+				command = "tidy"
+				volumes = ["data"]
+				config { run_for = "1s" }
+			}`, 1)
 		mine.write("web.hcl", "job \"app\" {\n"+web+"\n"+worker+"\n}")
 		for _, content := range []string{"1", "2"} {
 			mine.write("data/conf", content)

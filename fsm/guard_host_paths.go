@@ -33,7 +33,8 @@ func (c *comparison) hostPaths(old, next *api.Job) {
 func (c *comparison) hostSplits(next *api.Job) {
 	for _, task := range next.Tasks {
 		for _, p := range next.BoundHostPaths(task, nil) {
-			if runsSeveral(task) && !c.before.hasSeveralWriters(next.Name, task, p.Source) && c.before.keepsFiles(p) {
+			if runsSeveral(task) && !c.before.hasSeveralWriters(next.Name, task, p.Source) &&
+				c.before.keepsFiles(next.Name, p) {
 				c.loseHostPath(api.VolumeBinding{Job: next.Name, Task: task.Name, Volume: p.Source},
 					api.Loss{Kind: api.LossSplit})
 			}
@@ -41,9 +42,11 @@ func (c *comparison) hostSplits(next *api.Job) {
 	}
 }
 
-// keepsFiles reports false if a node knows a path to be a socket, a device or in a shared directory.
-func (t *tables) keepsFiles(p api.HostPath) bool {
-	return !slices.ContainsFunc(t.nodes.rows.Items(), func(n nodeRow) bool { return !n.node.KeepsFilesAt(p.Source) })
+// keepsFiles reports false if a path binds no slot of a job, and a node knows it as a socket, a device or shared.
+func (t *tables) keepsFiles(job string, p api.HostPath) bool {
+	bound := func(b api.HostBinding) bool { return b.Source == p.Source }
+	return slices.ContainsFunc(t.hostBindingsOfJob(job), bound) ||
+		!slices.ContainsFunc(t.nodes.rows.Items(), func(n nodeRow) bool { return !n.node.KeepsFilesAt(p.Source) })
 }
 
 // renamedHostPaths finds the paths that a new job has written to under its former name.

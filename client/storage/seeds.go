@@ -23,13 +23,17 @@ import (
 
 // ApplySeeds gives the task's volumes their seeds, before an instance's first container starts.
 func (s *Service) ApplySeeds(ctx context.Context, r *launch.Request, t *api.Task, images driver.ImageSource) error {
+	if p := t.Part(r.Instance.Part); p != nil && p.Kind == api.KindPoststop { // A replacement may be waiting for it.
+		return nil
+	}
 	for _, request := range api.VolumeClaims(t.Volumes) {
 		n := s.cfg.Node.Describe()
 		v := n.Volume(request.Source)
 		if s.cfg.Volumes == nil || v == nil || (v.Made == nil && !request.Seeded()) {
 			continue
 		}
-		o := volume.SeedOrder{Job: r.Job, Source: seedSource{r, request, images}, Mounts: t.UseOf(v.Name).Mounts,
+		o := volume.SeedOrder{Job: r.Job, Source: seedSource{r, request, images},
+			Mounts:      cmp.Or(t.Container(r.Instance.Part), t).UseOf(v.Name).Mounts,
 			StopWriters: func(ctx context.Context) error { return s.stopWriters(ctx, r.Main.ID, request) }}
 		if request.Seeded() && r.Main.Status.StartedAt == 0 {
 			o.Seed = *request.Seed
@@ -53,7 +57,8 @@ func (s *Service) stopWriters(ctx context.Context, own api.ID, request api.Volum
 			for a := range r.Allocations() {
 				sameSeed := r.Job(a).ForSlot(request.Slot).SeedOf(request.Source) == *request.Seed
 				waits := !a.EverStarted() && (sameSeed || r.Task(a) == nil)
-				if a.ID() != own && !waits && r.WritesTo(a, request.Source) {
+				affected := r.WritesTo(a, request.Source) || mountsPartOf(r, a, request.Source)
+				if a.ID() != own && !waits && affected {
 					writers = append(writers, a)
 				}
 			}
@@ -67,6 +72,12 @@ func (s *Service) stopWriters(ctx context.Context, own api.ID, request api.Volum
 			return cmp.Or(err, ctx.Err())
 		}
 	}
+}
+
+// mountsPartOf reports whether an instance has a mount that would follow a volume's old files into the trash.
+func mountsPartOf(r *runner.Loop, a *instance.Allocation, volume string) bool {
+	inside := func(m api.VolumeMount) bool { return m.Subpath != "" || len(m.Covered) > 0 }
+	return !a.Ended() && r.Task(a) != nil && slices.ContainsFunc(r.Task(a).UseOf(volume).Mounts, inside)
 }
 
 // checkSeed performs model.VolumeCheckSeed.

@@ -180,6 +180,7 @@ func (s *Store) changeRecord(c model.VolumeChange) error {
 	default:
 		r.CopyRecord = api.CopyRecord{ID: newID(), Label: c.Label}
 		r.observed = observed{}
+		_ = unix.Removexattr(s.directory(c.Name), seedAttribute) // If it has one, an empty volume gets its seed again.
 		return s.write(c.Name, r)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -57,7 +58,8 @@ func (s *Store) ApplySeed(ctx context.Context, v *api.NodeVolume, o SeedOrder) e
 	defer s.seeding.Release(v.Name, 1)
 	defer o.noteStart(v.Path)
 	r := readSeedRecord(v.Path)
-	wanted := o.Seed.HasContent() && (r.Digest == "" || o.Seed.Use == api.SeedReplaces)
+	besideService := o.Job.OneOff != nil && !o.Job.OneOff.Exclusive
+	wanted := o.Seed.HasContent() && (r.Digest == "" || (o.Seed.Use == api.SeedReplaces && !besideService))
 	if !wanted || r.Digest == o.Seed.Digest || r.outdates(o.Job) {
 		return nil
 	}
@@ -68,13 +70,19 @@ func (s *Store) ApplySeed(ctx context.Context, v *api.NodeVolume, o SeedOrder) e
 	if err != nil || (len(l.Entries) == 1 && !isEmpty(v.Path)) { // A missing directory never empties a volume.
 		return err
 	}
-	if err := o.StopWriters(ctx); err != nil {
+	if ok, err := o.mayReplace(ctx, v, r); !ok {
 		return err
 	}
-	if _, ok := r.untouched(ctx, v); !ok { // A database may only write its files when it stops.
-		return ctx.Err()
+	return s.replaceWithSeed(ctx, v, l, o, r)
+}
+
+// mayReplace stops the writers before it compares, because a database may only write its files when it stops.
+func (o SeedOrder) mayReplace(ctx context.Context, v *api.NodeVolume, r seedRecord) (bool, error) {
+	if err := o.StopWriters(ctx); err != nil {
+		return false, err
 	}
-	return s.replaceWithSeed(ctx, v, l, o.Source, seedRecord{Digest: o.Seed.Digest, Submitted: r.Submitted})
+	_, ok := r.untouched(ctx, v)
+	return ok, ctx.Err()
 }
 
 // noteStart updates the record of a volume that has one.
@@ -97,16 +105,16 @@ func (o SeedOrder) noteStart(dir string) {
 	}
 }
 
-func (s *Store) replaceWithSeed(ctx context.Context, v *api.NodeVolume, l seed.Listing, source SeedSource,
-	r seedRecord) error {
+func (s *Store) replaceWithSeed(ctx context.Context, v *api.NodeVolume, l seed.Listing, o SeedOrder,
+	old seedRecord) error {
+	r := seedRecord{Digest: o.Seed.Digest, Submitted: old.Submitted, Size: l.Size()}
 	top := l.Entries["."]
 	root := rpc.VolumeRoot{UID: uint32(top.UID), GID: uint32(top.GID), Mode: top.UnixMode(), Modified: time.Now(),
 		Xattrs: map[string][]byte{}}
 	fill := func(dir string, _ func(int64)) (err error) {
-		if err := WriteSeed(ctx, dir, l, source); err != nil {
+		if err := WriteSeed(ctx, dir, l, o.Source); err != nil {
 			return err
 		}
-		r.Size = l.Size()
 		_, r.Sum, err = r.scan(ctx, dir)
 		root.Xattrs[seedAttribute] = r.encode() // The record changes together with the files.
 		return err
@@ -122,9 +130,13 @@ func (s *Store) replaceWithSeed(ctx context.Context, v *api.NodeVolume, l seed.L
 	if err := s.Restore(rpc.RestoreOrder{Change: c, Root: root}, fill); err != nil {
 		return err
 	}
+	ok, err := o.mayReplace(ctx, v, old) // An instance may have started during the download.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.replaceFiles(c)
+	if !ok {
+		return errors.Join(err, s.discardStaged(c))
+	}
+	err = s.replaceFiles(c)
 	earlier := slices.DeleteFunc(s.trash(), func(t api.TrashedCopy) bool {
 		return t.Volume != v.Name || !strings.HasPrefix(t.Move, seedMove)
 	})

@@ -75,6 +75,9 @@ func (r seedRecord) scan(ctx context.Context, dir string) (files []string, sum s
 	defer root.Close()
 	all, left := sha256.New(), r.Size
 	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && e.IsDir() && !isData(name) {
+			return fs.SkipDir
+		}
 		if err != nil || e.Type()&^fs.ModeSymlink != 0 {
 			return errors.Join(err, ctx.Err())
 		}

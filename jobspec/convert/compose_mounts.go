@@ -86,13 +86,15 @@ func (s *service) mounts(known map[*service][]serviceMount) []serviceMount {
 // writeProjectMount makes a volume of each outermost path that a service writes to. Other files become artifacts.
 func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 	exists := s.project.Exists(m.Source)
-	if !exists && (m.Bind == nil || !bool(m.Bind.CreateHostPath)) && m.ReadOnly {
+	root := writtenRoot(m.Source, all)
+	protected := root != "" && !isWritten(m.Source, all) // The volume may have an outdated copy.
+	if !exists && (m.Bind == nil || !bool(m.Bind.CreateHostPath) || protected) && m.ReadOnly {
 		s.refuse(s.key+".volumes", "%s does not exist", s.relative(m.Source))
 	}
 	if m.Bind != nil && !slices.Contains([]string{"", "private", "rprivate"}, m.Bind.Propagation) {
 		s.refuse(s.key+".volumes", "propagation only works with an absolute path outside the project")
 	}
-	if root := writtenRoot(m.Source, all); root != "" && (!exists || isWritten(m.Source, all)) {
+	if root != "" && !protected {
 		s.addProjectVolume(m, root)
 		return
 	}
@@ -121,7 +123,9 @@ func isWritten(file string, all []serviceMount) bool {
 	return slices.ContainsFunc(all, func(w serviceMount) bool {
 		way := below(w.Source, file)
 		protects := func(r serviceMount) bool {
-			return r.user == w.user && r.ReadOnly && r.Source == file && r.Target == path.Join(w.Target, way)
+			rest := below(r.Source, file)
+			samePlace := rest != "" && path.Join(r.Target, rest) == path.Join(w.Target, way)
+			return r.user == w.user && r.ReadOnly && samePlace && len(r.Target) > len(w.Target)
 		}
 		reaches := below(file, w.Source) != "" || (way != "" && !slices.ContainsFunc(all, protects))
 		return w.inProject() && !w.ReadOnly && reaches

@@ -34,6 +34,9 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 	})
 	s := p.snapshot.Job(j.Name).SeedOf(r.Source)
 	if i >= 0 {
+		if p.purpose == ForSubmit && s.Digest != p.built[i].Base && s.Digest != p.built[i].Digest {
+			return nil, fmt.Errorf("somebody else has just deployed %.80q: run the command again", s.Source)
+		}
 		s = api.Seed{Source: r.Seed.Source, File: p.built[i].File, Digest: p.built[i].Digest, Use: p.built[i].Use}
 	}
 	switch {

@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -95,35 +94,31 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 	current := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source)
 	status = api.SeedStatus{Job: j.Name, Volume: r.Source, Source: r.AsDeclared(), Current: current}
 	base := current.Digest
+	expected := current.Digest != "" && current.Use == api.SeedReplaces
 	var files []string
 	for _, n := range s.copiesOf(j, r) {
-		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantFiles: base == ""})
+		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantFiles: !expected})
 		status.HasData = status.HasData || !a.Empty
 		if err != nil {
-			if n.Status != api.NodeDown || !current.HasContent() {
-				status.Error = err.Error()
-			}
+			status.Error = err.Error()
 			continue
 		}
 		status.Changed = status.Changed || !a.Untouched
 		files = append(files, a.Files...)
-		if n.hasMissed(a, current) {
+		switch {
+		case a.Digest == "" || a.Digest == current.Digest:
+		case expected && !a.Untouched && n.Volume(n.volume).Restore == "":
 			status.Missed = true
 			base = a.Digest
+		case base == "", a.Untouched && !expected: // An edit that was skipped can arrive after all.
+			base = a.Digest
 		}
-		base = cmp.Or(base, a.Digest)
 	}
 	status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), base)
 	if err == nil && status.Listing == nil && len(files) > 0 { // A checkout that lacks them must still be noticed.
 		status.Listing, err = json.Marshal(seed.OfNames(files))
 	}
 	return status, err
-}
-
-// hasMissed decides api.SeedStatus.Missed.
-func (n seededCopy) hasMissed(a model.SeedAnswer, s api.Seed) bool {
-	expected := s.Digest != "" && s.Use == api.SeedReplaces && n.Volume(n.volume).Restore == ""
-	return expected && !a.Untouched && a.Digest != "" && a.Digest != s.Digest
 }
 
 // SeedsNotReverted warns about the volumes that won't get the seeds of an earlier version.

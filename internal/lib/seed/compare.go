@@ -77,3 +77,14 @@ func (e Entry) withPermissionsOf(old Entry) Entry {
 	}
 	return e
 }
+
+// Keep takes over an entry of base with its directories, unless l has something else in the place of one.
+func (l Listing) Keep(base Listing, name string) {
+	if l.Entries[name].Kind != "" {
+		return
+	}
+	l.Keep(base, path.Dir(name))
+	if l.Entries[path.Dir(name)].Kind == Dir {
+		l.Entries[name] = base.Entries[name]
+	}
+}
