@@ -56,5 +56,5 @@ type BuiltImage struct {
 	File         string       `json:",omitempty"` // see Seed.File
 	SecretFiles  []SecretFile `json:",omitempty"`
 	Use          SeedUse      `json:",omitempty"` // see Seed.Use
-	Base         string       `json:",omitempty"` // the digest of the SeedStatus.Current that the seed was compared with
+	Base         string       `json:",omitempty"` // the Digest of SeedStatus.Current
 }

@@ -317,6 +317,14 @@ func (r *request) moveAdvice(name string, volumes []string, home *api.Node, own 
 		}
 		return advice
 	}
+	for _, other := range own { // Gather them at the first, so that repeated advice has one direction.
+		for _, b := range own {
+			to := r.view.node(other.NodeID)
+			if b.NodeID != to.ID && to.Ready() && to.Volume(b.Volume) == nil {
+				return reason.BoundApart.New(name, b.Volume, b.NodeName, to.Name)
+			}
+		}
+	}
 	return reason.Bound.New(name, strings.Join(volumes, " "), home.Name)
 }
 

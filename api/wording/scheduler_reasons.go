@@ -48,6 +48,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeOfOther:   "volume {1} holds another instance's data",
 	reason.CreateVolume:    "to create the volume, run 'cube volume create -node {2} {1}'",
 	reason.CreateInstead:   "no node has the directory of volume {1}. To start empty instead, run 'cube volume create -node {3} {2}', and then run the job again",
+	reason.BoundApart:      "{1} needs its volumes on one node: run 'cube volume move -from {3} -to {4} {2}'",
 	reason.Bound:           "{1} must run on {3}, where its data is stored. To move the data, run 'cube volume move -from {3} -to <node> {2}'",
 	reason.BoundToLost:     "{1} is waiting for its data, which is in volume {2} on {3}. If the data is permanently lost, run 'cube volume release -node {3} {2}'",
 	reason.BoundToCopy:     "{1} is waiting for its data, which was in volume {2} on {3}. Node {4} has a copy that no instance uses. To start with that, run 'cube volume recover {2} {5}'",

@@ -124,19 +124,21 @@ func TestRenamedJobIsAskedAboutItsHostPath(t *testing.T) {
 }
 
 func TestAdviceIfARestoreSeparatesTheVolumesOfAService(t *testing.T) {
-	withOperator(t, 1, func(o *operator) {
-		db := o.apps[0]
-		o.consents = true
-		o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
-		backup, first := o.withBackup(db), o.dataOf(db).machine
-		o.must("volume restore -to " + machineAfter(first) + " db-data_db " + backup)
-		advice := "volume move -from " + first + " -to " + machineAfter(first) + " uploads_db"
-		o.shows("status db", advice)
-		o.must(advice)
-		if !db.settled {
-			o.fail("db doesn't run:\n%s", o.cube("status db").out)
-		}
-	}, variety{compose: true, nested: true}.apply)
+	for _, compose := range []bool{true, false} {
+		withOperator(t, 1, func(o *operator) {
+			db := o.apps[0]
+			o.consents = true
+			o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
+			backup, first := o.withBackup(db), o.dataOf(db).machine
+			o.must("volume restore -to " + machineAfter(first) + " db-data_db " + backup)
+			advice := "volume move -from " + first + " -to " + machineAfter(first) + " uploads_db"
+			o.shows("status db", advice)
+			o.must(advice)
+			if !db.settled {
+				o.fail("db doesn't run:\n%s", o.cube("status db").out)
+			}
+		}, variety{compose: compose, nested: true}.apply)
+	}
 }
 
 func TestNoAdviceMovesAVolumeOntoAConfiguredDirectory(t *testing.T) {

@@ -256,12 +256,13 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 		}
 		return s
 	}
-	// The consent to a second instance that never ran ends with its job.
-	neverSplit := a.count > 1 && o.jobOf(a) == nil &&
+	// The consent to a second instance that never ran ends with its job, or with a count of 0.
+	status := o.jobOf(a)
+	neverSplit := a.count > 1 && (status == nil || status.Job.Tasks[0].Count == 0) &&
 		o.find(func(t dataset) bool { return t.app == a.name && t.slot > 0 }) == nil
 	s := o.enter(fmt.Sprintf(format, args...))
 	if neverSplit && len(s.losses) == 1 && s.losses[0].Kind == api.LossSplit {
-		o.count("asked again about a split: purged before it happened")
+		o.count("asked again about a split that never happened")
 		return s
 	}
 	if s.wantsConsent() != nil || (s.refused() && a.settled && o.allIsWell(false)) {

@@ -47,6 +47,9 @@ func (s *Service) ReleaseVolume(ctx context.Context, name string, on api.VolumeL
 	if works && v.State == api.CopyCurrent && v.Made != nil {
 		return nil, api.Errorf(api.CodeConflict, "volume %s on node %s is not lost. To give it to another job, use 'cube volume handover'. To start empty, stop its job and use 'cube volume delete'", name, v.NodeName)
 	}
+	if !works && len(v.Bindings) == 0 { // Only the node has anything to change.
+		return nil, api.Errorf(api.CodeConflict, "node %[1]s is not connected: see 'cube node status %[1]s'", v.NodeName)
+	}
 	w = auditlog.About(w, name, auditlog.Fields("node", v.NodeName))
 	command := &fsm.ReleaseVolume{Node: v.NodeID, Volume: name}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
