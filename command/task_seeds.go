@@ -37,6 +37,9 @@ func packSeeds(ctx context.Context, s *session, sub *api.Submission, files *proj
 	var sources []string
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
+			if source := path.Clean(r.Seed.Source); filepath.IsLocal(source) && source != "." {
+				r.Seed = &api.Seed{Source: "./" + source} // In advice, a bare name would mean a Docker volume.
+			}
 			p := seedPacker{s: s, job: j, request: r, root: files.repository(j.Source.FileName), copies: copies,
 				built: api.BuiltImage{Job: j.Name, Seed: r.AsDeclared()}}
 			for _, status := range statuses {
