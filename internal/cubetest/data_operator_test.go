@@ -123,6 +123,16 @@ func (o *operator) jobCommands() []action {
 	risky := func(change func(*taskFile)) func(*app) {
 		return func(a *app) { o.try("%s", o.edit(a, change)) }
 	}
+	// The volume for a VOLUME goes with its service's name, as under Compose, and would be missing from a backup.
+	unlessInImage := func(change func(*taskFile)) func(*app) {
+		return func(a *app) {
+			if a.inner == "image" {
+				risky(change)(a)
+			} else {
+				harmless(change)(a)
+			}
+		}
+	}
 	mountInside := risky(func(f *taskFile) {
 		f.inner = pick(o.r, "", "volume", "scratch", "host", when(o.compose, "image"))
 	})
@@ -133,19 +143,13 @@ func (o *operator) jobCommands() []action {
 		{1, func(a *app) { o.try("secret revert %s", a.name) }},
 		{1, func(a *app) { o.try("secret delete %s", a.name); o.changeSecret(a) }},
 		{1, o.failDeployment},
-		{2, func(a *app) {
-			rename := harmless
-			if a.inner == "image" { // As under Compose, the volume for a VOLUME goes with its service's name.
-				rename = risky
-			}
-			rename(func(f *taskFile) { f.task = renamed(f.task) })(a)
-		}},
+		{2, unlessInImage(func(f *taskFile) { f.task = renamed(f.task) })},
 		{1, harmless(func(f *taskFile) { f.label = renamed(f.label) })},
 		{2, risky(func(f *taskFile) { f.source = renamed(f.source) })},
 		{1, risky(func(f *taskFile) { f.destination = pick(o.r, "", "/elsewhere", "/uploads") })},
 		{2, risky(func(f *taskFile) { f.destination = "/data" })},
 		{1, risky(func(f *taskFile) { f.backup = false })},
-		{2, harmless(func(f *taskFile) { f.backup, f.continuous = true, o.postgres })},
+		{2, unlessInImage(func(f *taskFile) { f.backup, f.continuous = true, o.postgres })},
 		{weightIf(o.postgres, 1), risky(func(f *taskFile) { f.continuous = false })},
 		{weightIf(o.nested, 10), mountInside},
 		{weightIf(!o.compose, 1), risky(func(f *taskFile) { f.count = 3 - f.count })},
