@@ -12,7 +12,7 @@ type VolumeData struct {
 	NodeID, NodeName string
 	Job              string `json:",omitempty"` // "" if no slot is bound to the volume
 	Instance         string `json:",omitempty"`
-	// Several is set if the job has volumes with this name on other nodes too.
+	// Several is set if the namespace has volumes with this name on other nodes too.
 	Several bool                 `json:",omitempty"`
 	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume
 	Size    int64                `json:",omitempty"` // bytes; see NodeVolume.Size

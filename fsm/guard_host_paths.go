@@ -74,7 +74,7 @@ func (t *tables) hasSeveralWriters(job string, task *api.Task, source string) bo
 		return true
 	}
 	return slices.ContainsFunc(t.hostBindingsOfJob(job), func(b api.HostBinding) bool {
-		return b.Slot > 0 && b.Source == source && (was == nil || b.Task == was.Name || was.Count == 0)
+		return b.Slot > 0 && b.Source == source && (was == nil || was.Count == 0)
 	})
 }
 

@@ -43,8 +43,9 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.HasContent() {
 			d.Seed = seed.Source
 		}
-		d.Several = slices.ContainsFunc(t.volumes.ofJob(b.Job, volume),
-			func(o api.VolumeBinding) bool { return o.NodeID != node })
+		d.Several = slices.ContainsFunc(t.volumes.named(volume, api.VolumeOffered), func(o api.Volume) bool {
+			return o.ID != b.VolumeID && o.Home() != nil && api.NamespaceOf(o.Owner) == api.NamespaceOf(b.Job)
+		})
 	}
 	if row, ok := t.nodes.get(node); ok {
 		v := row.node.Volume(volume)
