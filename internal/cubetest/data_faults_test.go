@@ -323,7 +323,8 @@ func (o *operator) excuseAbsentCopies() {
 func (o *operator) excuseReleasedCopies() {
 	o.applyLimit(releasedCopy, func(t dataset) bool {
 		return slices.ContainsFunc(o.consented, func(c *consent) bool {
-			return c.kind == "released" && c.volume == t.name && !c.revoked && !c.given.Before(o.saved.at)
+			givenUp := c.kind == "released" || c.kind == "deleted" // A deletion also releases the volume.
+			return givenUp && c.volume == t.name && !c.revoked && !c.given.Before(o.saved.at)
 		})
 	})
 }
