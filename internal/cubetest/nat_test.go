@@ -258,10 +258,14 @@ type firewalledPort struct {
 
 func (l firewalledPort) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if err == nil {
-		context.AfterFunc(l.closed, func() { conn.Close() })
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	if l.closed.Err() != nil { // AfterFunc closes it in another goroutine, so a whole request could get through first.
+		conn.Close()
+	}
+	context.AfterFunc(l.closed, func() { conn.Close() })
+	return conn, nil
 }
 
 func TestLeaderThatAcceptsNoConnectionsStepsDown(t *testing.T) {
