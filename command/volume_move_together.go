@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -29,10 +30,25 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 			}
 		}
 	}
+	if err := checkDestination(all, r.To, names); err != nil {
+		return err
+	}
 	if err := checkWholeJobs(ctx, cluster, all, r, names); err != nil {
 		return err
 	}
 	return leftBehind(all, moving, r.To, names)
+}
+
+// checkDestination returns an error if the node would refuse one of several volumes. It only sees one at a time.
+func checkDestination(all []*api.VolumeView, to string, names []string) error {
+	for _, v := range all {
+		configured := v.Made == nil && !v.Gone && v.NodeStatus == api.NodeReady
+		if configured && slices.Contains(names, v.Name) && len(v.Bindings) == 0 &&
+			(api.VolumeLocation{Node: to}).Matches(v.NodeID, v.NodeName) {
+			return api.Errorf(api.CodeConflict, "node %s has a directory %s in its configuration: choose another node", v.NodeName, v.Name)
+		}
+	}
+	return nil
 }
 
 // checkWholeJobs returns an error if a job that runs together would end up with its volumes on different nodes.
@@ -63,8 +79,9 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 			return err
 		}
 		if err == nil && j.Job.Together {
-			return api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To,
-				strings.Join(slices.Concat(names, left[name]), " "))
+			return cmp.Or[error](checkDestination(all, r.To, left[name]),
+				api.Errorf(api.CodeConflict, "job %s runs together on one node. To move all of its volumes, run 'cube volume move -to %s %s'", name, r.To,
+					strings.Join(slices.Concat(names, left[name]), " ")))
 		}
 	}
 	return nil

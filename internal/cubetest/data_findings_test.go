@@ -504,3 +504,15 @@ func TestMachineRejoinsAfterARestoreOntoItsNewDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestMoveMeansTheDirectoryThatHasTheData(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		other := map[string]string{"n1": "n2", "n2": "n1"}[o.dataOf(db).machine]
+		o.consents = true
+		o.must(o.edit(db, func(f *taskFile) { f.inner = "volume" }))
+		o.refuses("volume move -to "+other+" db-data", "choose another node")
+		o.refuses("volume move -to n3 db-data", "runs together")
+		o.must("volume move -to n3 db-data " + o.find(func(t dataset) bool { return t.path == innerPath })[0].name)
+	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
+}

@@ -275,9 +275,12 @@ func (o *operator) renameWithHandover(a *app) {
 // importRows imports an old copy of the app's data from the operator's computer.
 func (o *operator) importRows(a *app) {
 	dir := filepath.Join(o.dir, "import")
-	o.Servers[0].check(os.MkdirAll(dir, 0o700))
-	row := o.newRow(place{scratch: true})
-	o.Servers[0].check(os.WriteFile(filepath.Join(dir, rowsFile), []byte(row+"\n"), 0o600))
+	for path := range strings.FieldsSeq(a.paths) {
+		part := dir + strings.TrimPrefix(path, "/data")
+		o.Servers[0].check(os.MkdirAll(part, 0o700))
+		row := o.newRow(place{scratch: true})
+		o.Servers[0].check(os.WriteFile(filepath.Join(part, rowsFile), []byte(row+"\n"), 0o600))
+	}
 	o.try("volume import %s %s %s", pick(o.r, "", "-node "+o.workingMachine().Name), a.volume, dir)
 }
 

@@ -53,10 +53,7 @@ func findOwned(views []*api.VolumeView, name string, on api.VolumeLocation) (*ap
 	found := slices.DeleteFunc(views, func(v *api.VolumeView) bool {
 		return v.Label.Owner == "" || !on.Matches(v.NodeID, v.NodeName)
 	})
-	unbound := func(v *api.VolumeView) bool { return len(v.Bindings) == 0 }
-	if homes := slices.DeleteFunc(slices.Clone(found), unbound); len(homes) > 0 { // Old copies may have old labels.
-		found = homes
-	}
+	found = preferBound(found) // Old copies may have old labels.
 	switch {
 	case len(found) == 0:
 		return nil, api.Errorf(api.CodeNotFound, "no job has a volume %.80q: see 'cube volume list'", name)

@@ -144,6 +144,15 @@ func findView(p *api.Permissions, s *fsm.Snapshot, name string, node *api.Node) 
 	return onlyView(found, name, "-node")
 }
 
+// preferBound returns the copies that slots are bound to, or all if there are none.
+func preferBound(all []*api.VolumeView) []*api.VolumeView {
+	bound := slices.DeleteFunc(slices.Clone(all), func(v *api.VolumeView) bool { return len(v.Bindings) == 0 })
+	if len(bound) == 0 {
+		return all
+	}
+	return bound
+}
+
 // onlyView returns the one view that a command can mean. If there are several, it names the flag that selects a node.
 func onlyView(found []*api.VolumeView, name, flag string) (*api.VolumeView, error) {
 	switch len(found) {

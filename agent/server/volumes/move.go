@@ -108,7 +108,7 @@ func (s *Service) moveSource(p *api.Permissions, snapshot *fsm.Snapshot, name, f
 	if v := to.Volume(name); len(found) == 0 && v != nil && view.SeesVolume(p, v) {
 		return findView(p, snapshot, name, to) // let CheckMove report the error
 	}
-	return onlyView(found, name, "-from")
+	return onlyView(preferBound(found), name, "-from")
 }
 
 // CancelVolumeMove implements api.Volumes.
