@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"cube/api"
@@ -15,7 +16,7 @@ func (c *comparison) mounts(old, next *api.Job) {
 		retyped := bound[0].Label.Kind != api.VolumeOffered && bound[0].Label.Kind != next.OwnVolumeKind()
 		for _, b := range bound {
 			switch {
-			case b.Use.Unused || b.Borrowed:
+			case b.Use.Unused || b.Borrowed || c.before.isHelper(b, old, m):
 			case len(m.tasks) == 0 && retyped:
 				c.hide(b, api.Loss{Kind: api.LossRetyped})
 			case len(m.tasks) == 0:
@@ -29,6 +30,28 @@ func (c *comparison) mounts(old, next *api.Job) {
 			}
 		}
 	}
+}
+
+// isHelper reports whether a binding's task only reads the volume, or is removed, while another goes on writing to it.
+// The binding of that one then guards the data. old may be nil.
+func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
+	writesOn := func(o api.VolumeBinding) bool {
+		task := m.job.Task(o.Task)
+		return o.Job == b.Job && o.Task != b.Task && !o.Use.Unused && task != nil && task.Writes(b.Volume)
+	}
+	if !slices.ContainsFunc(t.volumes.on(b.NodeID, b.Volume), writesOn) {
+		return false
+	}
+	old = cmp.Or(old.ForSlot(b.Label.Slot), &api.Job{})
+	if was := old.Task(b.Task); was != nil && !was.Writes(b.Volume) {
+		return true
+	}
+	takesItsPlace := func(task *api.Task) bool {
+		return old.Task(task.Name) == nil && slices.ContainsFunc(b.Use.Mounts, func(was api.VolumeMount) bool {
+			return slices.Contains(task.MountPoints(), was.Path)
+		})
+	}
+	return m.job.Task(b.Task) == nil && len(m.tasks) == 0 && !slices.ContainsFunc(m.job.Tasks, takesItsPlace)
 }
 
 // paths compares a copy that is still mounted with the use that its binding remembers.

@@ -37,9 +37,15 @@ func (t *tables) takesPlaceOf(j *api.Job, r *api.VolumeRequest, b api.VolumeBind
 	if b.Job != b.Label.Owner || b.Use.Unused || shared {
 		return false
 	}
+	if b.Label.Source == r.AsDeclared() {
+		return true
+	}
+	// The source may have changed along with the name. But many jobs have a /data, so this must be the very change.
 	samePath := func(m api.VolumeMount) bool { return m.Path != "" && m.Path == r.Destination }
-	startsEmpty := len(t.volumes.ofJob(j.Name, r.Source)) == 0
-	return b.Label.Source == r.AsDeclared() || (startsEmpty && slices.ContainsFunc(b.Use.Mounts, samePath))
+	isNew := t.currentJob(j.Name) == nil && len(t.volumes.ofJob(j.Name, r.Source)) == 0
+	owner := t.currentJob(b.Job)
+	leavesNow := (j.File != "" && j.File == b.Use.File) || (owner != nil && !owner.Stopped)
+	return isNew && leavesNow && slices.ContainsFunc(b.Use.Mounts, samePath)
 }
 
 // handover compares a job that is waiting for a volume with the former owner. Any other is compared when it is run.

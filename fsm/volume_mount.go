@@ -17,7 +17,7 @@ type mount struct {
 }
 
 // mountOf returns how j would use the copy that one task has the given bindings to. If that task is gone, it may
-// have been renamed, so any other counts.
+// have been renamed, so any other counts that has no binding of its own.
 func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 	j = j.ForSlot(bound[0].Label.Slot)
 	m.job = j
@@ -30,7 +30,8 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 		mounts := task.UseOf(bound[0].Volume).Mounts
 		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
 			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
-			return ok && o.NodeID != b.NodeID
+			hasItsOwn := o.Task == task.Name && o.Task != b.Task
+			return ok && (o.NodeID != b.NodeID || hasItsOwn)
 		})
 		if len(mounts) > 0 && len(own) > 0 {
 			m.tasks = append(m.tasks, task)
