@@ -80,6 +80,16 @@ func (j *Job) BoundHostPaths(t *Task, n *Node) []HostPath {
 	return slices.DeleteFunc(t.WrittenHostPaths(), noData)
 }
 
+// NewHostBindings returns the bindings that an instance of the task gets on any node that KeepsFilesAt their paths.
+// They lack the node.
+func (j *Job) NewHostBindings(t *Task, slot uint32) (all []HostBinding) {
+	for _, p := range j.BoundHostPaths(t, nil) {
+		all = append(all, HostBinding{Job: j.VolumeOwner(), Task: t.Name, Slot: slot, Source: p.Source,
+			VolumeUse: VolumeUse{Mounts: t.UseOf(p.Source).Mounts, File: j.File, Set: j.Set}})
+	}
+	return all
+}
+
 // HostBindingsOf selects a task's bindings from those of one slot number. Like BindingOf, it follows a renamed task.
 func (j *Job) HostBindingsOf(t *Task, candidates []HostBinding) (own []HostBinding) {
 	for _, p := range j.BoundHostPaths(t, nil) {

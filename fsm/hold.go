@@ -22,6 +22,8 @@ type Orphan struct {
 	api.Orphan
 	ID       api.ID
 	Stopping bool `json:",omitempty"` // its node has registered since the hold, and was told to stop it
+	// HostPaths has the bindings that its placement has made. Unlike a volume, a host path has no record on its node.
+	HostPaths []api.HostBinding `json:",omitempty"`
 }
 
 // Held reports whether the state was restored, and no user has resumed the cluster yet.
@@ -124,6 +126,9 @@ func (s *state) noteOrphans(n *api.Node, reported []Orphan) {
 			o.NodeID, o.NodeName = n.ID, n.Name
 			o.Stopping = !s.Held()
 			all = append(all, o)
+		}
+		if s.Held() {
+			s.bindOrphan(o, n)
 		}
 	}
 	s.hold.Orphans = all

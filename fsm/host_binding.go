@@ -80,10 +80,30 @@ func (s *state) bindHostPaths(j *api.Job, p *model.Placement) {
 		s.hostBindings.Delete(old)
 	}
 	n, _ := s.nodes.get(p.Node)
-	for _, path := range j.BoundHostPaths(task, n.node) {
-		s.hostBindings.Set(api.HostBinding{Job: j.VolumeOwner(), Task: p.Task, Slot: p.Slot, Source: path.Source,
-			NodeID: n.id, NodeName: n.node.Name, Machine: n.node.Machine(),
-			VolumeUse: mountOfHostPath(j, task, path.Source).use()})
+	owner := cmp.Or(s.currentJob(j.VolumeOwner()), j) // A console or a release step comes from no file.
+	for _, b := range j.NewHostBindings(task, p.Slot) {
+		b.VolumeUse = mountOfHostPath(owner, task, b.Source).use()
+		s.putHostBinding(b, n.node)
+	}
+}
+
+// putHostBinding binds a slot to a node, unless the path has no lasting files there.
+func (s *state) putHostBinding(b api.HostBinding, n *api.Node) {
+	b.NodeID, b.NodeName = n.ID, n.Name
+	b.Machine = n.Machine()
+	if n.KeepsFilesAt(b.Source) {
+		s.hostBindings.Set(b)
+	}
+}
+
+// bindOrphan keeps a slot with the host paths that it has written to since the snapshot.
+func (s *state) bindOrphan(o Orphan, n *api.Node) {
+	for _, b := range o.HostPaths {
+		if old, known := s.hostBindings.Get(b); known && !old.Unused {
+			b.VolumeUse = old.VolumeUse // It describes the restored job.
+		}
+		s.putHostBinding(b, n)
+		s.touch(WatchKey{Table: TableVolumes})
 	}
 }
 
@@ -115,11 +135,8 @@ func (s *state) refreshHostBindings(n *api.Node, joined bool) {
 		if b.NodeID != n.ID && !rejoined {
 			continue
 		}
-		b.NodeID, b.NodeName = n.ID, n.Name
-		b.Machine = machine
-		if n.KeepsFilesAt(b.Source) {
-			s.hostBindings.Set(b)
-		} else {
+		s.putHostBinding(b, n)
+		if !n.KeepsFilesAt(b.Source) {
 			s.endHostBinding(b)
 		}
 	}

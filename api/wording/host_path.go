@@ -22,3 +22,15 @@ func hostPathLoss(l *api.Loss) string {
 	}
 	return fmt.Sprintf("%s could start on another node, without the files that it has written to %s on %s. Cube doesn't move a host path, so copy them first if you need them. If Cube can't reach the machine, switch it off, or two instances may run", d.Instance, l.HostPath, d.NodeName)
 }
+
+// WritesBeside tells a new job that another one has written to its host path.
+func WritesBeside(job string, b *api.HostBinding) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q writes to %s, as job %q has done on %s", job, b.Source, b.Job, b.NodeName),
+		fmt.Sprintf("If it is that job under a new name, stop that one, and give this one a constraint for %s.", b.NodeName))
+}
+
+// UnlockedDirectory tells a new job that it reaches a shared directory as a host path.
+func UnlockedDirectory(job, path, directory string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q writes to shared directory %s by its path, %s, so Cube doesn't keep its instances apart", job, directory, path),
+		fmt.Sprintf("If it is a database, mount %s as a volume instead.", directory))
+}

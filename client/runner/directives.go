@@ -25,9 +25,7 @@ func (r *Loop) Inventory() []rpc.InventoryItem {
 	var out []rpc.InventoryItem
 	for _, a := range r.allocs {
 		if !a.Ended() {
-			out = append(out, rpc.InventoryItem{ID: a.ID(), Version: a.Version(), Restarts: a.Status().Restarts,
-				Phase: a.Status().Phase, Stopping: a.StopReason() != "",
-				Job: a.Job(), Name: api.InstanceName(a.Job(), a.Task(), a.Slot()), Writes: r.writtenBy(a)})
+			out = append(out, r.inventoryItem(a))
 		}
 	}
 	slices.SortStableFunc(out, func(a, b rpc.InventoryItem) int { return cmp.Compare(a.ID, b.ID) })
@@ -45,11 +43,14 @@ func (r *Loop) Completed() (ids []api.ID) {
 	return ids
 }
 
-func (r *Loop) writtenBy(a *instance.Allocation) []string {
+func (r *Loop) inventoryItem(a *instance.Allocation) rpc.InventoryItem {
+	item := rpc.InventoryItem{ID: a.ID(), Version: a.Version(), Restarts: a.Status().Restarts, Phase: a.Status().Phase,
+		Stopping: a.StopReason() != "", Job: a.Job(), Name: api.InstanceName(a.Job(), a.Task(), a.Slot())}
 	if t := r.Task(a); t != nil {
-		return t.WrittenSources()
+		item.Writes = t.WrittenSources()
+		item.HostPaths = r.Job(a).NewHostBindings(t, a.Slot())
 	}
-	return nil
+	return item
 }
 
 // ApplyDirectives applies the servers' response to the node's inventory. The "ready" flag means that the servers

@@ -93,3 +93,15 @@ func TestEmptiedSuccessorCanBeReleased(t *testing.T) {
 		o.must("volume release db-data_db")
 	})
 }
+
+func TestRestoredClusterLearnsWhereAHostPathWasWritten(t *testing.T) {
+	replay(t, func(o *operator, _ *app) {
+		m, source := o.Clients[1], fakeTask("shop", `config { host_paths = ["/srv/shop:/data"] }`)
+		o.runOn(m, "default", source)
+		o.restoreOnNewServer()
+		o.Submit(source)
+		o.must("operator resume")
+		o.must("node drain -detach " + m.Name)
+		o.shows("status shop", "must run on "+m.Name)
+	})
+}

@@ -170,3 +170,55 @@ func TestNoAdviceMovesAnInstanceThatLacksADirectory(t *testing.T) {
 		o.shows("status db", "lower the count")
 	}, variety{nested: true}.apply, func(o *operator) { o.hosts = []string{"n1"} })
 }
+
+func TestHelpersComeAndGoWithoutConsent(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		task := func(name, source, destination, access string) string {
+			return fakeTask(name,
+				fmt.Sprintf("volume %q {\ndestination = %q\naccess = %q\n}", source, destination, access))
+		}
+		job := func(tasks ...string) string { return "job \"db\" {\ntogether = true\n" + strings.Join(tasks, "") + "}" }
+		db := task("db", "data", "/pg", api.AccessWriterPerTask)
+		for _, access := range []string{api.AccessMultiReader, api.AccessWriterPerTask} {
+			helper := task("helper", "data", "/source", access)
+			c.deploys(job(db, helper))
+			c.refuses(job(task("sql", "other", "/pg", api.AccessWriterPerTask), helper), "data_db")
+			c.refuses(job(task("sql", "data", "/elsewhere", api.AccessWriterPerTask), helper), "data_db")
+			c.deploys(job(db))
+			c.deploys(job(db, task("cache", "cache", "/source", api.AccessSingleWriter)))
+			c.deploys(job(db, helper), "cache_db")
+		}
+		c.refuses(job(db, task("helper", "data", "/moved", api.AccessWriterPerTask)), "data_db")
+		c.refuses(job(fakeTask("web")), "data_db")
+	})
+}
+
+func TestRetiredJobBlocksNoOtherInItsDirectory(t *testing.T) {
+	replay(t, func(o *operator, _ *app) {
+		dir := filepath.Join(o.dir, "stack")
+		save := func(name, text string) {
+			o.Servers[0].check(os.MkdirAll(dir, 0o700))
+			o.Servers[0].check(os.WriteFile(filepath.Join(dir, name+".hcl"), []byte(text), 0o600))
+		}
+		o.consents = false
+		save("web", fakeTask("web"))
+		save("cache", writingTask("cache", "", ""))
+		o.must("run " + dir)
+		o.Servers[0].check(os.Remove(filepath.Join(dir, "cache.hcl")))
+		save("search", writingTask("search", "", ""))
+		o.refuses("run -prune "+dir, "volume handover cache_cache search")
+		o.must("stop cache")
+		save("web", writingTask("web", "", ""))
+		o.must("run -prune " + dir)
+	})
+}
+
+func TestConsoleDoesNotHideTheRenameOfAJob(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		oneOffs{o.Cluster, o.qualified("db")}.open(api.ConsoleRequest{})
+		o.refuses(o.edit(o.apps[0], func(f *taskFile) { f.job = "db2" }), "-accept-loss /srv/db")
+		file, source := filepath.Join(o.dir, "other.hcl"), fakeTask("other", `config { host_paths = ["/srv/db:/x"] }`)
+		o.Servers[0].check(os.WriteFile(file, []byte(source), 0o600))
+		o.shows("task plan "+file, `as job "db" has done on `+o.machineOf("db").Name)
+	}, variety{nested: true, onHost: true}.apply)
+}

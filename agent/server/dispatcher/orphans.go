@@ -15,7 +15,7 @@ func orphansOf(snapshot *fsm.Snapshot, r *rpc.Registration) (orphans []fsm.Orpha
 	}
 	for _, item := range r.Inventory {
 		if _, known := snapshot.Row(item.ID); !known && !item.Phase.Terminal() {
-			orphans = append(orphans, fsm.Orphan{ID: item.ID,
+			orphans = append(orphans, fsm.Orphan{ID: item.ID, HostPaths: item.HostPaths,
 				Orphan: api.Orphan{Job: item.Job, Instance: item.Name, Version: item.Version, Writes: item.Writes}})
 		}
 	}

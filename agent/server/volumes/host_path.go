@@ -6,6 +6,7 @@ import (
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -39,4 +40,36 @@ func (s *Service) releaseHostPath(ctx context.Context, path string, on api.Volum
 		return nil, err
 	}
 	return v, nil
+}
+
+// OtherWriters tells a new job who else may write to its host paths. It names nothing from other namespaces.
+func OtherWriters(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
+	if s.Job(j.Name) != nil {
+		return nil
+	}
+	for _, t := range j.Tasks {
+		for _, p := range j.BoundHostPaths(t, nil) {
+			for _, b := range s.AllHostBindings() {
+				if b.Source == p.Source && b.Job != j.Name && !b.Unused && api.NamespaceOf(b.Job) == j.Namespace() {
+					notices = append(notices, wording.WritesBeside(j.Name, &b))
+				}
+			}
+			if name := sharedAround(s, j, p.Source); name != "" {
+				notices = append(notices, wording.UnlockedDirectory(j.Name, p.Source, name))
+			}
+		}
+	}
+	return notices
+}
+
+// sharedAround returns a shared directory that the job could mount, and that has the path. It may return "".
+func sharedAround(s *fsm.Snapshot, j *api.Job, path string) string {
+	for n := range s.Nodes() {
+		for _, d := range n.SharedDirectories {
+			if api.PathWithin(path, d.Path) && d.Namespaces.Allows(j.Namespace()) {
+				return d.Name
+			}
+		}
+	}
+	return ""
 }

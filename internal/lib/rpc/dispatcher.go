@@ -67,7 +67,8 @@ type InventoryItem struct {
 
 	// The rest describes the instance to a restored state that doesn't know it. See api.Orphan.
 	Job, Name string
-	Writes    []string `json:",omitempty"`
+	Writes    []string          `json:",omitempty"`
+	HostPaths []api.HostBinding `json:",omitempty"`
 }
 
 // RegistrationAnswer is the response to a Registration.
