@@ -54,6 +54,11 @@ func (t *Task) passwords() (found []password) {
 	return found
 }
 
+// HasPasswordInFile reports whether the task has a database with a password that doesn't come from a secret.
+func (t *Task) HasPasswordInFile() bool {
+	return slices.ContainsFunc(t.passwords(), func(p password) bool { return len(p.secrets) == 0 })
+}
+
 // DatabaseSecrets returns the full names of the secrets that the given tasks use as the passwords of their databases.
 func (j *Job) DatabaseSecrets(tasks ...*Task) (names []string) {
 	if j.Type.Completes() {
@@ -74,15 +79,27 @@ func (j *Job) DatabaseSecrets(tasks ...*Task) (names []string) {
 // be in their stored form, and may be nil. A value that moves between the file, .env and a secret doesn't count,
 // because it can't be compared.
 func (t *Task) ChangedPassword(next *Task) string {
+	return t.findPassword(next, func(from, to password) bool { return from.comparesWith(to) && from.text != to.text })
+}
+
+// MovedPassword is like ChangedPassword for a value that can't be compared.
+func (t *Task) MovedPassword(next *Task) string {
+	return t.findPassword(next, func(from, to password) bool { return !from.comparesWith(to) })
+}
+
+func (t *Task) findPassword(next *Task, match func(from, to password) bool) string {
 	for _, from := range t.passwords() {
 		for _, to := range next.passwords() {
-			sameForm := from.sealedAt == to.sealedAt && len(from.secrets) == len(to.secrets)
-			if from.variable == to.variable && sameForm && from.text != to.text {
+			if from.variable == to.variable && match(from, to) {
 				return from.variable
 			}
 		}
 	}
 	return ""
+}
+
+func (p password) comparesWith(o password) bool {
+	return p.sealedAt == o.sealedAt && len(p.secrets) == len(o.secrets)
 }
 
 // PasswordConsent is the Loss.Name for a change of a job's passwords. That is routine, so its consent ends up in

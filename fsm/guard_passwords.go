@@ -24,7 +24,7 @@ func (c *comparison) passwords() {
 // password includes stopped jobs, which get the new value when they run again, even if the old one was deleted.
 func (c *comparison) password(j *api.Job, old, next *Secret) {
 	t := lockedBy(j, next.Name)
-	if t == nil {
+	if t == nil || !c.before.hasStored(j, t) {
 		return
 	}
 	// A job that was rolled back already has the value that a revert of the secret brings back.
@@ -58,11 +58,18 @@ func (c *comparison) passwordVariables(old, next *api.Job) {
 				successor = writerOf(next, api.VolumeBinding{Volume: r.Source})
 			}
 		}
-		if key := t.ChangedPassword(successor); key != "" {
+		if key := t.ChangedPassword(successor); key != "" && c.before.hasStored(old, t) {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossPassword, Name: api.PasswordConsent(old.Name),
 				Variable: key, Data: dataOfTask(old, t)})
 		}
 	}
+}
+
+// hasStored reports false if a task only keeps data in volumes that it has yet to get, as after they were deleted.
+func (t *tables) hasStored(j *api.Job, task *api.Task) bool {
+	mounted := func(bound []api.VolumeBinding) bool { return task.ForSlot(bound[0].Label.Slot).Writes(bound[0].Volume) }
+	outsideVolumes := len(task.SharedMounts)+len(task.WrittenHostPaths()) > 0
+	return outsideVolumes || slices.ContainsFunc(t.guardedCopies(j.Name), mounted)
 }
 
 func dataOfTask(j *api.Job, t *api.Task) api.VolumeData {

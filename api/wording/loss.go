@@ -86,10 +86,10 @@ func otherOwner(l *api.Loss) string {
 	return fmt.Sprintf("job %q takes the place of job %q in its file or directory, but would start without its data in volume %s on %s. To keep the data, %s", l.Job, d.Job, d.Volume, d.NodeName, advice)
 }
 
-// StartsBeside tells a job with a new volume that another job has one of the same name.
-func StartsBeside(job string, v *api.Volume) api.Problem {
+// StartsBeside tells a job with a new volume that another job has one of the same name. own is the new one.
+func StartsBeside(job, own string, v *api.Volume) api.Problem {
 	return JobWarning(job, fmt.Sprintf("job %q gets a new volume %s, and doesn't see the data that job %q has in %s", job, v.Source, v.Owner, v.Name),
-		fmt.Sprintf("If it is that job under a new name, run 'cube volume handover %s %s'.", v.Name, job))
+		fmt.Sprintf("If it is that job under a new name, stop both, delete the new volume %s if it exists, and run 'cube volume handover %s %s'.", own, v.Name, job))
 }
 
 // SeedNotApplied says that a revert leaves a volume as it is.
@@ -119,6 +119,33 @@ func OldVariableInData(job, variable string, version uint64) api.Problem {
 	return JobWarning(job, fmt.Sprintf("the data is from before %s of job %q changed, so the database may refuse today's password", variable, job),
 		fmt.Sprintf("Once it is restored, run the file with the value of version %d and -accept-loss %s, or %s",
 			version, api.PasswordConsent(job), alterUser))
+}
+
+// OldPasswordUnknown warns that restored data is older than all versions of a job that are kept.
+func OldPasswordUnknown(job string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("the data is older than the history of job %q, so Cube can't tell whether its password has changed since", job),
+		"If the database refuses today's password, "+alterUser)
+}
+
+// MovedPasswords warns about the passwords of databases that move between the file, .env and a secret, or to a renamed
+// task. The guard can't compare those. current may be nil.
+func MovedPasswords(current, next *api.Job) (warnings []api.Problem) {
+	if current == nil || current.Type.Completes() {
+		return nil
+	}
+	for _, was := range current.Tasks {
+		for _, is := range next.Tasks {
+			sameData := slices.ContainsFunc(was.WrittenSources(),
+				func(source string) bool { return slices.Contains(is.WrittenSources(), source) })
+			follows := is.Name == was.Name || (next.Task(was.Name) == nil && sameData)
+			if variable := was.MovedPassword(is); follows && variable != "" {
+				warnings = append(warnings, JobWarning(next.Name,
+					fmt.Sprintf("task %q gets %s in another way, so Cube can't tell whether it changes", is.Name, variable),
+					"A database keeps its password in its data. If the value is new, "+alterUser))
+			}
+		}
+	}
+	return warnings
 }
 
 const alterUser = "set the new password in the database, for PostgreSQL with ALTER USER."

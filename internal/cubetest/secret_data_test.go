@@ -2,6 +2,7 @@ package cubetest
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -71,6 +72,20 @@ func TestSecretChangesUnderData(t *testing.T) {
 	})
 }
 
+func TestPasswordOfADeletedDatabaseMayChange(t *testing.T) {
+	withImageVolumes(t, func(c *volumeImages) {
+		file := func(password string) string {
+			return fakeTask("db", outerVolume, `env = { MYSQL_PASSWORD = "`+password+`" }`)
+		}
+		o := &operator{Cluster: c.Cluster, dataModel: &dataModel{}}
+		c.deploys(file("a"))
+		o.expect(0, "stop db")
+		c.refuses(file("b"), "MYSQL_PASSWORD")
+		o.expect(0, "volume delete -accept-loss data_db data_db")
+		c.deploys(file("b"))
+	})
+}
+
 func TestPasswordChangesInAFile(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		o, dir := &operator{Cluster: New(t, 1, 1)}, t.TempDir()
@@ -90,6 +105,9 @@ func TestPasswordChangesInAFile(t *testing.T) {
 			s := o.cube("run " + step.flags + dir + "/db.hcl")
 			if (s.code == 0) != (step.refused == "") || !strings.Contains(s.err, step.refused) {
 				t.Fatalf("%+v: got %+v", step, s)
+			}
+			if moved := step.inFile == ""; moved != strings.Contains(s.err, "MYSQL_PASSWORD in another way") {
+				t.Errorf("%+v: the warnings are %q", step, s.err)
 			}
 		}
 	})
@@ -131,5 +149,21 @@ func TestRestoreNamesTheChangedPassword(t *testing.T) {
 		o.must(revert + "2")
 		o.lose(m)
 		o.expect(0, "node recover "+m.Name, revert+"3")
+	})
+}
+
+func TestRestoreFromBeforeTheHistoryOfItsJob(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		source := func(edit int) string {
+			return strings.Replace(writingTask("sql", "backup {}", ""), "APP",
+				fmt.Sprintf(`MYSQL_PASSWORD = "a", EDIT = "%d", APP`, edit), 1)
+		}
+		o.runOn(o.Clients[0], "default", source(0))
+		for edit := 1; edit <= 12; edit++ {
+			o.Submit(source(edit))
+			o.pause(20)
+		}
+		o.expect(0, "volume restore sql latest", "older than the history")
 	})
 }

@@ -23,10 +23,12 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
 			wording.LabelWarnings(current, j),
+			wording.MovedPasswords(current, j),
 			envFileWarnings(current, j),
 			lostSecretFiles(current, j),
 			outdatedSecrets(before, j),
 			volumes.Namesakes(before, j),
+			volumes.OtherWriters(before, j),
 		)...)
 	}
 	seen := map[string]bool{}

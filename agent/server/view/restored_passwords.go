@@ -30,6 +30,8 @@ func changedPasswords(s *fsm.Snapshot, j *api.Job, t *api.Task, since time.Time)
 	then := s.JobAt(j.Name, since)
 	if variable := then.Task(t.Name).ChangedPassword(t); variable != "" {
 		found = append(found, wording.OldVariableInData(j.Name, variable, then.Version))
+	} else if then.Version > 1 && then.SubmittedAt.After(since) && t.HasPasswordInFile() {
+		found = append(found, wording.OldPasswordUnknown(j.Name))
 	}
 	for _, name := range j.DatabaseSecrets(t) {
 		secret, err := s.Secret(name)

@@ -412,7 +412,7 @@ func Namesakes(s *fsm.Snapshot, j *api.Job) (notices []api.Problem) {
 			}
 		}
 		if likeliest != nil {
-			notices = append(notices, wording.StartsBeside(j.Name, likeliest))
+			notices = append(notices, wording.StartsBeside(j.Name, r.Source, likeliest))
 		}
 	}
 	return notices
