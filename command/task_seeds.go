@@ -132,6 +132,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 		return nil, nil
 	}
 	p.askGit(ctx, local)
+	p.untrackIgnored(ctx, local, base)
 	local.Inherit(base)
 	p.built.SecretFiles = prefixed(p.request.SecretPrefix(), local.Secrets)
 	if p.status.Changed {
@@ -261,7 +262,7 @@ func (p *seedPacker) waysToEdit(local *project.Seed, name string) string {
 	task, at := p.seenBy(name)
 	target := p.s.hintName(p.job.Name) + "/" + task.Name
 	if local.Entries[name].Kind == "" {
-		return fmt.Sprintf("  Delete it there too, and then go on as below: cube exec %s -- rm %s\n", target, shellQuote(at))
+		return fmt.Sprintf("  Unless the program writes it, delete it there too, and then go on as below: cube exec %s -- rm %s\n", target, shellQuote(at))
 	}
 	file := p.request.Seed.Source
 	if local.File == "" {
@@ -306,6 +307,25 @@ func (p *seedPacker) askGit(ctx context.Context, local *project.Seed) {
 		if e, ok := local.Entries[name]; ok {
 			e.Tracked = true
 			local.Entries[name] = e
+		}
+	}
+}
+
+// untrackIgnored corrects base for the files that were taken out of Git since. A fresh checkout lacks those, although
+// nobody has deleted them.
+func (p *seedPacker) untrackIgnored(ctx context.Context, local *project.Seed, base seed.Listing) {
+	const namesPerCall = 100
+	gone := slices.DeleteFunc(base.Names(), func(name string) bool {
+		return !base.Entries[name].Tracked || local.Entries[name].Kind != ""
+	})
+	for names := range slices.Chunk(gone, namesPerCall) {
+		args := append([]string{"-c", "core.quotePath=false", "check-ignore", "--no-index", "--"}, names...)
+		ignored, _ := runGit(ctx, p.s, local.Dir, args...) // It fails if there are none.
+		for name := range strings.SplitSeq(ignored, "\n") {
+			if e, ok := base.Entries[name]; ok {
+				e.Tracked = false
+				base.Entries[name] = e
+			}
 		}
 	}
 }

@@ -161,6 +161,21 @@ func TestSkippingAnEditForgetsNoUploads(t *testing.T) {
 	})
 }
 
+func TestFilesThatLeaveGitAreNotDeleted(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		const commit = "git add .; git -c user.name=a -c user.email=a@b -c commit.gpgsign=false commit -qm a"
+		mine, ci := seedDir{u, u.t.TempDir()}, seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		mine.sh("mkdir -p data/uploads; echo 1 >data/conf; echo 1 >data/uploads/photo; git init -q; " + commit)
+		mine.run(0)
+		mine.sh("git rm -qr --cached data/uploads; echo uploads/ >.gitignore; " + commit)
+		ci.sh("git clone -q " + mine.dir + " .")
+		ci.run(0)
+		u.shows("No changes")
+		u.onlyVolume().sh("test -f uploads/photo")
+	})
+}
+
 func TestEditsBesideALargeImport(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		mine := seedDir{u, u.t.TempDir()}
