@@ -152,6 +152,8 @@ type VolumeRestoreRequest struct {
 	// LostNode is the ID of a node. If it is set, the restore is refused unless the data that it replaces is on that
 	// node, and out of reach.
 	LostNode string `json:",omitempty"`
+	// NotBefore refuses data that is older than this moment. If it is set, a store that can't be read is passed over.
+	NotBefore time.Time `json:",omitzero"`
 	// NoUndo deletes the data that is replaced, instead of keeping it in the node's trash.
 	NoUndo bool `json:",omitempty"`
 }

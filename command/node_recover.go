@@ -319,7 +319,7 @@ func (r *machineRecovery) forEachStep(ctx context.Context,
 
 func (r *machineRecovery) startRestore(ctx context.Context, step *api.RecoveryStep, w api.WriteMeta) (err error) {
 	if step.Action == api.RecoverRestore && step.Move == nil {
-		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID,
+		request := api.VolumeRestoreRequest{To: step.To, LostNode: r.plan.NodeID, NotBefore: step.Until,
 			VolumeBackupSelector: api.VolumeBackupSelector{Instance: step.BackupOf, Backup: "latest"}}
 		step.Move, err = r.cluster.RestoreVolume(ctx, api.NamespaceOf(step.Job)+":"+step.Volume, request, w)
 	}

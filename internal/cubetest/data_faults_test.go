@@ -32,8 +32,8 @@ func (o *operator) addServer(name, ip string, expect int) *Agent {
 	s, store := o.agent(o.dir, name, ip), filepath.Join(o.dir, "store")
 	o.enableServer(s, expect)
 	s.check(os.MkdirAll(store, 0o700))
-	s.cfg.Server.Backups = []backup.Target{{To: store, Every: 24 * time.Hour, Keep: 3,
-		Store: backup.NewDirectory(store)}}
+	s.cfg.Server.Backups = append([]backup.Target{{To: store, Every: 24 * time.Hour, Keep: 3,
+		Store: backup.NewDirectory(store)}}, o.moreStores...)
 	s.cfg.Server.Faults.Restic = resticTwin{}
 	o.Servers = append(o.Servers, s)
 	return s

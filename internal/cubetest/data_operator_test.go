@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cube/agent/server/backup"
 	"cube/api"
 )
 
@@ -35,7 +36,8 @@ type operator struct {
 	stdin    string
 	requests log // the method and path of each request that the CLI has sent
 
-	minServers    int           // for stories that need an election
+	minServers    int // for stories that need an election
+	moreStores    []backup.Target
 	extraPatience time.Duration // added to patience
 }
 

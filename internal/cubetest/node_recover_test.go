@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"cube/agent/server/backup"
 	"cube/api"
 	"cube/internal/tier"
 )
@@ -274,5 +275,27 @@ func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
 		o.expect(0, "volume release -node "+m.Name+" undone_site")
 		o.expect(0, "node recover "+m.Name, "Restored volume a_site")
 		o.Runs("site", 2, time.Minute)
+	})
+}
+
+func TestRecoveryPassesOverALostStore(t *testing.T) {
+	second := filepath.Join(t.TempDir(), "second")
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.withBackup(db)
+		m, first := o.machineOf("db"), o.dataOf(db).rows[0]
+		o.lose(m)
+		m.check(os.RemoveAll(second))
+		m.check(os.WriteFile(second, nil, 0o600))
+		o.expect(0, "node recover "+m.Name, second+" can't be read", "Restored volume db-data_db")
+		if o.pause(30); o.machineOf("db") == m || o.dataOf(db).rows[0] != first {
+			o.fail("db doesn't run with its rows:\n%s", o.cube("status db").out)
+		}
+	}, func(o *operator) {
+		if err := os.Mkdir(second, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		o.moreStores = []backup.Target{{To: second, Every: 24 * time.Hour, Keep: 3, Store: backup.NewDirectory(second)}}
 	})
 }

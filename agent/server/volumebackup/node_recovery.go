@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 	"cube/fsm"
 )
 
@@ -163,7 +164,7 @@ func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.Rec
 	var m *manifest
 	var err error
 	if wanted || len(d.Backups) > 0 {
-		m, err = r.latestBackup(ctx, &d)
+		m, step.Warnings, err = r.latestBackup(ctx, &d)
 	}
 	switch {
 	case err != nil:
@@ -204,15 +205,17 @@ func (r *nodeRecovery) restoreStep(step api.RecoveryStep, m *manifest) api.Recov
 		step.Until = step.Move.Backup.Time
 	}
 	step.Lost = max(0, r.replica.Time().Sub(step.Until))
-	step.Warnings = view.RestoredPasswords(r.state, m.namespace(), m.Volume, step.Until)
+	step.Warnings = append(step.Warnings, view.RestoredPasswords(r.state, m.namespace(), m.Volume, step.Until)...)
 	return step
 }
 
-// latestBackup returns what "latest" means for the data, or nil if it has no backup.
-func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*manifest, error) {
+// latestBackup returns what "latest" means for the data, or nil if it has no backup. A store may have been lost with
+// the machine, so one that can't be read only causes a warning if another has a backup.
+func (r *nodeRecovery) latestBackup(ctx context.Context,
+	d *api.VolumeData) (_ *manifest, warnings []api.Problem, _ error) {
 	ctx, stores, end, err := r.begin(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer end()
 	f, err := r.find(ctx, stores, api.NamespaceOf(d.Job)+":"+d.Volume, "")
@@ -221,23 +224,27 @@ func (r *nodeRecovery) latestBackup(ctx context.Context, d *api.VolumeData) (*ma
 	}
 	i := slices.IndexFunc(f.backups, replacesIt)
 	if err != nil || i < 0 {
-		return nil, cmp.Or(err, f.storeError())
+		return nil, nil, cmp.Or(err, f.storeError())
 	}
+	for _, e := range f.errors {
+		warnings = append(warnings, wording.JobWarning(d.Job,
+			fmt.Sprintf("%s can't be read, and may have a newer backup: %s", e.To, e.Message), ""))
+	}
+	f.errors = nil
 	f.backups = ofInstance(f.backups, f.backups[i].Instance)
 	current, _ := r.state.VolumeCopy(d.NodeID, d.Volume)
 	row, _ := r.state.BackedUpVolume(current)
-	switch latest, err := f.data(ctx, api.VolumeBackupSelector{}); {
+	latest, err := f.data(ctx, api.VolumeBackupSelector{})
+	switch {
 	case err != nil:
-		return nil, err
 	case !replacesIt(latest) || latest.Lineage != row.Lineage:
-		return nil, fmt.Errorf("the latest backup %s is of another copy of the volume", f.offer(latest))
+		err = fmt.Errorf("the latest backup %s is of another copy of the volume", f.offer(latest))
 	case !latest.isPastOf(row):
-		return nil, fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.offer(latest))
+		err = fmt.Errorf("the latest backup %s may have data that a restore has replaced since", f.offer(latest))
 	case latest.Damaged:
-		return nil, fmt.Errorf("the latest backup %s may be damaged", f.offer(latest))
-	default:
-		return latest, nil
+		err = fmt.Errorf("the latest backup %s may be damaged", f.offer(latest))
 	}
+	return latest, warnings, err
 }
 
 // isPastOf reports whether a volume's present data descends from the data of m. Until the first backup after a restore,

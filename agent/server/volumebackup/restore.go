@@ -30,8 +30,7 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 	}
 	defer end()
 	r.Backup = cmp.Or(r.Backup, "latest")
-	// Anyone who can restore a backup can run a job that reads it.
-	m, err := s.findData(ctx, stores, name, r.VolumeBackupSelector)
+	m, err := s.findForRestore(ctx, stores, name, r)
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +67,23 @@ func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRe
 		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
 	}
 	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// findForRestore is findData with the rules of NotBefore.
+func (s *Service) findForRestore(ctx context.Context, stores []store, name string,
+	r api.VolumeRestoreRequest) (*manifest, error) {
+	f, err := s.find(ctx, stores, name, r.Instance)
+	if err != nil {
+		return nil, err
+	}
+	if !r.NotBefore.IsZero() && len(f.backups) > 0 {
+		f.errors = nil
+	}
+	m, err := f.data(ctx, r.VolumeBackupSelector) // Anyone who can restore a backup can run a job that reads it.
+	if err == nil && m.Time.Before(r.NotBefore) {
+		return nil, api.Errorf(api.CodeConflict, "backup %s is older than planned, so more would be lost: check the stores, and run the command again", m)
+	}
+	return m, err
 }
 
 // forPresentOwner returns the manifest with the job that has got the volume since the backup, if one has.
