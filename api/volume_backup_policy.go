@@ -99,7 +99,7 @@ func (r *VolumeRequest) validateBackup(kind JobType) error {
 	switch {
 	case r.Reads():
 		return errorAt("", "backup is not allowed on a read-only volume: move it to the task that writes the data")
-	case r.Kind == VolumeBorrowed && !r.Reads():
+	case r.Kind == VolumeBorrowed:
 		return errorAt("", "volume %s belongs to another job: move the backup block to that job", r.Source)
 	case kind.EveryNode():
 		return errorAt("", "backup is not allowed in a %s job, whose data can't be restored to another node: use a service", kind)

@@ -92,9 +92,6 @@ func forPresentOwner(state *fsm.Snapshot, m *manifest) *manifest {
 	present.Source.Label.Owner = m.Job
 	present.Source.Label = state.OwnLabel(m.Volume, present.Source.Label)
 	present.Job = cmp.Or(homeOf(state, m).Job, present.Source.Label.Owner)
-	if m.EveryNode && m.Source.Label.Kind == api.VolumeOffered {
-		present.Source.Label.Owner = "" // The directory is the machine's own.
-	}
 	return &present
 }
 
@@ -144,12 +141,6 @@ func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
 	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
 		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
 	c.Volume.Made = &api.VolumeOrigin{}
-	if m.EveryNode { // Each node keeps its own data.
-		c.From = to.ID
-		if home.NodeID != to.ID {
-			c.Backup.Lineage += "," + to.ID
-		}
-	}
 	switch {
 	case !s.dispatcher.Reaches(to):
 		return nil, api.Errorf(api.CodeConflict, "node %s is not ready: use -to to select another node", to.Name)

@@ -362,7 +362,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter,
 			Namespaces: api.NamespaceList{from.job.Namespace()}},
-		Job: from.job.Name, Task: from.task.Name, Slot: from.slot, EveryNode: from.job.Type.EveryNode(),
+		Job: from.job.Name, Task: from.task.Name, Slot: from.slot,
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}

@@ -54,7 +54,6 @@ type manifest struct {
 	api.VolumeBackup
 	Job, Task string
 	Slot      uint32
-	EveryNode bool `json:",omitempty"`
 	// Host means that the volume or its task has access to the node's own files, which takes api.CapHost.
 	Host             bool           `json:",omitempty"`
 	Source           api.NodeVolume // how to create the volume again

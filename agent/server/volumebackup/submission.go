@@ -60,7 +60,7 @@ func nodesWithoutRestic(state *fsm.Snapshot, j *api.Job, t *api.Task, r api.Volu
 			slots[b.Slot] = true
 		}
 	}
-	unbound, allows := j.Type.EveryNode() || len(slots) < int(t.Count), scheduler.Allows(j, t)
+	unbound, allows := len(slots) < int(t.Count), scheduler.Allows(j, t)
 	for n := range state.Nodes() {
 		if n.Status == api.NodeReady && !hasRestic(n) &&
 			(homes[n.ID] || (unbound && n.Ready() && n.LacksVolume(j, &r) == "" && allows(n))) {
