@@ -129,7 +129,7 @@ func complete(r *rpc.BackupResult, s restic.Summary, err error) (*rpc.BackupResu
 		return nil, err
 	}
 	r.Snapshot = s.Snapshot
-	r.Files, r.Size, r.Added = s.Files, s.Size, s.Added
+	r.Files, r.Size = s.Files, s.Size
 	r.Finished = time.Now()
 	return r, nil
 }

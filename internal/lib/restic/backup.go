@@ -22,8 +22,8 @@ import (
 
 // Summary describes a snapshot.
 type Summary struct {
-	Snapshot           string // the full ID
-	Files, Size, Added int64
+	Snapshot    string // the full ID
+	Files, Size int64
 }
 
 // Pass is one run of restic over a directory.
@@ -128,7 +128,6 @@ type message struct {
 	Total        int64  `json:"total_bytes"`
 	Files        int64  `json:"total_files_processed"`
 	Size         int64  `json:"total_bytes_processed"`
-	Added        int64  `json:"data_added"`
 	Snapshot     string `json:"snapshot_id"`
 	During, Item string
 	Error        struct{ Message string } // empty in restic 0.14
@@ -171,7 +170,7 @@ func (b *Backup) run(ctx context.Context, p Pass, stdin io.Reader, args ...strin
 	if summary.Snapshot == "" || !strings.HasPrefix(b.id, summary.Snapshot) || b.before != nil {
 		return Summary{}, errors.New("restic didn't report its snapshot as expected: install another version")
 	}
-	b.summary = Summary{b.id, summary.Files, summary.Size, b.summary.Added + summary.Added}
+	b.summary = Summary{b.id, summary.Files, summary.Size}
 	return b.summary, nil
 }
 

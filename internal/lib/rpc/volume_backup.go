@@ -24,11 +24,11 @@ type BackupOrder struct {
 
 // BackupResult describes the one snapshot that a successful backup adds. A failed backup normally adds none.
 type BackupResult struct {
-	Snapshot           string // 64 hexadecimal digits
-	Files, Size, Added int64
-	Paused             time.Duration
-	Flushed, Finished  time.Time  // by the node's clock; see BackupOrder.ParentFlushed
-	Root               VolumeRoot // zero for a dump
+	Snapshot          string // 64 hexadecimal digits
+	Files, Size       int64
+	Paused            time.Duration
+	Flushed, Finished time.Time  // by the node's clock; see BackupOrder.ParentFlushed
+	Root              VolumeRoot // zero for a dump
 }
 
 // VolumeRoot is the metadata of a volume's directory, which restic doesn't store.

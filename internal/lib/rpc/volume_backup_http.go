@@ -47,7 +47,7 @@ func (w worker) BackUpVolume(ctx context.Context, o BackupOrder, repository http
 	if err != nil {
 		return nil, err
 	}
-	if r != nil && min(r.Files, r.Size, r.Added, int64(r.Paused)) >= 0 {
+	if r != nil && min(r.Files, r.Size, int64(r.Paused)) >= 0 {
 		if id, err := hex.DecodeString(r.Snapshot); err == nil && len(id) == 32 {
 			return r, nil
 		}
