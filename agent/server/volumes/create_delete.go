@@ -12,6 +12,7 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
 )
 
 // registerWait is how long to wait for a node to register a change to its volumes. Connected nodes do so immediately;
@@ -169,9 +170,7 @@ func (c *catalog) await(ctx context.Context, node string, condition func(*fsm.Sn
 		if condition(c.snapshot()) {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !signal.Wait(ctx, changed, time.Time{}) {
 			return ctx.Err()
 		}
 	}
