@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/background"
 )
 
 // fixedLog is a log with arbitrary timestamps, which a program can't produce because the clock never goes backward.
@@ -22,7 +23,7 @@ type fixedLog struct {
 }
 
 func (f fixedLog) Logs(ctx context.Context, _ api.ID, r api.LogRequest) (io.ReadCloser, error) {
-	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
+	return background.Pipe(ctx, func(ctx context.Context, w *io.PipeWriter) error {
 		response := transcript.NewResponse(w, r)
 		for word := range strings.FieldsSeq(f.lines) {
 			text, minutes, _ := strings.Cut(word, "@")

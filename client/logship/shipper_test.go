@@ -20,6 +20,7 @@ import (
 
 	"cube/api"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/background"
 	"cube/internal/lib/signal"
 )
 
@@ -66,7 +67,7 @@ func (p *program) flood(count int) (lines []string) {
 }
 
 func (p *program) Logs(ctx context.Context, _ api.ID, r api.LogRequest) (io.ReadCloser, error) {
-	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
+	return background.Pipe(ctx, func(ctx context.Context, w *io.PipeWriter) error {
 		output, response := transcript.OpenOutput(p.dir), transcript.NewResponse(w, r)
 		defer output.Close()
 		for {

@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/client/migrate"
 	"cube/internal/lib/atomicfile"
+	"cube/internal/lib/background"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/share"
 )
@@ -151,16 +152,11 @@ func copyToTrash(dir, to string) error {
 
 // copyTree makes an exact copy of a directory, and writes it to disk.
 func copyTree(from, to string) error {
-	in, out := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		out.CloseWithError(migrate.Pack(context.Background(), out, from))
-	}()
-	err := migrate.Unpack(in, to, func(_, _ int64) {})
-	in.Close()
-	<-done
-	return err
+	archive := background.Pipe(context.Background(), func(ctx context.Context, w *io.PipeWriter) error {
+		return migrate.Pack(ctx, w, from)
+	})
+	defer archive.Close()
+	return migrate.Unpack(archive, to, func(_, _ int64) {})
 }
 
 // erase takes a copy out of the trash. TidyTrash deletes its files.

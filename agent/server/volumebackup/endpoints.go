@@ -1,7 +1,6 @@
 package volumebackup
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/fsm"
+	"cube/internal/lib/background"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/stall"
 )
@@ -232,17 +232,10 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 		end()
 		return nil, err
 	}
-	from, to := io.Pipe()
-	d := &download{Reader: bufio.NewReader(from), cancel: end, done: make(chan struct{})}
-	go func() {
-		defer close(d.done)
-		to.CloseWithError(s.dump(ctx, m, path, to))
-	}()
-	if _, err := d.Peek(1); err != nil && err != io.EOF { // Report a wrong path before the response begins.
-		defer d.Close()
-		return nil, orLeaderChange(ctx, stores, err)
-	}
-	return d, nil
+	return background.Pipe(ctx, func(ctx context.Context, to *io.PipeWriter) error {
+		defer end()
+		return orLeaderChange(ctx, stores, s.dump(ctx, m, path, to))
+	}), nil
 }
 
 func (s *Service) dump(ctx context.Context, m *manifest, path string, to *io.PipeWriter) error {
@@ -285,19 +278,6 @@ func (w interruptibleWriter) Write(p []byte) (int, error) {
 	})()
 	defer stall.Progress(w.ctx)
 	return w.to.Write(p)
-}
-
-// download is the output of a running restic.
-type download struct {
-	*bufio.Reader
-	cancel func()
-	done   chan struct{}
-}
-
-func (d *download) Close() error {
-	d.cancel()
-	<-d.done
-	return nil
 }
 
 // VolumeRepositories implements api.VolumeBackups.

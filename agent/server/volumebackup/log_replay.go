@@ -12,6 +12,7 @@ import (
 
 	"cube/agent/server/walarchive"
 	"cube/api"
+	"cube/internal/lib/background"
 	"cube/internal/lib/pgwal"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/stall"
@@ -284,11 +285,8 @@ func (l *replayLog) addTo(ctx context.Context, w io.Writer, dump func(io.Writer)
 	if l == nil {
 		return dump(w)
 	}
-	var dumping sync.WaitGroup
-	defer dumping.Wait()
-	volume, out := io.Pipe()
+	volume := background.Pipe(ctx, func(_ context.Context, out *io.PipeWriter) error { return dump(out) })
 	defer volume.Close()
-	dumping.Go(func() { out.CloseWithError(dump(out)) })
 	return l.base.explainBreak(l.AddToArchive(w, volume, hidingStore{l.open(ctx)}))
 }
 

@@ -21,6 +21,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/background"
 )
 
 // keepLines limits how many lines are read from a container before it is removed. The engine can limit its output by
@@ -48,7 +49,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		h, _ := d.handle(s.ID, s.Labels)
 		return !r.Runs.Contains(h.Key.Run())
 	})
-	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
+	return background.Pipe(ctx, func(ctx context.Context, w *io.PipeWriter) error {
 		return d.writeLogs(ctx, w, allocation, containers, r)
 	}), nil
 }

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/driver"
 	"cube/client/driver/transcript"
+	"cube/internal/lib/background"
 )
 
 const (
@@ -32,7 +33,7 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return transcript.Pipe(ctx, func(ctx context.Context, w io.Writer) error {
+	return background.Pipe(ctx, func(ctx context.Context, w *io.PipeWriter) error {
 		return d.writeLogs(ctx, w, allocation, home, runs, r)
 	}), nil
 }

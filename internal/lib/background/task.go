@@ -1,5 +1,5 @@
 // Package background keeps a stalled disk from blocking code that has more urgent work, such as serving traffic. It
-// also makes short goroutines cheaper.
+// also makes short goroutines cheaper, and runs the writer of a pipe.
 package background
 
 import (

@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"github.com/klauspost/compress/zstd"
+
+	"cube/internal/lib/background"
 )
 
 const (
@@ -30,24 +32,15 @@ func WithLog(repository http.Handler, write func(context.Context, io.Writer)) ht
 
 // OpenLog is the node's side of WithLog. The caller knows the length, so every end is an io.ErrUnexpectedEOF.
 func OpenLog(ctx context.Context, repository http.Handler) io.ReadCloser {
-	// If the context came from an HTTP server, the proxy would report a broken response with a panic.
-	call, cancel := context.WithCancel(context.Background())
-	request, _ := http.NewRequestWithContext(call, http.MethodGet, pathLog, nil) // The path is valid.
-	body, response := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer response.Close()
-		defer context.AfterFunc(ctx, cancel)()
+	// With a server in its context, the proxy would report a broken response with a panic.
+	ctx = context.WithValue(ctx, http.ServerContextKey, nil)
+	body := background.Pipe(ctx, func(ctx context.Context, response *io.PipeWriter) error {
+		request, _ := http.NewRequestWithContext(ctx, http.MethodGet, pathLog, nil) // The path is valid.
 		repository.ServeHTTP(onlyBody{response}, request)
-	}()
+		return nil
+	})
 	in, _ := zstd.NewReader(body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(logWindow))
-	return logReader{in, func() {
-		cancel()
-		body.Close()
-		in.Close()
-		<-done
-	}}
+	return logReader{in, body}
 }
 
 type onlyBody struct{ io.Writer }
@@ -56,8 +49,8 @@ func (onlyBody) Header() http.Header { return http.Header{} }
 func (onlyBody) WriteHeader(int)     {}
 
 type logReader struct {
-	in   io.Reader
-	stop func()
+	in   *zstd.Decoder
+	body io.Closer
 }
 
 func (r logReader) Read(p []byte) (int, error) {
@@ -69,6 +62,6 @@ func (r logReader) Read(p []byte) (int, error) {
 }
 
 func (r logReader) Close() error {
-	r.stop()
-	return nil
+	defer r.in.Close()
+	return r.body.Close()
 }
