@@ -195,12 +195,7 @@ func syncTree(path string) error {
 	if err != nil || left > 0 {
 		return err
 	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return unix.Syncfs(int(dir.Fd()))
+	return dirtree.Flush(path)
 }
 
 func syncPath(path string) error {

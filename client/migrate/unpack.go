@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"cube/internal/lib/dirtree"
 )
 
 // errInvalid means that the stream was not created by Pack.
@@ -268,10 +270,5 @@ func (u *unpacker) finish(dir string) error {
 			return err
 		}
 	}
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return unix.Syncfs(int(f.Fd()))
+	return dirtree.Flush(dir)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/dirtree"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -83,7 +84,7 @@ func (f *fileBackup) livePass(ctx context.Context, run *restic.Backup, parent st
 	}
 	signal.Pause(ctx, 2*clockTick) // so that the files just touched don't count as changed again
 	f.result.Flushed = time.Now()
-	if err := flush(f.dir); err != nil {
+	if err := dirtree.Flush(f.dir); err != nil {
 		return restic.Summary{}, err
 	}
 	return run.Run(ctx, p)
@@ -102,7 +103,7 @@ func (f *fileBackup) pausedPass(ctx context.Context, run *restic.Backup, parent 
 		resume, err = f.pause()
 		start = time.Now()
 		if err == nil && stampingOf(f.dir) == stampsOnFlush {
-			err = flush(f.dir)
+			err = dirtree.Flush(f.dir)
 		}
 		still = time.Now()
 		return err

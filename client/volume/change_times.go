@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -43,19 +42,6 @@ func stampingOf(dir string) stamping {
 		return stampsNever
 	}
 	return stampsOnFlush
-}
-
-// flush writes the file system that holds dir to disk.
-func flush(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		return fmt.Errorf("failed to write %s to disk: %w", dir, err)
-	}
-	return nil
 }
 
 // touchChanged advances the change time, and nothing else, of the files that last changed in the given period. If it

@@ -280,7 +280,7 @@ func stage(work string, root rpc.VolumeRoot, fill func(dir string) error) error 
 	if err := writeRoot(fresh, root); err != nil {
 		return err
 	}
-	return flush(work)
+	return dirtree.Flush(work)
 }
 
 // ownEntries returns the entries of dir that are a volume's data.
@@ -411,7 +411,7 @@ func (s *Store) runPhase(phase, name string) error {
 		if err := writeRoot(dir, r.Root); err != nil {
 			return err
 		}
-		if err := flush(dir); err != nil {
+		if err := dirtree.Flush(dir); err != nil {
 			return err
 		}
 		return os.Remove(s.path(phase + name))
@@ -455,7 +455,7 @@ func moveEntries(from, to string) error {
 			return err
 		}
 	}
-	return flush(to) // fails for an unmounted disk, which otherwise looks as if all files had moved
+	return dirtree.Flush(to) // fails for an unmounted disk, which otherwise looks as if all files had moved
 }
 
 // discardStaged deletes the files of a restore that wasn't installed.
