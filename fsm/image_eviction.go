@@ -46,8 +46,8 @@ func (t *tables) SpareImages(now time.Time) []*api.Image {
 		for _, v := range j.versions {
 			for _, key := range imagesOf(v.job) {
 				essential[key] = essential[key] || keep[v.job.Version]
-				used[key] = laterTime(used[key], v.job.SubmittedAt)
-				submitted[key.Namespace] = laterTime(submitted[key.Namespace], v.job.SubmittedAt)
+				used[key] = api.Latest(used[key], v.job.SubmittedAt)
+				submitted[key.Namespace] = api.Latest(submitted[key.Namespace], v.job.SubmittedAt)
 			}
 		}
 	}
@@ -56,16 +56,9 @@ func (t *tables) SpareImages(now time.Time) []*api.Image {
 			(i.PushedAt.After(submitted[i.Namespace]) && now.Sub(i.PushedAt) < untaggedImageGrace)
 	})
 	slices.SortStableFunc(spare, func(a, b *api.Image) int {
-		return laterTime(used[KeyOf(a)], a.PushedAt).Compare(laterTime(used[KeyOf(b)], b.PushedAt))
+		return api.Latest(used[KeyOf(a)], a.PushedAt).Compare(api.Latest(used[KeyOf(b)], b.PushedAt))
 	})
 	return spare
-}
-
-func laterTime(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // LacksImage reports whether a version has given up an image or an artifact, so that it can't run again.

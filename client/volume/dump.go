@@ -32,7 +32,7 @@ func (b Backup) Dump(ctx context.Context, redact func(string) string, run DumpFu
 
 func dump(ctx context.Context, w io.Writer, redact func(string) string, run DumpFunc) error {
 	stdout := &dumpBuffer{chunks: make(chan []byte, dumpChunks)}
-	var stderr tailBuffer
+	stderr := brief.Tail{Limit: maxDumpStderr}
 	var copying sync.WaitGroup
 	var copyErr error
 	copying.Go(func() {
@@ -61,7 +61,7 @@ func dump(ctx context.Context, w io.Writer, redact func(string) string, run Dump
 	default:
 		return nil
 	}
-	if text := strings.TrimSpace(string(stderr)); text != "" {
+	if text := strings.TrimSpace(stderr.String()); text != "" {
 		text = redact(text)
 		problem += ": " + brief.Text(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]), maxDumpMessage)
 	}
@@ -103,14 +103,5 @@ func (b *dumpBuffer) Write(p []byte) (int, error) {
 		b.chunks <- bytes.Clone(chunk)
 		b.size += int64(len(chunk))
 	}
-	return len(p), nil
-}
-
-// tailBuffer keeps the end of what is written to it.
-type tailBuffer []byte
-
-func (t *tailBuffer) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	*t = (*t)[max(0, len(*t)-maxDumpStderr):]
 	return len(p), nil
 }

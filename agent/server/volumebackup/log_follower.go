@@ -499,6 +499,7 @@ func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
 
 func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
+	stalled := now.Sub(api.Latest(f.stored, f.began)) > logPatience
 	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
 	row.Log.System = f.log.System
 	switch {
@@ -508,9 +509,9 @@ func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
 		return gap
 	case walarchive.IsRefusal(err):
 		return oneLine(err)
-	case now.Sub(later(f.stored, f.began)) > logPatience && (row.Log.Error == "" || now.Sub(f.reported) > logPatience):
+	case stalled && (row.Log.Error == "" || now.Sub(f.reported) > logPatience):
 		return oneLine(cmp.Or(err, errors.New("the log is more than a minute behind: the store or the database is slow")))
-	case now.Sub(later(f.stored, f.began)) > logPatience: // The text of an error may differ with each attempt.
+	case stalled: // The text of an error may differ with each attempt.
 		return row.Log.Error
 	case !f.log.Gap.IsZero() && (f.log.Archive == "" || row.Bases.Archive != f.log.Archive):
 		return gap

@@ -101,7 +101,7 @@ func (f found) basesFor(newest *manifest) []*manifest {
 func (f found) furthest(newest *manifest) *manifest {
 	best := newest
 	for _, m := range f.basesFor(newest) {
-		if m.LogUntil.After(later(best.Time, best.LogUntil)) {
+		if m.LogUntil.After(api.Latest(best.Time, best.LogUntil)) {
 			best = m
 		}
 	}
@@ -136,7 +136,7 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 		return nil, public{api.Errorf(api.CodeAmbiguous, "other servers have continued the log of volume %s since this cluster was restored: use -at %s for this cluster's past, or -at %s with backup %.8s for their data",
 			f.name, moment(cluster.ForkedAt(best.Ancestry)), moment(best.LogUntil), best.ID)}
 	}
-	return best.replayed(api.ReplayAll, later(best.Time, best.LogUntil)), nil
+	return best.replayed(api.ReplayAll, api.Latest(best.Time, best.LogUntil)), nil
 }
 
 // at returns the newest of the backups whose log has a moment.

@@ -295,13 +295,13 @@ func (r *rehearsal) attend(outer context.Context) error {
 
 // hold is attached to the container until ctx is done. It returns why the container has ended before that.
 func (r *rehearsal) hold(ctx context.Context) error {
-	var output tail
+	output := brief.Tail{Limit: maxOutput}
 	code, err := r.exec(ctx, api.ExecRequest{Command: []string{"rehearsal"}, Fresh: true}, &output)
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "the rehearsal broke off on node %s: %v", r.result.NodeName, err)
 	}
 	return notPassed{errors.New(strings.TrimSuffix(
-		fmt.Sprintf("the program exited with code %d: %s", code, joinLines(string(output))), ": "))}
+		fmt.Sprintf("the program exited with code %d: %s", code, joinLines(output.String())), ": "))}
 }
 
 func (r *rehearsal) exec(ctx context.Context, request api.ExecRequest, output io.Writer) (int, error) {
@@ -346,7 +346,7 @@ func (s *Service) poolFor(move *api.VolumeMove) *share.Pool {
 // followLog reads the program's output as it comes, because a console is deleted as soon as it ends.
 func (r *rehearsal) followLog(ctx context.Context) (finish func(grace time.Duration) string) {
 	ctx, cancel := context.WithCancel(ctx)
-	var log tail
+	log := brief.Tail{Limit: maxOutput}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -362,7 +362,7 @@ func (r *rehearsal) followLog(ctx context.Context) (finish func(grace time.Durat
 		signal.Wait(ctx, done, time.Now().Add(grace))
 		cancel()
 		<-done
-		return string(log)
+		return log.String()
 	}
 }
 
@@ -427,7 +427,7 @@ func (r *rehearsal) await(ctx context.Context, ready func(*model.AllocationRow) 
 func (r *rehearsal) repeatCommand(ctx context.Context) error {
 	r.say("running the command")
 	for pause := time.Duration(0); signal.Pause(ctx, pause); pause = commandInterval {
-		var output tail
+		output := brief.Tail{Limit: maxOutput}
 		code, err := r.exec(ctx, api.ExecRequest{Command: r.request.Command}, &output)
 		switch {
 		case ctx.Err() != nil:
@@ -436,11 +436,11 @@ func (r *rehearsal) repeatCommand(ctx context.Context) error {
 		case err != nil:
 			r.say(err.Error())
 		case code == 0:
-			r.result.Output = string(output)
+			r.result.Output = output.String()
 			return nil
 		default:
-			r.result.Output = string(output)
-			text := fmt.Sprintf("the command exited with code %d: %s", code, brief.Text(joinLines(string(output)), 200))
+			r.result.Output = output.String()
+			text := fmt.Sprintf("the command exited with code %d: %s", code, brief.Text(joinLines(output.String()), 200))
 			r.say(strings.TrimSuffix(text, ": "))
 		}
 	}
@@ -454,13 +454,4 @@ func (r *rehearsal) say(message string) {
 	if r.said = message; r.progress != nil {
 		r.progress(api.VolumeBackupProgress{Instance: r.result.Instance, Stage: api.BackupChecking, Message: message})
 	}
-}
-
-// tail keeps the last maxOutput bytes that are written to it.
-type tail []byte
-
-func (t *tail) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	*t = (*t)[max(0, len(*t)-maxOutput):]
-	return len(p), nil
 }

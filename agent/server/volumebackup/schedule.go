@@ -31,7 +31,7 @@ const (
 
 // nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
 func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
-	due := later(s.LastGood.Add(s.Every), s.Since)
+	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
 	switch last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped)); {
 	case last && ready:
 		return s.Stopped
@@ -69,13 +69,6 @@ func readBackDue(s fsm.VolumeStore, now time.Time) bool {
 		last = s.Since
 	}
 	return s.LastID != "" && s.Damage == "" && now.Sub(last) >= readBackInterval
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }
 
 // scheduleLoop keeps the rows of the volumes in line with the jobs, and starts the work that is due.

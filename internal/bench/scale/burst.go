@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"cube/api"
 	"cube/internal/bench/fleet"
 	"cube/internal/bench/load"
 	"cube/internal/bench/result"
@@ -137,8 +138,9 @@ func (b Burst) reportRates(r *result.Result, t *load.Tracker) {
 		if i == 0 || p.Submitted.Before(first) {
 			first = p.Submitted
 		}
-		lastAccepted, lastPlaced, lastRunning = later(lastAccepted, p.Accepted), later(lastPlaced, p.Placed),
-			later(lastRunning, p.Running)
+		lastAccepted = api.Latest(lastAccepted, p.Accepted)
+		lastPlaced = api.Latest(lastPlaced, p.Placed)
+		lastRunning = api.Latest(lastRunning, p.Running)
 		placed, running = append(placed, p.Placed.Sub(p.Submitted)), append(running, p.Running.Sub(p.Submitted))
 	}
 	n := float64(b.Jobs * b.Count)
@@ -156,13 +158,6 @@ func (b Burst) reportRates(r *result.Result, t *load.Tracker) {
 	r.Add("submit to placed per job, p99", percentile(placed, 99, time.Second), "s")
 	r.Add("submit to running per job, p50", percentile(running, 50, time.Second), "s")
 	r.Add("submit to running per job, p99", percentile(running, 99, time.Second), "s")
-}
-
-func later(a, b time.Time) time.Time {
-	if b.After(a) {
-		return b
-	}
-	return a
 }
 
 // addSimulationNotes adds the caveats that apply to every scenario with simulated nodes.

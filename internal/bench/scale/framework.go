@@ -110,7 +110,7 @@ func (f Framework) measure(ctx context.Context, s *testbed, client *rest.Client,
 			return fmt.Errorf("piece %d was sent to %s, but ran on %s", i, sent[i].node, read[i].node)
 		}
 		delays = append(delays, read[i].at.Sub(sent[i].at)-f.RunFor)
-		last = later(last, read[i].at)
+		last = api.Latest(last, read[i].at)
 	}
 	r.AtLeast("runs", float64(f.Runs)/last.Sub(began).Seconds(), "/s", 500)
 	r.Add("dispatch to result, less the run itself, p50", percentile(delays, 50, time.Millisecond), "ms")
