@@ -82,14 +82,8 @@ func (s *state) deleteGrants(subject string) {
 	s.touch(WatchKey{Table: TableGrants})
 }
 
-func (t *tables) grantsOf(subject string) (out []api.Grant) {
-	t.grants.Ascend(api.Grant{Subject: subject}, func(g api.Grant) bool {
-		if g.Subject == subject {
-			out = append(out, g)
-		}
-		return g.Subject == subject
-	})
-	return out
+func (t *tables) grantsOf(subject string) []api.Grant {
+	return t.grants.While(api.Grant{Subject: subject}, func(g api.Grant) bool { return g.Subject == subject })
 }
 
 // GrantsOf returns the subject's grants that are valid at the given time.
@@ -111,13 +105,6 @@ func (s *Snapshot) Grants(now time.Time) []api.Grant { return unexpiredGrants(s.
 
 func unexpiredGrants(grants []api.Grant, now time.Time) []api.Grant {
 	return slices.DeleteFunc(grants, func(g api.Grant) bool { return g.Expired(now) })
-}
-
-func (t *tables) persistGrants(k *snapshotWriter) {
-	t.grants.Scan(func(g api.Grant) bool {
-		k.json(g)
-		return k.row()
-	})
 }
 
 func (s *state) restoreGrant(r *reader) {

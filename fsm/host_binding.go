@@ -24,13 +24,8 @@ func newHostBindings() rowtree.Tree[api.HostBinding] {
 func (t *tables) HostBindings(j *api.Job, task *api.Task, slot uint32) []api.HostBinding {
 	var candidates []api.HostBinding
 	if t.hostBindings.Len() > 0 { // Every placement asks.
-		t.hostBindings.Ascend(api.HostBinding{Job: j.VolumeOwner(), Slot: slot}, func(b api.HostBinding) bool {
-			same := b.Job == j.VolumeOwner() && b.Slot == slot
-			if same {
-				candidates = append(candidates, b)
-			}
-			return same
-		})
+		candidates = t.hostBindings.While(api.HostBinding{Job: j.VolumeOwner(), Slot: slot},
+			func(b api.HostBinding) bool { return b.Job == j.VolumeOwner() && b.Slot == slot })
 	}
 	if len(candidates) == 0 {
 		return nil
@@ -50,14 +45,8 @@ func (t *tables) HostBindingsOn(node string) []api.HostBinding {
 	return slices.DeleteFunc(t.AllHostBindings(), func(b api.HostBinding) bool { return b.NodeID != node })
 }
 
-func (t *tables) hostBindingsOfJob(job string) (all []api.HostBinding) {
-	t.hostBindings.Ascend(api.HostBinding{Job: job}, func(b api.HostBinding) bool {
-		if b.Job == job {
-			all = append(all, b)
-		}
-		return b.Job == job
-	})
-	return all
+func (t *tables) hostBindingsOfJob(job string) []api.HostBinding {
+	return t.hostBindings.While(api.HostBinding{Job: job}, func(b api.HostBinding) bool { return b.Job == job })
 }
 
 // checkHostBindings returns why the slot can't run on the node, or "".
@@ -159,13 +148,6 @@ func (c *ReleaseHostPath) apply(s *state, _ string) Result {
 	}
 	s.touch(WatchKey{Table: TableVolumes})
 	return s.done()
-}
-
-func (t *tables) persistHostBindings(k *snapshotWriter) {
-	t.hostBindings.Scan(func(b api.HostBinding) bool {
-		k.json(b)
-		return k.row()
-	})
 }
 
 func (s *state) restoreHostBinding(r *reader) {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+
+	"cube/fsm/rowtree"
 )
 
 // snapshotWriter writes a snapshot and computes its digest. Errors are sticky: after the first one, all writes are
@@ -57,6 +59,14 @@ func (k *snapshotWriter) json(v any) {
 		k.err = err
 	}
 	k.Bytes(b)
+}
+
+// persistJSON writes a table whose rows are stored as JSON.
+func persistJSON[T any](k *snapshotWriter, rows rowtree.Tree[T]) {
+	rows.Scan(func(row T) bool {
+		k.json(row)
+		return k.row()
+	})
 }
 
 // Persist streams the state to w. Equal states produce the same bytes on every server.

@@ -171,7 +171,7 @@ var schema = []tableSchema{
 		create:  func(t *tables) { t.volumes = newVolumeTables() },
 		isolate: func(c, t *tables) { c.volumes = t.volumes.copy() },
 		section: 15,
-		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistBindings(k) },
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.volumes.bySlot) },
 		restore: (*loader).restoreBinding,
 	},
 	{
@@ -190,7 +190,7 @@ var schema = []tableSchema{
 		create:  func(t *tables) { t.grants = newGrants() },
 		isolate: func(c, t *tables) { c.grants = t.grants.Copy() },
 		section: 18,
-		persist: (*tables).persistGrants,
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.grants) },
 		restore: (*loader).restoreGrant,
 	},
 	{
@@ -215,7 +215,7 @@ var schema = []tableSchema{
 		create:  func(t *tables) { t.tokens = newTokens() },
 		isolate: func(c, t *tables) { c.tokens = t.tokens.Copy() },
 		section: 22,
-		persist: (*tables).persistTokens,
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.tokens) },
 		restore: (*loader).restoreToken,
 	},
 	{
@@ -251,7 +251,7 @@ var schema = []tableSchema{
 	},
 	{
 		section: 28,
-		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistBackups(k) },
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.volumes.backups) },
 		restore: (*loader).restoreBackedUpVolume,
 	},
 	{
@@ -261,7 +261,7 @@ var schema = []tableSchema{
 	},
 	{
 		section: 30,
-		persist: func(t *tables, k *snapshotWriter) { t.volumes.persistRows(k) },
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.volumes.rows) },
 		restore: (*loader).restoreVolume,
 	},
 	{
@@ -288,7 +288,7 @@ var schema = []tableSchema{
 		create:  func(t *tables) { t.hostBindings = newHostBindings() },
 		isolate: func(c, t *tables) { c.hostBindings = t.hostBindings.Copy() },
 		section: 35,
-		persist: (*tables).persistHostBindings,
+		persist: func(t *tables, k *snapshotWriter) { persistJSON(k, t.hostBindings) },
 		restore: (*loader).restoreHostBinding,
 	},
 	{

@@ -84,13 +84,6 @@ func (s *Snapshot) Tokens(now time.Time) []StoredToken {
 	return slices.DeleteFunc(s.tokens.Items(), func(t StoredToken) bool { return !s.tokenValid(t, now) })
 }
 
-func (t *tables) persistTokens(k *snapshotWriter) {
-	t.tokens.Scan(func(token StoredToken) bool {
-		k.json(token)
-		return k.row()
-	})
-}
-
 func (s *state) restoreToken(r *reader) {
 	var t StoredToken
 	r.json(&t)

@@ -85,26 +85,17 @@ func (t *volumeTables) set(v api.Volume) {
 	}
 }
 
-func (t *volumeTables) named(name string, kind api.VolumeKind) (all []api.Volume) {
-	t.rows.Ascend(volumeRef{Name: name, Kind: kind}.row(), func(v api.Volume) bool {
-		same := v.Name == name && v.Kind == kind
-		if same {
-			all = append(all, v)
-		}
-		return same
-	})
-	return all
+func (t *volumeTables) named(name string, kind api.VolumeKind) []api.Volume {
+	same := func(v api.Volume) bool { return v.Name == name && v.Kind == kind }
+	return t.rows.While(volumeRef{Name: name, Kind: kind}.row(), same)
 }
 
 // at returns the volumes of a name that have a copy on a node. The name "" stands for all.
 func (t *volumeTables) at(node, name string) (all []api.Volume) {
-	t.byNode.Ascend(volumeOnNode{node, volumeRef{Name: name}}, func(o volumeOnNode) bool {
-		same := o.node == node && (name == "" || o.volume.Name == name)
-		if same {
-			all = append(all, t.get(o.volume))
-		}
-		return same
-	})
+	same := func(o volumeOnNode) bool { return o.node == node && (name == "" || o.volume.Name == name) }
+	for _, o := range t.byNode.While(volumeOnNode{node, volumeRef{Name: name}}, same) {
+		all = append(all, t.get(o.volume))
+	}
 	return all
 }
 
@@ -276,13 +267,6 @@ func (c *DeleteVolume) apply(s *state, _ string) Result {
 		return refused(s.index, noNode(c.Node))
 	}
 	return s.done()
-}
-
-func (t *volumeTables) persistRows(k *snapshotWriter) {
-	t.rows.Scan(func(v api.Volume) bool {
-		k.json(v)
-		return k.row()
-	})
 }
 
 func (s *state) restoreVolume(r *reader) {

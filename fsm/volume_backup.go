@@ -351,13 +351,6 @@ func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupSta
 	return out
 }
 
-func (t *volumeTables) persistBackups(k *snapshotWriter) {
-	t.backups.Scan(func(v BackedUpVolume) bool {
-		k.json(v)
-		return k.row()
-	})
-}
-
 func (s *state) restoreBackedUpVolume(r *reader) {
 	var v BackedUpVolume
 	if r.json(&v); r.Err == nil {

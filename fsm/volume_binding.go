@@ -47,13 +47,9 @@ func (t *volumeTables) locate(b slotBinding) api.VolumeBinding {
 
 // from returns the bindings from first on, for as long as they match.
 func (t *volumeTables) from(first slotBinding, match func(slotBinding) bool) (all []api.VolumeBinding) {
-	t.bySlot.Ascend(first, func(b slotBinding) bool {
-		if !match(b) {
-			return false
-		}
+	for _, b := range t.bySlot.While(first, match) {
 		all = append(all, t.locate(b))
-		return true
-	})
+	}
 	return all
 }
 
@@ -75,14 +71,8 @@ func (t *volumeTables) of(job *api.Job, task string, slot uint32, name string) (
 	return job.BindingOf(task, t.ofSlot(job.VolumeOwner(), slot, name))
 }
 
-func (t *volumeTables) boundTo(v *api.Volume) (all []slotBinding) {
-	t.byVolume.Ascend(slotBinding{Volume: refOf(v)}, func(b slotBinding) bool {
-		if b.Volume == refOf(v) {
-			all = append(all, b)
-		}
-		return b.Volume == refOf(v)
-	})
-	return all
+func (t *volumeTables) boundTo(v *api.Volume) []slotBinding {
+	return t.byVolume.While(slotBinding{Volume: refOf(v)}, func(b slotBinding) bool { return b.Volume == refOf(v) })
 }
 
 // on returns the bindings of the volume whose home is a node's directory.
@@ -254,13 +244,6 @@ func (s *Snapshot) VolumeBindingsOn(node, volume string) []api.VolumeBinding {
 // AllVolumeBindings returns all bindings, ordered by job, volume and slot.
 func (t *tables) AllVolumeBindings() []api.VolumeBinding {
 	return t.volumes.from(slotBinding{}, func(slotBinding) bool { return true })
-}
-
-func (t *volumeTables) persistBindings(k *snapshotWriter) {
-	t.bySlot.Scan(func(b slotBinding) bool {
-		k.json(b)
-		return k.row()
-	})
 }
 
 func (s *state) restoreBinding(r *reader) {

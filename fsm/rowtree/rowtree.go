@@ -60,6 +60,18 @@ func (t Tree[T]) Ascend(first T, visit func(T) bool) {
 	}
 }
 
+// While returns the rows >= first in ascending order, up to the first one that doesn't match.
+func (t Tree[T]) While(first T, matches func(T) bool) (rows []T) {
+	t.Ascend(first, func(row T) bool {
+		if !matches(row) {
+			return false
+		}
+		rows = append(rows, row)
+		return true
+	})
+	return rows
+}
+
 // Descend visits the rows <= last in descending order until visit returns false.
 func (t Tree[T]) Descend(last T, visit func(T) bool) {
 	if t.Len() > 0 {
