@@ -136,7 +136,7 @@ func (c *comparison) owners(next *api.Job) {
 
 // endedLogs finds the continuous backups that have worked, and that a job would turn into ordinary ones.
 func (c *comparison) endedLogs(b api.VolumeBinding, m mount) {
-	row, _ := c.before.backedUp(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})
+	row, _ := c.before.BackedUpVolume(VolumeCopy{VolumeKey{b.NodeID, b.Volume}, b.Copy})
 	worked := slices.ContainsFunc(row.Stores, func(s VolumeStore) bool { return s.Log.Slot })
 	if worked && b.Use.Continuous && m.backedUp && !m.continuous {
 		c.hide(b, api.Loss{Kind: api.LossContinuous})

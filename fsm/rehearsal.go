@@ -36,8 +36,7 @@ func (c *RecordRehearsal) apply(s *state, _ string) Result {
 
 // LastRehearsal returns the last rehearsal of a volume's backups, or nil if there has been none.
 func (s *Snapshot) LastRehearsal(nodeID, volume string) *api.RehearsalRecord {
-	c, _ := s.currentCopy(nodeID, volume)
-	if v, _ := s.backedUp(c); !v.Rehearsal.Time.IsZero() {
+	if v, _ := s.BackedUpVolumeAt(nodeID, volume); !v.Rehearsal.Time.IsZero() {
 		return &v.Rehearsal
 	}
 	return nil

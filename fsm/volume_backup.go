@@ -25,9 +25,6 @@ func CopyOf(node string, v *api.NodeVolume) VolumeCopy {
 	return VolumeCopy{VolumeKey{node, v.Name}, v.ID}
 }
 
-// Is reports whether both are the same volume.
-func (c VolumeCopy) Is(o VolumeCopy) bool { return c == o }
-
 // BackedUpVolume sums up the backups of one volume. The stores know which backups exist; this row only saves asking
 // them. It follows the data through a move, and ends when the volume is gone.
 type BackedUpVolume struct {
@@ -107,8 +104,9 @@ func newBackedUpVolumes() rowtree.Tree[BackedUpVolume] {
 	})
 }
 
-func (t *tables) backedUp(c VolumeCopy) (BackedUpVolume, bool) {
-	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.Is(c) {
+// BackedUpVolume returns the row of a volume.
+func (t *tables) BackedUpVolume(c VolumeCopy) (BackedUpVolume, bool) {
+	if v, ok := t.volumes.backups.Get(BackedUpVolume{VolumeCopy: c}); ok && v.VolumeCopy == c {
 		return v, true
 	}
 	return BackedUpVolume{VolumeCopy: c, Lineage: c.ID}, false
@@ -146,11 +144,11 @@ type ScheduleVolumeBackups struct {
 }
 
 func (c *ScheduleVolumeBackups) apply(s *state, _ string) Result {
-	old, known := s.backedUp(c.VolumeCopy)
+	old, known := s.BackedUpVolume(c.VolumeCopy)
 	if c.Forget && known {
 		s.deleteBackedUp(c.VolumeKey)
 	}
-	if c.Forget || !s.hasCopy(c.VolumeCopy) {
+	if c.Forget || !s.HasVolumeCopy(c.VolumeCopy) {
 		return s.done()
 	}
 	v := old
@@ -204,7 +202,7 @@ type RecordVolumeBackup struct {
 }
 
 func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
-	v, _ := s.backedUp(c.VolumeCopy)
+	v, _ := s.BackedUpVolume(c.VolumeCopy)
 	old, ok := v.Store(c.To)
 	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
 		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
@@ -249,7 +247,7 @@ type RecordOverdueBackup struct {
 }
 
 func (c *RecordOverdueBackup) apply(s *state, _ string) Result {
-	if v, ok := s.backedUp(c.VolumeCopy); ok {
+	if v, ok := s.BackedUpVolume(c.VolumeCopy); ok {
 		s.changeStores(v, func(store *VolumeStore) {
 			if store.To == c.To && !store.Overdue {
 				store.Overdue = true
@@ -268,7 +266,7 @@ func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
 
 // moveBackups lets a volume's backups follow it to another copy.
 func (s *state) moveBackups(from, to VolumeCopy) {
-	v, ok := s.backedUp(from)
+	v, ok := s.BackedUpVolume(from)
 	if !ok || from == to {
 		return
 	}
@@ -308,8 +306,8 @@ func (s *state) rewindVolumeBackups(r rewind) {
 	}
 }
 
-// currentCopy returns the volume that a node has under a name, or else the one that a slot is waiting for.
-func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
+// VolumeCopy returns the volume that a node has under a name, or else the lost one that a slot is still bound to.
+func (t *tables) VolumeCopy(node, volume string) (VolumeCopy, bool) {
 	if n, ok := t.nodes.get(node); ok && n.node.Volume(volume) != nil {
 		return CopyOf(node, n.node.Volume(volume)), true
 	}
@@ -321,21 +319,17 @@ func (t *tables) currentCopy(node, volume string) (VolumeCopy, bool) {
 	return VolumeCopy{}, false
 }
 
-func (t *tables) hasCopy(c VolumeCopy) bool {
-	current, ok := t.currentCopy(c.NodeID, c.Volume)
-	return ok && current.Is(c)
-}
-
-// VolumeCopy returns the volume that a node has under a name, or else the lost one that a slot is still bound to.
-func (s *Snapshot) VolumeCopy(nodeID, volume string) (VolumeCopy, bool) {
-	return s.currentCopy(nodeID, volume)
-}
-
 // HasVolumeCopy reports whether VolumeCopy would return c.
-func (s *Snapshot) HasVolumeCopy(c VolumeCopy) bool { return s.hasCopy(c) }
+func (t *tables) HasVolumeCopy(c VolumeCopy) bool {
+	current, ok := t.VolumeCopy(c.NodeID, c.Volume)
+	return ok && current == c
+}
 
-// BackedUpVolume returns the row of a volume.
-func (s *Snapshot) BackedUpVolume(c VolumeCopy) (BackedUpVolume, bool) { return s.backedUp(c) }
+// BackedUpVolumeAt returns the row of the result of VolumeCopy.
+func (t *tables) BackedUpVolumeAt(node, volume string) (BackedUpVolume, bool) {
+	c, _ := t.VolumeCopy(node, volume)
+	return t.BackedUpVolume(c)
+}
 
 // BackedUpVolumes returns the volumes that are or were backed up, ordered by node and name.
 func (s *Snapshot) BackedUpVolumes() []BackedUpVolume { return s.volumes.backups.Items() }
@@ -343,8 +337,7 @@ func (s *Snapshot) BackedUpVolumes() []BackedUpVolume { return s.volumes.backups
 // VolumeBackups returns the status of a volume's backups in each store, or nil if it has never been backed up. The node
 // may be gone. The caller owns the result, which has the stores' addresses in To and possibly in its errors.
 func (t *tables) VolumeBackups(nodeID, volume string) (out []api.VolumeBackupStatus) {
-	c, _ := t.currentCopy(nodeID, volume)
-	v, _ := t.backedUp(c)
+	v, _ := t.BackedUpVolumeAt(nodeID, volume)
 	for _, store := range v.Stores {
 		out = append(out, store.Status())
 	}

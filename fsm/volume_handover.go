@@ -27,7 +27,8 @@ func (c *HandOverVolume) apply(s *state, _ string) Result {
 			}
 		}
 		home := cmp.Or(v.Home(), &api.Copy{})
-		if row, ok := s.backedUp(VolumeCopy{VolumeKey{home.NodeID, v.Name}, home.ID}); ok && row.Writer.Job != "" {
+		row, ok := s.BackedUpVolume(VolumeCopy{VolumeKey{home.NodeID, v.Name}, home.ID})
+		if ok && row.Writer.Job != "" {
 			row.Writer.Job = c.To
 			s.putBackedUp(row)
 		}

@@ -60,7 +60,7 @@ type RecordVolumeLog struct {
 }
 
 func (c *RecordVolumeLog) apply(s *state, _ string) Result {
-	v, _ := s.backedUp(c.VolumeCopy)
+	v, _ := s.BackedUpVolume(c.VolumeCopy)
 	old, ok := v.Store(c.To)
 	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
 		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))

@@ -17,7 +17,7 @@ const keptVolumeMoves = 50
 type MoveVolume struct{ Volume, From, To string }
 
 func (c *MoveVolume) apply(s *state, _ string) Result {
-	if err := s.checkMove(c); err != nil {
+	if err := s.CheckMove(c); err != nil {
 		return refused(s.index, err)
 	}
 	from, _ := s.nodes.get(c.From)
@@ -104,7 +104,7 @@ type AdvanceVolumeMove struct {
 
 func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	old := s.volumes.move(c.ID)
-	if old == nil || !s.mayAdvance(old, c.Stage) {
+	if old == nil || !s.VolumeMoveMayAdvance(old, c.Stage) {
 		return refused(s.index, api.Errorf(api.CodeConflict, "the volume move was modified concurrently"))
 	}
 	m := *old
@@ -128,7 +128,8 @@ func (c *AdvanceVolumeMove) apply(s *state, _ string) Result {
 	return s.done()
 }
 
-func (t *tables) mayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
+// VolumeMoveMayAdvance reports whether m can currently advance to the given stage.
+func (t *tables) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
 	if m.Backup != nil {
 		switch to {
 		case api.MoveChecking:
@@ -219,11 +220,6 @@ func (s *Snapshot) VolumeMoves() []*api.VolumeMove { return s.volumes.moves }
 // VolumeMove returns the move with the given ID, or nil if there is none.
 func (s *Snapshot) VolumeMove(id string) *api.VolumeMove { return s.volumes.move(id) }
 
-// VolumeMoveMayAdvance reports whether m can currently advance to the given stage.
-func (s *Snapshot) VolumeMoveMayAdvance(m *api.VolumeMove, to api.VolumeMoveStage) bool {
-	return s.mayAdvance(m, to)
-}
-
 func (t *volumeTables) persistMoves(k *snapshotWriter) {
 	for _, m := range t.moves {
 		k.json(m)
@@ -239,9 +235,7 @@ func (s *state) restoreVolumeMove(r *reader) {
 }
 
 // CheckMove returns an error if the move cannot be started.
-func (s *Snapshot) CheckMove(c *MoveVolume) error { return s.checkMove(c) }
-
-func (t *tables) checkMove(c *MoveVolume) error {
+func (t *tables) CheckMove(c *MoveVolume) error {
 	for _, id := range []string{c.From, c.To} {
 		switch n, ok := t.nodes.get(id); {
 		case !ok:

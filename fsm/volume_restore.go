@@ -171,7 +171,7 @@ func (s *state) restartBackups(v BackedUpVolume, restore string, from VolumeBack
 }
 
 func (s *state) noteRestore(m *api.VolumeMove, restored VolumeCopy) {
-	v, _ := s.backedUp(restored)
+	v, _ := s.BackedUpVolume(restored)
 	v.Lineage = m.Backup.Lineage
 	var from VolumeBackupResults
 	if m.Backup.Source == api.FromBackup {

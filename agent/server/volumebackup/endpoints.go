@@ -92,7 +92,7 @@ func (s *Service) backUpNow(ctx context.Context, from *source, to store, consent
 	report(api.VolumeBackupProgress{Stage: api.BackupWaiting})
 	// The loop may not have seen the volume yet.
 	for _, c := range scheduleChanges(s.replica.Snapshot(), sources{from.VolumeKey: from}, s.addresses()) {
-		if !c.Is(from.VolumeCopy) {
+		if c.VolumeCopy != from.VolumeCopy {
 			continue
 		}
 		if _, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup")); err != nil {

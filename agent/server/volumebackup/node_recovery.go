@@ -232,8 +232,7 @@ func (r *nodeRecovery) latestBackup(ctx context.Context,
 	}
 	f.errors = nil
 	f.backups = ofInstance(f.backups, f.backups[i].Instance)
-	current, _ := r.state.VolumeCopy(d.NodeID, d.Volume)
-	row, _ := r.state.BackedUpVolume(current)
+	row, _ := r.state.BackedUpVolumeAt(d.NodeID, d.Volume)
 	latest, err := f.data(ctx, api.VolumeBackupSelector{})
 	switch {
 	case err != nil:

@@ -102,8 +102,7 @@ func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
 	if !m.AfterStop || m.whileRunning == nil || n == nil || state.NodeVolumes(node)[m.Volume].Writers > 0 {
 		return nil
 	}
-	current, _ := state.VolumeCopy(node, m.Volume)
-	row, _ := state.BackedUpVolume(current)
+	row, _ := state.BackedUpVolumeAt(node, m.Volume)
 	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver()
 	if v := n.Volume(m.Volume); v == nil || v.Empty || v.Emptied || otherData {
 		return nil

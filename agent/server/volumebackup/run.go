@@ -120,7 +120,7 @@ func (s *Service) backUp(ctx context.Context, r *run, from *source,
 	state, found := s.replica.Snapshot(), sources{}
 	found.addJob(state, state.Job(from.job.Name))
 	found.addOrphan(state, r.volume)
-	if from = found[from.VolumeKey]; from == nil || !from.Is(r.volume.VolumeCopy) {
+	if from = found[from.VolumeKey]; from == nil || from.VolumeCopy != r.volume.VolumeCopy {
 		return nil, errVolumeChanged()
 	}
 	if err := from.check(state); err != nil {

@@ -189,8 +189,7 @@ func (s *Service) planRecovery(snapshot *fsm.Snapshot, spare spareCopy, from *ap
 
 // takePlaceOf makes a restore take over the instances and the backups of a copy.
 func (s *Service) takePlaceOf(snapshot *fsm.Snapshot, c *fsm.RestoreVolume, from *api.VolumeView) {
-	current, _ := snapshot.VolumeCopy(from.NodeID, from.Name)
-	if row, ok := snapshot.BackedUpVolume(current); ok {
+	if row, ok := snapshot.BackedUpVolumeAt(from.NodeID, from.Name); ok {
 		c.Backup.Lineage = row.Lineage
 	}
 	c.From = from.NodeID
