@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 )
@@ -132,6 +133,32 @@ func VolumeClaims(requests []VolumeRequest) (claims []VolumeRequest) {
 		}
 	}
 	return claims
+}
+
+// WrittenVolumes yields the job's requests for write access, with their tasks. j may be nil.
+func (j *Job) WrittenVolumes() iter.Seq2[*Task, *VolumeRequest] {
+	return func(yield func(*Task, *VolumeRequest) bool) {
+		if j == nil {
+			return
+		}
+		for _, t := range j.Tasks {
+			for i := range t.Volumes {
+				if !t.Volumes[i].Reads() && !yield(t, &t.Volumes[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Uses reports whether the task mounts the volume. t may be nil.
+func (t *Task) Uses(volume string) bool {
+	return t != nil && slices.ContainsFunc(t.Volumes, func(r VolumeRequest) bool { return r.Source == volume })
+}
+
+// Uses reports whether any of the job's tasks mounts the volume.
+func (j *Job) Uses(volume string) bool {
+	return slices.ContainsFunc(j.Tasks, func(t *Task) bool { return t.Uses(volume) })
 }
 
 // Writes reports whether the task has write access to the volume.

@@ -49,7 +49,7 @@ func (t *tables) guardedCopies(job string) [][]api.VolumeBinding {
 // unboundCopies is like copiesOf for a job that runs on every node. A directory of the host only counts for a node's
 // single writer. The job may be nil.
 func (t *tables) unboundCopies(j *api.Job) (copies [][]api.VolumeBinding) {
-	for task, r := range writtenVolumes(j) {
+	for task, r := range j.WrittenVolumes() {
 		if !j.Type.EveryNode() || (!r.Own() && r.Access != api.AccessSingleWriter) {
 			continue
 		}
@@ -79,14 +79,13 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	}
 	// The node takes a few seconds to notice the first file.
 	return slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
-		return a.phase == api.PhaseRunning && a.health == api.HealthHealthy &&
-			slices.ContainsFunc(t.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == b.Volume })
+		return a.phase == api.PhaseRunning && a.health == api.HealthHealthy && t.taskOf(&a).Uses(b.Volume)
 	})
 }
 
 // splits finds the sources under which the next version of a job would write to more volumes than before.
 func (c *comparison) splits(old, next *api.Job) {
-	for task, r := range writtenVolumes(next) {
+	for task, r := range next.WrittenVolumes() {
 		if highestCount(task) < 2 || r.Replicated || r.PerInstance || next.Type.EveryNode() {
 			continue
 		}
@@ -116,7 +115,7 @@ func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) in
 		}
 	}
 	n := max(1, len(used))
-	for task, o := range writtenVolumes(old) {
+	for task, o := range old.WrittenVolumes() {
 		if o.Source == r.Source && o.Access == r.Access {
 			n = max(n, highestCount(task))
 		}
@@ -126,7 +125,7 @@ func (t *tables) volumesInUse(old *api.Job, job string, r *api.VolumeRequest) in
 
 // owners finds the volumes that a job takes for its own although they are another's.
 func (c *comparison) owners(next *api.Job) {
-	for _, r := range writtenVolumes(next) {
+	for _, r := range next.WrittenVolumes() {
 		if v := c.before.OwnVolume(r.Source); r.Kind == api.VolumeOwn && v.ID != "" && v.Owner != next.Name {
 			c.Losses = append(c.Losses, api.Loss{Kind: api.LossHandedOver, Job: next.Name,
 				Data: api.VolumeData{Job: api.ShortName(v.Owner), Volume: v.Name}})

@@ -148,7 +148,7 @@ func (s *Snapshot) OwnLabel(name string, l api.VolumeLabel) api.VolumeLabel {
 		return v.VolumeLabel
 	}
 	for j := range s.Jobs() { // The volume may have ended with its last copy.
-		for _, r := range writtenVolumes(j.ForSlot(l.Slot)) {
+		for _, r := range j.ForSlot(l.Slot).WrittenVolumes() {
 			if !j.Stopped && j.Namespace() == namespace && r.Source == name && r.Kind == api.VolumeOwn {
 				return r.Label(j)
 			}

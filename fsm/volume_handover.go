@@ -71,7 +71,7 @@ func (t *tables) checkHandover(c *HandOverVolume, all []api.Volume) error {
 func (t *tables) checkStopped(c *HandOverVolume, all []api.Volume) error {
 	for _, name := range []string{c.From, c.To} {
 		j := t.currentJob(name)
-		for _, r := range writtenVolumes(j) {
+		for _, r := range j.WrittenVolumes() {
 			goesAlong := slices.ContainsFunc(all, func(v api.Volume) bool { return v.Name == r.Source })
 			waitsForIt := name == c.To && goesAlong
 			if !j.Stopped && !waitsForIt && (goesAlong || r.AsDeclared() == c.Source) {
@@ -98,10 +98,10 @@ func (c *RegisterJobs) cameFrom(j *api.Job, b api.VolumeBinding) bool {
 // newlyWritten returns the requests of j for the volumes that its current version doesn't write to.
 func (t *tables) newlyWritten(j *api.Job) (added []*api.VolumeRequest) {
 	known := map[string]bool{}
-	for _, r := range writtenVolumes(t.currentJob(j.Name)) {
+	for _, r := range t.currentJob(j.Name).WrittenVolumes() {
 		known[r.Source] = true
 	}
-	for _, r := range writtenVolumes(j) {
+	for _, r := range j.WrittenVolumes() {
 		if !known[r.Source] && r.Kind != api.VolumeBorrowed {
 			added = append(added, r)
 		}

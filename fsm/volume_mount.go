@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"iter"
 	"slices"
 
 	"cube/api"
@@ -90,32 +89,16 @@ func (s *state) notePurge(j *api.Job) {
 	}
 }
 
-// writtenVolumes yields a job's requests for write access. The job may be nil.
-func writtenVolumes(j *api.Job) iter.Seq2[*api.Task, *api.VolumeRequest] {
-	return func(yield func(*api.Task, *api.VolumeRequest) bool) {
-		if j == nil {
-			return
-		}
-		for _, t := range j.Tasks {
-			for i := range t.Volumes {
-				if !t.Volumes[i].Reads() && !yield(t, &t.Volumes[i]) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // withBackupsOf returns the tasks of j, with the backup blocks that only the other version has for the same volumes.
 // A continuous one also takes the place of one that is not.
 func withBackupsOf(j, other *api.Job) []*api.Task {
 	missing := map[string]*api.VolumeBackupPolicy{}
-	for _, r := range writtenVolumes(other) {
+	for _, r := range other.WrittenVolumes() {
 		if r.Backup != nil {
 			missing[r.Source] = r.Backup
 		}
 	}
-	for _, r := range writtenVolumes(j) {
+	for _, r := range j.WrittenVolumes() {
 		if kept := missing[r.Source]; kept != nil && r.Backup != nil &&
 			(kept.Continuous == "" || r.Backup.Continuous != "") {
 			delete(missing, r.Source)

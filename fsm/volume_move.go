@@ -80,9 +80,8 @@ func (s *state) stopUsers(node, volume string, why api.Reason) {
 	}
 	var jobs []string
 	for _, a := range s.liveAllocations(n.handle) {
-		uses := slices.ContainsFunc(s.volumesOf(&a), func(r api.VolumeRequest) bool { return r.Source == volume })
 		stop := model.Stop{Allocation: a.id, Reason: why}
-		if uses && s.stop(s.jobs.get(s.names[a.job]), stop) {
+		if s.taskOf(&a).Uses(volume) && s.stop(s.jobs.get(s.names[a.job]), stop) {
 			s.emitStopping(&api.Evaluation{Cause: api.CauseVolumeMove}, stop)
 			jobs = append(jobs, s.names[a.job])
 		}

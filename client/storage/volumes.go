@@ -249,11 +249,10 @@ func (s *Service) checkVolumeUnused(ctx context.Context, name string) error {
 // findUser returns the name of a local instance that uses the volume and matches, or "" if there is none. An instance
 // can still be running even though the servers consider it lost.
 func (s *Service) findUser(ctx context.Context, name string, matches func(*instance.Allocation) bool) (string, error) {
-	mounts := func(v api.VolumeRequest) bool { return v.Source == name }
 	user := ""
 	err := s.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) {
 		for a := range r.Allocations() {
-			if t := r.Task(a); !a.Ended() && t != nil && slices.ContainsFunc(t.Volumes, mounts) && matches(a) {
+			if !a.Ended() && r.Task(a).Uses(name) && matches(a) {
 				user = api.InstanceName(a.Job(), a.Task(), a.Slot())
 				return
 			}

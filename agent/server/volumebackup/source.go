@@ -77,19 +77,8 @@ func (v *source) noteBorrowers(s *fsm.Snapshot) {
 }
 
 // declines reports whether a job still has a volume, but no backup block for it.
-func declines(j *api.Job, volume string) (has bool) {
-	if j == nil {
-		return false
-	}
-	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
-			if r.Source == volume && r.Backup != nil {
-				return false
-			}
-			has = has || r.Source == volume
-		}
-	}
-	return has
+func declines(j *api.Job, volume string) bool {
+	return j != nil && j.Uses(volume) && !j.BacksUp(volume)
 }
 
 // atRest is the policy for a program that has stopped. It can't run a command, but its files are consistent. The pause
@@ -168,8 +157,7 @@ func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
 // mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
 // stranger's.
 func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
-	t := view.TaskOf(s, &row)
-	return t != nil && slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == volume })
+	return view.TaskOf(s, &row).Uses(volume)
 }
 
 func (found sources) add(s *fsm.Snapshot, v source, volume string) {

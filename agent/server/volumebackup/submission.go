@@ -19,14 +19,12 @@ func hasRestic(n *api.Node) bool { return n.Attributes[api.AttrRestic] != "" }
 // its failures are reported anyway, and must not hold up an urgent update.
 func (s *Service) CheckVolumeBackups(state *fsm.Snapshot, jobs []*api.Job) error {
 	for _, j := range jobs {
-		for _, t := range j.Tasks {
-			for _, r := range t.Volumes {
-				if r.Backup == nil || backsUp(state.Job(j.Name), r.Source) {
-					continue
-				}
-				if err := s.checkTools(state, j, t, r); err != nil {
-					return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, r.AsDeclared(), err)
-				}
+		for t, r := range j.WrittenVolumes() {
+			if r.Backup == nil || backsUp(state.Job(j.Name), r.Source) {
+				continue
+			}
+			if err := s.checkTools(state, j, t, *r); err != nil {
+				return fmt.Errorf("job %q: cannot back up volume %s: %w", j.Name, r.AsDeclared(), err)
 			}
 		}
 	}

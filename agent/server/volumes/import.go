@@ -68,11 +68,8 @@ func authorizeImport(p *api.Permissions, s *fsm.Snapshot, namespace string, v ap
 			return err
 		}
 	}
-	mounts := func(t *api.Task) bool {
-		return slices.ContainsFunc(t.Volumes, func(r api.VolumeRequest) bool { return r.Source == v.Name })
-	}
 	for j := range s.Jobs() {
-		if j.Namespace() == namespace && slices.ContainsFunc(j.ForSlot(v.Label.Slot).Tasks, mounts) {
+		if j.Namespace() == namespace && j.ForSlot(v.Label.Slot).Uses(v.Name) {
 			if err := authorizeFilesFor(p, j); err != nil {
 				return err
 			}

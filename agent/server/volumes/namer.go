@@ -115,15 +115,13 @@ func (v namer) claimOwn() error {
 // readsFirst reports whether a task would wait in vain for a writer to create the volume.
 func (v namer) readsFirst(reader *api.Task, volume string) bool {
 	first := v.needsNoWriter(volume)
-	for _, t := range v.job.Tasks {
-		for _, r := range t.Volumes {
-			switch {
-			case r.Source != volume || r.Reads():
-			case r.Access == api.AccessSingleWriter && (t.Count > 1 || t.Scale != nil):
-				return false // Each instance has its own volume.
-			case slices.Contains(v.job.WithDependencies(t.Name), reader.Name):
-				first = true
-			}
+	for t, r := range v.job.WrittenVolumes() {
+		switch {
+		case r.Source != volume:
+		case r.Access == api.AccessSingleWriter && (t.Count > 1 || t.Scale != nil):
+			return false // Each instance has its own volume.
+		case slices.Contains(v.job.WithDependencies(t.Name), reader.Name):
+			first = true
 		}
 	}
 	return first
@@ -139,18 +137,16 @@ func (v namer) needsNoWriter(source string) bool {
 // directory or two would depend on where they are placed.
 func checkSingleWriters(j *api.Job) error {
 	first := map[string]string{} // task by volume
-	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
-			if !r.Creates() || r.Reads() {
-				continue
-			}
-			if o := first[r.Source]; o != "" && o != t.Name &&
-				slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
-				return api.Errorf(api.CodeInvalid, `job %q: tasks %s and %s both write to volume %s. Give each its own source, or set access = "multi-writer" in both to share it`,
-					j.Name, o, t.Name, r.AsDeclared())
-			}
-			first[r.Source] = t.Name
+	for t, r := range j.WrittenVolumes() {
+		if !r.Creates() {
+			continue
 		}
+		if o := first[r.Source]; o != "" && o != t.Name &&
+			slices.Contains(writers(j, r.Source), api.AccessSingleWriter) {
+			return api.Errorf(api.CodeInvalid, `job %q: tasks %s and %s both write to volume %s. Give each its own source, or set access = "multi-writer" in both to share it`,
+				j.Name, o, t.Name, r.AsDeclared())
+		}
+		first[r.Source] = t.Name
 	}
 	return nil
 }
@@ -361,11 +357,9 @@ func (v namer) mayTake(source string) bool {
 
 // writers returns the access mode of each task that writes to the volume.
 func writers(j *api.Job, volume string) (modes []string) {
-	for _, t := range j.Tasks {
-		for _, r := range t.Volumes {
-			if r.Source == volume && !r.Reads() {
-				modes = append(modes, r.Access)
-			}
+	for _, r := range j.WrittenVolumes() {
+		if r.Source == volume {
+			modes = append(modes, r.Access)
 		}
 	}
 	return modes
