@@ -24,19 +24,9 @@ func internalHandler[In, Out any](f func(ctx context.Context, in *In) (*Out, err
 // limitedHandler is like internalHandler, for requests of up to limit bytes.
 func limitedHandler[In, Out any](limit int64, f func(ctx context.Context, in *In) (*Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
-		if err != nil {
-			var tooLarge *http.MaxBytesError
-			if errors.As(err, &tooLarge) {
-				err = api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path, limit)
-			}
-			httpio.WriteError(w, err)
-			return
-		}
 		in := new(In)
-		if err := json.Unmarshal(b, in); err != nil {
-			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "%s: failed to decode the request body: %w", r.URL.Path,
-				err))
+		if err := readRequest(w, r, limit, in); err != nil {
+			httpio.WriteError(w, err)
 			return
 		}
 		out, err := f(r.Context(), in)
@@ -54,6 +44,29 @@ func limitedHandler[In, Out any](limit int64, f func(ctx context.Context, in *In
 	}
 }
 
+// readRequest decodes a body of up to limit bytes.
+func readRequest(w http.ResponseWriter, r *http.Request, limit int64, in any) error {
+	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return api.Errorf(api.CodeTooLarge, "%s: the request body must not exceed %d bytes", r.URL.Path, limit)
+	}
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(b, in); err != nil {
+		return api.Errorf(api.CodeInvalid, "%s: failed to decode the request body: %w", r.URL.Path, err)
+	}
+	return nil
+}
+
+func jsonRequest(ctx context.Context, path string, in any) (*http.Request, error) {
+	b, err := json.Marshal(in)
+	if err != nil {
+		return nil, err
+	}
+	return http.NewRequestWithContext(ctx, http.MethodPost, "http://cube"+path, bytes.NewReader(b))
+}
+
 // internalClient sends JSON requests to another agent over a session. See internalHandler for the server side.
 type internalClient struct{ http *http.Client }
 
@@ -67,11 +80,7 @@ func call[In, Out any](ctx context.Context, m internalClient, path string, in *I
 
 // callWithLimit is like call, but reads at most limit bytes of the response.
 func callWithLimit[In, Out any](ctx context.Context, m internalClient, path string, in *In, limit int64) (*Out, error) {
-	b, err := json.Marshal(in)
-	if err != nil {
-		return nil, fmt.Errorf("failed to encode the request to %s: %w", path, err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://cube"+path, bytes.NewReader(b))
+	req, err := jsonRequest(ctx, path, in)
 	if err != nil {
 		return nil, fmt.Errorf("failed to create the request to %s: %w", path, err)
 	}
@@ -87,7 +96,7 @@ func callWithLimit[In, Out any](ctx context.Context, m internalClient, path stri
 	if resp.StatusCode/100 != 2 {
 		return nil, httpio.ResponseError(resp, "the other agent")
 	}
-	b, err = io.ReadAll(io.LimitReader(resp.Body, limit))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, limit))
 	if err != nil {
 		return nil, api.Errorf(api.CodeUnavailable, "failed to read the response to %s: %w", path, err)
 	}

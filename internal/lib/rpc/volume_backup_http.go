@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -175,12 +174,8 @@ func borrow[Order any](operation func(context.Context, Order, http.Handler,
 	func(api.VolumeBackupProgress)) (*BackupResult, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var order Order
-		body, err := io.ReadAll(io.LimitReader(r.Body, maxInternalBody))
-		if err == nil {
-			err = json.Unmarshal(body, &order)
-		}
-		if err != nil {
-			httpio.WriteError(w, api.Errorf(api.CodeInvalid, "invalid order: %w", err))
+		if err := readRequest(w, r, maxInternalBody, &order); err != nil {
+			httpio.WriteError(w, err)
 			return
 		}
 		var running sync.WaitGroup
@@ -226,14 +221,6 @@ func sendReport(ctx context.Context, leader http.RoundTripper, report backupRepo
 			resp.Body.Close()
 		}
 	}
-}
-
-func jsonRequest(ctx context.Context, path string, value any) (*http.Request, error) {
-	body, err := json.Marshal(value)
-	if err != nil {
-		return nil, err
-	}
-	return http.NewRequestWithContext(ctx, http.MethodPost, "http://cube"+path, bytes.NewReader(body))
 }
 
 func onlyHTTP2() *http.Protocols {
