@@ -34,7 +34,14 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func (resticTwin) Transport(h http.Handler) http.RoundTripper {
-	return roundTripper(func(r *http.Request) (*http.Response, error) {
+	return roundTripper(func(r *http.Request) (_ *http.Response, err error) {
+		defer func() { // As for a real server, this panic only breaks the connection.
+			if p := recover(); p == http.ErrAbortHandler {
+				err = io.ErrUnexpectedEOF
+			} else if p != nil {
+				panic(p)
+			}
+		}()
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
 		return w.Result(), r.Context().Err()
