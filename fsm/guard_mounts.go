@@ -47,7 +47,8 @@ func (t *tables) isHelper(b api.VolumeBinding, old *api.Job, m mount) bool {
 		return true
 	}
 	takesItsPlace := func(task *api.Task) bool {
-		return old.Task(task.Name) == nil && slices.ContainsFunc(b.Use.Mounts, func(was api.VolumeMount) bool {
+		isNew := old.Task(task.Name) == nil && !task.Uses(b.Volume)
+		return isNew && slices.ContainsFunc(b.Use.Mounts, func(was api.VolumeMount) bool {
 			return slices.Contains(task.MountPoints(), was.Path)
 		})
 	}

@@ -29,7 +29,7 @@ func (t *tables) mountOf(j *api.Job, bound []api.VolumeBinding) (m mount) {
 		mounts := task.UseOf(bound[0].Volume).Mounts
 		own := slices.DeleteFunc(slices.Clone(bound), func(b api.VolumeBinding) bool {
 			o, ok := t.volumes.of(j, task.Name, b.Slot, b.Volume)
-			hasItsOwn := o.Task == task.Name && o.Task != b.Task
+			hasItsOwn := o.Task == task.Name && o.Task != b.Task && !o.Use.Unused
 			return ok && (o.NodeID != b.NodeID || hasItsOwn)
 		})
 		if len(mounts) > 0 && len(own) > 0 {

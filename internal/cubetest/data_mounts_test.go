@@ -193,6 +193,16 @@ func TestHelpersComeAndGoWithoutConsent(t *testing.T) {
 	})
 }
 
+func TestTaskGetsItsEarlierNameBack(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		for _, edit := range []string{"db2 v", "db v", "db2 v", "db2 v2", "db v2"} {
+			o.must(o.edit(db, func(f *taskFile) { f.task, f.edit, _ = strings.Cut(edit, " ") }))
+		}
+		o.refuses(o.edit(db, func(f *taskFile) { f.task, f.destination = "db2", "/elsewhere" }), "-accept-loss db-data")
+	}, func(o *operator) { o.hosts = []string{"n1"} })
+}
+
 func TestRetiredJobBlocksNoOtherInItsDirectory(t *testing.T) {
 	replay(t, func(o *operator, _ *app) {
 		dir := filepath.Join(o.dir, "stack")
