@@ -71,12 +71,20 @@ func (r *request) ownerAdvice() api.Reason {
 	for _, n := range r.view.nodes {
 		switch f := r.bound.foreign[n.ID]; {
 		case f.left && (f.elsewhere || len(r.bound.taken) > 0): // A handover is for all of a job's instances.
-			return reason.LeftData.New(f.volume, n.Name, f.owner)
+			return r.leftAdvice(n, f.volume, f.owner)
 		case f.left:
 			return reason.StoppedJobData.New(f.volume, n.Name, f.owner, r.job.VolumeOwner())
 		}
 	}
 	return ""
+}
+
+// leftAdvice is for data that no handover can give to the slot. Only a node's own directory can be released.
+func (r *request) leftAdvice(n *api.Node, volume, owner string) api.Reason {
+	if v := n.Volume(volume); v == nil || v.Made == nil {
+		return reason.LeftData.New(volume, n.Name, owner)
+	}
+	return reason.Join(reason.LeftCopy.New(volume, n.Name, owner), r.perInstanceAdvice())
 }
 
 // refusalAdvice explains what to do about api.Volume.Refuses.
@@ -99,7 +107,7 @@ func (r *request) scaledDownAdvice() api.Reason {
 		volume := r.bound.taken[n.ID]
 		if volume != "" && r.feasible.has(node) && r.view.volumes(node)[volume].Writers == 0 &&
 			!slices.ContainsFunc(r.view.state.VolumeBindingsOn(n.ID, volume), needed) {
-			return reason.LeftData.New(volume, n.Name, r.job.Name)
+			return r.leftAdvice(n, volume, r.job.Name)
 		}
 	}
 	return ""
@@ -115,7 +123,7 @@ func (r *request) perInstanceAdvice() api.Reason {
 		used, free := 0, 0
 		for node, n := range r.view.nodes {
 			switch {
-			case !r.feasible.has(node):
+			case !r.feasible.has(node), r.bound.foreign[n.ID].left:
 			case r.bound.taken[n.ID] != "" || r.view.volumes(node)[v.Source].Writers > 0:
 				used++
 			default:

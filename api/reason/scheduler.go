@@ -71,6 +71,7 @@ const (
 	VolumeOfJob    = Args2[string, string]("volume-of-job")                    // volume, job
 	UnboundData    = Args2[string, string]("unbound-data")                     // volume, node
 	StoppedJobData = Args4[string, string, string, string]("stopped-job-data") // volume, node, owner, job
+	LeftCopy       = Args3[string, string, string]("left-copy")                // volume, node, job
 	LeftData       = Args3[string, string, string]("left-data")                // volume, node, job
 	VolumeLimit    = Args1[int]("volume-limit")                                // volumes
 	// volume, node, node ID, node status

@@ -68,6 +68,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeOfJob:    "volume {1} is bound to job {2}",
 	reason.UnboundData:    "volume {1} on {2} has data. To use it on another node, run 'cube volume move -from {2} -to <node> {1}'. To start without it, add a constraint that excludes {2}",
 	reason.StoppedJobData: "volume {1} on {2} has data from job {3}. To use it, run 'cube volume handover -node {2} {1} {4}'. To start without it, choose another source",
+	reason.LeftCopy:       "volume {1} on {2} has data from job {3}. To start without it, choose another source",
 	reason.LeftData:       "volume {1} on {2} has data from job {3}. To use it, run 'cube volume release -node {2} {1}'. To start without it, choose another source",
 	reason.VolumeLimit:    "the node has reached its limit of {1} volumes",
 	reason.TooFewVolumes:  `each instance needs its own node with volume {1}. Add the volume to more nodes, or lower the count. To share files such as uploads, but never a database, set access = "multi-writer"`,
