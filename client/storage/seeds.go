@@ -83,7 +83,7 @@ func mountsPartOf(r *runner.Loop, a *instance.Allocation, volume string) bool {
 // checkSeed performs model.VolumeCheckSeed.
 func (s *Service) checkSeed(ctx context.Context, change model.VolumeChange) (*model.VolumeDone, error) {
 	v := s.cfg.Node.Describe().Volume(change.Name)
-	if v == nil || v.Made == nil {
+	if v == nil || v.System {
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80s is not available", change.Name)
 	}
 	answer, err := s.cfg.Volumes.CheckSeed(ctx, v, change.Seed)
