@@ -31,6 +31,15 @@ func (c *consent) hides() bool {
 	return slices.Contains([]string{"unmounted", "remounted", "covered", "image-volume", "scaled-down"}, c.kind)
 }
 
+// takeConsentsTo follows a volume that moves before an edit takes effect, as it can after a failed deployment.
+func (t *dataset) takeConsentsTo(at place) {
+	for _, c := range t.consents {
+		if at.name == t.name && c.names(t) && c.hides() {
+			c.machine = at.machine
+		}
+	}
+}
+
 // allows reports whether a program may find these rows at a place, instead of the dataset's. The place is zero if no
 // program is left.
 func (c *consent) allows(t *dataset, at place, found []string) bool {

@@ -470,6 +470,14 @@ func TestWipedVolumeWithBackupsStaysGuarded(t *testing.T) {
 	}, variety{compose: true, postgres: true}.apply)
 }
 
+func TestWipedDirectoryWithBackupsStaysGuarded(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.wipeVolume(db)
+		o.refuses(o.edit(db, func(f *taskFile) { f.inner = "scratch" }), "-accept-loss db-data")
+	}, variety{compose: true, postgres: true}.apply, func(o *operator) { o.hosts = []string{"n1"} })
+}
+
 func TestAdviceSelectsTheDirectoryToHandOver(t *testing.T) {
 	withOperator(t, 1, func(o *operator) {
 		db := o.apps[0]
@@ -515,4 +523,19 @@ func TestMoveMeansTheDirectoryThatHasTheData(t *testing.T) {
 		o.refuses("volume move -to n3 db-data", "runs together")
 		o.must("volume move -to n3 db-data " + o.find(func(t dataset) bool { return t.path == innerPath })[0].name)
 	}, variety{compose: true, nested: true}.apply, func(o *operator) { o.hosts = []string{"n1", "n2"} })
+}
+
+func TestNoAdviceReleasesACopyThatCubeHasMade(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		db := o.apps[0]
+		o.consents = true
+		o.must("stop db")
+		o.must("volume move -to n3 db-data")
+		o.must("volume release -node n1 db-data")
+		o.must(o.edit(db, func(f *taskFile) { f.job, f.count = "db2", 2 }) + " -detach")
+		if status := o.cube("status db2").out; strings.Contains(status, "volume release") ||
+			!strings.Contains(status, "lower the count") {
+			o.fail("the advice is:\n%s", status)
+		}
+	}, func(o *operator) { o.hosts = []string{"n1"} })
 }

@@ -113,6 +113,7 @@ func (m *dataModel) serve(k datasetKey, at place, found []string, row string) {
 		m.tellLocked("    %s is in %s", k, at)
 	}
 	if at != t.place {
+		t.takeConsentsTo(at)
 		t.place, t.arrived = at, time.Now()
 	}
 	t.wiped, t.reported = false, false
@@ -152,11 +153,6 @@ func (m *dataModel) lose(t *dataset, at place, found []string) {
 		len(found), at)
 	m.tellLocked("    %s has other rows, in %s (%s)", t.datasetKey, at, excuse)
 	t.consents = slices.DeleteFunc(slices.Clone(t.consents), func(c *consent) bool { return c == used })
-	for _, c := range t.consents { // After a failed deployment, a restore can come before an edit takes effect.
-		if used != nil && used.kind == "replaced" && c.names(t) && c.hides() {
-			c.machine = at.machine
-		}
-	}
 	if t.limit == absentCopy {
 		t.unseen = t.rows
 	}

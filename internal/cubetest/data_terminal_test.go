@@ -273,10 +273,10 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 }
 
 // follow runs one of the commands that Cube has suggested. It must work, or lead to another step.
-func (o *operator) follow(suggestions []string) {
+func (o *operator) follow(suggestions []string) screen {
 	suggestions = slices.DeleteFunc(suggestions, func(line string) bool { return !o.mayType(line) })
 	if len(suggestions) == 0 {
-		return
+		return screen{}
 	}
 	suggested := pick(o.r, suggestions...)
 	line := strings.NewReplacer("<node>", o.workingMachine().Name, "NODE", o.workingMachine().Name).Replace(suggested)
@@ -284,17 +284,20 @@ func (o *operator) follow(suggestions []string) {
 	o.tell("follow Cube's advice:")
 	o.pasting = true
 	defer func() { o.pasting = false }()
-	if !o.insist(line).deadEnd() {
-		return
+	s := o.insist(line)
+	if !s.deadEnd() {
+		return s
 	}
 	if line != suggested || !well {
 		o.count("advice failed: a fault, or a random node")
-		return
+		return s
 	}
 	o.pause(5) // An instance may be stopping.
-	if s := o.insist(line); s.deadEnd() {
+	s = o.insist(line)
+	if s.deadEnd() {
 		o.fail("a suggested command doesn't work: cube %s\n%s", line, s.err)
 	}
+	return s
 }
 
 // allIsWell reports whether all machines work, and all nodes are connected. A node that a machine has been before it

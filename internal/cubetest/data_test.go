@@ -287,7 +287,9 @@ func (o *operator) bringBack(a *app) {
 			if m := startEmpty.FindStringSubmatch(status.out); o.consents && m != nil {
 				o.insist(strings.Replace(m[1], "<node>", o.workingMachine().Name, 1))
 			}
-			o.follow(status.suggestions())
+			if s := o.follow(status.suggestions()); s.refused() {
+				o.follow(s.suggestions())
+			}
 			o.pause(10 + 10*round)
 			o.observe()
 		}
