@@ -36,7 +36,7 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 	d := api.VolumeData{Volume: volume, NodeID: node, Lost: true, Backups: t.VolumeBackups(node, volume)}
 	var b api.VolumeBinding
 	if bound := t.volumes.on(node, volume); len(bound) > 0 {
-		b = bound[max(0, slices.IndexFunc(bound, func(b api.VolumeBinding) bool { return b.Job == b.Label.Owner }))]
+		b = t.mainBinding(bound)
 		d.NodeName = b.NodeName
 		d.Source = b.Label.Source
 		d.Job, d.Instance = b.Job, b.Instance()
@@ -56,6 +56,18 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		}
 	}
 	return d
+}
+
+// mainBinding returns the binding that a user thinks of for a volume: the owner's, and that of its writer.
+func (t *tables) mainBinding(bound []api.VolumeBinding) api.VolumeBinding {
+	owns := func(b api.VolumeBinding) bool { return b.Job == b.Label.Owner }
+	for _, b := range bound {
+		j := t.currentJob(b.Job).ForSlot(b.Slot)
+		if owns(b) && j != nil && j.Task(b.Task) != nil && j.Task(b.Task).Writes(b.Volume) {
+			return b
+		}
+	}
+	return bound[max(0, slices.IndexFunc(bound, owns))]
 }
 
 // DataOnNode returns the data that would be lost with a node. It leaves out the host's directories that no slot is

@@ -278,6 +278,16 @@ func TestRecoveryNeitherSplitsNorRevivesData(t *testing.T) {
 	})
 }
 
+func TestRecoveryNamesTheWriterOfAVolume(t *testing.T) {
+	replay(t, func(o *operator, _ *app) {
+		m := o.Clients[0]
+		o.runOn(m, "default", "job \"site\" {\ntogether = true\n"+writingTask("sql", "", "")+
+			fakeTask("archiver", "volume \"sql\" {\ndestination = \"/source\"\nread_only = true\n}")+"}")
+		o.lose(m)
+		o.shows("node recover "+m.Name, "site/sql[0]")
+	})
+}
+
 func TestRecoveryPassesOverALostStore(t *testing.T) {
 	second := filepath.Join(t.TempDir(), "second")
 	withOperator(t, 1, func(o *operator) {
