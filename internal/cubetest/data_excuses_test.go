@@ -13,6 +13,7 @@ import (
 type consent struct {
 	kind            string // as in the refusal
 	volume, machine string
+	movedTo         []string  // see takeConsentsTo
 	path            string    // set if only this path is hidden
 	since           time.Time // set if only the writes after this moment are lost
 	permanent       bool
@@ -22,7 +23,8 @@ type consent struct {
 }
 
 func (c *consent) names(t *dataset) bool {
-	there := c.machine == t.machine || (len(t.rows) > 0 && slices.Contains(c.rows, t.rows[len(t.rows)-1])) // if moved
+	sameRows := len(t.rows) > 0 && slices.Contains(c.rows, t.rows[len(t.rows)-1]) // if it was being moved
+	there := c.machine == t.machine || slices.Contains(c.movedTo, t.machine) || sameRows
 	return !c.revoked && c.volume == t.name && there && cmp.Or(c.path, t.path) == t.path
 }
 
@@ -35,7 +37,7 @@ func (c *consent) hides() bool {
 func (t *dataset) takeConsentsTo(at place) {
 	for _, c := range t.consents {
 		if at.name == t.name && c.names(t) && c.hides() {
-			c.machine = at.machine
+			c.movedTo = append(c.movedTo, at.machine)
 		}
 	}
 }
