@@ -134,8 +134,6 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return reason.VolumeEmptied.New(r.Source)
 	case v.ReadOnly && !r.Reads():
 		return reason.VolumeReadOnly.New(r.Source)
-	case v.SingleWriter && !r.Reads() && r.Access != AccessSingleWriter:
-		return reason.VolumeOneWriter.New(r.Source)
 	}
 	return ""
 }

@@ -14,10 +14,8 @@ type NodeVolume struct {
 	Name string
 	Path string
 	CopyRecord
-	ReadOnly bool `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
-	// SingleWriter allows only one instance to write at a time, regardless of what the tasks request.
-	SingleWriter bool          `json:",omitempty"`
-	Made         *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
+	ReadOnly bool          `json:",omitempty"` // ReadOnly prevents all instances from writing to the volume.
+	Made     *VolumeOrigin `json:",omitempty"` // nil if the volume is defined in the node's configuration
 	// Namespaces lists the namespaces whose jobs may use the volume.
 	Namespaces NamespaceList `json:",omitempty"`
 	// System is set for system paths, such as /proc and Docker's socket. Such volumes cannot be moved.
@@ -36,23 +34,12 @@ type VolumeOrigin struct {
 
 // Same reports whether two volumes are equal, ignoring their contents.
 func (v NodeVolume) Same(o NodeVolume) bool {
-	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.SingleWriter == o.SingleWriter &&
-		v.System == o.System && slices.Equal(v.Namespaces, o.Namespaces) && v.equal(o.CopyRecord)
+	equal := v.Name == o.Name && v.Path == o.Path && v.ReadOnly == o.ReadOnly && v.System == o.System &&
+		slices.Equal(v.Namespaces, o.Namespaces) && v.equal(o.CopyRecord)
 	if v.Made == nil || o.Made == nil {
 		return equal && v.Made == o.Made
 	}
 	return equal && v.Made.By == o.Made.By && v.Made.At.Equal(o.Made.At)
-}
-
-// Access returns the most permissive access mode that tasks can request for the volume.
-func (v *NodeVolume) Access() string {
-	switch {
-	case v.ReadOnly:
-		return AccessMultiReader
-	case v.SingleWriter:
-		return AccessSingleWriter
-	}
-	return AccessMultiWriter
 }
 
 // VolumeRequest is a task's request to mount a volume or a shared directory. It runs only on nodes that have it.
@@ -97,7 +84,7 @@ func canonicalizeMounts(mounts []VolumeRequest) {
 	}
 }
 
-// Values of VolumeRequest.Access and VolumeOrder.Access. Any number of instances can read a volume.
+// Values of VolumeRequest.Access. Any number of instances can read a volume.
 const (
 	AccessSingleWriter = "single-writer" // no other instance can write
 	AccessMultiWriter  = "multi-writer"  // other instances with this mode can write as well

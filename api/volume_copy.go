@@ -44,16 +44,15 @@ const TrashRetention = 5 * 24 * time.Hour
 
 // TrashedCopy is the data that a volume had when it was deleted or replaced.
 type TrashedCopy struct {
-	ID           string
-	Volume       string
-	Label        VolumeLabel   `json:",omitzero"`
-	Namespaces   NamespaceList `json:",omitempty"`
-	SingleWriter bool          `json:",omitempty"`
-	Host         bool          `json:",omitempty"` // the volume came from the node's configuration
-	At, Until    time.Time     // by the node's clock, in UTC
-	Size         int64         `json:",omitempty"` // bytes; 0 until it has been measured
-	Move         string        `json:",omitempty"` // the VolumeMove that replaced the data; empty if it was deleted
-	Path         string        // where the files are on the node
+	ID         string
+	Volume     string
+	Label      VolumeLabel   `json:",omitzero"`
+	Namespaces NamespaceList `json:",omitempty"`
+	Host       bool          `json:",omitempty"` // the volume came from the node's configuration
+	At, Until  time.Time     // by the node's clock, in UTC
+	Size       int64         `json:",omitempty"` // bytes; 0 until it has been measured
+	Move       string        `json:",omitempty"` // the VolumeMove that replaced the data; empty if it was deleted
+	Path       string        // where the files are on the node
 	// History has the CopyRecord.ID that the data had, and then its Replaces. A recovered copy continues it.
 	History []string `json:",omitempty"`
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 	"time"
 )
@@ -43,19 +42,6 @@ type VolumeOrder struct {
 	// Namespace is the only namespace that may use the volume, and becomes part of its name; see AskedVolume. If it
 	// is empty, the name decides.
 	Namespace string `json:",omitempty"`
-	// Access is the most permissive access mode that tasks can request. It defaults to AccessMultiWriter.
-	Access string `json:",omitempty"`
-}
-
-// Check validates the request without consulting the cluster state.
-func (o *VolumeOrder) Check() error {
-	if _, err := AskedVolume(o.Namespace, o.Name); err != nil {
-		return err
-	}
-	if o.Access != "" && !slices.Contains(AccessModes(), o.Access) {
-		return Errorf(CodeInvalid, "%w", notOneOf("access", o.Access, AccessModes()...))
-	}
-	return nil
 }
 
 // VolumeRemoval is a request to delete a volume.

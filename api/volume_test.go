@@ -55,14 +55,12 @@ func TestCheckVolumes(t *testing.T) {
 		Volumes: []NodeVolume{
 			{Name: "a", Path: "/a"},
 			{Name: "b", Path: "/b", ReadOnly: true},
-			{Name: "d", Path: "/d", SingleWriter: true},
 		},
 	}
 	for want, r := range map[Reason]VolumeRequest{
-		"":                              {Source: "a", Access: AccessSingleWriter},
-		reason.VolumeOneWriter.New("d"): {Source: "d", Access: AccessMultiWriter},
-		reason.VolumeMissing.New("c"):   {Source: "c"},
-		reason.VolumeReadOnly.New("b"):  {Source: "b", Access: AccessMultiWriter},
+		"":                             {Source: "a", Access: AccessSingleWriter},
+		reason.VolumeMissing.New("c"):  {Source: "c"},
+		reason.VolumeReadOnly.New("b"): {Source: "b", Access: AccessMultiWriter},
 	} {
 		if got := n.LacksVolume(&Job{}, &r); got != want {
 			t.Errorf("%+v: got %q, want %q", r, got, want)
@@ -70,12 +68,6 @@ func TestCheckVolumes(t *testing.T) {
 	}
 	if n.LacksVolume(&Job{}, &VolumeRequest{Source: "b", Access: AccessMultiReader}) != "" {
 		t.Error("a read-only volume is not available to readers")
-	}
-	for i, want := range []string{AccessMultiWriter, AccessMultiReader, AccessSingleWriter} {
-		if v := n.Volumes[i]; v.Access() != want ||
-			n.LacksVolume(&Job{}, &VolumeRequest{Source: v.Name, Access: want}) != "" {
-			t.Errorf("volume %s has access %s, want %s", v.Name, v.Access(), want)
-		}
 	}
 }
 
@@ -90,7 +82,7 @@ func TestSameVolume(t *testing.T) {
 	for i, change := range []func(*NodeVolume){
 		func(v *NodeVolume) { v.Name = "b" }, func(v *NodeVolume) { v.Path = "/b" },
 		func(v *NodeVolume) { v.ReadOnly = true },
-		func(v *NodeVolume) { v.SingleWriter = true }, func(v *NodeVolume) { v.Made = nil },
+		func(v *NodeVolume) { v.Made = nil },
 		func(v *NodeVolume) { v.Made = &VolumeOrigin{By: "bob", At: at} },
 		func(v *NodeVolume) { v.Made = &VolumeOrigin{By: "ann", At: at.Add(1)} },
 	} {
@@ -101,14 +93,11 @@ func TestSameVolume(t *testing.T) {
 	}
 }
 
-func TestVolumeOrderCheck(t *testing.T) {
-	for want, o := range map[string]VolumeOrder{
-		"":                                    {Name: "data", Node: "n1", Access: AccessSingleWriter},
-		"must not be empty":                   {Node: "n1"},
-		"must contain only lowercase letters": {Name: "../x", Node: "n1"},
-		"must be one of single-w":             {Name: "data", Node: "n1", Access: "rw"},
+func TestAskedVolumeChecksName(t *testing.T) {
+	for want, o := range map[string]string{
+		"": "data", "must not be empty": "", "must contain only lowercase letters": "../x",
 	} {
-		if err := o.Check(); (err == nil) != (want == "") ||
+		if _, err := AskedVolume("", o); (err == nil) != (want == "") ||
 			(err != nil && (CodeOf(err) != CodeInvalid || !strings.Contains(err.Error(), want))) {
 			t.Errorf("%+v: got %v, want %q", o, err, want)
 		}

@@ -123,7 +123,6 @@ func refusesBadArguments(u user) {
 		"task revert -check-index x web 3": "must be a non-negative integer",
 
 		"volume create -node n1 ../data":           `volume name "../data" must contain only lowercase letters`,
-		"volume create -access rw data":            `invalid access "rw": must be one of single-writer, multi-writer`,
 		"volume status data":                       `volume "data" not found`,
 		"volume delete data":                       `volume "data" not found`,
 		"volume delete -accept-loss -no-undo data": "the name that Cube printed",

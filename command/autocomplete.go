@@ -73,8 +73,6 @@ func (c *command) AutocompleteFlags() complete.Flags {
 			flags["-"+f.Name] = predictEvaluations(c.meta)
 		case f.Name == "only":
 			flags["-"+f.Name] = complete.PredictSet(string(api.RoleClient), string(api.RoleServer))
-		case f.Name == "access":
-			flags["-"+f.Name] = complete.PredictSet(api.AccessModes()...)
 		case f.Name == "log-level":
 			flags["-"+f.Name] = complete.PredictSet("trace", "debug", "info", "warn", "error")
 		default:

@@ -4,14 +4,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"strings"
 
 	"cube/api"
 )
 
 func newVolumeCreate(m *Meta) *command {
 	var read readFlags
-	var node, access string
+	var node string
 	return &command{
 		meta: m, name: "volume create", args: "<name>", min: 1, max: 1, namespaced: true,
 		synopsis: "Create a volume on a node",
@@ -20,13 +19,10 @@ Cube creates volumes when tasks need them. Use this command to choose the node, 
 the job's name to the volume's, as in db-data_shop. Without it, the node offers the directory to the namespace, like one
 in its configuration, until a job writes to it.`,
 		example: `
-$ cube volume create -node n1 db-data_shop
-$ cube volume create -node n1 -access single-writer queue`,
+$ cube volume create -node n1 db-data_shop`,
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&node, "node", "",
 				"`Node` to create the volume on (name or ID prefix). Optional in a single-node cluster.")
-			f.StringVar(&access, "access", "", "`Access` mode that tasks may request: "+strings.Join(api.AccessModes(),
-				", ")+". Default: "+api.AccessMultiWriter+".")
 			read.declareData(f)
 		},
 		run: readAndShow(&read, "creating volume %q", func(ctx context.Context, s *session, c api.Cluster,
@@ -35,8 +31,8 @@ $ cube volume create -node n1 -access single-writer queue`,
 			if err != nil {
 				return nil, err
 			}
-			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node, Access: access}
-			if err := order.Check(); err != nil {
+			order := api.VolumeOrder{Name: name, Namespace: namespace, Node: node}
+			if _, err := api.AskedVolume(namespace, name); err != nil {
 				return nil, err
 			}
 			return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.VolumeView, error) {

@@ -79,10 +79,12 @@ func accessInUse(v *api.NodeVolume, users api.VolumeUsers) string {
 	switch {
 	case users.Single:
 		return api.AccessSingleWriter
-	case users.Writers == 0 && v.Access() == api.AccessMultiWriter:
+	case v.ReadOnly:
+		return api.AccessMultiReader
+	case users.Writers == 0:
 		return "any"
 	}
-	return v.Access()
+	return api.AccessMultiWriter
 }
 
 // volumeNode returns the name of the volume's node. If the node is down or has been removed, its ID and status are

@@ -34,7 +34,7 @@ func TestVolumeOutput(t *testing.T) {
 		usedBy("shop", "shop/pay[0]", api.AccessMultiReader,
 			api.NodeVolume{Name: "assets", Path: "/srv/assets", ReadOnly: true}),
 		usedBy("web", "web[0]", api.AccessSingleWriter,
-			api.NodeVolume{Name: "db-data", Path: "/var/lib/cube/client/volumes/db-data", SingleWriter: true,
+			api.NodeVolume{Name: "db-data", Path: "/var/lib/cube/client/volumes/db-data",
 				Made: &api.VolumeOrigin{By: "ann@host", At: now.Add(-time.Hour)}}),
 	}})
 	p.meta.Now = func() time.Time { return now }
@@ -53,10 +53,10 @@ func TestCreateAndDeleteVolume(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.types(0, "volume", "list")
 		u.shows("No volumes. Cube creates one when you run a task that has a volume block")
-		u.types(0, "volume", "create", "db-data", "-node", "n1", "-access", "single-writer")
+		u.types(0, "volume", "create", "db-data", "-node", "n1")
 		u.shows("Created volume db-data on node n1 at /", "/client/volumes/db-data (empty)")
 		u.types(0, "volume", "list")
-		u.shows("single-writer")
+		u.shows("db-data", "any")
 		u.types(0, "volume", "delete", "db-data")
 		u.shows("Deleted volume db-data on node n1")
 	})

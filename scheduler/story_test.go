@@ -176,8 +176,7 @@ func (s *story) node(words []string) error {
 			n.SharedDirectories = append(n.SharedDirectories,
 				api.SharedDirectory{Name: sub, ReadOnly: value == "ro", Unavailable: value == "unmounted"})
 		case "volume":
-			v := api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro",
-				SingleWriter: value == "one", Empty: value == "empty"}
+			v := api.NodeVolume{Name: sub, Path: "/srv/" + sub, ReadOnly: value == "ro", Empty: value == "empty"}
 			if value == "created" {
 				v.Made = &api.VolumeOrigin{}
 			}

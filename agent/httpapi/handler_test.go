@@ -189,7 +189,7 @@ func TestEchoThroughClient(t *testing.T) {
 			return c.CancelDrain(ctx, "n1", api.CancelDrainRequest{KeepIneligible: true}, w)
 		},
 		"CreateVolume": func(c api.Cluster) (any, error) {
-			return c.CreateVolume(ctx, api.VolumeOrder{Name: "db", Node: "n1", Access: api.AccessSingleWriter}, w)
+			return c.CreateVolume(ctx, api.VolumeOrder{Name: "db", Node: "n1"}, w)
 		},
 		"ReleaseVolume": func(c api.Cluster) (any, error) {
 			return c.ReleaseVolume(ctx, "db", api.VolumeLocation{Node: "n1"}, w)

@@ -37,7 +37,6 @@ const (
 
 	VolumeMissing   = Args1[string]("volume-missing")                      // volume
 	VolumeReadOnly  = Args1[string]("volume-read-only")                    // volume
-	VolumeOneWriter = Args1[string]("volume-one-writer")                   // volume
 	VolumeInUse     = Args3[string, int, int]("volume-in-use")             // volume, writers, readers
 	VolumeHeld      = Args2[int, int]("volume-held")                       // writers, readers
 	VolumeAccess    = Args1[string]("volume-access")                       // requested access

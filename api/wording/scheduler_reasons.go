@@ -36,7 +36,6 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.VolumeDenied:    "namespace {2} may not use volume {1}",
 	reason.VolumeOnHost:    "the user who submitted this version is not allowed to use host volume {1}",
 	reason.VolumeReadOnly:  "volume {1} is read-only",
-	reason.VolumeOneWriter: "volume {1} allows only one writer",
 	reason.VolumeAccess:    "{1}",
 	reason.VolumeReplaced:  "volume {1} is not the current copy",
 	reason.VolumeEmptied:   "volume {1} had data, and is now empty or another directory",

@@ -28,11 +28,10 @@ const (
 
 // record is what the node knows about a volume. The first group of fields is only set for volumes that Cube created.
 type record struct {
-	ReadOnly     bool              `json:",omitempty"`
-	SingleWriter bool              `json:",omitempty"`
-	By           string            `json:",omitempty"`
-	At           time.Time         `json:",omitzero"`
-	Namespaces   api.NamespaceList `json:",omitempty"`
+	ReadOnly   bool              `json:",omitempty"`
+	By         string            `json:",omitempty"`
+	At         time.Time         `json:",omitzero"`
+	Namespaces api.NamespaceList `json:",omitempty"`
 	// Request is the ID of the request or move that created the volume. It is used to detect retries.
 	Request string `json:",omitempty"`
 
@@ -51,8 +50,7 @@ type observed struct {
 }
 
 func newRecord(c model.VolumeChange) record {
-	return record{ReadOnly: c.Access == api.AccessMultiReader, SingleWriter: c.Access == api.AccessSingleWriter,
-		By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
+	return record{ReadOnly: c.ReadOnly, By: c.By, At: time.Now().UTC(), Request: c.Request, Namespaces: c.Namespaces,
 		CopyRecord: api.CopyRecord{ID: newID(), Label: c.Label, Filled: c.Filled}}
 }
 

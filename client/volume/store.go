@@ -224,7 +224,7 @@ func (s *Store) volume(name string) api.NodeVolume {
 	}
 	r := s.made[name]
 	return api.NodeVolume{
-		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly, SingleWriter: r.SingleWriter,
+		Name: name, Path: s.path(name), ReadOnly: r.ReadOnly,
 		Made: &api.VolumeOrigin{By: r.By, At: r.At}, Namespaces: r.Namespaces, CopyRecord: r.CopyRecord,
 	}
 }

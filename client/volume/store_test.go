@@ -25,7 +25,10 @@ func (n *node) offers(want string) {
 	found, err := n.s.Find()
 	var all []string
 	for _, v := range found {
-		all = append(all, v.Name+" "+v.Access())
+		if v.ReadOnly {
+			v.Name += " read-only"
+		}
+		all = append(all, v.Name)
 	}
 	if got := strings.Join(all, ", "); got != want || err != nil {
 		n.Errorf("Find = %q, %v; want %q", got, err, want)
@@ -66,7 +69,7 @@ func (n *node) start() {
 
 func TestLifecycle(t *testing.T) {
 	n := newNode(t)
-	n.offers("assets multi-reader")
+	n.offers("assets read-only")
 	order := model.VolumeChange{Step: model.VolumeMake, Name: "data", By: "ann@host", Request: "r1"}
 	done := n.change(order)
 	if v := done.Volume; done.Kept || v.Made == nil || v.Made.By != "ann@host" ||
@@ -76,9 +79,9 @@ func TestLifecycle(t *testing.T) {
 	if info, err := os.Stat(done.Volume.Path); err != nil || info.Mode().Perm() != 0o777 {
 		t.Errorf("the directory: %v, %v", info, err)
 	}
-	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "one", Access: api.AccessSingleWriter})
-	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "still", Access: api.AccessMultiReader})
-	const all = "assets multi-reader, data multi-writer, one single-writer, still multi-reader"
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "one"})
+	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "still", ReadOnly: true})
+	const all = "assets read-only, data, one, still read-only"
 	n.offers(all)
 	file := filepath.Join(done.Volume.Path, "deep", "file")
 	if err := os.Mkdir(filepath.Dir(file), 0o700); err != nil {
@@ -97,11 +100,11 @@ func TestLifecycle(t *testing.T) {
 
 	n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "data", NoUndo: true}, api.CodeConflict, "Try again")
 	n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
-	n.offers("assets multi-reader, one single-writer, still multi-reader")
+	n.offers("assets read-only, one, still read-only")
 	trashed := n.change(model.VolumeChange{Step: model.VolumeRemove, Name: "data"}).Trashed
 	n.refuses(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"}, api.CodeNotFound, "volume data not found")
 	n.start()
-	n.offers("assets multi-reader, one single-writer, still multi-reader")
+	n.offers("assets read-only, one, still read-only")
 
 	if done := n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"}); !isEmpty(done.Volume.Path) {
 		t.Error("a new volume has the data of the deleted one")
@@ -127,12 +130,12 @@ func TestWithdrawalExpires(t *testing.T) {
 		n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"})
 		n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
 		n.change(model.VolumeChange{Step: model.VolumeOffer, Name: "data"})
-		n.offers("assets multi-reader, data multi-writer")
+		n.offers("assets read-only, data")
 		n.change(model.VolumeChange{Step: model.VolumeWithdraw, Name: "data"})
 		time.Sleep(withdrawTime)
 		n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "data"}, api.CodeConflict,
 			"still available to tasks")
-		n.offers("assets multi-reader, data multi-writer")
+		n.offers("assets read-only, data")
 	})
 }
 
@@ -147,7 +150,7 @@ func TestInvalidChanges(t *testing.T) {
 	n.refuses(model.VolumeChange{Step: model.VolumeRemove, Name: "nothing"}, api.CodeNotFound, "volume nothing not found")
 	n.change(model.VolumeChange{Step: model.VolumeMake, Name: "data"})
 	n.refuses(model.VolumeChange{Step: "paint", Name: "data"}, api.CodeNotSupported, "upgrade the agent")
-	n.offers("assets multi-reader, data multi-writer")
+	n.offers("assets read-only, data")
 }
 
 func TestUnavailableVolumes(t *testing.T) {

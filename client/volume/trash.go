@@ -77,7 +77,7 @@ func (s *Store) checkTrashed(name, id string) error {
 // prepareTrash makes an entry for a volume's data. The caller then renames the data to its Path.
 func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 	v, now := s.volume(name), time.Now().UTC()
-	t := api.TrashedCopy{ID: newID(), Volume: name, Namespaces: v.Namespaces, SingleWriter: v.SingleWriter,
+	t := api.TrashedCopy{ID: newID(), Volume: name, Namespaces: v.Namespaces,
 		Label: v.Label, Host: v.Made == nil, Move: move, At: now, Until: now.Add(api.TrashRetention)}
 	t.Path = s.trashPath(t.ID, trashData)
 	t.History = append([]string{s.record(name).ID}, s.record(name).Replaces...)

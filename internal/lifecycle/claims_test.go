@@ -16,13 +16,13 @@ import (
 // sharedPort is a static port that several jobs compete for. Only one instance per node can have it.
 const sharedPort = 8080
 
-// volumesOf returns a machine's volumes. Three machines have a writable volume, and one of those allows only a single
-// writer. Of the other two machines, one has a read-only volume and one has none.
+// volumesOf returns a machine's volumes. Three machines have a writable volume. Of the other two, one has
+// a read-only volume and one has none.
 func volumesOf(machine int) []api.NodeVolume {
 	if machine == machines-1 {
 		return nil
 	}
-	return []api.NodeVolume{{Name: "data", Path: "/data", SingleWriter: machine == 2, ReadOnly: machine == 3}}
+	return []api.NodeVolume{{Name: "data", Path: "/data", ReadOnly: machine == 3}}
 }
 
 // drawClaims adds random ports or volumes to a task, or makes it stop first.

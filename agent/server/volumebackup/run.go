@@ -360,9 +360,8 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
 			Time: r.now().UTC(), Dump: from.dump(),
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
-		Source: api.NodeVolume{Name: v.Name, SingleWriter: v.SingleWriter,
-			Namespaces: api.NamespaceList{from.job.Namespace()}},
-		Job: from.job.Name, Task: from.task.Name, Slot: from.slot,
+		Source: api.NodeVolume{Name: v.Name, Namespaces: api.NamespaceList{from.job.Namespace()}},
+		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,
 		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}

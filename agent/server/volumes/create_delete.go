@@ -44,8 +44,7 @@ func (c *catalog) create(ctx context.Context, n *api.Node, o api.VolumeOrder, la
 	if err != nil {
 		return nil, err
 	}
-	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, Access: o.Access,
-		By: w.Who, Label: label,
+	done, err := worker.Volume(ctx, model.VolumeChange{Step: model.VolumeMake, Name: o.Name, By: w.Who, Label: label,
 		Request: w.RequestID, Namespaces: api.NamespaceList{cmp.Or(o.Namespace, api.DefaultNamespace)}})
 	if err != nil {
 		return nil, withNode(n, err)
@@ -178,13 +177,13 @@ func (c *catalog) await(ctx context.Context, node string, condition func(*fsm.Sn
 
 // CreateVolume implements api.Volumes.
 func (s *Service) CreateVolume(ctx context.Context, o api.VolumeOrder, w api.WriteMeta) (*api.VolumeView, error) {
-	if err := o.Check(); err != nil {
+	asked, err := api.AskedVolume(o.Namespace, o.Name)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	asked, _ := api.AskedVolume(o.Namespace, o.Name) // The order is valid.
 	o.Name, o.Namespace = asked.Name, asked.Namespaces[0]
 	if err := api.PermissionsFrom(ctx).Require(api.CapRun, o.Namespace); err != nil {
 		return nil, err

@@ -96,7 +96,6 @@ func (s *Service) planImport(snapshot *fsm.Snapshot, asked api.NodeVolume, at ap
 	if old != nil {
 		if !old.Gone {
 			c.Volume.Namespaces = snapshot.Node(old.NodeID).Volume(name).Namespaces
-			c.Volume.SingleWriter = old.SingleWriter
 		}
 		if len(old.Namespaces) > 0 && asked.Label.Owner == "" {
 			c.Backup.Job = api.QualifiedName(old.Namespaces[0], "")

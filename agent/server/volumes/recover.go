@@ -29,7 +29,7 @@ func (c spareCopy) volume() api.NodeVolume {
 	if t == nil {
 		return c.in.NodeVolume
 	}
-	v := api.NodeVolume{Name: t.Volume, Namespaces: t.Namespaces, SingleWriter: t.SingleWriter, Size: t.Size}
+	v := api.NodeVolume{Name: t.Volume, Namespaces: t.Namespaces, Size: t.Size}
 	v.Label = t.Label
 	if !t.Host {
 		v.Made = &api.VolumeOrigin{}

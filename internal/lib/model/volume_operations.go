@@ -48,16 +48,16 @@ const (
 type VolumeChange struct {
 	Step    VolumeStep
 	Name    string
-	Access  string `json:",omitempty"` // access mode for the new volume
 	By      string `json:",omitempty"` // user who requested the new volume
 	Request string `json:",omitempty"` // ID of the request or move, which makes the step idempotent
 	NoUndo  bool   `json:",omitempty"` // the data that the step removes doesn't go to the trash
 	// Namespaces lists the namespaces that may use the new volume.
 	Namespaces api.NamespaceList `json:",omitempty"`
 	// Copy is the ID of the copy that the step is meant for, so that a delayed request can't hit a newer one.
-	Copy   string          `json:",omitempty"`
-	Filled bool            `json:",omitempty"` // for the new volume
-	Label  api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
+	Copy     string          `json:",omitempty"`
+	ReadOnly bool            `json:",omitempty"` // for the new volume
+	Filled   bool            `json:",omitempty"` // for the new volume
+	Label    api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
 	// Replaces and Restore are for VolumeInstall and VolumeContinue. See CopyRecord.
 	Replaces []string `json:",omitempty"`
 	Restore  string   `json:",omitempty"`

@@ -38,7 +38,7 @@ func TestWorker(t *testing.T) {
 	if want, _ := node.RequestTotals(t.Context(), []string{"web.web"}); err != nil || !cmp.Equal(totals, want) {
 		t.Errorf("requests: got %+v, %v; want %+v", totals, err, want)
 	}
-	change := model.VolumeChange{Step: model.VolumeMake, Name: "db", Access: api.AccessMultiReader, By: "ann",
+	change := model.VolumeChange{Step: model.VolumeMake, Name: "db", ReadOnly: true, By: "ann",
 		Request: "r",
 		NoUndo:  true}
 	done, err := w.Volume(t.Context(), change)

@@ -30,7 +30,6 @@
           <th scope="row">
             <a href={volumeURL(fullName(volume))}>{volume.Name}</a>
             {#if volume.ReadOnly}<span class="tag">read-only</span>{/if}
-            {#if volume.SingleWriter}<span class="tag">single writer</span>{/if}
           </th>
           <td data-label="Node">
             {#if volume.NodeStatus}<a href={nodeURL(volume.NodeID)}>{volume.NodeName}</a>{:else}{volume.NodeName}{/if}
