@@ -158,21 +158,23 @@ func (s *Service) noStore() error {
 	return api.Errorf(api.CodeInvalid, "server %s has no store for backups: add a backup block to the server block of its configuration, and run 'cube agent reload'", s.replica.Name())
 }
 
-// inPool runs work once the holder has a place in the pool.
-func inPool(ctx context.Context, pool *share.Pool, holder string, work func() error) error {
-	if pool.Wait(ctx, holder, share.Soft(maxTransfers)) != nil {
+// holding runs work once the holder has a unit of the pool.
+func holding(ctx context.Context, pool *share.Pool, holder string, rule share.Rule, work func() error) error {
+	if pool.Wait(ctx, holder, rule) != nil {
 		return context.Cause(ctx)
 	}
 	defer pool.Release(holder, 1)
 	return work()
 }
 
+// inPool runs work as one of a pool's maxTransfers.
+func inPool(ctx context.Context, pool *share.Pool, holder string, work func() error) error {
+	return holding(ctx, pool, holder, share.Soft(maxTransfers), work)
+}
+
 // exclusively runs work as a transfer, while nothing else writes to the lineage's repositories or checks them.
 func (s *Service) exclusively(ctx context.Context, namespace, volume, lineage string, work func() error) error {
-	holder := volume + " " + lineage
-	if s.volumes.Wait(ctx, holder, share.Each(1)) != nil {
-		return context.Cause(ctx)
-	}
-	defer s.volumes.Release(holder, 1)
-	return inPool(ctx, &s.transfers, namespace, work)
+	return holding(ctx, &s.volumes, volume+" "+lineage, share.Each(1), func() error {
+		return inPool(ctx, &s.transfers, namespace, work)
+	})
 }
