@@ -54,21 +54,18 @@ func (v *source) fullName() string { return api.QualifiedName(v.job.Namespace(),
 // selectSources returns at least one volume that the caller may back up.
 func (s *Service) selectSources(p *api.Permissions, name, instance string) (selected []*source, _ error) {
 	all, _ := findSources(s.replica.Snapshot())
-	var names []string
 	for _, v := range all {
 		if p.Sees(v.job.Name) && matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {
 			selected = append(selected, v)
-			names = append(names, v.fullName())
 		}
 	}
 	if len(selected) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add 'backup {}' to the task's volume block, and run the job", strings.TrimRight(" "+instance, " "), name)
 	}
-	name, err := resolve(name, names)
+	selected, err := resolve(name, selected)
 	if err != nil {
 		return nil, err
 	}
-	selected = slices.DeleteFunc(selected, func(v *source) bool { return v.fullName() != name })
 	if slices.ContainsFunc(selected, func(v *source) bool { return v.active }) { // Skip the slots above the count.
 		selected = slices.DeleteFunc(selected, func(v *source) bool { return !v.active })
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -26,17 +27,20 @@ func matches(name, namespace, volume string) bool {
 	return name == "" || name == volume || abbreviates
 }
 
-// resolve picks the volume that a name means from the qualified names of those that match.
-func resolve(name string, candidates []string) (string, error) {
-	slices.Sort(candidates)
-	switch candidates = slices.Compact(candidates); {
-	case slices.Contains(candidates, api.CanonicalName(name)):
-		return api.CanonicalName(name), nil
-	case len(candidates) == 1:
-		return candidates[0], nil
+// resolve takes the sources or backups that match a name, and returns those of the one volume that it means.
+func resolve[T interface{ fullName() string }](name string, matching []T) ([]T, error) {
+	byName := map[string][]T{}
+	for _, v := range matching {
+		byName[v.fullName()] = append(byName[v.fullName()], v)
 	}
-	return "", api.Errorf(api.CodeAmbiguous, "%.80q matches several volumes: choose from %s", name,
-		brief.List(candidates, 5))
+	if len(byName) == 1 {
+		return matching, nil
+	}
+	if exact, ok := byName[api.CanonicalName(name)]; ok {
+		return exact, nil
+	}
+	return nil, api.Errorf(api.CodeAmbiguous, "%.80q matches several volumes: choose from %s", name,
+		brief.List(slices.Sorted(maps.Keys(byName)), 5))
 }
 
 func matchesInstance(selector, instance string) bool {
@@ -157,16 +161,10 @@ func (f found) selected(id string) ([]*manifest, error) {
 		return nil, cmp.Or[error](f.storeError(), api.Errorf(api.CodeNotFound,
 			"volume %[1]s has no backup %.80[2]q: see 'cube volume backup list %[1]s'", f.name, id))
 	}
-	var names []string
-	for _, m := range backups {
-		names = append(names, m.fullName())
-	}
-	name, err := resolve(f.name, names)
-	if err != nil {
-		return nil, err
-	}
-	backups = where(backups, func(m *manifest) bool { return m.fullName() == name })
+	backups, err := resolve(f.name, backups)
 	switch {
+	case err != nil:
+		return nil, err
 	case id == "":
 		return backups, nil
 	case id == "latest":

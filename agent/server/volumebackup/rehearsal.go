@@ -314,10 +314,9 @@ func (r *rehearsal) exec(ctx context.Context, request api.ExecRequest, output io
 
 // restore sends the backups as a real restore would, but its moves never enter the state.
 func (r *rehearsal) restore(ctx context.Context) error {
-	request := api.VolumeRestoreRequest{VolumeBackupSelector: r.request.VolumeBackupSelector, To: r.row.Node}
 	for _, m := range r.backups {
 		r.say(fmt.Sprintf("restoring a copy of volume %s to %s from backup %s", m.Volume, r.result.NodeName, m))
-		c, err := r.planRestore(r.replica.Snapshot(), m, request)
+		c, err := r.planRestore(r.replica.Snapshot(), m, api.VolumeRestoreRequest{To: r.row.Node})
 		if err != nil {
 			return err
 		}
@@ -330,7 +329,6 @@ func (r *rehearsal) restore(ctx context.Context) error {
 		default:
 			return fmt.Errorf("node %s: %w", r.result.NodeName, err)
 		}
-		request.Backup = "latest"
 	}
 	return nil
 }

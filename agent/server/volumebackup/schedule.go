@@ -140,19 +140,15 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 
 // scheduleChanges returns the commands that make the rows match the jobs and the stores.
 func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (changes []*fsm.ScheduleVolumeBackups) {
-	// A leader without stores must not hide that the backups have stopped, so the old entries stay and become overdue.
-	storesOf := func(v fsm.BackedUpVolume) (old []string) {
-		if len(stores) > 0 {
-			return stores
-		}
-		for _, s := range v.Stores {
-			old = append(old, s.To)
-		}
-		return old
-	}
 	set := func(v fsm.BackedUpVolume, c fsm.ScheduleVolumeBackups) {
 		c.VolumeCopy = v.VolumeCopy
-		c.Stores = storesOf(v)
+		c.Stores = stores
+		// A leader without stores must not hide that the backups have stopped, so the old entries become overdue.
+		if len(stores) == 0 {
+			for _, s := range v.Stores {
+				c.Stores = append(c.Stores, s.To)
+			}
+		}
 		if c.Changes(v) {
 			changes = append(changes, &c)
 		}
