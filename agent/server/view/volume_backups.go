@@ -13,14 +13,12 @@ import (
 
 // BackedUpData returns the volumes that the caller can see and that are or were backed up, once each.
 func BackedUpData(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding) (out []api.VolumeData) {
-	type key struct{ node, volume string }
-	seen := map[key]bool{}
+	seen := map[string]bool{}
 	for _, b := range bindings {
-		k := key{b.NodeID, b.Volume}
-		if seen[k] || !p.Sees(b.Job) {
+		if seen[b.VolumeID] || !p.Sees(b.Job) {
 			continue
 		}
-		seen[k] = true
+		seen[b.VolumeID] = true
 		if d := s.VolumeData(b.NodeID, b.Volume); len(d.Backups) > 0 && p.Sees(d.Job) {
 			d.Backups = FilterVolumeBackups(p, d.Backups)
 			out = append(out, d)

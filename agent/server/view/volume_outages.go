@@ -10,10 +10,9 @@ import (
 
 // OutageProblems returns a problem for each of the bindings' volumes that is needed, but on a lost or drained node.
 func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding) (out []api.Problem) {
-	seen := map[fsm.VolumeKey]bool{}
+	seen := map[string]bool{}
 	for _, b := range bindings {
-		key := fsm.VolumeKey{NodeID: b.NodeID, Volume: b.Volume}
-		if seen[key] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
+		if seen[b.VolumeID] || b.Borrowed || !p.Sees(b.Job) || !isNeeded(s, &b) {
 			continue
 		}
 		switch n := s.Node(b.NodeID); {
@@ -21,10 +20,10 @@ func OutageProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 			d := s.VolumeData(b.NodeID, b.Volume)
 			d.Job, d.Instance = b.Job, b.Instance()
 			out = append(out, wording.UnreachableDataProblem(&d))
-			seen[key] = true
+			seen[b.VolumeID] = true
 		case stoppedByDrain(s, n, &b):
 			out = append(out, wording.DrainedDataProblem(&b, n))
-			seen[key] = true
+			seen[b.VolumeID] = true
 		}
 	}
 	return out
