@@ -1,14 +1,12 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strconv"
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/httpio"
 )
 
 func (h *handler) auditRoutes(service api.AuditLog) []Route {
@@ -16,19 +14,18 @@ func (h *handler) auditRoutes(service api.AuditLog) []Route {
 		Pattern: "GET /v1/audit", summary: "Read the audit log",
 		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.read",
 		signature: service.AuditEntries, query: "who action object result since until after:integer limit:integer",
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
 			q, err := parseAuditQuery(r.URL.Query())
 			if err != nil {
-				httpio.WriteError(w, err)
-				return
+				return nil, err
 			}
-			h.unindexedRead(func(ctx context.Context) (any, error) { return service.AuditEntries(ctx, q) })(w, r)
+			return service.AuditEntries(r.Context(), q)
 		}),
 	}, {
 		Pattern: "GET /v1/audit/verify", summary: "Verify the audit files",
 		Capability: api.CapAudit, Scope: ScopeCluster, Action: "audit.verify",
 		signature: service.VerifyAudit,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.VerifyAudit(ctx) }),
+		handler:   h.unindexedRead(func(r *http.Request) (any, error) { return service.VerifyAudit(r.Context()) }),
 	}}
 }
 

@@ -13,8 +13,8 @@ func (h *handler) backupRoutes(service api.Backups) []Route {
 		Pattern: "GET /v1/operator/backups", summary: "List backups",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.list", safeForBrowsers: true,
 		signature: service.ListBackups,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			return service.ListBackups(ctx)
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
+			return service.ListBackups(r.Context())
 		}),
 	}, {
 		Pattern: "POST /v1/operator/backups", summary: "Write a backup to every store",

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 
 	"cube/api"
@@ -24,16 +23,16 @@ func (h *handler) grantRoutes(service api.Access) []Route {
 		Pattern: "GET /v1/access/whoami", summary: "Get your name and grants",
 		Scope: ScopeCaller, Action: "access.whoami",
 		signature: service.WhoAmI,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.WhoAmI(ctx) }),
+		handler:   h.unindexedRead(func(r *http.Request) (any, error) { return service.WhoAmI(r.Context()) }),
 	}, {
 		Pattern: "GET /v1/access/why", summary: "Check whether a user has a capability",
 		Scope: ScopeCaller, Action: "access.why",
 		signature: service.ExplainAccess, query: "who capability namespace",
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
 			v := r.URL.Query()
 			q := api.AccessQuery{Who: v.Get("who"), Capability: api.Capability(v.Get("capability")),
 				Namespace: v.Get("namespace")}
-			h.unindexedRead(func(ctx context.Context) (any, error) { return service.ExplainAccess(ctx, q) })(w, r)
+			return service.ExplainAccess(r.Context(), q)
 		}),
 	}}
 }

@@ -109,9 +109,9 @@ func readFiltered[F, T any](h *handler, key string, parse func(url.Values) (F, e
 
 // unindexedRead returns a handler for reads that don't support blocking queries. The index header is set to the agent's
 // last applied index.
-func (h *handler) unindexedRead(f func(ctx context.Context) (any, error)) http.HandlerFunc {
+func (h *handler) unindexedRead(f func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := f(r.Context())
+		v, err := f(r)
 		if err != nil {
 			httpio.WriteError(w, err)
 			return

@@ -22,13 +22,13 @@ func (h *handler) serverRoutes(service api.Servers) []Route {
 		Pattern: "GET /v1/leader", summary: "Get the leader",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: neverForward,
 		signature: service.Leader,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.Leader(ctx) }),
+		handler:   h.unindexedRead(func(r *http.Request) (any, error) { return service.Leader(r.Context()) }),
 	}, {
 		Pattern: "GET /v1/members", summary: "List the agents in the gossip pool",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: neverForward,
 		signature: service.Members,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			m, err := service.Members(ctx)
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
+			m, err := service.Members(r.Context())
 			if m == nil {
 				m = []api.Member{}
 			}
@@ -38,8 +38,8 @@ func (h *handler) serverRoutes(service api.Servers) []Route {
 		Pattern: "GET /v1/operator/raft/peers", summary: "List the Raft peers",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "cluster.read", forwarding: forwardIfPossible,
 		signature: service.RaftPeers,
-		handler: h.unindexedRead(func(ctx context.Context) (any, error) {
-			p, err := service.RaftPeers(ctx)
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
+			p, err := service.RaftPeers(r.Context())
 			if p == nil {
 				p = []api.RaftPeer{}
 			}

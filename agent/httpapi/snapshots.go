@@ -29,7 +29,7 @@ func (h *handler) snapshotRoutes(service api.Snapshots) []Route {
 		Pattern: "GET /v1/operator/hold", summary: "Show how the nodes differ from a restored state",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "cluster.hold",
 		signature: service.Hold,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.Hold(ctx) }),
+		handler:   h.unindexedRead(func(r *http.Request) (any, error) { return service.Hold(r.Context()) }),
 	}, {
 		Pattern: "POST /v1/operator/resume", summary: "End the hold after a restore",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "cluster.resume",

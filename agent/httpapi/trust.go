@@ -46,6 +46,6 @@ func (h *handler) trustRoutes(service api.Admissions) []Route {
 		Pattern: "GET /v1/trust/recovery-key", summary: "Get the recovery key",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "trust.recovery-key", sensitive: true,
 		signature: service.RecoveryKey,
-		handler:   h.unindexedRead(func(ctx context.Context) (any, error) { return service.RecoveryKey(ctx) }),
+		handler:   h.unindexedRead(func(r *http.Request) (any, error) { return service.RecoveryKey(r.Context()) }),
 	}}
 }

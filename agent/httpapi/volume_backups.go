@@ -30,10 +30,8 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 		Pattern: "GET /v1/volume-backups", summary: "List the backups of volumes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "volume.backup.list",
 		signature: returns[*api.VolumeBackupList], query: "volume instance backup",
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			h.unindexedRead(func(ctx context.Context) (any, error) {
-				return service.ListVolumeBackups(ctx, r.URL.Query().Get("volume"), backupSelector(r))
-			})(w, r)
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
+			return service.ListVolumeBackups(r.Context(), r.URL.Query().Get("volume"), backupSelector(r))
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups", summary: "Back up a volume to every store",
@@ -76,10 +74,8 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 		Pattern: "GET /v1/nodes/{id}/recovery", summary: "Plan the recovery of a lost node's volumes",
 		Capability: api.CapNode, Scope: ScopeCluster, Action: "node.recover.plan",
 		signature: returns[*api.NodeRecovery],
-		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			h.unindexedRead(func(ctx context.Context) (any, error) {
-				return service.PlanNodeRecovery(ctx, httpio.Param(r, "id"))
-			})(w, r)
+		handler: h.unindexedRead(func(r *http.Request) (any, error) {
+			return service.PlanNodeRecovery(r.Context(), httpio.Param(r, "id"))
 		}),
 	}, {
 		Pattern: "POST /v1/volumes/{name}/backups/data", summary: "Download files from a volume's backup",
@@ -92,8 +88,8 @@ func (h *handler) volumeBackupRoutes(service api.VolumeBackups) []Route {
 		signature: returns[[]api.VolumeRepository], query: "instance",
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Cache-Control", "no-store")
-			h.unindexedRead(func(ctx context.Context) (any, error) {
-				return service.VolumeRepositories(ctx, httpio.Param(r, "name"), backupSelector(r))
+			h.unindexedRead(func(r *http.Request) (any, error) {
+				return service.VolumeRepositories(r.Context(), httpio.Param(r, "name"), backupSelector(r))
 			})(w, r)
 		}),
 	}, {
