@@ -12,7 +12,7 @@ import (
 // restoreFlags holds the flags of 'cube operator backup restore'.
 type restoreFlags struct {
 	yes, hold bool
-	keyFile   string
+	key       recoveryKeyFlag
 	options   api.RestoreOptions
 }
 
@@ -28,8 +28,7 @@ type restoreSource struct {
 func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
 	f.BoolVar(&r.hold, "hold", false, "Leave the cluster on hold, for 'cube operator resume'.")
-	f.StringVar(&r.keyFile, "recovery-key", "",
-		"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+	r.key.declare(f)
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
 		"Restore another cluster's backup without its secrets and certificates.")
 }
@@ -40,8 +39,12 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.readKey(s); err != nil {
+	key, err := r.key.read(s)
+	if err != nil {
 		return nil, failed(err, "reading the recovery key")
+	}
+	if key != nil {
+		r.options.RecoveryKey = key.RecoveryKey()
 	}
 	return cluster, nil
 }

@@ -2,25 +2,31 @@ package command
 
 import (
 	"errors"
+	"flag"
 
 	"cube/internal/lib/seal"
 )
 
-func (r *restoreFlags) readKey(s *session) (err error) {
+// recoveryKeyFlag is the -recovery-key flag.
+type recoveryKeyFlag struct{ file string }
+
+func (k *recoveryKeyFlag) declare(f *flag.FlagSet) {
+	f.StringVar(&k.file, "recovery-key", "",
+		"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+}
+
+// read returns nil if the user has given no key.
+func (k *recoveryKeyFlag) read(s *session) (_ *seal.Key, err error) {
 	text := s.Getenv("CUBE_RECOVERY_KEY")
-	if _, err := seal.ParseRecoveryKey(r.keyFile); err == nil {
-		return errors.New("the recovery key cannot be passed on the command line, where other users can see it. Put the key in a file or in CUBE_RECOVERY_KEY")
+	if _, err := seal.ParseRecoveryKey(k.file); err == nil {
+		return nil, errors.New("the recovery key cannot be passed on the command line, where other users can see it. Put the key in a file or in CUBE_RECOVERY_KEY")
 	}
-	if r.keyFile != "" {
-		if text, err = readKeyFile(r.keyFile); err != nil {
-			return err
+	if k.file != "" {
+		if text, err = readKeyFile(k.file); err != nil {
+			return nil, err
 		}
 	} else if text == "" {
-		return nil
+		return nil, nil
 	}
-	key, err := seal.ParseRecoveryKey(text)
-	if err == nil {
-		r.options.RecoveryKey = key.RecoveryKey()
-	}
-	return err
+	return seal.ParseRecoveryKey(text)
 }

@@ -18,7 +18,6 @@ import (
 	"cube/api/brief"
 	"cube/api/rest"
 	"cube/api/wording"
-	"cube/internal/lib/seal"
 )
 
 func declareBackupInstance(f *flag.FlagSet, of *api.VolumeBackupSelector) {
@@ -250,7 +249,7 @@ func backupExpiry(f format, b api.VolumeBackup) string {
 type backupGetFlags struct {
 	rest.BackupDownload
 	config string
-	key    restoreFlags
+	key    recoveryKeyFlag
 }
 
 func newVolumeBackupGet(m *Meta) *command {
@@ -276,8 +275,7 @@ $ cube volume backup get -config s.hcl -recovery-key key db latest >db.tar`,
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
 			f.StringVar(&o.config, "config", "", "`Path` of a server's configuration, whose backup block names the store.")
-			f.StringVar(&o.key.keyFile, "recovery-key", "",
-				"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+			o.key.declare(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			const action = "reading the backup of volume"
@@ -286,7 +284,7 @@ $ cube volume backup get -config s.hcl -recovery-key key db latest >db.tar`,
 			switch {
 			case s.isTerminal() && len(args) == 2:
 				err = errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
-			case o.config+o.key.keyFile == "":
+			case o.config+o.key.file == "":
 				return onVolumeBackups(&readFlags{}, action, o.download)(ctx, s, args)
 			default:
 				err = o.readStore(ctx, s, args[0])
@@ -317,14 +315,13 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 	if err != nil {
 		return err
 	}
-	if err := o.key.readKey(s); err != nil {
-		return err
-	}
-	key, err := seal.ParseRecoveryKey(o.key.options.RecoveryKey)
+	key, err := o.key.read(s)
 	switch {
+	case err != nil:
+		return err
 	case s.ReadBackup == nil:
 		return errors.New("reading a store without a cluster only works on Linux")
-	case err != nil || o.config == "":
+	case key == nil || o.config == "":
 		return errors.New("without a cluster, use both -config and -recovery-key")
 	}
 	stop := s.showWork(ctx, "reading the store")

@@ -10,13 +10,12 @@ import (
 	"strings"
 
 	"cube/api"
-	"cube/internal/lib/seal"
 )
 
 func newVolumeBackupPassword(m *Meta) *command {
 	var read readFlags
 	var of api.VolumeBackupSelector
-	var key restoreFlags
+	var key recoveryKeyFlag
 	return &command{
 		meta: m, name: "volume backup password", args: "<volume or repository>", min: 1, max: 1,
 		predict: predictVolumes, namespaced: true,
@@ -32,8 +31,7 @@ $ cube volume backup password db-data
 $ eval "$(cube volume backup password db-data)" && restic snapshots
 $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 		flags: func(f *flag.FlagSet) {
-			f.StringVar(&key.keyFile, "recovery-key", "",
-				"`File` with the recovery key. Default: the key in the CUBE_RECOVERY_KEY environment variable.")
+			key.declare(f)
 			declareBackupInstance(f, &of)
 			read.declareData(f)
 		},
@@ -43,7 +41,7 @@ $ cube volume backup password -recovery-key key.txt "$RESTIC_REPOSITORY"`,
 			}
 			var all []api.VolumeRepository
 			var err error
-			if key.keyFile != "" || strings.ContainsAny(args[0], `/\`) {
+			if key.file != "" || strings.ContainsAny(args[0], `/\`) {
 				all, err = derivePassword(s, &key, args[0])
 			} else {
 				all, err = askForPasswords(ctx, s, args[0], of)
@@ -85,12 +83,12 @@ func askForPasswords(ctx context.Context, s *session, volume string,
 	return all, err
 }
 
-func derivePassword(s *session, flags *restoreFlags, location string) ([]api.VolumeRepository, error) {
-	if err := flags.readKey(s); err != nil {
+func derivePassword(s *session, from *recoveryKeyFlag, location string) ([]api.VolumeRepository, error) {
+	key, err := from.read(s)
+	if err != nil {
 		return nil, err
 	}
-	key, err := seal.ParseRecoveryKey(flags.options.RecoveryKey)
-	if err != nil {
+	if key == nil {
 		return nil, errors.New("a repository's password comes from the recovery key: use -recovery-key")
 	}
 	if absolute, err := filepath.Abs(location); err == nil && !strings.Contains(location, ":") {
