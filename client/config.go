@@ -12,7 +12,7 @@ import (
 	"cube/client/logship"
 	"cube/client/logstore"
 	"cube/client/pause"
-	"cube/client/storage"
+	"cube/client/volume"
 	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
@@ -55,7 +55,7 @@ type Config struct {
 	Access       api.NodeAccess
 	Installation string // see api.Node.Installation
 	// HostPaths checks the paths of configured volumes. If it is nil, paths are mounted unchanged.
-	HostPaths storage.HostPaths
+	HostPaths *volume.Guard
 
 	// NewIdentity gives the node a new ID and lets it join any cluster; see state.PreviousIdentity.
 	NewIdentity bool
@@ -121,7 +121,7 @@ type Config struct {
 // a one-line error.
 type Finders struct {
 	Devices func() ([]api.DeviceGroup, error) // sorted by api.SortDevices
-	Volumes storage.Volumes
+	Volumes *volume.Store
 	Shared  func() ([]api.SharedDirectory, error) // includes the unusable ones
 }
 

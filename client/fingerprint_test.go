@@ -1,17 +1,16 @@
 package client
 
 import (
-	"context"
 	"errors"
-	"io"
+	"os"
 	"reflect"
-	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"cube/api"
-	"cube/client/storage"
+	"cube/client/volume"
 	"cube/internal/lib/model"
 )
 
@@ -61,42 +60,15 @@ func TestDevicesChange(t *testing.T) {
 	})
 }
 
-type memVolumes struct {
-	storage.Volumes
-
-	mu   sync.Mutex
-	list []api.NodeVolume
-}
-
-func (s *memVolumes) Find() ([]api.NodeVolume, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Clone(s.list), nil
-}
-
-func (*memVolumes) CheckStart(string, bool) error   { return nil }
-func (*memVolumes) Trash() []api.TrashedCopy        { return nil }
-func (*memVolumes) TidyTrash(context.Context) error { return nil }
-
-func (s *memVolumes) Change(c model.VolumeChange) (*model.VolumeDone, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	v := api.NodeVolume{Name: c.Name, Path: "/volumes/" + c.Name}
-	switch c.Step {
-	case model.VolumeMake:
-		s.list = append(s.list, v)
-	case model.VolumeWithdraw:
-		s.list = slices.DeleteFunc(s.list, func(o api.NodeVolume) bool { return o.Name == c.Name })
-	default:
-		return nil, errors.New("it is full")
-	}
-	return &model.VolumeDone{Volume: v}, nil
+// volumes returns a store with the given configured volumes.
+func (w *world) volumes(static ...api.NodeVolume) *volume.Store {
+	return volume.New(w.dir+"/volumes", static, volume.NewGuard(nil, static, w.dir+"/history"))
 }
 
 // The servers learn about changes to volumes immediately. A volume that is in use cannot be withdrawn.
 func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.tune = func(c *Config) { c.Volumes = &memVolumes{} }
+		w.tune = func(c *Config) { c.Volumes = w.volumes() }
 		w.up()
 		w.after(time.Second)
 		change := func(step model.VolumeStep) error {
@@ -122,27 +94,29 @@ func TestVolumeChangesAreReportedAtOnce(t *testing.T) {
 		if err := change(model.VolumeWithdraw); err != nil || known() {
 			t.Errorf("withdrawn: %v; the servers know it: %v", err, known())
 		}
-		if err := change(model.VolumeRemove); err == nil || err.Error() != "it is full" {
+		// A file in the place of the trash stands in for a full disk.
+		for _, file := range []string{"/volumes/data/rows", "/volumes/.trash"} {
+			if err := os.WriteFile(w.dir+file, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := change(model.VolumeRemove); err == nil || !strings.Contains(err.Error(), "trash has no room") {
 			t.Errorf("disk failure: got error %v", err)
 		}
 	})
 }
 
-func (*memVolumes) Receive(model.VolumeChange, io.Reader) error {
-	return api.Errorf(api.CodeNotSupported, "volumes in memory have no data")
-}
-
 // removeMountedVolume starts j with a volume named "data", then restarts the agent in another rack and without that
 // volume.
 func (w *world) removeMountedVolume(j *api.Job) api.ID {
-	w.tune = func(c *Config) { c.Volumes = &memVolumes{list: []api.NodeVolume{{Name: "data", Path: "/srv"}}} }
+	w.tune = func(c *Config) { c.Volumes = w.volumes(api.NodeVolume{Name: "data", Path: w.TempDir()}) }
 	w.up()
 	j.Tasks[0].Volumes = []api.VolumeRequest{{Name: "v", Source: "data", Access: api.AccessSingleWriter}}
 	id := w.s.place(w.c.NodeID(), j, 0)
 	w.after(time.Minute)
 	w.down()
 	w.tune = func(c *Config) {
-		c.Volumes = &memVolumes{}
+		c.Volumes = w.volumes()
 		c.Meta = map[string]string{"rack": "new"}
 	}
 	w.up()
@@ -168,14 +142,6 @@ func TestAttackReusingNameOfMountedVolume(t *testing.T) {
 		}
 	})
 }
-
-func (s *memVolumes) CreateOnce(c model.VolumeChange) error {
-	c.Step = model.VolumeMake
-	_, err := s.Change(c)
-	return err
-}
-
-func (s *memVolumes) Missing([]api.NodeVolume) []string { return nil }
 
 func TestMachineCannotBeMeasured(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

@@ -11,7 +11,6 @@ import (
 	"cube/api"
 	"cube/client/check"
 	"cube/client/driver"
-	"cube/client/volume"
 	"cube/internal/lib/signal"
 )
 
@@ -50,7 +49,7 @@ func TestPause(t *testing.T) {
 			return n
 		}
 		w.tune = func(c *Config) {
-			c.Volumes = volume.New(w.dir+"/volumes", static, volume.NewGuard(nil, static, w.dir+"/history"))
+			c.Volumes = w.volumes(static...)
 			c.NewDrivers = func(o driver.Owner) ([]driver.Driver, error) {
 				return []driver.Driver{pausingDriver{w.engine.Driver(o), &paused}}, nil
 			}

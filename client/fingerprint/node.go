@@ -29,7 +29,7 @@ type Config struct {
 	Machine  Machine
 	DataDir  string
 	Devices  func() ([]api.DeviceGroup, error)     // optional
-	Volumes  VolumeFinder                          // optional
+	Volumes  *volume.Store                         // optional
 	Shared   func() ([]api.SharedDirectory, error) // optional
 	Restic   restic.Twin
 	Settings Settings      // as of the start

@@ -13,16 +13,6 @@ import (
 	"cube/internal/lib/signal"
 )
 
-// VolumeFinder lists the node's volumes; see package client/volume. Its methods must be safe for concurrent use.
-type VolumeFinder interface {
-	Find() ([]api.NodeVolume, error) // sorted by name
-	// Missing returns the names of the configured volumes that Find did not return.
-	Missing(found []api.NodeVolume) []string
-	Trash() []api.TrashedCopy
-	// TidyTrash deletes what has expired.
-	TidyTrash(context.Context) error
-}
-
 // foundVolumes is the result of the latest volume fingerprint.
 type foundVolumes struct {
 	list    []api.NodeVolume

@@ -110,7 +110,7 @@ func (s *Service) importVolume(ctx context.Context, change model.VolumeChange, d
 	})
 }
 
-func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill func(string, func(int64)) error) error {
+func (s *Service) restore(ctx context.Context, o rpc.RestoreOrder, fill volume.FillFunc) error {
 	if o.Change.Rehearsal != 0 {
 		return s.restoreRehearsal(ctx, o, fill)
 	}

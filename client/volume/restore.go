@@ -48,7 +48,7 @@ type replacement struct {
 }
 
 // FillFunc writes a backup's files to an empty directory. It returns io.ErrUnexpectedEOF if it is worth retrying.
-type FillFunc = func(dir string, progress func(written int64)) error
+type FillFunc func(dir string, progress func(written int64)) error
 
 // Restore is like Receive, with a backup or a copy in the trash as the source. If the volume exists, the files wait
 // for model.VolumeInstall. Instances may use the volume until then, unless VolumeProgress reports NeedsStop.
