@@ -4,6 +4,7 @@ package migrate
 import (
 	"archive/tar"
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -202,24 +203,39 @@ func (p *packer) writeFile(h *tar.Header) error {
 
 // addAttributes adds a file's extended attributes to its header.
 func (p *packer) addAttributes(h *tar.Header) error {
-	file := p.root.Name() + "/" + h.Name
+	attributes, err := ReadAttributes(p.root.Name() + "/" + h.Name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", h.Name, err)
+	}
+	for name, value := range attributes {
+		h.PAXRecords[recordAttribute+name] = "=" + string(value)
+	}
+	return nil
+}
+
+// SELinuxLabel is the extended attribute that is never copied, because it depends on the host's policy.
+const SELinuxLabel = "security.selinux"
+
+// ReadAttributes returns the extended attributes that a copy of a file gets. It doesn't follow a symbolic link. After
+// an error, it returns those that it has read.
+func ReadAttributes(file string) (map[string][]byte, error) {
+	attributes := map[string][]byte{}
 	size, err := unix.Llistxattr(file, nil)
 	if size == 0 || errors.Is(err, unix.ENOTSUP) {
-		return nil
+		return attributes, nil
 	}
 	buffer := make([]byte, maxAttribute)
 	if size, err = unix.Llistxattr(file, buffer); err != nil {
-		return fmt.Errorf("failed to list extended attributes on %s: %w", h.Name, err)
+		return attributes, fmt.Errorf("failed to list extended attributes: %w", err)
 	}
 	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
-		if name == "" || name == "security.selinux" {
-			// Don't copy SELinux labels, since they depend on the host's policy.
+		if name == "" || name == SELinuxLabel {
 			continue
 		}
 		if size, err = unix.Lgetxattr(file, name, buffer); err != nil {
-			return fmt.Errorf("failed to read attribute %s on %s: %w", name, h.Name, err)
+			return attributes, fmt.Errorf("failed to read attribute %.80q: %w", name, err)
 		}
-		h.PAXRecords[recordAttribute+name] = "=" + string(buffer[:size])
+		attributes[name] = bytes.Clone(buffer[:size])
 	}
-	return nil
+	return attributes, nil
 }

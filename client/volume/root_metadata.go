@@ -1,23 +1,15 @@
 package volume
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"cube/client/migrate"
 	"cube/internal/lib/rpc"
-)
-
-const (
-	maxXattr = 64 << 10 // Linux's limit for a value, and for the list of names
-	// selinuxLabel depends on the host's policy, so it isn't carried over.
-	selinuxLabel = "security.selinux"
 )
 
 func readRoot(dir string) (rpc.VolumeRoot, error) {
@@ -25,23 +17,11 @@ func readRoot(dir string) (rpc.VolumeRoot, error) {
 	if err := unix.Stat(dir, &stat); err != nil {
 		return rpc.VolumeRoot{}, fmt.Errorf("failed to read %s: %w", dir, err)
 	}
+	attributes, err := migrate.ReadAttributes(resolve(dir))
 	root := rpc.VolumeRoot{UID: stat.Uid, GID: stat.Gid, Mode: stat.Mode & 0o7777,
-		Modified: time.Unix(stat.Mtim.Unix()).UTC(), Xattrs: map[string][]byte{}}
-	buffer := make([]byte, maxXattr)
-	size, err := unix.Listxattr(dir, buffer)
-	if errors.Is(err, unix.ENOTSUP) {
-		return root, nil
-	} else if err != nil {
-		return root, fmt.Errorf("failed to list the extended attributes of %s: %w", dir, err)
-	}
-	for name := range strings.SplitSeq(string(buffer[:size]), "\x00") {
-		if name == "" || name == selinuxLabel {
-			continue
-		}
-		if size, err = unix.Getxattr(dir, name, buffer); err != nil {
-			return root, fmt.Errorf("failed to read attribute %.80q of %s: %w", name, dir, err)
-		}
-		root.Xattrs[name] = bytes.Clone(buffer[:size])
+		Modified: time.Unix(stat.Mtim.Unix()).UTC(), Xattrs: attributes}
+	if err != nil {
+		return root, fmt.Errorf("%s: %w", dir, err)
 	}
 	return root, nil
 }
@@ -59,7 +39,7 @@ func writeRoot(dir string, root rpc.VolumeRoot) error {
 		}
 	}
 	for name, value := range root.Xattrs {
-		if name != selinuxLabel {
+		if name != migrate.SELinuxLabel {
 			attributeErr := unix.Setxattr(dir, name, value, 0)
 			err = cmp.Or(err, attributeErr)
 		}
