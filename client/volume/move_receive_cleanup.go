@@ -49,7 +49,8 @@ func (s *Store) Receive(c model.VolumeChange, data io.Reader) error {
 		return err
 	}
 	partial := s.path(incomingPrefix + c.Name)
-	if err = errors.Join(os.RemoveAll(partial), os.MkdirAll(s.dir, 0o711)); err == nil {
+	err = os.RemoveAll(partial)
+	if err == nil {
 		err = migrate.Unpack(connection{data}, partial, func(done, all int64) {
 			t.total.Store(all)
 			t.copied.Store(done)
@@ -86,7 +87,7 @@ func (c connection) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// beginTransfer calls accept with s.mu held. An error from it fails the move.
+// beginTransfer creates the store's directory, and calls accept with s.mu held. An error fails the move.
 func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*transfer, error) {
 	if api.CheckVolumeName(c.Name) != nil || c.Request == "" {
 		return nil, api.Errorf(api.CodeInvalid, "invalid move request for volume %.80q", c.Name)
@@ -97,7 +98,11 @@ func (s *Store) beginTransfer(c model.VolumeChange, accept func() error) (*trans
 		return nil, api.Errorf(api.CodeBusy, "volume %s is already being received", c.Name)
 	}
 	t := &transfer{move: c.Request}
-	if err := accept(); err != nil {
+	err := os.MkdirAll(s.dir, 0o711)
+	if err == nil {
+		err = accept()
+	}
+	if err != nil {
 		t.failure = api.Errorf(api.CodeConflict, "%w", err)
 	}
 	t.running = t.failure == nil

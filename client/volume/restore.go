@@ -110,10 +110,7 @@ func (s *Store) planRestore(o rpc.RestoreOrder, dir string) (replacement, error)
 		if err := s.checkMounted(c.Name, resolve(s.dir)); err != nil {
 			return r, err
 		}
-		if err := s.accept(c); err != nil {
-			return r, err
-		}
-		return r, os.MkdirAll(s.dir, 0o711)
+		return r, s.accept(c)
 	}
 	if err := s.acceptReplacement(o, dir); err != nil || c.NoUndo {
 		return r, err
@@ -162,9 +159,6 @@ func (s *Store) awaitInstall(c model.VolumeChange, r replacement) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := checkMovable(r.New); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.dir, 0o711); err != nil {
 		return err
 	}
 	err := writeJSON(s.path(phaseStaged+c.Name), r)
@@ -472,7 +466,7 @@ func (s *Store) discardStaged(c model.VolumeChange) error {
 	}
 	s.dropTrash(r.Trash)
 	work := s.workDir(c.Name)
-	if _, err := os.Lstat(work); err != nil {
+	if !exists(work) {
 		return nil
 	}
 	return dirtree.Remove(work)

@@ -97,9 +97,6 @@ func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 }
 
 func (s *Store) writeTrashEntry(t api.TrashedCopy) error {
-	if err := os.MkdirAll(s.dir, 0o711); err != nil {
-		return err
-	}
 	if err := os.MkdirAll(s.trashPath(t.ID), 0o700); err != nil {
 		return err
 	}
