@@ -28,6 +28,7 @@ func CanonicalImage(name string) string {
 
 // ImageRepository returns an image's registry and path, such as docker.io/library/redis, or "" if the name is invalid.
 func ImageRepository(image string) string {
+	image, _ = CutLocalPin(image)
 	named, err := reference.ParseNormalizedNamed(image)
 	if err != nil {
 		return ""

@@ -17,15 +17,16 @@ const (
 	PullNone    PullPolicy = "none" // only tags that are new to the job are looked up, and not by a plan
 )
 
-// Values of Task.Pull. A submission's PullAll or PullNone overrides them.
+// Values of Task.Pull. A submission's PullAll or PullNone overrides the first two.
 const (
 	PullAlways  = "always"
 	PullMissing = "missing" // the tag is only looked up while it is new to the job, and first on the node
+	PullNever   = "never"   // the task runs the image that the node has under the tag, with a local pin
 )
 
 func checkPull(pull string) error {
-	if pull != "" && pull != PullAlways && pull != PullMissing {
-		return notOneOf("pull", pull, PullAlways, PullMissing)
+	if pull != "" && pull != PullAlways && pull != PullMissing && pull != PullNever {
+		return notOneOf("pull", pull, PullAlways, PullMissing, PullNever)
 	}
 	return nil
 }
@@ -39,7 +40,7 @@ func (p PullPolicy) Check() error {
 }
 
 // SplitPin returns the tag that an image name has in a registry, such as docker.io/library/redis:latest, and its
-// digest, if any. The tag is "" for cluster images, IDs and names with runtime variables.
+// digest or local pin, if any. The tag is "" for cluster images, IDs and names with runtime variables.
 func SplitPin(image string) (tag, digest string) {
 	name, digest, _ := strings.Cut(image, "@")
 	ref, _ := reference.ParseAnyReference(name) // nil if the name is invalid
@@ -47,6 +48,23 @@ func SplitPin(image string) (tag, digest string) {
 		tag = reference.TagNameOnly(named).String()
 	}
 	return tag, digest
+}
+
+// LocalPinPrefix begins a local pin, which takes the place of the digest for an image that comes from a node instead of
+// a registry, as in shop@local:3f2a9c01b7de. The digits are a hash of the image's layers and settings.
+const LocalPinPrefix = "local:"
+
+var localPin = regexp.MustCompile(`^` + LocalPinPrefix + `[0-9a-f]{12}$`)
+
+// IsLocalPin reports whether pin is a valid local pin.
+func IsLocalPin(pin string) bool { return localPin.MatchString(pin) }
+
+// CutLocalPin splits an image name at its local pin. If it has none, the name is returned whole.
+func CutLocalPin(image string) (name, pin string) {
+	if name, pin, _ := strings.Cut(image, "@"); IsLocalPin(pin) {
+		return name, pin
+	}
+	return image, ""
 }
 
 var longDigest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}`)

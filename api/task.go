@@ -41,8 +41,8 @@ type Task struct {
 	// ImageVolumes has the VOLUMEs of the image, sorted. The servers set it at submission, if they can read the image.
 	ImageVolumes []string `json:",omitempty"`
 
-	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, or "" to follow it unless
-	// the task has data.
+	// Pull says whether a submission follows a tag that has moved: PullAlways, PullMissing, PullNever, or "" to
+	// follow it unless the task has data.
 	Pull string `json:",omitempty"`
 
 	// Parallel is the number of a batch task's instances that may go at once, or 0 for no limit.

@@ -209,7 +209,8 @@ func (t *Task) validateProgram() error {
 		return tooMany("args", "args", maxEntries, len(t.Args))
 	}
 	if !strings.Contains(t.Image, "${") && t.Image != "" { // the client validates image names that contain variables
-		if _, err := reference.ParseAnyReference(t.Image); err != nil {
+		name, _ := CutLocalPin(t.Image)
+		if _, err := reference.ParseAnyReference(name); err != nil {
 			return errorAt("image", "invalid image %.80q: %w", t.Image, err)
 		}
 	}

@@ -22,14 +22,20 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 	ctx, cancel := context.WithTimeout(ctx, model.RegistryTimeout)
 	defer cancel()
 	answer = &model.TagAnswer{}
+	use := &driver.Config{Job: q.Job, Image: q.Image, Access: access}
 	switch {
 	case q.Volumes != "":
 		reader, ok := resolver.(driver.ImageReader)
 		if !ok {
 			return nil, api.Errorf(api.CodeNotSupported, "the images of driver %s have no volumes", q.Driver)
 		}
-		use := &driver.Config{Job: q.Job, Image: q.Image, Access: access}
 		answer.Volumes, err = reader.ImageVolumes(ctx, use, q.Volumes)
+	case q.OnNode != nil:
+		keeper, ok := resolver.(driver.LocalImageKeeper)
+		if !ok {
+			return nil, api.Errorf(api.CodeNotSupported, "driver %s keeps no local images", q.Driver)
+		}
+		answer.Pin, err = keeper.PinLocalImage(ctx, use, *q.OnNode)
 	case q.Copies:
 		answer.Copies, err = resolver.ImageCopies(ctx, q.JobImage)
 	default:

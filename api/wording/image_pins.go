@@ -36,6 +36,31 @@ func TagHeld(job, image string) api.Problem {
 		"To update it, run the file with -pull.")
 }
 
+// TagWaits warns that a tag has moved, and that a task with api.PullMissing doesn't follow it.
+func TagWaits(job, image string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("a newer image exists for %s, but job %q keeps its own", image, job),
+		"To update it, run the file with -pull.")
+}
+
+// LocalImageUnknown warns that a rebuilt image may have gone unnoticed.
+func LocalImageUnknown(job, image, cause string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("cannot check whether image %s was rebuilt, so job %q keeps its own (%s)",
+		image, job, foreignError(cause)), "")
+}
+
+// LocalImageNotPulled warns that a pull was asked for, but that the node's own image wins.
+func LocalImageNotPulled(job, image, node string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("image %s was built or loaded on %s, so it was not pulled", image, node),
+		fmt.Sprintf("If a registry has the one that you want, run 'docker pull %s' there first.", image))
+}
+
+// LocalImageOfNode says whose image a job has got, in a cluster with several machines.
+func LocalImageOfNode(job, image, node string) api.Problem {
+	return JobWarning(job,
+		fmt.Sprintf("image %s comes from %s, so only nodes with the same image can run job %q", image, node, job),
+		"To run it anywhere, upload it with 'cube image push'.")
+}
+
 // MixedImagesHint says how to get the same code on every node.
 const MixedImagesHint = "Upload the image with 'cube image push'. If it is in a registry, run the task file with -pull."
 

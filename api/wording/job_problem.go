@@ -145,6 +145,10 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Push the image again, or run the task file again if the task has a build block.")
 		}
+		if name, pin := api.CutLocalPin(t.Image); pin != "" {
+			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+				"Build or load the image "+name+" on that node, then run the file again.")
+		}
 		if _, digest := api.SplitPin(t.Image); digest != "" {
 			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"If the registry has deleted this image, run the task file with -pull. If it is private, the node needs credentials for the registry.")

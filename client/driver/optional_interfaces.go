@@ -20,12 +20,12 @@ type ImageUse struct {
 // Image is an image that a driver has pulled.
 type Image struct {
 	ID    string
-	Names []string // all names that jobs can use for the image, normalized by api.CanonicalImage
+	Names []string // all names that jobs can use for the image, normalized by api.CanonicalImage; or its local pin
 }
 
 // ImageStore is implemented by drivers that pull images.
 type ImageStore interface {
-	// UnusedImages returns the images pulled by the driver that are no longer in use on the host.
+	// UnusedImages returns the images pulled or kept by the driver that are no longer in use on the host.
 	UnusedImages(ctx context.Context) ([]Image, error)
 	// RemoveImage removes an image if it is still unused.
 	RemoveImage(ctx context.Context, id string) error
@@ -47,6 +47,12 @@ type TagResolver interface {
 type ImageReader interface {
 	// ImageVolumes returns the api.ImageVolumePaths of c.Image. Only Job, Image and Access are set in c.
 	ImageVolumes(ctx context.Context, c *Config, from model.ImageOrigin) ([]string, error)
+}
+
+// LocalImageKeeper is implemented by a TagResolver that can run images with a local pin. See api.LocalPinPrefix.
+type LocalImageKeeper interface {
+	// PinLocalImage returns model.TagAnswer.Pin for c.Image. Only Job, Image and Access are set in c.
+	PinLocalImage(ctx context.Context, c *Config, q model.LocalImageQuery) (string, error)
 }
 
 // ErrPulling means that a pull goes on in the background.

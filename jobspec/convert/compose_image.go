@@ -20,9 +20,10 @@ func (s *service) writeImage() {
 	switch policy := cmp.Or(s.spec.PullPolicy, types.PullPolicyMissing); policy {
 	case types.PullPolicyMissing, types.PullPolicyAlways:
 		s.set(s.task, "pull", quote(policy), "pull_policy")
+	case types.PullPolicyNever, types.PullPolicyBuild: // With nothing to build, Compose takes the local image.
+		s.set(s.task, "pull", quote(api.PullNever), "pull_policy")
 	default:
-		s.refuse(s.key+".pull_policy", "must be missing or always, got %s. For a local image, use 'cube image push'",
-			short(policy))
+		s.refuse(s.key+".pull_policy", "must be missing, always, never or build, got %s", short(policy))
 	}
 }
 

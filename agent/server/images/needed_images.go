@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -84,7 +85,7 @@ func (x *imageIndex) get(ctx context.Context, machine *fsm.Machine) (map[string]
 }
 
 // keptImages returns the images referenced by all retained job versions. Stopped jobs are included because they can
-// still be reverted. Artifacts are listed by their cache keys.
+// still be reverted. Artifacts are listed by their cache keys, and local images by their pins.
 func keptImages(snapshot *fsm.Snapshot) map[string]imageUse {
 	images := map[string]imageUse{}
 	for job := range snapshot.Jobs() {
@@ -100,7 +101,8 @@ func keptImages(snapshot *fsm.Snapshot) map[string]imageUse {
 			}
 			for _, t := range version.Tasks {
 				for _, image := range t.ImageNames() {
-					add(api.CanonicalImage(*image))
+					_, pin := api.CutLocalPin(*image)
+					add(cmp.Or(pin, api.CanonicalImage(*image)))
 				}
 				for _, a := range t.Artifacts {
 					add(a.CacheKey(job.RootNamespace()))

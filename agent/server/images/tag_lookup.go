@@ -46,12 +46,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 	q.Pinned = slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
 	q.Local = !slices.ContainsFunc(uses, func(u *tagUse) bool { return !u.prefersLocal })
 	nodes := s.nodesToAsk(snapshot, q)
-	hosts := map[string]bool{} // Agents on one machine share its images.
-	for _, n := range nodes {
-		host, _ := n.Attribute("attr.hostname")
-		hosts[host] = true
-	}
-	l.machines = len(hosts)
+	l.machines = countMachines(nodes)
 	for _, n := range nodes[:min(len(nodes), maxAskedNodes)] {
 		answer, err := s.ask(ctx, n.ID, q)
 		if err == nil && (answer.Digest != "" || q.Pinned) {
@@ -68,6 +63,16 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 		l.err = errors.New("no node that may use it is ready")
 	}
 	return l
+}
+
+// countMachines counts agents on one machine once, because they share its images.
+func countMachines(nodes []*api.Node) int {
+	hosts := map[string]bool{}
+	for _, n := range nodes {
+		host, _ := n.Attribute("attr.hostname")
+		hosts[host] = true
+	}
+	return len(hosts)
 }
 
 // nodesToAsk returns some nodes on which the job may use the image. A node could name any digest of the repository,

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -18,24 +19,35 @@ type TagPins struct {
 }
 
 // PinTags adds a digest to each image that the jobs take from a registry, so that a version always runs the same code.
-// It modifies the jobs, which the caller must have authorized. Only the leader can look up tags.
+// An image that a Compose project takes from its node gets a local pin instead. PinTags modifies the jobs, which the
+// caller must have authorized. Only the leader can look up tags.
 func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPolicy, p Purpose) (TagPins, error) {
 	var pins TagPins
 	if err := pull.Check(); err != nil {
 		return pins, err
 	}
+	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	local, err := s.pinLocalImages(limited, jobs, pull, p)
+	if err != nil {
+		return pins, err
+	}
+	pins.Warnings = local.warnings
 	tags := tagsOf(s.replica.Snapshot(), jobs)
 	for _, u := range slices.Concat(tags...) {
 		u.prefersLocal = u.task.Pull == api.PullMissing && pull != api.PullAll
 	}
 	// The web editor asks for a plan whenever its user pauses, and registries limit requests.
-	lookups, err := s.lookUpAll(ctx, tags, func(u *tagUse) bool {
+	lookups, err := s.lookUpAll(limited, tags, func(u *tagUse) bool {
+		if local.outdated[u.image] {
+			return true // The node's image may be the older one, so only the registry knows if -pull would help.
+		}
 		if u.pin == "" && !u.runsUnpinned {
 			return pull != api.PullNone || p == ForSubmit
 		}
 		return pull == api.PullAll || (pull == api.PullDefault && u.task.Pull != api.PullMissing)
 	})
-	if err != nil {
+	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return pins, err
 	}
 	// Another submission may have moved a pin while the nodes were asked.
@@ -65,25 +77,27 @@ func (s *Service) lookUpAll(ctx context.Context, tags [][]*tagUse, needs func(*t
 	if !slices.ContainsFunc(slices.Concat(tags...), needs) {
 		return lookups, nil
 	}
-	// A new leader doesn't know yet which nodes it can reach.
-	leadership, err := s.replica.CurrentLeadership()
-	if err == nil && slices.ContainsFunc(tags, s.lacksSession) {
-		err = s.dispatcher.AwaitSessions(ctx, leadership)
-	}
-	if err != nil {
+	if err := s.awaitNodes(ctx, slices.ContainsFunc(tags, s.lacksSession)); err != nil {
 		return nil, err
 	}
-	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
 	snapshot := s.replica.Snapshot()
 	var all sync.WaitGroup
 	for i, uses := range tags {
 		if slices.ContainsFunc(uses, needs) {
-			all.Go(func() { lookups[i] = s.lookUp(limited, snapshot, uses) })
+			all.Go(func() { lookups[i] = s.lookUp(ctx, snapshot, uses) })
 		}
 	}
 	all.Wait()
-	return lookups, ctx.Err()
+	return lookups, nil
+}
+
+// awaitNodes fails unless this server leads. A new leader doesn't know yet which nodes it can reach.
+func (s *Service) awaitNodes(ctx context.Context, lacksSession bool) error {
+	leadership, err := s.replica.CurrentLeadership()
+	if err != nil || !lacksSession {
+		return err
+	}
+	return s.dispatcher.AwaitSessions(ctx, leadership)
 }
 
 // tagUse is a field of a submitted job that names a tag without a digest.
@@ -93,6 +107,7 @@ type tagUse struct {
 	image *string
 
 	pin          string // the digest that the job has for the tag so far
+	localPin     string // the local pin that it has instead
 	unreleased   bool   // the pin has never run, because it waits for the release step of another task
 	hasData      bool
 	prefersLocal bool // see model.TagQuery.Local
@@ -137,6 +152,11 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	for i, v := range snapshot.Versions(u.job.Name) {
 		var user *api.Task
 		user, u.pin = pinIn(v, u.task.Name, tag)
+		if api.IsLocalPin(u.pin) { // To a registry, the tag is new.
+			u.localPin = u.pin
+			u.pin = ""
+			return
+		}
 		u.unreleased = slices.ContainsFunc(v.Holds, func(h api.ReleaseHold) bool { return h.Code == u.pin }) &&
 			!v.AwaitsRelease(u.task.Name)
 		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
@@ -232,6 +252,8 @@ func (u *tagUse) warnings(digest string, l lookup) []api.Problem {
 		return nil
 	case digest == "" && !l.outdated:
 		w = wording.TagNotPinned(job, image)
+	case u.task.Pull == api.PullMissing:
+		w = wording.TagWaits(job, image)
 	default:
 		w = wording.TagHeld(job, image)
 	}

@@ -89,7 +89,7 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) ([]string
 		return nil, api.Errorf(api.CodeUnavailable, "too many images are being looked up: try again")
 	}
 	defer r.service.lookups.Release(r.job.RootNamespace(), 1)
-	return r.askNodes(ctx, digest != "")
+	return r.askNodes(ctx, digest != "" && !api.IsLocalPin(digest))
 }
 
 func (r imageReader) changed() bool { return r.image != r.before.Image }

@@ -13,29 +13,15 @@ import (
 	"cube/internal/lib/model"
 )
 
-// withClusterImages loads any missing images from the cluster's image store into Docker. It returns a copy of c that
-// refers to these images by their local names.
+// withClusterImages loads any missing images from the cluster's image store into Docker, and keeps those with a local
+// pin. It returns a copy of c that refers to both kinds by their names in the engine.
 func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (*driver.Config, error) {
 	local := *c
 	local.Images = slices.Clone(c.Images)
 	for n, use := range c.Images {
-		if !api.IsClusterImage(use.Name) {
-			if err := d.checkNotClusterImage(ctx, use.Name); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		ref, err := pinnedRef(use)
+		name, err := d.provideImage(ctx, c, use, progress)
 		if err != nil {
-			return nil, imageFailed(err)
-		}
-		if c.ImageSource == nil {
-			return nil, imageFailed(fmt.Errorf("cannot download image %s: no access to the cluster's image store",
-				use.Name))
-		}
-		name := engineName(api.NamespaceOf(c.Job), ref)
-		if err := d.ensureLoaded(ctx, c.ImageSource, ref, name, progress); err != nil {
 			return nil, err
 		}
 		local.Images[n].Name = name
@@ -44,6 +30,27 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 		}
 	}
 	return &local, nil
+}
+
+// provideImage returns the image's name in the engine.
+func (d *Driver) provideImage(ctx context.Context, c *driver.Config, use driver.ImageUse,
+	progress driver.Progress) (string, error) {
+	if !api.IsClusterImage(use.Name) {
+		name, pin := api.CutLocalPin(use.Name)
+		if err := d.checkNotClusterImage(ctx, name); err != nil || pin == "" {
+			return name, err
+		}
+		return d.keepPinned(ctx, c, name, pin)
+	}
+	ref, err := pinnedRef(use)
+	if err != nil {
+		return "", imageFailed(err)
+	}
+	if c.ImageSource == nil {
+		return "", imageFailed(fmt.Errorf("cannot download image %s: no access to the cluster's image store", use.Name))
+	}
+	name := engineName(api.NamespaceOf(c.Job), ref)
+	return name, d.ensureLoaded(ctx, c.ImageSource, ref, name, progress)
 }
 
 // pinnedRef parses the name of a cluster image. The servers only authorize literal names, and pin each name to a digest
@@ -74,12 +81,13 @@ func (d *Driver) checkNotClusterImage(ctx context.Context, name string) error {
 		return nil
 	}
 	i, err := d.inspectImage(ctx, name)
+	loaded := func(tag string) bool { return api.IsClusterImage(tag) && !keptTagPattern.MatchString(tag) }
 	switch {
 	case isNotFound(err):
 		return nil
 	case err != nil:
 		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
-	case slices.ContainsFunc(i.RepoTags, api.IsClusterImage):
+	case slices.ContainsFunc(i.RepoTags, loaded):
 		return imageFailed(errors.New("image " + name + " is an ID or alias: use the image's name instead"))
 	}
 	return nil

@@ -62,6 +62,7 @@ type engine interface {
 	ImagePull(ctx context.Context, reference string, options image.PullOptions) (io.ReadCloser, error)
 	ImageLoad(ctx context.Context, archive io.Reader, options ...client.ImageLoadOption) (image.LoadResponse, error)
 	DistributionInspect(ctx context.Context, image, auth string) (registry.DistributionInspect, error)
+	ImageTag(ctx context.Context, image, tag string) error
 	ImageList(ctx context.Context, options image.ListOptions) ([]image.Summary, error)
 	ImageRemove(ctx context.Context, image string, options image.RemoveOptions) ([]image.DeleteResponse, error)
 	NetworkInspect(ctx context.Context, name string, options network.InspectOptions) (network.Inspect, error)

@@ -89,7 +89,7 @@ func (d *Driver) checkPullable(ctx context.Context, name string, logIn bool) err
 // tagHasMoved reports whether the tag of a pinned image is known to have another digest by now.
 func (d *Driver) tagHasMoved(ctx context.Context, name string, logIn bool) bool {
 	tag, pin, pinned := strings.Cut(name, "@")
-	if !pinned {
+	if !pinned || api.IsLocalPin(pin) {
 		return false
 	}
 	digest, err := d.registryDigest(ctx, tag, logIn)

@@ -28,6 +28,13 @@ func (d *Driver) ImageVolumes(ctx context.Context, c *driver.Config, from model.
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
+	if name, pin := api.CutLocalPin(c.Image); pin != "" {
+		i, err := d.findPinned(ctx, c, name, pin)
+		if err != nil {
+			return nil, err
+		}
+		return volumesOf(i), nil
+	}
 	i, err := d.inspectImage(ctx, c.Image)
 	if isNotFound(err) && from == model.FromPull {
 		if err := d.pullAhead(c); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/distribution/reference"
+	"github.com/docker/docker/api/types/image"
 
 	"cube/api"
 	"cube/client/driver"
@@ -18,10 +19,14 @@ func mayLogIn(c *driver.Config, image string) bool {
 	return c.Access.AllowsLogin(api.NamespaceOf(c.Job), image)
 }
 
+func mayUseAnyImage(c *driver.Config) bool {
+	return api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0
+}
+
 // checkImageAccess verifies that the job is authorized to pull its images. This is needed because Docker runs any image
 // that is already on the node without checking credentials.
 func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progress driver.Progress) error {
-	if api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0 {
+	if mayUseAnyImage(c) {
 		return nil
 	}
 	err := d.checkImage(ctx, c, c.Image, progress)
@@ -35,7 +40,7 @@ func (d *Driver) checkImageAccess(ctx context.Context, c *driver.Config, progres
 
 func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, progress driver.Progress) error {
 	if api.IsClusterImage(name) {
-		return nil // The servers have already authorized this image.
+		return nil // The servers have already authorized this image, or findPinned has.
 	}
 	i, err := d.inspectImage(ctx, name)
 	pull := isNotFound(err)
@@ -48,25 +53,34 @@ func (d *Driver) checkImage(ctx context.Context, c *driver.Config, name string, 
 	if err != nil {
 		return startFailed(false, fmt.Errorf("failed to inspect image %s: %s", name, d.errorText(err))).err
 	}
-	canonical := api.CanonicalImage(name)
 	switch {
 	case !hasName(slices.Concat(i.RepoTags, i.RepoDigests), name):
 		// Access is granted by image name, so an ID or alias would bypass the check.
 		return &driver.StartError{Failure: model.FailureImage, Permanent: true,
 			Err: fmt.Errorf("image %s is an ID or alias: use the image's name instead", name)}
-	case mayLogIn(c, name), d.pulled.isPublic(i.ID, canonical):
-		return nil
 	case !pull:
-		ctx, cancel := d.withTimeout(ctx)
-		defer cancel()
-		_, ours := d.pulled.all()[i.ID]
-		if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
-			return nil
-		}
-		// A successful pull would not prove access, because Docker can serve the image from its cache.
-		if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
-			return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
-		}
+		return d.checkCachedImage(ctx, c, name, i)
+	case !mayLogIn(c, name):
+		d.pulled.markPublic(i.ID, api.CanonicalImage(name))
+	}
+	return nil
+}
+
+// checkCachedImage verifies that the job could have pulled an image that is already on the node.
+func (d *Driver) checkCachedImage(ctx context.Context, c *driver.Config, name string, i image.InspectResponse) error {
+	canonical := api.CanonicalImage(name)
+	if mayLogIn(c, name) || d.pulled.isPublic(i.ID, canonical) {
+		return nil
+	}
+	ctx, cancel := d.withTimeout(ctx)
+	defer cancel()
+	_, ours := d.pulled.all()[i.ID]
+	if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
+		return nil
+	}
+	// A successful pull would not prove access, because Docker can serve the image from its cache.
+	if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
+		return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
 	}
 	d.pulled.markPublic(i.ID, canonical)
 	return nil

@@ -30,20 +30,24 @@ func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (
 	}
 	onNode := err == nil && !q.Pinned
 	// A stranger may own the same name on Docker Hub, and must not replace what was built here.
-	if onNode && len(digestsOf(local, q.Image)) == 0 {
+	if onNode && d.isLocalImage(ctx, q.Image, local, logIn) {
 		return "", nil
-	}
-	// The containerd image store gives a digest to every image, so only the registry knows if it came from there.
-	_, pulled := d.pulled.all()[local.ID]
-	if onNode && !pulled && slices.Contains(digestsOf(local, q.Image), local.ID) {
-		if _, err := d.registryDigest(ctx, q.Image+"@"+local.ID, logIn); err != nil {
-			return "", nil
-		}
 	}
 	if onNode && q.Local { // Data that is moved into Cube must not meet a newer program on the way.
 		return digestsOf(local, q.Image)[0], nil
 	}
 	return d.registryDigest(ctx, q.Image, logIn)
+}
+
+// isLocalImage reports whether an image with the given name was built or loaded on the node.
+func (d *Driver) isLocalImage(ctx context.Context, name string, i image.InspectResponse, logIn bool) bool {
+	digests := digestsOf(i, name)
+	if _, pulled := d.pulled.all()[i.ID]; pulled || !slices.Contains(digests, i.ID) {
+		return len(digests) == 0
+	}
+	// The containerd image store gives a digest to every image, so only the registry knows if it came from there.
+	_, err := d.registryDigest(ctx, name+"@"+i.ID, logIn)
+	return err != nil
 }
 
 // registryDigest fetches an image's manifest, but none of its layers.

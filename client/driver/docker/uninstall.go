@@ -45,10 +45,14 @@ func (d *Driver) Footprint(ctx context.Context) (f Footprint, err error) {
 	for _, v := range volumes.Volumes {
 		f.Volumes = append(f.Volumes, v.Name)
 	}
+	images, imageErr := d.listImages(ctx)
+	for _, kept := range d.keptImages(images) {
+		f.Images = append(f.Images, kept.ID)
+	}
 	for id := range d.pulled.all() {
 		f.Images = append(f.Images, id)
 	}
-	return f, errors.Join(networkErr, err)
+	return f, errors.Join(networkErr, imageErr, err)
 }
 
 // RemoveFootprint removes the node's objects, except for images and networks that something else uses. Of its

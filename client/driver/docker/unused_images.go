@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -67,15 +68,12 @@ func canonical(names []string) (out []string) {
 }
 
 // UnusedImages implements driver.ImageStore. An image is in use if any container on the engine was created from it, or
-// if it has a tag that the driver didn't add.
+// if it has a tag that the driver didn't pull. The tags that keep local images count as images of their own.
 //
 // The driver never removes an image that another cluster is known to have used. The other cluster may need the image to
 // revert a job, and we can't tell when it stops needing it.
 func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	pulled := d.pulled.all()
-	if len(pulled) == 0 {
-		return nil, nil
-	}
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
@@ -109,7 +107,8 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 			unused = append(unused, driver.Image{ID: id, Names: record.namesInJobs(id, names)})
 		}
 	}
-	return unused, nil
+	maps.DeleteFunc(images, func(id string, _ imageNames) bool { return used[id] })
+	return append(unused, d.keptImages(images)...), nil
 }
 
 // namesInJobs returns the names that jobs can use to refer to the image. Tags that now point to a newer image are
@@ -130,6 +129,9 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	unused, err := d.UnusedImages(ctx)
 	if err != nil || !slices.ContainsFunc(unused, func(i driver.Image) bool { return i.ID == id }) {
 		return err
+	}
+	if d.keptPin(id) != "" {
+		return d.removeKeptTag(ctx, id)
 	}
 	i, err := d.inspectImage(ctx, id)
 	if err != nil {

@@ -22,6 +22,15 @@ type TagQuery struct {
 	Copies bool
 	// Volumes asks for TagAnswer.Volumes instead, and says where to look. The image may then have a digest.
 	Volumes ImageOrigin `json:",omitempty"`
+	// OnNode asks for TagAnswer.Pin instead.
+	OnNode *LocalImageQuery `json:",omitempty"`
+}
+
+// LocalImageQuery asks for the image that a node itself has under a tag.
+type LocalImageQuery struct {
+	Digest string `json:",omitempty"` // the one that the job has for the tag so far
+	Always bool   `json:",omitempty"` // answer with a local pin even if the image came from a registry
+	Keep   bool   `json:",omitempty"` // keep the image of a local pin, because a version is about to use it
 }
 
 // ImageOrigin is where a node reads an image's configuration.
@@ -41,6 +50,8 @@ type TagAnswer struct {
 	Copies  []ImageCopy `json:",omitempty"`
 	Volumes []string    `json:",omitempty"`
 	Pulling bool        `json:",omitempty"` // Volumes is not known yet
+	// Pin is a local pin, or the digest of an image that came from a registry. It is empty if the node lacks the tag.
+	Pin string `json:",omitempty"`
 }
 
 // ImageCopy is an image that a node has under a tag, or that it started a job's container from when it had that tag.

@@ -1,0 +1,143 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/registry"
+	"github.com/docker/docker/client"
+
+	"cube/api"
+	"cube/client/driver"
+	"cube/internal/lib/model"
+)
+
+// taggingEngine has images whose only layer is named after their ID. Its registries refuse every request.
+type taggingEngine struct {
+	engine
+	ids     map[string]string   // by tag
+	digests map[string][]string // by ID
+}
+
+func (e taggingEngine) ImageInspect(_ context.Context, name string,
+	_ ...client.ImageInspectOption) (image.InspectResponse, error) {
+	id := e.ids[api.CanonicalImage(name)] // Like Docker, it accepts aliases.
+	if id == "" {
+		return image.InspectResponse{}, errdefs.ErrNotFound
+	}
+	i := image.InspectResponse{ID: id, RepoDigests: e.digests[id], RootFS: image.RootFS{Layers: []string{id}}}
+	for tag, other := range e.ids {
+		if other == id {
+			i.RepoTags = append(i.RepoTags, tag)
+		}
+	}
+	return i, nil
+}
+
+func (e taggingEngine) ImageTag(_ context.Context, id, tag string) error {
+	e.ids[tag] = id
+	return nil
+}
+
+func (taggingEngine) DistributionInspect(context.Context, string, string) (registry.DistributionInspect, error) {
+	return registry.DistributionInspect{}, errors.New("unauthorized")
+}
+
+func taggingDriver(t *testing.T, e taggingEngine, node string) *Driver {
+	t.Helper()
+	d, err := newDriver(Config{DataDir: t.TempDir(), Owner: driver.Owner{NodeID: node}}, e)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.negotiated.Store(true)
+	return d
+}
+
+func TestLocalPinOutlastsItsTag(t *testing.T) {
+	e := taggingEngine{ids: map[string]string{"db:latest": "one"}}
+	d, c := taggingDriver(t, e, "n1"), &driver.Config{Job: "shop", Image: "db"}
+	planned, err := d.PinLocalImage(t.Context(), c, model.LocalImageQuery{})
+	if err != nil || !api.IsLocalPin(planned) || len(e.ids) != 1 {
+		t.Fatalf("a plan got %q, %v, and left the tags %v", planned, err, e.ids)
+	}
+	if pin, err := d.PinLocalImage(t.Context(), c, model.LocalImageQuery{Keep: true}); pin != planned || err != nil {
+		t.Fatalf("got %q, %v, want %q", pin, err, planned)
+	}
+	// The name db could be the beginning of an ID, and the kept tag looks like that of a cluster image.
+	if _, err := d.provideImage(t.Context(), c, driver.ImageUse{Name: "db"}, nil); err != nil {
+		t.Errorf("a task file can no longer use the image: %v", err)
+	}
+
+	e.ids["db:latest"] = "two"
+	use := driver.ImageUse{Name: "db@" + planned}
+	tag, err := d.provideImage(t.Context(), c, use, nil)
+	if err != nil || e.ids[tag] != "one" {
+		t.Errorf("after a rebuild, got image %q, %v", e.ids[tag], err)
+	}
+	other := taggingDriver(t, e, "n2")
+	if _, err := other.provideImage(t.Context(), c, use, nil); err == nil {
+		t.Error("a node that only has the rebuilt image accepts the old pin")
+	}
+	if d.keptPin(tag) != planned || other.keptPin(tag) != "" {
+		t.Errorf("tag %s must only belong to the node that added it", tag)
+	}
+}
+
+func TestLocalPinOrDigest(t *testing.T) {
+	digest := func(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
+	e := taggingEngine{ids: map[string]string{"redis:7": "pulled"},
+		digests: map[string][]string{"pulled": {"redis@" + digest("a"), "redis@" + digest("b")}}}
+	d := taggingDriver(t, e, "n1")
+	for _, c := range []struct {
+		image string
+		query model.LocalImageQuery
+		want  string
+	}{
+		{"redis:8", model.LocalImageQuery{Always: true}, ""},
+		{"redis:7", model.LocalImageQuery{Digest: digest("b")}, digest("b")},
+		{"redis:7", model.LocalImageQuery{Digest: digest("c")}, digest("a")},
+		{"redis:7", model.LocalImageQuery{Always: true}, "local"},
+	} {
+		got, err := d.PinLocalImage(t.Context(), &driver.Config{Job: "shop", Image: c.image}, c.query)
+		if api.IsLocalPin(got) {
+			got = "local"
+		}
+		if got != c.want || err != nil {
+			t.Errorf("%s with %+v: got %q, %v, want %q", c.image, c.query, got, err, c.want)
+		}
+	}
+}
+
+func TestAttackLocalPin(t *testing.T) {
+	const private = "ghcr.io/acme/app:1"
+	e := taggingEngine{ids: map[string]string{private: "secret"}}
+	d := taggingDriver(t, e, "n1")
+	keep := model.LocalImageQuery{Always: true, Keep: true}
+	pin, err := d.PinLocalImage(t.Context(), &driver.Config{Job: "shop", Image: private}, keep)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := []string{private, "docker.io/" + private, "library/" + private, "app:1"}
+	for _, name := range names {
+		c := &driver.Config{Job: "tenant:shop", Image: name}
+		if got, _ := d.PinLocalImage(t.Context(), c, keep); got != "" {
+			t.Errorf("a tenant learns the pin of %s", name)
+		}
+		if tag, err := d.provideImage(t.Context(), c, driver.ImageUse{Name: name + "@" + pin}, nil); err == nil {
+			t.Errorf("a tenant runs %s as %s", name, tag)
+		}
+	}
+	i, _ := e.ImageInspect(t.Context(), private)
+	if slices.ContainsFunc(i.RepoTags, func(tag string) bool { return strings.Contains(tag, "tenant") }) {
+		t.Errorf("the image was kept for the tenant: %v", i.RepoTags)
+	}
+	access := api.NodeAccess{Registries: []api.RegistryAccess{{Prefix: "ghcr.io/acme", Namespaces: []string{"team"}}}}
+	if access.AllowsImage("tenant", false, private+"@"+pin) {
+		t.Error("a local pin hides the image from a registry block")
+	}
+}
