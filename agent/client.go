@@ -82,6 +82,7 @@ func (a *Agent) newClient() error {
 	if a.cfg.Executable != "" && a.cfg.Client.Drivers == nil {
 		cfg.GuardPause = pauseGuard{DataDir: dir}.start
 	}
+	cfg.AgentPorts = a.ownPorts()
 	cfg.LogLimits = a.cfg.Client.LogLimits
 	cfg.ExternalAddress = a.addresses.External
 	cfg.BootID, _ = supervised.BootID() // empty if the agent can't tell

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"cube/agent/config"
@@ -68,6 +69,15 @@ func (a *Agent) advertised(l net.Listener) string {
 		return l.Addr().String() // The in-memory addresses used in tests have no port.
 	}
 	return net.JoinHostPort(a.cfg.Advertise, port)
+}
+
+// ownPorts returns the value of api.AttributeAgentPorts.
+func (a *Agent) ownPorts() string {
+	ports := []string{a.http.Addr().String() + "/tcp"}
+	if a.rpc != nil {
+		ports = append(ports, a.rpc.Addr().String()+"/tcp")
+	}
+	return strings.Join(append(ports, a.gossipBind()+"/tcp", a.gossipBind()+"/udp"), " ")
 }
 
 func (a *Agent) gossipBind() string {

@@ -46,6 +46,7 @@ var driverTypes = []driverType{
 			{"cap_add", OptionList, "Linux capabilities to add, such as NET_ADMIN."},
 			{"cap_drop", OptionList, "Linux capabilities to drop, such as NET_RAW, or ALL."},
 			{"cgroupns_mode", OptionString, "Cgroup namespace: host or private."},
+			{"container_name", OptionString, "Name of the first instance's container in Docker, if the name is free."},
 			{"cpuset", OptionString, "The cores that the container may use, such as 0-1."},
 			{"device_cgroup_rules", OptionList, "Devices that the container may open, such as c 189:* rw."},
 			{"devices", OptionList, "Device files of the node, as path[:destination][:permissions]."},

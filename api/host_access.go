@@ -59,9 +59,9 @@ func optionEntries(value any) []string {
 
 func harmless(option, value string) bool {
 	switch option {
-	case "allow_setuid", "cap_drop", "cpuset", "dns", "dns_options", "dns_search", "domainname", "entrypoint",
-		"extra_hosts", "force_pull", "group_add", "hostname", "init", "labels", "log_max_files", "log_max_size",
-		"read_only", "runtime", "shm_size", "stdin_open", "tmpfs", "tty", "ulimits":
+	case "allow_setuid", "cap_drop", "container_name", "cpuset", "dns", "dns_options", "dns_search", "domainname",
+		"entrypoint", "extra_hosts", "force_pull", "group_add", "hostname", "init", "labels", "log_max_files",
+		"log_max_size", "read_only", "runtime", "shm_size", "stdin_open", "tmpfs", "tty", "ulimits":
 		return true
 	case "cap_add":
 		return slices.Contains(defaultCapabilities[:], LinuxCapability(value))

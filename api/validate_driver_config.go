@@ -52,6 +52,8 @@ func (o DriverOption) check(v any) error {
 		return fmt.Errorf("must be a %s, got %.80q", o.Kind, fmt.Sprint(v))
 	}
 	switch o.Name {
+	case "container_name":
+		return validateContainerName(v.(string))
 	case "labels":
 		return checkLabels(v)
 	case "runtime":

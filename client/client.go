@@ -121,6 +121,9 @@ func (c *Client) completeNode(n *api.Node) {
 		n.Attributes[api.AttributeExternalAddress] = external()
 	}
 	n.HTTPAddr = c.cfg.HTTPAddr
+	if c.cfg.AgentPorts != "" {
+		n.Attributes[api.AttributeAgentPorts] = c.cfg.AgentPorts
+	}
 	n.Version = c.cfg.Version
 	n.Incarnation = c.incarnation
 	n.Installation = c.cfg.Installation

@@ -25,6 +25,7 @@ type Config struct {
 	Datacenter string
 	Address    string // see api.Node
 	HTTPAddr   string // address of the agent's HTTP API, shown to users
+	AgentPorts string // the value of api.AttributeAgentPorts
 	Version    string // Cube version
 	// ExternalAddress, if set, returns the value of api.Node.ExternalAddress.
 	ExternalAddress func() string

@@ -22,10 +22,16 @@ func (r *request) requirePort(p api.Port) {
 	}
 	routed := len(p.WebPorts("")) > 0 && (r.job.HasRoutes() || r.view.state.ServesRoutes(r.job.Name))
 	keptByEdge := func(node int) bool { return routed && r.view.nodes[node].EdgePortIn(p) != 0 }
+	keptByAgent := func(node int) bool { return r.view.nodes[node].AgentPortIn(p) != 0 }
 	r.others = append(r.others, filter{
 		Filter: api.Filter{Kind: api.FilterPort, Name: name},
-		passes: func(node int) bool { return !keptByEdge(node) && r.view.firstTaken(node, p) == 0 },
+		passes: func(node int) bool {
+			return !keptByEdge(node) && r.view.firstTaken(node, p) == 0 && !keptByAgent(node)
+		},
 		seen: func(node int) api.Reason {
+			if keptByAgent(node) {
+				return reason.PortAgent.New()
+			}
 			if keptByEdge(node) {
 				return reason.PortEdge.New()
 			}

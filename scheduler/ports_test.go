@@ -149,3 +149,22 @@ func TestStaticPortsCannotUseUpTheDynamicRange(t *testing.T) {
 		t.Errorf("the namespace got %d ports, want 9600", placed)
 	}
 }
+
+func TestAgentsPortIsNotAssigned(t *testing.T) {
+	w := &schedtest.World{}
+	w.PutNode(&api.Node{ID: "n1", Name: "n1", Status: api.NodeReady,
+		Resources:  api.Resources{CPU: 64000, Memory: 1 << 20},
+		Attributes: map[string]string{api.AttributeAgentPorts: "127.0.0.1:5555/tcp"},
+		Drivers:    map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}})
+	task := api.DefaultTask("web")
+	task.Ports = []api.Port{{Label: "http", Static: 5555, Public: new(true)}}
+	w.PutJob(&api.Job{Name: "web", Type: api.JobService, Version: 1, Tasks: []*api.Task{task}})
+	j := scheduleWeb(w)
+	if len(j.Placements) != 0 {
+		t.Fatalf("placed %+v", j.Placements)
+	}
+	const want = "web: 1 of 1 instance not placed: port 5555 is in use on the only node (used by Cube itself, so choose another port)"
+	if got := wording.Explanation(&j.Explanations[0], time.Time{}); len(got) != 1 || got[0] != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

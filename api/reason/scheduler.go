@@ -34,6 +34,7 @@ const (
 	PortRetry    = Args2[Reason, time.Duration]("port-retry") // a PortHolder, maximum retry delay
 	PortHolder   = Args2[string, string]("port-holder")       // container, job
 	PortEdge     = Plain("port-edge")
+	PortAgent    = Plain("port-agent") // the node's agent listens on the port
 
 	VolumeMissing   = Args1[string]("volume-missing")                      // volume
 	VolumeReadOnly  = Args1[string]("volume-read-only")                    // volume

@@ -31,6 +31,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.PortRetry:       "{1}, retrying within {2}",
 	reason.PortHolder:      "held by container {1} of job {2}",
 	reason.PortEdge:        "held by the node's edge (use a route or expose block instead of a static port)",
+	reason.PortAgent:       "used by Cube itself, so choose another port",
 	reason.VolumeMissing:   "volume {1} is missing",
 	reason.NamespaceDenied: "not allowed for namespace {1}",
 	reason.VolumeDenied:    "namespace {2} may not use volume {1}",

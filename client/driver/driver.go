@@ -72,6 +72,8 @@ type Config struct {
 	NoHost bool
 	// DiscardsVolumes allows VOLUMEs of the image at which nothing is mounted. Their files end with the container.
 	DiscardsVolumes bool
+	// ContainerName is a name that the container takes as soon as no other job or program has it. It may be empty.
+	ContainerName string
 	// NamesOf is the job whose tasks the instance reaches by their short names, if that is not Job.
 	NamesOf string
 	Console *Console // nil unless a user is attached to the instance's program

@@ -58,6 +58,12 @@ type LocalImageKeeper interface {
 // ErrPulling means that a pull goes on in the background.
 var ErrPulling = errors.New("the image is still being pulled")
 
+// ConflictFinder is implemented by drivers that can tell beforehand what on the machine is in a job's way.
+type ConflictFinder interface {
+	// FindConflicts returns at most one conflict for each entry of the query. It changes nothing.
+	FindConflicts(ctx context.Context, q model.ConflictQuery) ([]model.Conflict, error)
+}
+
 // ImageChecker is implemented by drivers whose images can have a health check.
 type ImageChecker interface {
 	// ImageCheck returns the command and the timing that the instance's image sets, or nil if it has no check. It fails

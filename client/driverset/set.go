@@ -108,6 +108,18 @@ func (s *Set) ImageStore() driver.ImageStore {
 	return nil
 }
 
+// ConflictFinder returns the named driver if it can look for conflicts, or else nil.
+func (s *Set) ConflictFinder(name string) driver.ConflictFinder {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.drivers {
+		if finder, ok := d.(driver.ConflictFinder); ok && d.Name() == name {
+			return finder
+		}
+	}
+	return nil
+}
+
 // TagResolver returns the named driver if it uses registries, or else nil.
 func (s *Set) TagResolver(name string) driver.TagResolver {
 	s.mu.Lock()

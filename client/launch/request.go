@@ -108,6 +108,9 @@ func Configure(j *api.Job, a *instance.State, t *api.Task, p Placement) (*driver
 	if len(t.Config) > 0 {
 		c.Options = i.value(t.Config).(map[string]any)
 	}
+	if t.ContainerName() != "" && a.Slot == 0 && a.Part == "" && j.CheckContainerName(t) == nil {
+		c.ContainerName = t.ContainerName()
+	}
 	addTaskEnv(env, t, p.Env, &i) // do this last so that the task's own variables can't be referenced
 	if i.TooLarge() {
 		return nil, ErrRenderedTooLarge

@@ -291,3 +291,39 @@ func TestEphemeralDiskSurvivesRestarts(t *testing.T) {
 		t.Errorf("the directory itself: %v, %v", info, err)
 	}
 }
+
+func TestWhoGetsTheContainerName(t *testing.T) {
+	for what, change := range map[string]func(*api.Job, *instance.State, *api.Task){
+		"":                       func(*api.Job, *instance.State, *api.Task) {},
+		"a second instance":      func(_ *api.Job, a *instance.State, _ *api.Task) { a.Slot = 1 },
+		"a sidecar":              func(_ *api.Job, a *instance.State, _ *api.Task) { a.Part = "proxy" },
+		"a tenant":               func(j *api.Job, _ *instance.State, _ *api.Task) { j.Name = "team:shop" },
+		"a preview":              func(j *api.Job, _ *instance.State, _ *api.Task) { j.Name = "default--pr1:shop" },
+		"a job on Cube's bridge": func(j *api.Job, _ *instance.State, _ *api.Task) { j.Together = false },
+		"a console": func(j *api.Job, _ *instance.State, t *api.Task) {
+			*j = *j.ConsoleJob(t, &api.ConsoleRequest{})
+			j.Name = "shop/console-1"
+		},
+		"a task that starts first": func(_ *api.Job, _ *instance.State, t *api.Task) {
+			t.Update.Order = api.OrderStartFirst
+		},
+		"a name like Cube's": func(_ *api.Job, _ *instance.State, t *api.Task) {
+			t.Config["container_name"] = "cube-blog-db-8df40b8200000000-1"
+		},
+	} {
+		a, task, n := specWorld(func(t *api.Task) {
+			t.Config = map[string]any{"container_name": "blog_db"}
+			t.Update.Order = api.OrderStopFirst
+		})
+		a.Slot = 0
+		j := &api.Job{Name: "shop", Type: api.JobService, Together: true, Tasks: []*api.Task{task}}
+		change(j, a, task)
+		c, err := Configure(j, a, task, Placement{Node: n})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if (c.ContainerName == "blog_db") != (what == "") || (what != "" && c.ContainerName != "") {
+			t.Errorf("%q gets the name %q", what, c.ContainerName)
+		}
+	}
+}

@@ -188,6 +188,10 @@ func (FakeWorker) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, 
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
+func (FakeWorker) FindConflicts(context.Context, model.ConflictQuery) ([]model.Conflict, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (FakeWorker) SendVolume(context.Context, string) (io.ReadCloser, error) {
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }

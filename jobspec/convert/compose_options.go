@@ -44,6 +44,7 @@ func (s *service) writeOptions() {
 		}
 	}
 	s.set(c, "init", strconv.FormatBool(spec.Init != nil && *spec.Init), "init")
+	s.set(c, "container_name", quote(spec.ContainerName), "container_name")
 	s.set(c, "hostname", s.hostname(), "hostname")
 	s.set(c, "domainname", quote(spec.DomainName), "domainname")
 	s.set(c, "cpuset", quote(spec.CPUSet), "cpuset")

@@ -54,6 +54,10 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic); err != nil {
 		return nil, err
 	}
+	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
+	if err != nil {
+		return nil, err
+	}
 	limited := limitMemory(s.replica.Snapshot(), jobs)
 	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForSubmit)
 	if err != nil {
@@ -77,7 +81,7 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	out, err := s.replica.WriteJobs(command, w)
 	if err == nil {
 		out.NewVolumes = volumes
-		out.Warnings = slices.Concat(warnings(before, jobs, pins), limited, p.warnings)
+		out.Warnings = slices.Concat(warnings(before, jobs, pins), limited, p.warnings, conflicts)
 		out.Orphans = p.orphans
 		out.PreviewChanges = p.previewChanges
 	}

@@ -26,6 +26,10 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 		return nil, err
 	}
 	jobs := p.jobs
+	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
+	if err != nil {
+		return nil, err
+	}
 	limited := limitMemory(s.replica.Snapshot(), jobs)
 	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForPlan)
 	if err != nil {
@@ -59,7 +63,7 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
-			f.Warnings = slices.Concat(warnings(snapshot, jobs, pins), limited, p.warnings)
+			f.Warnings = slices.Concat(warnings(snapshot, jobs, pins), limited, p.warnings, conflicts)
 			f.Orphans = p.orphans
 			f.PreviewChanges = p.previewChanges
 			opened := newPublicDatabases(snapshot, jobs...)

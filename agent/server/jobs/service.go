@@ -6,6 +6,7 @@ import (
 	"cube/agent/server/access"
 	"cube/agent/server/audit"
 	"cube/agent/server/autoscale"
+	"cube/agent/server/conflicts"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
@@ -34,6 +35,7 @@ type Service struct {
 	refusals   *refusals.Service
 	backups    *volumebackup.Service
 	images     *images.Service
+	conflicts  *conflicts.Service
 }
 
 // New returns the service.
@@ -43,5 +45,5 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 	backups *volumebackup.Service, images *images.Service) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
 		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals,
-		backups: backups, images: images}
+		backups: backups, images: images, conflicts: conflicts.New(dispatcher)}
 }

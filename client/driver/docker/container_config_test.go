@@ -36,7 +36,7 @@ func everything() *driver.Config {
 			{Name: "x", Path: "/srv/x", Destination: "/x", ReadOnly: true}},
 		Options: map[string]any{
 			"cap_drop": []any{"CHOWN"}, "entrypoint": []any{"/hello"}, "extra_hosts": []any{"db:10.0.0.1"},
-			"force_pull":   true,
+			"container_name": "blog_db", "force_pull": true,
 			"allow_setuid": false, "domainname": "example.com", "stdin_open": true, "tty": true,
 			"cap_add": []any{"KILL"}, "cpuset": "0", "group_add": []any{"video"},
 			"dns": []any{"192.0.2.1"}, "dns_options": []any{"ndots:2"}, "dns_search": []any{"example.com"},
@@ -145,7 +145,7 @@ func TestContainer(t *testing.T) {
 		{"directory", in.WorkingDir, "/srv"},
 		{"label", in.Labels["team"], "shop"},
 		{"mark", in.Labels[labelVersion], "3"},
-		{"name", d.name(c.Key), "cube-" + d.text.Format(c.Key.Allocation) + "-2"},
+		{"name", d.name(c), "cube-" + c.Job + "-" + c.Task + "-" + d.text.Format(c.Key.Allocation) + "-2"},
 	} {
 		if !reflect.DeepEqual(check.got, check.want) {
 			t.Errorf("%s: %v, want %v", check.what, check.got, check.want)
@@ -154,7 +154,7 @@ func TestContainer(t *testing.T) {
 	hook := *c
 	hook.Key = driver.Key{Allocation: c.Key.Allocation, Of: 2, Part: "proxy", Restarts: 1}
 	labels := d.labels(&hook, &options{})
-	if name := d.name(hook.Key); !strings.HasSuffix(name, "-2-proxy-1") {
+	if name := d.name(&hook); !strings.HasSuffix(name, "-2-proxy-1") {
 		t.Errorf("the container of a part is called %s", name)
 	}
 	if h, ok := d.handle("x", labels); !ok || h.Key != hook.Key {

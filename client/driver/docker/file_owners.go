@@ -33,7 +33,7 @@ func (d *Driver) setFileOwners(ctx context.Context, c *driver.Config, id string)
 	if err != nil {
 		return startFailed(false, fmt.Errorf("failed to inspect container: %s", d.errorText(err))).err
 	}
-	known, err := d.readAccounts(ctx, created.Image, d.name(c.Key)+"-accounts")
+	known, err := d.readAccounts(ctx, created.Image, d.name(c)+"-accounts")
 	if err != nil {
 		return startFailed(false, fmt.Errorf("failed to read the users of %s: %s", c.Image, d.errorText(err))).err
 	}

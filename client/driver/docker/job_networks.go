@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -65,7 +66,12 @@ func (d *Driver) joinJobNetworks(ctx context.Context, c *driver.Config) (e *endp
 			return nil, err
 		}
 	}
-	if e.jobs, err = d.reserveEndpoints(ctx, c, e.bridge); err != nil {
+	e.jobs, err = d.reserveEndpoints(ctx, c, e.bridge)
+	if errors.Is(err, errSubnetTaken) { // A job that has just stopped may have left its network.
+		d.removeUnusedNetworks(ctx)
+		e.jobs, err = d.reserveEndpoints(ctx, c, e.bridge)
+	}
+	if err != nil {
 		return nil, err
 	}
 	attached := func() {}
@@ -148,10 +154,10 @@ func (d *Driver) newJobEndpoint(ctx context.Context, c *driver.Config, n api.Job
 		return nil, err
 	}
 	e.bridge = found.Labels[labelBridge]
-	own, taken := d.addressesOn(found, c)
+	taken := d.addressesOn(found, c)
 	avoided := append(parseAddresses(c.JobNetworks.Claimed.Addresses), taken...)
 	for _, subnet := range subnetsOf(found) {
-		address := cmp.Or(api.AddressIn(subnet, n.Addresses), api.AddressIn(subnet, own),
+		address := cmp.Or(api.AddressIn(subnet, n.Addresses),
 			freeAddress(subnet, fmt.Sprint(c.Job, c.Caller, c.Key.Part), append(avoided, n.GatewayIn(subnet))))
 		if !address.IsValid() {
 			return nil, fmt.Errorf("subnet %s has no free address: set larger subnets in the network block", subnet)
@@ -164,8 +170,8 @@ func (d *Driver) newJobEndpoint(ctx context.Context, c *driver.Config, n api.Job
 	return e, nil
 }
 
-// addressesOn returns the addresses that the container has if it is already running, and those of all others.
-func (d *Driver) addressesOn(n network.Inspect, c *driver.Config) (own []string, taken []netip.Addr) {
+// addressesOn returns the addresses that other containers have, or are about to get.
+func (d *Driver) addressesOn(n network.Inspect, c *driver.Config) (taken []netip.Addr) {
 	for _, e := range d.jobs.starting {
 		if e.key != c.Key { // This may be a second attempt.
 			taken = append(taken, e.addresses...)
@@ -173,14 +179,11 @@ func (d *Driver) addressesOn(n network.Inspect, c *driver.Config) (own []string,
 	}
 	for _, other := range n.Containers {
 		for _, text := range []string{other.IPv4Address, other.IPv6Address} {
-			if address, _ := netip.ParsePrefix(text); other.Name == d.name(c.Key) {
-				own = append(own, address.Addr().String())
-			} else {
-				taken = append(taken, address.Addr())
-			}
+			address, _ := netip.ParsePrefix(text)
+			taken = append(taken, address.Addr())
 		}
 	}
-	return own, taken
+	return taken
 }
 
 func (d *Driver) externalEndpoint(ctx context.Context, n api.JobNetwork) (*jobEndpoint, error) {

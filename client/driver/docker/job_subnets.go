@@ -25,6 +25,8 @@ func defaultPools() []netip.Prefix {
 	return parsePrefixes("172.27.0.0/16", "172.26.0.0/16", "10.227.0.0/16")
 }
 
+var errSubnetTaken = errors.New("which the node already uses: choose another, or remove the Docker network that has it")
+
 // chooseSubnets returns the subnets for a new network. They take nothing from the machine's routes or other networks.
 func (d *Driver) chooseSubnets(ctx context.Context, name string, n api.JobNetwork, others []network.Summary,
 ) ([]netip.Prefix, error) {
@@ -42,7 +44,7 @@ func (d *Driver) chooseSubnets(ctx context.Context, name string, n api.JobNetwor
 	for _, subnet := range parsePrefixes(n.Subnets...) {
 		switch i := slices.IndexFunc(taken, subnet.Overlaps); {
 		case i >= 0:
-			return nil, fmt.Errorf("subnet %s overlaps %s, which the node already uses: choose another, or remove the Docker network that has it", subnet, taken[i])
+			return nil, fmt.Errorf("subnet %s overlaps %s, %w", subnet, taken[i], errSubnetTaken)
 		case subnet.Addr().Is4():
 			v4 = subnet
 		default:

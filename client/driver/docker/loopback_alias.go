@@ -55,7 +55,7 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 // can't publish ports on their own networks. Most tasks work without the alias.
 func (d *Driver) withoutAlias(c *driver.Config, cause error) *driver.Config {
 	d.log.Warn("containers cannot reach ports on this node: set -bind to a non-loopback address",
-		"container", d.name(c.Key), "error", d.errorText(cause))
+		"container", d.name(c), "error", d.errorText(cause))
 	plain := *c
 	plain.Alias = ""
 	return &plain

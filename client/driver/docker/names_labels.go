@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/docker/docker/api/types/filters"
 
+	"cube/api"
 	"cube/client/driver"
 )
 
@@ -25,6 +28,7 @@ const (
 	labelMember   = "cube.network" // a driver.Member in JSON; empty unless the container is on Cube's bridge
 	labelBridge   = "cube.bridge"  // only on job networks; see driver.JobAddress
 	labelRuntime  = "cube.runtime" // empty unless the task chose one, which may hide the container from the kernel
+	labelName     = "cube.name"    // see driver.Config.ContainerName
 	labelPart     = "cube.part"    // empty except for sidecars and hooks
 	labelRun      = "cube.run"     // the main container's run number; only set on sidecars and hooks
 )
@@ -33,11 +37,37 @@ const (
 var identityLabels = [...]string{labelCluster, labelNode, labelJob, labelTask, labelAlloc, labelVersion, labelRestarts,
 	labelPart, labelRun}
 
-func (d *Driver) name(k driver.Key) string {
+// maxName is the length of a DNS label. Docker's resolver can't answer reverse lookups with a longer name.
+const maxName = 63
+
+// name returns the name under which a container is created. It is unique, so a create call that is still under way
+// after a timeout or a crash can't make a second container.
+func (d *Driver) name(c *driver.Config) string { return d.nameOf(c.Job, c.Task, c.Key) }
+
+// nameOf returns a name such as cube-shop-web-8df40b8200000000-0. It shortens the job and the task to fit maxName.
+func (d *Driver) nameOf(job, task string, k driver.Key) string {
+	run := fmt.Sprintf("%s-%d", d.text.Format(k.Allocation), k.Restarts)
 	if k.Part != "" {
-		return fmt.Sprintf("cube-%s-%d-%s-%d", d.text.Format(k.Allocation), k.Of, k.Part, k.Restarts)
+		run = fmt.Sprintf("%s-%d-%s-%d", d.text.Format(k.Allocation), k.Of, k.Part, k.Restarts)
 	}
-	return fmt.Sprintf("cube-%s-%d", d.text.Format(k.Allocation), k.Restarts)
+	job = strings.Map(func(r rune) rune {
+		if r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
+			return r
+		}
+		return '-'
+	}, job)
+	room := max(2, maxName-len(api.ContainerPrefix+"--"+run))
+	task = task[:min(len(task), max(room/2, room-len(job)))]
+	job = job[:min(len(job), room-len(task))]
+	return api.ContainerPrefix + job + "-" + task + "-" + run
+}
+
+// ownJob returns the job of a container or a network, or "" if it doesn't belong to the driver's owner.
+func (d *Driver) ownJob(labels map[string]string) string {
+	if labels[labelCluster] != d.owner.ClusterID || labels[labelNode] != d.owner.NodeID {
+		return ""
+	}
+	return labels[labelJob]
 }
 
 func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
@@ -57,6 +87,7 @@ func (d *Driver) labels(c *driver.Config, o *options) map[string]string {
 	l[labelRestarts] = strconv.FormatUint(uint64(c.Key.Restarts), 10)
 	l[labelPart], l[labelRun] = "", "" // otherwise, Docker would inherit them from the image
 	l[labelMember] = ""
+	l[labelName] = c.ContainerName
 	l[labelRuntime] = o.runtime
 	if c.Key.Part != "" {
 		l[labelPart], l[labelRun] = c.Key.Part, strconv.FormatUint(uint64(c.Key.Of), 10)

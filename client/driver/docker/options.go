@@ -50,6 +50,7 @@ func parseOptions(values map[string]any) (*options, error) {
 // set stores an option value that has already been type-checked.
 func (o *options) set(key string, value any) (err error) {
 	switch key {
+	case "container_name": // The client decides who gets it; see driver.Config.ContainerName.
 	case "entrypoint":
 		o.entrypoint, _ = api.OptionStrings(value)
 	case "force_pull":

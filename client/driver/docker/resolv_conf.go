@@ -32,7 +32,7 @@ func (d *Driver) mountResolvConf(h *container.HostConfig, c *driver.Config) {
 	file := resolvConfOf(c)
 	content := []byte(driver.ResolvConf(h.DNS[0], h.DNSSearch, h.DNSOptions))
 	if err := writeResolvConf(file, content); err != nil {
-		d.log.Warn("failed to write resolv.conf", "container", d.name(c.Key), "error", err)
+		d.log.Warn("failed to write resolv.conf", "container", d.name(c), "error", err)
 		return
 	}
 	h.Mounts = append(h.Mounts, mount.Mount{Type: mount.TypeBind, Source: file, Target: resolvConf,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/network"
 
 	"cube/api"
@@ -61,7 +62,7 @@ func (d *Driver) Start(
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil { // Report the cancellation, since it is the likely cause of any other error.
-		err = fmt.Errorf("failed to start container %s: %w", d.name(c.Key), ctx.Err())
+		err = fmt.Errorf("failed to start container %s: %w", d.name(c), ctx.Err())
 	}
 	return driver.Handle{}, time.Time{}, err
 }
@@ -90,6 +91,9 @@ func (d *Driver) start(ctx context.Context, c *driver.Config, o *options, progre
 	c.Turn().Release() // This may be a second attempt.
 	if err := d.archive.Register(c.Key.Allocation, c.Dir); err != nil {
 		return startFailed(false, err)
+	}
+	if r, done := d.adoptByLabels(ctx, c); done {
+		return r
 	}
 	if err := d.checkImageAccess(ctx, c, progress); err != nil {
 		return startResult{err: err}
@@ -143,6 +147,9 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	if r.err != nil || !r.fresh {
 		return r
 	}
+	if c.ContainerName != "" {
+		d.takeName(ctx, r.id, c.Job, c.ContainerName)
+	}
 	if err := d.connectJobNetworks(ctx, e, r.id); err != nil {
 		d.discard(r.id)
 		return startFailed(false, err)
@@ -164,14 +171,14 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 		// A task can provoke this error, so it says nothing about other containers.
 		if o.init == nil && hasText(err, "docker-init") {
 			d.log.Warn("docker-init is not available; the container will run without an init process",
-				"container", d.name(c.Key), "error", err)
+				"container", d.name(c), "error", err)
 			plain := *o
 			plain.init = new(false)
 			return d.start(ctx, c, &plain, progress)
 		}
 		if o.needsFileLimit() && hasText(err, "rlimit") {
 			d.log.Warn("Docker refused a process limit; retrying with its own limit on open files",
-				"container", d.name(c.Key), "error", err)
+				"container", d.name(c), "error", err)
 			plain := *o
 			plain.fileLimitRefused = true
 			return d.start(ctx, c, &plain, progress)
@@ -208,7 +215,7 @@ const maxCreateAttempts = 3
 
 // create creates the container or adopts an existing one.
 func (d *Driver) create(ctx context.Context, c *driver.Config, o *options, e *endpoint) startResult {
-	name := d.name(c.Key)
+	name := d.name(c)
 	for range maxCreateAttempts {
 		if err := c.Turn().Take(ctx); err != nil {
 			return startResult{err: fmt.Errorf("failed to create container: %w", err)}
@@ -258,8 +265,22 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	return created.ID, err
 }
 
-// adopt handles a container name conflict. If the existing container has matching labels and has been started, it is
-// reused. If it is a stale Cube container, it is removed, and the second result is false to tell the caller to retry.
+// adoptByLabels is like adopt, for the container that has the instance's key, whatever its name is.
+func (d *Driver) adoptByLabels(ctx context.Context, c *driver.Config) (r startResult, done bool) {
+	all, err := d.list(ctx, filters.Arg("label", labelAlloc+"="+d.text.Format(c.Key.Allocation)))
+	if err != nil {
+		return startFailed(false, errors.New(d.errorText(err))), true
+	}
+	for _, s := range all {
+		if h, ok := d.handle(s.ID, s.Labels); ok && h.Key == c.Key {
+			return d.adopt(ctx, c, s.ID)
+		}
+	}
+	return startResult{}, false
+}
+
+// adopt handles an existing container, given its name or ID. If it has matching labels and has been started, it is
+// reused. If it is a stale Cube container, it is removed, and the second result is false to tell the caller to go on.
 func (d *Driver) adopt(ctx context.Context, c *driver.Config, name string) (r startResult, done bool) {
 	i, err := d.inspect(ctx, name)
 	if isNotFound(err) {

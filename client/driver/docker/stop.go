@@ -128,7 +128,7 @@ func (d *Driver) Remove(ctx context.Context, h driver.Handle) error {
 	// The engine reports "not implemented" for a console, which has no log.
 	if err := d.keepOutput(patiently(ctx), h); err != nil && !isNotFound(err) && !errdefs.IsNotImplemented(err) {
 		// Remove the container even if its output is unreadable.
-		d.log.Warn("failed to save container logs", "container", d.name(h.Key), "error", err)
+		d.log.Warn("failed to save container logs", "container", h.Data, "error", err)
 	}
 	return d.removeContainer(ctx, h.Data, false)
 }

@@ -38,7 +38,7 @@ func (d *Driver) pinSubpaths(c *driver.Config) (_ *driver.Config, release func()
 		if v.Subpath == "" {
 			continue
 		}
-		name := d.name(c.Key) + "." + strconv.Itoa(i)
+		name := d.name(c) + "." + strconv.Itoa(i)
 		pin, attach := filepath.Join(subpathMounts, name), mountOpened
 		if os.Geteuid() != 0 {
 			pin, attach = filepath.Join(filepath.Dir(v.Path), ".subpath-"+name), linkOpened

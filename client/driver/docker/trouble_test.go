@@ -242,7 +242,7 @@ func TestNeverStarted(t *testing.T) {
 	c := s.config(drivertest.Program{})
 	// An agent that crashes between the create and start calls leaves behind a container that was never started.
 	created, err := s.fault.engine.ContainerCreate(s.ctx, s.containerConfig(c, &options{}), nil, nil, nil,
-		s.name(c.Key))
+		s.name(c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,7 +264,7 @@ func TestForeignContainer(t *testing.T) {
 	s := newHarness(t)
 	c := s.config(drivertest.Program{})
 	created, err := s.fault.engine.ContainerCreate(s.ctx, &container.Config{Image: c.Image}, nil, nil, nil,
-		s.name(c.Key))
+		s.name(c))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -223,6 +223,7 @@ func (w *watcher) sync(ctx context.Context) {
 	w.request(ctx, func() watchResult {
 		all, err := w.d.list(ctx)
 		w.d.restoreAlias(ctx, all)
+		w.d.takeFreedNames(ctx, all)
 		if err == nil {
 			w.d.removeUnusedNetworks(ctx)
 		}

@@ -37,6 +37,8 @@ type Worker interface {
 	History(ctx context.Context, q HistoryQuery) (*History, error)
 	// LookUpTag finds out what an image's tag stands for. It returns CodeNotSupported if the driver uses no registries.
 	LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error)
+	// FindConflicts says what on the machine is in a job's way. It returns CodeNotSupported if the driver can't tell.
+	FindConflicts(ctx context.Context, q model.ConflictQuery) ([]model.Conflict, error)
 	// RequestTotals reads the edge process's request counters for the named services; see ServiceName. Services that
 	// the node doesn't route to are omitted. It returns an error if the edge process is not running.
 	RequestTotals(ctx context.Context, services []string) (map[string]RequestTotal, error)

@@ -22,6 +22,7 @@ const (
 	pathStats    = "/v1/worker/stats"
 	pathUsage    = "/v1/worker/usage"
 	pathTag      = "/v1/worker/tag"
+	pathConflict = "/v1/worker/conflicts"
 	pathRequests = "/v1/worker/requests"
 	pathEdgeMode = "/v1/worker/edge-mode"
 	pathVolume   = "/v1/worker/volume"
@@ -63,6 +64,10 @@ func NewWorkerHandler(worker Worker) http.Handler {
 	}))
 	r.Post(pathTag, internalHandler(func(ctx context.Context, q *model.TagQuery) (*model.TagAnswer, error) {
 		return worker.LookUpTag(ctx, *q)
+	}))
+	r.Post(pathConflict, internalHandler(func(ctx context.Context, q *model.ConflictQuery) (*[]model.Conflict, error) {
+		found, err := worker.FindConflicts(ctx, *q)
+		return &found, err
 	}))
 	r.Post(pathRequests, internalHandler(func(ctx context.Context, services *[]string) (*requestTotals, error) {
 		totals, err := worker.RequestTotals(ctx, *services)
@@ -132,6 +137,14 @@ func (w worker) Usage(ctx context.Context, allocations []api.ID) ([]model.Alloca
 
 func (w worker) LookUpTag(ctx context.Context, q model.TagQuery) (*model.TagAnswer, error) {
 	return askNode[model.TagAnswer](ctx, w, pathTag, &q, maxFactsBody)
+}
+
+func (w worker) FindConflicts(ctx context.Context, q model.ConflictQuery) ([]model.Conflict, error) {
+	found, err := askNode[[]model.Conflict](ctx, w, pathConflict, &q, maxInternalBody)
+	if err != nil {
+		return nil, err
+	}
+	return *found, nil
 }
 
 func (w worker) RequestTotals(ctx context.Context, services []string) (requestTotals, error) {

@@ -99,6 +99,10 @@ func (*node) LookUpTag(context.Context, model.TagQuery) (*model.TagAnswer, error
 	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
 }
 
+func (*node) FindConflicts(context.Context, model.ConflictQuery) ([]model.Conflict, error) {
+	return nil, api.Errorf(api.CodeNotSupported, "not supported by the fake node")
+}
+
 func (*node) SendVolume(_ context.Context, name string) (io.ReadCloser, error) {
 	switch name {
 	case "missing":
