@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cube/api"
@@ -99,6 +100,9 @@ func moveVolumes(ctx context.Context, s *session, cluster api.Cluster, o *volume
 			}
 			return cluster.MoveVolume(ctx, name, o.VolumeMoveRequest, w)
 		})
+		if err != nil && len(moves) > 0 && !o.cancel {
+			err = fmt.Errorf("%w. The volumes before it are still moving: to keep them together, run 'cube volume move -cancel %s'", err, strings.Join(names[:len(moves)], " "))
+		}
 		if err != nil {
 			return failed(err, "moving volume %q", name)
 		}

@@ -23,7 +23,7 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 		}
 	}
 	for _, v := range all {
-		from := v.NodeName != r.To && (v.NodeName == r.From || strings.HasPrefix(v.NodeID, r.From))
+		from := !isOn(v, r.To) && isOn(v, r.From)
 		for _, c := range v.Claims {
 			if from && slices.Contains(names, v.Name) && c.Access != api.AccessMultiReader {
 				moving[c.Allocation] = true
@@ -39,12 +39,16 @@ func checkMovedTogether(ctx context.Context, cluster api.Cluster, r api.VolumeMo
 	return leftBehind(all, moving, r.To, names)
 }
 
+// isOn keeps a node with a name such as db from matching the ID of another.
+func isOn(v *api.VolumeView, node string) bool {
+	return api.VolumeLocation{Node: node}.Matches(v.NodeID, v.NodeName)
+}
+
 // checkDestination returns an error if the node would refuse one of several volumes. It only sees one at a time.
 func checkDestination(all []*api.VolumeView, to string, names []string) error {
 	for _, v := range all {
 		configured := v.Made == nil && !v.Gone && v.NodeStatus == api.NodeReady
-		if configured && slices.Contains(names, v.Name) && len(v.Bindings) == 0 &&
-			(api.VolumeLocation{Node: to}).Matches(v.NodeID, v.NodeName) {
+		if configured && slices.Contains(names, v.Name) && len(v.Bindings) == 0 && isOn(v, to) {
 			return api.Errorf(api.CodeConflict, "node %s has a directory %s in its configuration: choose another node", v.NodeName, v.Name)
 		}
 	}
@@ -56,8 +60,7 @@ func checkWholeJobs(ctx context.Context, cluster api.Cluster, all []*api.VolumeV
 	names []string) error {
 	moved, left := map[string]bool{}, map[string][]string{} // by job
 	for _, v := range all {
-		if v.Move != nil || v.NodeStatus != api.NodeReady || v.NodeName == r.To ||
-			strings.HasPrefix(v.NodeID, r.To) {
+		if v.Move != nil || v.NodeStatus != api.NodeReady || isOn(v, r.To) {
 			continue
 		}
 		for _, b := range v.Bindings {

@@ -119,7 +119,7 @@ func (*node) ReceiveVolume(context.Context, model.VolumeChange, io.Reader) error
 
 func (*node) Volume(_ context.Context, c model.VolumeChange) (*model.VolumeDone, error) {
 	made := api.VolumeOrigin{By: c.By + c.Request, At: time.Unix(3, 4000).UTC()}
-	return &model.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.Access == api.AccessMultiReader,
+	return &model.VolumeDone{Volume: api.NodeVolume{Name: c.Name, ReadOnly: c.ReadOnly,
 		Made: &made}, Kept: c.NoUndo}, nil
 }
 
