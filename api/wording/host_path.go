@@ -25,7 +25,7 @@ func hostPathLoss(l *api.Loss) string {
 
 // WritesBeside tells a new job that another one has written to its host path.
 func WritesBeside(job string, b *api.HostBinding) api.Problem {
-	return JobWarning(job, fmt.Sprintf("job %q writes to %s, as job %q has done on %s", job, b.Source, b.Job, b.NodeName),
+	return JobWarning(job, fmt.Sprintf("job %q writes to %s, which job %q has also written to on %s", job, b.Source, b.Job, b.NodeName),
 		fmt.Sprintf("If it is that job under a new name, stop that one, and give this one a constraint for %s.", b.NodeName))
 }
 
