@@ -42,8 +42,9 @@ type SeedStatus struct {
 	Source  string // as in the task file
 	Current Seed   // of the job's current version, if that has one
 	// Listing lists the files that local edits are measured against. Its format is internal.
-	Listing []byte `json:",omitempty"`
-	HasData bool   `json:",omitempty"` // the volume has files, or its node can't be asked
+	Listing  []byte `json:",omitempty"`
+	HasData  bool   `json:",omitempty"` // the volume has files, or its node can't be asked
+	Unseeded bool   `json:",omitempty"` // the volume exists, and has never got a seed
 	// Changed means that a program has changed the files, or that they were imported or restored.
 	// No seed replaces them.
 	Changed bool `json:",omitempty"`

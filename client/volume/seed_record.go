@@ -62,7 +62,8 @@ func (r seedRecord) untouched(ctx context.Context, v *api.NodeVolume) (files []s
 		return nil, isEmpty(v.Path)
 	}
 	files, sum, err := r.scan(ctx, v.Path)
-	return files, err == nil && sum == r.Sum
+	// An agent without root may be unable to replace what a program has only made its own.
+	return files, err == nil && sum == r.Sum && (os.Geteuid() == 0 || checkMovable(v.Path) == nil)
 }
 
 // scan returns the files and links in dir, and a checksum of their names and contents. Owners, modes and empty

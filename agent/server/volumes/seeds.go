@@ -94,7 +94,13 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 	current := s.replica.Snapshot().Job(j.Name).SeedOf(r.Source)
 	status = api.SeedStatus{Job: j.Name, Volume: r.Source, Source: r.AsDeclared(), Current: current}
 	base := current.Digest
-	expected := current.Digest != "" && current.Use == api.SeedReplaces
+	status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), base)
+	if err != nil {
+		return status, err
+	}
+	listing, _ := seed.Parse(status.Listing)
+	emptied := len(listing.Entries) == 1 // Nodes ignore such a seed, as after a revert to a version without files.
+	expected := current.Digest != "" && current.Use == api.SeedReplaces && !emptied
 	var files []string
 	for _, n := range s.copiesOf(j, r) {
 		a, err := s.askAboutSeed(ctx, n.Node, n.volume, model.SeedQuery{WantFiles: !expected})
@@ -104,6 +110,7 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 			continue
 		}
 		status.Changed = status.Changed || !a.Untouched
+		status.Unseeded = status.Unseeded || a.Digest == ""
 		files = append(files, a.Files...)
 		switch {
 		case a.Digest == "" || a.Digest == current.Digest:
@@ -114,7 +121,9 @@ func (s *Service) describeSeed(ctx context.Context, store SeedStore, j *api.Job,
 			base = a.Digest
 		}
 	}
-	status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), base)
+	if base != current.Digest {
+		status.Listing, err = store.SeedListing(ctx, j.RootNamespace(), base)
+	}
 	if err == nil && status.Listing == nil && len(files) > 0 { // A checkout that lacks them must still be noticed.
 		status.Listing, err = json.Marshal(seed.OfNames(files))
 	}
