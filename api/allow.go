@@ -45,9 +45,13 @@ func AllowEntry(owner, caller string) string {
 	return namespace + ":" + name
 }
 
-// RestrictsCallers reports whether one of the task's ports has a list that keeps anyone out.
-func (t *Task) RestrictsCallers() bool {
-	return slices.ContainsFunc(t.Ports, func(p Port) bool { return p.Allow != nil && !slices.Contains(p.Allow, "*") })
+// RestrictsCallers reports whether a task may only run where its ports' lists are enforced. The empty list of a Compose
+// project doesn't count, because nobody has written it. j may be nil.
+func (j *Job) RestrictsCallers(t *Task) bool {
+	return slices.ContainsFunc(t.Ports, func(p Port) bool {
+		implied := j != nil && j.AutoVolumes && len(p.Allow) == 0
+		return p.Allow != nil && !implied && !slices.Contains(p.Allow, "*")
+	})
 }
 
 // AttributeUnprotected is set on nodes and drivers that can't close their instances' ports.

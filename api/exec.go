@@ -15,6 +15,8 @@ type ExecRequest struct {
 	Part    string            `json:",omitempty"` // name of a running sidecar or hook; defaults to the main container
 	// Fresh runs the command as the main program of an allocation from OpenConsole, which is waiting for it.
 	Fresh bool `json:",omitempty"`
+	// AsArgs, with Fresh, passes Command to the entrypoint. If Command is empty, the task's own command runs.
+	AsArgs bool `json:",omitempty"`
 	// Port connects stdin and stdout to this TCP port of the instance. It is the port that the program listens on.
 	Port uint16       `json:",omitempty"`
 	Copy *CopyRequest `json:",omitempty"`
@@ -55,7 +57,10 @@ func (r *ExecRequest) Check() error {
 	if r.Port != 0 || r.Copy != nil {
 		return r.checkBuiltIn()
 	}
-	if len(r.Command) == 0 || r.Command[0] == "" {
+	if r.AsArgs && !r.Fresh {
+		return Errorf(CodeInvalid, "AsArgs is only allowed with Fresh")
+	}
+	if !r.AsArgs && (len(r.Command) == 0 || r.Command[0] == "") {
 		return Errorf(CodeInvalid, "command is required: specify a program to run, such as sh")
 	}
 	if r.Fresh && r.Part != "" {

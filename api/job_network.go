@@ -158,6 +158,9 @@ func (j *Job) validateTogether() error {
 		if err == nil && j.Together {
 			err = t.validateOnOneNode()
 		}
+		if err == nil {
+			err = j.validateLocalPorts(t)
+		}
 		for i := 0; err == nil && i < len(t.Networks); i++ {
 			if err = t.validateNetwork(j, i); err == nil {
 				err = seen.add(t, t.Networks[i])

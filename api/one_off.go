@@ -46,6 +46,8 @@ type ConsoleRequest struct {
 	Task     string `json:",omitempty"` // optional if the job has only one task
 	Instance int    `json:",omitempty"` // the instance whose volumes to mount
 	Memory   int64  `json:",omitempty"` // memory limit in MiB; the default is the task's
+	// Write stops the instance while the container runs, if only then it can write to the volumes.
+	Write bool `json:",omitempty"`
 }
 
 // CheckConsole validates r and returns the task that it selects.
@@ -88,6 +90,15 @@ func (j *Job) ConsoleJob(t *Task, r *ConsoleRequest) *Job {
 	// The container is only stopped when its user is gone. Shells ignore SIGTERM, but not a hangup.
 	c.KillSignal = "SIGHUP"
 	c.KillTimeout = ConsoleKillTimeout
+	for i, p := range t.Ports {
+		if j.IsLocalOnly(p) {
+			c.Ports[i].Address = p.Address
+		}
+	}
+	if j.AutoVolumes { // See ExecRequest.AsArgs.
+		c.Command, c.Args = t.Command, t.Args
+		c.SensitiveValues = c.SensitiveValues.with(t.SensitiveValues, "command").with(t.SensitiveValues, "args[")
+	}
 	if r.Memory > 0 {
 		c.Resources = oneOffResources(r.Memory)
 	}
@@ -103,7 +114,8 @@ const ConsoleKillTimeout = 5 * time.Second
 func (j *Job) oneOffJob(t *Task, origin Reason) *Job {
 	return &Job{Type: JobBatch, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta, Scheduler: j.Scheduler,
 		Tasks: []*Task{t}, Parent: j.Name, Origin: origin, NoHostVolumes: j.NoHostVolumes,
-		Together: j.Together, OneOff: &OneOff{Version: j.Version, Claimed: j.NetworkNames()}}
+		Together: j.Together, AutoVolumes: j.AutoVolumes,
+		OneOff: &OneOff{Version: j.Version, Claimed: j.NetworkNames()}}
 }
 
 // oneOffTask returns a task with t's container settings, but without its program and without anything that would bring

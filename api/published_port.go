@@ -26,6 +26,19 @@ func (p Port) Published() bool { return p.IsPublic() || p.Address != "" }
 // clouds translate a machine's public address to its private one.
 func (p Port) OpenToOthers() bool { return p.Published() && !isLoopback(p.Address) }
 
+// IsLocalOnly reports whether a port is no port of the cluster, so that only its node's programs reach it. That is what
+// a loopback address means in a Compose project. j may be nil.
+func (j *Job) IsLocalOnly(p Port) bool { return j != nil && j.AutoVolumes && isLoopback(p.Address) }
+
+func (j *Job) validateLocalPorts(t *Task) error {
+	for _, r := range t.Routes {
+		if p, _ := t.Port(r.Port); j.IsLocalOnly(p) {
+			return errorAt("", "with auto_volumes, only the node reaches port %q: give the route a port without an address", p.Label)
+		}
+	}
+	return nil
+}
+
 func isLoopback(ip string) bool {
 	address, _ := netip.ParseAddr(ip)
 	return address.IsLoopback()

@@ -54,11 +54,17 @@ func (s *state) openConsole(parent *api.Job, r *api.ConsoleRequest, who string) 
 	}
 	child := parent.ConsoleJob(t, r)
 	child.SubmittedBy = who
-	// Only a crashing instance has to make way. A run of a periodic or parameterized job never does, because it gives
-	// up by itself.
-	yields := func(a *allocation, _ api.VolumeRequest) bool { return !parent.Launches() && s.crashing(a) }
+	// Unasked, only a crashing instance has to make way. A run of a periodic or parameterized job never does, because
+	// it gives up by itself.
+	yields := func(a *allocation, _ api.VolumeRequest) bool {
+		return !parent.Launches() && (s.crashing(a) || (r.Write && !parent.Type.Completes()))
+	}
+	child.OneOff.Exclusive = r.Write && !parent.Type.Completes() && len(t.WrittenHostPaths()) > 0
 	if err := s.lendVolumes(parent, child, yields); err != nil {
 		return refused(s.index, err)
+	}
+	if busy := child.OneOff.ReadOnly; r.Write && len(busy) > 0 {
+		return refused(s.index, api.Errorf(api.CodeConflict, "a run or another command is writing to volume %s: wait until it has ended", busy[0]))
 	}
 	result := s.done()
 	result.Registered = []RegisteredJob{s.launchOneOff(child, "-exec-", who)}

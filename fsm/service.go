@@ -112,7 +112,11 @@ func ServicePortsOf(job *api.Job, task string) (ports []api.ServicePort) {
 		if p.Allow != nil && job.Parent != "" { // A run calls under its parent's name.
 			p.Allow = append(slices.Clone(p.Allow), api.ShortName(job.Parent))
 		}
-		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(p.ServicePort()), Allow: p.Allow,
+		at := p.ServicePort()
+		if job.IsLocalOnly(p) {
+			at = 0
+		}
+		ports = append(ports, api.ServicePort{Label: p.Label, At: uint16(at), Allow: p.Allow,
 			UDP: p.UDP(), CloseUnhealthy: p.OnUnhealthy == api.PortClose || job.Task(task).HasStandbys()})
 	}
 	return ports

@@ -8,6 +8,7 @@ package jobspec
 import (
 	_ "embed"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
@@ -72,7 +73,7 @@ func (p *parser) parseFile(namespace string) (*File, error) {
 // for programs that generate task files. It takes all other files to be empty.
 func Diagnostics(src []byte, fileName string, vars map[string]string) []api.ErrorDetail {
 	p := newParser(src, fileName, vars)
-	p.read = func(string) (string, error) { return "", nil }
+	p.read = readEmpty
 	if body := p.parse(); body != nil {
 		p.readFile(body)
 	}
@@ -86,11 +87,19 @@ func Diagnostics(src []byte, fileName string, vars map[string]string) []api.Erro
 // Outline returns the valid jobs in a generated file. Like Diagnostics, it takes all other files to be empty.
 func Outline(src []byte, fileName string, vars map[string]string) []*api.Job {
 	p := newParser(src, fileName, vars)
-	p.read = func(string) (string, error) { return "", nil }
+	p.read = readEmpty
 	if body := p.parse(); body != nil {
 		return p.readFile(body)
 	}
 	return nil
+}
+
+// readEmpty is a ReadFunc for files that have no content. In JSON, that takes an empty object.
+func readEmpty(name string) (string, error) {
+	if strings.HasSuffix(name, ".json") {
+		return "{}", nil
+	}
+	return "", nil
 }
 
 // Syntax parses arbitrary HCL, applying the same size and nesting limits as for task files.

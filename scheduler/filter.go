@@ -90,7 +90,7 @@ func (r *request) requireImages() {
 
 // requireAllow keeps a task that restricts its callers off the nodes on which anyone could reach its ports.
 func (r *request) requireAllow() {
-	if r.task.RestrictsCallers() {
+	if r.job.RestrictsCallers(r.task) {
 		r.allowed.intersect(r.addFixed("allow", filter{Filter: api.Filter{Kind: api.FilterAllow}},
 			(*api.Node).EnforcesAllow, func(*api.Node) api.Reason { return "" }))
 	}

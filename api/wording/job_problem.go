@@ -184,6 +184,10 @@ func memoryHint(f *FailingInstances, t *api.Task) string {
 			"The node ran out of memory, and task %s reserves %s. Set each task's memory to what it really uses.",
 			t.Name, api.FormatMiB(t.Resources.Memory))
 	}
+	if len(t.Networks) > 0 { // It may come from a Compose file.
+		return fmt.Sprintf("Task %s is limited to %s. Raise its mem_limit or its resources, and run the job again.", t.Name,
+			api.FormatMiB(t.Resources.MemoryLimit()))
+	}
 	key := "memory"
 	if r := t.Resources; r.MemoryMax != 0 && (r.Memory != api.DefaultMemory || r.MemoryMax != api.DefaultMemoryMax) {
 		key = "memory_max"
@@ -225,7 +229,7 @@ func startHint(f *FailingInstances) string {
 
 func checkHint(f *FailingInstances) string {
 	if model.ListensElsewhere(f.Status.Message) {
-		return "Make the program listen on 0.0.0.0, and on the port that its port block names."
+		return "Make the program listen on 0.0.0.0, and on the port that its port block or its route names."
 	}
 	return "Make sure that the check uses the right port and path. To see the program's output, run 'cube task logs " + f.Row.Job + "'."
 }

@@ -69,6 +69,8 @@ func (r *Refusal) Fix() string {
 	case r.Kind == api.RefusedPort && r.Hidden:
 		return fmt.Sprintf("ask its owners to add %q to the port's allow list",
 			api.NamespaceOf(r.Caller.Job)+":"+api.ShortName(r.Caller.Job))
+	case r.Task != nil && r.Job.AutoVolumes && (r.Kind == api.RefusedPort || !r.declaredAllows()):
+		return r.composeFix()
 	case r.Kind == api.RefusedPort && r.Declared == nil:
 		return r.undeclaredFix()
 	case r.Kind == api.RefusedPort:
@@ -94,12 +96,26 @@ func (r *Refusal) nameFix() string {
 	switch {
 	case r.Task == nil:
 		return "no service has this name. 'cube service' lists them"
+	case len(r.Task.Ports) == 0 && r.Job.AutoVolumes:
+		return r.composeFix()
 	case len(r.Task.Ports) == 0:
 		return "add a port block to " + r.task() + ", because only tasks with ports have names"
 	case r.Job.Stopped:
 		return fmt.Sprintf("job %q is stopped", r.Job.Name)
 	}
 	return fmt.Sprintf("did you mean %q?", r.Host)
+}
+
+func (r *Refusal) declaredAllows() bool {
+	return r.Declared != nil && r.Declared.Allow.Allows(r.Job.Name, r.Caller)
+}
+
+func (r *Refusal) composeFix() string {
+	entry := "JOB"
+	if r.Caller.Job != "" {
+		entry = api.AllowEntry(r.Job.Name, r.Caller.Job)
+	}
+	return fmt.Sprintf("projects are closed to each other: give service %s of job %q the port under expose, and x-cube: {allow: [%q]}", r.Task.Name, r.Job.Name, entry)
 }
 
 func (r *Refusal) allowFix() string {

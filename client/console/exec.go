@@ -114,7 +114,7 @@ func (s *Service) serveExec(ctx context.Context, namespace string, r *api.ExecRe
 
 func execRequest(r *api.ExecRequest, command *attach.Command) *driver.ExecRequest {
 	out := &driver.ExecRequest{
-		Command: r.Command, Env: r.Env, WorkDir: r.WorkDir, User: r.User, TTY: r.TTY, Size: r.Size,
+		Command: r.Command, AsArgs: r.AsArgs, Env: r.Env, WorkDir: r.WorkDir, User: r.User, TTY: r.TTY, Size: r.Size,
 		Stdout: command.Stdout, Stderr: command.Stderr, Resize: command.Resize, Signals: command.Signals,
 	}
 	if r.Stdin || r.Port != 0 || (r.Copy != nil && r.Copy.In) {

@@ -96,11 +96,12 @@ type Network struct {
 	Public  []string // labels of the ports that are open to everyone, on all of the machine's addresses
 	// Addresses has the address on which a port is open besides the private one, by label; see api.Port.Address.
 	Addresses map[string]string
+	LocalOnly []string // labels of the ports that are only open on that address
 	// Caller is the name of the slot that the instance calls services as, such as "0.db.web". A job that another has
 	// launched uses its parent's name.
 	Caller     string
 	Metadata   bool       // the instance may use the cloud's metadata service
-	Restricted bool       // see api.Task.RestrictsCallers
+	Restricted bool       // see api.Job.RestrictsCallers
 	Attachment Attachment // only for a sandbox, which has nothing but loopback without it
 	// NetworkOf is the Handle.Data of the running instance whose network this sidecar or hook should join. If empty,
 	// the instance gets its own network.

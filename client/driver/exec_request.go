@@ -25,6 +25,7 @@ type ExecRequest struct {
 	Env     map[string]string // merged into the instance's environment, overriding existing values
 	WorkDir string            // "" for the instance's working directory
 	User    string            // "" for the instance's user; only containers can have another one
+	AsArgs  bool              // only for a Console; see api.ExecRequest
 	// TTY runs the command in a terminal. All output then goes to Stdout.
 	TTY  bool
 	Size api.WindowSize // initial size of the terminal; zero if unknown

@@ -17,13 +17,16 @@ func Network(j *api.Job, a *instance.State, t *api.Task, n *api.Node) driver.Net
 	}
 	network := driver.Network{Address: n.PortAddress(), Alias: n.LoopbackAlias(), Ports: a.Ports,
 		Public: t.PublicPorts(), Metadata: t.Metadata, Caller: fmt.Sprint(a.Slot, ".", api.ServiceName(job, a.Task))}
-	network.Restricted = t.RestrictsCallers()
+	network.Restricted = j.RestrictsCallers(t)
 	for _, port := range t.Ports {
 		if port.Address != "" {
 			if network.Addresses == nil {
 				network.Addresses = map[string]string{}
 			}
 			network.Addresses[port.Label] = port.Address
+		}
+		if j.IsLocalOnly(port) {
+			network.LocalOnly = append(network.LocalOnly, port.Label)
 		}
 		if port.UDP() {
 			network.UDP = append(network.UDP, port.Label)

@@ -22,6 +22,12 @@ func ConfigureOneOff(c *driver.Config, j *api.Job, session *driver.Console) {
 	c.NamesOf = j.Parent
 	if session != nil {
 		c.Console = session
+		if r := session.Request; len(r.Command) > 0 {
+			c.Command, c.Args = "", nil
+			if r.AsArgs {
+				c.Args = r.Command
+			}
+		}
 		maps.Copy(c.Env, session.Request.Env)
 		c.User = cmp.Or(session.Request.User, c.User)
 		if dir := session.Request.WorkDir; dir != "" {

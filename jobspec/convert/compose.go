@@ -22,7 +22,7 @@ type Project struct {
 	Hidden *HiddenValues
 	// Refused lists the project's keys that match RefusedKeys.
 	Refused []string
-	// HostPaths has the sources of the bind mounts that name a path on the machine, rather than in the project.
+	// HostPaths has the sources of the bind mounts that are written as absolute paths.
 	HostPaths map[string]bool
 	// Exists reports whether there is a file or directory at an absolute path.
 	Exists func(path string) bool

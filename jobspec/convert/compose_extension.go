@@ -19,7 +19,7 @@ func (s *service) writeExtension() {
 	extension, found := s.spec.Extensions[extensionKey]
 	settings, isMap := extension.(map[string]any)
 	if found && !isMap {
-		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, scratch or multi_writer")
+		s.refuse(s.key+"."+extensionKey, "must be a map with routes, backups, allow, scratch or multi_writer")
 	}
 	for _, name := range sortedKeys(settings) {
 		switch key := s.key + "." + extensionKey + "." + name; name {
@@ -33,6 +33,12 @@ func (s *service) writeExtension() {
 			}
 		case "backups":
 			s.readBackups(settings[name], key)
+		case "allow":
+			var isList bool
+			s.allow, isList = api.OptionStrings(settings[name])
+			if !isList {
+				s.refuse(key, "must list the jobs that may connect, as in [blog]")
+			}
 		case "scratch":
 			for _, p := range s.readPaths(settings[name], key) {
 				s.task.block("ephemeral_disk", "", 0).named(key).attr("destination", quote(p), 0)
@@ -40,7 +46,7 @@ func (s *service) writeExtension() {
 		case "multi_writer":
 			s.multiWriter = s.readPaths(settings[name], key)
 		default:
-			s.refuse(key, "unknown key: use routes, backups, scratch or multi_writer")
+			s.refuse(key, "unknown key: use routes, backups, allow, scratch or multi_writer")
 		}
 	}
 }

@@ -92,8 +92,9 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 		s.refuse(s.key+".volumes", "%s does not exist", s.relative(m.Source))
 	}
 	if m.Bind != nil && !slices.Contains([]string{"", "private", "rprivate"}, m.Bind.Propagation) {
-		s.refuse(s.key+".volumes", "propagation only works with an absolute path outside the project")
+		s.refuse(s.key+".volumes", "propagation only works with an absolute path")
 	}
+	s.refuseSplit(m, all)
 	if root != "" && !protected {
 		s.addProjectVolume(m, root)
 		return
@@ -104,6 +105,23 @@ func (s *service) writeProjectMount(m serviceMount, all []serviceMount) {
 		b.attr("destination", quote(m.Target), 0)
 	} else if !nested {
 		s.addProjectVolume(m, m.Source)
+	}
+}
+
+// refuseSplit refuses to copy files that the project also uses in place.
+func (s *service) refuseSplit(m serviceMount, all []serviceMount) {
+	for _, o := range all {
+		inPlace := o.Type == types.VolumeTypeBind && !o.inProject() && below(s.project.WorkingDir, o.Source) != ""
+		if !inPlace || (o.ReadOnly && m.ReadOnly) {
+			continue
+		}
+		inside := below(m.Source, o.Source)
+		covered := slices.ContainsFunc(all, func(c serviceMount) bool {
+			return c.user == s && c.Source == o.Source && c.Target == path.Join(m.Target, inside)
+		})
+		if below(o.Source, m.Source) != "" || (inside != "" && !covered) {
+			s.refuse(s.key+".volumes", "./%s would be a copy, but service %s uses %s in place: write an absolute path here too", s.relative(m.Source), o.user.spec.Name, o.Source)
+		}
 	}
 }
 

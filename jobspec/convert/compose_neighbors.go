@@ -2,6 +2,7 @@ package convert
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -38,7 +39,7 @@ func (j *ComposeJob) CheckCurrent(current *api.Job) error {
 	switch from := current.Meta[metaProject]; {
 	case from == j.project.Name && (current.Stopped || j.resembles(current)), from == "" && current.Stopped:
 		return nil
-	case from == j.project.Name: // Many directories have a name such as docker.
+	case from == j.project.Name: // One directory may have several files that are not meant to replace each other.
 		return api.Errorf(api.CodeConflict, "job %q has no service in common with this project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
 	case from == "":
 		return api.Errorf(api.CodeConflict, "job %q doesn't come from this Compose project. To keep it, set another name at the top of the Compose file. To replace it, first run 'cube task stop %[1]s'", current.Name)
@@ -46,6 +47,9 @@ func (j *ComposeJob) CheckCurrent(current *api.Job) error {
 		return api.Errorf(api.CodeConflict, "job %q belongs to the Compose project %[2]s, but this is %[3]s. To update it, set 'name: %[2]s' at the top of the Compose file. To run both, set another name there", current.Name, short(from), j.project.Name)
 	}
 }
+
+// ProjectOf returns the name of the project that a job comes from, or "".
+func ProjectOf(j *api.Job) string { return j.Meta[metaProject] }
 
 // resembles reports whether one of the job's tasks has the name or the image of a service, in any profile.
 func (j *ComposeJob) resembles(job *api.Job) bool {
@@ -56,6 +60,24 @@ func (j *ComposeJob) resembles(job *api.Job) bool {
 			return t.Name == TaskName(name) || image == services[name].Image
 		})
 	})
+}
+
+// SameServices reports whether a job has the project's services with their images, in any version. One of the two may
+// have more.
+func (j *ComposeJob) SameServices(job *api.Job) bool {
+	repository := func(image string) string {
+		dir, name := path.Split(image)
+		return dir + name[:strings.IndexAny(name+":", ":@")]
+	}
+	services, same := j.project.AllServices(), 0
+	for _, name := range sortedKeys(services) {
+		t := job.Task(TaskName(name))
+		built := slices.ContainsFunc(job.Builds(), func(b api.Build) bool { return b.Task == TaskName(name) })
+		if t != nil && (built || repository(services[name].Image) == repository(t.Image)) {
+			same++
+		}
+	}
+	return same >= min(len(services), len(job.Tasks))
 }
 
 // MayShare reports whether the project names a volume or network that isn't evidently its own.

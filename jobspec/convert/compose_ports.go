@@ -111,11 +111,66 @@ func (s *service) routePort(number, key string) string {
 		s.refuse(key, "a route needs the number of the port in the container: write it as in {host: example.com, port: 80}")
 		return ""
 	}
+	block := s.clusterPort(to, "tcp", key)
+	block.remove(map[*node]bool{block.find("check"): true})
+	return quote(block.label)
+}
+
+// clusterPort returns a port block that edges and other jobs can use, and adds it if there is none.
+func (s *service) clusterPort(to int, protocol, key string) *node {
 	for _, p := range s.ports {
-		if p.to == to && p.count == 1 && p.protocol == "tcp" {
-			p.block.remove(map[*node]bool{p.block.find("check"): true})
-			return quote(p.block.label)
+		if p.to == to && p.count == 1 && p.protocol == protocol && !p.onLoopback() {
+			return p.block
 		}
 	}
-	return quote(s.addPort(&portRange{to: to, count: 1, protocol: "tcp"}).named(key).label)
+	block := s.addPort(&portRange{to: to, count: 1, protocol: protocol}).named(key)
+	if protocol == api.PortUDP {
+		block.attr("protocol", quote(protocol), 0)
+	} else {
+		block.attr("check", "false", 0)
+	}
+	return block
+}
+
+func (p *portRange) onLoopback() bool {
+	address, _ := netip.ParseAddr(p.address)
+	return address.IsLoopback()
+}
+
+// writeAllow closes the ports that aren't published to other machines, except to the callers under x-cube.
+func (s *service) writeAllow() {
+	key := s.key + "." + extensionKey + ".allow"
+	if len(s.allow) > 0 {
+		s.addClusterPorts(key)
+	}
+	var entries []string
+	for _, entry := range s.allow {
+		entries = append(entries, quote(entry))
+	}
+	for _, p := range s.ports {
+		switch {
+		case p.onLoopback():
+			p.block.attr("allow", "[]", 0)
+		case p.block.find("public") == nil && p.address == "":
+			p.block.attr("allow", list(entries), 0).named(key)
+		case len(entries) > 0: // Everyone can reach it, so callers in other namespaces may also use its name.
+			p.block.attr("allow", `["*"]`, 0)
+		}
+	}
+}
+
+// addClusterPorts adds the ports that the service exposes.
+func (s *service) addClusterPorts(key string) {
+	for _, exposed := range s.spec.Expose {
+		number, protocol, _ := strings.Cut(exposed, "/")
+		to, err := strconv.Atoi(number)
+		if err != nil {
+			s.refuse(s.key+".expose", "allow needs single ports, got %s", short(exposed))
+			continue
+		}
+		s.clusterPort(to, cmp.Or(protocol, "tcp"), key)
+	}
+	if !slices.ContainsFunc(s.ports, func(p *portRange) bool { return !p.onLoopback() }) {
+		s.refuse(key, "list the port that other jobs may use, as in expose: [5432]")
+	}
 }

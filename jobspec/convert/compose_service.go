@@ -24,6 +24,7 @@ type service struct {
 	task        *node
 	ports       []*portRange
 	backups     map[string]map[string]any // by the path in the container
+	allow       []string                  // the other jobs that may call it
 	multiWriter []string                  // the targets that replicas may share
 }
 
@@ -40,6 +41,7 @@ func (s *service) write() {
 	s.setMap(s.task, "env", s.spec.Environment.ToMapping(), "environment")
 	s.writePorts()
 	s.writeExtension()
+	s.writeAllow()
 	s.writeResources()
 	s.writeRestart()
 	s.writeCheck()
@@ -180,6 +182,7 @@ func Idle(s types.ServiceConfig, image string) types.ServiceConfig {
 	if settings, ok := s.Extensions[extensionKey].(map[string]any); ok {
 		settings = maps.Clone(settings)
 		delete(settings, "routes")
+		delete(settings, "allow")
 		idle.Extensions = types.Extensions{extensionKey: settings}
 	}
 	return idle

@@ -153,6 +153,8 @@ func (s *Service) recordExec(ctx context.Context, row model.AllocationRow, r api
 		key, value = "copy-to", r.Copy.Path
 	case r.Copy != nil:
 		key, value = "copy-from", r.Copy.Path
+	case len(r.Command) == 0:
+		key, value = "program", "the task's own"
 	default:
 		key = "program"
 		value, _, _ = strings.Cut(r.Command[0], " ") // in case the whole command line was quoted

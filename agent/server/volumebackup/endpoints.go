@@ -60,7 +60,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 		}
 	}
 	if len(selected) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add 'backup {}' to the task's volume block, and run the job", strings.TrimRight(" "+instance, " "), name)
+		return nil, api.Errorf(api.CodeNotFound, "no instance%.80s has a volume %.80q with a backup block: add 'backup {}' to the task's volume block, or backups under x-cube in a Compose file, and run the job", strings.TrimRight(" "+instance, " "), name)
 	}
 	selected, err := resolve(name, selected)
 	if err != nil {

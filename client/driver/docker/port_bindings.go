@@ -40,7 +40,8 @@ func portBindings(c *driver.Config) nat.PortMap {
 	for _, p := range c.Ports {
 		address := c.Addresses[p.Label]
 		if slices.Contains(c.Public, p.Label) || address != "" {
-			if bind(p, address); address == "" || host == "" {
+			bind(p, address)
+			if address == "" || host == "" || slices.Contains(c.LocalOnly, p.Label) {
 				continue
 			}
 		}

@@ -75,7 +75,7 @@ func (d *Driver) loadAndStart(ctx context.Context, c *driver.Config, progress dr
 	if _, digest := api.SplitPin(c.Image); digest != "" {
 		o.forcePull = false // A pinned image never changes, so a restart needs no registry.
 	}
-	if c.Console != nil {
+	if c.Console != nil && !c.Console.Request.AsArgs {
 		o.entrypoint = c.Console.Request.Command
 	}
 	if err := d.negotiate(ctx); err != nil {
