@@ -93,12 +93,15 @@ func TestAdviceOnMissingSecret(t *testing.T) {
 	})
 }
 
-func TestAdviceOnStoppingOneTask(t *testing.T) {
+func TestStopOneTask(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		u.runs(0, "job \"app\" {\n"+fakeTask("web")+fakeTask("cache")+"}", "-namespace=shop")
-		u.types(1, "task", "stop", "-namespace=shop", "app/web")
-		u.follows("Stop the whole job with")
-		u.comesToShow("stopped", "task", "status", "shop:app")
+		u.types(0, "task", "stop", "-namespace=shop", "app/web")
+		for _, a := range u.job("shop:app").Allocations {
+			if a.Phase.Terminal() != (a.Task == "web") {
+				u.t.Errorf("%s is %s", a.Name, a.Phase)
+			}
+		}
 	})
 }
 

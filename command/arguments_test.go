@@ -68,7 +68,7 @@ func refusesBadArguments(u user) {
 		"status nope":                       `Error: job "nope" not found`,
 		"status shop/nope":                  `job "shop" has no task "nope". Available tasks: cart, pay`,
 		"stop nope":                         `Error: job "nope" not found`,
-		"stop shop/pay":                     `cannot stop a single task`,
+		"stop -purge shop/pay":              `are for a whole job`,
 		"logs nope":                         `Error: job "nope" not found`,
 		"logs web -instance 9":              `job "web" has no instance 9`,
 		"logs web -tail -2":                 `-tail must be a non-negative integer`,
@@ -90,7 +90,7 @@ func refusesBadArguments(u user) {
 		"node remove -only server n1":       `no server matches "n1"`,
 		"node remove -only client s1":       `no node matches "s1"`,
 		"node remove -only both n1":         "must be client or server",
-		"logs":                              "requires <name> or -alloc",
+		"logs":                              "no job was named",
 		"logs -alloc 3afe web":              "-alloc cannot be combined",
 
 		"task explain web/db":          `job "web" has no task "db". Available tasks: web`,

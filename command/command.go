@@ -92,11 +92,8 @@ func (c *command) flagSet(g *generalFlags) *flag.FlagSet {
 
 func (c *command) parse(g *generalFlags, args []string) ([]string, error) {
 	f := c.flagSet(g)
-	flags, positional, err := reorder(f, args)
-	if err != nil && len(positional) > 1 && strings.Contains(c.args, "-- ") {
-		return nil, fmt.Errorf("put -- before a command that has flags, as in '%s -- %s'", positional[0],
-			positional[1])
-	}
+	takesCommand := strings.Contains(c.args, "-- ")
+	flags, positional, err := reorder(f, args, takesCommand)
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +103,8 @@ func (c *command) parse(g *generalFlags, args []string) ([]string, error) {
 	if err := c.checkCount(len(positional)); err != nil {
 		return nil, err
 	}
-	for _, a := range positional {
-		if a == "" {
+	for i, a := range positional {
+		if a == "" && (i < 2 || !takesCommand) {
 			return nil, errors.New("arguments must not be empty")
 		}
 	}

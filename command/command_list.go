@@ -10,7 +10,7 @@ import (
 // commonCommands returns the commands listed first in the help output, in display order. Each is shorthand for `cube
 // task ...`.
 func commonCommands() []string {
-	return []string{"run", "status", "logs", "stop", "exec", "cp", "port-forward"}
+	return []string{"run", "status", "logs", "stop", "restart", "scale", "exec", "cp", "port-forward"}
 }
 
 // hiddenSupervise is the command that a client starts for each raw_exec instance. It is for internal use only.

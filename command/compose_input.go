@@ -1,9 +1,11 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"cube/api/brief"
 	"cube/command/compose"
 	"cube/command/project"
+	"cube/jobspec"
 	"cube/jobspec/convert"
 )
 
@@ -21,27 +24,38 @@ import (
 type composeInput struct {
 	project *compose.Project
 	job     *convert.ComposeJob
+	origin  origin
+	current *api.Job // set by checkJobs, if the cluster has the job
 }
 
 // isCompose reports whether the file is a Compose file, or the directory of a Compose project.
 func (f sourceFile) isCompose() bool {
-	return fileFormat(f.path) == formatCompose || (isDirectory(f.path) && compose.Find(f.path) != "")
+	return fileFormat(f.path) == formatCompose || f.project || (isDirectory(f.path) && isComposeDirectory(f.path))
 }
 
-// loadCompose reads a Compose project. Like Compose's -f, naming a file leaves out the override file.
-func (v *variableFlags) loadCompose(ctx context.Context, s *session, file sourceFile) (*compose.Project, error) {
+// isComposeDirectory reports whether dir has a Compose file with a default name, or a .env file that names the files.
+func isComposeDirectory(dir string) bool {
+	if compose.Find(dir) != "" {
+		return true
+	}
+	env, _ := new(projectFiles).reader(filepath.Join(dir, projectFile))(filepath.Join(dir, ".env"))
+	return compose.NamesFiles(env)
+}
+
+// composeOptions says how to read a Compose project. Like Compose's -f, naming a file leaves out the override file.
+func (v *variableFlags) composeOptions(s *session, file sourceFile) (compose.Options, error) {
 	o := compose.Options{Dir: file.path, Shell: map[string]string{}, Variables: map[string]string{},
 		Namespace: s.general.namespace, Profiles: v.profiles}
 	if !isDirectory(file.path) {
 		name, source, err := v.project.readSource(s.Stdin, file)
 		if err != nil {
-			return nil, err
+			return o, err
 		}
 		o.Dir = filepath.Dir(name)
 		o.File = &compose.File{Name: name, Text: string(source)}
 	}
 	if err := project.CheckNamed(o.Dir, v.project.allowed...); err != nil {
-		return nil, failed(withAllowHint(err), "reading %q", file.path)
+		return o, failed(withAllowHint(err), "reading %q", file.path)
 	}
 	inside := filepath.Join(o.Dir, projectFile)
 	repository := v.project.repository(inside)
@@ -57,9 +71,18 @@ func (v *variableFlags) loadCompose(ctx context.Context, s *session, file source
 	}
 	given, err := v.collect(s.Meta, nil)
 	if err != nil {
-		return nil, err
+		return o, err
 	}
 	maps.Copy(o.Variables, given)
+	return o, nil
+}
+
+// loadCompose reads a Compose project, and says what may surprise.
+func (v *variableFlags) loadCompose(ctx context.Context, s *session, file sourceFile) (*compose.Project, error) {
+	o, err := v.composeOptions(s, file)
+	if err != nil {
+		return nil, err
+	}
 	if v.forCluster {
 		o.Deployed = func(project string) (*api.JobStatus, error) {
 			cluster, err := s.cluster()
@@ -75,7 +98,7 @@ func (v *variableFlags) loadCompose(ctx context.Context, s *session, file source
 	}
 	for _, service := range p.Kept {
 		task := s.hintName(composeJobName(o.Namespace, p.Name)) + "/" + convert.TaskName(service)
-		fmt.Fprintf(s.Stderr, "Service %s keeps running, although its profile is off. To stop it: cube task scale %s 0\n",
+		fmt.Fprintf(s.Stderr, "Service %s keeps running, although its profile is off. To stop it: cube stop %s\n",
 			printable(service), task)
 	}
 	if len(p.FromShell) > 0 {
@@ -98,38 +121,80 @@ func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file 
 		return api.Submission{}, failed(err, "reading the Compose project")
 	}
 	v.project.secret = p.SecretFiles
-	s.compose = &composeInput{p, job}
+	s.compose = &composeInput{project: p, job: job, origin: originOf(ctx, s, p.Dir)}
 	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil
 }
 
-// checkJobs refuses a project that would replace another's job, or that expects to share something with it. c may be
-// nil.
-func (c *composeInput) checkJobs(ctx context.Context, cluster api.Cluster, namespace string) error {
+// checkJobs refuses a project that would take another's job, lose its own, or expects to share something with another.
+// c may be nil.
+func (c *composeInput) checkJobs(ctx context.Context, s *session, cluster api.Cluster, sub api.Submission) error {
 	if c == nil {
 		return nil
 	}
-	name := composeJobName(namespace, c.project.Name)
-	current, err := jobIfAny(ctx, cluster, name)
-	if current != nil {
-		err = c.job.CheckCurrent(current.Job)
-	}
-	if err != nil || !c.job.MayShare() {
+	name := composeJobName(sub.Namespace, c.project.Name)
+	status, err := jobIfAny(ctx, cluster, name)
+	if err != nil {
 		return err
 	}
+	var current *api.Job
+	var volumes []*api.VolumeView // only for a new job
+	if status != nil {
+		current = status.Job
+		c.current = current
+		err = c.job.CheckCurrent(current)
+	} else {
+		volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.checkOrigin(s, name, current, volumes); err != nil {
+		return err
+	}
+	added := addedMounts(sub, current)
+	if current != nil && len(added) == 0 && !c.job.MayShare() {
+		return nil
+	}
+	return eachNeighbor(ctx, cluster, name, func(other *api.Job) error {
+		if err := c.checkRenamed(s, name, other, volumes); err != nil {
+			return err
+		}
+		if err := c.job.CheckNeighbor(other); err != nil && !other.Stopped {
+			return err
+		}
+		return c.checkSharedFiles(ctx, s, name, added, other)
+	})
+}
+
+// addedMounts returns the mounts of a project that its job lacks. current may be nil.
+func addedMounts(sub api.Submission, current *api.Job) []diskMount {
+	file, err := jobspec.ParseSubmission(sub)
+	if err != nil {
+		return nil // The servers report it.
+	}
+	had := diskMounts(cmp.Or(current, &api.Job{}))
+	return slices.DeleteFunc(diskMounts(file.Jobs[0]), func(m diskMount) bool { return slices.Contains(had, m) })
+}
+
+// eachNeighbor calls check for the other services in the namespace of a job, until it fails.
+func eachNeighbor(ctx context.Context, cluster api.Cluster, name string, check func(*api.Job) error) error {
 	jobs, _, err := cluster.ListJobs(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
 	for _, j := range jobs {
-		if j.Name == name || j.Stopped || j.Type != api.JobService || api.NamespaceOf(j.Name) != api.NamespaceOf(name) {
+		if j.Name == name || j.Type != api.JobService || api.NamespaceOf(j.Name) != api.NamespaceOf(name) {
 			continue
 		}
 		other, err := jobIfAny(ctx, cluster, j.Name)
 		if other != nil {
-			err = c.job.CheckNeighbor(other.Job)
+			err = check(other.Job)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return err
+	return nil
 }
 
 func composeJobName(namespace, project string) string {
@@ -173,6 +238,27 @@ func (c *composeInput) checkData(ctx context.Context, s *session, cluster api.Cl
 	}
 	return checkExistingData(ctx, s, cluster, sub,
 		formerProject{name: c.project.Name, volumes: c.job.Volumes, external: c.job.External, tasks: c.job.Tasks})
+}
+
+// noteEdits names the local files of a read-only mount that differ from those of the running version. Within a
+// directory, only their times can tell. c may be nil.
+func (c *composeInput) noteEdits(ctx context.Context, s *session, root *project.Root, task string, a api.Artifact,
+	source, digest string) {
+	if c == nil || c.current == nil || c.current.Task(task) == nil {
+		return
+	}
+	differs := func(o api.Artifact) bool { return o.Source == a.Source && o.Digest != digest }
+	if !slices.ContainsFunc(c.current.Task(task).Artifacts, differs) {
+		return
+	}
+	var names []string
+	for _, name := range root.ChangedSince(ctx, source, c.current.SubmittedAt) {
+		names = append(names, path.Join(a.Source, name))
+	}
+	if len(names) == 0 {
+		names = []string{a.Source}
+	}
+	s.logStep(false, "changed: %s", brief.List(names, 3))
 }
 
 // relocate replaces the positions in the generated task file, which the user has never seen, with the project's keys.

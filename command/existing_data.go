@@ -8,9 +8,11 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/jobspec"
@@ -44,6 +46,11 @@ func checkExistingData(ctx context.Context, s *session, cluster api.Cluster, sub
 		if len(d.findings) > 0 {
 			return d.refusal()
 		}
+		for _, i := range d.idle {
+			if err := d.checkOvertaken(ctx, i); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
@@ -55,6 +62,7 @@ type existingData struct {
 	job     *api.Job
 	// What the cluster doesn't know yet, and the user has not agreed to start empty.
 	newSources, newTasks map[string]bool
+	idle                 []idleImport
 
 	findings, imports, consent []string
 }
@@ -85,19 +93,80 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 		return err
 	}
 	volumes, _, err := cluster.ListVolumes(ctx, api.Query{})
+	if err != nil {
+		return err
+	}
+	moves, _, err := cluster.ListVolumeMoves(ctx, api.Query{})
 	for _, v := range volumes {
-		ran := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool {
-			return b.Job == d.job.Name && b.Task != ""
-		})
-		imported := v.Label.Owner == d.job.Name && v.State == api.CopyCurrent && !v.Empty && v.Move == nil
-		if ran && current == nil { // The job was purged.
-			clear(d.newTasks)
-		}
-		if imported || ran {
-			delete(d.newSources, v.Label.Source)
-		}
+		d.noteVolume(v, current, moves)
 	}
 	return err
+}
+
+// noteVolume records what one of the cluster's volumes means for the job. current may be nil.
+func (d *existingData) noteVolume(v *api.VolumeView, current *api.JobStatus, moves []*api.VolumeMove) {
+	ran := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Job == d.job.Name && b.Task != "" })
+	filled := v.Label.Owner == d.job.Name && v.State == api.CopyCurrent && !v.Empty && v.Move == nil
+	if ran && current == nil { // The job was purged.
+		clear(d.newTasks)
+	}
+	if filled || ran {
+		delete(d.newSources, v.Label.Source)
+	}
+	live := ran && current != nil && !current.Job.Stopped
+	if !filled || live || v.Restore == "" || v.Made == nil || d.s.general.consent.CoversVolume(v.Name+"/older") {
+		return
+	}
+	i := idleImport{VolumeView: v, since: v.Made.At, ran: ran}
+	if k := slices.IndexFunc(moves, func(m *api.VolumeMove) bool { return m.ID == v.Restore }); k >= 0 {
+		i.since = moves[k].StartedAt
+	}
+	if ran && current != nil && current.Job.SubmittedAt.After(i.since) {
+		i.since = current.Job.SubmittedAt
+	}
+	d.idle = append(d.idle, i)
+}
+
+// idleImport is an imported volume that is not in use. Compose may have gone on with the original.
+type idleImport struct {
+	*api.VolumeView
+	since time.Time // later changes to the original are news
+	ran   bool      // the job has used it
+}
+
+// checkOvertaken refuses to start on an import whose original has changed since.
+func (d *existingData) checkOvertaken(ctx context.Context, i idleImport) error {
+	from := d.project.volumes[i.Label.Source]
+	if seed := d.job.SeedOf(i.Label.Source).Source; seed != "" && !i.ran { // Later changes count as edits.
+		from = physicalPath(resolvePath(filepath.Dir(d.job.Source.FileName), seed))
+	}
+	if from == "" {
+		return nil
+	}
+	original, err := openImportSource(ctx, d.s, from)
+	if err != nil {
+		return ctx.Err() // This computer doesn't have it.
+	}
+	keep := fmt.Sprintf("Go on with Cube's copy: add -accept-loss %s/older", i.Name)
+	if err := original.refuseWriter(ctx); err != nil {
+		return fmt.Errorf("%w\nOr: %s", err, keep)
+	}
+	var newer string
+	err = original.walk(ctx, func(h *tar.Header, _ io.Reader) error {
+		if h.Typeflag == tar.TypeReg && h.ModTime.After(i.since) && !h.ModTime.After(d.s.Now()) {
+			newer = h.Name
+			return fs.SkipAll
+		}
+		return nil
+	})
+	if newer == "" {
+		return err
+	}
+	what := "has changed since it was imported"
+	if i.ran {
+		what = "has changed since the job last ran, and the job may have written other data"
+	}
+	return api.Errorf(api.CodeDataLoss, "%s on this computer %s (%.80s).\nNothing was changed. Choose one:\n  %s\n  Replace Cube's copy with this computer's: cube volume import -accept-loss %s %[5]s %s", original.name, what, newer, keep, i.Name, shellQuote(from))
 }
 
 func (d *existingData) find(ctx context.Context) error {

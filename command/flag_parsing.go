@@ -4,20 +4,24 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
 
 // reorder separates flags from positional arguments so that they can be interspersed. (Package flag stops parsing at
 // the first non-flag argument.) Negative numbers, "-" (standard input) and everything after "--" are treated as
-// positional. If a flag is unknown, rest holds the arguments before it.
-func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
+// positional. With takesCommand, so is everything from the second positional argument on.
+func reorder(f *flag.FlagSet, args []string, takesCommand bool) (flags, rest []string, err error) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		if arg == "--" {
 			return flags, append(rest, args[i+1:]...), nil
 		}
 		if len(arg) < 2 || arg[0] != '-' {
+			if takesCommand && len(rest) == 1 {
+				return flags, append(rest, args[i:]...), checkNoTarget(args[i:])
+			}
 			rest = append(rest, arg)
 			continue
 		}
@@ -28,7 +32,7 @@ func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 				rest = append(rest, arg)
 				continue
 			}
-			return nil, rest, unknownFlag(f, name)
+			return nil, nil, unknownFlag(f, name)
 		}
 		flags = append(flags, arg)
 		if hasValue || isBool(known) {
@@ -41,6 +45,18 @@ func reorder(f *flag.FlagSet, args []string) (flags, rest []string, err error) {
 		flags = append(flags, args[i])
 	}
 	return flags, rest, nil
+}
+
+// checkNoTarget refuses a command without -- in front whose flags may be meant to say where it runs.
+func checkNoTarget(command []string) error {
+	for _, arg := range command {
+		flag, _, _ := strings.Cut(arg, "=")
+		name := strings.TrimLeft(flag, "-")
+		if name != flag && slices.Contains([]string{"address", "namespace", "instance", "part", "fresh"}, name) {
+			return fmt.Errorf("put %s before the command if it is for Cube, or else put -- before %s", flag, command[0])
+		}
+	}
+	return nil
 }
 
 func isBool(f *flag.Flag) bool {

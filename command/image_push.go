@@ -90,7 +90,7 @@ func pushNamedImage(ctx context.Context, s *session, cluster api.Cluster, source
 	if push.ImageManifest, err = archive.Manifest(stored); err != nil {
 		return nil, ref, err
 	}
-	image, err = pushImage(ctx, s, cluster, push, archive)
+	image, err = pushImage(ctx, s, cluster, push, archive, false)
 	return image, ref, err
 }
 

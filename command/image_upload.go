@@ -40,14 +40,16 @@ type imageUpload struct {
 }
 
 // pushImage uploads any blobs that are missing from the servers and commits the image. It resumes after a lost
-// connection or a change of leader. Progress goes to standard error.
+// connection or a change of leader. Progress goes to standard error, and so does the result unless quiet is set.
 func pushImage(ctx context.Context, s *session, cluster api.Cluster, push api.ImagePush,
-	archive *ociarchive.Archive) (*api.Image, error) {
+	archive *ociarchive.Archive, quiet bool) (*api.Image, error) {
 	u := &imageUpload{s: s, cluster: cluster, push: push, archive: archive, progressAt: s.Now(), reportedAt: s.Now()}
 	for warned := ""; ; {
 		image, err := u.attempt(ctx)
-		if err == nil {
+		if err == nil && !quiet {
 			s.logStep(false, "sent %s of %s", api.FormatBytes(u.sent), api.FormatBytes(push.Size()))
+		}
+		if err == nil {
 			return image, nil
 		}
 		if !u.failing { // A slow chunk was making progress until now.

@@ -28,7 +28,8 @@ func addAddresses(b *block, status *api.JobStatus) {
 	for _, v := range status.Services {
 		for i, p := range v.Ports {
 			same := func(o api.ServicePort) bool { return o.At == p.At && o.UDP == p.UDP }
-			if p.At != 0 && !slices.ContainsFunc(v.Ports[:i], same) {
+			closed := status.Job.AutoVolumes && p.Allow != nil && len(p.Allow) == 0
+			if p.At != 0 && !closed && !slices.ContainsFunc(v.Ports[:i], same) {
 				b.add("Internal", "%s:%s", v.Name, servicePortNumber(p))
 			}
 		}

@@ -27,6 +27,7 @@ func (c *command) applyNamespace(s *session, args []string) (err error) {
 		return s.checkNamespaceFlag(args[0])
 	}
 	if c.jobArg && len(args) > 0 {
+		s.typedName = args[0]
 		args[0], err = s.qualify(args[0])
 	}
 	return err

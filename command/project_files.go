@@ -53,8 +53,9 @@ func (p *projectFiles) repository(fileName string) *project.Root {
 
 // sourceFile is a file that a command starts from, such as a task file or a Compose file.
 type sourceFile struct {
-	path  string
-	named bool // by the user; otherwise, the command found it in the project
+	path    string
+	named   bool // by the user; otherwise, the command found it in the project
+	project bool // it is a directory, and known to be a Compose project
 }
 
 // name returns the path, or that of the Compose file if it is a directory.

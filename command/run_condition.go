@@ -16,7 +16,8 @@ type runCondition struct {
 	name      string
 	hintName  string // see Meta.hintName
 	version   uint64
-	unchanged bool // the submission did not create a new version
+	submitted uint64 // the Raft index of the change; 0 if unknown
+	unchanged bool   // the submission did not create a new version
 
 	dispatched  bool              // the job is a run that this command has launched
 	awaitsBatch bool              // a batch job must complete, and not only start
@@ -197,8 +198,12 @@ func (c *runCondition) lines() []instanceLine {
 	var out []instanceLine
 	placed := map[string]bool{}
 	for _, a := range c.status.Instances() {
-		out = append(out, c.line(a))
 		placed[a.Name] = true
+		line := c.line(a)
+		untouched := a.CreateIndex < c.submitted && line.done
+		if !untouched || !c.status.Job.AutoVolumes { // A project has many services, and most runs change one.
+			out = append(out, line)
+		}
 	}
 	for _, a := range c.status.Surplus() {
 		out = append(out, instanceLine{name: a.Name, id: a.ID, node: a.NodeName, phase: "stopping"})

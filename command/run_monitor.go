@@ -50,6 +50,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 	for _, j := range registered.Jobs {
 		m.add(j, false)
 		m.jobs[j.Name].unchanged = !j.Changed
+		m.jobs[j.Name].submitted = registered.Index
 		m.jobs[j.Name].awaitsBatch = o.awaitsBatch
 		m.jobs[j.Name].scale = o.scale
 		id := format{verbose: o.verbose}.id(j.Evaluation)

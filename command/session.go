@@ -14,6 +14,7 @@ type session struct {
 	general   generalFlags
 	errorCode int           // exit code to use on error
 	compose   *composeInput // nil unless the command has read a Compose project
+	typedName string        // the first argument of a command with jobArg, without the namespace that was added
 	reseeded  []string      // the volumes whose files the submission is meant to replace
 }
 

@@ -2,15 +2,17 @@ package command
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"cube/api"
 )
 
-// stopCondition is met when a job, or one of its allocations, has stopped.
+// stopCondition is met when a job, or one of its tasks or allocations, has stopped.
 type stopCondition struct {
 	allocation string // allocation ID, or empty to wait for the whole job
+	task       string // set to wait for a task that was scaled to 0
 	name       string // display name, such as `job "web"`
 
 	status  *api.JobStatus
@@ -39,6 +41,10 @@ func (c *stopCondition) observe(status *api.JobStatus, err error) {
 }
 
 func (c *stopCondition) instances() []*api.Allocation {
+	if c.task != "" {
+		other := func(a *api.Allocation) bool { return a.Task != c.task }
+		return slices.DeleteFunc(slices.Clone(c.status.Allocations), other)
+	}
 	if c.allocation == "" {
 		return c.status.Allocations
 	}
@@ -83,7 +89,7 @@ func (c *stopCondition) check(now time.Time) outcome {
 		return unmetOutcome("failed to read "+c.name, printable(c.readErr.Error()))
 	case c.status == nil:
 		return outcome{}
-	case c.allocation == "" && !c.status.Job.Stopped:
+	case c.startedAgain():
 		return unmetOutcome(c.name + " was started again")
 	}
 	for _, a := range c.instances() {
@@ -101,6 +107,13 @@ func (c *stopCondition) check(now time.Time) outcome {
 		return metOutcome("%s is stopped", c.name)
 	}
 	return metOutcome("%s has stopped", c.name)
+}
+
+func (c *stopCondition) startedAgain() bool {
+	if t := c.status.Job.Task(c.task); c.task != "" {
+		return t != nil && t.Count > 0 && !c.status.Job.Stopped
+	}
+	return c.allocation == "" && !c.status.Job.Stopped
 }
 
 // allowed returns how long an orderly stop may take. Tasks that depend on each other stop one after the other.

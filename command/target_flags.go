@@ -54,8 +54,11 @@ func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFla
 	}
 	sub.Directory = sub.Set
 	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
-	if sub.Set == "" && isFile(sub.FileName) && mayHaveData { // Asking Git takes time.
-		sub.Directory = setName(ctx, s, filepath.Dir(sub.FileName))
+	switch {
+	case s.compose != nil:
+		sub.Directory = s.compose.origin.name()
+	case sub.Set == "" && isFile(sub.FileName) && mayHaveData: // Asking Git takes time.
+		sub.Directory = originOf(ctx, s, filepath.Dir(sub.FileName)).name()
 	}
 	sub.From = t.from
 	sub.Set = cmp.Or(t.set, sub.Set)

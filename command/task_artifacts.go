@@ -34,6 +34,7 @@ func packArtifacts(ctx context.Context, s *session, sub *api.Submission, files *
 				return err
 			}
 			b.Digest = image.archive.Digest()
+			s.compose.noteEdits(ctx, s, files.repository(j.Source.FileName), t.Name, a, source, b.Digest)
 			packed[key] = b
 			images = append(images, image)
 		}

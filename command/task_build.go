@@ -226,13 +226,16 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 	}
 	for _, i := range images {
 		name, title := i.describe()
-		s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
 		manifest, err := i.archive.Manifest(i.stored)
 		if err != nil {
 			return err
 		}
 		push := api.ImagePush{Namespace: i.namespace, Name: name, ImageManifest: manifest}
-		if _, err := pushImage(ctx, s, cluster, push, i.archive); err != nil {
+		quiet := s.compose != nil && i.localID == "" && push.Size() < api.MaxBlobChunk // A project has many small ones.
+		if !quiet {
+			s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))
+		}
+		if _, err := pushImage(ctx, s, cluster, push, i.archive, quiet); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ end the source with "/.". Existing files are replaced. Devices, sockets and pipe
 A file that you replace in a container keeps its owner. New files belong to the program's user or, if that is root, to
 the owner of their directory. Unless they are in a volume, they are lost when the instance restarts.
 
-You need the same permission as for 'cube task exec'. The audit log records the path.`,
+You need the same permission as for 'cube task exec'. The audit log records the path.` + inProjectHelp,
 		example: `
 $ cube task cp web:/data/report.csv .
 $ cube task cp ./uploads shop/web:/data`,
@@ -48,14 +48,18 @@ $ cube task cp ./uploads shop/web:/data`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			if err := c.parse(s, args[0], args[1]); err != nil {
+			if err := c.parse(args[0], args[1]); err != nil {
 				return err
 			}
 			cluster, err := s.cluster()
 			if err != nil {
 				return err
 			}
-			a, err := s.instanceFor(ctx, cluster, c.name, c.slot, "")
+			t, err := s.findTarget(ctx, cluster, c.name, preferTask)
+			if err != nil {
+				return err
+			}
+			a, err := s.instanceFor(ctx, cluster, t.name, c.slot, "")
 			if err == nil {
 				err = c.run(ctx, cluster, a, &copyProgress{s: s, shown: s.Now()})
 			}
@@ -78,7 +82,7 @@ type fileCopy struct {
 	slot              int
 }
 
-func (c *fileCopy) parse(s *session, source, destination string) (err error) {
+func (c *fileCopy) parse(source, destination string) error {
 	c.local = destination
 	c.name, c.Path = splitRemotePath(source)
 	name, path := splitRemotePath(destination)
@@ -90,8 +94,7 @@ func (c *fileCopy) parse(s *session, source, destination string) (err error) {
 		c.local = source
 		c.name, c.Path = name, path
 	}
-	c.name, err = s.qualify(c.name)
-	return err
+	return nil
 }
 
 // splitRemotePath splits [namespace:]job[/task]:path. The name is empty for a local path.

@@ -67,7 +67,7 @@ func (v *variableFlags) directorySubmission(ctx context.Context, s *session, dir
 	}
 	first := files[0]
 	return api.Submission{Source: first.Source, FileName: first.FileName, Variables: first.Variables,
-		Files: first.Files, More: files[1:], Namespace: s.general.namespace, Set: setName(ctx, s, dir)}, nil
+		Files: first.Files, More: files[1:], Namespace: s.general.namespace, Set: originOf(ctx, s, dir).name()}, nil
 }
 
 func (v *variableFlags) holdsVariables(file string) bool {
@@ -76,24 +76,6 @@ func (v *variableFlags) holdsVariables(file string) bool {
 		other, err := os.Stat(name)
 		return err == nil && os.SameFile(info, other)
 	})
-}
-
-// setName identifies a directory, such as acme/shop/deploy. All clones of a repository agree on it. Without an origin,
-// it is the full path: a name that two directories had in common would let each prune the other's jobs.
-func setName(ctx context.Context, s *session, dir string) string {
-	origin, _ := runGit(ctx, s, dir, "config", "--get", "remote.origin.url")
-	within, err := runGit(ctx, s, dir, "rev-parse", "--show-prefix")
-	if origin == "" || err != nil {
-		full, _ := filepath.Abs(dir) // The directory has just been read.
-		return filepath.ToSlash(full)
-	}
-	// Drop the scheme, the credentials and the host, which differ between SSH and HTTPS.
-	if _, rest, isURL := strings.Cut(origin, "://"); isURL {
-		_, origin, _ = strings.Cut(rest, "/")
-	} else if _, rest, isSSH := strings.Cut(origin, ":"); isSSH {
-		origin = rest
-	}
-	return path.Join(strings.TrimSuffix(strings.Trim(origin, "/"), ".git"), within)
 }
 
 // prune stops the jobs that a submitted directory no longer has.

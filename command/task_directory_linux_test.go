@@ -75,7 +75,7 @@ func TestClonesAgreeOnADirectorysName(t *testing.T) {
 		"ssh://git@git.test:2222/acme/shop.git"} {
 		d := seedDir{u, t.TempDir()}
 		d.sh("git init -q; mkdir deploy; git remote add origin " + origin)
-		if got := setName(t.Context(), u.session(), d.dir+"/deploy"); got != "acme/shop/deploy" {
+		if got := originOf(t.Context(), u.session(), d.dir+"/deploy").name(); got != "acme/shop/deploy" {
 			t.Errorf("%s: got %q", origin, got)
 		}
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -20,7 +21,10 @@ const exitExec = 125
 // execFlags holds the flags for 'cube task exec'.
 type execFlags struct {
 	stdin, tty, both bool
-	fresh            bool
+	noTTY            bool
+	fresh, write     bool
+	asArgs           bool // see api.ExecRequest
+	entrypoint       string
 	memory           int64
 	instance         int
 	dir, part, user  string
@@ -30,27 +34,31 @@ type execFlags struct {
 func newTaskExec(m *Meta) *command {
 	o := execFlags{env: keyValues{}}
 	return &command{
-		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 2, max: -1, predict: predictJobs,
+		meta: m, name: "task exec", args: "<name> -- <command> [<argument> ...]", min: 1, max: -1, predict: predictJobs,
 		errorCode: exitExec, readsInput: true,
 		jobArg:   true,
 		synopsis: "Run a command in an instance",
 		description: `
-Runs a command in a running instance, with the instance's environment, working directory and user. Use -- to separate
-the command from Cube's options. The command is executed directly, not through a shell.
+Runs a command in a running instance, with the instance's environment, working directory and user. Cube's options go
+before the command. The command is executed directly, not through a shell.
 
 Without -instance, the command runs in the first running instance. If the job has multiple tasks, use job/task.
 
 Use -it for an interactive shell. Without -t, signals are forwarded to the command. Press Ctrl-C three times to
 terminate it.
 
-With -fresh, the command runs in a new container with the task's image, environment, secrets and volumes, but without
-the image's entrypoint. This also works if the task is crashing, stopped or scaled to 0. Standard input is passed on,
-and the command gets a terminal if you are using one. A single-writer volume is read-only while its instance is running.
-If the instance is crashing, it stays stopped and the command can write. The container is removed afterwards.
+With -fresh, the command runs in a new container with the task's image, environment, secrets and volumes. This also
+works if the task is crashing, stopped or scaled to 0. Standard input is passed on, and the command gets a terminal if
+you are using one. A single-writer volume is read-only while its instance is running. With -write, or if the instance
+is crashing, it stays stopped and the command can write. The container is removed afterwards.
+
+The command of a Compose project goes to the entrypoint, as with 'docker compose run --rm', and defaults to the
+service's own. That of a task file takes the place of the entrypoint.
 
 Exits with the command's exit code. If Cube itself reports an error, the exit code is 126 if the command could not be
 started, 127 if it was not found, and 125 otherwise. The command is terminated if the instance stops or the connection
-is lost. The audit log records who ran which program.`,
+is lost. The audit log records who ran which program.` + inProjectHelp +
+			" The command then gets your input and your terminal, as under Compose.",
 		example: `
 $ cube task exec -it web -- sh
 $ cube task exec web -instance 2 -- cat /etc/hosts
@@ -63,6 +71,9 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.BoolVar(&o.tty, "t", false, "Allocate a terminal for the command.")
 			f.BoolVar(&o.both, "it", false, "Short for -i -t.")
 			f.BoolVar(&o.fresh, "fresh", false, "Run the command in a new container.")
+			f.BoolVar(&o.noTTY, "T", false, "Pass standard input to the command, and allocate no terminal.")
+			f.BoolVar(&o.write, "write", false, "With -fresh, stop the instance meanwhile, so that the command can write to its volumes.")
+			f.StringVar(&o.entrypoint, "entrypoint", "", "With -fresh, pass the command to this `program` instead of the entrypoint.")
 			f.Var((*memoryFlag)(&o.memory), "memory", "With -fresh, limit the container's memory to this `size`.")
 			o.instance = -1
 			f.Var((*slotFlag)(&o.instance), "instance", "Run the command in the instance with this `number`.")
@@ -72,22 +83,33 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 			f.StringVar(&o.user, "user", "",
 				"Run the command as this `user` of the container, such as root or 1000:1000.")
 			f.Var(o.env, "env", "Set an environment variable, as `name=value`. Can be repeated.")
+			f.StringVar(&o.dir, "w", "", "Short for -dir, with the `directory`.")
+			f.StringVar(&o.user, "u", "", "Short for -user, with the `user`.")
+			f.Var(o.env, "e", "Short for -env, with `name=value`.")
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			if o.both {
-				o.stdin, o.tty = true, true
+			command := args[1:]
+			if o.entrypoint != "" {
+				command = append([]string{o.entrypoint}, command...)
+			}
+			if err := o.check(command); err != nil {
+				return err
 			}
 			cluster, err := s.cluster()
 			if err != nil {
 				return err
 			}
-			a, err := s.execTarget(ctx, cluster, args[0], &o)
+			t, err := s.findTarget(ctx, cluster, s.typedName, preferTask)
 			if err != nil {
-				return failed(err, "running a command in %q", args[0])
+				return err
 			}
-			code, err := s.exec(ctx, cluster, a, &o, args[1:])
+			a, err := s.execTarget(ctx, cluster, t, &o, command)
 			if err != nil {
-				s.report(failed(err, "running %s in %s", args[1], a.Name))
+				return failed(err, "running a command in %q", t.name)
+			}
+			code, err := s.exec(ctx, cluster, a, &o, command)
+			if err != nil {
+				s.report(failed(err, "running %s in %s", append(command, "the command")[0], a.Name))
 				if code == 126 || code == 127 {
 					return exitCode(code)
 				}
@@ -98,28 +120,61 @@ $ cube task exec -i shop/db -- psql < dump.sql`,
 	}
 }
 
-// execTarget returns the allocation to run the command in. For a fresh container, it also sets the flags it implies.
-func (s *session) execTarget(ctx context.Context, cluster api.Cluster, name string,
-	o *execFlags) (*api.Allocation, error) {
-	_, typed := terminalOf(s.Stdin)
+var errNoCommand = errors.New("missing argument: this command requires <name> -- <command>")
+
+func (o *execFlags) check(command []string) error {
 	switch {
-	case !o.fresh && o.memory > 0:
-		return nil, api.Errorf(api.CodeInvalid, "-memory requires -fresh")
+	case o.noTTY && (o.tty || o.both):
+		return errors.New("-T cannot be combined with -t")
+	case o.fresh:
+	case o.memory > 0 || o.write || o.entrypoint != "":
+		return errors.New("-memory, -write and -entrypoint require -fresh")
+	case len(command) == 0:
+		return errNoCommand
+	}
+	return nil
+}
+
+// execTarget returns the allocation to run the command in. It also sets the flags that others imply.
+func (s *session) execTarget(ctx context.Context, cluster api.Cluster, t target, o *execFlags,
+	command []string) (*api.Allocation, error) {
+	_, typed := terminalOf(s.Stdin)
+	interactive := o.fresh || (t.local && !o.stdin && !o.tty)
+	o.stdin = o.stdin || o.both || o.noTTY || interactive
+	// A terminal would garble output that goes to a file.
+	o.tty = o.tty || o.both || (interactive && !o.noTTY && typed && s.isTerminal())
+	switch {
 	case !o.fresh:
-		return s.instanceFor(ctx, cluster, name, o.instance, ". To run the command in a new container, add -fresh")
+		return s.instanceFor(ctx, cluster, t.name, o.instance, ". To run the command in a new container, add -fresh")
 	case o.tty && !typed: // Find out before an instance is stopped.
 		return nil, errNoTerminal()
 	}
-	o.stdin = true
-	o.tty = o.tty || (typed && s.isTerminal()) // A terminal would garble output that goes to a file.
-	return s.openConsole(ctx, cluster, name, o)
+	return s.freshTarget(ctx, cluster, t, o, command)
+}
+
+func (s *session) freshTarget(ctx context.Context, cluster api.Cluster, t target, o *execFlags,
+	command []string) (*api.Allocation, error) {
+	job, task := splitName(t.name)
+	status, _, err := cluster.Job(ctx, job, api.Query{})
+	if err != nil {
+		return nil, err
+	}
+	o.asArgs = status.Job.AutoVolumes && o.entrypoint == ""
+	if len(command) == 0 && !o.asArgs {
+		return nil, errNoCommand
+	}
+	own, err := status.Job.CheckConsole(&api.ConsoleRequest{Task: task})
+	if err == nil && len(command) == 0 && !o.write && own.Count > 0 && len(own.WrittenHostPaths()) > 0 {
+		return nil, errors.New("the service's program would run twice on the same files: name a command, or add -write")
+	}
+	return s.openConsole(ctx, cluster, t.name, o)
 }
 
 // exec runs the command and connects its streams. It restores the terminal before it returns.
 func (s *session) exec(ctx context.Context, cluster api.Cluster, a *api.Allocation, o *execFlags,
 	args []string) (code int, err error) {
 	r := api.ExecRequest{Command: args, Env: o.env, WorkDir: o.dir, Part: o.part, Stdin: o.stdin, TTY: o.tty,
-		Fresh: o.fresh, User: o.user}
+		Fresh: o.fresh, AsArgs: o.asArgs, User: o.user}
 	p := &attach.Client{Stdout: unguarded(s.Stdout), Stderr: unguarded(s.Stderr)}
 	if !o.tty { // With -t, the remote command is allowed to control the terminal.
 		_, stderrIsTerminal := terminalOf(p.Stderr)

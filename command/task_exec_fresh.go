@@ -21,7 +21,7 @@ func (s *session) openConsole(ctx context.Context, cluster api.Cluster, name str
 		return nil, api.Errorf(api.CodeInvalid, "-part cannot be used with -fresh, which starts no sidecars or hooks")
 	}
 	job, task := splitName(name)
-	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory}
+	r := api.ConsoleRequest{Task: task, Instance: max(o.instance, 0), Memory: o.memory, Write: o.write}
 	ctx, stop := s.Interrupt(ctx)
 	defer stop()
 	opened, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.Registered, error) {
@@ -104,11 +104,7 @@ func (s *session) explainConsole(console, parent *api.Job) {
 	case parent.Type.Completes():
 		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because the job is running\n", volumes)
 	default:
-		stop := fmt.Sprintf("scale %s 0", s.hintName(parent.Name+"/"+task))
-		if parent.Type.EveryNode() { // Such a job can't be scaled.
-			stop = "stop " + s.hintName(parent.Name)
-		}
-		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or first run 'cube task %s'\n", volumes, instance, printable(stop))
+		fmt.Fprintf(s.Stderr, "Volume %s is read-only, because %s is using it. To write to it, leave out -fresh, or add -write to stop that instance meanwhile\n", volumes, instance)
 	}
 }
 

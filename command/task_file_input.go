@@ -12,22 +12,24 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
-	"cube/command/compose"
 	"cube/jobspec"
 )
 
 // taskFileArgument returns the file that the user named, or else the working directory's task file or Compose
 // project.
-func taskFileArgument(args []string) (sourceFile, error) {
-	if len(args) > 0 {
-		return namedFile(args[0]), nil
-	}
+func (s *session) taskFileArgument(args []string) (sourceFile, error) {
 	found, _ := taskFilesIn(".")
-	switch isProject := compose.Find(".") != ""; {
+	isProject := isComposeDirectory(".") || (s.Getenv("COMPOSE_FILE") != "" && len(found) == 0)
+	if len(args) > 0 {
+		file := namedFile(args[0])
+		file.project = isProject && file.path == "."
+		return file, nil
+	}
+	switch {
 	case slices.Contains(found, projectFile):
 		return sourceFile{path: projectFile}, nil
 	case isProject && len(found) == 0:
-		return sourceFile{path: "."}, nil
+		return sourceFile{path: ".", project: true}, nil
 	case isProject:
 		return sourceFile{}, fmt.Errorf("this directory has a Compose project and %s: name a file, or . for the project",
 			brief.List(found, 5))

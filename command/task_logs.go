@@ -32,7 +32,7 @@ replaced instances and earlier runs. If lines are missing, it says so on standar
 
 With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
 agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
-In that case it exits with 1, unless -f is set.`,
+In that case it exits with 1, unless -f is set.` + inProjectHelp + " Without a name, its job is meant.",
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
@@ -48,8 +48,6 @@ $ cube task logs -alloc 3afe8858`,
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
 			switch {
-			case allocation == "" && len(args) == 0:
-				return errors.New("missing argument: this command requires <name> or -alloc")
 			case allocation != "" && (len(args) > 0 || release || instance >= 0):
 				return errors.New("-alloc cannot be combined with a name, -instance or -release")
 			case allocation != "" && (o.grep+o.until != "" || o.json):
@@ -70,10 +68,14 @@ $ cube task logs -alloc 3afe8858`,
 			if allocation != "" {
 				return allocationLogs(ctx, s, cluster, allocation, request)
 			}
-			job, task := splitName(args[0])
+			t, err := s.findTarget(ctx, cluster, s.typedName, preferJob)
+			if err != nil {
+				return err
+			}
+			job, task := splitName(t.name)
 			if release {
 				if job, err = latestRelease(ctx, cluster, job, task); err != nil {
-					return failed(err, "reading logs for %q", args[0])
+					return failed(err, "reading logs for %q", t.name)
 				}
 			}
 			out := &logPrinter{session: s, job: job, follow: o.follow, escape: s.isTerminal(),
@@ -84,7 +86,7 @@ $ cube task logs -alloc 3afe8858`,
 				err = streamLogs(ctx, cluster, logmerge.Request{LogRequest: request, Job: job, Task: task,
 					Instance: instance, RetryOutages: true, HintName: s.hintName, Now: s.Now}, o.grep, out)
 			}
-			return logsOutcome(ctx, err, args[0])
+			return logsOutcome(ctx, err, t.name)
 		},
 	}
 }

@@ -45,7 +45,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err := read.check(); err != nil {
 				return err
 			}
-			input, err := taskFileArgument(args)
+			input, err := s.taskFileArgument(args)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ Exit codes: 0 if there are no changes, 1 if there are, 255 on error.`,
 			if err != nil {
 				return err
 			}
-			if err := s.compose.checkJobs(ctx, cluster, submission.Namespace); err != nil {
+			if err := s.compose.checkJobs(ctx, s, cluster, submission); err != nil {
 				return err
 			}
 			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {

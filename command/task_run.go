@@ -52,7 +52,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			input, err := taskFileArgument(args)
+			input, err := s.taskFileArgument(args)
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			if err != nil {
 				return err
 			}
-			if err := s.compose.checkJobs(ctx, cluster, submission.Namespace); err != nil {
+			if err := s.compose.checkJobs(ctx, s, cluster, submission); err != nil {
 				return err
 			}
 			if err := s.compose.checkData(ctx, s, cluster, submission); err != nil {

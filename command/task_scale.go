@@ -2,8 +2,10 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"cube/api"
 )
@@ -11,7 +13,7 @@ import (
 func newTaskScale(m *Meta) *command {
 	var o runFlags
 	return &command{
-		meta: m, name: "task scale", args: "<name> <count>", min: 2, max: 2, predict: predictJobs,
+		meta: m, name: "task scale", args: "<name> <count>", min: 1, max: 2, predict: predictJobs,
 		mayLoseData: true,
 		jobArg:      true,
 		synopsis:    "Change a task's instance count",
@@ -22,19 +24,36 @@ in the file.
 
 If the task has a scale block, the count must be between its min and max, and the autoscaler continues from there.
 
-Like 'cube task run', this command waits for the result and uses the same exit codes.`,
+Like 'cube task run', this command waits for the result and uses the same exit codes.` + inProjectHelp,
 		example: `
 $ cube task scale web 5
-$ cube task scale shop/cart 3`,
+$ cube task scale shop/cart 3
+$ cube task scale worker=2`,
 		flags: o.declareFollow,
 		run: func(ctx context.Context, s *session, args []string) error {
-			count, err := strconv.Atoi(args[1])
-			if err != nil || count < 0 || count > api.MaxTaskInstances {
-				return fmt.Errorf("count must be between 0 and %d, got %.40q", api.MaxTaskInstances, args[1])
+			name, number := s.typedName, args[len(args)-1]
+			if len(args) == 1 {
+				equals := strings.LastIndex(name, "=")
+				name, number = name[:max(equals, 0)], name[equals+1:]
 			}
-			job, task := splitName(args[0])
+			count, err := strconv.Atoi(number)
+			if name == "" {
+				return errors.New("missing argument: this command requires <name> <count>")
+			}
+			if err != nil || count < 0 || count > api.MaxTaskInstances {
+				return fmt.Errorf("count must be between 0 and %d, got %.40q", api.MaxTaskInstances, number)
+			}
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			t, err := s.findTarget(ctx, cluster, name, preferTask)
+			if err != nil {
+				return err
+			}
+			job, task := splitName(t.name)
 			o.scale = &api.ScaleRequest{Task: task, Count: count, CheckIndex: o.check.index}
-			return changeJob(ctx, s, &o, "scaling", args[0],
+			return changeJob(ctx, s, &o, "scaling", t.name,
 				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
 					return c.ScaleJob(ctx, job, *o.scale, w)
 				})

@@ -86,7 +86,7 @@ func checkSeedsArrived(ctx context.Context, s *session, cluster api.Cluster, sub
 		case !slices.Contains(s.reseeded, status.Volume):
 		case status.Error != "":
 			return errors.New(status.Error)
-		case status.Missed:
+		case status.Missed, status.Unseeded && status.Changed:
 			return fmt.Errorf("the new version runs without your edits to %s, because the program changed volume %s before it stopped: run the command again to see the choices", status.Current.Source, status.Volume)
 		}
 	}
@@ -175,6 +175,9 @@ func (p *seedPacker) read(ctx context.Context, source string, base seed.Listing)
 func (p *seedPacker) replace(ctx context.Context, source string, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
 	edits, missing := local.Compare(base)
+	if !slices.ContainsFunc(edits, p.matters) && p.built.Digest != "" {
+		edits = nil
+	}
 	accepted := p.s.general.consent.CoversVolume(p.status.Volume)
 	switch {
 	case len(edits) == 0 && len(missing) == 0 && p.built.Digest != "":
@@ -195,6 +198,8 @@ func (p *seedPacker) replace(ctx context.Context, source string, local *project.
 		p.s.reseeded = append(p.s.reseeded, p.status.Volume)
 		p.s.logStep(false, "%s replaces the files of volume %s, with edits to %s", p.request.Seed.Source, p.built.Seed,
 			brief.List(append(edits, missing...), 5))
+	case p.status.Unseeded:
+		p.s.reseeded = append(p.s.reseeded, p.status.Volume)
 	}
 	p.built.File = local.File
 	return p.packAs(ctx, local, api.SeedReplaces)
@@ -205,7 +210,7 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 	base seed.Listing) (*ociarchive.Archive, error) {
 	edits, missing := local.Compare(base)
 	edits = slices.DeleteFunc(edits, func(name string) bool {
-		return local.Entries[name].Kind == seed.Dir || !p.isSeen(name)
+		return local.Entries[name].Kind == seed.Dir || !p.matters(name)
 	})
 	consent := api.EditConsent(p.status.Volume)
 	switch {
@@ -213,12 +218,16 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 		p.s.logStep(false, "volume %s has data of its own, so %s is not copied to it", p.built.Seed, p.request.Seed.Source)
 	case len(edits) > 0 && !p.s.general.consent.CoversVolume(consent):
 		return nil, fmt.Errorf("the volume has data of its own, so it can't take your edits to %s.\nNothing was changed. Choose one:\n%s  Go on without the edits: add -accept-loss %s",
-			brief.List(edits, 5), p.waysToEdit(local, edits[0]), consent)
+			brief.List(edits, 5), p.waysToEdit(local, base, edits[0]), consent)
 	case len(edits) == 0 && p.built.Digest != "" && !p.status.Missed:
 		return nil, nil
 	}
 	if p.status.Current.HasContent() && local.CheckSize() == nil && len(missing) == 0 {
 		return p.packAs(ctx, local, api.SeedSkipped)
+	}
+	if p.status.Current.HasContent() {
+		p.s.logStep(false, "the version has no copy of %s, so if volume %s is lost, it starts empty unless it has backups",
+			p.request.Seed.Source, p.built.Seed)
 	}
 	for _, name := range missing { // They must not look new on the computer that has them.
 		local.Keep(base, name)
@@ -236,29 +245,45 @@ func (p *seedPacker) packAs(ctx context.Context, local *project.Seed, use api.Se
 	return local.Pack(ctx, use)
 }
 
-// seenBy returns a task that sees a file of the volume, and where. It prefers a writable mount, and is nil if all tasks
-// have something else mounted over that file.
+// seenBy returns a task that sees a file of the volume, and where. It prefers a writable mount of a task that keeps
+// running, and is nil if all tasks have something else mounted over that file.
 func (p *seedPacker) seenBy(name string) (task *api.Task, at string) {
 	for _, t := range p.job.Tasks {
 		for _, m := range t.UseOf(p.request.Source).Mounts {
 			m.Subpath = cmp.Or(m.Subpath, p.built.File)
 			place := path.Join(m.Path, strings.TrimPrefix(name, m.Subpath))
 			writable := func(r api.VolumeRequest) bool { return r.Destination == m.Path && !r.Reads() }
-			if m.Shows(place, name) && (task == nil || slices.ContainsFunc(t.Volumes, writable)) {
+			if !m.Shows(place, name) {
+				continue
+			}
+			if task == nil || slices.ContainsFunc(t.Volumes, writable) {
 				task, at = t, place
+			}
+			if slices.ContainsFunc(t.Volumes, writable) && p.keepsRunning(t) {
+				return task, at
 			}
 		}
 	}
 	return task, at
 }
 
-func (p *seedPacker) isSeen(name string) bool {
+func (p *seedPacker) keepsRunning(t *api.Task) bool {
+	return t.Count > 0 && !p.job.Type.Completes() && !p.job.MustComplete(t)
+}
+
+// matters reports whether an edit to a file is meant for a program. One to the project's own definition is not.
+func (p *seedPacker) matters(name string) bool {
+	definition := []string{p.job.Source.FileName}
+	if p.s.compose != nil {
+		definition = p.s.compose.project.Files
+	}
+	file := physicalPath(resolvePath(filepath.Dir(p.job.Source.FileName), path.Join(p.request.Seed.Source, name)))
 	task, _ := p.seenBy(name)
-	return task != nil
+	return task != nil && !slices.ContainsFunc(definition, func(f string) bool { return physicalPath(f) == file })
 }
 
 // waysToEdit returns a line for each way to get an edit to the program.
-func (p *seedPacker) waysToEdit(local *project.Seed, name string) string {
+func (p *seedPacker) waysToEdit(local *project.Seed, base seed.Listing, name string) string {
 	task, at := p.seenBy(name)
 	target := p.s.hintName(p.job.Name) + "/" + task.Name
 	if local.Entries[name].Kind == "" {
@@ -272,8 +297,26 @@ func (p *seedPacker) waysToEdit(local *project.Seed, name string) string {
 	if p.s.compose != nil {
 		mount = file + ":" + at + ":ro"
 	}
-	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: cube cp %s %s\n",
-		task.Name, mount, shellQuote(resolvePath(filepath.Dir(p.job.Source.FileName), file)), shellQuote(target+":"+at))
+	return fmt.Sprintf("  If only you write the file, mount it on its own wherever it is used. For %s, that is %s\n  Unless it is a database, copy it, and then go on as below: %s\n",
+		task.Name, mount, p.copyCommand(task, base, name, resolvePath(filepath.Dir(p.job.Source.FileName), file), at))
+}
+
+// copyCommand returns the command that copies a local file to where a task sees it. name is its path in the volume.
+func (p *seedPacker) copyCommand(task *api.Task, base seed.Listing, name, file, at string) string {
+	target := p.s.hintName(p.job.Name) + "/" + task.Name
+	script := fmt.Sprintf(`-c 'mkdir -p "${0%%/*}/"; cat >"$0"' %s <%s`, shellQuote(at), shellQuote(file))
+	switch {
+	case !p.keepsRunning(task):
+		return "cube exec -fresh -write -entrypoint sh " + target + " -- " + script
+	case slices.Contains(task.MountPoints(), at): // 'cube cp' replaces files, and a mount can't be replaced.
+		return "cube exec -i " + target + " -- sh " + script
+	}
+	suffix := ""
+	for path.Dir(name) != "." && base.Entries[path.Dir(name)].Kind == "" { // The file's directory is new.
+		name, file, at = path.Dir(name), filepath.Dir(file), path.Dir(at)
+		suffix = "/."
+	}
+	return "cube cp " + shellQuote(file+suffix) + " " + shellQuote(target+":"+at)
 }
 
 // unreadable returns nil if the job can run without the source. A volume must never start without its data.

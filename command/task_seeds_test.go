@@ -259,3 +259,36 @@ func TestReaderStartsFirst(t *testing.T) {
 		u.shows("1 with 1 writer and 2 readers")
 	})
 }
+
+func TestRevertToAnEmptySeedForgetsNoUploads(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine, ci := seedDir{u, u.t.TempDir()}, seedDir{u, u.t.TempDir()}
+		mine.write("web.hcl", seededTask)
+		mine.run(0)
+		mine.sh("mkdir data; echo 1 >data/conf; echo 1 >data/photo")
+		mine.run(0)
+		u.types(0, "task", "revert", "web", "1")
+		ci.write("web.hcl", seededTask)
+		ci.write("data/conf", "2")
+		ci.run(1)
+		u.complains("neither here nor in Git: photo")
+	})
+}
+
+func TestEditsThatNoProgramSeesReplaceNothing(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		mine := seedDir{u, u.t.TempDir()}
+		task := strings.Replace(strings.Replace(seededTask, "./data", ".", 1), "volume ",
+			"artifact \"conf\" {\nsource = \"./conf\"\ndestination = \"/data/conf\"\n}\nvolume ", 1)
+		mine.write("web.hcl", task)
+		mine.write("conf", "1")
+		mine.run(0)
+		volume := u.onlyVolume()
+		mine.write("conf", "2")
+		mine.run(0)
+		volume.sh("grep 1 conf")
+		volume.write("db", "rows")
+		mine.write("web.hcl", task+"\n# edited")
+		mine.run(0)
+	})
+}

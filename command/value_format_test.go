@@ -75,7 +75,7 @@ func TestReorder(t *testing.T) {
 		f.Bool("detach", false, "")
 		f.Duration("timeout", 0, "")
 		f.Int("n", 0, "")
-		flags, rest, err := reorder(f, strings.Fields(c.line))
+		flags, rest, err := reorder(f, strings.Fields(c.line), false)
 		if c.complains != "" {
 			if err == nil || err.Error() != c.complains {
 				t.Errorf("%s: %v, want %q", c.line, err, c.complains)
@@ -110,7 +110,7 @@ func TestReorderLosesNothing(t *testing.T) {
 				line, wantRest = append(line, a), append(wantRest, a)
 			}
 		}
-		flags, rest, err := reorder(f, line)
+		flags, rest, err := reorder(f, line, false)
 		if err != nil || !slices.Equal(flags, wantFlags) || !slices.Equal(rest, wantRest) {
 			t.Fatalf("%q became %q and %q (%v)", line, flags, rest, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/interpolation"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/tree"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
@@ -51,7 +53,9 @@ type File struct{ Name, Text string }
 // Project is a loaded project.
 type Project struct {
 	convert.Project
+	Dir         string   // the absolute directory of the first file
 	MainFile    string   // the first file's name, in Options.Dir
+	Files       []string // the absolute paths of all Compose files
 	SecretFiles []string // the absolute paths of the env files and the files of secrets
 	FromShell   []string // the variables that the project took from Options.Shell
 	Kept        []string // the services that are only included because they are running
@@ -61,6 +65,11 @@ type Project struct {
 // Find returns the path of the file that Compose would start from in dir, or "".
 func Find(dir string) string {
 	return firstIn(dir, "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+}
+
+// NamesFiles reports whether the text of a .env file makes its directory a project.
+func NamesFiles(env string) bool {
+	return regexp.MustCompile(`(?m)^\s*(export\s+)?` + consts.ComposeFilePath + `\s*[=:]`).MatchString(env)
 }
 
 func firstIn(dir string, names ...string) string {
@@ -94,20 +103,47 @@ type load struct {
 	refused   []loader.UnsupportedAttribute
 }
 
-// Load reads a project as 'docker compose' does.
-func Load(ctx context.Context, o Options) (_ *Project, err error) {
+// open finds the files to start from.
+func open(o Options) (l *load, start []types.ConfigFile, err error) {
 	logrus.SetOutput(io.Discard) // compose-go would print warnings in its own format.
-	l := &load{Options: o, hostPaths: map[string]bool{}}
+	l = &load{Options: o, hostPaths: map[string]bool{}}
 	if l.dir, err = filepath.Abs(o.Dir); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if l.files, err = newFiles(o); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if l.variables, err = newVariables(o, l.files, l.dir); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	start, err := l.startFiles()
+	start, err = l.startFiles()
+	return l, start, err
+}
+
+// Name returns the project's name and Project.Dir. Unlike Load, it only needs the variables that the name has.
+func Name(o Options) (name, dir string, _ error) {
+	l, start, err := open(o)
+	if err != nil {
+		return "", "", err
+	}
+	var written string
+	for _, d := range l.files.documents {
+		var top struct{ Name string }
+		if err := d.root.Decode(&top); err != nil {
+			return "", "", l.files.plainError(fmt.Errorf("%s: %w", d.path, err))
+		}
+		written = cmp.Or(top.Name, written)
+	}
+	written, err = template.Substitute(written, types.Mapping(l.variables.values).Resolve)
+	dir = filepath.Dir(start[0].Filename)
+	name = cmp.Or(l.variables.setting(consts.ComposeProjectName), loader.NormalizeProjectName(written),
+		loader.NormalizeProjectName(filepath.Base(dir)))
+	return name, dir, err
+}
+
+// Load reads a project as 'docker compose' does.
+func Load(ctx context.Context, o Options) (*Project, error) {
+	l, start, err := open(o)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +167,9 @@ func Load(ctx context.Context, o Options) (_ *Project, err error) {
 	return &Project{
 		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Refused: l.refusedIn(p),
 			HostPaths: l.hostPaths, Exists: exists, Position: l.files.position},
+		Dir:         filepath.Dir(start[0].Filename),
 		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
+		Files:       slices.Sorted(maps.Keys(l.files.compose)),
 		SecretFiles: secretFiles,
 		Kept:        kept,
 		FromShell:   slices.Sorted(maps.Keys(l.variables.fromShell)),
@@ -223,11 +261,11 @@ func (h hooks) add(hook interpolation.Cast, keys string) {
 	}
 }
 
-// noteHostPath records an absolute path outside the project, before compose-go makes all paths absolute.
+// noteHostPath records an absolute path, before compose-go makes all paths absolute.
 func (l *load) noteHostPath(mount string) (any, error) {
 	source, _, _ := strings.Cut(mount, ":")
 	source = paths.ExpandUser(source)
-	if strings.HasPrefix(source, "/") && !strings.HasPrefix(filepath.Clean(source)+"/", l.dir+"/") {
+	if strings.HasPrefix(source, "/") {
 		l.hostPaths[source] = true
 		l.hostPaths[filepath.Clean(source)] = true
 	}

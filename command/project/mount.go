@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/internal/lib/ociarchive"
@@ -41,6 +42,18 @@ func (r *Root) walk(ctx context.Context, source string, covered map[string]bool,
 		}
 		return nil // Programs leave sockets and pipes behind, and create them again.
 	})
+}
+
+// ChangedSince returns the relative paths of the files at source that were modified after a time, as far as it can read
+// them. source must contain no links.
+func (r *Root) ChangedSince(ctx context.Context, source string, since time.Time) (names []string) {
+	_ = r.walk(ctx, source, nil, func(_, name string, info fs.FileInfo) error {
+		if !info.IsDir() && info.ModTime().After(since) {
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names
 }
 
 // PackMount is like PackArtifact for an artifact with a destination. It keeps modes and all links. Secret files are
