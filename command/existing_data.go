@@ -105,7 +105,8 @@ func (d *existingData) readCluster(ctx context.Context, cluster api.Cluster) err
 
 // noteVolume records what one of the cluster's volumes means for the job. current may be nil.
 func (d *existingData) noteVolume(v *api.VolumeView, current *api.JobStatus, moves []*api.VolumeMove) {
-	ran := slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return b.Job == d.job.Name && b.Task != "" })
+	placed := func(b api.VolumeBinding) bool { return b.Job == d.job.Name && b.Task != "" }
+	ran := slices.ContainsFunc(v.Bindings, placed)
 	filled := v.Label.Owner == d.job.Name && v.State == api.CopyCurrent && !v.Empty && v.Move == nil
 	if ran && current == nil { // The job was purged.
 		clear(d.newTasks)
@@ -114,17 +115,30 @@ func (d *existingData) noteVolume(v *api.VolumeView, current *api.JobStatus, mov
 		delete(d.newSources, v.Label.Source)
 	}
 	live := ran && current != nil && !current.Job.Stopped
-	if !filled || live || v.Restore == "" || v.Made == nil || d.s.general.consent.CoversVolume(v.Name+"/older") {
+	if !filled || live || d.s.general.consent.CoversVolume(v.Name+"/older") {
 		return
 	}
-	i := idleImport{VolumeView: v, since: v.Made.At, ran: ran}
-	if k := slices.IndexFunc(moves, func(m *api.VolumeMove) bool { return m.ID == v.Restore }); k >= 0 {
-		i.since = moves[k].StartedAt
+	i := idleImport{VolumeView: v, since: importedAt(v, moves), ran: ran}
+	if i.since.IsZero() {
+		return
 	}
 	if ran && current != nil && current.Job.SubmittedAt.After(i.since) {
 		i.since = current.Job.SubmittedAt
 	}
 	d.idle = append(d.idle, i)
+}
+
+// importedAt returns when a volume got files from outside, or zero if it began empty or from a seed.
+func importedAt(v *api.VolumeView, moves []*api.VolumeMove) time.Time {
+	for _, m := range slices.Backward(moves) {
+		if m.Volume.Name == v.Name && m.IsImport() && m.Stage == api.MoveComplete {
+			return m.StartedAt
+		}
+	}
+	if v.Made == nil || (v.Restore == "" && v.Made.By == "Cube") {
+		return time.Time{}
+	}
+	return v.Made.At // The servers only keep the latest moves.
 }
 
 // idleImport is an imported volume that is not in use. Compose may have gone on with the original.

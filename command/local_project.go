@@ -40,7 +40,8 @@ const (
 
 // findTarget returns what a user means by a name, which may be empty. In the directory of a project, it can be one of
 // its services.
-func (s *session) findTarget(ctx context.Context, cluster api.Cluster, typed string, prefer preference) (target, error) {
+func (s *session) findTarget(ctx context.Context, cluster api.Cluster, typed string,
+	prefer preference) (target, error) {
 	name, err := s.qualify(typed)
 	if job, task := splitName(name); err == nil && task != "" {
 		return target{name: job + "/" + taskName(task)}, nil

@@ -200,7 +200,8 @@ func (c *runCondition) lines() []instanceLine {
 	for _, a := range c.status.Instances() {
 		placed[a.Name] = true
 		line := c.line(a)
-		untouched := a.CreateIndex < c.submitted && line.done
+		waits := a.JobVersion != c.version && a.Phase == api.PhaseRunning && a.Health == api.HealthHealthy
+		untouched := a.CreateIndex < c.submitted && (line.done || waits)
 		if !untouched || !c.status.Job.AutoVolumes { // A project has many services, and most runs change one.
 			out = append(out, line)
 		}

@@ -217,8 +217,8 @@ func (p *seedPacker) skipEdits(ctx context.Context, local *project.Seed,
 	case base.Entries == nil && !p.status.Missed:
 		p.s.logStep(false, "volume %s has data of its own, so %s is not copied to it", p.built.Seed, p.request.Seed.Source)
 	case len(edits) > 0 && !p.s.general.consent.CoversVolume(consent):
-		return nil, fmt.Errorf("the volume has data of its own, so it can't take your edits to %s.\nNothing was changed. Choose one:\n%s  Go on without the edits: add -accept-loss %s",
-			brief.List(edits, 5), p.waysToEdit(local, base, edits[0]), consent)
+		return nil, fmt.Errorf("the volume has data of its own, so it can't take your edits to %s.\nNothing was changed. Choose one for each file, here for %s:\n%s  Go on without the edits: add -accept-loss %s",
+			brief.List(edits, 5), edits[0], p.waysToEdit(local, base, edits[0]), consent)
 	case len(edits) == 0 && p.built.Digest != "" && !p.status.Missed:
 		return nil, nil
 	}

@@ -120,6 +120,11 @@ func ignoredNames(current, j *api.Job) (warnings []api.Problem) {
 		why := j.CheckContainerName(t)
 		old := current.Task(t.Name)
 		known := old != nil && old.ContainerName() == t.ContainerName() && current.CheckContainerName(old) != nil
+		if why == nil && old != nil && !current.Stopped && current.CheckContainerName(old) != nil {
+			field := nameClaim(t).errorf("only a new container gets the name %s", t.ContainerName())
+			warnings = append(warnings, warning(j, field,
+				fmt.Sprintf("If this run keeps the old one, run 'cube task restart %s/%s'.", j.Name, t.Name)))
+		}
 		if why != nil && !known {
 			field := nameClaim(t).errorf("'docker exec %s' won't reach this task, because %w",
 				t.ContainerName(), why)

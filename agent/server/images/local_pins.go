@@ -13,6 +13,7 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/model"
 	"cube/internal/lib/share"
+	"cube/scheduler"
 )
 
 // localLookup is what a job's node has under a tag.
@@ -97,7 +98,8 @@ func (s *Service) lookUpLocal(ctx context.Context, u *tagUse, pull api.PullPolic
 	// An image stays local after it has been pushed, or the push would restart the task for nothing.
 	q.OnNode = &model.LocalImageQuery{Digest: u.pin, Keep: p == ForSubmit,
 		Always: u.task.Pull == api.PullNever || (u.localPin != "" && !u.wantsPull(pull))}
-	nodes := s.nodesToAsk(snapshot, q)
+	allows := scheduler.Allows(u.job, u.task)
+	nodes := slices.DeleteFunc(s.nodesToAsk(snapshot, q), func(n *api.Node) bool { return !n.Ready() || !allows(n) })
 	l.machines = countMachines(nodes)
 	if own := s.ownNode(snapshot, u.job); own != nil {
 		l.node = own.Name
@@ -208,6 +210,11 @@ func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.
 	}
 	if l.pin == "" && l.node != "" && u.chooseLocal(l, pull) != "" {
 		return []api.Problem{wording.LocalImageUnknown(job, image, l.node+" has no image with that name")}
+	}
+	if u.localPin != "" && u.chooseLocal(l, pull) == "" {
+		return []api.Problem{wording.JobWarning(job,
+			fmt.Sprintf("image %s was built or loaded on a node, but now comes from its registry", image),
+			`If that is not yours, revert, and set the pull policy "never".`)}
 	}
 	if !api.IsLocalPin(l.pin) {
 		return nil

@@ -54,12 +54,12 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 	if err := checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic); err != nil {
 		return nil, err
 	}
-	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
+	limited := limitMemory(s.replica.Snapshot(), jobs)
+	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForSubmit)
 	if err != nil {
 		return nil, err
 	}
-	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForSubmit)
+	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
 	if err != nil {
 		return nil, err
 	}

@@ -26,12 +26,12 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 		return nil, err
 	}
 	jobs := p.jobs
-	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
+	limited := limitMemory(s.replica.Snapshot(), jobs)
+	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForPlan)
 	if err != nil {
 		return nil, err
 	}
-	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForPlan)
+	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
 	if err != nil {
 		return nil, err
 	}

@@ -36,8 +36,11 @@ func (d *Driver) PinLocalImage(ctx context.Context, c *driver.Config, q model.Lo
 		// If the registry is silent, there must be time left to keep the image.
 		limited, cancel := context.WithTimeout(ctx, model.RegistryTimeout/2)
 		defer cancel()
-		if !d.isLocalImage(limited, c.Image, i, mayLogIn(c, c.Image)) {
+		switch isLocal, doubt := d.isLocalImage(limited, c.Image, i, mayLogIn(c, c.Image)); {
+		case !isLocal:
 			return digests[0], nil
+		case doubt != nil && q.Digest != "": // A registry's bad day must not change the image of a database.
+			return "", doubt
 		}
 	}
 	if err := d.checkLocalAccess(ctx, c, c.Image, i); err != nil {
@@ -88,6 +91,9 @@ func (d *Driver) findPinned(ctx context.Context, c *driver.Config, name, pin str
 		i, found, err = d.findByName(ctx, name)
 		found = found && localPinOf(i) == pin
 	}
+	if err == nil && !found {
+		i, found, err = d.findKeptEarlier(ctx, d.keptTag(c.Job, name, pin))
+	}
 	switch {
 	case err != nil:
 		return i, err
@@ -95,6 +101,23 @@ func (d *Driver) findPinned(ctx context.Context, c *driver.Config, name, pin str
 		return i, imageFailed(fmt.Errorf("this node doesn't have image %s@%s, which was built or loaded by hand", name, pin))
 	}
 	return i, d.checkLocalAccess(ctx, c, name, i)
+}
+
+// findKeptEarlier finds the image of a kept tag if the machine has kept it as another node, before it rejoined.
+func (d *Driver) findKeptEarlier(ctx context.Context, tag string) (_ image.InspectResponse, found bool, _ error) {
+	images, err := d.listImages(ctx)
+	if err != nil {
+		return image.InspectResponse{}, false, startFailed(false, err).err
+	}
+	for _, names := range images {
+		for _, other := range names.tags {
+			m := keptTagPattern.FindStringSubmatch(other)
+			if m != nil && strings.Replace(other, "-"+m[2]+"-", "-"+d.nodeInTags()+"-", 1) == tag {
+				return d.findByName(ctx, other)
+			}
+		}
+	}
+	return image.InspectResponse{}, false, nil
 }
 
 // keepPinned returns the kept tag of an image with a local pin, and adds that tag if it is missing.

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -22,6 +23,7 @@ type taggingEngine struct {
 	engine
 	ids     map[string]string   // by tag
 	digests map[string][]string // by ID
+	outage  error               // what the registries answer instead, if set
 }
 
 func (e taggingEngine) ImageInspect(_ context.Context, name string,
@@ -44,8 +46,15 @@ func (e taggingEngine) ImageTag(_ context.Context, id, tag string) error {
 	return nil
 }
 
-func (taggingEngine) DistributionInspect(context.Context, string, string) (registry.DistributionInspect, error) {
-	return registry.DistributionInspect{}, errors.New("unauthorized")
+func (e taggingEngine) ImageList(context.Context, image.ListOptions) (all []image.Summary, _ error) {
+	for tag, id := range e.ids {
+		all = append(all, image.Summary{ID: id + " " + tag, RepoTags: []string{tag}})
+	}
+	return all, nil
+}
+
+func (e taggingEngine) DistributionInspect(context.Context, string, string) (registry.DistributionInspect, error) {
+	return registry.DistributionInspect{}, cmp.Or(e.outage, errors.New("unauthorized"))
 }
 
 func taggingDriver(t *testing.T, e taggingEngine, node string) *Driver {
@@ -80,11 +89,29 @@ func TestLocalPinOutlastsItsTag(t *testing.T) {
 		t.Errorf("after a rebuild, got image %q, %v", e.ids[tag], err)
 	}
 	other := taggingDriver(t, e, "n2")
-	if _, err := other.provideImage(t.Context(), c, use, nil); err == nil {
+	if tag, err := other.provideImage(t.Context(), c, use, nil); err != nil || e.ids[tag] != "one" {
+		t.Errorf("after a rejoin, got image %q, %v", e.ids[tag], err)
+	}
+	if _, err := other.provideImage(t.Context(), &driver.Config{Job: "team:shop"}, use, nil); err == nil {
+		t.Error("another namespace gets the kept image")
+	}
+	elsewhere := taggingDriver(t, taggingEngine{ids: map[string]string{"db:latest": "two"}}, "n3")
+	if _, err := elsewhere.provideImage(t.Context(), c, use, nil); err == nil {
 		t.Error("a node that only has the rebuilt image accepts the old pin")
 	}
 	if d.keptPin(tag) != planned || other.keptPin(tag) != "" {
 		t.Errorf("tag %s must only belong to the node that added it", tag)
+	}
+}
+
+// With the containerd store, only the registry can tell a pulled image from a built one.
+func TestRegistryOutageMakesNoImageLocal(t *testing.T) {
+	older, newer := "sha256:"+strings.Repeat("a", 64), "sha256:"+strings.Repeat("b", 64)
+	d := taggingDriver(t, taggingEngine{ids: map[string]string{"postgres:16": older},
+		digests: map[string][]string{older: {"postgres@" + older}}, outage: errors.New("too many requests")}, "n1")
+	c := &driver.Config{Job: "shop", Image: "postgres:16"}
+	if pin, err := d.PinLocalImage(t.Context(), c, model.LocalImageQuery{Digest: newer}); err == nil {
+		t.Errorf("the job would go back to %s", pin)
 	}
 }
 

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,8 +31,10 @@ func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (
 	}
 	onNode := err == nil && !q.Pinned
 	// A stranger may own the same name on Docker Hub, and must not replace what was built here.
-	if onNode && d.isLocalImage(ctx, q.Image, local, logIn) {
-		return "", nil
+	if onNode {
+		if isLocal, _ := d.isLocalImage(ctx, q.Image, local, logIn); isLocal {
+			return "", nil
+		}
 	}
 	if onNode && q.Local { // Data that is moved into Cube must not meet a newer program on the way.
 		return digestsOf(local, q.Image)[0], nil
@@ -39,15 +42,19 @@ func (d *Driver) ResolveTag(ctx context.Context, q model.TagQuery, logIn bool) (
 	return d.registryDigest(ctx, q.Image, logIn)
 }
 
-// isLocalImage reports whether an image with the given name was built or loaded on the node.
-func (d *Driver) isLocalImage(ctx context.Context, name string, i image.InspectResponse, logIn bool) bool {
+// isLocalImage reports whether an image with the given name was built or loaded on the node. If that is only
+// assumed because a registry has not answered, the error says so.
+func (d *Driver) isLocalImage(ctx context.Context, name string, i image.InspectResponse, logIn bool) (bool, error) {
 	digests := digestsOf(i, name)
 	if _, pulled := d.pulled.all()[i.ID]; pulled || !slices.Contains(digests, i.ID) {
-		return len(digests) == 0
+		return len(digests) == 0, nil
 	}
 	// The containerd image store gives a digest to every image, so only the registry knows if it came from there.
 	_, err := d.registryDigest(ctx, name+"@"+i.ID, logIn)
-	return err != nil
+	if refusal, ok := errors.AsType[*driver.StartError](err); ok && refusal.Permanent {
+		return true, nil
+	}
+	return err != nil, err
 }
 
 // registryDigest fetches an image's manifest, but none of its layers.
