@@ -24,7 +24,8 @@ type consent struct {
 
 func (c *consent) names(t *dataset) bool {
 	sameRows := len(t.rows) > 0 && slices.Contains(c.rows, t.rows[len(t.rows)-1]) // if it was being moved
-	there := c.machine == t.machine || slices.Contains(c.movedTo, t.machine) || sameRows
+	// A wiped volume has no rows that would show where a move has taken it.
+	there := c.machine == t.machine || slices.Contains(c.movedTo, t.machine) || sameRows || t.wiped
 	return !c.revoked && c.volume == t.name && there && cmp.Or(c.path, t.path) == t.path
 }
 
@@ -185,6 +186,15 @@ func (m *dataModel) count(excuse string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.excuses[excuse]++
+}
+
+// hiddenByRestore reports whether a restore of the cluster has undone the edit that mounted a host path. Cube still
+// knows that the job has written there, and asks before a file that lacks the mount makes that final.
+func (m *dataModel) hiddenByRestore(hostPath string) bool {
+	served := m.find(func(t dataset) bool { return t.name == hostPath })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return hostPath != "" && served == nil && m.excuses[forgottenEdit] > 0
 }
 
 // hasDropped reports whether a failed deployment has left an instance on a volume that is no longer in the app's file.

@@ -265,6 +265,10 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 		o.count("asked again about a split that never happened")
 		return s
 	}
+	if len(s.losses) == 1 && s.losses[0].Kind == api.LossRemounted && o.hiddenByRestore(s.losses[0].HostPath) {
+		o.count("asked about a host path that a cluster restore has hidden")
+		return o.try(format, args...)
+	}
 	if s.wantsConsent() != nil || (s.refused() && a.settled && o.allIsWell(false)) {
 		o.fail("a harmless command was refused: %s", s.err)
 	}
