@@ -143,6 +143,7 @@ func (c *composeInput) checkJobs(ctx context.Context, s *session, cluster api.Cl
 		c.current = current
 		err = c.job.CheckCurrent(current)
 	} else {
+		c.noteUnset(s)
 		volumes, _, err = cluster.ListVolumes(ctx, api.Query{})
 	}
 	if err != nil {
@@ -164,6 +165,22 @@ func (c *composeInput) checkJobs(ctx context.Context, s *session, cluster api.Cl
 		}
 		return c.checkSharedFiles(ctx, s, name, added, other)
 	})
+}
+
+// noteUnset names the entries of an environment that have no value. Compose also removes those from the image's.
+func (c *composeInput) noteUnset(s *session) {
+	unset := map[string]bool{}
+	for _, service := range c.project.Services {
+		for name, value := range service.Environment {
+			if value == nil {
+				unset[name] = true
+			}
+		}
+	}
+	if len(unset) > 0 {
+		fmt.Fprintf(s.Stderr, "Not set, so an image's own value applies, unlike under Compose: %s\n",
+			printable(brief.List(sortedKeys(unset), 10)))
+	}
 }
 
 // addedMounts returns the mounts of a project that its job lacks. current may be nil.

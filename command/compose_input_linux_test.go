@@ -129,10 +129,11 @@ func TestComposeFileAloneMakesAProject(t *testing.T) {
 		d := seedDir{u, u.t.TempDir()}
 		d.write("base.yaml", "{name: shop, services: {a: {image: a, security_opt: ['seccomp:./profile.json']}}}")
 		d.write("profile.json", `{"defaultAction": "SCMP_ACT_ALLOW"}`)
-		d.write("prod.yaml", "services: {b: {image: b}}")
+		d.write("prod.yaml", "services: {b: {image: b, environment: [MAYBE]}}")
 		d.write(".env", "COMPOSE_FILE=base.yaml:prod.yaml")
 		u.t.Chdir(d.dir)
 		u.types(0, "run", "-detach")
+		u.complains("unlike under Compose: MAYBE")
 		if j := u.job("shop").Job; len(j.Tasks) != 2 || !strings.Contains(fmt.Sprint(j.Tasks[0].Config), "SCMP_ACT") {
 			u.t.Errorf("got %+v", j.Tasks[0])
 		}
