@@ -22,10 +22,11 @@ import (
 
 // composeInput is a Compose project, and the task file that stands for it.
 type composeInput struct {
-	project *compose.Project
-	job     *convert.ComposeJob
-	origin  origin
-	current *api.Job // set by checkJobs, if the cluster has the job
+	project  *compose.Project
+	job      *convert.ComposeJob
+	origin   origin
+	current  *api.Job          // set by checkJobs, if the cluster has the job
+	projects map[string]string // of the other jobs that checkJobs has seen
 }
 
 // isCompose reports whether the file is a Compose file, or the directory of a Compose project.
@@ -121,7 +122,8 @@ func (v *variableFlags) composeSubmission(ctx context.Context, s *session, file 
 		return api.Submission{}, failed(err, "reading the Compose project")
 	}
 	v.project.secret = p.SecretFiles
-	s.compose = &composeInput{project: p, job: job, origin: originOf(ctx, s, p.Dir)}
+	s.compose = &composeInput{project: p, job: job, origin: originOf(ctx, s, p.Dir),
+		projects: map[string]string{}}
 	return api.Submission{Source: string(job.HCL), FileName: p.MainFile, Variables: job.Variables}, nil
 }
 

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -102,13 +103,12 @@ func (c *composeInput) checkOrigin(s *session, name string, current *api.Job, vo
 	return api.Errorf(api.CodeDataLoss, "job %q and its data belong to the project in %s, but this is %s. To run both, set another name at the top of the Compose file. If it is the same project, add -accept-loss %s once", name, path.Dir(from), c.origin.name(), consent)
 }
 
-// checkRenamed refuses a new job that would start empty, although the project has data under its earlier name.
+// checkRenamed refuses a new job that would start empty, although the project has data under its earlier name. The
+// servers notice that if the origin is the same. Only this computer knows that a directory is gone.
 func (c *composeInput) checkRenamed(s *session, name string, other *api.Job, volumes []*api.VolumeView) error {
 	project := convert.ProjectOf(other)
-	if project == "" || other.File == "" {
-		return nil
-	}
-	if moved := c.origin.lacks(other.File) && c.job.SameServices(other); !moved && !c.origin.made(other) {
+	c.projects[other.Name] = project
+	if project == "" || c.origin.made(other) || !c.origin.lacks(other.File) || !c.job.SameServices(other) {
 		return nil
 	}
 	var left []string
@@ -122,6 +122,17 @@ func (c *composeInput) checkRenamed(s *session, name string, other *api.Job, vol
 		return nil
 	}
 	return api.Errorf(api.CodeDataLoss, "this project has run as job %q, so the new job %q would start without its data. To go on with that job, set 'name: %s' at the top of the Compose file. To start empty, add -accept-loss %s", other.Name, name, project, strings.Join(left, ","))
+}
+
+// renameHint adds the way out for a Compose user to the servers' refusal of a rename. c may be nil.
+func (c *composeInput) renameHint(s *session, err error) {
+	for _, l := range api.LossesOf(err) {
+		if c != nil && l.Kind == api.LossRenamed && c.projects[l.Data.Job] != "" {
+			fmt.Fprintf(s.Stderr, "To go on with job %q instead, set 'name: %s' at the top of the Compose file\n",
+				l.Data.Job, printable(c.projects[l.Data.Job]))
+			return
+		}
+	}
 }
 
 // diskMount is a mount of a path that Compose would use in place.

@@ -54,6 +54,7 @@ func (s *session) report(err error) int {
 		fmt.Fprintf(s.Stderr, "Error %s: %s\n", printable(f.action),
 			strings.TrimRight(printableLines(s.compose.relocate(f.err.Error())), "\n"))
 		s.hint(f.err)
+		s.compose.renameHint(s, f.err)
 	default:
 		fmt.Fprintf(s.Stderr, "Error: %s\n", printableLines(err.Error()))
 	}
