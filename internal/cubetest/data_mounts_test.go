@@ -229,6 +229,6 @@ func TestConsoleDoesNotHideTheRenameOfAJob(t *testing.T) {
 		o.refuses(o.edit(o.apps[0], func(f *taskFile) { f.job = "db2" }), "-accept-loss /srv/db")
 		file, source := filepath.Join(o.dir, "other.hcl"), fakeTask("other", `config { host_paths = ["/srv/db:/x"] }`)
 		o.Servers[0].check(os.WriteFile(file, []byte(source), 0o600))
-		o.shows("task plan "+file, `as job "db" has done on `+o.machineOf("db").Name)
+		o.shows("task plan "+file, `which job "db" has also written to on `+o.machineOf("db").Name)
 	}, variety{nested: true, onHost: true}.apply)
 }
