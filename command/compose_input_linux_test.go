@@ -157,7 +157,7 @@ func TestCommandsFindTheDirectorysJob(t *testing.T) {
 		u.types(0, "stop", "-detach", "php_fpm")
 		count("my-shop", "php-fpm", 0)
 		u.types(1, "logs", "web")
-		u.complains("choose one of db, php-fpm")
+		u.complains("job has db, php-fpm")
 
 		u.runs(0, fakeTask("db"), "-detach")
 		u.types(1, "stop", "db")

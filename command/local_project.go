@@ -102,11 +102,11 @@ func findService(ctx context.Context, cluster api.Cluster, project []*api.Job, t
 	}
 	switch {
 	case len(found) > 1:
-		return target{}, fmt.Errorf("%q can mean several things here: choose one of %s", typed, brief.List(found, 5))
+		return target{}, fmt.Errorf("%q is ambiguous: choose one of %s", typed, brief.List(found, 5))
 	case len(found) == 1 && strings.Contains(found[0], "/"):
 		return target{found[0], true}, nil
 	case len(found) == 0 && err == nil:
-		return target{}, fmt.Errorf("%.80q is no job, and no service of this directory's job: choose one of %s", typed,
+		return target{}, fmt.Errorf("no job or service %.80q: this directory's job has %s", typed,
 			brief.List(all, 10))
 	}
 	return target{name: job}, nil
@@ -188,7 +188,7 @@ func (p localProject) deployed(ctx context.Context, s *session, cluster api.Clus
 }
 
 func yesForJobVar(f *flag.FlagSet, yes *bool) {
-	f.BoolVar(yes, "yes", false, "Without a name, don't ask whether this directory's job is meant.")
+	f.BoolVar(yes, "yes", false, "Do not ask for confirmation if no job is named.")
 }
 
 // confirmedTarget is findTarget for the first argument of a command that interrupts work. Without one, it asks.
@@ -206,7 +206,7 @@ func (s *session) confirmedTarget(ctx context.Context, cluster api.Cluster, verb
 	}
 	switch {
 	case yes:
-		fmt.Fprintln(s.Stderr, printable("This directory means "+what))
+		fmt.Fprintln(s.Stderr, printable("Using "+what))
 	case !s.isTerminal():
 		return t, fmt.Errorf("this would %s %s. To do that, add -yes, or name the job", verb, what)
 	}

@@ -32,7 +32,7 @@ replaced instances and earlier runs. If lines are missing, it says so on standar
 
 With -f, the command follows the logs until the job ends. It picks up new instances and reconnects if a server or an
 agent fails. If an instance's logs cannot be read, the command prints an error and continues with the other instances.
-In that case it exits with 1, unless -f is set.` + inProjectHelp + " Without a name, its job is meant.",
+In that case it exits with 1, unless -f is set.` + inProjectHelp + " The default is the directory's job.",
 		example: `
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr

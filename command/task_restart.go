@@ -27,7 +27,7 @@ a deployment, so you can pause it with 'cube deployment pause'. You cannot resta
 deployed. A batch job that is complete runs again. In any other batch job, completed instances are not restarted.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.` + inProjectHelp +
-			" Without a name, the command asks whether its job is meant.",
+			" Without a name, it asks before it restarts the directory's job.",
 		example: `
 $ cube task restart web
 $ cube task restart -instance 0 -instance 2 shop/cart`,

@@ -43,7 +43,7 @@ unless you use -purge. To stop one task, use job/task. That scales it to 0, unti
 
 Waits until all instances have stopped. Pressing Ctrl-C detaches without canceling the request. The exit code is 2 if
 some instances did not stop in time.` + inProjectHelp +
-			" Without a name, the command asks whether its job is meant.",
+			" Without a name, it asks before it stops the directory's job.",
 		example: "$ cube task stop web",
 		flags: func(f *flag.FlagSet) {
 			o.declare(f)
