@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 // JobWarning returns a warning about a submitted job. The summary names what it is about, and the hint may be empty.
@@ -26,6 +27,9 @@ func FileWarnings(jobs []*api.Job) (warnings []api.Problem) {
 				warnings = append(warnings, JobWarning(j.Name, fmt.Sprintf("task %q: %s", name, summary), hint))
 			}
 			if settings := t.HostAccess(); len(settings) > 0 {
+				for i, setting := range settings {
+					settings[i] = brief.Text(setting, 200) // A seccomp profile has thousands of characters.
+				}
 				warn("it gets host access: "+strings.Join(settings, ", "), "")
 			}
 			warnAboutTraffic(t, warn)
