@@ -79,8 +79,13 @@ those of tasks with an api block, which you must restart.`,
 		example: "$ cube operator trust rotate",
 		flags:   read.declareData,
 		run: readAndShow(&read, "rotating the root",
-			func(ctx context.Context, _ *session, c api.Cluster, _ []string) (*api.TrustStatus, error) {
-				return c.RotateRoot(ctx, api.WriteMeta{})
+			func(ctx context.Context, s *session, c api.Cluster, _ []string) (t *api.TrustStatus, err error) {
+				// Removing a machine starts a rotation of the gossip key, whose steps can get in between.
+				err = writeOnce(ctx, s, func(w api.WriteMeta) (err error) {
+					t, err = c.RotateRoot(ctx, w)
+					return err
+				})
+				return t, err
 			},
 			func(s *session, _ format, t *api.TrustStatus) {
 				fmt.Fprintf(s.Stdout, "Created root certificate %s\n", t.RootPin)
