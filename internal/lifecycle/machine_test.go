@@ -225,6 +225,7 @@ func (i *instance) step(luck int) {
 		st.Restarts++
 	case st.Phase != api.PhaseRunning:
 		st.Phase = api.PhaseRunning
+		st.StartedAt++ // Its healthy_deadline counts from the first report that has a start time.
 	case luck == luckUnhealthy:
 		st.Health = api.HealthUnhealthy
 	case i.kind == "crash":
