@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/client/driver"
+	"cube/client/driver/netns"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
@@ -109,10 +110,11 @@ func (p *process) start(ctx context.Context, in *startup) error {
 	}
 	ingress := in.Settings.Ingress
 	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log,
-		Hides: func(caller netip.Addr, s *model.Service) bool { return p.network.Load().hides(caller, s) }})
+		Hides:     func(caller netip.Addr, s *model.Service) bool { return p.network.Load().hides(caller, s) },
+		CallsFrom: func(a netip.Addr) bool { return a == p.network.Load().Machine || netns.CallsOutFrom(a) }})
 	if ingress.Enabled {
 		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
-			TrustedProxies: ingress.TrustedProxies})
+			TrustedProxies: ingress.TrustedProxies, Apparent: p.streams.Apparent})
 	}
 	_ = p.setNetwork(in.Table.network()) // There are no rules to update yet.
 	p.apply(in.Table.Update)

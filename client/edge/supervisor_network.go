@@ -24,6 +24,7 @@ const hostFirewallInterval = 5 * time.Second
 type networkState struct {
 	api.NodeNetwork
 	LAN     netip.Addr // see vip.Redirect
+	Machine netip.Addr // the address that the agent advertises
 	Members []driver.Member
 }
 
@@ -64,14 +65,14 @@ func (t *savedTable) network() *networkState { return cmp.Or(t.Network, &network
 func (s *Supervisor) SetNetwork(n api.NodeNetwork) {
 	s.change(func() {
 		old := s.table.network()
-		next := &networkState{NodeNetwork: n, Members: old.Members}
+		next := &networkState{NodeNetwork: n, Machine: s.cfg.Address, Members: old.Members}
 		if !n.Address.IsValid() && api.IsPrivate(s.cfg.Address) {
 			next.LAN = s.cfg.Address
 		}
 		if n.Prefix() != old.Prefix() {
 			s.blockErr = nil
 		}
-		if next.NodeNetwork != old.NodeNetwork || next.LAN != old.LAN {
+		if next.NodeNetwork != old.NodeNetwork || next.Machine != old.Machine || next.LAN != old.LAN {
 			s.table.Network = next
 		}
 	})

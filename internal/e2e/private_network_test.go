@@ -71,6 +71,8 @@ func TestPrivateNetwork(t *testing.T) {
 		{"port scan", r.portScan},
 		{"forged routes", r.forgedRoutes},
 		{"capture", r.nothingIsReadable},
+		{"large datagram", r.largeDatagram},
+		{"callers", r.callersOnAnyNode},
 		{"small packets", r.smallPackets},
 		{"other namespace", r.otherNamespace},
 		{"allow", r.changeAllow},
@@ -302,6 +304,39 @@ func (r *rented) smallPackets(t *testing.T) {
 	go conn.Write(sent) // ends when the connection is closed
 	if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("the transfer failed: %v", err)
+	}
+}
+
+// largeDatagram must come before anything else that teaches the database's kernel the MTU of the tunnel.
+func (r *rented) largeDatagram(t *testing.T) {
+	conn := r.callDB("udp")
+	sent, got := bytes.Repeat([]byte("x"), 1400), make([]byte, 2000)
+	if _, err := conn.Write(sent); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := conn.Read(got); err != nil || n != len(sent) {
+		t.Errorf("the answer has %d bytes: %v", n, err)
+	}
+}
+
+// callersOnAnyNode has a route that admits the cluster's machines, and a VPN that only the edge is in.
+func (r *rented) callersOnAnyNode(t *testing.T) {
+	const vpn = "10.8.0.1"
+	edge := r.servers[0]
+	edge.host.sh(t, "ip address add %s/32 dev lo", vpn)
+	defer edge.host.sh(t, "ip address del %s/32 dev lo", vpn)
+	w := workload{name: "near", task: on("n1"), route: fmt.Sprintf(`from = ["%s0/24", %q]`, publicNet, vpn)}
+	near := r.deploy(w)[0]
+	defer r.does("task", "stop", "-purge", w.name)
+	for _, call := range []struct {
+		from     *api.Allocation
+		to, want string
+	}{{near, edge.bind, "200"}, {r.app, edge.bind, "200"}, {near, vpn, "403"}} {
+		conn := r.processOf(call.from).network().connect(t, "tcp", call.to+":80")
+		fmt.Fprintf(conn, "GET / HTTP/1.0\r\nHost: %s\r\n\r\n", w.host())
+		if answer, _ := io.ReadAll(conn); !bytes.HasPrefix(answer, []byte("HTTP/1.0 "+call.want)) {
+			t.Errorf("%s calls %s and gets %.40q, want %s", call.from.Name, call.to, answer, call.want)
+		}
 	}
 }
 

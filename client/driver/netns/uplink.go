@@ -39,6 +39,16 @@ func ReadUplink(maxMTU int) Uplink {
 	return u
 }
 
+// CallsOutFrom reports whether the address is the source of the machine's default route.
+func CallsOutFrom(address netip.Addr) bool {
+	to := anywhere4
+	if address.Is6() {
+		to = anywhere6
+	}
+	source, _ := RouteTo(netip.MustParseAddr(to))
+	return address.IsValid() && source == address
+}
+
 // MachineHasIPv6 reports whether the machine has a default route for IPv6, and an address to use with it.
 func MachineHasIPv6() bool {
 	source, _ := RouteTo(netip.MustParseAddr(anywhere6))

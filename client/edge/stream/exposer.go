@@ -137,9 +137,9 @@ func (e *exposer) listen(name string, spec model.IngressPort) (*exposedPort, err
 	}
 	port.socket = conn
 	u := &udpProxy{Proxy: e.Proxy, conn: conn.(*net.UDPConn), table: e.exposedUDP}
-	u.route = func(client netip.AddrPort) (target, error) {
+	u.route = func(client netip.AddrPort, dialed netip.Addr) (target, error) {
 		rule := port.rule.Load()
-		return rule.target, rule.check(plain(client.Addr()))
+		return rule.target, rule.check(e.Apparent(plain(client.Addr()), plain(dialed)))
 	}
 	e.wg.Go(u.serve)
 	return port, nil
@@ -147,12 +147,16 @@ func (e *exposer) listen(name string, spec model.IngressPort) (*exposedPort, err
 
 func (e *exposer) open(c *connection, rule *portRule) error {
 	o := origin{source: c.client.RemoteAddr(), destination: c.client.LocalAddr()}
-	if !contains(e.ProxyFrom, ipOf(o.source)) {
+	client := e.Apparent(ipOf(o.source), ipOf(o.destination))
+	if contains(e.ProxyFrom, ipOf(o.source)) {
+		if err := o.readHeader(c.client); err != nil {
+			return err
+		}
+		client = ipOf(o.source)
+	} else {
 		c.untrusted = len(e.ProxyFrom) > 0 || rule.proxyProtocol
-	} else if err := o.readHeader(c.client); err != nil {
-		return err
 	}
-	if err := rule.check(ipOf(o.source)); err != nil {
+	if err := rule.check(client); err != nil {
 		return err
 	}
 	if err := c.hold(e.exposedTCP.acquireExposed(ipOf(o.source), rule.service)); err != nil {

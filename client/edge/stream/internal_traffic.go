@@ -32,7 +32,7 @@ func (p *Proxy) ServeNames(ctx context.Context, d Destinations, udp net.PacketCo
 		})
 	})
 	u := &udpProxy{Proxy: p, conn: udp.(*net.UDPConn), table: p.internalUDP}
-	u.route = func(client netip.AddrPort) (target, error) {
+	u.route = func(client netip.AddrPort, _ netip.Addr) (target, error) {
 		to, err := d.UDPDestination(client, udp.LocalAddr().(*net.UDPAddr).AddrPort())
 		return target{service: d.Name(to.Addr()), at: to.Port(), udp: true, caller: plain(client.Addr())}, err
 	}

@@ -48,6 +48,16 @@ func (p *Proxy) Caller(address netip.Addr) (_ api.SlotName, known bool) {
 	return api.ParseSlotName((*callers)[address])
 }
 
+// Apparent returns the address that a "from" setting judges, for a peer that has dialed the given address. Containers
+// on other nodes show with the address of their machine, so those on this node do too. They can't pick another one of
+// its addresses, such as that in a VPN.
+func (p *Proxy) Apparent(peer, dialed netip.Addr) netip.Addr {
+	if _, own := p.Caller(peer); own && p.config.CallsFrom != nil && p.config.CallsFrom(dialed) {
+		return dialed
+	}
+	return peer
+}
+
 // authorize decides whether a connection may be made. The connection must end once revoked is done, and call release
 // when it has ended. Exposed ports and the node's own programs are not restricted.
 func (p *Proxy) authorize(ctx context.Context, t target) (revoked context.Context, release func(), err error) {

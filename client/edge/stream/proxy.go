@@ -37,6 +37,8 @@ type Config struct {
 	Logger hclog.Logger
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
+	// CallsFrom reports whether the machine uses an address to call other nodes or the Internet. It is optional.
+	CallsFrom func(netip.Addr) bool
 }
 
 // Proxy forwards traffic for any number of sockets. It is safe for concurrent use.

@@ -33,7 +33,7 @@ const (
 type udpProxy struct {
 	*Proxy
 	conn  *net.UDPConn
-	route func(client netip.AddrPort) (target, error)
+	route func(client netip.AddrPort, dialed netip.Addr) (target, error)
 	table *flowTable
 
 	flows  sync.Map // flowKey -> *flow
@@ -89,7 +89,7 @@ func (u *udpProxy) flowFor(ctx context.Context, key flowKey) *flow {
 	if known != nil && time.Since(known.routedAt) < routeInterval {
 		return known
 	}
-	t, err := u.route(key.client)
+	t, err := u.route(key.client, key.local)
 	if err != nil {
 		return nil
 	}

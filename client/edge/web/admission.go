@@ -2,6 +2,7 @@ package web
 
 import (
 	"math"
+	"net"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -47,7 +48,7 @@ func (x *exchange) admit() int {
 		return 0
 	}
 	client := x.clientAddress()
-	if len(a.from) > 0 && !slices.ContainsFunc(a.from, func(n netip.Prefix) bool { return n.Contains(client) }) {
+	if len(a.from) > 0 && !x.isFrom(a.from, client) {
 		return http.StatusForbidden
 	}
 	if a.limit.requests > 0 {
@@ -67,6 +68,14 @@ func (x *exchange) admit() int {
 		return 0
 	}
 	return x.checkPassword(a.secret, client)
+}
+
+func (x *exchange) isFrom(networks []netip.Prefix, client netip.Addr) bool {
+	dialed, ok := x.in.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if apparent := x.proxy.config.Apparent; ok && apparent != nil && !x.origin.trusted {
+		client = apparent(client, dialed.AddrPort().Addr().Unmap().WithZone(""))
+	}
+	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(client) })
 }
 
 func (x *exchange) checkPassword(secret string, client netip.Addr) int {

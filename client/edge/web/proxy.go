@@ -27,6 +27,8 @@ type Config struct {
 	HTTPSPort int // the port that HTTP requests are redirected to; if 0, they are not redirected
 	// TrustedProxies are the load balancers whose X-Forwarded headers are trusted.
 	TrustedProxies []netip.Prefix
+	// Apparent, if set, returns the address that a route's "from" judges; see stream.Proxy.Apparent.
+	Apparent func(peer, dialed netip.Addr) netip.Addr
 }
 
 // Proxy forwards HTTP requests to instances. It is safe for concurrent use.
