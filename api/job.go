@@ -33,11 +33,14 @@ const (
 	AlgorithmEPVM       = "epvm"
 	AlgorithmGreedy     = "greedy"
 	AlgorithmRoundRobin = "roundrobin"
+
+	// DefaultAlgorithm spreads the load, because packing saves nothing on machines that are paid for anyway.
+	DefaultAlgorithm = AlgorithmSpread
 )
 
 // Algorithms lists the scheduling algorithms, with the default first.
 func Algorithms() []string {
-	return []string{AlgorithmBinpack, AlgorithmSpread, AlgorithmEPVM, AlgorithmGreedy, AlgorithmRoundRobin}
+	return []string{AlgorithmSpread, AlgorithmBinpack, AlgorithmEPVM, AlgorithmGreedy, AlgorithmRoundRobin}
 }
 
 // Job is one version of a job. Stored jobs are immutable. Users set the first group of fields. The servers fill in the

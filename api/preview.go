@@ -83,3 +83,6 @@ func (q Quota) checkPreviews() error {
 	}
 	return nil
 }
+
+// IsPreview reports whether the job belongs to a preview.
+func (j *Job) IsPreview() bool { return j.RootNamespace() != j.Namespace() }

@@ -75,7 +75,7 @@ func newRebalance(m *Meta) *command {
 Moves instances to nodes where the scheduler would place them now, for example after a node has joined. A new instance
 starts first, and the old one stops when the new one is healthy, so the number of healthy instances does not drop.
 The choice of node depends on the scheduling algorithm: binpack fills up nodes, while the others distribute load
-evenly. Affinities and spreads are also taken into account.
+evenly. Affinities and spreads are also taken into account. No move leaves a service on a single node.
 
 Rebalancing skips batch and system jobs, and jobs that are being deployed or have unhealthy instances. It also skips
 tasks that use volumes or devices, or whose migrate order is stop-first.

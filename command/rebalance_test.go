@@ -50,13 +50,15 @@ func (droppedMove) Rebalance(_ context.Context, q api.Query) (*api.RebalanceStat
 
 func TestRebalance(t *testing.T) {
 	withScenarios(t, 2, func(u user) {
+		u.runs(0, fakeTask("web", "count = 2", `spread { attribute = "node.name" }`))
+		u.types(0, "rebalance", "-plan")
+		u.shows("Nothing to move: no instance would benefit enough from moving (2 checked)")
+		u.types(0, "rebalance")
+		u.shows("Nothing to move")
+		u.types(0, "task", "stop", "-purge", "web")
 		u.types(0, "node", "eligibility", "n2", "-disable")
 		u.runs(0, fakeTask("web", "count = 6", `spread { attribute = "node.name" }`))
 		u.types(0, "node", "eligibility", "n2", "-enable")
-		u.types(0, "rebalance", "-plan", "-min-gain", "1000")
-		u.shows("Nothing to move: no instance would benefit enough from moving (6 checked)")
-		u.types(0, "rebalance", "-min-gain", "1000")
-		u.shows("Nothing to move")
 
 		told := u.through(droppedMove{u.c.Up()})
 		told.types(1, "rebalance", "-plan")

@@ -445,7 +445,7 @@ func TestSingleErrors(t *testing.T) {
 		{inTask("type = \"system\"\n disconnect {\n lost_after = \"1m\"\n replace = true\n }"),
 			`6:2: replace is not allowed in a system job: its instances never move to other nodes`},
 		{inTask(`scheduler = "best"`),
-			`3:15: invalid scheduler "best": must be one of binpack, spread, epvm, greedy, roundrobin`},
+			`3:15: invalid scheduler "best": must be one of spread, binpack, epvm, greedy, roundrobin`},
 		{inTask(`datacenters = [""]`), `3:17: `},
 		// Names in expressions
 		{inTask(`user = foo`),

@@ -125,7 +125,7 @@ func churn(b *testing.B, batch int, memory *scheduler.Cache, edit func(*api.Job)
 			some = append(some, e)
 			placed++
 		}
-		p := scheduler.Schedule(w, some, scheduler.Options{Cache: memory})
+		p := scheduler.Schedule(w, some, scheduler.Options{Cache: memory, Algorithm: api.AlgorithmBinpack})
 		if len(p.Jobs) != batch || len(p.Jobs[0].Placements) != 1 {
 			b.Fatalf("%d of %d jobs, the first %s: %s", len(p.Jobs), batch, p.Jobs[0].Status, p.Jobs[0].Message)
 		}
@@ -143,7 +143,7 @@ func benchmark(b *testing.B, jobs, count int, edit func(*api.Job), nodes ...func
 	w, evals := benchWorld(jobs, count, edit, nodes...)
 	b.ReportAllocs()
 	for b.Loop() {
-		p := scheduler.Schedule(w, evals, scheduler.Options{})
+		p := scheduler.Schedule(w, evals, scheduler.Options{Algorithm: api.AlgorithmBinpack})
 		if len(p.Jobs) != jobs || p.Jobs[0].Status == api.EvalFailed {
 			b.Fatalf("%d of %d jobs, the first %s: %s", len(p.Jobs), jobs, p.Jobs[0].Status, p.Jobs[0].Message)
 		}

@@ -15,8 +15,10 @@ func (c *reconciler) startCanaries(r *request, slots []slot, p *updateProgress, 
 	}
 	missing := min(canaries, len(slots)) - p.current
 	next := firstFree(missing, 0, stays(p.healthy), stays(p.unhealthy))
-	rest := c.startSuccessors(r, slots, next)
-	c.explainNoRoomForBoth(r, slots, next, rest, "canary")
+	rest := c.startSuccessors(r, slots, next, true)
+	if len(rest) > 0 && !c.displacePreviews(r, &slots[rest[0]]) {
+		c.explainNoRoomForBoth(r, slots, next, rest, "canary")
+	}
 	switch {
 	case len(next) > 0 && len(p.busy) == 0:
 		c.waitInUpdate(c.waitsFor(r.task, &slots[next[0]]))

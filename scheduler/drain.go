@@ -112,7 +112,10 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 	}
 	begun := c.replace(replacement{slot: s, order: r.migrate().Order, as: as, reason: why,
 		place: func() (int, grant, bool) { return nodes.next(as, s.number, away) }})
-	if !begun && !c.full {
+	if w := c.whole; !begun && w != nil && w.node < 0 {
+		w.displacePreviews()
+	}
+	if !begun && !c.full && !c.displacePreviews(as, s) {
 		c.cannotLeave(r, s, row, reason.NoOtherNode.New(), true)
 	}
 	if begun && s.next == slotStarting {

@@ -62,9 +62,24 @@ func (r *request) requireDatacenter() {
 
 func (r *request) requireDriver() {
 	need := api.DriverNeedOf(r.job.Namespace(), r.task)
-	r.addFixed("driver "+need.Driver+" "+need.Namespace+" "+need.Value,
-		filter{Filter: api.Filter{Kind: api.FilterDriver, Name: need.Driver}},
-		func(n *api.Node) bool { return need.Lacks(n) == "" }, need.Lacks)
+	key, lacks := "driver "+need.Driver+" "+need.Namespace+" "+need.Value, need.Lacks
+	if r.job.IsConsole() && len(r.task.Volumes) > 0 { // It may be the only way to delete files in a volume.
+		key += " on a full disk"
+		lacks = func(n *api.Node) api.Reason { return need.Lacks(withRoom(n, need.Driver)) }
+	}
+	r.addFixed(key, filter{Filter: api.Filter{Kind: api.FilterDriver, Name: need.Driver}},
+		func(n *api.Node) bool { return lacks(n) == "" }, lacks)
+}
+
+// withRoom returns the node as it would be for one of its drivers if no disk were full.
+func withRoom(n *api.Node, driver string) *api.Node {
+	d := n.Drivers[driver]
+	if d.Fault != api.FaultFull {
+		return n
+	}
+	changed := *n
+	changed.Drivers = map[string]api.DriverInfo{driver: {Detected: true, Healthy: true, Attributes: d.Attributes}}
+	return &changed
 }
 
 // requireImages filters out nodes on which any of the task's images is restricted to other namespaces.

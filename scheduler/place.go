@@ -75,7 +75,11 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 		return
 	}
 	r.explainSlot(e, left[0])
-	c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+	if w := c.whole; w != nil && w.placesOn() < 0 {
+		e.Note = reason.Join(e.Note, w.displacePreviews())
+	} else {
+		c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+	}
 	c.unplaced = append(c.unplaced, r.forSlot(left[0]))
 }
 
@@ -96,8 +100,12 @@ type placer struct {
 	ranking *ranking
 }
 
-// next reserves resources for a slot on the best node; see ranking.nextAvoiding. The task's counts must be up to date.
+// next reserves resources for a slot on the best node; see ranking.nextAvoiding. Whatever the scores say, it also
+// avoids the node that has all the other instances of a service. The task's counts must be up to date.
 func (p *placer) next(r *request, slot uint32, avoid []int32) (node int, given grant, ok bool) {
+	if sole := r.soleNode(); sole >= 0 {
+		avoid = append(slices.Clip(avoid), sole)
+	}
 	if r = r.forSlot(slot).apart(); p.ranking == nil || p.ranking.request != r {
 		p.ranking = p.c.rank(r)
 	}
@@ -114,6 +122,8 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 	if r.awaitedLock() != nil {
 		return 0
 	}
+	restore := discountHolders(slots, nil)
+	defer restore()
 	r.count(c.rows, c.result.Placements)
 	nodes := placer{c: c}
 	for i := range slots {
@@ -124,6 +134,11 @@ func (c *reconciler) fill(r *request, slots []slot, vacant slotState) (placed in
 		if c.budget == 0 {
 			c.full = true
 			break
+		}
+		if c.awaitsSecondNode(r, s) {
+			s.state = slotIgnored
+			placed++
+			continue
 		}
 		node, given, ok := nodes.next(r, s.number, s.retry.avoid(c.view))
 		if ok {

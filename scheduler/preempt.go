@@ -13,59 +13,133 @@ import (
 // preempt stops instances of lower-priority jobs to make room for instances that do not fit on any node. It also adds a
 // note to e saying what the job is waiting for. The callback returns the candidate nodes for the i-th instance.
 // Preemption only helps with insufficient resources, so nodes that were rejected for other reasons are skipped. Tasks
-// that request devices never trigger preemption.
+// that request devices only preempt previews.
 func (c *reconciler) preempt(r *request, vacant int, nodes func(i int) iter.Seq[int], e *api.Explanation) {
-	if !c.mayPreempt(r) {
-		return
+	room := roomMaker{c: c, priority: c.job.Priority}
+	if !c.preemptsByPriority(r) {
+		if !c.outranksPreviews() {
+			return
+		}
+		room.priority = onlyPreviews
 	}
+	for i := 0; i < vacant && c.quota.Fits(r.task.Reserved()) && !c.full; i++ {
+		if node, ok := room.reserve(r.task.Reserved(), r.preemptible(nodes(i))); ok {
+			c.quota.Used = c.quota.Used.AddInstances(1, r.task.Reserved())
+			c.view.reserveClaims(node, r.task)
+			c.view.counts.touch(node)
+			c.view.counts.live[node]++
+		}
+	}
+	e.Note = reason.Join(e.Note, room.report())
+}
+
+// For preemption, previews rank below every priority, and onlyPreviews is the priority that only outranks them.
+const (
+	previewRank  = -preempt.Gap
+	onlyPreviews = 0
+)
+
+func (c *reconciler) preemptsByPriority(r *request) bool {
+	return slices.Contains(c.options.Preempt, c.job.Type) && len(r.task.Devices) == 0 && !c.job.IsPreview()
+}
+
+// outranksPreviews reports whether there are previews that give way to the job. That needs no setting.
+func (c *reconciler) outranksPreviews() bool {
+	return len(c.state.Previews()) > 0 && !c.job.IsPreview() && c.job.Priority > api.MinPriority
+}
+
+// displacePreviews makes room for another instance in a slot. It reports whether that room is on its way.
+func (c *reconciler) displacePreviews(r *request, s *slot) bool {
+	if c.full || !c.outranksPreviews() || !c.withinQuota(r, s) {
+		return false
+	}
+	own := r.forSlot(s.number)
+	nodes := slices.DeleteFunc(slices.Collect(r.preemptible(own.feasibleNodes())), func(node int) bool {
+		return own.fits(node) || (c.job.Type.EveryNode() && node != s.last.NodeOrdinal)
+	})
+	return c.awaitRoom(r.task.Reserved(), nodes)
+}
+
+// displacePreviewsForSwap is like displacePreviews for an instance that stops before its successor starts. On its own
+// node, the successor takes over its resources, ports and volumes.
+func (c *reconciler) displacePreviewsForSwap(r *request, s *slot) bool {
+	ask, held, node := r.task.Reserved(), s.last.Held, s.last.NodeOrdinal
+	growth := api.Resources{CPU: max(0, ask.CPU-held.CPU), Memory: max(0, ask.Memory-held.Memory),
+		Disk: max(0, ask.Disk-held.Disk)}
+	mayStay := node >= 0 && r.forSlot(s.number).feasible.has(node)
+	return (mayStay && c.outranksPreviews() && c.awaitRoom(growth, []int{node})) || c.displacePreviews(r, s)
+}
+
+// awaitsSecondNode reports whether a vacant slot waits for previews to leave a node, instead of joining all the other
+// instances of its service. One slot at a time does. The task's counts must be up to date.
+func (c *reconciler) awaitsSecondNode(r *request, s *slot) bool {
+	return c.outranksPreviews() && len(c.result.Reservations) == 0 && r.forSlot(s.number).confinedTo() >= 0 &&
+		c.displacePreviews(r, s)
+}
+
+// awaitRoom stops previews on one of the nodes, and reports whether that makes enough room.
+func (c *reconciler) awaitRoom(ask api.Resources, nodes []int) bool {
+	room := roomMaker{c: c, priority: onlyPreviews}
+	if _, ok := room.reserve(ask, slices.Values(nodes)); !ok {
+		return false
+	}
+	c.result.Status = api.EvalBlocked
+	room.report()
+	return true
+}
+
+// roomMaker reserves room for a job's instances, and preempts those that hold it.
+type roomMaker struct {
+	c        *reconciler
+	priority int
+	reserved int
+	victims  []string
+}
+
+// reserve chooses one of the nodes. ok is false if none of them can make room.
+func (m *roomMaker) reserve(ask api.Resources, nodes iter.Seq[int]) (node int, ok bool) {
+	c := m.c
 	if c.capacity == nil {
 		c.capacity = preempt.NewCapacity(c.instancesOn)
 	}
-	reserved, victims := 0, []string(nil)
-	for i := 0; i < vacant && c.quota.Fits(r.task.Reserved()); i++ {
-		node, stops, ok := c.capacity.Reserve(r.task.Reserved(), c.job.Priority, r.preemptible(nodes(i)))
-		if !ok {
-			continue
+	node, stops, ok := c.capacity.Reserve(ask, m.priority, nodes)
+	if !ok {
+		return 0, false
+	}
+	m.reserved++
+	c.result.Reservations = append(c.result.Reservations, api.Reservation{Node: c.view.nodes[node].ID, Resources: ask})
+	// The view only reserves resources that are currently free. Resources that will be freed later are tracked by
+	// c.capacity.
+	c.view.reserve(node, ask)
+	for _, i := range stops {
+		if !c.takeBudget() {
+			break
 		}
-		reserved++
-		c.quota.Used = c.quota.Used.AddInstances(1, r.task.Reserved())
-		c.result.Reservations = append(c.result.Reservations,
-			api.Reservation{Node: c.view.nodes[node].ID, Resources: r.task.Reserved()})
-		// The view only reserves resources that are currently free. Resources that will be freed later are tracked by
-		// c.capacity.
-		c.view.reserve(node, r.task.Reserved())
-		c.view.reserveClaims(node, r.task)
-		c.view.counts.touch(node)
-		c.view.counts.live[node]++
-		for _, i := range stops {
-			if !c.takeBudget() {
-				return
-			}
-			c.result.Preemptions = append(c.result.Preemptions, model.Preemption{Allocation: i.ID, Job: i.Job,
-				Reason: reason.Preempted.New(model.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
-					i.Priority)})
-			victims = append(victims, model.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
-		}
+		c.result.Preemptions = append(c.result.Preemptions, model.Preemption{Allocation: i.ID, Job: i.Job,
+			Reason: reason.Preempted.New(model.NameSeenBy(i.Job, c.job.Name), c.job.Priority,
+				c.state.Job(i.Job).Priority)})
+		m.victims = append(m.victims, model.NameSeenBy(c.job.Name, i.Name)+" on "+c.view.nodes[node].Name)
 	}
-	if reserved == 0 {
-		return
+	return node, true
+}
+
+// report adds what the job is waiting for to its messages, and returns it. That is "" if nothing was reserved.
+func (m *roomMaker) report() api.Reason {
+	if m.reserved == 0 {
+		return ""
 	}
-	note := reason.RoomSoon.New(reserved)
-	if len(victims) > 0 {
-		note = Preempting(reserved, victims)
+	note := reason.RoomSoon.New(m.reserved)
+	if len(m.victims) > 0 {
+		note = Preempting(m.reserved, m.victims)
 	}
-	e.Note = reason.Join(e.Note, note)
-	c.messages = append(c.messages, note)
+	m.c.messages = append(m.c.messages, note)
+	return note
 }
 
 // Preempting returns the reason for preempting the named instances. Long lists of names are truncated. The room
 // argument is the number of new instances that will fit as a result, and is omitted from the reason if it is 0.
 func Preempting(room int, names []string) api.Reason {
 	return reason.Preempting.New(room, len(names), names[:min(5, len(names))])
-}
-
-func (c *reconciler) mayPreempt(r *request) bool {
-	return slices.Contains(c.options.Preempt, c.job.Type) && len(r.task.Devices) == 0
 }
 
 // preemptible yields the nodes that pass all non-resource filters.
@@ -99,9 +173,13 @@ func (b *batch) instancesOn(node int) (free api.Resources, out []preempt.Instanc
 		if !row.Live() || job == nil || b.state.HoldOn(row.Job) != "" {
 			continue
 		}
+		priority := job.Priority
+		if job.IsPreview() {
+			priority = previewRank
+		}
 		out = append(out, preempt.Instance{ID: row.ID, Job: row.Job,
 			Name:     api.InstanceName(row.Job, row.Task, row.Slot),
-			Priority: job.Priority, Held: row.Held, Stopping: row.Desired == api.DesiredStop})
+			Priority: priority, Held: row.Held, Stopping: row.Desired == api.DesiredStop})
 	}
 	return v.free[node].Sub(b.awaited[node]), out
 }

@@ -145,13 +145,13 @@ func (k *ranking) betterGroup(a, b int32) bool {
 	return better(x, y)
 }
 
-// next places an instance on the best node. It returns the node and the ports and devices assigned to the instance. ok
-// is false if no node can run the instance.
-func (k *ranking) next() (node int, given grant, ok bool) {
+// next places an instance on the best node that is not excluded. It returns the node and the ports and devices assigned
+// to the instance. ok is false if no node can run the instance.
+func (k *ranking) next(exclude ...int32) (node int, given grant, ok bool) {
 	r := k.request
 	if k.scansLeft > 0 {
 		k.scansLeft--
-		if node = k.best(); node < 0 {
+		if node = k.best(exclude...); node < 0 {
 			return 0, grant{}, false
 		}
 		if given.ports, ok = r.bindPorts(node); ok {
@@ -162,25 +162,21 @@ func (k *ranking) next() (node int, given grant, ok bool) {
 		// The best node is out of dynamic ports. The cached scores don't account for ports, so fall back to the heap.
 		k.scansLeft = 0
 	}
-	return k.take(nil)
+	return k.take(exclude)
 }
 
 // nextAvoiding is like ranking.next but avoids the given nodes, which must be sorted worst first. If the instance fits
 // nowhere else, those nodes are tried in reverse order.
 func (k *ranking) nextAvoiding(from []int32) (node int, given grant, ok bool) {
-	if len(from) == 0 {
-		return k.next()
-	}
-	k.scansLeft = 0
 	for {
-		if node, given, ok = k.take(from); ok || len(from) == 0 {
+		if node, given, ok = k.next(from...); ok || len(from) == 0 {
 			return node, given, ok
 		}
 		from = from[:len(from)-1]
 	}
 }
 
-// take is like ranking.next but skips the given nodes.
+// take is ranking.next without the cached scores.
 func (k *ranking) take(exclude []int32) (node int, given grant, ok bool) {
 	if !k.built {
 		k.build()

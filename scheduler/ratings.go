@@ -35,7 +35,7 @@ type ratings struct {
 // rank ranks the nodes for a request. The request's counts must be up to date.
 func (c *reconciler) rank(r *request) *ranking {
 	k := newRanking(r, c.algorithm(r), c.rows)
-	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
+	algorithm := cmp.Or(c.job.Scheduler, c.options.Algorithm, api.DefaultAlgorithm)
 	static := slices.ContainsFunc(r.task.Ports, func(p api.Port) bool { return p.Static != 0 })
 	if len(r.task.Spreads) > 0 || static || algorithm == api.AlgorithmRoundRobin || r.narrowed {
 		// Cached ratings don't apply here, because node scores depend on other nodes, static ports or the job.
@@ -58,21 +58,27 @@ func (c *reconciler) rank(r *request) *ranking {
 	return k
 }
 
-// best returns the best node for another instance, or -1 if no node can run it. Nodes that already have instances of
-// the job are scored separately.
-func (k *ranking) best() int {
+// best returns the best node for another instance, or -1 if only excluded nodes can run it. Nodes that already have
+// instances of the job are scored separately.
+func (k *ranking) best(exclude ...int32) int {
 	k.refresh()
 	scores, touched := k.ratings.scores, k.request.view.counts.touched
-	others := make([]float64, len(touched))
-	for i, node := range touched {
-		others[i] = scores[node]
+	changed := append(slices.Clip(touched), exclude...)
+	cached := make([]float64, len(changed))
+	for i, node := range changed {
+		cached[i] = scores[node]
+	}
+	for _, node := range touched {
 		if k.request.feasible.has(int(node)) {
 			scores[node] = k.rate(int(node))
 		}
 	}
+	for _, node := range exclude {
+		scores[node] = math.NaN()
+	}
 	node := k.top()
-	for i, node := range touched {
-		scores[node] = others[i]
+	for i, node := range changed {
+		scores[node] = cached[i]
 	}
 	return node
 }

@@ -37,6 +37,7 @@ func (h *search) findBest(t *movableTask) {
 	k := newRanking(r, a.score, rows)
 	a.spreads = k.spreads
 	fronts := h.fronts(k)
+	a.crowded = r.soleNode() >= 0
 	seen := map[int]bool{}
 	for _, i := range t.movable {
 		s := &(*t.instances)[i]
@@ -47,7 +48,7 @@ func (h *search) findBest(t *movableTask) {
 		}
 		seen[s.node] = seen[s.node] || !s.moved
 		o := h.bestFor(t, &a, k, fronts, s.node)
-		if o.instance = i; o.gain < h.minGain {
+		if o.instance = i; o.gain < h.minGain && !o.separates {
 			continue
 		}
 		if s.moved {
@@ -95,6 +96,7 @@ type scores struct {
 	*request
 	base, score scoring
 	spreads     []spreadTable
+	crowded     bool // the task has several instances, and all are on one node
 }
 
 // spreadCost returns the cost of the task's spreads for a node with the given spread values.
@@ -106,7 +108,8 @@ func (a *scores) spreadCost(values func(i int) int32) (sum float64) {
 }
 
 // bestFor returns the best move for an instance on the given node. The gain is 0 if no other node is better, or if the
-// move would not improve the cluster as a whole.
+// move would not improve the cluster as a whole. Giving a service its second node is always worth a move, and no gain
+// is worth taking that away.
 func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, from int) (o option) {
 	h.remove(a, from, 1)
 	defer h.remove(a, from, -1)
@@ -129,7 +132,7 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 			best = n
 		}
 	}
-	if best.node < 0 || !better(best, stay) {
+	if best.node < 0 || (!a.crowded && (!better(best, stay) || best.node == a.soleNode())) {
 		return o
 	}
 	to := int(best.node)
@@ -137,7 +140,8 @@ func (h *search) bestFor(t *movableTask, a *scores, k *ranking, fronts []front, 
 	penalty := a.spreadCost(at(from)) - a.spreadCost(at(to))
 	own := a.base(to) - a.base(from)
 	o.why = [3]float64{own, o.gain - penalty - own, penalty}
-	if h.clusterGain(t, a, from, to, o.gain-own) <= 0 {
+	o.separates = a.crowded
+	if !o.separates && h.clusterGain(t, a, from, to, o.gain-own) <= 0 {
 		return option{}
 	}
 	return o
@@ -171,7 +175,7 @@ func (h *search) initAverages() {
 		h.meanMemory += float64(h.view.total[i].Memory) / float64(len(h.view.total))
 	}
 	h.sign = -1
-	if cmp.Or(h.options.Algorithm, api.AlgorithmBinpack) == api.AlgorithmBinpack {
+	if cmp.Or(h.options.Algorithm, api.DefaultAlgorithm) == api.AlgorithmBinpack {
 		h.sign = 1
 	}
 }
@@ -192,7 +196,7 @@ func (h *search) clusterGain(t *movableTask, a *scores, from, to int, preference
 	}
 	size := max((cpu+memory)/2, 1e-6)
 	own := float64(v.counts.task[from] - v.counts.task[to])
-	switch cmp.Or(t.job.Scheduler, h.options.Algorithm, api.AlgorithmBinpack) {
+	switch cmp.Or(t.job.Scheduler, h.options.Algorithm, api.DefaultAlgorithm) {
 	case api.AlgorithmSpread:
 		preference += own
 	case api.AlgorithmBinpack:

@@ -47,8 +47,10 @@ const maxPasses = 16
 // Rebalance proposes moves, up to the given limit, that each improve an instance's score by at least minGain points. An
 // instance moves to the node that the scheduler would choose for it now, taking earlier moves into account.
 //
-// Every move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate. If
-// More is false, the cluster is balanced after these moves.
+// A service whose instances share one node gets a second one in any case, and no move takes that away.
+//
+// Every other move must also improve a cluster-wide metric (see clusterGain), so repeated rebalances cannot oscillate.
+// If More is false, the cluster is balanced after these moves.
 //
 // An instance is not moved if its job is being deployed or is not fully healthy, if it cannot run alongside its
 // replacement, or if it uses volumes or devices. The result depends only on the arguments.
@@ -121,6 +123,7 @@ type option struct {
 	instance, to int // instance is -1 if there is no move
 	gain         float64
 	why          [3]float64
+	separates    bool // the move gives a service its second node, so the gain doesn't matter
 	again        bool // set if an instance already moved by this plan would benefit from another move
 }
 
@@ -170,7 +173,7 @@ func (h *search) run(limit int) {
 func (h *search) move(t *movableTask) {
 	s := &(*t.instances)[t.best.instance]
 	v, from := h.view, s.node
-	h.out.Moves = append(h.out.Moves, Relocation{Row: *s.row, To: t.best.to, Gain: 100 * t.best.gain,
+	h.out.Moves = append(h.out.Moves, Relocation{Row: *s.row, To: t.best.to, Gain: 100 * max(0, t.best.gain),
 		Why: h.describeGain(t)})
 	v.free[from] = v.free[from].Add(t.task.Reserved())
 	v.planned[from] = v.planned[from].Sub(t.task.Reserved())
@@ -190,8 +193,11 @@ func (h *search) move(t *movableTask) {
 
 // describeGain breaks down the best move's gain by component, omitting those that round to zero.
 func (h *search) describeGain(t *movableTask) api.Reason {
+	if t.best.separates {
+		return reason.Separates.New()
+	}
 	var parts []string
-	for i, name := range [3]string{cmp.Or(t.job.Scheduler, h.options.Algorithm, api.AlgorithmBinpack), "affinity",
+	for i, name := range [3]string{cmp.Or(t.job.Scheduler, h.options.Algorithm, api.DefaultAlgorithm), "affinity",
 		"spread"} {
 		if points := math.Round(100 * t.best.why[i]); points != 0 {
 			parts = append(parts, name, strconv.Itoa(int(points)))

@@ -155,10 +155,11 @@ func (c *reconciler) replaceInOrder(r *request, slots []slot, next []int) {
 		c.stopOlder(r, slots, next, c.whyReplaced())
 		return
 	}
-	switch rest := c.startSuccessors(r, slots, next); {
+	switch rest := c.startSuccessors(r, slots, next, false); {
 	case len(rest) == 0, c.full:
 	case slices.ContainsFunc(c.job.Tasks, c.freesRoomSoon):
 		// An instance is about to stop and free its resources. Wait for the evaluation that its exit will trigger.
+	case c.displacePreviews(r, &slots[rest[0]]):
 	case r.task.Update.Order == api.OrderStartFirst:
 		c.explainNoRoomForBoth(r, slots, next, rest, `order = "start-first"`)
 	case !c.withinQuota(r, &slots[rest[0]]):

@@ -86,6 +86,8 @@ type State interface {
 	NodeRows(node string, since uint64) iter.Seq[model.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
 	Quota(namespace string) api.QuotaStatus
+	// Previews returns all previews. Their instances give way to those of other jobs.
+	Previews() []api.Preview
 	// Rebalancing returns the current rebalance, or nil.
 	Rebalancing() *model.Rebalance
 	// WithReservations yields all blocked evaluations with reserved resources, highest priority first.
@@ -102,7 +104,7 @@ type State interface {
 
 // Options contains the settings for Schedule.
 type Options struct {
-	// Algorithm is used for jobs that do not specify one. The default is binpack.
+	// Algorithm is used for jobs that do not specify one. The default is api.DefaultAlgorithm.
 	Algorithm string
 	// Load returns a node's measured load, or false if it is unknown. Load is used only to rank nodes, not to decide
 	// whether an instance fits. Its results must not change during a call to Schedule. If Load is nil, every node's

@@ -28,7 +28,7 @@ type scoring func(node int) float64
 func (c *reconciler) algorithm(r *request) scoring { return r.withAffinities(c.base(r)) }
 
 func (c *reconciler) algorithmName() string {
-	return cmp.Or(c.job.Scheduler, c.options.Algorithm, api.AlgorithmBinpack)
+	return cmp.Or(c.job.Scheduler, c.options.Algorithm, api.DefaultAlgorithm)
 }
 
 // base returns the scoring function for the job's algorithm, excluding affinities.

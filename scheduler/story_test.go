@@ -34,13 +34,13 @@ import (
 //	              migrate MAX ORDER
 //	              port LABEL static= to=
 //	              device TYPE count= share=, which can be followed by constraints: if ATTR OP VALUE
-//	schedule      schedules the given jobs, or all; limit= algorithm= preempt=TYPE stop=SLOT
+//	schedule      schedules the given jobs, or all; limit= algorithm=binpack preempt=TYPE stop=SLOT
 //	report        one report per line: SLOT PHASE [port | HEALTH], for the slot's live allocation. SLOT can be web[*].
 //	              Running instances are healthy by default.
 //	unhealthy ID  makes an allocation unhealthy
 //	drain NODE    starts a drain; stage=moving (or system, forced) by= message=. With cancel, it ends the drain.
 //	restart NAME  registers a version that restarts all or some slots, such as slots=0,2
-//	rebalance     prints the moves; min-gain= most= algorithm=
+//	rebalance     prints the moves; min-gain= most= algorithm=binpack
 //	move SLOT NODE  starts a rebalance that moves the slot; undo reverses the move, and end ends the rebalance
 //	down, forget  loses the allocations of the given nodes; down keeps those whose tasks have a disconnect block
 //	back          brings nodes up again; instances that were kept there have the same health as before
@@ -286,7 +286,7 @@ func (s *story) restart(d *datadriven.TestData) error {
 
 func (s *story) schedule(d *datadriven.TestData) (string, error) {
 	o := scheduler.Options{Load: func(id string) (api.NodeLoad, bool) { l, ok := s.loads[id]; return l, ok },
-		Now: s.world.Now()}
+		Now: s.world.Now(), Algorithm: api.AlgorithmBinpack}
 	var names []string
 	var stop []api.ID
 	for _, a := range d.CmdArgs {

@@ -186,7 +186,8 @@ func addDevices(n *api.Node, kind, text string) {
 
 // rebalance prints the proposed moves.
 func (s *story) rebalance(d *datadriven.TestData) (string, error) {
-	o := scheduler.Options{Load: func(id string) (api.NodeLoad, bool) { l, ok := s.loads[id]; return l, ok }}
+	o := scheduler.Options{Load: func(id string) (api.NodeLoad, bool) { l, ok := s.loads[id]; return l, ok },
+		Algorithm: api.AlgorithmBinpack}
 	least, most := 5.0, 500
 	var err error
 	for _, a := range d.CmdArgs {

@@ -161,8 +161,30 @@ func (w *wholeJob) best() int {
 
 // lacks returns why the node can't run the whole job, or "" if it can.
 func (w *wholeJob) lacks(node int) api.Reason {
+	if why := w.rulesOut(node); why != "" {
+		return why
+	}
+	return lacksRoom(w.c.view.nodes[node], w.total, w.c.view.free[node].Add(w.held[node]))
+}
+
+// displacePreviews makes room for a job that fits on no node, unless one of its tasks has done that already. It
+// returns what the job then waits for.
+func (w *wholeJob) displacePreviews() api.Reason {
+	c := w.c
+	if len(c.result.Reservations) > 0 || !c.quota.Fits(w.total) || !c.outranksPreviews() {
+		return ""
+	}
+	ruledOut := func(node int) bool { return w.rulesOut(node) != "" }
+	nodes := slices.DeleteFunc(slices.Collect(c.view.everyNode()), ruledOut)
+	room := roomMaker{c: c, priority: onlyPreviews}
+	room.reserve(w.total, slices.Values(nodes))
+	return room.report()
+}
+
+// rulesOut is like lacks, but ignores how much room the node has.
+func (w *wholeJob) rulesOut(node int) api.Reason {
 	n := w.c.view.nodes[node]
-	held, present := w.held[node]
+	_, present := w.held[node]
 	for _, r := range w.requests {
 		for f := range r.failedFilters(node) {
 			switch {
@@ -174,7 +196,7 @@ func (w *wholeJob) lacks(node int) api.Reason {
 			}
 		}
 	}
-	return lacksRoom(n, w.total, w.c.view.free[node].Add(held))
+	return ""
 }
 
 // lacksRoom returns which of the resources a node has too little of, or "".

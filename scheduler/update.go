@@ -131,7 +131,7 @@ func (c *reconciler) waitInUpdate(what api.Reason) {
 // running and an explanation is added to the plan.
 func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Reason) {
 	stays := api.Explanation{Task: r.task.Name, Wanted: len(next)}
-	first := uint32(0) // Remember the first slot whose outdated instance has to be left running.
+	var first *slot // the first one whose outdated instance has to be left running
 	r.count(c.rows, c.result.Placements)
 	quota, ask := c.quotaAfterStops(r, slots), r.task.Reserved()
 	for _, i := range next {
@@ -140,7 +140,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 		begun := c.replace(replacement{slot: s, order: api.OrderStopFirst, as: r, reason: why,
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
-				preempts := c.mayPreempt(r) && !(own.narrowed && own.feasible.empty())
+				preempts := c.preemptsByPriority(r) && !(own.narrowed && own.feasible.empty())
 				return 0, grant{}, freed.Fits(ask) &&
 					(s.last.Health != api.HealthHealthy || preempts || own.canReplace(s.last))
 			}})
@@ -149,7 +149,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 			quota.Used = freed.Used.AddInstances(1, ask)
 		} else if !c.full {
 			if stays.Note == "" {
-				first = s.number
+				first = s
 				stays.Note = reason.NoRoomForNew.New(api.InstanceName(c.job.Name, r.task.Name, s.number))
 				if !freed.Fits(ask) {
 					r.explainQuota(&stays, freed)
@@ -159,15 +159,19 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 	}
 	if stays.Placed < stays.Wanted && !c.full {
 		if !stays.OverQuota() {
-			r.explainSlot(&stays, first)
+			if c.displacePreviewsForSwap(r, first) {
+				return
+			}
+			r.explainSlot(&stays, first.number)
 		}
 		c.result.Explanations = append(c.result.Explanations, stays)
 	}
 }
 
 // startSuccessors places replacements alongside the instances in the given slots. It returns the slots whose
-// replacements don't fit.
-func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) (rest []int) {
+// replacements don't fit. Unless they are canaries, they don't give up a service's second node while there is a way to
+// keep it.
+func (c *reconciler) startSuccessors(r *request, slots []slot, next []int, canaries bool) (rest []int) {
 	if len(next) == 0 {
 		return nil
 	}
@@ -176,8 +180,17 @@ func (c *reconciler) startSuccessors(r *request, slots []slot, next []int) (rest
 	r.count(c.rows, c.result.Placements)
 	nodes := placer{c: c}
 	for n, i := range next {
-		place := func() (int, grant, bool) { return nodes.next(r, slots[i].number, slots[i].nextRetry.avoid(c.view)) }
-		if !c.replace(replacement{slot: &slots[i], order: api.OrderStartFirst, as: r, place: place}) {
+		s := &slots[i]
+		if sole := r.forSlot(s.number).confinedTo(); sole >= 0 && !canaries && s.absent == nil {
+			if r.freesOtherNodeSoon(slots, sole) || c.displacePreviews(r, s) {
+				return nil
+			}
+			if r.task.Update.Order != api.OrderStartFirst && r.freesOtherNode(s.last, sole) {
+				return []int{i} // The next ones wait for it.
+			}
+		}
+		place := func() (int, grant, bool) { return nodes.next(r, s.number, s.nextRetry.avoid(c.view)) }
+		if !c.replace(replacement{slot: s, order: api.OrderStartFirst, as: r, place: place}) {
 			return next[n:]
 		}
 	}

@@ -94,7 +94,7 @@ func (c *Config) completeScheduler() error {
 		return fmt.Errorf("raft_multiplier must be between 1 and 10, got %d", c.Server.RaftMultiplier)
 	}
 	if c.Server.Scheduler == "" {
-		c.Server.Scheduler = api.AlgorithmBinpack
+		c.Server.Scheduler = api.DefaultAlgorithm
 	}
 	for _, t := range c.Server.Preempt {
 		if types := []api.JobType{api.JobService, api.JobBatch, api.JobSystem, api.JobSysbatch}; !slices.Contains(types,

@@ -108,7 +108,7 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 		{"", `name = "a"; datacenter = "b"; data_dir = "/c"; advertise = "10.0.0.9"; http = "127.0.0.1:1"; ` +
 			`invite_file = "/d"; join = ["e"]; log_json = true; debug = true; ui = false`, "",
 			"name datacenter data_dir advertise http invite_file join log_json debug ui"},
-		{"", `server {; scheduler = "spread"; node_grace = "9s"; }`, "", "server.scheduler server.node_grace"},
+		{"", `server {; scheduler = "binpack"; node_grace = "9s"; }`, "", "server.scheduler server.node_grace"},
 		{"", `client {; meta = { a = "b" }; reserved { cpu = 1 }; device "kvm" { count = 1 }; ` +
 			`volume "v" { path = "/srv/v" }; }`, "client.meta client.reserved client.device client.volume", ""},
 		{"", `client {; logs { to = "loki+https://l" }; }`, "client.logs", ""},

@@ -111,7 +111,7 @@ func (c *Config) complete() error {
 	if c.Name == "" {
 		c.Name = c.ID
 	}
-	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.AlgorithmBinpack)
+	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.DefaultAlgorithm)
 	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, nodes.DefaultNodeGrace)
 	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, nodes.DefaultDisconnectAfter)
 	if c.Logger == nil {

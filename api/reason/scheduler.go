@@ -254,7 +254,8 @@ const (
 
 // Why a rebalance would or would not move an instance.
 const (
-	Gain            = Args1[[]string]("gain")         // (score component, points) pairs
+	Gain            = Args1[[]string]("gain") // (score component, points) pairs
+	Separates       = Plain("separates")
 	TypeNotMoved    = Args1[string]("type-not-moved") // JobType
 	RoundRobin      = Plain("round-robin")            // the algorithm does not prefer any node
 	BeingDeployed   = Plain("being-deployed")         // the job has an active deployment

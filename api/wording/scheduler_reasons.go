@@ -106,6 +106,7 @@ var schedulerTexts = map[reason.Kind]string{
 	reason.PlacedAgainOn:   "{1} placed on {2} again, where it previously failed: no other node can run it",
 	reason.ReschedulingOff: "restart limit reached, rescheduling is disabled",
 	reason.RescheduleLimit: "restart limit and reschedule limit reached",
+	reason.Separates:       "all instances share a node",
 	reason.Preempted:       "preempted by job {1} (priority {2}, this job has {3})",
 	reason.NoRoomForNew:    "{1} keeps running: its replacement would not fit",
 	reason.NoRoomForBoth:   "the old and new instances must fit at the same time: add a node, or remove {1} from the update block",

@@ -422,6 +422,16 @@ func (w *World) WithReservations() iter.Seq[*api.Evaluation] {
 	}))
 }
 
+// Previews implements State. It only fills in the namespaces.
+func (w *World) Previews() (all []api.Preview) {
+	for j := range w.Jobs() {
+		if j.IsPreview() {
+			all = append(all, api.Preview{Namespace: j.Namespace()})
+		}
+	}
+	return all
+}
+
 // PutRebalance sets the current rebalance, or removes it if r is nil.
 func (w *World) PutRebalance(r *model.Rebalance) {
 	w.index++

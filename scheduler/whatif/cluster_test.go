@@ -28,7 +28,7 @@ type failer interface {
 }
 
 func newCluster(t failer) *cluster {
-	c := &cluster{t: t, machine: fsm.New()}
+	c := &cluster{t: t, machine: fsm.New(), algorithm: api.AlgorithmBinpack}
 	c.do(&fsm.InitCluster{ClusterID: "c1"})
 	return c
 }

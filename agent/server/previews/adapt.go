@@ -10,12 +10,8 @@ import (
 	"cube/fsm"
 )
 
-const (
-	// priority is low enough that an ordinary job goes first, and may take a preview's place.
-	priority = 20
-	// urlVariable holds the URL of the task's first route, or else of the preview's.
-	urlVariable = "CUBE_PREVIEW_URL"
-)
+// urlVariable holds the URL of the task's first route, or else of the preview's.
+const urlVariable = "CUBE_PREVIEW_URL"
 
 // Report says how a preview differs from its files.
 type Report struct {
@@ -97,7 +93,7 @@ func (a *adapter) note(format string, args ...any) {
 }
 
 func (a *adapter) adaptJob(j *api.Job) error {
-	j.Priority = min(j.Priority, priority)
+	j.Priority = api.MinPriority // Other jobs go first, and may take its place.
 	if j.Periodic != nil {
 		j.Periodic = nil
 		j.Parameterized = cmp.Or(j.Parameterized, &api.Parameterized{})

@@ -32,7 +32,7 @@ func findMoves(s *fsm.Snapshot, b api.RebalanceBudget,
 // Plan reports what a rebalance would change and returns the initial set of moves.
 func Plan(s *fsm.Snapshot, b api.RebalanceBudget, o scheduler.Options) (*api.RebalancePlan, []model.Move) {
 	found, moves, nodes := findMoves(s, b, o)
-	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.AlgorithmBinpack), Moves: []api.PlannedMove{},
+	p := &api.RebalancePlan{Algorithm: cmp.Or(o.Algorithm, api.DefaultAlgorithm), Moves: []api.PlannedMove{},
 		More: found.More, Looked: found.Examined, Index: s.Index()}
 	for _, l := range found.Skipped {
 		p.Left = append(p.Left, api.SkipCount{Instances: l.Instances, Why: wording.Reason(l.Why)})

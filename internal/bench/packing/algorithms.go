@@ -3,6 +3,8 @@ package packing
 import (
 	"fmt"
 	"strings"
+
+	"cube/api"
 )
 
 // builder creates an algorithm for the given cluster. seed is used by randomized algorithms.
@@ -14,8 +16,8 @@ type contender struct {
 	build             builder
 }
 
-// defaultAlgorithm is the name of Cube's default scheduler. "cube:NAME" selects another Cube algorithm.
-const defaultAlgorithm = "cube"
+// cubeAlgorithm stands for Cube's binpack. "cube:NAME" selects another Cube algorithm.
+const cubeAlgorithm = "cube"
 
 // contenders returns all algorithms to compare, starting with Cube's default.
 func contenders() []contender {
@@ -25,8 +27,8 @@ func contenders() []contender {
 		}
 	}
 	return []contender{
-		{defaultAlgorithm, "Cube's default, through scheduler.Schedule",
-			func(c *cluster, t *Trace, _ uint64) algorithm { return newCube(c, "") }},
+		{cubeAlgorithm, "Cube's binpack, through scheduler.Schedule",
+			func(c *cluster, t *Trace, _ uint64) algorithm { return newCube(c, api.AlgorithmBinpack) }},
 		{"fgd", "fragmentation gradient descent; knows the workload in advance",
 			func(c *cluster, t *Trace, _ uint64) algorithm { return newFGD(c, t, nil) }},
 		{"fgd-random", "fragmentation gradient descent with random tie-breaking",
@@ -53,7 +55,7 @@ func choose(names string) ([]contender, error) {
 	}
 	var chosen []contender
 	for name := range strings.SplitSeq(names, ",") {
-		if other, ok := strings.CutPrefix(name, defaultAlgorithm+":"); ok {
+		if other, ok := strings.CutPrefix(name, cubeAlgorithm+":"); ok {
 			chosen = append(chosen,
 				contender{name, "Cube's " + other,
 					func(c *cluster, _ *Trace, _ uint64) algorithm { return newCube(c, other) }})

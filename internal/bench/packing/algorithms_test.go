@@ -108,7 +108,7 @@ func TestGPUModels(t *testing.T) {
 		t.Error("fitsInTotal must only count GPUs of the allowed models")
 	}
 	// Cube expresses the same as a constraint.
-	if s, ok := newCube(newCluster(trace.Machines), "").place(0, &trace.Tasks[0]); !ok || s.machine != 1 {
+	if s, ok := newCube(newCluster(trace.Machines), "binpack").place(0, &trace.Tasks[0]); !ok || s.machine != 1 {
 		t.Errorf("Cube puts a task for models B and C on %d (%v)", s.machine, ok)
 	}
 }
@@ -212,7 +212,7 @@ func TestFGD(t *testing.T) {
 
 func TestChoose(t *testing.T) {
 	all, err := choose("")
-	if err != nil || all[0].name != defaultAlgorithm {
+	if err != nil || all[0].name != cubeAlgorithm {
 		t.Fatalf("all algorithms: %v, %v", all, err)
 	}
 	some, err := choose("fgd,cube:spread")

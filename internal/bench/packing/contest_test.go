@@ -36,7 +36,7 @@ func TestCubePlacesMostGPUs(t *testing.T) {
 					placed += o.placed.GPU
 				}
 				t.Logf("%s: %d", k.name, placed/traces)
-				if k.name == defaultAlgorithm {
+				if k.name == cubeAlgorithm {
 					ours = placed
 				}
 				if placed > ours {
@@ -68,7 +68,7 @@ func TestCubeNeedsFewestNodes(t *testing.T) {
 			sum += n
 		}
 		t.Logf("%s: %d", k.name, sum)
-		if k.name == defaultAlgorithm {
+		if k.name == cubeAlgorithm {
 			ours = sum
 		}
 		if sum < ours {
@@ -82,7 +82,7 @@ func TestDeterministic(t *testing.T) {
 	places := func() (all []placement) {
 		trace := synthetic(3)
 		c := newCluster(trace.Machines)
-		a := newCube(c, "")
+		a := newCube(c, "binpack")
 		for n := range trace.Tasks {
 			k := &trace.Tasks[n]
 			if s, ok := a.place(n, k); ok {

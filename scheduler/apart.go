@@ -1,0 +1,118 @@
+package scheduler
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/internal/lib/model"
+)
+
+// soleNode returns the node that has all of a service's instances that are going to stay, or -1 if there are none or
+// they are on several. The next instance goes elsewhere if it can. The task's counts must be up to date.
+func (r *request) soleNode() int32 {
+	sole := int32(-1)
+	if r.job.Type != api.JobService || r.task.Count < 2 {
+		return sole
+	}
+	for _, node := range r.view.counts.touched {
+		switch {
+		case r.view.counts.task[node] <= 0, r.view.nodes[node].Evicts(r.job.Type):
+		case sole >= 0:
+			return -1
+		default:
+			sole = node
+		}
+	}
+	return sole
+}
+
+// confinedTo returns the soleNode if another instance fits there and nowhere else. Otherwise, it returns -1.
+func (r *request) confinedTo() int {
+	sole := int(r.soleNode())
+	if sole < 0 || !r.feasible.has(sole) || !r.fits(sole) || r.otherNode(sole) >= 0 {
+		return -1
+	}
+	return sole
+}
+
+// freesOtherNode reports whether stopping an instance makes room for one on a node other than the given one.
+func (r *request) freesOtherNode(old *model.AllocationRow, than int) bool {
+	node := old.NodeOrdinal
+	return node >= 0 && node != than && r.feasible.has(node) && r.task.Reserved().Fits(r.view.free[node].Add(old.Held))
+}
+
+// freesOtherNodeSoon reports whether the update is about to stop such an instance anyway.
+func (r *request) freesOtherNodeSoon(slots []slot, than int) bool {
+	return slices.ContainsFunc(slots, func(s slot) bool {
+		if s.isUpdating() {
+			return r.freesOtherNode(s.last, than)
+		}
+		return s.next == slotStopping && s.beside != nil && r.freesOtherNode(s.beside, than)
+	})
+}
+
+// otherNode returns a node other than the given one that has room for an instance, or -1.
+func (r *request) otherNode(than int) int {
+	for node := range r.feasibleNodes() {
+		if node != than && r.fits(node) {
+			return node
+		}
+	}
+	return -1
+}
+
+// Crowding is a task whose instances all run on one node, although another one could take some.
+type Crowding struct {
+	Job, Task   string
+	Instances   int
+	Node, Other string // names
+}
+
+// Crowded finds such tasks, in the order of their jobs. That happens if there was no other node with room when they
+// were placed. It leaves out the jobs that are being deployed or run together, and the tasks that data ties to a node.
+func Crowded(s Cluster, o Options) (found []Crowding) {
+	var v *view
+	for job := range s.Jobs() {
+		if d := s.Deployment(job.Name); job.Type != api.JobService || job.Stopped || job.Together ||
+			(d != nil && d.Status.Active()) {
+			continue
+		}
+		for _, t := range job.Tasks {
+			node := onlyNode(s, job, t)
+			if node < 0 {
+				continue
+			}
+			if v == nil {
+				v = newView(s, o)
+			}
+			r := newRequest(v, job, t)
+			r.count(slices.Collect(s.JobRows(job.Name)), nil)
+			if other := r.forSlot(uint32(t.Count - 1)).otherNode(node); other >= 0 && !v.nodes[node].Evicts(job.Type) {
+				found = append(found, Crowding{job.Name, t.Name, t.Count, v.nodes[node].Name, v.nodes[other].Name})
+			}
+		}
+	}
+	return found
+}
+
+// onlyNode returns the node of a task that has several instances, all current and on that node. Otherwise, it is -1.
+func onlyNode(s State, job *api.Job, t *api.Task) int {
+	if t.Count < 2 || len(job.BoundVolumes(t)) > 0 {
+		return -1
+	}
+	node, instances := -1, 0
+	for row := range s.JobRows(job.Name) {
+		if row.Task != t.Name || !row.Wanted() {
+			continue
+		}
+		if row.Version != job.Version || (instances > 0 && row.NodeOrdinal != node) {
+			return -1
+		}
+		node = row.NodeOrdinal
+		instances++
+	}
+	if instances != t.Count {
+		return -1
+	}
+	return node
+}
