@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cube/internal/lib/diskspace"
 	"cube/internal/lib/model"
 )
 
@@ -46,12 +46,8 @@ func (a *Agent) hostMeasurer() func(context.Context, model.HostQuery) model.Host
 // measureHost collects facts about this machine. Facts that can't be read are left at zero.
 func measureHost(ctx context.Context, q model.HostQuery) model.HostFacts {
 	f := model.HostFacts{Clock: time.Now(), BootID: readText("/proc/sys/kernel/random/boot_id")}
-	for _, dir := range append([]string{q.DataDir}, q.Dirs...) {
-		disk, err := measureDisk(dir)
-		known := slices.ContainsFunc(f.Disks, func(d model.DiskFacts) bool { return d.Mount == disk.Mount })
-		if err == nil && !known && len(f.Disks) < model.MaxDisks {
-			f.Disks = append(f.Disks, disk)
-		}
+	if space, _ := diskspace.Of(q.DataDir); space.InMemory {
+		f.MemoryMount = diskspace.MountPoint(q.DataDir)
 	}
 	var err error
 	if f.SyncTime, err = probeWrites(q.DataDir, q.Sync); err != nil {
@@ -74,38 +70,6 @@ func readText(path string) string {
 func readNumber(path string) uint64 {
 	n, _ := strconv.ParseUint(readText(path), 10, 64) // 0 means unknown
 	return n
-}
-
-func measureDisk(dir string) (model.DiskFacts, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
-		return model.DiskFacts{}, err
-	}
-	// Like df, exclude the blocks reserved for root. Otherwise, we would report higher usage than df does.
-	used, available := (fs.Blocks-fs.Bfree)*uint64(fs.Bsize), fs.Bavail*uint64(fs.Bsize)
-	return model.DiskFacts{
-		Mount:    mountPoint(dir),
-		Space:    model.Utilization{Used: used, Total: used + available},
-		Inodes:   model.Utilization{Used: fs.Files - min(fs.Ffree, fs.Files), Total: fs.Files},
-		InMemory: uint32(fs.Type) == unix.TMPFS_MAGIC || uint32(fs.Type) == unix.RAMFS_MAGIC,
-	}, nil
-}
-
-// mountPoint returns the topmost parent of dir that is on the same device.
-func mountPoint(dir string) string {
-	if abs, err := filepath.Abs(dir); err == nil {
-		dir = abs
-	}
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = resolved
-	}
-	for parent := filepath.Dir(dir); parent != dir; dir, parent = parent, filepath.Dir(parent) {
-		var inner, outer unix.Stat_t
-		if unix.Stat(dir, &inner) != nil || unix.Stat(parent, &outer) != nil || inner.Dev != outer.Dev {
-			break
-		}
-	}
-	return dir
 }
 
 // probeWrites checks that dir is writable. If sync is set, it also returns the median time to write and sync a block.

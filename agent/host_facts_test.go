@@ -11,11 +11,10 @@ import (
 
 func TestMeasureHost(t *testing.T) {
 	dir := t.TempDir()
-	f := measureHost(t.Context(),
-		model.HostQuery{DataDir: dir, Dirs: []string{dir, "/missing", "/proc/self"}, Sync: true})
-	if len(f.Disks) != 2 || f.Disks[0].Space.Total == 0 || f.Disks[1].Mount != "/proc" {
-		t.Errorf("want the data directory's file system and /proc, got %+v", f.Disks)
+	if got := measureHost(t.Context(), model.HostQuery{DataDir: "/dev/shm"}).MemoryMount; got != "/dev/shm" {
+		t.Errorf("the mount in memory is %q, want /dev/shm", got)
 	}
+	f := measureHost(t.Context(), model.HostQuery{DataDir: dir, Sync: true})
 	if f.WriteError != "" || f.SyncTime <= 0 || f.Files.Used < 3 || f.Files.Free() == 0 || f.Memory.Used == 0 ||
 		f.BootID == "" || f.Unit.Name != "" {
 		t.Errorf("got %+v", f)

@@ -25,10 +25,11 @@ type ClusterStatus struct {
 	Index         uint64         // Raft index at which the status was read
 }
 
-// MachineLoad holds the CPU and memory usage of machines.
+// MachineLoad holds the CPU, memory and disk usage of machines.
 type MachineLoad struct {
 	CPU    int64 // thousandths of a core
 	Memory int64 // MiB
+	Disk   int64 // MiB, on the file systems of the data directories
 }
 
 // ServerStatus is the status of one server in the Raft configuration.
@@ -38,10 +39,11 @@ type ServerStatus struct {
 	Version  string `json:",omitempty"`
 	Voter    bool
 	Leader   bool
-	Healthy  bool   // whether the server is reachable and knows who the leader is
-	Trouble  string `json:",omitempty"` // why the server did not respond
-	Index    uint64 // last applied Raft index
-	Behind   uint64 // number of log entries by which this server lags the responding server
+	Healthy  bool    // whether the server is reachable and knows who the leader is
+	Trouble  string  `json:",omitempty"` // why the server did not respond
+	Index    uint64  // last applied Raft index
+	Behind   uint64  // number of log entries by which this server lags the responding server
+	LowDisk  LowDisk `json:",omitzero"` // see Health
 }
 
 // NodeCounts counts nodes by state.
@@ -100,7 +102,8 @@ type Health struct {
 	Index   uint64 // last applied Raft index
 	Version string
 	Cluster string
-	Node    string `json:",omitempty"` // ID of the local agent's node, if any; filled in by the API client
+	Node    string  `json:",omitempty"` // ID of the local agent's node, if any; filled in by the API client
+	LowDisk LowDisk `json:",omitzero"`  // set if a server's data directory is running out of room
 }
 
 // Values of NodeLossCheck.Tolerated, which indicates whether all instances could be rescheduled if any single node were

@@ -10,6 +10,8 @@ const (
 	FaultFirewall DriverFault = "firewall"
 	// FaultDisk means that writes to the node's data directory hang, so nothing can start. It counts as a hung engine.
 	FaultDisk DriverFault = "disk"
+	// FaultFull means that a disk that the driver needs is DiskFull. No running instance is moved because of it.
+	FaultFull DriverFault = "full"
 )
 
 // Outage reports whether the fault leaves the node unable to start and watch the driver's instances.

@@ -46,6 +46,8 @@ type Node struct {
 	SharedDirectories []SharedDirectory `json:",omitempty"`
 	// SpecialFiles lists the host paths that instances have mounted, and that were sockets, pipes or devices.
 	SpecialFiles []string `json:",omitempty"`
+	// LowDisks lists the file systems that the node writes to, and that are running out of room.
+	LowDisks []LowDisk `json:",omitempty"`
 	// Installation identifies the agent's data directory, which outlives a rejoin. It is empty if it couldn't be saved.
 	Installation string `json:",omitempty"`
 	// Incarnation changes each time the agent starts. It distinguishes the node's current process from earlier ones.

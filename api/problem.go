@@ -14,7 +14,7 @@ type Problem struct {
 	Reason   string // the cause, or why it matters, in full sentences; may be empty
 	// Hint says how to fix it, in full sentences. Commands are in single quotes. Subjects may have their own.
 	Hint     string           `json:",omitempty"`
-	Check    string           `json:",omitempty"` // the check that found it, such as "disk"
+	Check    string           `json:",omitempty"` // the check that found it, such as "clock"
 	Subjects []ProblemSubject `json:",omitempty"` // sorted by name
 }
 

@@ -11,12 +11,12 @@ import (
 
 	"cube/api"
 	"cube/client/artifact"
-	"cube/client/diskpressure"
 	"cube/client/driver"
 	"cube/client/instance"
 	"cube/client/launch"
 	"cube/client/runner"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/diskspace"
 )
 
 func (c *Client) openArtifacts() *artifact.Cache {
@@ -24,7 +24,7 @@ func (c *Client) openArtifacts() *artifact.Cache {
 		Dir:   filepath.Join(cmp.Or(c.dir.RealPath(), c.dir.Path()), "artifacts"),
 		Links: c.allArtifactLinks,
 		Disk: func() (size, free int64, err error) {
-			d, err := diskpressure.SpaceOf(c.dir.Path())
+			d, err := diskspace.Of(c.dir.Path())
 			return d.Size, d.Free, err
 		},
 	})

@@ -23,6 +23,7 @@ import (
 	"cube/client/outbox"
 	"cube/client/runner"
 	"cube/client/state"
+	"cube/internal/lib/diskspace"
 	"cube/internal/lib/rpc"
 )
 
@@ -62,6 +63,9 @@ func New(cfg Config) (*Client, error) {
 	cfg.Tuning = cfg.Tuning.withDefaults()
 	if cfg.Machine == nil {
 		cfg.Machine = fingerprint.ThisMachine()
+	}
+	if cfg.SpaceOf == nil {
+		cfg.SpaceOf = diskspace.Of
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()

@@ -13,6 +13,7 @@ import (
 	"cube/client/logstore"
 	"cube/client/pause"
 	"cube/client/volume"
+	"cube/internal/lib/diskspace"
 	"cube/internal/lib/model"
 	"cube/internal/lib/restic"
 	"cube/internal/lib/rpc"
@@ -113,6 +114,8 @@ type Config struct {
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 	// Machine reports the host's resources and load. The default implementation reads /proc.
 	Machine fingerprint.Machine
+	// SpaceOf measures a file system. The default is diskspace.Of.
+	SpaceOf func(path string) (diskspace.Space, error)
 	Tuning  Tuning
 	Logger  hclog.Logger
 }

@@ -10,6 +10,7 @@ import (
 	"cube/api/wording"
 	"cube/client/diskpressure"
 	"cube/client/driver"
+	"cube/internal/lib/diskspace"
 )
 
 // withLayers is a driver whose containers have written files.
@@ -18,7 +19,7 @@ type withLayers struct {
 	layers map[api.ID]int64
 }
 
-func (withLayers) DataDir(context.Context) (string, error) { return "", nil }
+func (withLayers) DataDirs(context.Context) ([]string, error) { return []string{"/engine"}, nil }
 
 func (d withLayers) DiskUse(context.Context) (driver.DiskUse, error) {
 	return driver.DiskUse{Layers: d.layers}, nil
@@ -40,11 +41,11 @@ func TestEviction(t *testing.T) {
 		layers[other] = 20 << 20
 		onePoll, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
-		almostFull := diskpressure.Space{Size: 1000 << 20, Free: 80 << 20}
+		almostFull := diskspace.Space{Size: 1000 << 20, Free: 80 << 20}
 		var reclaimed int64
 		diskpressure.New(diskpressure.Config{Runner: w.c.runner, Node: w.c.node, Drivers: w.c.drivers, Dir: w.c.dir,
 			Reclaim: func(bytes int64) { reclaimed += bytes }, Log: w.c.log,
-			SpaceOf: func(string) (diskpressure.Space, error) { return almostFull, nil }}).Run(onePoll)
+			SpaceOf: func(string) (diskspace.Space, error) { return almostFull, nil }}).Run(onePoll)
 		if reclaimed != 20<<20 {
 			t.Errorf("asked to delete %d bytes of logs", reclaimed)
 		}

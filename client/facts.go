@@ -24,17 +24,8 @@ func (c *Client) Facts(ctx context.Context, r *model.FactsRequest) (*model.Machi
 	if c.cfg.MeasureHost == nil {
 		return facts, nil
 	}
-	q := model.HostQuery{DataDir: c.cfg.DataDir}
-	if facts.Engine != nil && facts.Engine.Dir != "" {
-		q.Dirs = append(q.Dirs, facts.Engine.Dir)
-	}
-	for _, v := range c.node.Describe().Volumes {
-		if !v.ReadOnly && !v.System {
-			q.Dirs = append(q.Dirs, v.Path)
-		}
-	}
 	elapsed := time.Since(start)
-	facts.HostFacts = c.cfg.MeasureHost(ctx, q)
+	facts.HostFacts = c.cfg.MeasureHost(ctx, model.HostQuery{DataDir: c.cfg.DataDir})
 	facts.Clock = facts.Clock.Add(-elapsed)
 	facts.Took += elapsed
 	return facts, nil

@@ -65,7 +65,7 @@ func (c *Client) buildFeatures() {
 		TakeTraffic: cfg.TakeTraffic})
 	c.images = imagegc.New(imagegc.Config{Log: c.log, Interval: cfg.Tuning.ImageGC, Needed: c.link.neededImages})
 	c.disks = diskpressure.New(diskpressure.Config{Runner: c.runner, Node: c.node, Drivers: c.drivers, Log: c.log,
-		Dir: c.dir, SpaceOf: diskpressure.SpaceOf, Reclaim: c.logHistory.Free})
+		Dir: c.dir, SpaceOf: cfg.SpaceOf, Reclaim: c.logHistory.Free})
 	c.scores = oomscore.New(c.runner)
 }
 

@@ -74,14 +74,20 @@ func printCluster(s *session, f format, c *api.ClusterStatus) {
 
 func printReserved(s *session, f format, c *api.ClusterStatus) {
 	s.section("Resources")
-	t := newTable("", "Capacity", "Reserved")
+	t := newTable("", "Capacity", "Reserved", "Total Used")
 	t.blank = "-"
+	var cpu, memory, disk string
+	if used, of := c.Used, c.UsedOf; used != nil && of != nil {
+		cpu = cpuShare(used.CPU, of.CPU)
+		memory = mibShare(used.Memory, of.Memory)
+		disk = mibShare(used.Disk, of.Disk)
+	}
 	held, total := c.Capacity.Held, c.Capacity.Total
-	t.add("CPU", api.FormatCPU(total.CPU), reservedOf(api.FormatCPU, held.CPU, total.CPU))
-	t.add("Memory", api.FormatMiB(total.Memory), reservedOf(api.FormatMiB, held.Memory, total.Memory))
-	t.add("Disk", api.FormatMiB(total.Disk), reservedOf(api.FormatMiB, held.Disk, total.Disk))
+	t.add("CPU", api.FormatCPU(total.CPU), reservedOf(api.FormatCPU, held.CPU, total.CPU), cpu)
+	t.add("Memory", api.FormatMiB(total.Memory), reservedOf(api.FormatMiB, held.Memory, total.Memory), memory)
+	t.add("Disk", api.FormatMiB(total.Disk), reservedOf(api.FormatMiB, held.Disk, total.Disk), disk)
 	for _, d := range c.Devices {
-		t.add(d.Type, api.FormatShare(d.Total), reservedOf(api.FormatShare, d.Held, d.Total))
+		t.add(d.Type, api.FormatShare(d.Total), reservedOf(api.FormatShare, d.Held, d.Total), "")
 	}
 	s.printTable(f, t)
 }

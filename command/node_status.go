@@ -79,11 +79,11 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 		s.print("No nodes. To add one, run this on another machine: cube agent -client -join <server>\n")
 		return
 	}
-	t := newTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk", "Running", "Version",
+	t := newTable("ID", "Name", "DC", "Status", "Eligibility", "CPU", "Memory", "Disk Used", "Running", "Version",
 		"Last Contact")
 	t.colorColumn(3, s.style.state)
 	t.colorColumn(4, s.style.state)
-	t.optional = []string{"Version", "Disk", "DC"}
+	t.optional = []string{"Version", "DC", "Disk Used"}
 	var notes, edges []string
 	named := map[string]int{}
 	for _, n := range nodes {
@@ -97,7 +97,7 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	for _, n := range nodes {
 		t.add(f.id(n.ID), n.Name, n.Datacenter, nodeStatusOf(n), eligibility(n),
 			cpuShare(n.Held.CPU, n.Resources.CPU),
-			mibShare(n.Held.Memory, n.Resources.Memory), mibShare(n.Held.Disk, n.Resources.Disk), runningOn(n),
+			mibShare(n.Held.Memory, n.Resources.Memory), diskUsed(n), runningOn(n),
 			n.Version, f.ago(n.LastContact))
 		name := n.Name
 		if named[n.Name] > 1 {
@@ -128,6 +128,14 @@ func printNodes(s *session, f format, nodes []*api.NodeView) {
 	for _, note := range notes {
 		s.print(note + "\n")
 	}
+}
+
+// diskUsed shows what is used instead of what is reserved, because hardly any task reserves disk space.
+func diskUsed(n *api.NodeView) string {
+	if n.Load == nil || n.Load.DiskTotal == 0 || n.Status == api.NodeDown {
+		return unknownValue
+	}
+	return mibShare(n.Load.Disk, n.Load.DiskTotal)
 }
 
 // runningOn formats the node's running and total instance counts, such as "3/4".

@@ -23,9 +23,9 @@ func (c *diagnosedCluster) Diagnose(_ context.Context, r api.DoctorRequest) (*ap
 func TestOperatorDoctor(t *testing.T) {
 	c := &diagnosedCluster{report: api.DoctorReport{Checks: 30, Servers: 3, Nodes: 7}}
 	p := newTerminal(t, c)
-	p.cube(0, "operator", "doctor", "-ignore", "disk,clock")
+	p.cube(0, "operator", "doctor", "-ignore", "memory,clock")
 	p.shows("Ran 30 checks on 3 servers and 7 nodes: no problems found\n")
-	p.cube(255, "operator", "doctor", "-ignore", "disk,dsik")
+	p.cube(255, "operator", "doctor", "-ignore", "memory,dsik")
 	p.complains(`unknown check "dsik": must be one of autostart, `)
 
 	many := api.Problem{Check: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Hint: "Clean."}

@@ -35,12 +35,30 @@ func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 	return p
 }
 
-// NodeUnhealthyProblem describes a node on which a driver has a fault.
-func NodeUnhealthyProblem(n *api.Node) api.Problem {
+// faultEffect is what follows from a fault that is no outage.
+const faultEffect = "The node gets no new containers. Running instances stay, and those without data that can't start again move to other nodes."
+
+// MachineProblems describes the disks of a node that are running out of room, and the faults of its drivers.
+func MachineProblems(n *api.Node) (problems []api.Problem) {
+	for _, d := range n.LowDisks {
+		p := LowDiskProblem(api.ProblemNode, n.Name, d)
+		if d.Level == api.DiskFull && n.Unhealthy() {
+			p.Reason += " " + faultEffect
+		}
+		problems = append(problems, p)
+	}
+	if p := unhealthyProblem(n); p.Reason != "" {
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// unhealthyProblem has no Reason unless a driver has a fault other than a full disk.
+func unhealthyProblem(n *api.Node) api.Problem {
 	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is unhealthy",
-		Hint: "The node gets no new containers. Its instances stay where they are."}
+		Hint: faultEffect}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
-		if d := n.Drivers[name]; d.Fault != "" {
+		if d := n.Drivers[name]; d.Fault != "" && d.Fault != api.FaultFull {
 			p.Reason = d.Reason + "."
 		}
 	}
@@ -73,6 +91,15 @@ func UnconfirmedProblem(job string, instances int) *api.Problem {
 		Reason:  "Cube only has the last known state of instances whose nodes are not connected."}
 }
 
+// CrowdedProblem describes a task whose instances all run on one node, although the other node has room for one.
+func CrowdedProblem(job, task string, instances int, node, other string) api.Problem {
+	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+		Summary: "All instances share a node",
+		Reason: fmt.Sprintf("If %s fails, task %s loses all of its %d instances. There is room on %s.", node, task,
+			instances, other),
+		Hint: fmt.Sprintf("To move one, run 'cube task restart -instance %d %s/%s'.", instances-1, job, task)}
+}
+
 // StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
@@ -95,8 +122,22 @@ func StoredDataProblem(n *api.Namespace) api.Problem {
 	return p
 }
 
-// ServerProblems returns a problem for each unreachable server, and another if the cluster has no leader.
+// ServerProblems returns a problem for each server that is unreachable or short of disk space. If the cluster has no
+// leader, one problem stands for the unreachable ones.
 func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
+	for _, s := range c.Servers {
+		p := LowDiskProblem(api.ProblemServer, s.Name, s.LowDisk)
+		ofItsNode := func(other api.Problem) bool { return other.Name == p.Name && other.Hint == p.Hint }
+		if s.LowDisk.Level != "" && !slices.ContainsFunc(c.Problems, ofItsNode) {
+			problems = append(problems, p)
+		}
+	}
+	return append(problems, quorumProblems(c)...)
+}
+
+func hasFullDisk(s api.ServerStatus) bool { return s.LowDisk.Level == api.DiskFull }
+
+func quorumProblems(c *api.ClusterStatus) (problems []api.Problem) {
 	var missing []string
 	for _, s := range c.Servers {
 		if s.Healthy || (s.Trouble == "" && c.Leader == "") {
@@ -131,6 +172,9 @@ func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		p.Reason = fmt.Sprintf("Electing a leader requires %d of %s. Not responding: %s.", c.Voters/2+1,
 			count(c.Voters, "server"), strings.Join(missing, ", "))
 		p.Hint += " Start the missing servers. If they are lost, see 'cube operator raft recover -h'."
+	} else if i := slices.IndexFunc(c.Servers, hasFullDisk); i >= 0 {
+		p.Reason = "A server needs room to lead, and on " + c.Servers[i].Name + ", " + LowDisk(c.Servers[i].LowDisk) + "."
+		p.Hint += " Free up space, and the server goes on by itself."
 	}
 	return []api.Problem{p}
 }

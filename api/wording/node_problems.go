@@ -19,11 +19,16 @@ func NodeProblems(n *api.Node, disconnected bool) []string {
 		out = append(out,
 			"disconnected from the servers. Its instances keep running but will be replaced if the node goes down")
 	}
+	for _, d := range n.LowDisks {
+		if n.Status != api.NodeDown {
+			out = append(out, LowDisk(d))
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		d := n.Drivers[name]
 		// Ignore drivers that are not installed, except for the default one on a node that isn't made for sandboxes.
 		expected := name == api.DefaultDriver && (d.Fault != "" || !n.Drivers[api.DriverExec].Healthy)
-		if d.Healthy || d.Reason == "" || (!d.Detected && !expected) {
+		if d.Healthy || d.Reason == "" || d.Fault == api.FaultFull || (!d.Detected && !expected) {
 			continue
 		}
 		out = append(out, "driver "+name+": "+d.Reason)

@@ -11,6 +11,7 @@ import (
 	"cube/client/launch"
 	"cube/client/runner"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/diskspace"
 )
 
 // diskArea is a place that instances write to: a volume, an ephemeral disk, or the writable layers of an
@@ -25,7 +26,7 @@ type diskArea struct {
 
 // measureDisk returns the node's areas with the space that they take on a disk. This can take long, so it returns nil
 // if only the default namespace uses the node.
-func (w *Watcher) measureDisk(ctx context.Context, d Space, hasContainers bool) []diskArea {
+func (w *Watcher) measureDisk(ctx context.Context, d diskspace.Space, hasContainers bool) []diskArea {
 	list := func(use driver.DiskUse) (areas []diskArea) {
 		// This only fails at shutdown.
 		_ = w.cfg.Runner.PostAndWait(ctx, func(r *runner.Loop) { areas = w.diskAreas(r, use) })
@@ -46,7 +47,7 @@ func (w *Watcher) measureDisk(ctx context.Context, d Space, hasContainers bool) 
 		if a.path == "" {
 			continue
 		}
-		n, err := dirtree.Size(ctx, a.path, d.device)
+		n, err := dirtree.Size(ctx, a.path, d.Device)
 		if errors.Is(err, dirtree.ErrTooDeep) {
 			n = d.Size - d.Free // Hiding files must not pay off.
 		} else if err != nil {

@@ -1,4 +1,4 @@
-// Package diskpressure keeps one namespace from filling the node's disk.
+// Package diskpressure reports the node's disks that run out of room, and keeps one namespace from filling them.
 package diskpressure
 
 import (
@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
 	"cube/api"
 	"cube/api/reason"
@@ -22,6 +21,7 @@ import (
 	"cube/client/runner"
 	"cube/client/state"
 	"cube/internal/lib/dirtree"
+	"cube/internal/lib/diskspace"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
@@ -33,7 +33,7 @@ type Config struct {
 	Drivers *driverset.Set
 	Log     hclog.Logger
 	Dir     *state.Dir
-	SpaceOf func(path string) (Space, error) // SpaceOf, except in tests
+	SpaceOf func(path string) (diskspace.Space, error) // diskspace.Of, except in tests
 	// Reclaim, if set, deletes about this many bytes of what the data directory can best do without.
 	Reclaim func(bytes int64)
 }
@@ -42,6 +42,10 @@ type Config struct {
 type Watcher struct {
 	cfg     Config
 	blocked atomic.Pointer[map[string]api.Reason] // by namespace; written by Run
+
+	// These belong to Run.
+	engineDirs []string
+	disks      []disk
 }
 
 // New returns a Watcher.
@@ -55,27 +59,12 @@ const (
 	diskRemeasure = 5 * time.Minute
 )
 
-// Space describes a file system, in bytes. Like df, it leaves out the blocks that are reserved for root.
-type Space struct {
-	device     uint64
-	Size, Free int64
-}
-
-// SpaceOf describes the file system that has the path.
-func SpaceOf(path string) (Space, error) {
-	var fs unix.Statfs_t
-	var stat unix.Stat_t
-	err := errors.Join(unix.Statfs(path, &fs), unix.Stat(path, &stat))
-	block := int64(fs.Bsize)
-	return Space{uint64(stat.Dev), int64(fs.Blocks-fs.Bfree+fs.Bavail) * block, int64(fs.Bavail) * block}, err
-}
-
 // almostFull uses the kubelet's threshold for evictions. Unused images are removed earlier.
-func (d Space) almostFull() bool { return d.Free < d.Size/10 }
+func almostFull(d diskspace.Space) bool { return d.Free < d.Size/10 }
 
 // overShare reports whether a namespace has too much of the disk, while all namespaces together have total. A twentieth
 // is always allowed, or else everyone would have too much of a full disk.
-func (d Space) overShare(namespace string, own, total int64) bool {
+func overShare(d diskspace.Space, namespace string, own, total int64) bool {
 	return own > d.Size/20 && !share.Hard(total+d.Free).UnlessSingleTeam(namespace)(own, total, 0)
 }
 
@@ -87,7 +76,7 @@ type diskPressure struct {
 	blocked    map[string]api.Reason // the namespaces that may not start anything
 }
 
-func (p *diskPressure) due(d Space, now time.Time) bool {
+func (p *diskPressure) due(d diskspace.Space, now time.Time) bool {
 	return now.Sub(p.measuredAt) >= diskRemeasure || max(d.Free-p.free, p.free-d.Free) > d.Size/400
 }
 
@@ -100,7 +89,7 @@ func (p *diskPressure) excess(a diskArea) int64 {
 }
 
 // update records a measurement. It returns the areas whose writers must stop, and blocks their namespace.
-func (p *diskPressure) update(d Space, areas []diskArea) []diskArea {
+func (p *diskPressure) update(d diskspace.Space, areas []diskArea) []diskArea {
 	before := p.baseline
 	p.baseline = map[string]int64{}
 	own, excess, total := map[string]int64{}, map[string]int64{}, int64(0)
@@ -115,13 +104,13 @@ func (p *diskPressure) update(d Space, areas []diskArea) []diskArea {
 	}
 	worst, most := "", d.Size/100 // Stopping instances for less would not help.
 	for namespace, n := range excess {
-		if n > most && d.overShare(namespace, own[namespace], total) {
+		if n > most && overShare(d, namespace, own[namespace], total) {
 			worst, most = namespace, n
 		}
 	}
 	blocked := map[string]api.Reason{}
 	for namespace, n := range own {
-		if namespace == worst || (p.blocked[namespace] != "" && d.overShare(namespace, n, total)) {
+		if namespace == worst || (p.blocked[namespace] != "" && overShare(d, namespace, n, total)) {
 			blocked[namespace] = reason.DiskShare.New(namespace, n>>20)
 		}
 	}
@@ -146,10 +135,9 @@ func (p *diskPressure) worstAreas(areas []diskArea, namespace string, excess int
 	return worst
 }
 
-// Run watches the file systems of the data directory and of the container engine until ctx is done.
+// Run watches the file systems of the data directory, the container engine and the volumes until ctx is done.
 func (w *Watcher) Run(ctx context.Context) {
-	var engineDir string
-	var asked time.Time
+	var found time.Time
 	var pressures map[uint64]*diskPressure // by device
 	for signal.Pause(ctx, diskPoll) {
 		w.reclaim()
@@ -157,19 +145,23 @@ func (w *Watcher) Run(ctx context.Context) {
 		if engine == nil { // The drivers may only be closed for a moment, while the node joins a cluster.
 			continue
 		}
-		if engineDir == "" && time.Since(asked) > time.Minute {
-			engineDir, _ = engine.DataDir(ctx) // The engine may be down, or on another machine.
-			asked = time.Now()
+		if time.Since(found) > findInterval {
+			w.findDisks(ctx, engine)
+			found = time.Now()
 		}
+		spaces := make([]diskspace.Space, len(w.disks))
+		for i := range w.disks {
+			spaces[i] = w.measure(&w.disks[i])
+		}
+		w.cfg.Node.SetLowDisks(w.lowDisks())
 		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
-		for _, dir := range []string{engineDir, w.cfg.Dir.Path()} {
-			d, err := w.cfg.SpaceOf(dir)
-			if err != nil || !d.almostFull() || next[d.device] != nil {
+		for i, d := range w.disks {
+			if !almostFull(spaces[i]) || !(d.data || d.engine) {
 				continue
 			}
 			p := cmp.Or(pressures[d.device], &diskPressure{})
-			if p.due(d, time.Now()) {
-				w.relieveDisk(ctx, p, d, dir == engineDir)
+			if p.due(spaces[i], time.Now()) {
+				w.relieveDisk(ctx, p, spaces[i], d.layers)
 			}
 			next[d.device] = p
 			maps.Copy(blocked, p.blocked)
@@ -185,13 +177,13 @@ func (w *Watcher) reclaim() {
 	if w.cfg.Reclaim == nil {
 		return
 	}
-	if d, err := w.cfg.SpaceOf(w.cfg.Dir.Path()); err == nil && d.almostFull() && d.Free < plenty {
+	if d, err := w.cfg.SpaceOf(w.cfg.Dir.Path()); err == nil && almostFull(d) && d.Free < plenty {
 		w.cfg.Reclaim(min(d.Size/10, plenty) - d.Free)
 	}
 }
 
 // relieveDisk measures a disk that is almost full, and evicts the instances that are filling it.
-func (w *Watcher) relieveDisk(ctx context.Context, p *diskPressure, d Space, hasContainers bool) {
+func (w *Watcher) relieveDisk(ctx context.Context, p *diskPressure, d diskspace.Space, hasContainers bool) {
 	areas := w.measureDisk(ctx, d, hasContainers)
 	p.measuredAt = time.Now()
 	p.free = d.Free

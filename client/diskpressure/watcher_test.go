@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"cube/api"
+
+	"cube/internal/lib/diskspace"
 )
 
 func TestDiskPressure(t *testing.T) {
@@ -41,7 +43,7 @@ func TestDiskPressure(t *testing.T) {
 					scratch: api.ShortName(path) == "tmp"})
 			}
 			stop := ""
-			for _, a := range p.update(Space{Size: 1000 << 20, Free: s.free << 20}, areas) {
+			for _, a := range p.update(diskspace.Space{Size: 1000 << 20, Free: s.free << 20}, areas) {
 				stop += a.path
 			}
 			blocked := strings.Join(slices.Sorted(maps.Keys(p.blocked)), " ")

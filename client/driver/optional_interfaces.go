@@ -73,8 +73,8 @@ type ImageChecker interface {
 
 // DiskUser is implemented by drivers whose instances write files outside the client's data directory.
 type DiskUser interface {
-	// DataDir returns the directory on this machine that holds those files.
-	DataDir(ctx context.Context) (string, error)
+	// DataDirs returns the directories on this machine that the engine writes to. The first one holds those files.
+	DataDirs(ctx context.Context) ([]string, error)
 	// DiskUse finds the files, which can take long. On error, it returns what it has found so far.
 	DiskUse(ctx context.Context) (DiskUse, error)
 }

@@ -61,7 +61,8 @@ type Node struct {
 	devices      foundDevices
 	volumes      foundVolumes
 	orphans      foundOrphans
-	specialFiles []string // replaced, never modified
+	lowDisks     []LowDisk // replaced, never modified
+	specialFiles []string  // replaced, never modified
 }
 
 // New returns a Node.
@@ -193,14 +194,14 @@ func (n *Node) Update() {
 	defer n.updatingNode.Unlock()
 	n.mu.Lock()
 	infos, devices, volumes, orphans := n.driverStatuses(), n.devices, n.volumes, n.orphans
-	specialFiles := n.specialFiles
+	specialFiles, lowDisks := n.specialFiles, n.lowDisks
 	n.mu.Unlock()
 	attributes := maps.Clone(n.attributes)
 	if attributes == nil {
 		attributes = map[string]string{}
 	}
 	for name, info := range infos {
-		if !info.Healthy {
+		if !info.Healthy && info.Fault != api.FaultFull { // Instances with constraints on these must stay.
 			continue
 		}
 		attributes["driver."+name] = "true"
@@ -236,6 +237,9 @@ func (n *Node) Update() {
 		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
 		SharedDirectories: volumes.shared, SpecialFiles: specialFiles,
+	}
+	for _, d := range lowDisks {
+		node.LowDisks = append(node.LowDisks, d.LowDisk)
 	}
 	n.cfg.Complete(node)
 	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {
@@ -292,13 +296,16 @@ func (n *Node) SetOutage(name string, cause error) {
 	n.RefreshSoon()
 }
 
-// driverStatuses returns the drivers' fingerprints, except where an outage overrides them. The caller must hold mu.
+// driverStatuses returns the drivers' fingerprints, except where an outage or a full disk overrides them. The caller
+// must hold mu.
 func (n *Node) driverStatuses() map[string]api.DriverInfo {
-	if len(n.outages) == 0 {
+	if len(n.outages)+len(n.lowDisks) == 0 {
 		return n.driverInfos
 	}
 	infos := map[string]api.DriverInfo{}
-	maps.Copy(infos, n.driverInfos)
+	for name, info := range n.driverInfos {
+		infos[name] = withFullDisks(name, info, n.lowDisks)
+	}
 	maps.Copy(infos, n.outages)
 	return infos
 }

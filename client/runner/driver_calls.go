@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
@@ -204,9 +205,10 @@ func (r *Loop) Request(a *instance.Allocation) *launch.Request {
 }
 
 func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Request) instance.Event {
+	before := r.cfg.Node.Describe().Drivers[t.driver.Name()]
 	c, err := r.cfg.Prepare(ctx, request)
 	if err != nil {
-		return instance.StartFailed{Err: err}
+		return startFailed(before, err)
 	}
 	c.Pacing = t
 	h, at, err := r.cfg.Start(ctx, request, c)
@@ -215,9 +217,18 @@ func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Req
 		if request.Inputs != nil {
 			err = request.Inputs.RedactError(err)
 		}
-		return instance.StartFailed{Err: err}
+		return startFailed(before, err)
 	}
 	return instance.Started{Handle: h, At: at}
+}
+
+// startFailed blames the machine if a disk was full before the start, so that an image that fills every disk doesn't
+// wander. The error can't tell: a full disk shows in many ways, and a task can choose the text of some errors.
+func startFailed(before api.DriverInfo, err error) instance.Event {
+	if before.Fault == api.FaultFull {
+		err = &driver.StartError{Failure: model.FailureEngine, Err: fmt.Errorf("%s: %w", before.Reason, err)}
+	}
+	return instance.StartFailed{Err: err}
 }
 
 // cancelObsolete cancels a start that is no longer needed.

@@ -47,6 +47,7 @@ type Agent struct {
 	Name   string
 	IP     string
 	Engine *fake.Engine // Engine runs the client's instances. Like Docker, it keeps running when the agent stops.
+	Disk   Disk
 
 	t      *testing.T
 	net    *memnet.Network
@@ -142,7 +143,10 @@ func (c *Cluster) enableServer(a *Agent, expect int) {
 func (a *Agent) enableClient() {
 	a.Engine = fake.NewEngine()
 	a.cfg.Client = config.Client{Enabled: true, Drivers: a.drivers,
-		Customize: func(cfg *client.Config) { cfg.BootID = fmt.Sprint(a.boots) }}
+		Customize: func(cfg *client.Config) {
+			cfg.BootID = fmt.Sprint(a.boots)
+			cfg.SpaceOf = a.Disk.space
+		}}
 }
 
 func (c *Cluster) start() {
@@ -191,7 +195,7 @@ func (c *Cluster) finish(a *Agent) {
 }
 
 func (a *Agent) drivers(owner driver.Owner) ([]driver.Driver, error) {
-	return []driver.Driver{a.Engine.Driver(owner)}, nil
+	return []driver.Driver{onDisk{a.Engine.Driver(owner), &a.Disk}}, nil
 }
 
 // Instances returns the number of instances running on the client's machine. It works even while the agent is stopped.

@@ -96,7 +96,7 @@ func TestDoctorAsksEveryMachine(t *testing.T) {
 		}
 
 		full := func(_ context.Context, f *model.HostFacts) {
-			f.Disks = []model.DiskFacts{{Mount: "/", Space: model.Utilization{Used: 100, Total: 100}}}
+			f.Memory = model.Utilization{Used: 100, Total: 100}
 		}
 		faults.set(c.Servers[0], func(_ context.Context, f *model.HostFacts) { f.Clock = f.Clock.Add(time.Hour) })
 		faults.set(c.Clients[0], full)
@@ -104,7 +104,7 @@ func TestDoctorAsksEveryMachine(t *testing.T) {
 		faults.set(c.Clients[2], func(ctx context.Context, _ *model.HostFacts) { <-ctx.Done() })
 		start := time.Now()
 		got, _ := c.diagnosis(c.Servers[1])
-		want := []string{"error clock m1", "error disk m3 m4", "warning no-response m5"}
+		want := []string{"error clock m1", "error memory m3 m4", "warning no-response m5"}
 		if took := time.Since(start); !slices.Equal(got, want) || took > 11*time.Second {
 			t.Errorf("got %q after %s, want %q", got, took, want)
 		}

@@ -30,10 +30,11 @@ const (
 	calm  = 5 * time.Minute // limit for recovery, including the two minutes that servers wait after losing many nodes
 )
 
-// TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls disks, kills and hangs
-// engines, pauses and slows machines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a writer submits,
-// changes and stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost,
-// all servers must have the same state and the right time, and exactly the expected instances must be running.
+// TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls and fills disks, kills
+// and hangs engines, pauses and slows machines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a
+// writer submits, changes and stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged
+// write may be lost, all servers must have the same state and the right time, and exactly the expected instances must
+// be running. A service that is left on one node must be reported, with advice that works.
 func TestNemesis(t *testing.T) {
 	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
 		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
@@ -72,6 +73,11 @@ func history(t *testing.T, seed uint64) {
 	c.Eventually("the cluster has recovered", calm, func(ctx context.Context) error { return c.converged(ctx, w.jobs) })
 	c.agree()
 	c.checkStable(w.jobs)
+	for name, job := range w.jobs {
+		if nodes := c.nodesOf(name); job.kind == api.JobService && len(nodes) == 1 {
+			c.checkApart(name, slices.Collect(maps.Values(nodes))[0])
+		}
+	}
 	c.checkTime(token.ID)
 }
 
@@ -107,7 +113,11 @@ func (n *nemesis) restartable() []*Agent {
 // sicken injects or ends a fault that leaves its machine running.
 func (n *nemesis) sicken() (what string) {
 	server, node := n.Servers[n.r.IntN(len(n.Servers))], n.Clients[n.r.IntN(len(n.Clients))]
-	switch k := n.r.IntN(12); {
+	switch k := n.r.IntN(14); {
+	case k >= 12:
+		percent := []int{0, 95, 100, 100}[n.r.IntN(4)]
+		node.Disk.Fill(percent)
+		return fmt.Sprintf("fill the disk of %s to %d%%", node.Name, percent)
 	case k >= 10:
 		return n.slowDown(agentPause)
 	case k == 0 && n.stalled != nil:
@@ -259,6 +269,7 @@ func (n *nemesis) heal() {
 	allMoved := !slices.ContainsFunc(n.Servers, func(s *Agent) bool { return strings.HasPrefix(s.IP, "10.0.0.") })
 	for _, a := range n.agents() {
 		if a.Engine != nil {
+			a.Disk.Fill(0)
 			a.Engine.Recover()
 			a.Engine.Hang(nil)
 			a.Engine.SlowStarts(0)

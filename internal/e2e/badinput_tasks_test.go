@@ -77,26 +77,21 @@ func TestFullDisk(t *testing.T) {
 		}
 	})
 	waittest.Eventually(v.t, "three nodes are ready", generous, func() error { return v.nodesReady(3) })
-	fill := filepath.Join(disk, "fill")
-	exhaust(t, fill)
-
 	file := write(t, "web.hcl",
 		fmt.Sprintf("task \"web\" {\n  image = %q\n  resources {\n    memory = 16\n  }\n  %s}\n",
 			helloimage.Tag, on("full")))
 	v.does("task", "run", file)
 	before := v.agree("web", 1, 100*time.Second)
+	fill := filepath.Join(disk, "fill")
+	exhaust(t, fill)
+	v.comesToSay(generous, disk+" is full", "node", "status", "full")
 	raw := func(name string) string {
 		return write(t, name+".hcl",
 			fmt.Sprintf("task %q {\n  driver  = \"raw_exec\"\n  command = \"/bin/sleep\"\n  args    = [\"1000\"]\n  "+
 				"%s}\n", name, on("full")))
 	}
-	v.says(2, "no space left on device", "task", "run", raw("sleep"))
-	v.comesToSay(generous, "no space left on device", "task", "status", "sleep")
-	v.comesToSay(generous, "no space left on device", "node", "status", "full")
-
-	if n := strings.Count(full.log.String(), "failed to save client state"); n != 1 {
-		t.Errorf("failure to save state was logged %d times:\n%s", n, tail(full.log.String(), 20))
-	}
+	v.says(2, "is full", "task", "run", raw("sleep"))
+	v.comesToSay(generous, "is full", "task", "status", "sleep")
 
 	full.end(t, syscall.SIGKILL)
 	full.restart(t, v.fleet, 3)
@@ -106,6 +101,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}
+	v.comesToSay(generous, "1/1", "task", "status", "sleep")
 	v.says(0, "", "task", "run", raw("later"))
 	for _, job := range []string{"web", "sleep", "later"} {
 		v.says(0, "", "task", "stop", job)

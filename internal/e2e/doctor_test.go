@@ -57,8 +57,7 @@ func TestDoctor(t *testing.T) {
 	waittest.Eventually(f.t, "n2 is ready", generous, func() error { return f.nodesReady(2) })
 
 	faults := []string{
-		"error disk n2: 0 MiB of 32 MiB free on " + disk,
-		"error inodes n2: 0 of 200 free on " + disk,
+		"error node n2",
 		"error data-dir n2: " + filepath.Join(n2.dir, "client") + ": no space left on device",
 		"warning file-limit n2: the limit is 256",
 		"error image " + pinned + ": job pulled on n1: image " + pinned + " not found",
@@ -79,12 +78,6 @@ func TestDoctor(t *testing.T) {
 
 	registry.content.Delete(digest)
 	exhaust(t, filepath.Join(disk, "fill"))
-	if err := syscall.Mount("", disk, "", syscall.MS_REMOUNT, "nr_inodes=200"); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 200 {
-		_ = os.Mkdir(filepath.Join(disk, fmt.Sprint(i)), 0o700) // fails once the inodes are used up
-	}
 	if err := unix.Prlimit(n2.cmd.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 256, Max: 256}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -98,6 +91,17 @@ func TestDoctor(t *testing.T) {
 		}
 		return nil
 	})
-	t.Log(f.says(2, "Error: Disk is almost full [disk]", "operator", "doctor"))
+	t.Log(f.says(2, "the disk at "+disk+" is full", "operator", "doctor"))
+
+	if err := os.Remove(filepath.Join(disk, "fill")); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount("", disk, "", syscall.MS_REMOUNT, "nr_inodes=200"); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 200 {
+		_ = os.Mkdir(filepath.Join(disk, fmt.Sprint(i)), 0o700) // fails once the inodes are used up
+	}
+	f.comesToSay(generous, "n2: the disk at "+disk+" has no inodes left", "node", "status")
 	f.says(255, `unknown check "disks"`, "operator", "doctor", "-ignore", "disks")
 }

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -131,6 +132,42 @@ func TestLeaderDiskFull(t *testing.T) {
 	for i := range f.servers {
 		waittest.Eventually(f.t, f.servers[i].name+" has all acknowledged jobs", generous, func() error { return has(i) })
 	}
+}
+
+// TestOnlyServerDiskFull repairs a full disk with Cube's own commands, while a program takes all room that is freed.
+func TestOnlyServerDiskFull(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	disk := smallDisk(t, 128)
+	p := &process{name: "n1", bind: "127.0.179.1", dir: filepath.Join(disk, "data"), log: &lockedBuffer{},
+		args: []string{"-server", "-client"}}
+	f := &fleet{t: t, servers: []*process{p}}
+	p.start(t)
+	t.Cleanup(f.close)
+	waittest.Eventually(t, "the node is ready", generous, func() error { return f.nodesReady(1) })
+	f.does("run", "-timeout=2m", taskFile(t, "web", "cube/hello:1"))
+
+	// The secrets outgrow the blocks that raft.db and the audit log happen to have left.
+	for i := range 40 {
+		exhaust(t, filepath.Join(disk, fmt.Sprint("fill", i)))
+		f.setSecret(0, fmt.Sprint("s", i), strings.Repeat(rand.Text(), 500))
+	}
+	f.comesToSay(generous, "n1: the disk at "+disk+" is full", "node", "status")
+	f.does("logs", "web")
+	f.does("exec", "web", "--", "/hello", "-listen", "none", "-exit-after", "0s")
+	f.does("task", "stop", "-purge", "web")
+	if _, out := f.cube("cluster", "status"); strings.Count(out, "Disk is full") != 1 {
+		t.Errorf("want one problem for the server and its node:\n%s", out)
+	}
+
+	fillers, _ := filepath.Glob(filepath.Join(disk, "fill*"))
+	for _, file := range fillers {
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.does("run", "-timeout=2m", taskFile(t, "web", "cube/hello:1"))
 }
 
 // TestAttackAuditDiskFull fills a disk that only holds the audit log.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/diskspace"
 )
 
 // Layout describes the files of a chain. Its methods are read-only and are safe for concurrent use.
@@ -126,7 +127,7 @@ func (w *Writer) Append(lines []string, head api.AuditHead) error {
 		seq := head.Seq - uint64(len(lines)) + 1
 		file := w.fileOf(seq)
 		n := min(len(lines), int(file+w.PerFile-seq))
-		if err := w.write(file, lines[:n]); err != nil {
+		if err := w.write(file, lines[:n], seq+uint64(n)); err != nil {
 			w.loaded = false
 			return err
 		}
@@ -140,8 +141,8 @@ func (w *Writer) Append(lines []string, head api.AuditHead) error {
 }
 
 // write appends to a file. It reopens the file on every call, so that entries never go to a file that has been deleted
-// or replaced.
-func (w *Writer) write(file uint64, lines []string) error {
+// or replaced. next is the Seq that follows the lines.
+func (w *Writer) write(file uint64, lines []string, next uint64) error {
 	if err := os.Mkdir(w.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -150,7 +151,22 @@ func (w *Writer) write(file uint64, lines []string) error {
 		return err
 	}
 	if _, err = f.WriteString(strings.Join(lines, "\n") + "\n"); err == nil && !w.NoSync {
+		w.reserve(f, file+w.PerFile == next)
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// reserve sets room aside for the next entries. Otherwise, a full disk would keep people from the exec session in which
+// they free it. A file that is complete gives the room back. Both are best efforts.
+func (w *Writer) reserve(f *os.File, complete bool) {
+	const step = 1 << 20
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+	case complete:
+		_ = f.Truncate(info.Size())
+	default:
+		_ = diskspace.Reserve(f, (info.Size()/step+2)*step)
+	}
 }

@@ -84,8 +84,6 @@ func checks() []check {
 		{"clock", checkClocks, always},
 
 		{"data-dir", checkDataDir, always},
-		{"disk", checkDiskSpace, always},
-		{"inodes", checkInodes, always},
 		{"fsync", checkSyncTime, production},
 		{"memory", checkMemory, always},
 		{"open-files", checkOpenFiles, always},
@@ -96,6 +94,7 @@ func checks() []check {
 
 		{"docker-version", checkDockerVersion, always},
 		{"runc-version", checkRuncVersion, production},
+		{"forwarding", checkForwarding, always},
 		{"live-restore", checkLiveRestore, production},
 		{"log-driver", checkLogDriver, production},
 		{"log-shipping", checkLogShipping, always},

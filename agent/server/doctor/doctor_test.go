@@ -23,8 +23,6 @@ func healthyMachine(name string) Machine {
 		Answered: now().Add(30 * time.Millisecond),
 		Facts: &model.MachineFacts{HostFacts: model.HostFacts{
 			Clock: now().Add(time.Millisecond), Took: 20 * time.Millisecond, Uptime: time.Hour, BootID: "boot-" + name,
-			Disks: []model.DiskFacts{{Mount: "/", Space: model.Utilization{Used: 40 * gib, Total: 100 * gib},
-				Inodes: model.Utilization{Used: 10, Total: 1000}}},
 			SyncTime: 2 * time.Millisecond, Files: model.Utilization{Used: 50, Total: 1 << 20},
 			Memory:      model.Utilization{Used: 4 * gib, Total: 8 * gib},
 			Connections: model.Utilization{Used: 9, Total: 1000},
@@ -80,10 +78,6 @@ func (c cluster) pullFailure(permanent bool) {
 }
 
 func shift(m *Machine, by time.Duration) { m.Facts.Clock = m.Facts.Clock.Add(by) }
-
-func space(m *Machine, used, total uint64) {
-	m.Facts.Disks[0].Space = model.Utilization{Used: used, Total: total}
-}
 
 // fault is a change to a healthy cluster that must cause exactly one finding.
 type fault struct {
@@ -172,20 +166,9 @@ func faults() []fault {
 			c.n1.Facts.Clock, c.n1.Facts.Took = time.Unix(-1<<35, 0), math.MinInt64
 		}},
 		{"error data-dir s2", "read-only", "'dmesg'", func(c cluster) { c.s2.Facts.WriteError = "read-only" }},
-		{"error data-dir n1", "/", "data_dir", func(c cluster) { c.n1.Facts.Disks[0].InMemory = true }},
-		{"warning disk n1", "8 GiB of 100 GiB free on /", "'du -xh", func(c cluster) { space(c.n1, 92*gib, 100*gib) }},
-		{"error disk s1", "1 GiB of", "'du -xh", func(c cluster) { // one agent with two roles is listed once
-			c.s1.NodeID = c.n1.ID
-			space(c.s1, 99*gib, 100*gib)
-			space(c.n1, 99*gib+1, 100*gib)
-		}},
-		{"error disk n1", "on /docker", "'docker system df'", func(c cluster) {
-			c.s1.NodeID = c.n1.ID
-			c.n1.Facts.Disks = append(c.n1.Facts.Disks,
-				model.DiskFacts{Mount: "/docker", Space: model.Utilization{Used: 2 * gib, Total: gib}})
-		}},
-		{"warning inodes n2", "50 of 1000", "--inodes", func(c cluster) { c.n2.Facts.Disks[0].Inodes.Used = 950 }},
-		{"error inodes s1", "0 of 1000", "--inodes", func(c cluster) { c.s1.Facts.Disks[0].Inodes.Used = 1000 }},
+		{"error data-dir n1", "/", "data_dir", func(c cluster) { c.n1.Facts.MemoryMount = "/" }},
+		{"error forwarding n1", "chain FORWARD", "firewall-backend",
+			func(c cluster) { c.n1.Facts.Engine.DroppingChain = "chain FORWARD" }},
 		{"warning fsync s2", "48ms", "SSD", func(c cluster) { c.s2.Facts.SyncTime = 48 * time.Millisecond }},
 		{"error fsync s2", "1s", "SSD", func(c cluster) { c.s2.Facts.SyncTime = time.Second }},
 		{"error memory n1", "100 MiB of 8 GiB", "'ps ", func(c cluster) { c.n1.Facts.Memory.Used = 8*gib - 100*mib }},
@@ -350,9 +333,6 @@ func TestNoFalseAlarms(t *testing.T) {
 			c.n1.Answered = now().Add(9 * time.Second)
 		},
 		"slow response":             func(c cluster) { c.n1.Answered = now().Add(9 * time.Second) },
-		"large disk":                func(c cluster) { space(c.n1, 9500*gib, 10_000*gib) },
-		"small, empty disk":         func(c cluster) { space(c.n1, mib, gib) },
-		"no inode limit":            func(c cluster) { c.n1.Facts.Disks[0].Inodes = model.Utilization{Used: 5} },
 		"node is behind NAT":        func(c cluster) { c.n1.Gossip, c.n1.Node.SourceAddress = "", "192.0.2.77" },
 		"agent has just started":    func(c cluster) { c.n1.Gossip, c.n1.Facts.Uptime = api.MemberLeft, time.Second },
 		"leader has just started":   func(c cluster) { c.n1.Gossip, c.s1.Facts.Uptime = "", time.Second },
@@ -372,7 +352,7 @@ func TestNoFalseAlarms(t *testing.T) {
 		"-dev on a laptop": func(c cluster) {
 			c.Dev, c.Servers, c.Nodes, c.Status = true, c.Servers[:1], c.Nodes[:1], &api.ClusterStatus{Voters: 1}
 			c.Status.NodeLossCheck = &api.NodeLossCheck{Tolerated: api.ToleratedNo, Critical: []api.NodeLoss{{}}}
-			c.s1.Facts.Disks[0].InMemory, c.s1.Facts.Files.Total = true, 1024
+			c.s1.Facts.MemoryMount, c.s1.Facts.Files.Total = "/", 1024
 			c.n1.Facts.Engine.StopsContainers = true
 		},
 	} {
@@ -390,7 +370,7 @@ func TestGrouping(t *testing.T) {
 		n := &f.Nodes[i]
 		n.Facts.Engine.StopsContainers = true
 		if i < 100 {
-			space(n, 99*gib+uint64(i)*mib, 100*gib)
+			n.Facts.Memory = model.Utilization{Used: 99*gib + uint64(i)*mib, Total: 100 * gib}
 		} else if i < 130 {
 			f.Status.Problems = append(f.Status.Problems, wording.NodeDownProblem(n.Node, false, false))
 		}
@@ -400,7 +380,7 @@ func TestGrouping(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %d, common fix: %v, own fix: %v", finding.Check, len(finding.Subjects),
 			finding.Hint != "", finding.Subjects[0].Hint != ""))
 	}
-	want := []string{"node 30, common fix: false, own fix: true", "disk 100, common fix: true, own fix: false",
+	want := []string{"node 30, common fix: false, own fix: true", "memory 100, common fix: true, own fix: false",
 		"live-restore 5000, common fix: true, own fix: false"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -51,6 +51,17 @@ func checkRuncVersion(f *Facts, found *findings) {
 	}
 }
 
+func checkForwarding(f *Facts, found *findings) {
+	blocked := failure("The firewall drops the containers' traffic",
+		"Docker's nftables backend doesn't open the machine's firewall, so containers can't reach or serve other machines.",
+		`Set "firewall-backend": "iptables" in /etc/docker/daemon.json, and run 'systemctl restart docker'. If you have opened the firewall yourself, skip this check with '-ignore forwarding'.`)
+	for _, m := range f.engines() {
+		if chain := m.Facts.Engine.DroppingChain; chain != "" {
+			found.add(blocked, m.Name, "the policy of %s is drop", chain)
+		}
+	}
+}
+
 func checkLiveRestore(f *Facts, found *findings) {
 	disabled := warning("Docker's live restore is off", "Restarting or updating Docker stops all containers.",
 		`Add "live-restore": true to /etc/docker/daemon.json, and run 'systemctl reload docker'.`)

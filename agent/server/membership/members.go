@@ -22,7 +22,7 @@ func (s *Service) Health(context.Context) (*api.Health, error) {
 	snapshot := s.replica.Snapshot()
 	return &api.Health{
 		Role: api.RoleServer, Leader: leader.Name, Leading: self, Index: snapshot.Index(), Version: s.cfg.Version,
-		Cluster: snapshot.ClusterID(),
+		Cluster: snapshot.ClusterID(), LowDisk: s.replica.LowDisk(),
 	}, nil
 }
 

@@ -2,12 +2,17 @@ package raftnode
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"cube/api"
+	"cube/internal/lib/diskspace"
 )
 
 const (
@@ -18,24 +23,61 @@ const (
 	minFreeShare = 0.05
 	// freeCheckInterval is how often to check for free space.
 	freeCheckInterval = time.Second
+	// logReserve is enough for thousands of ordinary entries.
+	logReserve = 32 << 20
 )
 
 // diskSpace tracks whether the disk holding raft.db is full. A server with a full disk cannot store entries, so it must
-// not become leader, but it can still vote as long as it can persist its votes. All methods are safe for concurrent
-// use.
+// not become leader, but it can still vote as long as it can persist its votes. All methods but reserve are safe
+// for concurrent use.
 type diskSpace struct {
 	free    func() (free, total uint64, err error)
 	logger  hclog.Logger
 	wasFull atomic.Bool
 	closing chan struct{} // closed when the server stops
+
+	lasting    string // the data directory; "" if nothing is synced, so that its disk doesn't matter
+	reservedAt int64  // the size of raft.db when room was last set aside
 }
 
 func newDiskSpace(dir string, logger hclog.Logger) *diskSpace {
 	return &diskSpace{logger: logger, closing: make(chan struct{}), free: func() (uint64, uint64, error) {
-		var s syscall.Statfs_t
-		err := syscall.Statfs(dir, &s)
-		return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), err
+		s, err := diskspace.Of(dir)
+		return uint64(s.Free), uint64(s.Size), err
 	}}
+}
+
+// reserve sets room aside behind the end of raft.db, so that the only voter goes on leading when its disk is full. The
+// commands that free space need a leader. It must only be called by the goroutine that appends to the log.
+func (d *diskSpace) reserve() {
+	f, err := os.OpenFile(filepath.Join(d.lasting, raftFile), os.O_WRONLY, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || info.Size() == d.reservedAt {
+		return
+	}
+	_, total, _ := d.free()
+	// If the disk is full, the rest of the reserve has to do, and the next write tries again.
+	err = diskspace.Reserve(f, info.Size()+min(logReserve, int64(total/16)))
+	if !isFull(err) {
+		d.reservedAt = info.Size()
+	}
+}
+
+// LowDisk returns what the disk with the data directory is short of, or the zero value.
+func (n *Node) LowDisk() api.LowDisk {
+	space, err := diskspace.Of(n.disk.lasting)
+	if err != nil {
+		return api.LowDisk{}
+	}
+	low := space.Shortage(api.LowDisk{})
+	if low.Level != "" {
+		low.Mount = diskspace.MountPoint(n.disk.lasting)
+	}
+	return low
 }
 
 // await blocks until the disk is no longer full or the server stops.

@@ -70,6 +70,9 @@ func Open(c Config) (*Node, error) {
 	n.HadState = n.store.hadState
 	n.recovered.Store(n.store.marker.Recovered)
 	n.disk = newDiskSpace(c.Dir, c.Logger)
+	if !c.NoSync {
+		n.disk.lasting = c.Dir
+	}
 	watched := &watchedStore{BoltStore: n.store.bolt, limit: writeTimeout, stalls: &n.stalls, fail: n.fail,
 		disk:        n.disk,
 		isOnlyVoter: n.isOnlyVoter, beforeWrite: c.BeforeWrite}

@@ -111,6 +111,9 @@ func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 	defer w.watch("a write to the Raft log")()
 	err := w.BoltStore.StoreLogs(logs)
 	w.disk.recordWrite(err)
+	if err == nil && w.disk.lasting != "" && w.isOnlyVoter() {
+		w.disk.reserve()
+	}
 	return err
 }
 

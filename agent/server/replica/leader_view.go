@@ -110,3 +110,6 @@ func (r *Replica) LeaderChangedAt() time.Time {
 
 // HadLeaderWithin reports whether this server knows a leader, or lost it less than d ago.
 func (r *Replica) HadLeaderWithin(d time.Duration) bool { return r.leader.seenWithin(d) }
+
+// LowDisk returns what this server's disk is short of, or the zero value.
+func (r *Replica) LowDisk() api.LowDisk { return r.node.LowDisk() }

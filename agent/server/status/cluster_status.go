@@ -106,6 +106,10 @@ func (s *Service) serverStatuses(ctx context.Context, leader string) []api.Serve
 				status.Healthy = h.Leader != ""
 				status.Index = h.Index
 				status.Version = h.Version
+				status.LowDisk = h.LowDisk
+			}
+			if id == s.replica.ID() { // Its full disk may be why there is no leader.
+				status.LowDisk = s.replica.LowDisk()
 			}
 		})
 	}
@@ -128,9 +132,11 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 	}
 	for n, held := range s.Nodes() {
 		countNode(out, n, connected)
+		if n.Ready() { // An unhealthy node counts, because it may be the one with the full disk.
+			addLoad(out, loads[n.ID])
+		}
 		if n.Ready() && !n.Unhealthy() {
 			out.Capacity.Held, out.Capacity.Total = out.Capacity.Held.Add(held), out.Capacity.Total.Add(n.Resources)
-			addLoad(out, loads[n.ID])
 			if len(n.Devices) > 0 {
 				addDevices(devices, s.NodeDevices(n.ID))
 			}
@@ -162,6 +168,8 @@ func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
 	}
 	out.Used.CPU += load.CPU
 	out.Used.Memory += load.Memory
+	out.Used.Disk += load.Disk
+	out.UsedOf.Disk += load.DiskTotal
 	out.UsedOf.CPU += load.CPUTotal
 	out.UsedOf.Memory += load.MemoryTotal
 }
@@ -184,13 +192,14 @@ func downProblems(s *fsm.Snapshot) (problems []api.Problem) {
 func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool) {
 	c := &out.Nodes
 	c.Total++
-	switch {
-	case n.Status == api.NodeDown:
+	if n.Status == api.NodeDown {
 		c.Down++
 		return
+	}
+	out.Problems = append(out.Problems, wording.MachineProblems(n)...)
+	switch {
 	case n.Unhealthy():
 		c.Unhealthy++
-		out.Problems = append(out.Problems, wording.NodeUnhealthyProblem(n))
 		return
 	case n.Status == api.NodeInitializing:
 		c.Initializing++

@@ -91,7 +91,7 @@ func TestAttackOversizedFacts(t *testing.T) {
 	}
 	long := strings.Repeat("x", 10_000)
 	m, size := ask(&model.MachineFacts{
-		HostFacts: model.HostFacts{WriteError: long, Disks: make([]model.DiskFacts, 200)}, Unreachable: []string{"s1"},
+		HostFacts: model.HostFacts{WriteError: long, MemoryMount: long}, Unreachable: []string{"s1"},
 		Engine: &model.EngineFacts{PullFailures: []model.PullFailure{{JobImage: model.JobImage{Image: "theirs",
 			Job: "db"}},
 			{JobImage: model.JobImage{Image: "mine", Job: "web"}, Error: long}}},

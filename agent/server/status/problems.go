@@ -34,6 +34,10 @@ func (s *Service) addFindings(ctx context.Context, out *api.ClusterStatus, snaps
 	problems, err := s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []jobs.OwnedProblem {
 		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
 		s.cache.fineJobs = fine
+		for _, c := range scheduler.Crowded(snapshot, o) {
+			p := wording.CrowdedProblem(c.Job, c.Task, c.Instances, c.Node, c.Other)
+			found = append(found, jobs.OwnedProblem{Problem: p, Owner: c.Job})
+		}
 		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot),
 			namespaceProblems(snapshot, s.replica.Time()))
 	})

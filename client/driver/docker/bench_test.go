@@ -42,11 +42,11 @@ func BenchmarkStart(b *testing.B) {
 		d.discard(h.Data)
 
 		begin = time.Now()
-		created, err := d.engine.ContainerCreate(ctx, d.containerConfig(c, &options{}),
+		created, err := d.engine().ContainerCreate(ctx, d.containerConfig(c, &options{}),
 			hostConfig(c, &options{logMaxSize: logFileSize, logMaxFiles: logFiles}, true), nil, nil,
 			"cube-bench-"+strconv.Itoa(n))
 		if err == nil {
-			err = d.engine.ContainerStart(ctx, created.ID, container.StartOptions{})
+			err = d.engine().ContainerStart(ctx, created.ID, container.StartOptions{})
 		}
 		if err != nil {
 			b.Fatal(err)

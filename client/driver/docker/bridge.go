@@ -126,7 +126,7 @@ func hasSubnet(n network.Inspect, subnet netip.Prefix) bool {
 
 // ensureNetwork runs before every start, because "docker network prune" removes a network while it is empty.
 func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.Inspect, error) {
-	found, err := d.engine.NetworkInspect(ctx, b.Name, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, b.Name, network.InspectOptions{})
 	switch {
 	case err != nil:
 	case hasSubnet(found, b.Subnet):
@@ -134,7 +134,7 @@ func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.I
 	case found.Labels[labelCluster] == "":
 		err = fmt.Errorf("network %s does not belong to Cube; remove it (docker network rm %[1]s)", b.Name)
 	default: // The range has changed.
-		err = d.engine.NetworkRemove(ctx, found.ID)
+		err = d.engine().NetworkRemove(ctx, found.ID)
 	}
 	if err == nil || isNotFound(err) {
 		err = d.createNetwork(ctx, b)
@@ -142,7 +142,7 @@ func (d *Driver) ensureNetwork(ctx context.Context, b *driver.Bridge) (network.I
 	if err != nil {
 		return found, err
 	}
-	return d.engine.NetworkInspect(ctx, b.Name, network.InspectOptions{})
+	return d.engine().NetworkInspect(ctx, b.Name, network.InspectOptions{})
 }
 
 func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
@@ -162,9 +162,9 @@ func (d *Driver) createNetwork(ctx context.Context, b *driver.Bridge) error {
 		o.IPAM.Config = append(o.IPAM.Config,
 			network.IPAMConfig{Subnet: b.Subnet6.String(), Gateway: b.Subnet6.Addr().Next().String()})
 	}
-	if _, err = d.engine.NetworkCreate(ctx, b.Name, o); err != nil {
+	if _, err = d.engine().NetworkCreate(ctx, b.Name, o); err != nil {
 		delete(o.Options, optionICC) // Podman lacks the option, and Docker needs a kernel module; see isolationProblem.
-		_, err = d.engine.NetworkCreate(ctx, b.Name, o)
+		_, err = d.engine().NetworkCreate(ctx, b.Name, o)
 	}
 	return err
 }
@@ -186,7 +186,7 @@ func (d *Driver) wasPruned(ctx context.Context, e *endpoint) bool {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	gone := func(name string) bool {
-		_, err := d.engine.NetworkInspect(ctx, name, network.InspectOptions{})
+		_, err := d.engine().NetworkInspect(ctx, name, network.InspectOptions{})
 		return isNotFound(err)
 	}
 	if len(e.jobs) == 0 {
@@ -212,7 +212,7 @@ func (d *Driver) configureEndpoint(e *endpoint, c *container.Config, h *containe
 	if e.ipv6 {
 		settings.IPAMConfig.IPv6Address = e.Address6.String()
 	}
-	if versions.LessThan(d.engine.ClientVersion(), "1.44") {
+	if versions.LessThan(d.engine().ClientVersion(), "1.44") {
 		//lint:ignore SA1019 Older engines have no other field for it.
 		c.MacAddress = e.MAC().String()
 	} else {
@@ -255,7 +255,7 @@ func (d *Driver) releaseNetworks() {
 		ctx, cancel := context.WithTimeout(context.Background(), fingerprintTimeout)
 		left, err := d.list(ctx)
 		if err == nil && len(left) == 0 {
-			err = d.engine.NetworkRemove(ctx, name)
+			err = d.engine().NetworkRemove(ctx, name)
 		}
 		cancel()
 		if err != nil && !isNotFound(err) {
@@ -271,7 +271,7 @@ func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	info, err := d.engine.Info(ctx)
+	info, err := d.engine().Info(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -283,7 +283,7 @@ func (d *Driver) isLocal(ctx context.Context) (bool, error) {
 	switch {
 	case slices.Contains(info.SecurityOptions, "name=rootless"):
 		problem = "Docker is running in rootless mode. Use a Docker engine that runs as root"
-	case isRemote(d.engine.DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
+	case isRemote(d.engine().DaemonHost()) || strings.Contains(info.OperatingSystem, "Docker Desktop"):
 		problem = "Docker is running on another machine or in a VM. Run the agent on the same host as Docker Engine"
 	case name != "" && !hasInterface(name, bridge.IPAM.Config):
 		problem = "Docker's bridge is not in the agent's network namespace. Run the agent in Docker's network namespace"

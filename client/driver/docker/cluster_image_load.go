@@ -104,7 +104,7 @@ func (d *Driver) loadMissingLayers(ctx context.Context, l *imageLoad) error {
 func (d *Driver) discardImage(ctx context.Context, name string) {
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	if _, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{}); err != nil && !isNotFound(err) {
+	if _, err := d.engine().ImageRemove(ctx, name, image.RemoveOptions{}); err != nil && !isNotFound(err) {
 		d.log.Warn("failed to remove incomplete image", "image", name, "error", d.errorText(err))
 	}
 }
@@ -166,7 +166,7 @@ func (d *Driver) load(ctx context.Context, l *imageLoad, skip int) (downloadErr,
 
 func (d *Driver) importArchive(ctx context.Context, archive io.Reader,
 	onProgress func(*jsonmessage.JSONMessage)) error {
-	response, err := d.engine.ImageLoad(ctx, archive)
+	response, err := d.engine().ImageLoad(ctx, archive)
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (s *harness) source(files ...string) *testSource {
 }
 
 func (s *harness) removeLoaded(source *testSource) {
-	_, err := s.engine.ImageRemove(context.Background(), source.localName(), image.RemoveOptions{Force: true})
+	_, err := s.engine().ImageRemove(context.Background(), source.localName(), image.RemoveOptions{Force: true})
 	if err != nil && !isNotFound(err) {
 		s.Error(err)
 	}

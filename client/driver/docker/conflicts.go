@@ -99,7 +99,7 @@ func tryPort(p api.Port, port int) (err error) {
 
 // portHolder returns the conflict over a port that is in use, with the container that publishes it, if there is one.
 func (d *Driver) portHolder(ctx context.Context, p api.Port, port int) (*model.Conflict, error) {
-	running, err := d.engine.ContainerList(ctx, container.ListOptions{})
+	running, err := d.engine().ContainerList(ctx, container.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (d *Driver) portHolder(ctx context.Context, p api.Port, port int) (*model.C
 
 // networkConflict predicts the errors of externalEndpoint and chooseSubnets.
 func (d *Driver) networkConflict(ctx context.Context, job string, n api.JobNetwork) (*model.Conflict, error) {
-	all, err := d.engine.NetworkList(ctx, network.ListOptions{})
+	all, err := d.engine().NetworkList(ctx, network.ListOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -171,6 +171,6 @@ func (d *Driver) makesWay(ctx context.Context, n network.Summary, job string) bo
 	case job:
 		return true
 	}
-	found, err := d.engine.NetworkInspect(ctx, n.ID, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, n.ID, network.InspectOptions{})
 	return err != nil || len(found.Containers) == 0
 }

@@ -37,7 +37,7 @@ func (d *Driver) runAttached(ctx context.Context, c *driver.Config, r *startResu
 	request := c.Console.Request
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	stream, err := d.engine.ContainerAttach(callCtx, r.id, container.AttachOptions{Stream: true,
+	stream, err := d.engine().ContainerAttach(callCtx, r.id, container.AttachOptions{Stream: true,
 		Stdin: request.Stdin != nil, Stdout: true, Stderr: true, DetachKeys: detachKeys})
 	if err != nil {
 		return startFailed(false, fmt.Errorf("failed to attach to container: %s", d.errorText(err))).err
@@ -92,6 +92,6 @@ func (x *execution) resizeConsole(size api.WindowSize) error {
 	}
 	ctx, cancel := x.d.withTimeout(context.Background())
 	defer cancel()
-	return x.d.engine.ContainerResize(ctx, x.container,
+	return x.d.engine().ContainerResize(ctx, x.container,
 		container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)})
 }

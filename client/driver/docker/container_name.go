@@ -21,13 +21,13 @@ func (d *Driver) takeName(ctx context.Context, id, job, name string) {
 		if !valid || d.ownJob(holder.Labels) != job || !ended {
 			return
 		}
-		err = d.engine.ContainerRename(ctx, holder.ID, d.nameOf(job, holder.Labels[labelTask], h.Key))
+		err = d.engine().ContainerRename(ctx, holder.ID, d.nameOf(job, holder.Labels[labelTask], h.Key))
 		if err != nil { // It is probably being removed, which also frees the name.
 			err = d.await(ctx, holder.ID, container.WaitConditionRemoved)
 		}
 	}
 	if err == nil {
-		err = d.engine.ContainerRename(ctx, id, name)
+		err = d.engine().ContainerRename(ctx, id, name)
 	}
 	if err != nil {
 		d.log.Warn("failed to rename container, retrying", "container", id, "name", name, "error", d.errorText(err))
@@ -47,7 +47,7 @@ func (d *Driver) takeFreedNames(ctx context.Context, containers []container.Summ
 // the engine takes a name such as "db" for the start of an ID.
 func (d *Driver) nameHolder(ctx context.Context, name string) (*container.Summary, error) {
 	named := filters.NewArgs(filters.Arg("name", "^/"+regexp.QuoteMeta(name)+"$"))
-	found, err := d.engine.ContainerList(ctx, container.ListOptions{All: true, Filters: named})
+	found, err := d.engine().ContainerList(ctx, container.ListOptions{All: true, Filters: named})
 	if len(found) == 0 {
 		return nil, err
 	}

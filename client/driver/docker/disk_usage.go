@@ -4,32 +4,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
-	"golang.org/x/sys/unix"
 
 	"cube/api"
 	"cube/client/driver"
+	"cube/internal/lib/diskspace"
 )
 
 var _ driver.DiskUser = (*Driver)(nil)
 
-// DataDir implements driver.DiskUser.
-func (d *Driver) DataDir(ctx context.Context) (string, error) {
-	if !strings.HasPrefix(d.engine.DaemonHost(), "unix://") {
-		return "", errors.New("the Docker engine may be on another machine")
+// DataDirs implements driver.DiskUser. With containerd's image store, the default since Docker 29, images and the
+// containers' files are not in Docker's own directory.
+func (d *Driver) DataDirs(ctx context.Context) ([]string, error) {
+	if !strings.HasPrefix(d.engine().DaemonHost(), "unix://") {
+		return nil, errors.New("the Docker engine may be on another machine")
 	}
 	if err := d.negotiate(ctx); err != nil {
-		return "", err
+		return nil, err
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	info, err := d.engine.Info(ctx)
+	info, err := d.engine().Info(ctx)
 	if err != nil {
-		return "", fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
+		return nil, fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
 	}
-	return info.DockerRootDir, nil
+	socket := "/run/containerd/containerd.sock" // Engines before version 27 don't say.
+	if info.Containerd != nil {
+		socket = info.Containerd.Address
+	}
+	if slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"}) {
+		if root := containerdRoot(ctx, socket); root != "" {
+			return []string{root, info.DockerRootDir}, nil
+		}
+	}
+	return []string{info.DockerRootDir}, nil
 }
 
 // DiskUse implements driver.DiskUser.
@@ -40,7 +51,7 @@ func (d *Driver) DiskUse(ctx context.Context) (driver.DiskUse, error) {
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	list, err := d.engine.ContainerList(ctx, container.ListOptions{All: true, Size: true, Filters: d.ownFilters()})
+	list, err := d.engine().ContainerList(ctx, container.ListOptions{All: true, Size: true, Filters: d.ownFilters()})
 	if err != nil {
 		return use, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
@@ -53,17 +64,15 @@ func (d *Driver) DiskUse(ctx context.Context) (driver.DiskUse, error) {
 	return use, nil
 }
 
-// ImageDiskUsage implements driver.ImageStore. It measures the file system that contains Docker's data directory.
+// ImageDiskUsage implements driver.ImageStore.
 func (d *Driver) ImageDiskUsage(ctx context.Context) (float64, error) {
-	dir, err := d.DataDir(ctx)
+	dirs, err := d.DataDirs(ctx)
 	if err != nil {
 		return 0, err
 	}
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
-		return 0, fmt.Errorf("failed to get disk usage for %s: %w", dir, err)
+	space, err := diskspace.Of(dirs[0])
+	if err != nil {
+		return 0, fmt.Errorf("failed to get disk usage for %s: %w", dirs[0], err)
 	}
-	// Exclude the blocks reserved for root, so that the result matches what df shows.
-	used := fs.Blocks - fs.Bfree
-	return float64(used) / float64(max(used+fs.Bavail, 1)), nil
+	return space.Used(), nil
 }

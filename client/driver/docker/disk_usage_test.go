@@ -15,7 +15,7 @@ func TestImageDiskUsageMatchesDF(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	info, err := s.engine.Info(s.ctx)
+	info, err := s.engine().Info(s.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,6 @@ type Driver struct {
 	agent   string
 	boot    string
 	text    model.IDText
-	engine  engine
 	archive *transcript.Archive
 	log     hclog.Logger
 	locks   driver.Locks
@@ -73,7 +72,9 @@ type Driver struct {
 
 	negotiating chan struct{} // acts as a lock during API version negotiation
 	negotiated  atomic.Bool
-	infoFailed  atomic.Bool // the latest fingerprint has no answer, or none yet
+	offered     string                 // the engine's newest API version when it was negotiated; guarded by negotiating
+	current     atomic.Pointer[engine] // see engine
+	infoFailed  atomic.Bool            // the latest fingerprint has no answer, or none yet
 
 	// These default to callTimeout, pullTimeout and syncInterval. Tests override them.
 	call time.Duration
@@ -109,16 +110,18 @@ func newDriver(c Config, e engine) (*Driver, error) {
 		log = hclog.NewNullLogger()
 	}
 	closed, abandon := context.WithCancel(context.Background())
-	return &Driver{
+	d := &Driver{
 		closed: closed, abandon: abandon,
-		owner: c.Owner, agent: c.Agent, text: model.NewIDText(c.Owner.ClusterID), engine: e, archive: archive, log: log,
+		owner: c.Owner, agent: c.Agent, text: model.NewIDText(c.Owner.ClusterID), archive: archive, log: log,
 		boot:        c.BootID,
 		rules:       firewallRules{path: filepath.Join(c.DataDir, "firewall-seen")},
 		pulled:      loadPulledImages(c.DataDir, log),
 		procs:       procs,
 		names:       privateNetwork{server: c.Names, started: make(chan struct{}, 1)},
 		negotiating: make(chan struct{}, 1), call: callTimeout, pull: pullTimeout, sync: syncInterval,
-	}, nil
+	}
+	d.current.Store(&e)
+	return d, nil
 }
 
 func (d *Driver) Name() string { return Name }
@@ -140,7 +143,7 @@ func (d *Driver) Close() error {
 	if d.negotiated.Load() {
 		d.removeUnusedNetworks(context.Background())
 	}
-	if err := d.engine.Close(); err != nil {
+	if err := d.engine().Close(); err != nil {
 		return fmt.Errorf("failed to close Docker client: %w", err)
 	}
 	return nil
@@ -154,15 +157,16 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 	if err := d.negotiate(ctx); err != nil {
 		return api.DriverInfo{Reason: err.Error()}
 	}
+	_ = d.followUpgrade(ctx) // If the engine doesn't answer, the next call fails too.
 	d.infoFailed.Store(true)
-	info, err := d.engine.Info(ctx)
+	info, err := d.engine().Info(ctx)
 	d.infoFailed.Store(err != nil)
 	if err != nil {
-		return api.DriverInfo{Detected: true, Reason: unreachable(d.engine.DaemonHost(), err)}
+		return api.DriverInfo{Detected: true, Reason: unreachable(d.engine().DaemonHost(), err)}
 	}
 	found := api.DriverInfo{Detected: true, Attributes: map[string]string{
 		"version":        info.ServerVersion,
-		"api_version":    d.engine.ClientVersion(),
+		"api_version":    d.engine().ClientVersion(),
 		"os":             info.OSType,
 		"cgroup_version": info.CgroupVersion,
 		"storage":        info.Driver,
@@ -180,10 +184,10 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 		d.log.Debug("failed to look for Docker's firewall rules", "error", err)
 	}
 	switch {
-	case versions.LessThan(d.engine.ClientVersion(), minAPIVersion):
+	case versions.LessThan(d.engine().ClientVersion(), minAPIVersion):
 		found.Reason = fmt.Sprintf(
 			"Docker Engine %s only supports API %s, but Cube requires %s: upgrade Docker to 19.03 or later",
-			info.ServerVersion, d.engine.ClientVersion(), minAPIVersion)
+			info.ServerVersion, d.engine().ClientVersion(), minAPIVersion)
 	case info.OSType != "linux":
 		found.Reason = fmt.Sprintf("Docker is configured for %s containers, but Cube requires Linux containers",
 			info.OSType)
@@ -199,14 +203,14 @@ func (d *Driver) Fingerprint(ctx context.Context) api.DriverInfo {
 func (d *Driver) inspect(ctx context.Context, id string) (container.InspectResponse, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	return d.engine.ContainerInspect(ctx, id)
+	return d.engine().ContainerInspect(ctx, id)
 }
 
 // list returns the owner's containers, including stopped ones.
 func (d *Driver) list(ctx context.Context, more ...filters.KeyValuePair) ([]container.Summary, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	all, err := d.engine.ContainerList(ctx, container.ListOptions{All: true, Filters: d.ownFilters(more...)})
+	all, err := d.engine().ContainerList(ctx, container.ListOptions{All: true, Filters: d.ownFilters(more...)})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list containers: %w", err)
 	}

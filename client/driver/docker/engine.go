@@ -115,7 +115,7 @@ func hasText(err error, words string) bool { return strings.Contains(err.Error()
 // errorText returns a one-line description of a failed Docker API call.
 func (d *Driver) errorText(err error) string {
 	if client.IsErrConnectionFailed(err) {
-		return unreachable(d.engine.DaemonHost(), err)
+		return unreachable(d.engine().DaemonHost(), err)
 	}
 	return errorText(err)
 }

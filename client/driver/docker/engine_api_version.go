@@ -9,7 +9,7 @@ import (
 // minAPIVersion is the oldest Docker API version that the driver supports. It corresponds to Docker Engine 19.03.
 const minAPIVersion = "1.40"
 
-// negotiate performs a one-time API version negotiation with the engine. Every exported method that talks to the engine
+// negotiate performs the first API version negotiation with the engine. Every exported method that talks to the engine
 // must call it first. The SDK's own negotiation has a data race, because some of its methods read the version before
 // negotiating.
 func (d *Driver) negotiate(ctx context.Context) error {
@@ -22,7 +22,7 @@ func (d *Driver) negotiate(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("failed to get Docker version: %w", ctx.Err())
 		}
-		return errors.New(unreachable(d.engine.DaemonHost(), err))
+		return errors.New(unreachable(d.engine().DaemonHost(), err))
 	}
 	select {
 	case d.negotiating <- struct{}{}:
@@ -33,11 +33,42 @@ func (d *Driver) negotiate(ctx context.Context) error {
 	if d.negotiated.Load() {
 		return nil
 	}
-	ping, err := d.engine.Ping(callCtx)
+	ping, err := d.engine().Ping(callCtx)
 	if err != nil {
 		return failed(err)
 	}
-	d.engine.NegotiateAPIVersionPing(ping)
+	d.engine().NegotiateAPIVersionPing(ping)
+	d.offered = ping.APIVersion
 	d.negotiated.Store(true)
 	return nil
+}
+
+// engine returns the SDK's client. Don't keep it, because followUpgrade replaces it.
+func (d *Driver) engine() engine { return *d.current.Load() }
+
+// followUpgrade pings the engine. If that has been replaced by another version, which may refuse the API version in
+// use, the driver forgets what it knew about it. It needs a new client, because the SDK never raises a version.
+func (d *Driver) followUpgrade(ctx context.Context) error {
+	ping, err := d.engine().Ping(ctx)
+	if err != nil {
+		return err
+	}
+	select {
+	case d.negotiating <- struct{}{}:
+		defer func() { <-d.negotiating }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if ping.APIVersion == d.offered {
+		return nil
+	}
+	next, err := dial()
+	if err != nil {
+		return err
+	}
+	next.NegotiateAPIVersionPing(ping)
+	d.log.Info("Docker has another API version now", "before", d.offered, "now", ping.APIVersion)
+	d.offered = ping.APIVersion
+	d.names.local.Store(nil)
+	return (*d.current.Swap(&next)).Close() // Requests in flight go on.
 }

@@ -24,7 +24,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
-	info, err := d.engine.Info(ctx)
+	info, err := d.engine().Info(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("failed to get Docker system info: %s", d.errorText(err))
 	}
@@ -35,8 +35,8 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 		facts.NoMemoryLimit = !info.MemoryLimit
 		facts.NoCPUShares = !info.CPUShares
 	}
-	if strings.HasPrefix(d.engine.DaemonHost(), "unix://") {
-		facts.Dir = info.DockerRootDir
+	if strings.HasPrefix(d.engine().DaemonHost(), "unix://") {
+		facts.DroppingChain = droppingChain(ctx)
 	}
 	failures := make([]model.PullFailure, len(images))
 	moved := make([]bool, len(images))
@@ -63,7 +63,7 @@ func (d *Driver) EngineFacts(ctx context.Context, access api.NodeAccess,
 }
 
 func (d *Driver) runcVersion(ctx context.Context) string {
-	version, _ := d.engine.ServerVersion(ctx) // the fact stays unknown
+	version, _ := d.engine().ServerVersion(ctx) // the fact stays unknown
 	for _, c := range version.Components {
 		if c.Name == "runc" {
 			return c.Version

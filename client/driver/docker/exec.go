@@ -98,7 +98,7 @@ func (d *Driver) createExec(ctx context.Context, h driver.Handle, r *driver.Exec
 	}
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	created, err := d.engine.ContainerExecCreate(callCtx, h.Data, o)
+	created, err := d.engine().ContainerExecCreate(callCtx, h.Data, o)
 	return created.ID, err
 }
 
@@ -119,12 +119,12 @@ func (d *Driver) execError(ctx context.Context, h driver.Handle, err error) erro
 func (d *Driver) startExec(ctx context.Context, id string, r *driver.ExecRequest) (net.Conn, *bufio.Reader, error) {
 	callCtx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	conn, err := d.engine.Dialer()(callCtx)
+	conn, err := d.engine().Dialer()(callCtx)
 	if err != nil {
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(callCtx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	out, err := upgrade(conn, fmt.Sprintf("/v%s/exec/%s/start", d.engine.ClientVersion(), id),
+	out, err := upgrade(conn, fmt.Sprintf("/v%s/exec/%s/start", d.engine().ClientVersion(), id),
 		container.ExecStartOptions{Tty: r.TTY})
 	if !stop() && err == nil {
 		err = context.Cause(callCtx)
@@ -253,7 +253,7 @@ func (x *execution) running() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*exitPoll)
 	defer cancel()
 	if x.id == "" {
-		c, err := x.d.engine.ContainerInspect(ctx, x.container)
+		c, err := x.d.engine().ContainerInspect(ctx, x.container)
 		return err == nil && c.State != nil && c.State.Running
 	}
 	i, err := x.inspect(ctx)
@@ -278,7 +278,7 @@ func (x *execution) resize(ctx context.Context, size api.WindowSize) {
 	}
 	ctx, cancel := x.d.withTimeout(ctx)
 	defer cancel()
-	err := x.d.engine.ContainerExecResize(ctx, x.id,
+	err := x.d.engine().ContainerExecResize(ctx, x.id,
 		container.ResizeOptions{Height: uint(size.Rows), Width: uint(size.Columns)})
 	if err != nil {
 		x.d.log.Debug("failed to resize exec terminal", "container", x.container, "error", err)
@@ -342,7 +342,7 @@ func (x *execution) notStarted(text string) (int, error) {
 func (x *execution) inspect(ctx context.Context) (container.ExecInspect, error) {
 	ctx, cancel := x.d.withTimeout(ctx)
 	defer cancel()
-	return x.d.engine.ContainerExecInspect(ctx, x.id)
+	return x.d.engine().ContainerExecInspect(ctx, x.id)
 }
 
 // awaitEnd waits until the engine reports that the command has exited.
@@ -351,7 +351,7 @@ func (x *execution) awaitEnd(ctx context.Context) (container.ExecInspect, error)
 	defer cancel()
 	f := filters.NewArgs(filters.Arg("container", x.container), filters.Arg("event", "exec_die"),
 		filters.Arg("event", "die"))
-	messages, errs := x.d.engine.Events(ctx, events.ListOptions{Filters: f})
+	messages, errs := x.d.engine().Events(ctx, events.ListOptions{Filters: f})
 	for {
 		// Inspect the command after subscribing, so that its exit cannot be missed.
 		i, err := x.inspect(ctx)

@@ -91,7 +91,7 @@ func (d *Driver) eventsBetween(
 ) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	messages, errs := d.engine.Events(ctx, events.ListOptions{Since: since.Format(time.RFC3339Nano),
+	messages, errs := d.engine().Events(ctx, events.ListOptions{Since: since.Format(time.RFC3339Nano),
 		Until: until.Format(time.RFC3339Nano), Filters: f})
 	for {
 		select {

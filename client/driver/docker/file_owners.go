@@ -64,7 +64,7 @@ func (d *Driver) readAccounts(ctx context.Context, image, name string) (a accoun
 	if err := d.removeContainer(ctx, name, false); err != nil { // the agent may have crashed during the last attempt
 		return a, err
 	}
-	created, err := d.engine.ContainerCreate(ctx, &container.Config{Image: image, Entrypoint: []string{"none"}},
+	created, err := d.engine().ContainerCreate(ctx, &container.Config{Image: image, Entrypoint: []string{"none"}},
 		&container.HostConfig{NetworkMode: "none"}, nil, nil, name)
 	if err != nil {
 		return a, err
@@ -79,10 +79,10 @@ func (d *Driver) readAccounts(ctx context.Context, image, name string) (a accoun
 
 // readFile returns the start of a file in a container, or "" if there is no such file.
 func (d *Driver) readFile(ctx context.Context, id, path string) (string, error) {
-	archive, stat, err := d.engine.CopyFromContainer(ctx, id, path)
+	archive, stat, err := d.engine().CopyFromContainer(ctx, id, path)
 	if err == nil && stat.LinkTarget != "" { // the engine has resolved the whole chain of links
 		archive.Close()
-		archive, _, err = d.engine.CopyFromContainer(ctx, id, stat.LinkTarget)
+		archive, _, err = d.engine().CopyFromContainer(ctx, id, stat.LinkTarget)
 	}
 	if isNotFound(err) {
 		return "", nil

@@ -47,7 +47,7 @@ func (d *Driver) checkRules(ctx context.Context) error {
 	if d.names.server == nil || os.Geteuid() != 0 { // The agent doesn't manage this machine's network.
 		return nil
 	}
-	bridge, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	bridge, err := d.engine().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
 	if err != nil {
 		return err
 	}
@@ -65,21 +65,49 @@ func (d *Driver) checkRules(ctx context.Context) error {
 
 // hasRules reports whether Docker's rules exist, either in its own nftables table or in those of iptables.
 func hasRules(ctx context.Context, bridge string) (bool, error) {
-	var conn nftables.Conn
-	if table, _ := conn.ListTableOfFamily("docker-bridges", nftables.TableFamilyIPv4); table != nil {
+	if usesNFTables() {
 		return true, nil
-	}
-	iptables, err := exec.LookPath("iptables")
-	if err != nil {
-		iptables = "/usr/sbin/iptables"
 	}
 	for _, want := range []struct{ table, chain, text string }{
 		{"nat", "POSTROUTING", "-o " + bridge}, {"filter", "FORWARD", "-j DOCKER"},
 	} {
-		rules, err := exec.CommandContext(ctx, iptables, "-w", "-t", want.table, "-S", want.chain).Output()
+		rules, err := listChain(ctx, want.table, want.chain)
 		if err != nil || !bytes.Contains(rules, []byte(want.text)) {
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+func usesNFTables() bool {
+	table, _ := new(nftables.Conn).ListTableOfFamily("docker-bridges", nftables.TableFamilyIPv4)
+	return table != nil
+}
+
+func listChain(ctx context.Context, table, chain string) ([]byte, error) {
+	iptables, err := exec.LookPath("iptables")
+	if err != nil {
+		iptables = "/usr/sbin/iptables"
+	}
+	return exec.CommandContext(ctx, iptables, "-w", "-t", table, "-S", chain).Output()
+}
+
+// droppingChain names a chain whose policy drops the containers' packets, or returns "". With iptables, Docker adds its
+// own rules to that chain. With nftables, it has a table of its own, and a packet has to pass all tables.
+func droppingChain(ctx context.Context) string {
+	if !usesNFTables() {
+		return ""
+	}
+	chains, _ := new(nftables.Conn).ListChains() // The fact stays unknown.
+	for _, c := range chains {
+		forward := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookForward
+		ipv4 := c.Table.Family == nftables.TableFamilyIPv4 || c.Table.Family == nftables.TableFamilyINet
+		if forward && ipv4 && c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
+			return "chain " + c.Name + " in table " + c.Table.Name
+		}
+	}
+	if rules, _ := listChain(ctx, "filter", "FORWARD"); bytes.HasPrefix(rules, []byte("-P FORWARD DROP")) {
+		return "chain FORWARD in table filter" // Legacy iptables has its tables elsewhere.
+	}
+	return ""
 }

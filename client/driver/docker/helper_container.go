@@ -27,7 +27,7 @@ func (d *Driver) withHelper(ctx context.Context, image string, mounts []mount.Mo
 	}
 	call, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	created, err := d.engine.ContainerCreate(call, &container.Config{Image: image, Entrypoint: []string{"none"},
+	created, err := d.engine().ContainerCreate(call, &container.Config{Image: image, Entrypoint: []string{"none"},
 		Labels: map[string]string{labelHelper: d.owner.NodeID}},
 		&container.HostConfig{NetworkMode: "none", Mounts: mounts}, nil, nil, "")
 	if err != nil {
@@ -43,11 +43,11 @@ func helperPath() string { return "/cube-" + rand.Text() }
 // openDir returns a tar archive of a container's directory, and the name under which the archive holds it. The archive
 // is nil if there is no such directory.
 func (d *Driver) openDir(ctx context.Context, id, dir string) (archive io.ReadCloser, name string, err error) {
-	archive, stat, err := d.engine.CopyFromContainer(ctx, id, dir)
+	archive, stat, err := d.engine().CopyFromContainer(ctx, id, dir)
 	if err == nil && stat.LinkTarget != "" { // the engine has resolved the whole chain of links
 		archive.Close()
 		dir = stat.LinkTarget
-		archive, stat, err = d.engine.CopyFromContainer(ctx, id, dir)
+		archive, stat, err = d.engine().CopyFromContainer(ctx, id, dir)
 	}
 	switch {
 	case isNotFound(err):
@@ -66,7 +66,7 @@ func (d *Driver) removeOldHelpers(ctx context.Context) error {
 	call, cancel := d.withTimeout(ctx)
 	defer cancel()
 	helpers := filters.NewArgs(filters.Arg("label", labelHelper+"="+d.owner.NodeID), filters.Arg("status", "created"))
-	all, err := d.engine.ContainerList(call, container.ListOptions{All: true, Filters: helpers})
+	all, err := d.engine().ContainerList(call, container.ListOptions{All: true, Filters: helpers})
 	for _, c := range all {
 		if time.Since(time.Unix(c.Created, 0)) > helperLifetime {
 			d.discard(c.ID)

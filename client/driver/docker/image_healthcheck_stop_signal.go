@@ -35,7 +35,7 @@ func (d *Driver) ImageCheck(ctx context.Context, h driver.Handle) (*api.Check, e
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	i, err := d.engine.ImageInspect(ctx, c.Image)
+	i, err := d.engine().ImageInspect(ctx, c.Image)
 	if err != nil {
 		return nil, fmt.Errorf("failed to inspect the image: %s", d.errorText(err))
 	}

@@ -20,7 +20,7 @@ func (d *Driver) needsInit(ctx context.Context, c *driver.Config, o *options) (b
 	}
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
-	i, err := d.engine.ImageInspect(ctx, c.Image)
+	i, err := d.engine().ImageInspect(ctx, c.Image)
 	if errdefs.IsInvalidArgument(err) {
 		return false, nil // creating the container will fail with a better message
 	}

@@ -144,10 +144,10 @@ func (d *Driver) newJobEndpoint(ctx context.Context, c *driver.Config, n api.Job
 	sum := sha256.Sum256(settings)
 	e := &jobEndpoint{key: c.Key, aliases: n.Aliases,
 		network: fmt.Sprintf("cube-%s-%s-%x", api.JobDomain(c.JobNetworks.Owner), n.Name, sum[:8])}
-	found, err := d.engine.NetworkInspect(ctx, e.network, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, e.network, network.InspectOptions{})
 	if isNotFound(err) {
 		if err = d.createJobNetwork(ctx, e.network, c.JobNetworks, n, b); err == nil {
-			found, err = d.engine.NetworkInspect(ctx, e.network, network.InspectOptions{})
+			found, err = d.engine().NetworkInspect(ctx, e.network, network.InspectOptions{})
 		}
 	}
 	if err != nil {
@@ -187,7 +187,7 @@ func (d *Driver) addressesOn(n network.Inspect, c *driver.Config) (taken []netip
 }
 
 func (d *Driver) externalEndpoint(ctx context.Context, n api.JobNetwork) (*jobEndpoint, error) {
-	found, err := d.engine.NetworkInspect(ctx, n.External, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, n.External, network.InspectOptions{})
 	switch {
 	case isNotFound(err), err == nil && found.Name != n.External: // The engine also matches the start of an ID.
 		err = fmt.Errorf("the node has no Docker network %s; create it (docker network create %[1]s)", n.External)
@@ -230,7 +230,7 @@ func (d *Driver) connectJobNetworks(ctx context.Context, e *endpoint, id string)
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	for _, j := range e.jobs[1:] {
-		if err := d.engine.NetworkConnect(ctx, j.network, id, j.settings()); err != nil {
+		if err := d.engine().NetworkConnect(ctx, j.network, id, j.settings()); err != nil {
 			return fmt.Errorf("failed to join network %s: %s", j.network, d.errorText(err))
 		}
 	}
@@ -242,7 +242,7 @@ const maxNamespaceNetworks = 128
 
 func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.JobNetworks, n api.JobNetwork,
 	b *driver.Bridge) error {
-	all, err := d.engine.NetworkList(ctx, network.ListOptions{})
+	all, err := d.engine().NetworkList(ctx, network.ListOptions{})
 	if err != nil {
 		return err
 	}
@@ -284,7 +284,7 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 		o.Labels[labelBridge] = fmt.Sprintf("%s%08x", driver.JobBridges(b.Name), rand.Uint32())
 		o.Options[optionName] = o.Labels[labelBridge]
 	}
-	_, err = d.engine.NetworkCreate(ctx, name, o)
+	_, err = d.engine().NetworkCreate(ctx, name, o)
 	return err
 }
 
@@ -299,14 +299,15 @@ func (d *Driver) isInTheWay(other network.Summary, job driver.JobNetworks, n api
 
 // evictNetwork doesn't wait for the network's outdated containers, because their update may depend on this start.
 func (d *Driver) evictNetwork(ctx context.Context, id string) error {
-	found, err := d.engine.NetworkInspect(ctx, id, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, id, network.InspectOptions{})
 	if err != nil {
 		return err
 	}
 	for container := range found.Containers {
-		_ = d.engine.NetworkDisconnect(ctx, id, container, true) // It may just have exited. If not, the removal fails.
+		// It may just have exited. If not, the removal fails.
+		_ = d.engine().NetworkDisconnect(ctx, id, container, true)
 	}
-	return d.engine.NetworkRemove(ctx, id)
+	return d.engine().NetworkRemove(ctx, id)
 }
 
 // removeUnusedNetworks removes the job networks that no container is on. What it misses is left for the next call.
@@ -320,7 +321,7 @@ func (d *Driver) removeUnusedNetworks(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fingerprintTimeout)
 	defer cancel()
-	own, err := d.engine.NetworkList(ctx, network.ListOptions{Filters: d.ownFilters(filters.Arg("label", labelJob))})
+	own, err := d.engine().NetworkList(ctx, network.ListOptions{Filters: d.ownFilters(filters.Arg("label", labelJob))})
 	if d.jobs.none = err == nil && len(own) == 0; len(own) == 0 {
 		return
 	}
@@ -335,7 +336,7 @@ func (d *Driver) removeUnusedNetworks(ctx context.Context) {
 		}) {
 			continue
 		}
-		if err := d.engine.NetworkRemove(ctx, n.ID); err != nil {
+		if err := d.engine().NetworkRemove(ctx, n.ID); err != nil {
 			d.log.Debug("failed to remove Docker network, retrying", "network", n.Name, "error", d.errorText(err))
 		}
 	}

@@ -62,7 +62,7 @@ func (d *Driver) chooseSubnets(ctx context.Context, name string, n api.JobNetwor
 
 // freeSubnet searches each pool from its end, because Docker and users start at the beginning.
 func (d *Driver) freeSubnet(ctx context.Context, taken []netip.Prefix) (netip.Prefix, error) {
-	info, err := d.engine.Info(ctx)
+	info, err := d.engine().Info(ctx)
 	if err != nil {
 		return netip.Prefix{}, err
 	}

@@ -153,7 +153,7 @@ func (d *Driver) checkLocalAccess(ctx context.Context, c *driver.Config, name st
 func (d *Driver) tagImage(ctx context.Context, id, tag string) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	if err := d.engine.ImageTag(ctx, id, tag); err != nil {
+	if err := d.engine().ImageTag(ctx, id, tag); err != nil {
 		return startFailed(false, fmt.Errorf("failed to tag image %s: %s", tag, d.errorText(err))).err
 	}
 	return nil
@@ -175,7 +175,7 @@ func (d *Driver) keptImages(images map[string]imageNames) (kept []driver.Image) 
 func (d *Driver) removeKeptTag(ctx context.Context, tag string) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	if _, err := d.engine.ImageRemove(ctx, tag, image.RemoveOptions{}); err != nil && !isNotFound(err) {
+	if _, err := d.engine().ImageRemove(ctx, tag, image.RemoveOptions{}); err != nil && !isNotFound(err) {
 		return fmt.Errorf("failed to remove %s: %s", tag, d.errorText(err))
 	}
 	d.log.Info("removed unused tag", "tag", tag)

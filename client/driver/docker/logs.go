@@ -227,7 +227,7 @@ func (d *Driver) openLog(ctx context.Context, id string, o container.LogsOptions
 	o.ShowStderr = true
 	o.Timestamps = true
 	stream, opened, cancel := d.withStartTimeout(ctx)
-	body, err := d.engine.ContainerLogs(stream, id, o)
+	body, err := d.engine().ContainerLogs(stream, id, o)
 	opened()
 	if err != nil {
 		cancel()

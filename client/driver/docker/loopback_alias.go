@@ -37,11 +37,11 @@ func (d *Driver) ensureAlias(ctx context.Context, alias string) error {
 		// Ignore the caller's cancellation because other Start calls may be waiting for the result.
 		ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 		defer cancel()
-		if _, err := d.engine.NetworkInspect(ctx, aliasNetwork(alias), network.InspectOptions{}); !isNotFound(err) {
+		if _, err := d.engine().NetworkInspect(ctx, aliasNetwork(alias), network.InspectOptions{}); !isNotFound(err) {
 			return nil, err
 		}
 		subnet := netip.PrefixFrom(gateway, api.LoopbackAliasBits).Masked()
-		return d.engine.NetworkCreate(ctx, aliasNetwork(alias), network.CreateOptions{
+		return d.engine().NetworkCreate(ctx, aliasNetwork(alias), network.CreateOptions{
 			Driver:  "bridge",
 			IPAM:    &network.IPAM{Config: []network.IPAMConfig{{Subnet: subnet.String(), Gateway: alias}}},
 			Options: map[string]string{"com.docker.network.bridge.enable_ip_masquerade": "false"},

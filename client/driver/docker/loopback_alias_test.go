@@ -45,7 +45,7 @@ func TestLoopbackAliasLifecycle(t *testing.T) {
 	start(15001)
 	s.releaseNetworks()
 	wantAlias("while a container runs", true)
-	if err := s.engine.NetworkRemove(s.ctx, aliasNetwork(alias)); err != nil {
+	if err := s.engine().NetworkRemove(s.ctx, aliasNetwork(alias)); err != nil {
 		t.Fatal(err)
 	}
 	s.restoreAlias(s.ctx, s.containers())

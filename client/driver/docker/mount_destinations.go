@@ -203,7 +203,7 @@ func (d *Driver) withImageLinks(ctx context.Context, image string, use func(link
 func (d *Driver) readLink(ctx context.Context, id, path string) (string, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	stat, err := d.engine.ContainerStatPath(ctx, id, path)
+	stat, err := d.engine().ContainerStatPath(ctx, id, path)
 	if isNotFound(err) {
 		return "", nil
 	}
@@ -211,7 +211,7 @@ func (d *Driver) readLink(ctx context.Context, id, path string) (string, error) 
 		return "", err
 	}
 	// stat only has the end of a chain of links, but each step matters.
-	archive, _, err := d.engine.CopyFromContainer(ctx, id, path)
+	archive, _, err := d.engine().CopyFromContainer(ctx, id, path)
 	if err != nil {
 		return "", err
 	}

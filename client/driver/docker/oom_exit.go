@@ -55,7 +55,7 @@ func (d *Driver) WatchOOM(ctx context.Context, survived func(driver.Handle, bool
 	}
 	stream, opened, cancel := d.withStartTimeout(ctx)
 	defer cancel()
-	messages, errs := d.engine.Events(stream, events.ListOptions{Filters: d.ownFilters(
+	messages, errs := d.engine().Events(stream, events.ListOptions{Filters: d.ownFilters(
 		filters.Arg("type", string(events.ContainerEventType)), filters.Arg("event", string(events.ActionOOM)),
 	)})
 	opened()

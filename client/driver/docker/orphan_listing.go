@@ -21,7 +21,7 @@ func (d *Driver) Orphans(ctx context.Context) ([]driver.Orphan, error) {
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	all, err := d.engine.ContainerList(ctx,
+	all, err := d.engine().ContainerList(ctx,
 		container.ListOptions{All: true, Filters: filters.NewArgs(filters.Arg("label", labelAgent+"="+d.agent))})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list containers: %w", err)

@@ -20,13 +20,13 @@ func (d *Driver) Ping(ctx context.Context) error {
 		return err
 	}
 	// An engine that is shutting down refuses new connections, but still serves the idle ones, which this closes.
-	_ = d.engine.Close()
-	_, err := d.engine.Ping(ctx)
+	_ = d.engine().Close()
+	err := d.followUpgrade(ctx)
 	if err == nil && d.infoFailed.Load() { // Docker answers pings even while containerd hangs.
-		_, err = d.engine.Info(ctx)
+		_, err = d.engine().Info(ctx)
 	}
 	if err != nil {
-		return errors.New(unreachable(d.engine.DaemonHost(), err))
+		return errors.New(unreachable(d.engine().DaemonHost(), err))
 	}
 	return nil
 }

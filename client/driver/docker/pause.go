@@ -24,9 +24,9 @@ func (d *Driver) setPaused(ctx context.Context, h driver.Handle, paused bool) er
 	// The engine would complete a canceled request, possibly after the one that is meant to undo it.
 	ctx, cancel := d.withTimeout(patiently(context.WithoutCancel(ctx)))
 	defer cancel()
-	change := d.engine.ContainerUnpause
+	change := d.engine().ContainerUnpause
 	if paused {
-		change = d.engine.ContainerPause
+		change = d.engine().ContainerPause
 	}
 	refused := change(ctx, h.Data)
 	if refused == nil {

@@ -89,7 +89,7 @@ func (d *Driver) withPortHolder(ctx context.Context, c *driver.Config, err error
 	if !errors.As(err, &conflict) || conflict.Failure != model.FailurePortTaken {
 		return err
 	}
-	running, listErr := d.engine.ContainerList(ctx,
+	running, listErr := d.engine().ContainerList(ctx,
 		container.ListOptions{Filters: filters.NewArgs(filters.Arg("label", labelCluster))})
 	if listErr != nil {
 		d.log.Warn("failed to check which container uses a port", "port", conflict.Port, "error", listErr)

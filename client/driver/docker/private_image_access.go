@@ -79,7 +79,7 @@ func (d *Driver) checkCachedImage(ctx context.Context, c *driver.Config, name st
 		return nil
 	}
 	// A successful pull would not prove access, because Docker can serve the image from its cache.
-	if _, err := d.engine.DistributionInspect(ctx, name, ""); err != nil {
+	if _, err := d.engine().DistributionInspect(ctx, name, ""); err != nil {
 		return withLoginHint(c, name, pullError(name, err, d.errorText(err)))
 	}
 	d.pulled.markPublic(i.ID, canonical)

@@ -49,7 +49,7 @@ func (d *Driver) ensureImages(ctx context.Context, c *driver.Config, progress dr
 func (d *Driver) inspectImage(ctx context.Context, name string) (image.InspectResponse, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	return d.engine.ImageInspect(ctx, name)
+	return d.engine().ImageInspect(ctx, name)
 }
 
 // pullImage pulls the named image. It fails if the pull stalls for pullTimeout. There is no overall time limit as long
@@ -108,7 +108,7 @@ func (d *Driver) pullImage(ctx context.Context, c *driver.Config, name string, p
 // updated status line or "" if it hasn't changed.
 func (d *Driver) receive(ctx context.Context, name, auth string,
 	onProgress func(message string, needsRegistry bool)) error {
-	body, err := d.engine.ImagePull(ctx, name, image.PullOptions{RegistryAuth: auth})
+	body, err := d.engine().ImagePull(ctx, name, image.PullOptions{RegistryAuth: auth})
 	if err != nil {
 		return err
 	}

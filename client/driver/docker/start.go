@@ -193,14 +193,14 @@ func (d *Driver) run(ctx context.Context, c *driver.Config, r *startResult) erro
 	if err := c.Turn().Commit(ctx); err != nil {
 		return fmt.Errorf("failed to start container: %w", err)
 	}
-	err := d.engine.ContainerStart(d.closed, r.id, container.StartOptions{})
+	err := d.engine().ContainerStart(d.closed, r.id, container.StartOptions{})
 	ctx, cancel := d.withTimeout(context.WithoutCancel(ctx))
 	defer cancel()
 	if err != nil {
 		return d.withPortHolder(ctx, c, d.startError(c, err))
 	}
 	r.at = time.Now().Round(0) // The program runs, so it must not be removed for lack of the exact time.
-	if i, err := d.engine.ContainerInspect(ctx, r.id); err == nil {
+	if i, err := d.engine().ContainerInspect(ctx, r.id); err == nil {
 		r.at = parseTime(i.State.StartedAt)
 	}
 	select {
@@ -247,7 +247,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 	}
 	host := hostConfig(c, o, init)
 	if o.needsFileLimit() {
-		host.Ulimits = append(slices.Clip(host.Ulimits), fileLimit(d.engine.DaemonHost()))
+		host.Ulimits = append(slices.Clip(host.Ulimits), fileLimit(d.engine().DaemonHost()))
 	}
 	if err := checkHostConfig(host, c); err != nil {
 		return "", fmt.Errorf("%w: %w", errdefs.ErrInvalidArgument, err)
@@ -261,7 +261,7 @@ func (d *Driver) tryCreate(ctx context.Context, c *driver.Config, o *options, e 
 		endpoints = d.configureEndpoint(e, config, host)
 		d.mountResolvConf(host, c)
 	}
-	created, err := d.engine.ContainerCreate(d.closed, config, host, endpoints, nil, name)
+	created, err := d.engine().ContainerCreate(d.closed, config, host, endpoints, nil, name)
 	return created.ID, err
 }
 
@@ -321,7 +321,7 @@ func (d *Driver) discard(id string) {
 func (d *Driver) removeContainer(ctx context.Context, id string, force bool) error {
 	callCtx, cancel := d.withTimeout(patiently(ctx))
 	defer cancel()
-	err := d.engine.ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
+	err := d.engine().ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
 	switch {
 	case err == nil, isNotFound(err):
 		return nil

@@ -68,7 +68,7 @@ var errEnded = errors.New("the container has already exited")
 func (d *Driver) kill(ctx context.Context, id, signal string) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	err := d.engine.ContainerKill(ctx, id, signal)
+	err := d.engine().ContainerKill(ctx, id, signal)
 	if isNotFound(err) || errdefs.IsConflict(err) {
 		return errEnded
 	}
@@ -89,7 +89,7 @@ func ignoreEnded(err error) error {
 func (d *Driver) await(ctx context.Context, id string, condition container.WaitCondition) error {
 	stream, opened, cancel := d.withStartTimeout(ctx)
 	defer cancel()
-	results, errs := d.engine.ContainerWait(stream, id, condition)
+	results, errs := d.engine().ContainerWait(stream, id, condition)
 	opened()
 	select {
 	case r := <-results:

@@ -67,7 +67,7 @@ func (d *Driver) registryDigest(ctx context.Context, name string, logIn bool) (s
 	if logIn {
 		auth, _ = registryAuth(ctx, named) // As with pulls, fall back to anonymous access on error.
 	}
-	found, err := d.engine.DistributionInspect(ctx, name, auth)
+	found, err := d.engine().DistributionInspect(ctx, name, auth)
 	switch {
 	case err == nil:
 		return found.Descriptor.Digest.String(), nil
@@ -82,7 +82,7 @@ func (d *Driver) ImageCopies(ctx context.Context, use model.JobImage) (copies []
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
 	}
-	running, err := d.engine.ContainerList(ctx, container.ListOptions{Filters: filters.NewArgs(
+	running, err := d.engine().ContainerList(ctx, container.ListOptions{Filters: filters.NewArgs(
 		filters.Arg("label", labelNode+"="+d.owner.NodeID), filters.Arg("label", labelJob+"="+use.Job))})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
@@ -91,7 +91,7 @@ func (d *Driver) ImageCopies(ctx context.Context, use model.JobImage) (copies []
 	for _, c := range running {
 		// The list shows the ID in place of a tag that has moved.
 		if c.Image == c.ImageID && !slices.Contains(names, c.ImageID) {
-			if i, err := d.engine.ContainerInspect(ctx, c.ID); err == nil && i.Config.Image == use.Image {
+			if i, err := d.engine().ContainerInspect(ctx, c.ID); err == nil && i.Config.Image == use.Image {
 				names = append(names, c.ImageID)
 			}
 		}

@@ -29,7 +29,7 @@ func (d *Driver) Footprint(ctx context.Context) (f Footprint, err error) {
 		return filters.NewArgs(filters.Arg("label", label+"="+d.owner.NodeID))
 	}
 	for _, label := range []string{labelNode, labelHelper} {
-		containers, err := d.engine.ContainerList(ctx, container.ListOptions{All: true, Filters: own(label)})
+		containers, err := d.engine().ContainerList(ctx, container.ListOptions{All: true, Filters: own(label)})
 		if err != nil {
 			return f, err
 		}
@@ -37,11 +37,11 @@ func (d *Driver) Footprint(ctx context.Context) (f Footprint, err error) {
 			f.Containers = append(f.Containers, c.ID)
 		}
 	}
-	networks, networkErr := d.engine.NetworkList(ctx, network.ListOptions{Filters: own(labelNode)})
+	networks, networkErr := d.engine().NetworkList(ctx, network.ListOptions{Filters: own(labelNode)})
 	for _, n := range networks {
 		f.Networks = append(f.Networks, n.Name)
 	}
-	volumes, err := d.engine.VolumeList(ctx, volume.ListOptions{Filters: own(labelNode)})
+	volumes, err := d.engine().VolumeList(ctx, volume.ListOptions{Filters: own(labelNode)})
 	for _, v := range volumes.Volumes {
 		f.Volumes = append(f.Volumes, v.Name)
 	}
@@ -69,10 +69,10 @@ func (d *Driver) RemoveFootprint(ctx context.Context, volumes []string) error {
 		}
 	}
 	each(f.Containers, func(ctx context.Context, id string) error { return d.removeContainer(ctx, id, true) })
-	each(f.Networks, d.engine.NetworkRemove)
+	each(f.Networks, d.engine().NetworkRemove)
 	each(f.Images, d.removeImageAndBuild)
 	named := slices.DeleteFunc(f.Volumes, func(name string) bool { return !slices.Contains(volumes, name) })
-	each(named, func(ctx context.Context, name string) error { return d.engine.VolumeRemove(ctx, name, false) })
+	each(named, func(ctx context.Context, name string) error { return d.engine().VolumeRemove(ctx, name, false) })
 	return err
 }
 
@@ -84,7 +84,7 @@ func (d *Driver) removeImageAndBuild(ctx context.Context, id string) error {
 	}
 	for _, tag := range i.RepoTags {
 		if strings.HasPrefix(tag, "cube-build/") {
-			_, _ = d.engine.ImageRemove(ctx, tag, image.RemoveOptions{}) // If it is in use, the image stays.
+			_, _ = d.engine().ImageRemove(ctx, tag, image.RemoveOptions{}) // If it is in use, the image stays.
 		}
 	}
 	return d.RemoveImage(ctx, id)

@@ -38,7 +38,7 @@ func (d *Driver) listImages(ctx context.Context) (map[string]imageNames, error) 
 // loaded without its base layers if it keeps those layers in compressed form. Such an image runs and takes up space
 // like any other, so the driver looks up its own images if they aren't listed. They come first in the result.
 func (d *Driver) imageSummaries(ctx context.Context, o image.ListOptions) ([]image.Summary, error) {
-	listed, err := d.engine.ImageList(ctx, o)
+	listed, err := d.engine().ImageList(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (d *Driver) imageSummaries(ctx context.Context, o image.ListOptions) ([]ima
 	}
 	var unlisted []image.Summary
 	for id := range missing {
-		i, err := d.engine.ImageInspect(ctx, id)
+		i, err := d.engine().ImageInspect(ctx, id)
 		if err == nil {
 			unlisted = append(unlisted, image.Summary{ID: i.ID, RepoTags: i.RepoTags, RepoDigests: i.RepoDigests})
 		} else if !isNotFound(err) {
@@ -86,7 +86,7 @@ func (d *Driver) UnusedImages(ctx context.Context) ([]driver.Image, error) {
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	containers, err := d.engine.ContainerList(ctx, container.ListOptions{All: true})
+	containers, err := d.engine().ContainerList(ctx, container.ListOptions{All: true})
 	if err != nil {
 		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
@@ -145,7 +145,7 @@ func (d *Driver) RemoveImage(ctx context.Context, id string) error {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	for _, name := range append(names, id) {
-		_, err := d.engine.ImageRemove(ctx, name, image.RemoveOptions{})
+		_, err := d.engine().ImageRemove(ctx, name, image.RemoveOptions{})
 		if err != nil && hasText(err, "dependent child images") {
 			return nil // Keep the image because another image is built on top of it.
 		} else if err != nil && !isNotFound(err) {

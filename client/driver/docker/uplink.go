@@ -44,7 +44,7 @@ func mtuOf(n network.Inspect) int {
 func (d *Driver) inspectDefaultNetwork(ctx context.Context) (network.Inspect, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	found, err := d.engine.NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
+	found, err := d.engine().NetworkInspect(ctx, network.NetworkBridge, network.InspectOptions{})
 	if err != nil && !isNotFound(err) {
 		return found, err
 	}

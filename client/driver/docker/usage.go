@@ -61,7 +61,7 @@ func (d *Driver) Cgroup(ctx context.Context, h driver.Handle) (cgroup.Group, err
 func (d *Driver) engineUsage(ctx context.Context, h driver.Handle) (driver.Usage, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
-	resp, err := d.engine.ContainerStatsOneShot(ctx, h.Data)
+	resp, err := d.engine().ContainerStatsOneShot(ctx, h.Data)
 	if isNotFound(err) {
 		return driver.Usage{}, d.notRunning(h)
 	}

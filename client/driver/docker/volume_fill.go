@@ -121,7 +121,7 @@ func (d *Driver) extract(ctx context.Context, image string, archive io.Reader, n
 	parent := helperPath()
 	mounts := []mount.Mount{{Type: mount.TypeBind, Source: dir, Target: path.Join(parent, name)}}
 	return d.withHelper(ctx, image, mounts, func(id string) error {
-		return d.engine.CopyToContainer(ctx, id, parent, archive, container.CopyToContainerOptions{})
+		return d.engine().CopyToContainer(ctx, id, parent, archive, container.CopyToContainerOptions{})
 	})
 }
 

@@ -162,7 +162,7 @@ func (w *watcher) follow(ctx context.Context) {
 	}
 	stream, opened, cancel := w.d.withStartTimeout(ctx)
 	defer cancel()
-	messages, errs := w.d.engine.Events(stream, events.ListOptions{Filters: w.d.ownFilters(
+	messages, errs := w.d.engine().Events(stream, events.ListOptions{Filters: w.d.ownFilters(
 		filters.Arg("type", string(events.ContainerEventType)), filters.Arg("event", string(events.ActionDie)),
 	)})
 	opened()

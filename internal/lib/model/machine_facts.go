@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// MaxDisks is the maximum number of file systems in HostFacts.
-	MaxDisks = 16
 	// maxFactText is the maximum length of each string in MachineFacts, in bytes.
 	maxFactText = 300
 )
@@ -63,8 +61,7 @@ type LogShippingFacts struct {
 // HostQuery selects what to measure for HostFacts.
 type HostQuery struct {
 	DataDir string
-	Dirs    []string // additional directories whose file systems should be checked
-	Sync    bool     // measure HostFacts.SyncTime
+	Sync    bool // measure HostFacts.SyncTime
 }
 
 // HostFacts describes an agent's process and operating system.
@@ -74,9 +71,9 @@ type HostFacts struct {
 	Uptime time.Duration // how long the agent has been running
 	BootID string        // identical for agents running on the same kernel
 
-	Disks      []DiskFacts   // one per file system; the first contains the data directory
-	SyncTime   time.Duration // median time to write and sync a block in the data directory
-	WriteError string        // why the data directory is not writable
+	MemoryMount string        // the mount point of the data directory, if that is in memory
+	SyncTime    time.Duration // median time to write and sync a block in the data directory
+	WriteError  string        // why the data directory is not writable
 
 	Files       Utilization // the agent's open files
 	Memory      Utilization // in bytes
@@ -95,20 +92,12 @@ func (u Utilization) Above(percent float64) bool {
 	return u.Total > 0 && float64(u.Used) > float64(u.Total)*percent/100
 }
 
-// DiskFacts describes a file system.
-type DiskFacts struct {
-	Mount    string      // mount point
-	Space    Utilization // in bytes, excluding space reserved for root
-	Inodes   Utilization
-	InMemory bool // the contents are lost when the machine reboots
-}
-
 // SystemdUnit holds the properties of a systemd service, as reported by 'systemctl show'.
 type SystemdUnit struct{ Name, KillMode, Restart, UnitFileState string }
 
 // EngineFacts describes a container engine.
 type EngineFacts struct {
-	Dir              string // where the engine stores images and containers; "" for a remote engine
+	DroppingChain    string // a firewall chain that drops forwarded packets, and that the engine leaves closed
 	StopsContainers  bool   // containers stop when the engine restarts
 	DefaultLogDriver string
 	RuncVersion      string // "" if the engine uses another runtime
@@ -136,11 +125,8 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 	f.ImageCopies = slices.DeleteFunc(f.ImageCopies, func(c ImageCopy) bool {
 		return !slices.ContainsFunc(r.Unpinned, func(use JobImage) bool { return use.Image == c.Image })
 	})
-	f.Disks = slices.Clone(f.Disks[:min(len(f.Disks), MaxDisks)])
-	texts := []*string{&f.BootID, &f.WriteError, &f.Unit.Name, &f.Unit.KillMode, &f.Unit.Restart, &f.Unit.UnitFileState}
-	for i := range f.Disks {
-		texts = append(texts, &f.Disks[i].Mount)
-	}
+	texts := []*string{&f.BootID, &f.WriteError, &f.Unit.Name, &f.Unit.KillMode, &f.Unit.Restart, &f.Unit.UnitFileState,
+		&f.MemoryMount}
 	if l := f.LogShipping; l != nil {
 		texts = append(texts, &l.To, &l.Error)
 	}
@@ -154,7 +140,7 @@ func (f *MachineFacts) LimitForNode(r FactsRequest) {
 		}
 		e.PullFailures = requested
 		e.MovedTags = slices.DeleteFunc(e.MovedTags, func(use JobImage) bool { return !slices.Contains(r.Images, use) })
-		texts = append(texts, &e.Dir, &e.DefaultLogDriver, &e.RuncVersion)
+		texts = append(texts, &e.DroppingChain, &e.DefaultLogDriver, &e.RuncVersion)
 		for i := range requested {
 			texts = append(texts, &requested[i].Error)
 		}

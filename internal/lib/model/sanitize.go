@@ -68,6 +68,10 @@ func SanitizeNode(n *api.Node) {
 	Sanitize(n)
 	n.SharedDirectories = n.SharedDirectories[:min(len(n.SharedDirectories), api.MaxNodeVolumes)]
 	n.SpecialFiles = n.SpecialFiles[:min(len(n.SpecialFiles), api.MaxNodeVolumes)]
+	n.LowDisks = n.LowDisks[:min(len(n.LowDisks), api.MaxLowDisks)]
+	for i, d := range n.LowDisks {
+		n.LowDisks[i].Mount = brief.Text(d.Mount, maxNodeLabel)
+	}
 	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
 	for i, v := range n.Volumes {
 		n.Volumes[i].Replaces = v.Replaces[:min(len(v.Replaces), api.MaxReplaces)]

@@ -9,6 +9,7 @@
   const resources = [
     ['CPU', cores],
     ['Memory', mebibytes],
+    ['Disk', mebibytes],
   ] as const;
 </script>
 

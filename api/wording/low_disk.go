@@ -1,0 +1,40 @@
+package wording
+
+import (
+	"fmt"
+
+	"cube/api"
+)
+
+// LowDisk describes a disk that is running out of room, such as "the disk at / is 93% full".
+func LowDisk(d api.LowDisk) string {
+	switch {
+	case d.Inodes && d.Level == api.DiskFull:
+		return "the disk at " + d.Mount + " has no inodes left"
+	case d.Inodes:
+		return fmt.Sprintf("the disk at %s has used %d%% of its inodes", d.Mount, d.Percent)
+	case d.Level == api.DiskFull:
+		return "the disk at " + d.Mount + " is full"
+	}
+	return fmt.Sprintf("the disk at %s is %d%% full", d.Mount, d.Percent)
+}
+
+// LowDiskProblem describes such a disk of a node or a server.
+func LowDiskProblem(kind api.ProblemKind, machine string, d api.LowDisk) api.Problem {
+	p := api.Problem{Kind: kind, Name: machine, Severity: api.SeverityError, Summary: "Disk is almost full",
+		Reason: "On " + machine + ", " + LowDisk(d) + ".", Hint: lowDiskHint(d)}
+	switch d.Level {
+	case api.DiskLow:
+		p.Severity = api.SeverityWarning
+	case api.DiskFull:
+		p.Summary = "Disk is full"
+	}
+	return p
+}
+
+func lowDiskHint(d api.LowDisk) string {
+	if d.Inodes {
+		return fmt.Sprintf("Find the directories with the most files with 'du -x --inodes -d 3 %s | sort -n', and clean them up.", d.Mount)
+	}
+	return fmt.Sprintf("Free up space, or enlarge the disk. 'cube volume list' shows the size of volumes, and 'du -xh -d 3 %s | sort -h' on the machine shows the rest.", d.Mount)
+}

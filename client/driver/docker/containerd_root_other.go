@@ -1,0 +1,7 @@
+//go:build !linux
+
+package docker
+
+import "context"
+
+func containerdRoot(context.Context, string) string { return "" }

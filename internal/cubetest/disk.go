@@ -1,0 +1,44 @@
+package cubetest
+
+import (
+	"context"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"cube/client/driver"
+	"cube/client/driver/fake"
+	"cube/internal/lib/diskspace"
+)
+
+const diskSize = 100 << 30
+
+// Disk is the one file system that a client sees. It starts empty, whatever the test's own disk looks like. Filling it
+// only keeps instances from starting: the agent's files are elsewhere.
+type Disk struct{ used atomic.Int64 }
+
+// Fill sets how much of the disk is used, in percent.
+func (d *Disk) Fill(percent int) { d.used.Store(diskSize / 100 * int64(percent)) }
+
+func (d *Disk) space(string) (diskspace.Space, error) {
+	return diskspace.Space{Size: diskSize, Free: diskSize - d.used.Load()}, nil
+}
+
+// onDisk is a driver whose engine writes to a Disk.
+type onDisk struct {
+	*fake.Driver
+	disk *Disk
+}
+
+func (d onDisk) Start(ctx context.Context, c *driver.Config, p driver.Progress) (driver.Handle, time.Time, error) {
+	if d.disk.used.Load() >= diskSize {
+		return driver.Handle{}, time.Time{}, syscall.ENOSPC
+	}
+	return d.Driver.Start(ctx, c, p)
+}
+
+func (onDisk) DataDirs(context.Context) ([]string, error) { return []string{"/"}, nil }
+
+func (onDisk) DiskUse(context.Context) (driver.DiskUse, error) {
+	return driver.DiskUse{}, nil
+}
