@@ -158,16 +158,14 @@ func (a *Agent) open() error {
 	}
 	cfg := server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
-		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr, ACME: a.cfg.Server.ACME,
+		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
-		Backups: a.cfg.Server.Backups, Notify: a.cfg.Server.Notify, MeasureHost: a.hostMeasurer(),
-		OIDC:           a.cfg.Server.OIDC,
+		MeasureHost:    a.hostMeasurer(),
 		Membership:     a.pool,
 		Addresses:      a.addresses,
 		ImageStoreSize: a.cfg.Server.ImageStoreSize,
-		Policy:         server.Policy{Algorithm: a.cfg.Server.Scheduler, Preempt: a.cfg.Server.Preempt},
 		RaftMultiplier: a.cfg.Server.RaftMultiplier,
-		GracePeriods:   a.cfg.Server.GracePeriods, AfterApply: a.cfg.Server.AfterApply, Faults: a.cfg.Server.Faults,
+		AfterApply:     a.cfg.Server.AfterApply, Faults: a.cfg.Server.Faults,
 		Logger: a.logger.Named("server"),
 	}
 	if customize := a.cfg.Server.Customize; customize != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
+	"cube/agent/server/backup"
 	"cube/agent/server/replica"
 	"cube/agent/server/volumebackup"
 	"cube/api"
@@ -32,16 +33,12 @@ func Recover(dataDir string) (string, error) {
 	return fmt.Sprintf("Server %s is now the only voter. Start it first. On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
 }
 
-// ReadBackup writes a path of a volume's backup to w, from the stores in an agent's configuration. It needs no cluster.
-// See volumebackup.ReadOffline.
-func ReadBackup(ctx context.Context, configPath string, key *seal.Key, volume string, of rest.BackupDownload,
+// ReadBackup writes a path of a volume's backup to w. It needs no cluster. See volumebackup.ReadOffline.
+func ReadBackup(ctx context.Context, in api.GivenStores, key *seal.Key, volume string, of rest.BackupDownload,
 	w io.Writer) (*api.VolumeBackup, error) {
-	var c config.Config
-	if err := c.LoadConfig(configPath); err != nil {
+	targets, err := backup.OpenTargets(in.Stores)
+	if err != nil {
 		return nil, err
 	}
-	if len(c.Server.Backups) == 0 {
-		return nil, fmt.Errorf("%s has no backup block: copy it from the server block of a server", configPath)
-	}
-	return volumebackup.ReadOffline(ctx, c.Server.Backups, key, volume, of.VolumeBackupSelector, of.Path, w)
+	return volumebackup.ReadOffline(ctx, targets, key, volume, of.VolumeBackupSelector, of.Path, w)
 }

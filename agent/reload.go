@@ -71,8 +71,6 @@ func (a *Agent) auditReload(ctx context.Context, caller api.Caller, result rest.
 // reloadTarget implements config.Target.
 type reloadTarget struct{ *Agent }
 
-func (a reloadTarget) ApplyBackups(c *config.Config) { a.server.Backups.SetBackups(c.Server.Backups) }
-
 func (a reloadTarget) ApplyLogs(c *config.Config) {
 	a.client.SetLogShipping(c.Client.Logs)
 	a.client.SetLogLimits(c.Client.LogLimits)
@@ -81,8 +79,6 @@ func (a reloadTarget) ApplyLogs(c *config.Config) {
 func (a reloadTarget) ApplyLogLevel(c *config.Config) {
 	a.logger.SetLevel(hclog.LevelFromString(c.LogLevel))
 }
-
-func (a reloadTarget) ApplyNotify(c *config.Config) { a.server.Notify.SetNotify(c.Server.Notify) }
 
 // ApplyNodeSettings updates all of the node's registered settings at once, so that the servers see a single change.
 func (a reloadTarget) ApplyNodeSettings(c *config.Config) {

@@ -7,12 +7,17 @@ import (
 	"time"
 )
 
-// Backups is the API for the backups configured in the servers' backup blocks. All methods return CodeInvalid if the
-// leader has no backup block.
+// Backups is the API for the cluster's backups. Its methods return CodeInvalid if they have no store.
 type Backups interface {
 	ListBackups(ctx context.Context) (*BackupList, error)
+	FindBackups(ctx context.Context, in GivenStores) (*BackupList, error)
 	BackUp(ctx context.Context, w WriteMeta) (*BackupList, error)
 	RestoreBackup(ctx context.Context, name string, o RestoreOptions, w WriteMeta) error
+}
+
+// GivenStores names the stores of a lost cluster to new servers. Cube only reads them.
+type GivenStores struct {
+	Stores []BackupStore `json:",omitempty"` // if empty, those in the cluster's settings
 }
 
 // Backup describes a snapshot that was written to a store, read back and restored successfully.
@@ -79,7 +84,7 @@ func (l *BackupList) Latest() (Backup, error) {
 	}
 	switch len(found) {
 	case 0:
-		return Backup{}, Errorf(CodeNotFound, "no backups found: check 'to' in the server's backup block")
+		return Backup{}, Errorf(CodeNotFound, "no backups found: check 'to' in the backup block")
 	case 1:
 		return found[0], nil
 	}

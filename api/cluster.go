@@ -22,6 +22,7 @@ type Cluster interface {
 	Previews
 	Routing
 	EdgeDNS
+	ClusterSettings
 	Backups
 	Notifier
 	Nodes
@@ -172,7 +173,6 @@ type Nodes interface {
 	CancelDrain(ctx context.Context, id string, r CancelDrainRequest, w WriteMeta) (*NodeView, error)
 	NodeDrain(ctx context.Context, id string, q Query) (*DrainStatus, ReadMeta, error)
 	Network(ctx context.Context, q Query) (*Network, ReadMeta, error)
-	SetNetwork(ctx context.Context, n Network, w WriteMeta) (*Network, error)
 }
 
 // Allocations is the API for querying and managing allocations.

@@ -15,7 +15,7 @@ type EdgeDNS interface {
 	AdoptEdgeName(ctx context.Context, n EdgeName, w WriteMeta) (*EdgeName, error)
 }
 
-// EdgeName is one of the edge_names in the servers' configuration.
+// EdgeName is one of the edge_names in the cluster's settings.
 type EdgeName struct {
 	Name string
 }

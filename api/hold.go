@@ -3,7 +3,7 @@ package api
 import "time"
 
 // Hold says how the nodes differ from a restored state. Until a user resumes the cluster, nodes keep what they run,
-// and no job with data is placed or stopped.
+// and no job with data is placed or stopped. The cluster writes to no store, calls no webhook and changes no DNS.
 type Hold struct {
 	Held bool // if false, the other fields are empty
 	// Wait is how much longer the absent nodes get to report. The cluster can't be resumed before that.

@@ -26,7 +26,7 @@ func (t JobType) Completes() bool { return t == JobBatch || t == JobSysbatch }
 // than a fixed count. For such jobs, each instance number is tied to a node for that node's lifetime.
 func (t JobType) EveryNode() bool { return t == JobSystem || t == JobSysbatch }
 
-// Scheduling algorithms: the values of Job.Scheduler, and of the same setting in the server configuration.
+// Scheduling algorithms: the values of Job.Scheduler, and of the same setting of the cluster.
 const (
 	AlgorithmBinpack    = "binpack"
 	AlgorithmSpread     = "spread"

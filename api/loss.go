@@ -31,6 +31,7 @@ const (
 	LossSubpath    LossKind = "subpath"     // the job mounts another part of the volume
 	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
+	LossStore      LossKind = "store"       // the cluster no longer writes to a backup store, or reads from it
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
@@ -39,7 +40,7 @@ const (
 // Loss is one way in which a change would hide, split or discard data, or end its backups.
 type Loss struct {
 	Kind LossKind
-	// Name is what the consent must name: the volume, the host path, JOB/password for
+	// Name is what the consent must name: the volume, the host path, the store, JOB/password for
 	// LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
@@ -51,6 +52,7 @@ type Loss struct {
 	HostPath  string    `json:",omitempty"` // set if the data is in a host path, and not in a volume
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
+	Store     string    `json:",omitempty"` // for LossStore
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	PerNode   bool      `json:",omitempty"` // for LossRenamed: see VolumePerNode

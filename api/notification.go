@@ -40,7 +40,7 @@ func (e NotifyEvent) Routine() bool {
 	return e == NotifyDeploymentStarted || e == NotifyDeploymentSucceeded || e == NotifyDeploymentCancelled
 }
 
-// Notifier is the API for the webhooks configured in the servers' notify blocks.
+// Notifier is the API for the webhooks in the cluster's settings.
 type Notifier interface {
 	SendTestNotification(ctx context.Context, r NotifyTestRequest, w WriteMeta) ([]NotifyTestResult, error)
 }

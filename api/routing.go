@@ -13,7 +13,6 @@ type Routing interface {
 	JobServices(ctx context.Context, name string, q Query) ([]*ServiceView, ReadMeta, error)
 	SetMaintenance(ctx context.Context, job string, r MaintenanceRequest, w WriteMeta) ([]Maintenance, error)
 	AccessLog(ctx context.Context, job string, q AccessLogQuery) (*AccessLog, error)
-	SetUIHost(ctx context.Context, u UIHost, w WriteMeta) (*UIHost, error)
 }
 
 // RouteView is the status of a route or an exposed port. Exactly one of Route and Expose is set.

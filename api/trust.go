@@ -62,6 +62,7 @@ type RecoveryKey struct{ Key string }
 type RestoreOptions struct {
 	RecoveryKey string
 	WithoutKey  bool // restore the snapshot even though its encrypted contents will be lost
+	GivenStores      // where a named backup is; the restored cluster keeps their keys
 }
 
 // Admissions is the API for managing which machines belong to the cluster.

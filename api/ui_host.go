@@ -2,8 +2,9 @@ package api
 
 // UIHost is the host name under which edge nodes serve the web UI. The zero value means that no host name is set.
 type UIHost struct {
-	Host        string
-	Certificate string `json:",omitempty"` // name of a custom certificate; if empty, one is obtained automatically
+	Host string `json:",omitempty" hcl:"host,optional"`
+	// Certificate names a custom certificate. If it is empty, one is obtained automatically.
+	Certificate string `json:",omitempty" hcl:"tls,optional"`
 }
 
 // Complete canonicalizes and validates the names.

@@ -50,8 +50,8 @@ func (f *agentFlags) config(getenv func(string) string) (config.Config, error) {
 			*s.to = *s.from
 		}
 	}
-	var err error
-	cfg.Invitation, err = f.invitation(getenv)
+	invitation, err := f.invitation(getenv)
+	cfg.Invitation = cmp.Or(invitation, cfg.Invitation)
 	return cfg, err
 }
 

@@ -80,7 +80,7 @@ func (m *Meta) leafCommands() []*command {
 		newBackupSave(m), newBackupList(m), newBackupNow(m), newBackupRestore(m), newOperatorResume(m),
 		newNotifyTest(m),
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
-		newUI(m), newUIHost(m), newOperatorNetwork(m), newOperatorNetworkSet(m),
+		newUI(m), newOperatorNetwork(m), newSettingsApply(m), newSettingsShow(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
 		newAgentReload(m),
 		newVersion(m),
@@ -104,7 +104,7 @@ func subcommands(commands map[string]runner, parent string) []string {
 // commandGroups returns the parent commands, such as `cube task`. Nested groups come before their parents.
 func commandGroups(m *Meta) []*commandGroup {
 	return []*commandGroup{
-		{meta: m, name: "operator network", synopsis: "Show and change the private network",
+		{meta: m, name: "operator network", synopsis: "Show the private network",
 			description: "Tasks reach each other over a private network, which works without any settings.",
 			example:     "$ cube operator network status"},
 		{meta: m, name: "operator raft", synopsis: "List Raft peers and recover a lost quorum",
@@ -112,12 +112,12 @@ func commandGroups(m *Meta) []*commandGroup {
 			example:     "$ cube operator raft list-peers"},
 		{meta: m, name: "operator backup", synopsis: "Back up and restore the cluster's state",
 			description: `
-A backup contains the cluster's state, but no volumes or logs. You can save one to a file at any time. If the servers
+A backup contains the cluster's state, but no volumes or logs. You can save one to a file at any time. If the settings
 have a backup block, the leader also writes backups to a directory or an S3-compatible store, and verifies them.`,
 			example: "$ cube operator backup list"},
 		{meta: m, name: "operator notify", synopsis: "Test notification webhooks",
 			description: `
-If the servers have a notify block, the leader posts a message to a webhook when a deployment, an instance, a node or a
+If the settings have a notify block, the leader posts a message to a webhook when a deployment, an instance, a node or a
 backup fails.`,
 			example: "$ cube operator notify test"},
 		{meta: m, name: "operator trust", synopsis: "Manage the root certificate and invitations",
@@ -163,7 +163,7 @@ volume "db-data" {
 }`},
 		{meta: m, name: "volume backup", synopsis: "Create, list, read and verify backups of volumes",
 			description: `
-If a volume has a backup block in its task file, Cube regularly backs it up to the servers' stores. To get its files
+If a volume has a backup block in its task file, Cube regularly backs it up to the cluster's stores. To get its files
 back, use 'cube volume restore'.`,
 			example: "$ cube volume backup list"},
 		{meta: m, name: "access", synopsis: "Manage roles and access",
@@ -201,21 +201,26 @@ $ cube image list`},
 Cube gets and renews certificates for your routes automatically. You only need a custom certificate for a private
 domain, or an authority that doesn't support ACME.
 
-For wildcards, and for hosts that the authority can't reach, add your DNS provider to the configuration of every server,
-and restart the servers:
+For wildcards, and for hosts that the authority can't reach, add your DNS provider to the cluster's settings, and run
+'cube settings apply':
 
-    server {
-      acme {
-        dns "example.com" {
-          provider         = "cloudflare"
-          credentials_file = "/etc/cube/dns-token"
-        }
+    acme {
+      dns "example.com" {
+        provider = "cloudflare"
+        token    = env("CLOUDFLARE_API_TOKEN")
       }
     }
 
-The file contains an API token. For your own name server, use the provider "rfc2136" with a TSIG key, and add
+For your own name server, use the provider "rfc2136" with a TSIG key, and add
 server = "ns1.example.com".`,
 			example: "$ cube certificate set shop -cert fullchain.pem -key privkey.pem"},
+		{meta: m, name: "settings", synopsis: "Set up backups, webhooks, DNS and sign-on",
+			description: `
+The cluster's settings are one HCL file with the blocks backup, notify, acme, oidc, scheduling, ui and network. The
+servers store them, so they also hold for every machine that you add later.`,
+			example: `
+$ cube settings show > cluster.hcl
+$ cube settings apply cluster.hcl`},
 		{meta: m, name: "token", synopsis: "Create, list and revoke API tokens",
 			description: "A token lets a CI job, a monitoring system or a person use the cluster from another machine.",
 			example:     "$ cube token create deploy -role ci"},

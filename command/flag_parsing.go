@@ -68,9 +68,6 @@ func unknownFlag(f *flag.FlagSet, name string) error {
 	if name == "previous" && f.Lookup("since") != nil { // as in 'kubectl logs'
 		return errors.New("unknown flag -previous. To look further back, use -since, as in -since 1h")
 	}
-	if name == "tunnel" && f.Lookup("range") != nil {
-		return errors.New("unknown flag -tunnel. Nodes use the tunnel whenever they can. If they can't reach each other, run 'cube operator doctor'")
-	}
 	var known []string
 	f.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
 	if near := nearest(name, known); near != "" {

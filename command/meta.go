@@ -34,8 +34,8 @@ type Meta struct {
 	// Recover makes the stopped server in dataDir the sole voter in its cluster. It returns a human-readable summary.
 	Recover func(dataDir string) (string, error)
 	// ReadBackup reads a volume's backup without a cluster. It is nil except on Linux.
-	ReadBackup func(ctx context.Context, config string, key *seal.Key, volume string, of rest.BackupDownload,
-		w io.Writer) (*api.VolumeBackup, error)
+	ReadBackup func(ctx context.Context, in api.GivenStores, key *seal.Key, volume string,
+		of rest.BackupDownload, w io.Writer) (*api.VolumeBackup, error)
 	// These factories create the commands that only run on Linux. A command is not registered if its factory is nil.
 	Agent, Supervise, Edge, Uninstall func(*Meta) runner
 	// Version is the version of this binary.

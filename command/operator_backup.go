@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"strconv"
 
@@ -10,6 +11,7 @@ import (
 )
 
 func newBackupList(m *Meta) *command {
+	var stores storesFlag
 	var read readFlags
 	return &command{
 		meta: m, name: "operator backup list", synopsis: "List the verified backups",
@@ -17,10 +19,17 @@ func newBackupList(m *Meta) *command {
 Lists the verified backups in all stores, newest first, including those of other clusters. For directory stores, the
 backups on the current leader are listed. Exits with code 1 if a store can't be read.`,
 		example: "$ cube operator backup list",
-		flags:   read.declareData,
+		flags: func(f *flag.FlagSet) {
+			stores.declare(f)
+			read.declareData(f)
+		},
 		run: showBackups(&read, "listing backups", printBackups,
-			func(ctx context.Context, _ *session, c api.Cluster) (*api.BackupList, error) {
-				return c.ListBackups(ctx)
+			func(ctx context.Context, s *session, c api.Cluster) (*api.BackupList, error) {
+				given, err := stores.read(s)
+				if err != nil {
+					return nil, err
+				}
+				return listBackups(ctx, c, given)
 			}),
 	}
 }
@@ -102,4 +111,11 @@ func backupSize(bytes int64) string {
 		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
 	}
 	return api.FormatMiB(bytes >> 20)
+}
+
+func listBackups(ctx context.Context, c api.Cluster, in api.GivenStores) (*api.BackupList, error) {
+	if len(in.Stores) == 0 {
+		return c.ListBackups(ctx)
+	}
+	return c.FindBackups(ctx, in)
 }

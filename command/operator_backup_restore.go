@@ -21,17 +21,18 @@ Restores a backup on new servers. The cluster starts on hold: this command waits
 from the backup, and asks whether to go on, like 'cube operator resume'. Until then, you can restore another backup.
 A backup that is damaged or uses a newer format changes nothing.
 
-"latest" and the names from 'cube operator backup list' select a backup in the servers' stores. Anything else is a file
+"latest" and the names from 'cube operator backup list' select a backup in the cluster's stores. Anything else is a file
 on this computer, or - for standard input.
 
-If all servers are lost, start a new server with the same backup block, and restore "latest" with the old cluster's
-recovery key. "latest" ignores the backups that the new, empty cluster has written in the meantime. A file needs
-the key too, but no backup block. The old nodes then reconnect on their own.
+If all servers are lost, start a new one, and restore "latest" with the old cluster's recovery key and -settings. The
+restored cluster keeps the keys in that file, and gets its other settings from the backup. During the hold, it writes to
+no store, calls no webhook and changes no DNS. A file needs the key too, but no store. The old nodes then reconnect on
+their own.
 
 To take a running cluster back, stop all of its servers, move the directory "server" out of their data directories, and
 start them as new ones.`,
 		example: `
-$ cube operator backup restore -recovery-key key.txt latest
+$ cube operator backup restore -settings s.hcl -recovery-key key latest
 $ cube operator backup restore cube-20270104-130000-5e7e850c-0
 $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 		flags: r.declare,
@@ -42,13 +43,16 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 			}
 			name := args[0]
 			if !isStoredBackup(name) {
+				if r.stores.file != "" {
+					return fmt.Errorf("-settings only applies to a backup in a store, but %s would be a file. Use latest, or a name from 'cube operator backup list'", name)
+				}
 				return r.restoreAndResume(ctx, s, cluster, backupFile(ctx, s, cluster, name))
 			}
 			if info, err := os.Stat(name); err == nil && !info.IsDir() {
 				return fmt.Errorf("%s could be a stored backup or the file with that name. For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
 			}
 			if name == "latest" {
-				if name, err = findLatestBackup(ctx, s, cluster); err != nil {
+				if name, err = findLatestBackup(ctx, s, cluster, r.options.GivenStores); err != nil {
 					return failed(err, "finding the latest backup")
 				}
 			}
@@ -64,8 +68,8 @@ func isStoredBackup(name string) bool {
 }
 
 // findLatestBackup returns the name of the latest backup. It also prints the backup's details for the user to confirm.
-func findLatestBackup(ctx context.Context, s *session, c api.Cluster) (string, error) {
-	list, err := c.ListBackups(ctx)
+func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.GivenStores) (string, error) {
+	list, err := listBackups(ctx, c, in)
 	if err != nil {
 		return "", err
 	}

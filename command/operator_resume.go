@@ -28,7 +28,8 @@ func newOperatorResume(m *Meta) *command {
 		synopsis: "End the hold after a restore of the cluster",
 		description: `
 A cluster is on hold after 'cube operator backup restore' and 'cube operator raft recover', because its state may be out
-of date. Nodes keep what they run, and no job with data is placed or stopped.
+of date. Nodes keep what they run, and no job with data is placed or stopped. The cluster writes to no store, calls
+no webhook and changes no DNS.
 
 This command gives the nodes up to 30 seconds to report, shows how they differ from the state, and asks once. Then the
 instances that the state doesn't know stop, and absent nodes count as down. Jobs whose data is on such a node go on
@@ -129,6 +130,7 @@ func (r *resumption) print(s *session, h *api.Hold) {
 	}
 	s.print("Tokens, roles and nodes that you revoked after this state was saved are valid again. Revoke them again.\n")
 	s.print("Machines that joined after that are not listed. They have to join again.\n")
+	s.print("Once it resumes, this cluster acts as the successor: it writes backups, calls webhooks and orders certificates.\n")
 }
 
 func orphanText(o *api.Orphan) string {

@@ -13,6 +13,7 @@ import (
 type restoreFlags struct {
 	yes, hold bool
 	key       recoveryKeyFlag
+	stores    storesFlag
 	options   api.RestoreOptions
 }
 
@@ -29,6 +30,7 @@ func (r *restoreFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&r.yes, "yes", false, "Do not ask for confirmation.")
 	f.BoolVar(&r.hold, "hold", false, "Leave the cluster on hold, for 'cube operator resume'.")
 	r.key.declare(f)
+	r.stores.declare(f)
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
 		"Restore another cluster's backup without its secrets and certificates.")
 }
@@ -45,6 +47,10 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 	}
 	if key != nil {
 		r.options.RecoveryKey = key.RecoveryKey()
+	}
+	r.options.GivenStores, err = r.stores.read(s)
+	if err != nil {
+		return nil, failed(err, "reading the settings")
 	}
 	return cluster, nil
 }
@@ -91,7 +97,7 @@ func (r *restoreFlags) restore(s *session, from restoreSource, confirm func() er
 		}
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
 		err = from.restore(func() error { return s.confirm(r.yes, "Restore the backup without the key?") },
-			api.RestoreOptions{WithoutKey: true})
+			api.RestoreOptions{WithoutKey: true, GivenStores: r.options.GivenStores})
 		withoutKey = true
 	}
 	if err == nil {

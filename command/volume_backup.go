@@ -248,7 +248,7 @@ func backupExpiry(f format, b api.VolumeBackup) string {
 // backupGetFlags holds the flags for 'cube volume backup get'.
 type backupGetFlags struct {
 	rest.BackupDownload
-	config string
+	stores storesFlag
 	key    recoveryKeyFlag
 }
 
@@ -264,17 +264,17 @@ Without a path, it writes the dump, or the whole volume. The backup is an ID fro
 "latest".
 
 With "latest" or -at, the whole volume of a continuous backup has its log segments in pg_wal. PostgreSQL replays them
-when it starts. With -config and the recovery key, the command reads the store itself, and needs no cluster.
+when it starts. With -settings and the recovery key, the command reads the store itself, and needs no cluster.
 
 Exits with code 1 if the output is incomplete. Check that before you use it.`,
 		example: `
 $ cube volume backup get db-data latest > dump.sql
 $ cube volume backup get uploads 4f2a91c0 avatars/ann.png > ann.png
-$ cube volume backup get -config s.hcl -recovery-key key db latest >db.tar`,
+$ cube volume backup get -settings s.hcl -recovery-key k db latest >db.tar`,
 		flags: func(f *flag.FlagSet) {
 			declareBackupInstance(f, &o.VolumeBackupSelector)
 			declareBackupMoment(f, m, &o.VolumeBackupSelector)
-			f.StringVar(&o.config, "config", "", "`Path` of a server's configuration, whose backup block names the store.")
+			o.stores.declare(f)
 			o.key.declare(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {
@@ -284,7 +284,7 @@ $ cube volume backup get -config s.hcl -recovery-key key db latest >db.tar`,
 			switch {
 			case s.isTerminal() && len(args) == 2:
 				err = errors.New("refusing to write a whole backup to a terminal: add '> FILE' or a path")
-			case o.config+o.key.file == "":
+			case o.stores.file+o.key.file == "":
 				return onVolumeBackups(&readFlags{}, action, o.download)(ctx, s, args)
 			default:
 				err = o.readStore(ctx, s, args[0])
@@ -321,11 +321,15 @@ func (o *backupGetFlags) readStore(ctx context.Context, s *session, volume strin
 		return err
 	case s.ReadBackup == nil:
 		return errors.New("reading a store without a cluster only works on Linux")
-	case key == nil || o.config == "":
-		return errors.New("without a cluster, use both -config and -recovery-key")
+	case key == nil || o.stores.file == "":
+		return errors.New("without a cluster, use both -settings and -recovery-key")
+	}
+	stores, err := o.stores.read(s)
+	if err != nil {
+		return err
 	}
 	stop := s.showWork(ctx, "reading the store")
-	b, err := s.ReadBackup(ctx, o.config, key, name, o.BackupDownload, s.Stdout)
+	b, err := s.ReadBackup(ctx, stores, key, name, o.BackupDownload, s.Stdout)
 	if stop(); err == nil && o.Path == "" {
 		fmt.Fprintf(s.Stderr, "Wrote the data of %s, from backup %.8s\n", localMoment(s, b.Time), b.ID)
 		printUnusedLog(s, o.VolumeBackupSelector, b)

@@ -103,7 +103,6 @@ type RecentOrder struct {
 }
 
 type certificateTables struct {
-	ui      api.UIHost // the UI's host; unlike the other hosts, it isn't defined by a job
 	account *ACMEAccount
 	hosts   rowtree.Dense[*ACMEHost]
 	custom  rowtree.Dense[*CustomCertificate]
@@ -153,7 +152,6 @@ func (s *Snapshot) CustomCertificates() iter.Seq[*CustomCertificate] {
 
 // certificateRow is a row in a snapshot. Exactly one field is set.
 type certificateRow struct {
-	UI      *api.UIHost        `json:",omitempty"`
 	Account *ACMEAccount       `json:",omitempty"`
 	Host    *ACMEHost          `json:",omitempty"`
 	Custom  *CustomCertificate `json:",omitempty"`
@@ -163,9 +161,6 @@ func (t *certificateTables) persist(k *snapshotWriter) {
 	write := func(row certificateRow) bool {
 		k.json(row)
 		return k.row()
-	}
-	if t.ui.Host != "" {
-		write(certificateRow{UI: &t.ui})
 	}
 	if t.account != nil {
 		write(certificateRow{Account: t.account})
@@ -178,8 +173,6 @@ func (t *certificateTables) restore(r *reader) {
 	var row certificateRow
 	r.json(&row)
 	switch {
-	case row.UI != nil:
-		t.ui = *row.UI
 	case row.Account != nil:
 		t.account = row.Account
 	case row.Host != nil:

@@ -33,6 +33,8 @@ type RaiseEpoch struct {
 	// Tokens and Audit, if set, replace those in the snapshot.
 	Tokens *[]StoredToken `json:",omitempty"`
 	Audit  *AuditTail     `json:",omitempty"`
+	// Stores, if set, replaces the backup stores in the snapshot's settings.
+	Stores []api.BackupStore `json:",omitempty"`
 }
 
 // apply starts a new epoch. It does not reset the ID counter, because the 8-digit short IDs shown to users omit
@@ -46,6 +48,9 @@ func (b *RaiseEpoch) apply(s *state, _ string) Result {
 	}
 	if b.Audit != nil {
 		s.audit = *b.Audit
+	}
+	if b.Stores != nil {
+		s.replaceStores(b.Stores)
 	}
 	s.beginHold()
 	s.lockAfterRestore()

@@ -162,6 +162,9 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 		}
 	case *ReleaseVolume:
 		c.deleted = b.Deleted
+	case *SetSettings:
+		c.concernsData = true
+		c.stores()
 	case *HandOverVolume:
 		c.handover(b)
 	case *DeleteVolume:

@@ -34,7 +34,7 @@ func (t *tables) CheckNotHeld() error {
 	if !t.Held() {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "the cluster is on hold after a restore, so its volumes stay as they are. Run 'cube operator resume' first")
+	return api.Errorf(api.CodeConflict, "the cluster is on hold after a restore, so its volumes, stores and DNS stay as they are, and it calls no webhook. Run 'cube operator resume' first")
 }
 
 // HoldOn returns why no plan may place or stop the job's instances, or "". CommitPlan enforces it.
@@ -164,6 +164,7 @@ func (*Resume) apply(s *state, _ string) Result {
 		return s.done()
 	}
 	s.hold = hold{Orphans: s.hold.Orphans}
+	s.touch(WatchKey{Table: TableSettings})
 	absent := &NodesDown{Reason: reason.NotReported.New()}
 	for _, n := range s.nodes.rows.Items() {
 		if n.node.Restored {

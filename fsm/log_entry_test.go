@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"net/netip"
 	"reflect"
 	"testing"
 	"time"
@@ -168,16 +167,15 @@ func everyCommand() []*Command {
 		&SetRouteFailures{"web", []api.RouteFailure{{Route: "a.test", Cause: api.OutcomeError, Percent: 50}}},
 		&RecordRefusedUpload{"shop", "web"},
 		&SetEdgeRecords{"n1", "a.test", []api.EdgeRecord{{Name: "a.test", State: api.EdgeRecordAdding}}},
-		&SetUIHost{api.UIHost{Host: "cube.test"}},
+		&SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "cube.test"}, Webhooks: []api.Webhook{{Name: "ops"}},
+			Network: api.NetworkSettings{Range: "100.80.0.0/15"}}},
 		&GrantRestartLock{Server: "s1", Boot: 1 << 63, After: 9},
 		&PutImage{ImagePush: api.ImagePush{Namespace: "shop", Name: "web", Tag: "7"}, Architecture: "amd64", Since: 3},
 		&DeleteImage{api.ImageRemoval{Namespace: "shop", Image: "web:7"}},
 		&ExpireImages{},
-		&SetNetwork{api.Network{Range: netip.MustParsePrefix("100.80.0.0/15")}},
 		&RewindClock{To: 1},
-		&SetNotifyReceivers{Receivers: []string{"notify/ops"}},
 		&RecordBackupFailure{api.BackupError{To: "/b", Message: "full"}},
-		&AdvanceNotifyCursor{NotifyCursor{Receiver: "notify/ops", Position: 3,
+		&AdvanceNotifyCursor{NotifyCursor{Receiver: "ops", Position: 3,
 			Suppressed: map[api.NotifyEvent]int{api.NotifyNodeDown: 2}}},
 		&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64)}},
 		&DeletePreview{Namespace: "review--1", IfExpired: true},

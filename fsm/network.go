@@ -7,29 +7,27 @@ import (
 	"cube/api"
 )
 
-// SetNetwork changes the settings of the private network. Running containers can't follow such a change, so there must
-// be none. Each node gets the new settings when it registers again, which it must do before it gets more work.
-type SetNetwork struct{ api.Network }
-
-func (b *SetNetwork) apply(s *state, _ string) Result {
-	network := b.Network
-	if err := network.Complete(); err != nil {
-		return refused(s.index, err)
-	}
+// checkNetwork refuses a change of the private network while instances run, because containers can't follow it.
+func (s *state) checkNetwork(network api.Network) error {
 	if network == s.network {
-		return s.done()
+		return nil
 	}
 	for row := range s.nodes.rows.Scan {
 		if row.live > 0 {
-			return refused(s.index, api.Errorf(api.CodeConflict, "node %s has instances, which would lose their addresses. Stop all jobs, change the setting, and run them again", row.node.Name))
+			return api.Errorf(api.CodeConflict, "network: the range would change from %s, and the instances on node %s would lose their addresses. Stop all jobs, change the setting, and run them again", s.network.Prefix(), row.node.Name)
 		}
 		if own, _ := netip.ParseAddr(row.node.Address); network.Prefix().Contains(own) {
-			return refused(s.index, api.Errorf(api.CodeConflict,
-				"node %s has the address %s. Choose a range that your machines don't use", row.node.Name, own))
+			return api.Errorf(api.CodeConflict,
+				"network: node %s has the address %s. Choose a range that your machines don't use", row.node.Name, own)
 		}
 	}
-	if err := s.checkAddressesFit(network); err != nil {
-		return refused(s.index, err)
+	return s.checkAddressesFit(network)
+}
+
+// setNetwork makes each node register again, which it must do before it gets more work.
+func (s *state) setNetwork(network api.Network) {
+	if network == s.network {
+		return
 	}
 	old := s.network
 	s.network = network
@@ -37,24 +35,10 @@ func (b *SetNetwork) apply(s *state, _ string) Result {
 	for row := range s.nodes.rows.Scan {
 		s.touch(WatchKey{Table: TableNodes, Key: row.id})
 	}
-	return s.done()
 }
 
 // Network returns the settings of the private network.
 func (t *tables) Network() api.Network { return t.network }
-
-func (t *tables) persistNetwork(k *snapshotWriter) {
-	if t.network != (api.Network{}) {
-		k.json(t.network)
-		k.row()
-	}
-}
-
-func (s *state) restoreNetwork(r *reader) {
-	if r.json(&s.network); s.network.Complete() != nil {
-		r.Fail("the snapshot has an invalid network range")
-	}
-}
 
 // joinNetwork sets n.Network for a node that registers. A new private address is derived from the node's ID, so a node
 // that a restored backup doesn't know gets its address again, and a new node hardly ever gets that of a removed one.
@@ -98,7 +82,7 @@ func (t *tables) hasNodeAt(private netip.Addr) bool {
 // send packets in a circle if the peer's endpoint was inside the tunnel.
 func (t *tables) checkTunnel(n *api.Node) error {
 	if own, _ := netip.ParseAddr(n.Address); t.network.Nodes().Contains(own.Unmap()) {
-		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to another address, or change the range with 'cube operator network set'", own)
+		return api.Errorf(api.CodeInvalid, "the address %s is in the range of the private network. Set -advertise to another address, or change the network's range with 'cube settings apply'", own)
 	}
 	key := n.Tunnel.PublicKey
 	if row, known := t.nodes.get(n.ID); key == "" || (known && row.node.Tunnel.PublicKey == key) {

@@ -38,24 +38,19 @@ type NotifyCursor struct {
 	Dropped    uint64                  `json:",omitempty"` // notifications lost because the queue was full
 }
 
-// SetNotifyReceivers replaces the list of receivers. Existing receivers keep their cursors. New receivers start at the
-// end of the queue, so they don't get earlier events.
-type SetNotifyReceivers struct{ Receivers []string }
-
-func (b *SetNotifyReceivers) apply(s *state, _ string) Result { return s.setNotifyReceivers(b) }
-
-func (s *state) setNotifyReceivers(b *SetNotifyReceivers) Result {
+// setNotifyReceivers gives each webhook a cursor. Existing ones keep theirs. New ones start at the end of the queue, so
+// they don't get earlier events.
+func (s *state) setNotifyReceivers(webhooks []api.Webhook) {
 	q := &s.notifications
 	var cursors []NotifyCursor
-	for _, name := range b.Receivers {
-		c := NotifyCursor{Receiver: name, Position: q.Last}
-		if i := q.find(name); i >= 0 {
+	for _, w := range webhooks {
+		c := NotifyCursor{Receiver: w.Name, Position: q.Last}
+		if i := q.find(w.Name); i >= 0 {
 			c = q.Cursors[i]
 		}
 		cursors = append(cursors, c)
 	}
 	s.setNotifyCursors(cursors)
-	return s.done()
 }
 
 // AdvanceNotifyCursor stores a receiver's progress. It fails with CodeConflict if the receiver is unknown, or if the

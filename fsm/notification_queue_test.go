@@ -20,13 +20,13 @@ func TestNotificationQueue(t *testing.T) {
 	c := newCluster(t)
 	c.nodes("n1", "n2", "n3")
 	c.register(testJob("early", api.JobService, 1))
-	c.ok(&SetNotifyReceivers{Receivers: []string{"a"}})
+	c.ok(webhooks("a"))
 	equals(t, "events from before the first receiver", queuedEvents(c.m.Snapshot(), 0), nil)
 
 	c.register(testJob("web", api.JobService, 1))
 	c.report(c.run("web", 1, "n1")[0], api.PhaseFailed)
 	c.ok(&NodesDown{Nodes: []string{"n2", "n3"}, Reason: "silent"})
-	c.ok(&SetNotifyReceivers{Receivers: []string{"a", "b"}})
+	c.ok(webhooks("a", "b"))
 	c.ok(&StopJob{Name: "web"})
 	want := []string{"1 deployment-started", "2 instance-failed", "3 node-down", "4 deployment-cancelled"}
 	before := c.m.Snapshot()
@@ -47,7 +47,7 @@ func TestNotificationQueue(t *testing.T) {
 	equals(t, "restored queue", queuedEvents(restored.Snapshot(), 0), want[3:])
 	equal(t, "restored rate limit", restored.Snapshot().NotifyCursors()[0].Sent["x"], 4)
 
-	c.ok(&SetNotifyReceivers{})
+	c.ok(webhooks())
 	equals(t, "queue without receivers", queuedEvents(c.m.Snapshot(), 0), nil)
 	equals(t, "queue in an earlier snapshot", queuedEvents(before, 0), want)
 	equal(t, "cursor in an earlier snapshot", before.NotifyCursors()[0].Position, 0)
@@ -55,7 +55,7 @@ func TestNotificationQueue(t *testing.T) {
 
 func TestNotificationQueueIsBounded(t *testing.T) {
 	s := newState()
-	s.setNotifyReceivers(&SetNotifyReceivers{Receivers: []string{"a"}})
+	s.setNotifyReceivers([]api.Webhook{{Name: "a"}})
 	for range MaxNotifications + 5 {
 		s.recordBackupFailure(&RecordBackupFailure{})
 	}
@@ -66,7 +66,7 @@ func TestNotificationQueueIsBounded(t *testing.T) {
 
 func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 	s := newState()
-	s.setNotifyReceivers(&SetNotifyReceivers{Receivers: []string{"a"}})
+	s.setNotifyReceivers([]api.Webhook{{Name: "a"}})
 	fail := func(job string) {
 		entry := &model.TimelineEntry{}
 		entry.Job = job
@@ -84,7 +84,7 @@ func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
 	c := boundCluster(t)
 	c.ok(&RaiseEpoch{})
 	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.ok(&SetNotifyReceivers{Receivers: []string{"ops"}})
+	c.ok(webhooks("ops"))
 	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
 	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID}))
 	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID, Replaced: true}))

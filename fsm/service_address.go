@@ -193,7 +193,7 @@ func (t *tables) checkAddresses(jobs ...*api.Job) error {
 	for _, j := range jobs {
 		u, n := t.addresses.usageOf(j.RootNamespace()), needed[j.RootNamespace()]
 		if left := addressShare(u, t.unusedAddresses()-(total-n)) - u.live; n > left {
-			return api.Errorf(api.CodeConflict, "not enough service addresses in namespace %q (%d needed, %d left). Purge stopped jobs, run fewer instances with stable_address or CUBE_IP, or set a larger range with 'cube operator network set'", u.namespace, n, left)
+			return api.Errorf(api.CodeConflict, "not enough service addresses in namespace %q (%d needed, %d left). Purge stopped jobs, run fewer instances with stable_address or CUBE_IP, or set a larger range with 'cube settings apply'", u.namespace, n, left)
 		}
 	}
 	return nil

@@ -46,8 +46,8 @@ func (c *cluster) stopAndPurge(name string) {
 	c.ok(&Reap{Jobs: []string{name}})
 }
 
-func smallNetwork() *SetNetwork {
-	return &SetNetwork{api.Network{Range: netip.MustParsePrefix("10.9.0.0/16")}}
+func smallNetwork() *SetSettings {
+	return &SetSettings{Settings: api.Settings{Network: api.NetworkSettings{Range: "10.9.0.0/16"}}}
 }
 
 func TestAddressesStayWithTheirNames(t *testing.T) {

@@ -24,7 +24,8 @@ type tables struct {
 	freed      uint64             // index at which resources were last freed (see resourcesFreed)
 	names      []string           // names is indexed by handle. Handle 0 is unused.
 
-	network     api.Network
+	settings    *api.Settings // immutable once stored; nil until they are set
+	network     api.Network   // derived from settings
 	addresses   addressTables
 	jobs        jobTables
 	nodes       nodeTables
@@ -239,8 +240,8 @@ var schema = []tableSchema{
 	},
 	{
 		section: 26,
-		persist: (*tables).persistNetwork,
-		restore: (*loader).restoreNetwork,
+		persist: (*tables).persistSettings,
+		restore: (*loader).restoreSettings,
 	},
 	{
 		create:  func(t *tables) { t.addresses = newAddressTables() },

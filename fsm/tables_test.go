@@ -21,7 +21,7 @@ import (
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
-	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans",
+	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans", "settings",
 }
 
 // localFields are not replicated, so a restore may change them.
@@ -158,9 +158,8 @@ func summary(v reflect.Value) string {
 func otherTablesStory(t failer) *cluster {
 	c := newCluster(t)
 	c.ok(&RaiseFSMVersion{Version: 1})
-	c.ok(&SetNetwork{api.Network{Range: netip.MustParsePrefix("100.80.0.0/15")}})
-	c.ok(&SetNotifyReceivers{Receivers: []string{"notify/ops"}})
-	c.ok(&SetUIHost{api.UIHost{Host: "cube.test"}})
+	c.ok(&SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "cube.test"}, Webhooks: []api.Webhook{{Name: "ops"}},
+		Network: api.NetworkSettings{Range: "100.80.0.0/15"}}})
 	c.ok(&GrantRestartLock{Server: "s1", Boot: 7})
 	c.ok(&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64(1000))}})
 	c.ok(c.token("1", api.TokenService, ""))

@@ -69,7 +69,7 @@ func TestClusterRestoreEndsRepositories(t *testing.T) {
 
 func TestBadBackupsNotifyOnce(t *testing.T) {
 	c := backedUpCluster(t)
-	c.ok(&SetNotifyReceivers{Receivers: []string{"chat"}})
+	c.ok(webhooks("chat"))
 	for i, command := range []Body{
 		c.backupResults(VolumeBackupResults{Error: "full"}),
 		c.backupResults(VolumeBackupResults{Error: "full", Damage: "bad pack"}),

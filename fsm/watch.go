@@ -35,6 +35,7 @@ const (
 	TableNotifications                // the notification queue and its cursors
 	TableResults                      // the finished runs of a job; Key: job name
 	TableVerdicts                     // TableVerdicts changes with each entry whose Verdict concerns data.
+	TableSettings                     // the settings, and the end of the hold, which puts some of them into effect
 	tableCount
 )
 

@@ -9,7 +9,7 @@ func navigation() []group {
 			{"getting-started", "Getting started", "Start a cluster and run your first task in ten minutes."},
 			{"concepts", "Concepts", "Servers, nodes, tasks, routes and volumes, in one picture."},
 			{"promises", "What Cube promises", "What you can rely on, and where that ends."},
-			{"production", "Go to production", "From three rented machines to a site with HTTPS and backups."},
+			{"production", "Go to production", "From one rented machine to a site with HTTPS and backups."},
 			{"install", "Install Cube", "Install a package, a container image or the CLI."},
 			{"comparison", "Is Cube right for you?",
 				"How Cube compares to Kubernetes, Nomad, Swarm, Compose and Kamal."},
@@ -70,7 +70,8 @@ func navigation() []group {
 		{Title: "Reference", entries: []entry{
 			{"task-file", "Task files", "All task file blocks and attributes."},
 			{commandsPage, "Commands", "Every command and option."},
-			{"configuration", "Agent configuration", "All server and client settings."},
+			{"settings", "Cluster settings", "Stores, webhooks, certificates, DNS, sign-on and scheduling."},
+			{"configuration", "Agent configuration", "The settings of one machine."},
 			{"api", "HTTP API", "Conventions, streams, and the permission for each route."},
 			{"go-client", "Go client", "Deploy jobs and wait for them from a Go program."},
 			{"network-reference", "Network details", "Load balancing, addresses and firewalls."},

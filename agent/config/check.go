@@ -28,38 +28,12 @@ func (c Config) Check() error {
 	return nil
 }
 
-// completeForCheck is like Complete, but has no side effects. It also checks the files that a running agent reads on
-// demand.
+// completeForCheck is like Complete, but has no side effects.
 func (c *Config) completeForCheck() error {
-	if err := c.completeWithPosition((*Config).completeAndReadFiles); err != nil || c.Dev {
+	if err := c.completeWithPosition((*Config).completeSettings); err != nil || c.Dev {
 		return err
 	}
 	return c.CompleteDataDir()
-}
-
-func (c *Config) completeAndReadFiles() error {
-	if err := c.completeSettings(); err != nil || !c.Server.Enabled {
-		return err
-	}
-	for _, target := range c.Server.Backups {
-		if err := target.CheckCredentials(); err != nil {
-			return fmt.Errorf("server.backup: %w", err)
-		}
-	}
-	for _, provider := range c.Server.ACME.DNS {
-		if err := provider.CheckCredentials(); err != nil {
-			return fmt.Errorf("server.acme: dns %q: %w", provider.Domain, err)
-		}
-	}
-	for _, provider := range c.Server.OIDC {
-		if _, err := provider.ReadSecret(); err != nil {
-			return fmt.Errorf("server.oidc %q: %w", provider.Name, err)
-		}
-	}
-	if err := c.Server.Notify.CheckFiles(); err != nil {
-		return fmt.Errorf("server.%w", err)
-	}
-	return nil
 }
 
 // hasStarted reports whether an agent may have used the data directory before.

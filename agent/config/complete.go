@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 
 	"github.com/hashicorp/go-hclog"
@@ -64,7 +63,7 @@ func (c *Config) completeSettings() error {
 	if c.Server.BootstrapExpect > 0 && !c.Server.Enabled {
 		return fmt.Errorf("-bootstrap-expect requires -server")
 	}
-	if err := c.completeScheduler(); err != nil {
+	if err := c.completeRaftMultiplier(); err != nil {
 		return err
 	}
 	if err := c.completeEdge(); err != nil {
@@ -86,28 +85,14 @@ func (c *Config) checkJoin() error {
 	return nil
 }
 
-func (c *Config) completeScheduler() error {
+func (c *Config) completeRaftMultiplier() error {
 	if c.Server.RaftMultiplier == 0 {
 		c.Server.RaftMultiplier = 1
 	}
 	if c.Server.RaftMultiplier < 1 || c.Server.RaftMultiplier > 10 {
 		return fmt.Errorf("raft_multiplier must be between 1 and 10, got %d", c.Server.RaftMultiplier)
 	}
-	if c.Server.Scheduler == "" {
-		c.Server.Scheduler = api.AlgorithmBinpack
-	}
-	for _, t := range c.Server.Preempt {
-		if types := []api.JobType{api.JobService, api.JobBatch, api.JobSystem, api.JobSysbatch}; !slices.Contains(types,
-			t) {
-			return fmt.Errorf("preempt: invalid job type %q: must be one of %v", t, types)
-		}
-	}
-	for _, a := range api.Algorithms() {
-		if a == c.Server.Scheduler {
-			return nil
-		}
-	}
-	return fmt.Errorf("invalid scheduler %q: must be one of %v", c.Server.Scheduler, api.Algorithms())
+	return nil
 }
 
 // printable strips non-printable characters, such as terminal escapes, from s.

@@ -6,10 +6,6 @@ import (
 
 	"cube/agent/metrics"
 	"cube/agent/server"
-	"cube/agent/server/backup"
-	"cube/agent/server/certificates"
-	"cube/agent/server/notify"
-	"cube/agent/server/sso"
 	"cube/api"
 	"cube/client"
 	"cube/client/device"
@@ -74,20 +70,12 @@ type Config struct {
 // Server holds the server-specific configuration.
 type Server struct {
 	Enabled          bool
-	BootstrapExpect  int                 // number of servers to wait for before bootstrapping; 0 if unset
-	BootstrapKeyFile string              // see LoadBootstrapKey
-	Scheduler        string              // scheduling algorithm for jobs that do not set one
-	Preempt          []api.JobType       // job types that can preempt lower-priority instances
-	RaftMultiplier   int                 // multiplier for Raft's timeouts; 1 is suitable for a LAN
-	GracePeriods     server.GracePeriods // how long a disconnected node has before it is marked as down
-	ImageStoreSize   int64               // bytes; 0 selects a default that depends on the disk
-	AfterApply       server.AfterApply   // test hook, called with the state after every log entry
-	Faults           server.Faults       // test hooks
-
-	ACME    certificates.Authority
-	Backups []backup.Target
-	Notify  notify.Config
-	OIDC    []sso.Provider
+	BootstrapExpect  int               // number of servers to wait for before bootstrapping; 0 if unset
+	BootstrapKeyFile string            // see LoadBootstrapKey
+	RaftMultiplier   int               // multiplier for Raft's timeouts; 1 is suitable for a LAN
+	ImageStoreSize   int64             // bytes; 0 selects a default that depends on the disk
+	AfterApply       server.AfterApply // test hook, called with the state after every log entry
+	Faults           server.Faults     // test hooks
 
 	// Customize, if set, lets tests adjust the configuration that the agent has built for its server.
 	Customize func(*server.Config)

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"cube/api"
 	"cube/client/device"
@@ -102,7 +101,6 @@ name = "n1"
 join = ["10.0.0.1"]
 server {
   bootstrap_expect = 3
-  node_grace       = "7s"
 }`)
 	write("20-more.hcl", `
 datacenter = "fra"
@@ -138,7 +136,7 @@ client {
 		t.Errorf("raft_multiplier is %d", cfg.Server.RaftMultiplier)
 	}
 	if cfg.Name != "n1" || cfg.Datacenter != "fra" || strings.Join(cfg.Join, " ") != "10.0.0.1 10.0.0.2" ||
-		!cfg.Server.Enabled || cfg.Server.BootstrapExpect != 3 || cfg.Server.GracePeriods.Node != 7*time.Second ||
+		!cfg.Server.Enabled || cfg.Server.BootstrapExpect != 3 ||
 		!cfg.Client.Enabled || cfg.Client.Meta["rack"] != "r1" || !cfg.Client.RawExec ||
 		cfg.Client.Reserved != (api.Resources{CPU: 500, Memory: 256}) {
 		t.Errorf("%+v", cfg)
@@ -155,7 +153,10 @@ client {
 		{"name = ", "bad.hcl:1:"},
 		{"server {\n  rebalance {}\n}", "run 'cube rebalance'"},
 		{"server {\n  quiet_hours = \"08:00-20:00\"\n}", "run 'cube rebalance'"},
-		{"server {\n  node_grace = \"7\"\n}", "server.node_grace"},
+		{"server {\n  node_grace = \"7s\"\n}", "bad.hcl:2: node_grace is a setting of the cluster"},
+		{"server {\n  backup {}\n}", "run 'cube settings apply FILE'"},
+		{"notify \"ops\" {}", "bad.hcl:1: notify is a setting of the cluster"},
+		{"invite = \"typo\"", "bad.hcl:1: invite: "},
 		{"client {\n  reserved {\n    cpu = -1\n  }\n}", "must not be negative"},
 		{"client {\n  device {\n  }\n}", "bad.hcl:2:10: Missing type for device"},
 		{"client {\n  device \"gpu\" {\n    modle = \"x\"\n  }\n}", "bad.hcl:3:5"},
@@ -194,8 +195,6 @@ func TestInvalidConfig(t *testing.T) {
 		"cannot be used with -dev": {Dev: true, Server: Server{Enabled: true}, Join: []string{"a"}},
 		"-bootstrap-expect":        {Client: Client{Enabled: true}, Server: Server{BootstrapExpect: 3}},
 		"bootstrap-expect":         {Server: Server{Enabled: true, BootstrapExpect: -1}},
-		"scheduler":                {Server: Server{Enabled: true, Scheduler: "best"}},
-		"preempt":                  {Server: Server{Enabled: true, Preempt: []api.JobType{"daemon"}}},
 		"raft_multiplier":          {Server: Server{Enabled: true, RaftMultiplier: 11}},
 		"invalid name":             {Server: Server{Enabled: true}, Name: "a\x1b[2J"},
 	} {

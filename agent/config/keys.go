@@ -1,11 +1,6 @@
 package config
 
-import (
-	"reflect"
-	"slices"
-
-	"cube/agent/server/backup"
-)
+import "reflect"
 
 // Every key of a configuration file belongs to one of the two tables in this file. A row for a block covers all of its
 // keys. Keep the list in website/docs/configuration.md up to date.
@@ -23,8 +18,6 @@ type reloadableKey struct {
 func reloadableKeys() []reloadableKey {
 	return []reloadableKey{
 		{"log_level", same(func(c *Config) any { return c.LogLevel }), Target.ApplyLogLevel},
-		{"server.backup", sameBackups, Target.ApplyBackups},
-		{"server.notify", same(func(c *Config) any { return c.Server.Notify.Webhooks }), Target.ApplyNotify},
 		{"client.logs", sameLogs, Target.ApplyLogs},
 		{"client.meta", same(func(c *Config) any { return c.Client.Meta }), Target.ApplyNodeSettings},
 		{"client.reserved", same(func(c *Config) any { return c.Client.Reserved }), Target.ApplyNodeSettings},
@@ -54,6 +47,7 @@ func restartKeys() []restartKey {
 		{"bind", same(func(c *Config) any { return c.Bind })},
 		{"advertise", same(func(c *Config) any { return c.Advertise })},
 		{"http", same(func(c *Config) any { return c.HTTP })},
+		{"invite", same(func(c *Config) any { return c.Invitation })},
 		{"invite_file", same(func(c *Config) any { return c.InviteFile })},
 		{"join", same(func(c *Config) any { return c.Join })},
 		{"log_json", same(func(c *Config) any { return c.LogJSON })},
@@ -63,14 +57,8 @@ func restartKeys() []restartKey {
 		{"server.enabled", same(func(c *Config) any { return c.Server.Enabled })},
 		{"server.bootstrap_expect", same(func(c *Config) any { return c.Server.BootstrapExpect })},
 		{"server.bootstrap_key_file", same(func(c *Config) any { return c.Server.BootstrapKeyFile })},
-		{"server.scheduler", same(func(c *Config) any { return c.Server.Scheduler })},
-		{"server.preempt", same(func(c *Config) any { return c.Server.Preempt })},
 		{"server.raft_multiplier", same(func(c *Config) any { return c.Server.RaftMultiplier })},
-		{"server.node_grace", same(func(c *Config) any { return c.Server.GracePeriods.Node })},
-		{"server.disconnect_after", same(func(c *Config) any { return c.Server.GracePeriods.Disconnect })},
 		{"server.image_store_size", same(func(c *Config) any { return c.Server.ImageStoreSize })},
-		{"server.acme", sameACME},
-		{"server.oidc", sameOIDC},
 
 		{"client.enabled", same(func(c *Config) any { return c.Client.Enabled })},
 		// Only the list of namespaces is reloadable. Turning the driver on or off is not.
@@ -94,17 +82,6 @@ func same(value func(*Config) any) sameFunc {
 	return func(a, b *Config) bool { return reflect.DeepEqual(value(a), value(b)) }
 }
 
-func sameBackups(a, b *Config) bool {
-	return slices.EqualFunc(a.Server.Backups, b.Server.Backups, backup.Target.Equal)
-}
-
 func sameLogs(a, b *Config) bool {
 	return a.Client.Logs.Equal(b.Client.Logs) && a.Client.LogLimits == b.Client.LogLimits
-}
-
-func sameACME(a, b *Config) bool {
-	x, y := a.Server.ACME, b.Server.ACME
-	sameRoots := x.Roots.Equal(y.Roots)
-	x.Roots, y.Roots = nil, nil
-	return sameRoots && reflect.DeepEqual(x, y)
 }

@@ -8,6 +8,7 @@ import (
 	"cube/api"
 	"cube/client/logship"
 	"cube/client/logstore"
+	"cube/internal/lib/outbound"
 )
 
 // logsFile is the HCL form of logstore.Limits and logship.Target.
@@ -59,4 +60,16 @@ func (f *logsFile) target() (_ *logship.Target, err error) {
 		}
 	}
 	return logship.NewTarget(f.To, f.CredentialsFile, roots)
+}
+
+func readCAFile(path string) (*x509.CertPool, error) {
+	text, err := outbound.ReadFile("ca_file", path)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("ca_file: %s contains no PEM certificates", path)
+	}
+	return roots, nil
 }

@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/client/device"
 	"cube/client/volume"
+	"cube/internal/lib/identity"
 )
 
 // LoadConfig merges the configuration at path into c. If path is a directory, its *.hcl files are loaded in
@@ -49,6 +50,13 @@ func (c *Config) merge(path string, f *configFile) error {
 	set(&c.Advertise, f.Advertise)
 	set(&c.HTTP, f.HTTP)
 	set(&c.InviteFile, f.InviteFile)
+	if f.Invite != nil {
+		invitation, err := identity.ParseInvitation(*f.Invite)
+		if err != nil {
+			return fmt.Errorf("%s: invite: %w", path, err)
+		}
+		c.Invitation = &invitation
+	}
 	set(&c.LogLevel, f.LogLevel)
 	set(&c.LogJSON, f.LogJSON)
 	set(&c.Debug, f.Debug)
@@ -60,23 +68,9 @@ func (c *Config) merge(path string, f *configFile) error {
 		c.Server.Enabled = s.Enabled == nil || *s.Enabled
 		set(&c.Server.BootstrapExpect, s.BootstrapExpect)
 		set(&c.Server.BootstrapKeyFile, s.BootstrapKeyFile)
-		set(&c.Server.Scheduler, s.Scheduler)
-		for _, t := range s.Preempt {
-			c.Server.Preempt = append(c.Server.Preempt, api.JobType(t))
-		}
 		set(&c.Server.RaftMultiplier, s.RaftMultiplier)
-		if err := setDuration(&c.Server.GracePeriods.Node, s.NodeGrace, path, "server.node_grace"); err != nil {
-			return err
-		}
-		if err := setDuration(&c.Server.GracePeriods.Disconnect, s.DisconnectAfter, path,
-			"server.disconnect_after"); err != nil {
-			return err
-		}
 		if err := s.applyImageStoreSize(&c.Server, path); err != nil {
 			return err
-		}
-		if err := s.ACME.apply(&c.Server.ACME); err != nil {
-			return fmt.Errorf("%s: server.acme: %w", path, err)
 		}
 	}
 	if s := f.Client; s != nil {

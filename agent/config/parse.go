@@ -23,6 +23,7 @@ type configFile struct {
 	Bind       *string     `hcl:"bind"`
 	Advertise  *string     `hcl:"advertise"`
 	HTTP       *string     `hcl:"http"`
+	Invite     *string     `hcl:"invite"`
 	InviteFile *string     `hcl:"invite_file"`
 	Join       []string    `hcl:"join,optional"`
 	LogLevel   *string     `hcl:"log_level"`
@@ -35,20 +36,11 @@ type configFile struct {
 }
 
 type serverFile struct {
-	Enabled          *bool    `hcl:"enabled"`
-	BootstrapExpect  *int     `hcl:"bootstrap_expect"`
-	BootstrapKeyFile *string  `hcl:"bootstrap_key_file"`
-	Scheduler        *string  `hcl:"scheduler"`
-	Preempt          []string `hcl:"preempt,optional"`
-	RaftMultiplier   *int     `hcl:"raft_multiplier"`
-	NodeGrace        *string  `hcl:"node_grace"`
-	DisconnectAfter  *string  `hcl:"disconnect_after"`
-	ImageStoreSize   *string  `hcl:"image_store_size"`
-
-	ACME    *acmeFile    `hcl:"acme,block"`
-	Backups []backupFile `hcl:"backup,block"`
-	Notify  []notifyFile `hcl:"notify,block"`
-	OIDC    []oidcFile   `hcl:"oidc,block"`
+	Enabled          *bool   `hcl:"enabled"`
+	BootstrapExpect  *int    `hcl:"bootstrap_expect"`
+	BootstrapKeyFile *string `hcl:"bootstrap_key_file"`
+	RaftMultiplier   *int    `hcl:"raft_multiplier"`
+	ImageStoreSize   *string `hcl:"image_store_size"`
 }
 
 type clientFile struct {
@@ -115,6 +107,9 @@ func (c *Config) loadFile(path string) error {
 		return newSyntaxError(path, diags[0])
 	}
 	s := source{path, file.Body.(*hclsyntax.Body)}
+	if err := checkNoClusterSettings(path, s.body); err != nil {
+		return err
+	}
 	c.sources = append(c.sources, s)
 	return c.mergeWithPosition(s)
 }
@@ -135,16 +130,28 @@ func (f *configFile) applyBlocks(c *Config) error {
 	if err := f.Edge.apply(c); err != nil {
 		return err
 	}
-	if err := f.Client.applyLogs(&c.Client); err != nil {
-		return err
+	return f.Client.applyLogs(&c.Client)
+}
+
+// checkNoClusterSettings says where a setting of the whole cluster belongs.
+func checkNoClusterSettings(path string, body *hclsyntax.Body) error {
+	const advice = "%s:%d: %s is a setting of the cluster, not of a machine: move it to %s, and run 'cube settings apply FILE'"
+	for _, name := range []string{"scheduler", "preempt", "node_grace", "disconnect_after"} {
+		if a := body.Attributes[name]; a != nil {
+			return fmt.Errorf(advice, path, a.SrcRange.Start.Line, name, "the scheduling block of a settings file")
+		}
 	}
-	if err := f.Server.applyOIDC(&c.Server); err != nil {
-		return err
+	for _, b := range body.Blocks {
+		switch b.Type {
+		case "backup", "notify", "acme", "oidc", "scheduling":
+			return fmt.Errorf(advice, path, b.TypeRange.Start.Line, b.Type, "a settings file")
+		case "server":
+			if err := checkNoClusterSettings(path, b.Body); err != nil {
+				return err
+			}
+		}
 	}
-	if err := f.Server.applyBackups(&c.Server); err != nil {
-		return err
-	}
-	return f.Server.applyNotify(&c.Server.Notify)
+	return nil
 }
 
 // readConfig reads a configuration file. It never reads much more than maxConfigBytes, even if path is a device or a

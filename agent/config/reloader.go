@@ -12,8 +12,6 @@ import (
 // the agent has the role that the setting belongs to. It can't fail, so a reload is never partially applied.
 type Target interface {
 	ApplyLogLevel(*Config)
-	ApplyBackups(*Config)
-	ApplyNotify(*Config)
 	ApplyLogs(*Config)
 	ApplyNodeSettings(*Config)
 }
@@ -72,9 +70,6 @@ func (r *Reloader) Plan() (*Config, rest.ReloadResult, error) {
 // running.
 func (r *Reloader) keepUntilRestart(next *Config) {
 	current := &r.current
-	if !r.started.Server.Enabled || !next.Server.Enabled {
-		next.Server = current.Server
-	}
 	if !r.started.Client.Enabled || !next.Client.Enabled {
 		next.Client = current.Client
 	}

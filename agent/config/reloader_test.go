@@ -1,9 +1,7 @@
 package config
 
 import (
-	"encoding/pem"
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -88,31 +86,17 @@ func startedWith(t *testing.T, text string) (reloader *Reloader, path string) {
 }
 
 func TestReloadFindsChangedKeys(t *testing.T) {
-	ca, keys := filepath.Join(t.TempDir(), "ca.pem"), filepath.Join(t.TempDir(), "keys")
-	web := httptest.NewTLSServer(nil)
-	web.Close()
-	writeConfig(t, ca, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})))
-	writeConfig(t, keys, "AWS_ACCESS_KEY_ID=a; AWS_SECRET_ACCESS_KEY=b")
-	url := filepath.Join(t.TempDir(), "url")
-	writeConfig(t, url, "https://chat.example.com/hook")
-	caFile := `ca_file = "` + ca + `"; `
-	s3 := `server {; backup {; to = "s3://h/bkt"; credentials_file = "` + keys + `"; `
-	withCA := s3 + caFile + `}; acme {; ` + caFile + `}; }`
 	const restricted = `client {; raw_exec = ["ops"]; registry "ghcr.io" { namespaces = ["ops"] }; }`
 	for _, c := range []struct{ before, after, reloaded, restart string }{
-		{withCA, withCA, "", ""},
-		{withCA, s3 + `}; }`, "server.backup", "server.acme"},
-		{s3 + `}; }`, s3 + `region = "eu"; }; }`, "server.backup", ""},
 		{"", `datacenter = "dc1"; log_level = "info"`, "", ""},
 		{"", `bind = "127.0.0.9"; log_level = "debug"`, "log_level", "bind"},
 		{"", `name = "a"; datacenter = "b"; data_dir = "/c"; advertise = "10.0.0.9"; http = "127.0.0.1:1"; ` +
 			`invite_file = "/d"; join = ["e"]; log_json = true; debug = true; ui = false`, "",
 			"name datacenter data_dir advertise http invite_file join log_json debug ui"},
-		{"", `server {; scheduler = "spread"; node_grace = "9s"; }`, "", "server.scheduler server.node_grace"},
+		{"", `server {; raft_multiplier = 2; }`, "", "server.raft_multiplier"},
 		{"", `client {; meta = { a = "b" }; reserved { cpu = 1 }; device "kvm" { count = 1 }; ` +
 			`volume "v" { path = "/srv/v" }; }`, "client.meta client.reserved client.device client.volume", ""},
 		{"", `client {; logs { to = "loki+https://l" }; }`, "client.logs", ""},
-		{"", `server {; notify "a" {; on = ["all"]; url_file = "` + url + `"; }; }`, "server.notify", ""},
 		{restricted, `client { raw_exec = ["web"] }`, "client.raw_exec client.registry", ""},
 		{`client { host_access = true }`, `client { host_access = ["default"] }`, "", ""},
 		{`client { host_access = true }`, `client { host_access = false }`, "client.host_access", ""},
@@ -120,7 +104,7 @@ func TestReloadFindsChangedKeys(t *testing.T) {
 		{`client { raw_exec = ["ops"] }`, `client { raw_exec = false }`, "", "client.raw_exec"},
 		{restricted, `client { enabled = false }`, "", "client.enabled client.raw_exec"},
 		{`client { enabled = false }`, `client { meta = { a = "b" } }`, "", "client.enabled"},
-		{`server { enabled = false }`, s3 + `}; }`, "", "server.enabled"},
+		{`server { enabled = false }`, `server {}`, "", "server.enabled"},
 	} {
 		reloader, path := startedWith(t, c.before)
 		writeConfig(t, path, c.after)
@@ -158,13 +142,7 @@ func TestReloadReportsFileAndLine(t *testing.T) {
 		`ui = true; log_level = "loud"; debug = true`:       ":2: invalid log level",
 		`ui = true; bind = "eth0"; log_level = "loud"`:      ":3: invalid log level",
 		`client {; reserved {; cpu = 1; disk = -1; }; }`:    ":4: client.reserved",
-		`server {; backup {; to = "/b"; keep = 0; }; }`:     `:4: server.backup: "keep"`,
-		`server {; backup {; to = "b"; keep = 1; }; }`:      `:2: server.backup: "to" must be`,
-		`server {; backup {to="/b"}; backup {to="/b"}; }`:   ":3: server.backup: duplicate destination",
 		`client {; enabled = true; volume "v" {path=""}; }`: ":3: client: ",
-
-		`server {; backup {; to = "s3://h/bkt"; credentials_file = "/no"; }; }`: ":4: server.backup: credentials_file",
-		`server {; notify "a" {; on = ["all"]; url_file = "/none"; }; }`:        `:2: server.notify "a": url_file`,
 	} {
 		writeConfig(t, path, text)
 		if _, _, err := reloader.Plan(); err == nil || !strings.HasPrefix(err.Error(), path+want) {

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"cube/api"
-	"cube/internal/lib/httpio"
 )
 
 func (h *handler) backupRoutes(service api.Backups) []Route {
@@ -17,6 +16,10 @@ func (h *handler) backupRoutes(service api.Backups) []Route {
 			return service.ListBackups(r.Context())
 		}),
 	}, {
+		Pattern: "POST /v1/operator/backups/find", summary: "List the backups in given stores",
+		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.find",
+		handler: writeBody("", withoutMeta(service.FindBackups)),
+	}, {
 		Pattern: "POST /v1/operator/backups", summary: "Write a backup to every store",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.now",
 		signature: service.BackUp,
@@ -26,9 +29,19 @@ func (h *handler) backupRoutes(service api.Backups) []Route {
 	}, {
 		Pattern: "POST /v1/operator/backups/{name}/restore", summary: "Restore a backup",
 		Capability: api.CapOperator, Scope: ScopeCluster, Action: "backup.restore",
-		signature: service.RestoreBackup,
-		handler: write(func(ctx context.Context, r *http.Request, m api.WriteMeta) (struct{}, error) {
-			return struct{}{}, service.RestoreBackup(ctx, httpio.Param(r, "name"), restoreOptions(r), m)
-		}),
+		signature: func(context.Context, string, api.GivenStores, api.WriteMeta) error { return nil },
+		body:      optionalBody,
+		handler:   restoreBackup(service),
 	}}
+}
+
+func restoreBackup(service api.Backups) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		o := restoreOptions(r)
+		writeOptions("name", func(ctx context.Context, name string, in api.GivenStores,
+			m api.WriteMeta) (struct{}, error) {
+			o.GivenStores = in
+			return struct{}{}, service.RestoreBackup(ctx, name, o, m)
+		}).ServeHTTP(w, r)
+	}
 }

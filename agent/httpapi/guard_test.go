@@ -123,7 +123,8 @@ func TestAttackRevocationDuringRequest(t *testing.T) {
 func TestTableIsStrictEnough(t *testing.T) {
 	dryRun := regexp.MustCompile(`/(validate|fmt|variables|simulate|rebalance/plan|access/codes)$`)
 	adminOnly := regexp.MustCompile(
-		`snapshot|operator/backups|password|notify|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value|reload`)
+		`snapshot|operator/backups|password|notify|recovery-key|rotate|leave|peers/|grants|tokens|quota|/value|reload` +
+			`|settings`)
 	for _, r := range Routes() {
 		if !strings.HasPrefix(r.Pattern, "GET") && api.RoleViewer.Has(r.Capability) && !dryRun.MatchString(r.Pattern) {
 			t.Errorf("viewers can use %s", r.Pattern)

@@ -80,6 +80,7 @@ func (h *handler) routes(s *server.Server) []Route {
 		h.serverRoutes(s.Membership),
 		h.statusRoutes(s.Status),
 		h.snapshotRoutes(s.Snapshots),
+		h.settingsRoutes(s.Settings),
 		h.backupRoutes(s.Backups),
 		h.notifyRoutes(s.Notify),
 		h.grantRoutes(s.Access),

@@ -25,10 +25,6 @@ func (h *handler) nodeRoutes(service api.Nodes) []Route {
 			return service.Network(ctx, q)
 		}),
 	}, {
-		Pattern: "POST /v1/operator/network", summary: "Change the settings of the private network",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "network.set",
-		handler: writeBody("", withoutID(service.SetNetwork)),
-	}, {
 		Pattern: "GET /v1/map", summary: "Get a compact summary of all nodes",
 		Capability: api.CapRead, Scope: ScopeFiltered, Action: "node.list",
 		signature: service.NodeMap, query: "job",

@@ -32,10 +32,6 @@ func (h *handler) routingRoutes(service api.Routing) []Route {
 		Capability: api.CapLogs, Scope: ScopeName, Action: "route.logs",
 		signature: service.AccessLog, query: "host tail:integer cursor",
 		handler: accessLog(service),
-	}, {
-		Pattern: "POST /v1/operator/ui-host", summary: "Set the web UI's host name",
-		Capability: api.CapOperator, Scope: ScopeCluster, Action: "ui.host",
-		handler: writeBody("", withoutID(service.SetUIHost)),
 	}}
 }
 

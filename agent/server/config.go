@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"time"
@@ -9,12 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server/backup"
-	"cube/agent/server/certificates"
-	"cube/agent/server/nodes"
-	"cube/agent/server/notify"
 	"cube/agent/server/raftnode"
-	"cube/agent/server/scheduling"
-	"cube/agent/server/sso"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/address"
@@ -49,16 +43,10 @@ type Config struct {
 
 	Membership Membership
 
-	ACME    certificates.Authority // optional
-	Backups []backup.Target        // optional
-	Notify  notify.Config          // optional; see notify.Service.SetNotify
-	OIDC    []sso.Provider         // optional
 	// ImageStoreSize is optional. It limits the size of all image blobs in bytes; see imagestore.Open.
 	ImageStoreSize int64
 
-	Policy         Policy       // optional
-	RaftMultiplier int          // optional: multiplier for Raft's timeouts; defaults to 1
-	GracePeriods   GracePeriods // optional
+	RaftMultiplier int // optional: multiplier for Raft's timeouts; defaults to 1
 	// AfterApply is an optional test hook. It is called with the state after every applied log entry.
 	AfterApply AfterApply
 	Faults     Faults // optional
@@ -67,17 +55,12 @@ type Config struct {
 
 // Faults lets tests simulate a machine and its faults. All fields are optional.
 type Faults struct {
-	ClockSkew   func() time.Duration // is added to the wall clock
-	BeforeWrite func()               // is called before each write to Raft's store, and may block
-	NoSync      bool                 // writes don't wait for the disk
-	Restic      restic.Twin          // runs in place of the program
+	ClockSkew   func() time.Duration            // is added to the wall clock
+	BeforeWrite func()                          // is called before each write to Raft's store, and may block
+	NoSync      bool                            // writes don't wait for the disk
+	Restic      restic.Twin                     // runs in place of the program
+	WrapStore   func(backup.Store) backup.Store // is applied to each backup store
 }
-
-// Policy holds the server's scheduler settings.
-type Policy = scheduling.Policy
-
-// GracePeriods defines how long a node can be unreachable before it is marked as down. Zero fields use the defaults.
-type GracePeriods = nodes.GracePeriods
 
 // AfterApply is a callback that inspects the state. It blocks the state machine, so it must be fast.
 type AfterApply = func(*fsm.Snapshot)
@@ -107,13 +90,9 @@ func (c *Config) complete() error {
 		return api.Errorf(api.CodeInvalid, "-bootstrap-expect must not be negative, got %d", c.BootstrapExpect)
 	}
 	c.ID = c.Credentials.Self().ID
-	c.ACME.Dev = c.Dev
 	if c.Name == "" {
 		c.Name = c.ID
 	}
-	c.Policy.Algorithm = cmp.Or(c.Policy.Algorithm, api.AlgorithmBinpack)
-	c.GracePeriods.Node = cmp.Or(c.GracePeriods.Node, nodes.DefaultNodeGrace)
-	c.GracePeriods.Disconnect = cmp.Or(c.GracePeriods.Disconnect, nodes.DefaultDisconnectAfter)
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

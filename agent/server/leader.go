@@ -48,9 +48,7 @@ func (s leader) Initialize(ctx context.Context) error {
 
 // Lead lets each subsystem attach its state and its loops.
 func (s leader) Lead(l *replica.Leadership) error {
-	if err := s.Notify.Lead(l); err != nil {
-		return err
-	}
+	s.Notify.Lead(l)
 	s.Dispatcher.Lead(l) // before those that use its directory
 	s.Peers.Lead(l)
 	s.Clock.Lead(l)

@@ -160,8 +160,10 @@ func TestOpenAPIPromises(t *testing.T) {
 		if blocking == 0 || len(withoutBody) == 0 {
 			t.Errorf("the document has %d blocking queries and %d optional bodies", blocking, len(withoutBody))
 		}
+		w.Configure(api.Settings{Backups: []api.BackupStore{{To: t.TempDir()}}}) // A restore needs a store.
 		for _, request := range withoutBody { // These come last, because they stop the example job.
-			if status, text := root.Send(request, ""); status == 400 {
+			status, text := root.Send(request, "")
+			if status == 400 && !strings.Contains(text, "cluster is in use") {
 				t.Errorf("%s requires a body: %s", request, text)
 			}
 		}

@@ -47,6 +47,7 @@ import (
 	"cube/agent/server/scheduling"
 	"cube/agent/server/secrets"
 	"cube/agent/server/sessions"
+	"cube/agent/server/settings"
 	"cube/agent/server/snapshots"
 	"cube/agent/server/sso"
 	"cube/agent/server/status"
@@ -95,6 +96,7 @@ type Server struct {
 	Refusals      *refusals.Service
 	RouteHealth   *routehealth.Service
 	EdgeDNS       *edgedns.Service
+	Settings      *settings.Service
 	Charts        *charts.Service
 	LogSearch     *logsearch.Service
 	Jobs          *jobs.Service
@@ -123,7 +125,7 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// buildBeforeRaft creates the subsystems that Raft uses, that observe its first entry, or that can reject a setting.
+// buildBeforeRaft creates the subsystems that Raft uses, or that observe its first entry.
 func (s *Server) buildBeforeRaft() {
 	c := &s.cfg
 	registry := sessions.NewRegistry()
@@ -137,8 +139,8 @@ func (s *Server) buildBeforeRaft() {
 	s.Keyring = keyring.New(s.Replica, s.Peers, c.Credentials)
 	s.Dispatcher = dispatcher.New(s.Replica, s.Peers, registry, c.Logger)
 	s.Events = events.New(s.Replica, s.Dispatcher)
-	s.Ingress = ingress.New(s.Replica, s.Keyring, s.Dispatcher, c.ACME, c.Logger)
-	s.Scheduling = scheduling.New(s.Replica, s.Dispatcher, c.Policy)
+	s.Ingress = ingress.New(s.Replica, s.Keyring, s.Dispatcher, c.Dev, c.Logger)
+	s.Scheduling = scheduling.New(s.Replica, s.Dispatcher)
 	s.Rebalance = rebalance.New(s.Replica, s.Scheduling)
 }
 
@@ -148,7 +150,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev || c.Faults.NoSync, c.Logger)
 	s.Images = images.New(s.Replica, s.Peers, s.Dispatcher, s.Roster, blobs, c.Logger)
 	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
-	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.OIDC, c.Dial, c.Logger)
+	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.Dial, c.Logger)
 	s.Access.CheckClaimsWith(s.SSO.CheckGrantee)
 	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, c.Dial)
 	s.Replica.InspectWith(s.Volumes)
@@ -157,33 +159,32 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
 			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
 	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
-	s.Notify = notify.NewService(s.Replica, s.Audit, c.Dial)
-	s.Notify.SetNotify(c.Notify)
-	s.Backups = backup.New(s.Replica, s.Keyring, s.Audit, s.Snapshots, s.Images, c.Backups,
-		c.DataDir, c.Logger)
+	s.Notify = notify.NewService(s.Replica, s.Keyring, s.Audit, c.Dial)
+	s.Backups = backup.New(s.Replica, s.Keyring, s.Audit, s.Snapshots, s.Images, c.DataDir, c.Logger)
+	s.Backups.WrapStore = c.Faults.WrapStore
 	s.Images.FallBackTo(s.Backups.FindLayer)
 	s.VolumeBackups = volumebackup.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Backups,
 		c.Logger)
 	s.VolumeBackups.Restic = c.Faults.Restic
-	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership, c.GracePeriods)
+	s.Nodes = nodes.New(s.Replica, s.Roster, s.Dispatcher, s.Membership)
 	s.Autoscale = autoscale.New(s.Replica, s.Dispatcher, c.Logger)
 	s.Deployments = deployments.New(s.Replica, s.Ingress.ReadRequestSamples)
 	s.Namespaces = namespaces.New(s.Replica)
 	s.Previews = previews.New(s.Replica, s.Volumes)
 	s.Refusals = refusals.New(s.Replica, s.Peers, s.Dispatcher)
 	s.RouteHealth = routehealth.New(s.Replica, s.Peers, s.Dispatcher)
-	s.EdgeDNS = edgedns.New(s.Replica, s.Audit, edgedns.Config{Providers: c.ACME.DNS, Resolvers: c.ACME.Resolvers,
-		Dial: c.Dial})
+	s.EdgeDNS = edgedns.New(s.Replica, s.Keyring, s.Audit, c.Dial)
+	// The webhooks come last, so that settings that fail for another reason send no test message.
+	s.Settings = settings.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Backups, s.EdgeDNS, s.SSO, s.Notify)
 	s.Charts = charts.New(s.Replica, s.Dispatcher)
 	s.LogSearch = logsearch.New(s.Replica, s.Dispatcher)
 	s.Jobs = jobs.New(s.Replica, s.Keyring, s.Audit, s.Dispatcher, s.Scheduling,
 		s.Ingress, s.Access, s.Volumes, s.Secrets, s.Autoscale, s.Refusals,
 		s.VolumeBackups, s.Images)
-	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Keyring, s.Dispatcher, s.Scheduling,
+	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
 			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
-			Configured:  []status.Configured{s.Backups, s.Notify, s.Nodes, s.EdgeDNS, s.SSO},
-			MeasureHost: c.MeasureHost, DataDir: c.DataDir, RaftMultiplier: c.RaftMultiplier, Dev: c.Dev})
+			MeasureHost: c.MeasureHost, DataDir: c.DataDir, Dev: c.Dev})
 }
 
 // Run runs the server until ctx is done, the server is removed, or a fatal error occurs, such as a stalled disk or a

@@ -1,7 +1,9 @@
 package rest
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"net/http"
 
 	"cube/api"
@@ -13,6 +15,11 @@ func (c *Client) ListBackups(ctx context.Context) (*api.BackupList, error) {
 	return v, err
 }
 
+// FindBackups is like [Client.ListBackups], but for stores that the cluster's settings needn't have.
+func (c *Client) FindBackups(ctx context.Context, in api.GivenStores) (*api.BackupList, error) {
+	return post[*api.BackupList](ctx, c, "/v1/operator/backups/find", in, api.WriteMeta{})
+}
+
 // BackUp writes a backup to every store and verifies it. A failure in one store doesn't affect the others.
 func (c *Client) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, error) {
 	return post[*api.BackupList](ctx, c, "/v1/operator/backups", struct{}{}, w)
@@ -21,8 +28,14 @@ func (c *Client) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, 
 // RestoreBackup is like [Client.RestoreSnapshot], but reads the named backup from the first store that has an intact
 // copy.
 func (c *Client) RestoreBackup(ctx context.Context, name string, o api.RestoreOptions, w api.WriteMeta) error {
-	resp, err := c.send(ctx, http.MethodPost, expand("/v1/operator/backups/{name}/restore", name), restoreHeader(o, w),
-		nil)
+	body, err := json.Marshal(o.GivenStores)
+	if err != nil {
+		return err
+	}
+	header := restoreHeader(o, w)
+	header.Set("Content-Type", "application/json")
+	resp, err := c.send(ctx, http.MethodPost, expand("/v1/operator/backups/{name}/restore", name), header,
+		bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

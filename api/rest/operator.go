@@ -92,7 +92,7 @@ func (c *Client) AcquireRestartLock(ctx context.Context, w api.WriteMeta) (*api.
 
 // SendTestNotification makes the leader post a test message to the named webhook, or to all webhooks if the request has
 // no name. It makes one attempt per webhook and reports failures in the results. It returns [api.CodeInvalid] if the
-// leader has no notify block, and [api.CodeNotFound] if the name is unknown.
+// settings have no notify block, and [api.CodeNotFound] if the name is unknown.
 func (c *Client) SendTestNotification(ctx context.Context, r api.NotifyTestRequest,
 	w api.WriteMeta) ([]api.NotifyTestResult, error) {
 	return post[[]api.NotifyTestResult](ctx, c, "/v1/operator/notify/test", r, w)

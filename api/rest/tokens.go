@@ -49,9 +49,3 @@ const PathSignIn = "/v1/access/sign-in"
 func (c *Client) SignIn(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 	return post[*api.IssuedToken](ctx, c, PathSignIn, struct{}{}, w)
 }
-
-// SetUIHost sets the web UI's host name, which ListRoutes then includes. It returns [api.CodeConflict] if a job has a
-// route for the host. If the call replaces or removes a host, all browsers are signed out.
-func (c *Client) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
-	return post[*api.UIHost](ctx, c, "/v1/operator/ui-host", u, w)
-}

@@ -17,7 +17,7 @@ func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time
 	}
 	p := api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
 		Summary: "Backup to " + t.To + " failed", Reason: "The latest attempt failed: " + t.Error + ".",
-		Hint: "Check the store and the server's backup block. Cube keeps retrying. To retry right away, run 'cube operator backup now'."}
+		Hint: "Check the store and its backup block in 'cube settings show'. Cube keeps retrying. To retry right away, run 'cube operator backup now'."}
 	if t.Error == "" {
 		p.Summary = "Backup to " + t.To + " is overdue"
 		p.Reason = "The current attempt has not finished."

@@ -184,6 +184,6 @@ func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 // HoldProblem describes a cluster that nobody has resumed since it was restored.
 func HoldProblem() api.Problem {
 	return api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster is on hold",
-		Reason: "Its state was restored and may be out of date, so no job with data is placed or stopped.",
+		Reason: "Its state was restored and may be out of date, so no job with data is placed or stopped, and it makes no backups.",
 		Hint:   "To see the differences and end the hold, run 'cube operator resume'."}
 }

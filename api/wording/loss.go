@@ -16,6 +16,8 @@ func Loss(l *api.Loss) string {
 	switch {
 	case l.Kind == api.LossSecondWriter:
 		return secondWriter(l)
+	case l.Kind == api.LossStore:
+		return fmt.Sprintf("the backups to %s would end, and Cube could no longer restore those that are there. To keep the store, keep its backup block", l.Store)
 	case l.Job != "":
 		return otherOwner(l)
 	case l.HostPath != "":

@@ -120,5 +120,5 @@ func NotifyTest(webhook, server string) string {
 func WebhookProblem(server, webhook, failure string) api.Problem {
 	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
 		Summary: fmt.Sprintf("Webhook %q is failing", webhook), Reason: "The latest attempt failed: " + failure + ".",
-		Hint: "Check the webhook and the server's notify block. To try again right away, run 'cube operator notify test " + webhook + "'."}
+		Hint: "Check the webhook. To change its URL, use 'cube settings apply'. To try again right away, run 'cube operator notify test " + webhook + "'."}
 }

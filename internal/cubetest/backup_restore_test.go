@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup"
 	"cube/api"
 	"cube/internal/memnet"
 	"cube/internal/tier"
@@ -24,8 +23,6 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 		newServer := func(name, ip string, expect int) *Agent {
 			a := c.agent(t.TempDir(), name, ip)
 			c.enableServer(a, expect)
-			a.cfg.Server.Backups = []backup.Target{{To: store, Every: time.Minute, Keep: 3,
-				Store: backup.NewDirectory(store)}}
 			return a
 		}
 		for i := 1; i <= 3; i++ {
@@ -35,6 +32,7 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 			c.Clients = append(c.Clients, n)
 		}
 		c.start()
+		c.Leader().Configure(api.Settings{Backups: []api.BackupStore{{To: store, Every: "1m"}}})
 		c.NodesReady(3, time.Minute)
 		c.Submit(fakeTask("web", "count = 6"))
 		before := map[string]bool{}
@@ -55,12 +53,13 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 		fresh.Return()
 		client := c.Leader().API()
 		time.Sleep(time.Minute)
-		list, err := client.ListBackups(t.Context())
+		given := api.GivenStores{Stores: []api.BackupStore{{To: store}}}
+		list, err := client.FindBackups(t.Context(), given)
 		fresh.check(err)
 		latest, err := list.Latest()
 		fresh.check(err)
-		fresh.check(client.RestoreBackup(t.Context(), latest.Name, api.RestoreOptions{RecoveryKey: key.Key},
-			api.WriteMeta{}))
+		fresh.check(client.RestoreBackup(t.Context(), latest.Name,
+			api.RestoreOptions{RecoveryKey: key.Key, GivenStores: given}, api.WriteMeta{}))
 
 		c.NodesReady(3, 30*time.Second)
 		c.resume()

@@ -56,8 +56,10 @@ type Agent struct {
 	ended  chan error
 	boots  int // how often the machine has crashed
 
-	machine machine
-	started func(*agent.Agent) // optional; called before each run
+	machine  machine
+	current  *agent.Agent       // its latest run
+	settings api.Settings       // those that newNotifyCluster gives its cluster
+	started  func(*agent.Agent) // optional; called before each run
 }
 
 // New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
@@ -214,6 +216,7 @@ func (a *Agent) TryStart() error {
 	if err != nil {
 		return err
 	}
+	a.current = running
 	if a.started != nil {
 		a.started(running)
 	}

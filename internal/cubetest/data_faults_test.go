@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/backup"
 	"cube/api"
 	"cube/client"
 	"cube/client/driver"
@@ -29,15 +28,22 @@ const (
 )
 
 func (o *operator) addServer(name, ip string, expect int) *Agent {
-	s, store := o.agent(o.dir, name, ip), filepath.Join(o.dir, "store")
+	s := o.agent(o.dir, name, ip)
 	o.enableServer(s, expect)
-	s.check(os.MkdirAll(store, 0o700))
-	s.cfg.Server.Backups = append([]backup.Target{{To: store, Every: 24 * time.Hour, Keep: 3,
-		Store: backup.NewDirectory(store)}}, o.moreStores...)
 	s.cfg.Server.Faults.Restic = resticTwin{}
 	o.Servers = append(o.Servers, s)
 	return s
 }
+
+// start starts the agents, and gives the cluster its stores.
+func (o *operator) start() {
+	o.Cluster.start()
+	o.Servers[0].check(os.MkdirAll(o.store(), 0o700))
+	stores := append([]api.BackupStore{{To: o.store(), Every: "24h", Keep: new(3)}}, o.moreStores...)
+	o.Leader().Configure(api.Settings{Backups: stores})
+}
+
+func (o *operator) store() string { return filepath.Join(o.dir, "store") }
 
 func (o *operator) addMachine(name, ip string) {
 	m := o.agent(o.disks(), name, ip)

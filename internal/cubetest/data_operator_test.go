@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/backup"
 	"cube/api"
 )
 
@@ -37,7 +36,7 @@ type operator struct {
 	requests log // the method and path of each request that the CLI has sent
 
 	minServers    int // for stories that need an election
-	moreStores    []backup.Target
+	moreStores    []api.BackupStore
 	extraPatience time.Duration // added to patience
 }
 
@@ -378,6 +377,7 @@ func (o *operator) clusterCommands() []action {
 		{2, func(a *app) { o.try("node eligibility -enable %s", o.machine(a).Name) }},
 		{1, func(*app) { o.try("rebalance -detach"); o.try("rebalance -cancel") }},
 		{2, func(*app) { o.saveCluster() }},
+		{2, func(*app) { o.changeSettings() }},
 		{2, o.removeNode},
 		{3, o.recoverNode},
 	}
@@ -388,6 +388,29 @@ func (o *operator) drain(a *app) {
 	line := "node drain " + pick(o.r, "-deadline 20s ", "-force ") + m.Name
 	a.settled = false // The name may belong to several nodes.
 	o.harmless(a, "%s", line)
+}
+
+// changeSettings first applies a file that lacks the store, which must not work without consent. Its next file has the
+// store again, and must need none.
+func (o *operator) changeSettings() {
+	apply := func(text, flags string) screen {
+		file := filepath.Join(o.dir, "cluster.hcl")
+		o.Servers[0].check(os.WriteFile(file, []byte(text), 0o600))
+		return o.enter("settings apply " + flags + file)
+	}
+	scheduling := fmt.Sprintf("scheduling { scheduler = %q }\n", pick(o.r, api.AlgorithmBinpack, api.AlgorithmSpread))
+	s := apply(scheduling, "")
+	if len(s.losses) != 1 || !strings.Contains(o.cube("settings show").out, o.store()) {
+		o.fail("backups ended without consent: %s%s", s.out, s.err)
+		return
+	}
+	if o.consents && apply(scheduling, "-accept-loss "+s.losses[0].Name+" ").refused() {
+		o.fail("consent doesn't work for a store")
+	}
+	store := fmt.Sprintf("backup {\n to = %q\n every = %q\n keep = 3\n}\n", o.store(), pick(o.r, "12h", "24h"))
+	if s := apply(store+scheduling, ""); s.refused() {
+		o.fail("a harmless command was refused: %s", s.err)
+	}
 }
 
 func (o *operator) snapshotFile() string { return filepath.Join(o.dir, "snapshot") }

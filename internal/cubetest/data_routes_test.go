@@ -12,14 +12,14 @@ import (
 func irrelevantRoutes() map[string]string {
 	return map[string]string{
 		"it changes nothing": `/plan /simulate /validate /fmt /variables /rebalance/plan /operator/notify/test
-			/volumes/{name}/backups/data`,
+			/volumes/{name}/backups/data /operator/settings/plan /operator/backups/find`,
 		"it only decides who may use the API": `/access/grants /access/grants/revoke /access/tokens
-			/access/tokens/{id}/revoke /access/invitations /access/codes /operator/ui-host /access/login
+			/access/tokens/{id}/revoke /access/invitations /access/codes /access/login
 			/access/logout /access/sign-in /access/sso/start /access/sso/finish /access/sso/exchange`,
 		"it only decides which machines may join": `/trust/accept /trust/invitations /trust/invitations/{id}/revoke
 			/trust/rotate`,
 		"it only affects traffic": `/jobs/{name}/maintenance /certificates/{name} /certificates/{name}/delete
-			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt /operator/network`,
+			/certificates/{name}/renew /nodes/{id}/edge /routes/adopt`,
 		"it only affects the images in the store":       `/images /images/uploads /images/uploads/{digest} /images/delete`,
 		"it only affects which servers vote":            `/operator/leave /operator/restart-lock`,
 		"it has the same effects as /operator/snapshot": `/operator/backups/{name}/restore`,

@@ -3,9 +3,7 @@ package cubetest
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -135,52 +133,6 @@ func TestDoctorWithBrokenServers(t *testing.T) {
 		report := c.diagnoses(c.Servers[2], "error server ")
 		if f := report.Findings[0]; f.Summary != "The cluster has no leader" || report.Servers != 1 {
 			t.Errorf("got %+v", report)
-		}
-	})
-}
-
-func TestDoctorComparesNotifySettings(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c, _ := newNotifyCluster(t, 3, func(a *Agent) {
-			a.cfg.MeasureHost = func(context.Context, model.HostQuery) model.HostFacts {
-				return model.HostFacts{Clock: time.Now(), BootID: a.Name}
-			}
-			a.addWebhook(deploymentsStarted("ops")) // Each server has its own path for the URL.
-			a.addWebhook(deploymentsStarted("dev"))
-			if a.Name == "s2" {
-				slices.Reverse(a.cfg.Server.Notify.Webhooks)
-			}
-		})
-		differences := func() (text string) {
-			_, report := c.diagnosis(c.Servers[0])
-			for _, f := range report.Findings {
-				if f.Check == "server-settings" {
-					text += fmt.Sprint(f.Subjects)
-				}
-			}
-			return text
-		}
-		time.Sleep(time.Minute)
-		if got := differences(); got != "" {
-			t.Errorf("equal settings: got %q", got)
-		}
-
-		s2, s3 := c.Servers[1], c.Servers[2]
-		s2.check(os.Remove(s2.cfg.Server.Notify.Webhooks[0].URLFile))
-		s2.check(os.WriteFile(s2.cfg.Server.Notify.Webhooks[1].URLFile, []byte("http://10.0.9.1/2"+webhookSecret), 0))
-		s3.check(s3.Stop())
-		s3.cfg.Server.Notify.Webhooks[1].Namespaces = []string{"shop"}
-		s3.Start()
-		time.Sleep(time.Minute)
-		got := differences() // The servers are compared with the leader, which can be any of them.
-		for _, want := range []string{"url_file is missing", `fingerprint of notify "ops" is `,
-			`"dev" (deployment-started in namespaces shop)`} {
-			if !strings.Contains(got, want) {
-				t.Errorf("got %q, want %q", got, want)
-			}
-		}
-		if strings.Contains(got, webhookSecret) || strings.Contains(got, "10.0.9.1") {
-			t.Errorf("a URL was revealed: %s", got)
 		}
 	})
 }

@@ -143,8 +143,8 @@ func TestClusterBackupSurvivesLeaderChange(t *testing.T) {
 		memnet.Bubble(t, func(t *testing.T) {
 			o := &operator{Cluster: newCluster(t), dir: t.TempDir(), extraPatience: 5 * time.Minute}
 			for i := 1; i <= 3; i++ {
-				target := &o.addServer(fmt.Sprint("s", i), IP(i), 3).cfg.Server.Backups[0]
-				target.Store = slowStore{target.Store}
+				faults := &o.addServer(fmt.Sprint("s", i), IP(i), 3).cfg.Server.Faults
+				faults.WrapStore = func(s backup.Store) backup.Store { return slowStore{s} }
 			}
 			o.start()
 			o.pause(45)

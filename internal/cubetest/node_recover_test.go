@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup"
 	"cube/api"
 	"cube/internal/tier"
 )
@@ -306,6 +305,6 @@ func TestRecoveryPassesOverALostStore(t *testing.T) {
 		if err := os.Mkdir(second, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		o.moreStores = []backup.Target{{To: second, Every: 24 * time.Hour, Keep: 3, Store: backup.NewDirectory(second)}}
+		o.moreStores = []api.BackupStore{{To: second, Every: "24h"}}
 	})
 }

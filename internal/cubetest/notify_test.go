@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup"
 	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/memnet"
@@ -61,17 +59,17 @@ func newNotifyCluster(t *testing.T, servers int, configure func(*Agent)) (*Clust
 	c.Clients = append(c.Clients, c.agent(dir, "n1", "10.0.1.1"))
 	c.Clients[0].enableClient()
 	c.start()
+	c.Leader().Configure(c.Servers[0].settings)
 	c.NodesReady(1, time.Minute)
 	return c, chat
 }
 
 func (a *Agent) addWebhook(w notify.Webhook) {
-	w.URLFile = filepath.Join(a.t.TempDir(), "url")
-	if err := os.WriteFile(w.URLFile, []byte("http://10.0.9.1/"+w.Name+"/"+webhookSecret+"\n"), 0o600); err != nil {
-		a.t.Fatal(err)
-	}
-	a.cfg.Server.Notify.Webhooks = append(a.cfg.Server.Notify.Webhooks, w)
+	w.URL = api.Credential(webhookURL(w.Name))
+	a.settings.Webhooks = append(a.settings.Webhooks, api.Webhook(w))
 }
+
+func webhookURL(name string) string { return "http://10.0.9.1/" + name + "/" + webhookSecret }
 
 func (s *chatServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.Split(r.URL.Path, "/")[1]
@@ -126,8 +124,7 @@ func TestNotifyEvents(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		store := filepath.Join(t.TempDir(), "missing")
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.cfg.Server.Backups = []backup.Target{{To: store, Every: time.Hour, Keep: 1,
-				Store: backup.NewDirectory(store)}}
+			a.settings.Backups = []api.BackupStore{{To: store}}
 			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyBackupFailed, api.NotifyNodeDown,
 				api.NotifyInstanceRestarted, api.NotifyInstanceFailed}})
 			a.addWebhook(notify.Webhook{Name: "shop", Namespaces: []string{"shop"}, On: []api.NotifyEvent{
@@ -229,7 +226,7 @@ func TestNotificationsSurviveLeaderChanges(t *testing.T) {
 		chat.setFault("ops", nil)
 		chat.accepts("ops", time.Minute, "Job sent:", "Job pending:")
 
-		// Restart all servers with a second block while a message is pending.
+		// Restart all servers while a message is pending, and then add a second block.
 		chat.setFault("ops", respondWith(http.StatusBadGateway))
 		c.Submit(fakeTask("restart"))
 		c.Net.Restart(old.IP)
@@ -237,13 +234,14 @@ func TestNotificationsSurviveLeaderChanges(t *testing.T) {
 			if err := s.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			s.addWebhook(deploymentsStarted("new"))
 		}
 		chat.setFault("ops", nil)
 		for _, s := range c.Servers {
 			s.Start()
 		}
-		c.Leader()
+		leader := c.Leader()
+		leader.addWebhook(deploymentsStarted("new"))
+		leader.Configure(leader.settings)
 		c.Submit(fakeTask("later"))
 		chat.accepts("ops", time.Minute, "Job sent:", "Job pending:", "Job restart:", "Job later:")
 		chat.accepts("new", time.Minute, "Job later:")

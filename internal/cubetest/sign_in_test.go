@@ -138,7 +138,7 @@ func TestAttackBrowserEscalation(t *testing.T) {
 				"POST /v1/access/codes", "POST /v1/access/tokens", "POST /v1/access/invitations",
 				"POST /v1/access/grants", "POST /v1/trust/invitations", "POST /v1/trust/accept",
 				"POST /v1/nodes/n1/edge", "GET /v1/trust/recovery-key", "GET /v1/operator/snapshot",
-				"PUT /v1/operator/snapshot", "POST /v1/operator/ui-host", "GET /debug/pprof/heap",
+				"PUT /v1/operator/snapshot", "POST /v1/operator/settings", "GET /debug/pprof/heap",
 				"GET /v1/access/why?who=alice&capability=read", "POST /v1/access/grants/revoke",
 				"POST /v1/operator/backups", "POST /v1/operator/backups/x/restore",
 			} {
@@ -181,10 +181,10 @@ func TestBrowserTokensEnd(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		})
-		_, err := c.Up().SetUIHost(ctx, api.UIHost{Host: "old.test"}, api.WriteMeta{})
+		_, err := c.Up().ApplySettings(ctx, api.Settings{UI: api.UIHost{Host: "old.test"}}, api.WriteMeta{})
 		s.check(err)
 		ends("changing the UI's host", s.API(), func(*rest.Client) error {
-			_, err := c.Up().SetUIHost(ctx, api.UIHost{Host: "new.test"}, api.WriteMeta{})
+			_, err := c.Up().ApplySettings(ctx, api.Settings{UI: api.UIHost{Host: "new.test"}}, api.WriteMeta{})
 			return err
 		})
 		removed := c.Servers[2]

@@ -24,7 +24,6 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc/oidctest"
 
 	"cube/agent/server"
-	"cube/agent/server/sso"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/memnet"
@@ -48,8 +47,6 @@ func withIssuer(t *testing.T, test func(*testing.T, *issuer)) {
 		i := &issuer{Cluster: Empty(t)}
 		i.rotate()
 		i.servers = i.StartThree(With(func(cfg *server.Config) {
-			cfg.OIDC = []sso.Provider{{Name: "work", Issuer: issuerURL, ClientID: "cube"},
-				{Name: "github", Issuer: issuerURL, Audience: "cube.test"}}
 			dial := cfg.Dial
 			cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 				if "http://"+addr != issuerURL {
@@ -60,7 +57,9 @@ func withIssuer(t *testing.T, test func(*testing.T, *issuer)) {
 				return near, nil
 			}
 		}))
-		LeaderOf(i.servers...)
+		LeaderOf(i.servers...).Configure(api.Settings{OIDC: []api.OIDCProvider{
+			{Name: "work", Issuer: issuerURL, ClientID: "cube"},
+			{Name: "github", Issuer: issuerURL, Audience: "cube.test"}}})
 		test(t, i)
 	})
 }
@@ -78,7 +77,11 @@ func (i *issuer) serve(conn net.Conn) {
 	}
 	i.requests.Add(1)
 	w := httptest.NewRecorder()
-	if r.Method == http.MethodPost {
+	if _, secret, _ := r.BasicAuth(); secret == "wrong" || r.FormValue("client_secret") == "wrong" {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusUnauthorized)
+		json.NewEncoder(w).Encode(idClaims{"error": "invalid_client"})
+	} else if r.Method == http.MethodPost {
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(idClaims{"access_token": "unused", "id_token": r.FormValue("code")})
 	} else {
@@ -295,6 +298,24 @@ func TestSSOGivesNothingThatLasts(t *testing.T) {
 			if !got.Expires.Equal(token.CreatedAt.Add(12 * time.Hour)) {
 				t.Errorf("the %s token lasts until %s", got.Kind, got.Expires)
 			}
+		}
+	})
+}
+
+func TestNewProviderIsTried(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		apply := func(issuer string, secret api.Credential) error {
+			p := api.OIDCProvider{Name: "new", Issuer: issuer, ClientID: "cube", ClientSecret: secret}
+			_, err := LeaderOf(i.servers...).Settings.ApplySettings(AsOwner(),
+				api.Settings{OIDC: []api.OIDCProvider{p}}, api.WriteMeta{})
+			return err
+		}
+		WantWords(t, apply(issuerURL+"/typo", "right"), "check the issuer")
+		WantWords(t, apply(issuerURL, "wrong"), "check client_id and client_secret")
+		WantCode(t, apply(issuerURL, "right"), "")
+		time.Sleep(time.Second)
+		if list, err := i.follower().SSO.ListSSOProviders(t.Context()); len(list) != 1 || list[0].Name != "new" {
+			t.Errorf("a follower offers %v, %v", list, err)
 		}
 	})
 }

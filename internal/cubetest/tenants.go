@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/httpapi"
-	"cube/agent/server"
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/fsm"
@@ -86,10 +85,8 @@ type Tenants struct {
 func WithTenants(t *testing.T, test func(*testing.T, Tenants)) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := Empty(t)
-		m := LeaderOf(c.StartServer(1, "s1", With(func(cfg *server.Config) {
-			cfg.Dev = true
-			cfg.Policy.Preempt = []api.JobType{api.JobService}
-		})))
+		m := LeaderOf(c.StartServer(1, "s1", Dev))
+		m.Configure(api.Settings{Scheduling: api.SchedulingSettings{Preempt: []api.JobType{api.JobService}}})
 		n := c.FakeNode(1)
 		n.Row.Drivers["raw_exec"] = api.DriverInfo{Detected: true, Healthy: true}
 		n.Row.SharedDirectories = []api.SharedDirectory{

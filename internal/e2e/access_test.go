@@ -108,8 +108,8 @@ const strictFirewall = `nft 'add table inet host; add chain inet host forward { 
 
 func newAccessMatrix(t *testing.T) *accessMatrix {
 	flags := []string{"-config", write(t, "agent.hcl", "client {\nsandbox = [\"*\"]\nraw_exec = true\n}")}
-	patient := write(t, "server.hcl", "server {\nnode_grace = \"10m\"\ndisconnect_after = \"10m\"\n}")
-	s := newSite(t, newRouter(t), []string{"-config", patient}, flags)
+	s := newSite(t, newRouter(t), nil, flags)
+	s.applySettings(patientSettings)
 	n2 := &process{name: "n2", host: s.router.attach(t, "n2", 2), dir: s.clients[0].dir + "-2", log: &lockedBuffer{}}
 	n2.bind = n2.host.ip
 	n2.args = append(slices.Clone(flags), "-client", "-join", s.servers[0].bind, "-invite",

@@ -18,27 +18,20 @@ import (
 )
 
 // TestRestoreLatestBackupFromS3 destroys the only server and restores the cluster on an empty one, which has nothing
-// but the same configuration and the recovery key.
+// but the store's address and keys, and the recovery key.
 func TestRestoreLatestBackupFromS3(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
 	store := s3test.Start(t)
 	to := store.Address + "/prod"
-	config := write(t, "backup.hcl", fmt.Sprintf(`
-server {
-  backup {
-    to               = %q
-    keep             = 1
-    credentials_file = %q
-    ca_file          = %q
-  }
-}`, to, store.CredentialsFile, store.CAFile))
+	settings := write(t, "store.hcl", store.Block(to, s3test.Secret))
 	server := &process{name: "s1", bind: "127.0.188.1", dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
-		args: []string{"-server", "-config", config}}
+		args: []string{"-server"}}
 	f := &fleet{t: t, servers: []*process{server}}
 	server.start(t)
 	t.Cleanup(f.close)
+	f.applySettings(store.Block(to, s3test.Secret, "keep = 1"))
 	f.comesToSay(generous, "every 1h to "+to+", last verified", "cluster", "status")
 	f.join("n1", "127.0.188.2")
 	f.learnID()
@@ -48,23 +41,18 @@ server {
 	before := f.agree("web", 1, generous)
 	key := write(t, "key", f.does("operator", "recovery-key"))
 
-	store.UseSecret(t, "wrong")
-	f.says(1, "SignatureDoesNotMatch: check the keys in credentials_file", "operator", "backup", "now")
-	f.says(1, "SignatureDoesNotMatch", "operator", "backup", "list")
-	f.says(0, "s1: Backup to "+to+" failed", "cluster", "status")
-	store.UseSecret(t, s3test.Secret)
+	f.says(1, "SignatureDoesNotMatch: check the keys in the backup block", "settings", "apply",
+		write(t, "wrong.hcl", store.Block(to, "wrong")))
 	name := strings.TrimSpace(f.does("operator", "backup", "now", "-t", "{{(index .Backups 0).Name}}"))
 	f.wantMetrics(`cube_backup_interval_seconds{to="`+to+`"} 3600`,
 		`cube_backup_verified_timestamp_seconds{to="`+to+`"} 1.`)
 
 	server.reinstall(t)
-	f.comesToSay(generous, "last verified", "cluster", "status")
-	f.does("operator", "backup", "now") // With keep = 1, this deletes the new cluster's first backup.
-	f.says(0, "this 0\nother 1\n", "operator", "backup", "list", "-t",
+	f.comesToSay(generous, "other 1\n", "operator", "backup", "list", "-settings", settings, "-t",
 		`{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
 	refuses := func(want string, args ...string) {
 		t.Helper()
-		identity := []string{"operator", "backup", "list", "-t", "{{.Cluster}}"}
+		identity := []string{"operator", "backup", "list", "-settings", settings, "-t", "{{.Cluster}}"}
 		cluster := f.does(identity...)
 		out := f.says(1, want, args...)
 		if _, refusal, _ := strings.Cut(out, "\nError"); strings.Count(refusal, "\n") != 1 {
@@ -76,9 +64,10 @@ server {
 			t.Errorf("a refused restore has left the files %q", left)
 		}
 	}
-	refuses("encrypted by a different cluster", "operator", "backup", "restore", "-yes", "latest")
+	refuses("encrypted by a different cluster", "operator", "backup", "restore", "-yes", "-settings", settings,
+		"latest")
 
-	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", key, "latest"}
+	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", key, "-settings", settings, "latest"}
 	file := filepath.Join(store.Dir, "prod", name+".snap")
 	content, err := os.ReadFile(file)
 	if err == nil {
@@ -97,6 +86,8 @@ server {
 	if after := f.agree("web", 1, generous); !slices.Equal(before, after) {
 		t.Errorf("the containers changed from %v to %v", before, after)
 	}
+	f.says(0, "keep              = 1", "settings", "show")
+	f.does("operator", "backup", "now")
 	f.says(0, "hunter2", "secret", "get", "db")
 	f.comesToSay(100*time.Second, name, "audit", "-json")
 	if log := server.log.String(); strings.Contains(log, s3test.Secret) {

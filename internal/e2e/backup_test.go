@@ -18,8 +18,9 @@ func TestRestoreSingleMachine(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	f := newAlone(t, "127.0.189.1", "-config", write(t, "backup.hcl",
-		fmt.Sprintf("server {\nbackup { to = %q }\n}", t.TempDir())))
+	f := newAlone(t, "127.0.189.1")
+	store := directoryStore(t.TempDir())
+	f.applySettings(store)
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(strings.Replace(survivorTask, "18101", "18189", 1),
 		helloimage.Tag)))
 	container := f.agree("web", 1, generous)[0]
@@ -29,7 +30,8 @@ func TestRestoreSingleMachine(t *testing.T) {
 	f.servers[0].reinstall(t)
 	docker(t, "rm", "-f", container.ID)
 	waittest.Eventually(f.t, "the new node is ready", generous, func() error { return f.nodesReady(1) })
-	f.says(0, "Restored backup", "operator", "backup", "restore", "-yes", "-recovery-key", key, "latest")
+	f.says(0, "Restored backup", "operator", "backup", "restore", "-yes", "-recovery-key", key,
+		"-settings", write(t, "store.hcl", store), "latest")
 	f.agentLogs(f.servers[0], "joining the restored cluster")
 	waittest.Eventually(f.t, "the job runs on the new node", 5*time.Minute, func() error {
 		if running := f.running(); len(running) != 1 {

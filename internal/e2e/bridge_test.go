@@ -35,7 +35,7 @@ func TestBridgeFollowsTheEngineAndTheRange(t *testing.T) {
 	runsBehind("198.18.0.1")
 	awaitText(t, "the pruned networks", "cube0", func() string { return m.sh(t, "docker network prune -f") })
 	runsBehind("198.18.0.1")
-	a.says("operator network set -range 10.200.0.0/15", "10.200.0.0/15")
+	a.says("settings apply "+write(t, "cluster.hcl", `network { range = "10.200.0.0/15" }`), "Applied")
 	runsBehind("10.200.0.1")
 	m.awaitEdges(t, 1, 1)
 }

@@ -291,11 +291,13 @@ func (f *backupFleet) ledgerLosesEverything() {
 	for _, c := range f.containers() {
 		docker(f.t, "rm", "-f", c.ID)
 	}
-	checkOrders(f.t, orders.String(), export("-config "+f.config+" -recovery-key "+key))
+	store := write(f.t, "store.hcl", f.storeBlock())
+	checkOrders(f.t, orders.String(), export("-settings "+store+" -recovery-key "+key))
 
 	f.clients = nil
-	f.servers = []*process{f.startServer(1, "-config", f.config)}
-	f.comesToSay(generous, "", "operator", "backup", "restore", "-yes", "-recovery-key", key, "latest")
+	f.servers = []*process{f.startServer(1)}
+	f.comesToSay(generous, "", "operator", "backup", "restore", "-yes", "-recovery-key", key, "-settings", store,
+		"latest")
 	f.join("n3", "127.0.0.13")
 	f.does(restoreLedger("-machine-is-off", "n1,n2", "ledger", "latest")...)
 	checkOrders(f.t, orders.String(), f.sql(lastOrder))

@@ -54,14 +54,14 @@ task "one" {
 // apart starts a server with a short node-down timeout, and two clients.
 func apart(t *testing.T, server, first, second string) *fleet {
 	t.Helper()
-	config := write(t, "server.hcl", "server {\n  node_grace = \"1s\"\n  disconnect_after = \"2s\"\n}\n")
 	f := &fleet{t: t,
 		servers: []*process{{name: "s1", bind: server, dir: t.TempDir(), log: &lockedBuffer{},
-			args: []string{"-server", "-config", config}}}}
+			args: []string{"-server"}}}}
 	f.servers[0].start(t)
 	t.Cleanup(f.close)
 	f.join("n1", first)
 	f.join("n2", second)
+	f.applySettings("scheduling {\nnode_grace = \"1s\"\ndisconnect_after = \"2s\"\n}")
 	f.learnID()
 	return f
 }

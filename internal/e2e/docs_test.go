@@ -302,6 +302,7 @@ func (p *reader) agent(command, want string) {
 func normalize(s string) string {
 	for _, r := range []struct{ from, to string }{
 		{`cube-\d{8}-\d{6}-[0-9a-f]{8}-\d+`, "BACKUP"},
+		{`/\S*/backups\b`, "STORE"},
 		{`/tmp/cube-dev-\d+|/\S*/data\b|/var/lib/cube`, "DIR"},
 		{`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[.\d]*(Z|[+-]\d\d:\d\d)`, "TIME"},
 		{`\b\d{4}-\d\d-\d\d\b`, "DATE"},

@@ -35,6 +35,7 @@ func newDNSTrio(t *testing.T, boot func(*dnsSite, *process)) *dnsSite {
 	}
 	s.awaitAll()
 	s.learnID()
+	s.applySettings(s.settings)
 	s.awaitAnswer("_cube."+edgeName, dns.TypeTXT, time.Minute, `"cube-cluster=`+s.id+`"`)
 	return s
 }
@@ -94,7 +95,7 @@ func (s *dnsSite) blockProbes(p *process) (unblock func()) {
 func TestEdgeDNSAfterPowerCuts(t *testing.T) {
 	t.Parallel()
 	s := newDNSTrio(t, (*dnsSite).boot)
-	s.does("operator", "ui-host", "blog.shop.test")
+	s.applySettings(s.settings + `ui { host = "blog.shop.test" }`)
 	for _, role := range []string{"follower", "leader"} {
 		victim := s.leader()
 		if role == "follower" {
@@ -144,10 +145,11 @@ func TestEdgeDNSStaysCalm(t *testing.T) {
 	})
 	s.awaitEdges(s.servers...)
 
-	drill := &dnsSite{site: &site{fleet: &fleet{t: t}, router: s.router}, config: s.config}
+	drill := &dnsSite{site: &site{fleet: &fleet{t: t}, router: s.router}}
 	n4 := drill.add(4)
 	s.changesAtMost(0, func() {
 		drill.boot(n4)
+		drill.applySettings(s.settings)
 		drill.awaitStatus("Another cluster has marked the name")
 		drill.does("operator", "backup", "restore", "-yes", "-recovery-key",
 			write(t, "key", s.does("operator", "recovery-key")), s.saveSnapshot())

@@ -26,7 +26,8 @@ const (
 // dnsSite is a cluster whose machines are servers and edges. Its router serves shop.test with BIND.
 type dnsSite struct {
 	*site
-	key, config string // paths
+	key      string // the path of the file
+	settings string
 }
 
 func newDNSSite(t *testing.T, key, names, records string) *dnsSite {
@@ -39,18 +40,17 @@ controls {};
 zone "shop.test" { type primary; file "zone"; update-policy { grant cube zonesub ANY; }; };
 `, edgeSecret, filepath.Dir(zone))))
 	awaitText(t, "BIND's log", "all zones loaded", log.String)
-	s.config = write(t, "dns.hcl", fmt.Sprintf(`server {
-  acme {
-    enabled   = false
-    resolvers = [%[1]q]
-    dns "shop.test" {
-      provider         = "rfc2136"
-      server           = %[1]q
-      credentials_file = %q
-      edge_names       = [%s]
-    }
+	s.settings = fmt.Sprintf(`acme {
+  enabled   = false
+  resolvers = [%[1]q]
+  dns "shop.test" {
+    provider   = "rfc2136"
+    server     = %[1]q
+    token      = file(%q)
+    edge_names = [%s]
   }
-}`, routerIP, s.key, names))
+}
+`, routerIP, s.key, names)
 	return s
 }
 
@@ -58,7 +58,7 @@ zone "shop.test" { type primary; file "zone"; update-policy { grant cube zonesub
 func (s *dnsSite) add(number int, flags ...string) *process {
 	edge := write(s.t, "edge.hcl", fmt.Sprintf(`edge { public_addresses = ["10.77.0.%d", "fd77::%[1]d"] }`, number))
 	p := &process{name: fmt.Sprint("n", number), dir: filepath.Join(s.t.TempDir(), "data"), log: &lockedBuffer{},
-		args: append(flags, "-server", "-client", "-config", s.config, "-config", edge)}
+		args: append(flags, "-server", "-client", "-config", edge)}
 	if s.servers = append(s.servers, p); len(s.servers) == 1 {
 		s.t.Cleanup(s.logFailure)
 	}
@@ -137,15 +137,13 @@ mixed A 10.77.0.1
 mixed A 192.0.2.9`)
 	n1 := s.powerOn(s.add(1))
 	n1.start(t)
-	const refusal = "10.77.0.254:53 answered NOTAUTH. Check the key, and that it may update edges.shop.test"
-	t.Log(s.awaitStatus(refusal))
-	if out := s.says(1, refusal, "route", "adopt", edgeName); strings.Count(out, "\n") != 1 {
-		t.Errorf("want one line, got %q", out)
-	}
-	s.says(1, "not among the edge_names", "route", "adopt", "mail.shop.test")
+	s.learnID()
+	s.says(1, "10.77.0.254:53 answered NOTAUTH. Check the key", "settings", "apply", write(t, "wrong.hcl", s.settings))
 	if err := os.WriteFile(s.key, []byte(rightEdgeKey), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	s.applySettings(s.settings)
+	s.says(1, "not among the edge_names", "route", "adopt", "mail.shop.test")
 	s.awaitAnswer("www.shop.test", dns.TypeA, time.Minute, "10.77.0.1")
 	s.awaitEdges(n1)
 	s.awaitAnswer("shop.test", dns.TypeA, time.Minute, "10.77.0.1")
@@ -156,7 +154,7 @@ mixed A 192.0.2.9`)
 	s.awaitAnswer("shop.test", dns.TypeMX, time.Hour, "10 mail.shop.test.")
 	s.awaitAnswer("shop.test", dns.TypeTXT, time.Hour, `"v=spf1 -all"`)
 
-	s.does("operator", "ui-host", "ui.shop.test")
+	s.applySettings(s.settings + `ui { host = "ui.shop.test" }`)
 	s.comesToSay(generous, `"State": "published"`, "route", "-json")
 	t.Log(s.says(0, "DNS records", "route"))
 	s.says(0, "You can reboot", "node", "drain", "-reboot", "n1") // The only edge has nothing to wait for.
@@ -169,13 +167,14 @@ func TestEdgeDNSDetectsPublicAddresses(t *testing.T) {
 	t.Parallel()
 	s := newDNSSite(t, rightEdgeKey, `"`+edgeName+`"`, "")
 	n1 := s.powerOn(s.add(1))
-	n1.args = []string{"-server", "-client", "-advertise", n1.host.ip, "-config", s.config}
+	n1.args = []string{"-server", "-client", "-advertise", n1.host.ip}
 	n1.host.sh(t, `ip address add 192.0.2.1/32 dev lo
 		ip address add 203.0.113.4/24 dev eth0
 		ip address add 2001:db8::4/64 dev eth0 nodad
 		ip address add 2001:db8::5/64 dev eth0 nodad preferred_lft 0`)
 	n1.start(t)
 	waittest.Eventually(t, "the node is ready", generous, func() error { return s.nodesReady(1) })
+	s.applySettings(s.settings)
 	s.does("node", "edge", "n1")
 	s.awaitAnswer(edgeName, dns.TypeA, time.Minute, "203.0.113.4")
 	s.awaitAnswer(edgeName, dns.TypeAAAA, time.Minute, "2001:db8::4")

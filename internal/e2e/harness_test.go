@@ -333,6 +333,17 @@ func (f *fleet) comesToSay(within time.Duration, want string, args ...string) {
 	})
 }
 
+// applySettings replaces the cluster's settings, as soon as it has a leader.
+func (f *fleet) applySettings(text string, flags ...string) {
+	f.t.Helper()
+	f.comesToSay(generous, "", append([]string{"settings", "apply", write(f.t, "cluster.hcl", text)}, flags...)...)
+}
+
+// patientSettings keep the servers from marking a node as down just because the machine stalls.
+const patientSettings = "scheduling {\nnode_grace = \"10m\"\ndisconnect_after = \"10m\"\n}\n"
+
+func directoryStore(path string) string { return fmt.Sprintf("backup { to = %q }\n", path) }
+
 // container is a container of the fleet, as reported by Docker.
 type container struct {
 	ID, StartedAt, Node, Alloc string

@@ -30,8 +30,8 @@ func TestDNSChallenge(t *testing.T) {
 	key := fmt.Sprintf("key \"cube\" {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", secret)
 	startBIND(t, key)
 	secondary := startSecondary(t)
-	credentials := write(t, "key", "hmac-sha256:cube:d3Jvbmc=")
-	provider := fmt.Sprintf("provider = \"rfc2136\"\nserver = %q\ncredentials_file = %q\n", bindAddress, credentials)
+	credentials := write(t, "key", key)
+	provider := fmt.Sprintf("provider = \"rfc2136\"\nserver = %q\ntoken = file(%q)\n", bindAddress, credentials)
 	f := newHTTPSFleet(t, newPebble(t, false, "dns \"shop.test\" {\n"+provider+"}",
 		"dns \"other.test\" {\n"+provider+"alias = \"alias.test\"\n}"), nil)
 	f.does("node", "edge", "-allow", "n2")
@@ -48,12 +48,11 @@ func TestDNSChallenge(t *testing.T) {
 	}
 	records("_acme-challenge.shop.test", 1) // somebody else's, which must stay
 
-	run("default", "apex", "shop.test")
-	f.comesToSay(generous, "answered NOTAUTH. Check the key", "route", "shop.test")
-	if err := os.WriteFile(credentials, []byte(key), 0o600); err != nil {
+	if err := os.WriteFile(credentials, []byte("hmac-sha256:cube:d3Jvbmc="), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.does("certificate", "renew", "shop.test")
+	f.says(1, "answered NOTAUTH. Check the key", "settings", "apply", write(t, "wrong.hcl", f.ca.settings))
+	run("default", "apex", "shop.test")
 	run("default", "wildcard", "*.shop.test")
 	run("team", "web", "*.other.test")
 	f.comesToSay(generous, "namespace team may not use the DNS provider", "route", "-namespace", "team")

@@ -66,7 +66,7 @@ const edgeTable = "table, decrypted"
 func (f *httpsFleet) keysStaySecret() {
 	snapshot := f.saveSnapshot()
 	state, clusterKey := f.savedState(snapshot)
-	served := new(certificates.EdgeSets).Get(state, clusterKey, true).Certificates
+	served := new(certificates.EdgeSets).Get(state, &certificates.Authority{}, clusterKey, true).Certificates
 	if len(served) != 8 {
 		f.t.Fatalf("the snapshot has %d certificates, want 8", len(served))
 	}

@@ -71,6 +71,7 @@ func newHTTPSFleet(t *testing.T, ca *pebble, zone *pebbleZone) *httpsFleet {
 	})
 	f.learnID()
 	waittest.Eventually(f.t, "all servers vote", generous, f.voters)
+	f.applySettings(ca.settings)
 	edge := write(t, "edge.hcl", fmt.Sprintf("edge {\nhttp_port = %d\nhttps_port = %d\n}\n", pebbleHTTPPort,
 		pebbleTLSPort))
 	flags := append([]string{"-client", "-join", f.servers[0].bind, "-config", edge}, f.debug...)
@@ -92,7 +93,7 @@ func (f *httpsFleet) startServers(prefix string) {
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprint(prefix, i), bind: fmt.Sprint("127.0.176.", i), log: &lockedBuffer{},
 			dir: f.t.TempDir(), args: slices.Concat(f.debug, []string{"-server", "-bootstrap-expect", "3",
-				"-join", "127.0.176.1", "-join", "127.0.176.2", "-config", f.ca.config})}
+				"-join", "127.0.176.1", "-join", "127.0.176.2"})}
 		f.servers = append(f.servers, p)
 		p.start(f.t)
 	}
@@ -411,8 +412,8 @@ func (f *httpsFleet) authorityChanges() {
 	f.served("web.test", "")
 	f.ca = newPebble(f.t, true)
 	for _, s := range f.servers {
-		s.args[len(s.args)-1] = f.ca.config
 		s.start(f.t)
 	}
+	f.applySettings(f.ca.settings)
 	f.served("web.test", "")
 }

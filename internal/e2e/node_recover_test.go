@@ -42,11 +42,10 @@ func TestRehearseAndRecoverPostgres(t *testing.T) {
 	}
 	docker(t, "load", "-i", archive)
 	f, base := &fleet{t: t}, t.TempDir()
-	config := write(t, "backup.hcl", fmt.Sprintf("server {\nbackup { to = %q }\n}", t.TempDir()))
 	t.Cleanup(f.close)
 	for i := 1; i <= 3; i++ {
 		p := &process{name: fmt.Sprint("m", i), bind: fmt.Sprint("127.0.0.", i), log: &lockedBuffer{},
-			dir: filepath.Join(base, fmt.Sprint(i)), args: []string{"-server", "-client", "-config", config,
+			dir: filepath.Join(base, fmt.Sprint(i)), args: []string{"-server", "-client",
 				"-bootstrap-expect", "3", "-join", "127.0.0.1", "-join", "127.0.0.2"}}
 		f.servers = append(f.servers, p)
 		p.start(t)
@@ -54,6 +53,7 @@ func TestRehearseAndRecoverPostgres(t *testing.T) {
 	waittest.Eventually(t, "three nodes are ready", generous, func() error { return f.nodesReady(3) })
 	waittest.Eventually(t, "there are three voters", generous, f.voters)
 	f.learnID()
+	f.applySettings(directoryStore(t.TempDir()))
 	lost := f.leader()
 	f.servers = append(slices.DeleteFunc(f.servers, func(p *process) bool { return p == lost }), lost)
 	for _, p := range f.servers[:2] {

@@ -44,17 +44,13 @@ func TestWebhook(t *testing.T) {
 		fmt.Fprintf(requests, "%s %s %s\n", r.URL.Path, r.Header.Get("Content-Type"), body)
 	}))
 	t.Cleanup(receiver.Close)
-	f := newAlone(t, "127.0.193.1", "-config", write(t, "notify.hcl", fmt.Sprintf(`
-server {
-  notify "ops" {
-    url_file = %q
-    on       = ["all"]
-  }
-  notify "forgotten" {
-    url_file = "/no/such/file"
-    on       = ["node-down"]
-  }
-}`, write(t, "url", receiver.URL+"/hunter2\n"))))
+	f := newAlone(t, "127.0.193.1")
+	webhook := func(name, url string) string {
+		return fmt.Sprintf("notify %q {\nurl = %q\non = [\"all\"]\n}\n", name, url)
+	}
+	forgotten := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	f.applySettings(webhook("ops", receiver.URL+"/hunter2") + webhook("forgotten", forgotten.URL))
+	forgotten.Close()
 	receives := func(pattern string) {
 		t.Helper()
 		waittest.Eventually(f.t, pattern, generous, func() error {
@@ -65,9 +61,9 @@ server {
 		})
 	}
 
-	f.comesToSay(generous, `Webhook "forgotten" is failing`, "cluster", "status")
 	f.says(0, `Sent a test message to "ops"`, "operator", "notify", "test", "ops")
-	f.says(1, "/no/such/file: no such file", "operator", "notify", "test")
+	f.says(1, "connection refused", "operator", "notify", "test")
+	f.comesToSay(generous, `Webhook "forgotten" is failing`, "cluster", "status")
 	f.says(1, `notify block "opps" not found`, "operator", "notify", "test", "opps")
 
 	f.does("task", "run", write(t, "web.hcl", fmt.Sprintf(notifiedTask, helloimage.Tag)))

@@ -37,7 +37,7 @@ const (
 // pebble is Let's Encrypt's test CA, wrapped in a handler that counts orders and injects faults.
 type pebble struct {
 	roots     *x509.CertPool
-	config    string // for the servers
+	settings  string // the acme block
 	directory string
 	next      http.Handler
 
@@ -49,7 +49,7 @@ type pebble struct {
 }
 
 // newPebble starts a CA. Like Let's Encrypt, it lets anyone register, unless externalAccount is set.
-// The settings go into the servers' acme block.
+// The settings go into its acme block.
 func newPebble(t *testing.T, externalAccount bool, settings ...string) *pebble {
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	t.Setenv("PEBBLE_AUTHZREUSE", "0")
@@ -61,7 +61,7 @@ func newPebble(t *testing.T, externalAccount bool, settings ...string) *pebble {
 		if err := store.AddExternalAccountKeyByID("cube", key); err != nil {
 			t.Fatal(err)
 		}
-		account = fmt.Sprintf("eab_key_id = \"cube\"\neab_key_file = %q", write(t, "eab", key+"\n"))
+		account = fmt.Sprintf("eab_key_id = \"cube\"\neab_key = %q", key)
 	}
 	issuer := ca.New(logger, store, "", "ecdsa", 0, 1,
 		map[string]ca.Profile{"default": {ValidityPeriod: uint64(pebbleLifetime.Seconds())}})
@@ -73,15 +73,13 @@ func newPebble(t *testing.T, externalAccount bool, settings ...string) *pebble {
 	t.Cleanup(server.Close)
 	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	p.directory = server.URL + "/dir"
-	p.config = write(t, "acme.hcl", fmt.Sprintf(`server {
-  acme {
-    directory = %q
-    ca_file   = %q
-    resolvers = [%q]
-    %s
-  }
-}`, p.directory, write(t, "root.pem", string(root)), pebbleResolver,
-		strings.Join(append(settings, account), "\n")))
+	p.settings = fmt.Sprintf(`acme {
+  directory = %q
+  ca        = %q
+  resolvers = [%q]
+  %s
+}
+`, p.directory, root, pebbleResolver, strings.Join(append(settings, account), "\n"))
 	return p
 }
 

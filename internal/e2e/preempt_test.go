@@ -32,7 +32,8 @@ func TestPreemption(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	f := newAlone(t, "127.0.9.42", "-config", write(t, "agent.hcl", "server {\n  preempt = [\"service\"]\n}\n"))
+	f := newAlone(t, "127.0.9.42")
+	f.applySettings(`scheduling { preempt = ["service"] }`)
 	nodes, _, err := f.up().ListNodes(t.Context(), api.Query{})
 	if err != nil || len(nodes) != 1 {
 		t.Fatalf("%d nodes, %v", len(nodes), err)

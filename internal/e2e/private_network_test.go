@@ -109,11 +109,11 @@ func newRented(t *testing.T) *rented {
 			s.does("node", "accept", s.codeOf(p))
 			continue
 		}
-		p.args = []string{"-server", "-client", "-edge", "-config", write(t, "n1.hcl",
-			"server {\n  node_grace = \"5m\"\n  disconnect_after = \"5m\"\n}\nclient {\n  raw_exec = true\n}\n")}
+		p.args = []string{"-server", "-client", "-edge", "-config", write(t, "n1.hcl", "client { raw_exec = true }")}
 		s.servers = []*process{p}
 		p.start(t)
 		s.agentLogs(p, "cube agent -client -join "+m.ip)
+		s.applySettings(patientSettings)
 	}
 	s.awaitNodes()
 	return &rented{routing: &routing{site: s, edges: s.servers}}

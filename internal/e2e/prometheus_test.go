@@ -98,12 +98,12 @@ func TestPrometheus(t *testing.T) {
 	if onOwnMachine(t) {
 		return
 	}
-	config := write(t, "backup.hcl", fmt.Sprintf("server {\n  backup { to = %q }\n}\n", t.TempDir()))
 	server := &process{name: "s1", bind: monitoredServer, dir: filepath.Join(t.TempDir(), "data"), log: &lockedBuffer{},
-		args: []string{"-server", "-config", config}}
+		args: []string{"-server"}}
 	f := &fleet{t: t, servers: []*process{server}}
 	server.start(t)
 	t.Cleanup(f.close)
+	f.applySettings(directoryStore(t.TempDir()))
 	f.comesToSay(generous, "last verified", "cluster", "status")
 	f.join("n1", monitoredClient)
 	f.learnID()

@@ -30,11 +30,12 @@ func TestRecoveryDrill(t *testing.T) {
 	old := d.rent("old", 2, "cube/shop:1")
 	old.file(blocks(before)[0].text)
 	agent := &process{name: "n1", host: old.host, bind: old.host.ip, dir: t.TempDir(), log: &lockedBuffer{},
-		args: []string{"-server", "-client", "-edge", "-config", filepath.Join(d.dir, "backup.hcl")}}
+		args: []string{"-server", "-client", "-edge"}}
 	agent.start(t)
 	s := &site{fleet: &fleet{t: t, servers: []*process{agent}}}
 	t.Cleanup(s.logFailure)
 	waittest.Eventually(s.t, "the node is ready", generous, func() error { return s.nodesReady(1) })
+	old.must("cube settings apply cluster.hcl")
 	d.deployShop(old)
 	d.router.sh(t, "%s/orders -d name=teapot", strings.Replace(shopCurl, "10.77.0.1", old.host.ip, 1))
 	const inDatabase = "cube task exec shop/db -- "

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -53,12 +52,8 @@ func TestReload(t *testing.T) {
 }
 `)
 	f.does("task", "run", "-detach", picky)
-	backups := t.TempDir()
 	valid := fmt.Sprintf(`datacenter = "overridden"
 log_level = "debug"
-server {
-  backup { to = %q }
-}
 client {
   raw_exec = true
   meta     = { rack = "r7" }
@@ -66,16 +61,17 @@ client {
   device "dongle" { count = 2 }
   volume "data" { path = %q }
 }
-`, backups, t.TempDir())
+`, t.TempDir())
 	memory := func() int64 { return onlyNode(f).Resources.Memory }
 	before := memory()
 
 	edit(config, valid+`nmae = "typo"`)
-	f.says(1, config+":13:1: Unsupported argument", "agent", "reload")
-	f.says(1, "has no backup block", "operator", "backup", "list")
+	f.says(1, config+":10:1: Unsupported argument", "agent", "reload")
+	edit(config, valid+"server {\nbackup {}\n}")
+	f.says(1, "run 'cube settings apply FILE'", "agent", "reload")
 
 	edit(config, valid)
-	f.says(0, "log_level: reloaded\nserver.backup: reloaded\nclient.meta: reloaded\nclient.reserved: reloaded\n"+
+	f.says(0, "log_level: reloaded\nclient.meta: reloaded\nclient.reserved: reloaded\n"+
 		"client.device: reloaded\nclient.volume: reloaded\n", "agent", "reload")
 	f.comesToSay(generous, "", "task", "run", picky) // succeeds once the instance is running
 	if n := onlyNode(f); memory() != before-100 || len(n.Devices) != 1 || n.Volume("data") == nil {
@@ -86,10 +82,6 @@ client {
 		t.Error("the system trusts the cluster's certificate")
 	}
 	logs(server, "[DEBUG]")
-	logs(server, "verified a backup")
-	if files, _ := filepath.Glob(filepath.Join(backups, "cube-*")); len(files) == 0 {
-		t.Error("the new store is empty")
-	}
 	f.says(0, "client.volume", "audit", "-action", "agent.reload")
 
 	token := regexp.MustCompile(`cube[_-][\w-]{20,}`).FindString(f.does("token", "create", "op", "-role", "operator"))
@@ -113,10 +105,6 @@ client {
 			return fmt.Errorf("the node is %+v", n)
 		}
 		return nil
-	})
-	waittest.Eventually(f.t, "the backup block is gone", generous, func() error {
-		_, err := f.said(1, "has no backup block", "operator", "backup", "list")
-		return err
 	})
 
 	// systemd selects the agent by its process ID. The address that the command is given belongs to the server.

@@ -32,8 +32,9 @@ type routing struct {
 // newRouting starts a site whose server won't mark a node as down just because the machine stalls.
 func newRouting(t *testing.T, edgeFlags ...string) *routing {
 	t.Helper()
-	config := write(t, "grace.hcl", "server {\n  node_grace = \"5m\"\n  disconnect_after = \"5m\"\n}\n")
-	return newRoutingWith(t, []string{"-config", config}, edgeFlags)
+	r := newRoutingWith(t, nil, edgeFlags)
+	r.applySettings(patientSettings)
+	return r
 }
 
 func newRoutingWith(t *testing.T, serverFlags, edgeFlags []string) *routing {

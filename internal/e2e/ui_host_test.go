@@ -29,6 +29,7 @@ const uiHost, uiServer, uiEdge, uiPhone = "cube.corp.test", "127.0.184.1", "127.
 // uiHostFleet is a server and an edge, and a phone that only trusts Pebble.
 type uiHostFleet struct {
 	*fleet
+	acme  string // the other settings
 	phone *http.Client
 	url   string
 }
@@ -38,8 +39,9 @@ func TestUIHost(t *testing.T) {
 		return
 	}
 	ca, zone := newPebble(t, false), newPebbleZone(t)
-	f := uiHostFleet{fleet: newAlone(t, uiServer, "-config", ca.config),
+	f := uiHostFleet{fleet: newAlone(t, uiServer), acme: ca.settings,
 		url: fmt.Sprintf("https://%s:%d", uiHost, pebbleTLSPort)}
+	f.applySettings(f.acme)
 	edge := f.join("n2", uiEdge, "-config", write(t, "edge.hcl",
 		fmt.Sprintf("edge {\nhttp_port = %d\nhttps_port = %d\n}\n", pebbleHTTPPort, pebbleTLSPort)))
 	t.Cleanup(func() {
@@ -70,7 +72,7 @@ func TestUIHost(t *testing.T) {
 
 	token := f.colleagueSignsIn()
 	f.attacks(token)
-	f.does("operator", "ui-host", "-remove")
+	f.applySettings(f.acme)
 	if got := overTCP(t, uiServer+":5555", nil, get("/v1/jobs", "Authorization: Bearer "+token)); got[:3] != "401" {
 		t.Errorf("a browser outlived the host that it signed in at: %s", got)
 	}
@@ -120,16 +122,20 @@ func (f uiHostFleet) routeFile(name, pattern string) string {
 }
 
 func (f uiHostFleet) onlyOperatorsClaimTheHost() {
+	apply := func(host, more string) []string {
+		text := fmt.Sprintf("%sui {\nhost = %q\n%s\n}\n", f.acme, host, more)
+		return []string{"settings", "apply", write(f.t, "cluster.hcl", text)}
+	}
 	f.does("task", "run", "-detach", f.routeFile("earlier", uiHost+"/app"))
-	f.says(1, `job "earlier" already has a route`, "operator", "ui-host", uiHost)
+	f.says(1, `job "earlier" already has a route`, apply(uiHost, "")...)
 	f.does("task", "stop", "earlier")
-	f.says(1, "wildcard", "operator", "ui-host", "*.corp.test")
-	f.says(1, "nope", "operator", "ui-host", uiHost, "-tls", "nope")
+	f.says(1, "wildcard", apply("*.corp.test", "")...)
+	f.says(1, "nope", apply(uiHost, `tls = "nope"`)...)
 	developer := strings.TrimSpace(f.does("token", "create", "dev", "-role", "developer", "-t", "{{.Secret}}"))
 	env := []string{"CUBE_ADDR=" + uiServer, "CUBE_TOKEN=" + developer}
-	cli(f.t, nil, env, "operator", "ui-host", uiHost).complains(f.t, `"operator" capability`)
+	cli(f.t, nil, env, apply(uiHost, "")...).complains(f.t, `"operator" capability`)
 
-	f.does("operator", "ui-host", strings.ToUpper(uiHost)+".")
+	f.does(apply(strings.ToUpper(uiHost)+".", "")...)
 	cli(f.t, nil, env, "certificate", "renew", uiHost).complains(f.t, `"operator" capability`)
 	f.says(1, "reserved for the web UI", "task", "run", "-detach", f.routeFile("thief", uiHost+"/ui/assets"))
 	// A wildcard may cover the host, but must not get its requests.

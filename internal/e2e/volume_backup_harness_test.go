@@ -13,7 +13,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -31,11 +30,11 @@ import (
 // exact step of a backup.
 type backupFleet struct {
 	*fleet
-	store          *s3test.Server
-	proxy          *httptest.Server
-	interceptor    atomic.Pointer[interceptor]
-	caFile, config string
-	messages       lockedBuffer // what the webhook has received
+	store       *s3test.Server
+	proxy       *httptest.Server
+	interceptor atomic.Pointer[interceptor]
+	caFile      string
+	messages    lockedBuffer // what the webhook has received
 }
 
 // interceptor sees a request before the store does.
@@ -43,11 +42,11 @@ type interceptor func(http.ResponseWriter, *http.Request) (answered bool)
 
 // newBackupFleet starts the servers and the node n1. They have no store until configureStore is called.
 func newBackupFleet(t *testing.T, servers int) *backupFleet {
-	f := &backupFleet{fleet: &fleet{t: t}, store: s3test.Start(t), config: write(t, "backup.hcl", "server {}\n")}
+	f := &backupFleet{fleet: &fleet{t: t}, store: s3test.Start(t)}
 	f.startProxy()
 	t.Cleanup(f.close)
 	for i := range servers {
-		flags := []string{"-config", f.config}
+		var flags []string
 		if servers > 1 {
 			flags = append(flags, "-bootstrap-expect", fmt.Sprint(servers), "-join", "127.0.0.1", "-join", "127.0.0.2")
 		}
@@ -85,23 +84,15 @@ func (f *backupFleet) configureStore() {
 		io.Copy(&f.messages, r.Body)
 	}))
 	f.t.Cleanup(webhook.Close)
-	f.reconfigure(fmt.Sprintf(`
-  backup {
-    to               = "s3://%s/bucket"
-    credentials_file = %q
-    ca_file          = %q
-  }
-  notify "ops" {
-    url_file = %q
-    on       = ["backup-failed"]
-  }`, f.proxy.Listener.Addr(), f.store.CredentialsFile, f.caFile, write(f.t, "url", webhook.URL)))
+	f.applySettings(f.storeBlock() + fmt.Sprintf("notify \"ops\" {\nurl = %q\non = [\"backup-failed\"]\n}\n", webhook.URL))
 }
 
-func (f *backupFleet) reconfigure(blocks string) {
-	f.must(os.WriteFile(f.config, []byte("server {\n"+blocks+"\n}\n"), 0o600))
-	for _, p := range f.servers {
-		(&fleet{t: f.t, servers: []*process{p}}).comesToSay(100*time.Second, "", "agent", "reload")
-	}
+func (f *backupFleet) storeAddress() string {
+	return fmt.Sprintf("s3://%s/bucket", f.proxy.Listener.Addr())
+}
+
+func (f *backupFleet) storeBlock() string {
+	return (&s3test.Server{CAFile: f.caFile}).Block(f.storeAddress(), s3test.Secret)
 }
 
 func (f *backupFleet) intercept(i interceptor) (stop func()) {

@@ -94,9 +94,12 @@ func (f *backupFleet) backUpFiles() {
 func (f *backupFleet) storeRefusesBackups() {
 	defer f.keepsStore("files")()
 	f.inVolume(f.clients[0], "files", changeFiles)
-	f.store.UseSecret(f.t, "wrong")
-	f.failsWith(1, "check the keys in credentials_file", "volume", "backup", "now", "files")
-	f.store.UseSecret(f.t, s3test.Secret)
+	accept := f.intercept(func(w http.ResponseWriter, _ *http.Request) bool {
+		http.Error(w, "<Error><Code>InvalidAccessKeyId</Code></Error>", http.StatusForbidden)
+		return true
+	})
+	f.failsWith(1, "check the keys in the backup block", "volume", "backup", "now", "files")
+	accept()
 
 	defer f.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 		full := r.Method == http.MethodPut && r.ContentLength > 1<<20
@@ -127,8 +130,9 @@ func (f *backupFleet) leaderDiesInBackup(method string) {
 }
 
 func (f *backupFleet) readWithPlainRestic() {
-	got := f.inVolume(f.clients[0], "files", fmt.Sprintf("%sset -a; . %s; restic -q --no-cache --cacert %s "+
-		"dump latest /note", f.does("volume", "backup", "password", "files"), f.store.CredentialsFile, f.caFile))
+	keys := fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s", s3test.KeyID, s3test.Secret)
+	got := f.inVolume(f.clients[0], "files", fmt.Sprintf("%s%s restic -q --no-cache --cacert %s "+
+		"dump latest /note", f.does("volume", "backup", "password", "files"), keys, f.caFile))
 	if got != "precious\n" {
 		f.t.Errorf("restic has read %q", got)
 	}
@@ -195,7 +199,7 @@ func (f *backupFleet) restoreFiles() {
 
 func (f *backupFleet) directoryFillsUp() {
 	disk := smallDisk(f.t, 7) // for one backup, but not for two
-	f.reconfigure(fmt.Sprintf("backup { to = %q }", disk))
+	f.applySettings(directoryStore(disk), "-accept-loss", f.storeAddress())
 	good := f.backUp("files")
 	f.inVolume(f.clients[1], "files", changeFiles)
 	f.failsWith(1, "no space left", "volume", "backup", "now", "files")

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"cube/fsm"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/fstab"
 	"cube/internal/lib/signal"
@@ -33,6 +34,7 @@ type diskMarker struct {
 	mu     sync.Mutex // held while the files are in use
 	record string     // the file with the digests of the IDs, oldest first
 
+	agentDir      string // the agent's data directory, in which no store may be; optional
 	fstab, mounts string // the files that list what should be mounted, and what is
 }
 
@@ -45,6 +47,9 @@ func newDiskMarker(dataDir, directory string) *diskMarker {
 func (m *diskMarker) check(root *os.Root) error {
 	if m == nil {
 		return nil
+	}
+	if m.inAgentDir(root.Name()) {
+		return errors.New("the directory is inside the agent's data directory: choose one on another disk")
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -62,7 +67,7 @@ func (m *diskMarker) check(root *os.Root) error {
 	case missing && len(seen) > 0, position >= 0 && position < len(seen)-1:
 		return fmt.Errorf("the directory's disk is not mounted or was replaced: mount it, or run 'truncate -s 0 %s' in the directory to start over on a new disk", markerName)
 	case missing:
-		return m.checkMounted(root.Name())
+		return m.checkNew(root)
 	case len(id) == 0, position >= 0:
 		return nil
 	}
@@ -72,11 +77,41 @@ func (m *diskMarker) check(root *os.Root) error {
 	return nil
 }
 
+func (m *diskMarker) inAgentDir(directory string) bool {
+	return m.agentDir != "" && strings.HasPrefix(resolved(directory)+"/", resolved(m.agentDir)+"/")
+}
+
+// resolved follows the symbolic links in a path, if it can.
+func resolved(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	return path
+}
+
+// checkNew fails unless a directory without a marker may become a store. The settings come from another computer, and
+// must not give access to the server's other files.
+func (m *diskMarker) checkNew(root *os.Root) error {
+	if err := m.checkMounted(resolved(root.Name())); err != nil {
+		return err
+	}
+	entries, err := fs.ReadDir(root.FS(), ".")
+	if err != nil {
+		return fmt.Errorf("cannot read the directory: %v", withoutPath(err))
+	}
+	// Another server may be marking the directory right now.
+	marked := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == markerName })
+	used := slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), atomicfile.TempPrefix)
+	})
+	if used && !marked {
+		return fmt.Errorf("the directory has other files: choose an empty one. If it is a copy of a store, run 'touch %s' in it", markerName)
+	}
+	return nil
+}
+
 // checkMounted fails if the directory belongs on a disk that isn't mounted. A new server has nothing else to go by.
 func (m *diskMarker) checkMounted(directory string) error {
-	if resolved, err := filepath.EvalSymlinks(directory); err == nil {
-		directory = resolved
-	}
 	if want := fstab.MountPoint(m.fstab, directory); len(want) > len(fstab.MountPoint(m.mounts, directory)) {
 		return fmt.Errorf("the directory's disk is not mounted: mount %s, or remove it from %s", want, m.fstab)
 	}
@@ -111,7 +146,7 @@ func readMarker(root *os.Root) ([]byte, error) {
 // before it becomes the leader without it.
 func (s *Service) MarkDisks(ctx context.Context) error {
 	for ctx.Err() == nil {
-		changed := s.changed.Wait()
+		changed := s.replica.Watch(fsm.WatchKey{Table: fsm.TableSettings})
 		for _, t := range s.Targets() {
 			// A call that is still running either marks the disk too, or is blocked like this one would be.
 			if d, ok := t.Store.(*directory); ok && len(d.busy) == 0 {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"cube/api"
 )
 
 func TestMissingDisk(t *testing.T) {
@@ -56,4 +58,19 @@ func TestDiskThatWasNeverMounted(t *testing.T) {
 	wantError(t, s.Put(t.Context(), "v/a", nil), "not mounted")
 	check(t, os.WriteFile(s.marker.mounts, []byte(entry), 0o600))
 	check(t, s.Put(t.Context(), "v/a", nil))
+}
+
+func TestStoreKeepsAwayFromOtherFiles(t *testing.T) {
+	agentDir, used, link := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "link")
+	volume, service := filepath.Join(agentDir, "client"), &Service{dataDir: filepath.Join(agentDir, "server")}
+	check(t, errors.Join(os.Mkdir(service.dataDir, 0o700), os.Mkdir(volume, 0o700), os.Symlink(volume, link),
+		os.WriteFile(filepath.Join(volume, markerName), nil, 0o600),
+		os.WriteFile(filepath.Join(used, "a"), nil, 0o600)))
+	for dir, want := range map[string]string{volume: "data directory", link: "data directory", used: "other files"} {
+		s := service.open(api.BackupStore{To: dir}).Store
+		_, reading := s.Get(t.Context(), "a", 1)
+		for _, err := range []error{reading, s.Put(t.Context(), "a", nil), s.Delete(t.Context(), "a")} {
+			wantError(t, err, want)
+		}
+	}
 }

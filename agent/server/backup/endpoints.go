@@ -15,10 +15,16 @@ import (
 
 // ListBackups implements api.Backups.
 func (s *Service) ListBackups(ctx context.Context) (*api.BackupList, error) {
-	if _, err := s.leaderBackups(); err != nil {
+	return s.FindBackups(ctx, api.GivenStores{})
+}
+
+// FindBackups implements api.Backups.
+func (s *Service) FindBackups(ctx context.Context, in api.GivenStores) (*api.BackupList, error) {
+	targets, err := s.targetsToRead(&in)
+	if err != nil {
 		return nil, err
 	}
-	list := List(ctx, *s.targets.Load())
+	list := List(ctx, targets)
 	list.Cluster = s.replica.ClusterID()
 	ancestry := s.replica.Snapshot().Ancestry()
 	for i, b := range list.Backups {
@@ -36,6 +42,9 @@ func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList,
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
+		return nil, err
+	}
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
@@ -49,7 +58,7 @@ func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList,
 	}
 	all.Wait()
 	if set.ctx.Err() != nil || slices.ContainsFunc(errs, replica.LostLeadership) {
-		return nil, api.Errorf(api.CodeUnknown, "the leader or its configuration changed during the backup: try again")
+		return nil, api.Errorf(api.CodeUnknown, "the leader or the settings changed during the backup: try again")
 	}
 	s.audit.RecordFailure(ctx, w.Audit, cmp.Or(errs...))
 	out := &api.BackupList{Cluster: s.replica.ClusterID(), Backups: []api.Backup{}, Errors: []api.BackupError{}}
@@ -66,7 +75,8 @@ func (s *Service) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList,
 
 // RestoreBackup implements api.Backups.
 func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreOptions, w api.WriteMeta) error {
-	if _, err := s.leaderBackups(); err != nil {
+	targets, err := s.targetsToRead(&o.GivenStores)
+	if err != nil {
 		return err
 	}
 	l, err := s.replica.CurrentLeadership()
@@ -89,11 +99,11 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	}
 	download, cancel := l.Bind(ctx) // Nothing has changed yet, so the next leader can take the request.
 	defer cancel()
-	snapshot, key, err := Fetch(download, *s.targets.Load(), name, keys)
+	snapshot, key, err := Fetch(download, targets, name, keys)
 	// The layers come first, so that the restored jobs can start right away.
 	var missing error
 	if err == nil && key != nil {
-		missing = s.restoreLayers(download, snapshot, key)
+		missing = s.restoreLayers(download, targets, snapshot, key)
 	}
 	if err = cmp.Or(context.Cause(download), err); err != nil {
 		return err
@@ -106,15 +116,37 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 		missing)
 }
 
-// leaderBackups returns the leader's backup loops. It fails if this server isn't the leader or has no backup block.
+// leaderBackups returns the leader's backup loops. It fails if this server isn't the leader or there is no store.
 func (s *Service) leaderBackups() (*backupSet, error) {
 	l, err := s.replica.CurrentLeadership()
 	if err != nil {
 		return nil, err
 	}
-	if set := s.backups.Get(l).Load(); len(set.loops) > 0 {
+	if set := s.backups.Get(l).Current(); len(set.loops) > 0 {
 		return set, nil
 	}
-	return nil, api.Errorf(api.CodeInvalid,
-		"server %s has no backup block: add one to the server block of its configuration", s.replica.Name())
+	return nil, errNoStore()
+}
+
+// targetsToRead completes the given stores and opens them. If there are none, it returns the cluster's.
+func (s *Service) targetsToRead(given *api.GivenStores) (targets []Target, _ error) {
+	if len(given.Stores) == 0 {
+		set, err := s.leaderBackups()
+		if err != nil {
+			return nil, err
+		}
+		return set.targets, nil
+	}
+	if _, err := s.replica.CurrentLeadership(); err != nil {
+		return nil, err
+	}
+	settings := api.Settings{Backups: given.Stores}
+	if err := settings.Complete(s.keyring.Settings(s.replica.Snapshot())); err != nil {
+		return nil, err
+	}
+	given.Stores = settings.Backups
+	for _, b := range given.Stores {
+		targets = append(targets, s.open(b))
+	}
+	return targets, nil
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // restoreLayers copies the layers that a snapshot's jobs use to this server. It goes on if a layer is lost.
-func (s *Service) restoreLayers(ctx context.Context, snapshot []byte, key *seal.Key) error {
+func (s *Service) restoreLayers(ctx context.Context, targets []Target, snapshot []byte, key *seal.Key) error {
 	m := fsm.New()
 	if err := m.Restore(bytes.NewReader(snapshot)); err != nil {
 		return err
@@ -32,7 +32,7 @@ func (s *Service) restoreLayers(ctx context.Context, snapshot []byte, key *seal.
 		var cause error
 		err := s.images.ImportLayer(ctx, layer.Layer,
 			func(ctx context.Context, l images.Layer, save func(io.Reader) error) error {
-				cause = s.readLayer(ctx, cluster, key, l, save)
+				cause = readLayer(ctx, targets, cluster, key, l, save)
 				return cause
 			})
 		if err != nil && !isLost(cause) {
@@ -53,10 +53,10 @@ func (s *Service) restoreLayers(ctx context.Context, snapshot []byte, key *seal.
 }
 
 // readLayer tries one store after another. The error only satisfies isLost if that is true for all stores.
-func (s *Service) readLayer(ctx context.Context, cluster string, key *seal.Key, l images.Layer,
+func readLayer(ctx context.Context, targets []Target, cluster string, key *seal.Key, l images.Layer,
 	save func(io.Reader) error) error {
 	failure := fs.ErrNotExist
-	for _, t := range s.Targets() {
+	for _, t := range targets {
 		err := newLayerFolder(t.Store, cluster, key).read(ctx, l, save)
 		if err == nil || api.CodeOf(err) == api.CodeTooLarge {
 			return err
@@ -83,7 +83,7 @@ func (s *Service) FindLayer(ctx context.Context, l images.Layer, save func(io.Re
 	if s.lostLayers.has(id) {
 		return notFound
 	}
-	switch err := s.readLayer(ctx, s.replica.ClusterID(), key, l, save); {
+	switch err := readLayer(ctx, s.Targets(), s.replica.ClusterID(), key, l, save); {
 	case err == nil, api.CodeOf(err) == api.CodeTooLarge:
 		return err
 	case isLost(err):

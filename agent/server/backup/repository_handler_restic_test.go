@@ -18,7 +18,7 @@ func TestPlainResticReadsTheStore(t *testing.T) {
 	server := s3test.Start(t)
 	pem, err := os.ReadFile(server.CAFile)
 	check(t, err)
-	config := S3Config{Address: server.Address + "/prod", CredentialsFile: server.CredentialsFile,
+	config := S3Config{Address: server.Address + "/prod", KeyID: s3test.KeyID, SecretKey: s3test.Secret,
 		Roots: x509.NewCertPool()}
 	config.Roots.AppendCertsFromPEM(pem)
 	bucket, err := NewS3(config)
@@ -55,6 +55,6 @@ func TestPlainResticReadsTheStore(t *testing.T) {
 			t.Errorf("%s: got %q, %v", location, got, err)
 		}
 	}
-	server.UseSecret(t, "wrong")
-	wantError(t, relayed(bucket, AppendOnly, "backup", file), "check the keys in credentials_file")
+	config.SecretKey = "wrong"
+	wantError(t, relayed(newS3(config), AppendOnly, "backup", file), "check the keys in the backup block")
 }

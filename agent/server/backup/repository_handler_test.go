@@ -112,7 +112,7 @@ func TestAttackRepository(t *testing.T) {
 }
 
 func TestStoreFailureEndsTheOperation(t *testing.T) {
-	h := RepositoryHandler(loopbackS3(t, withKeys(t, testAddress), func(w http.ResponseWriter, _ *http.Request) {
+	h := RepositoryHandler(loopbackS3(t, withKeys(testAddress), func(w http.ResponseWriter, _ *http.Request) {
 		refuse(w, 404, "NoSuchBucket", "acme is gone")
 	}), "v", AppendOnly)
 	wantError(t, h.Run(t.Context(), func(ctx context.Context) error {

@@ -36,10 +36,9 @@ type S3Config struct {
 	// Region defaults to the region in the name of an AWS host, or else to us-east-1, which most stores without regions
 	// expect.
 	Region string
-	// CredentialsFile is read before each operation, so that keys can be rotated without a restart. If it is empty, the
-	// keys come from the AWS environment variables, an AWS profile or the machine's role.
-	CredentialsFile string
-	Roots           *x509.CertPool // nil for the system's root certificates
+	// If KeyID is empty, the keys come from the AWS environment variables, an AWS profile or the machine's role.
+	KeyID, SecretKey string
+	Roots            *x509.CertPool // nil for the system's root certificates
 }
 
 // s3 is a Store in a bucket. It only uses HTTPS and doesn't follow redirects.
@@ -53,28 +52,44 @@ type s3 struct {
 	tempDir      string // empty for the system's
 }
 
-// NewS3 checks the address and returns a Store. It neither reads the credentials nor connects to the store.
+// NewS3 checks the address and returns a Store. It doesn't connect to the store.
 func NewS3(c S3Config) (Store, error) {
-	// Don't include the address in errors, because it may contain a secret key.
-	if strings.Contains(c.Address, "@") {
-		return nil, errors.New(`"to" must not contain credentials: put them in credentials_file`)
+	s := newS3(c)
+	return s, s.keys.failure
+}
+
+// parseS3Address returns the host, and the bucket followed by the folders.
+func parseS3Address(address string) (host string, parts []string, _ error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" {
+		return "", nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER`)
 	}
-	u, err := url.Parse(c.Address)
-	if err != nil || u.Hostname() == "" || strings.ContainsAny(c.Address, "?#") {
-		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER`)
-	}
-	parts := strings.Split(strings.Trim(u.Path, "/"), "/")
+	parts = strings.Split(strings.Trim(u.Path, "/"), "/")
 	if slices.ContainsFunc(parts, func(p string) bool { return p == "" || p == "." || p == ".." }) {
-		return nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as s3://s3.eu-west-1.amazonaws.com/acme/cube`)
+		return "", nil, errors.New(`"to" must have the form s3://HOST/BUCKET/FOLDER, such as s3://s3.eu-west-1.amazonaws.com/acme/cube`)
 	}
 	if err := s3utils.CheckValidBucketName(parts[0]); err != nil {
-		return nil, fmt.Errorf(`"to" has an invalid bucket: %s`, strings.ToLower(err.Error()))
+		return "", nil, fmt.Errorf(`"to" has an invalid bucket: %s`, strings.ToLower(err.Error()))
 	}
-	endpoint := url.URL{Scheme: "https", Host: strings.TrimSuffix(u.Host, ":443")}
+	return u.Host, parts, nil
+}
+
+// newS3 never fails. If the address is invalid or the secret key is lost, each call of the store says so.
+func newS3(c S3Config) *s3 {
+	finder := newKeyFinder(keys{id: c.KeyID, secret: c.SecretKey, origin: "in the backup block"})
+	host, parts, err := parseS3Address(c.Address)
+	if err != nil {
+		finder.failure = err
+		return &s3{S3Config: c, keys: finder}
+	}
+	if c.KeyID != "" && c.SecretKey == "" {
+		finder.failure = errKeyLost
+	}
+	endpoint := url.URL{Scheme: "https", Host: strings.TrimSuffix(host, ":443")}
 	// Without a region, minio-go would ask the store for it, which needs another permission.
 	c.Region = cmp.Or(c.Region, s3utils.GetRegionFromURL(endpoint), "us-east-1")
 	s := &s3{S3Config: c, host: endpoint.Host, bucket: parts[0], lookup: bucketLookup(endpoint, parts[0]),
-		keys: newKeyFinder(c.CredentialsFile)}
+		keys: finder}
 	for _, p := range parts[1:] {
 		s.folder += p + "/"
 	}
@@ -88,7 +103,7 @@ func NewS3(c S3Config) (Store, error) {
 		IdleConnTimeout:       15 * time.Second, // AWS closes idle connections after about 20 seconds.
 		DisableCompression:    true,
 	}
-	return s, nil
+	return s
 }
 
 // bucketLookup decides whether the bucket goes in the host name or in the path. The path needs no wildcard in DNS or in

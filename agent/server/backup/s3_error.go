@@ -31,7 +31,7 @@ func explainS3Error(err error, k keys, region string) error {
 	}
 	text := oneLine(k.redact(withoutURL(err).Error()))
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		text += ": if the store uses a private CA, set ca_file"
+		text += ": if the store uses a private CA, set ca"
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		text = `the store's response is too large: check the address in "to"`

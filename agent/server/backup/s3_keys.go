@@ -51,7 +51,8 @@ func (k keys) redact(text string) string {
 //
 // The chain of providers in minio-go won't serve: it discards errors, and then tries another identity or none at all.
 type keyFinder struct {
-	file      string          // credentials_file, or empty
+	given     keys            // from the settings; may be empty
+	failure   error           // why the store can never be used, or nil
 	transport *http.Transport // for the services that issue temporary keys
 
 	busy    chan struct{} // semaphore that guards the fields below
@@ -59,8 +60,8 @@ type keyFinder struct {
 	foundAt time.Time
 }
 
-func newKeyFinder(file string) *keyFinder {
-	return &keyFinder{file: file, busy: make(chan struct{}, 1), transport: &http.Transport{
+func newKeyFinder(given keys) *keyFinder {
+	return &keyFinder{given: given, busy: make(chan struct{}, 1), transport: &http.Transport{
 		Proxy: func(r *http.Request) (*url.URL, error) {
 			if r.URL.Scheme == "http" { // A proxy would see the keys, or return those of its own machine.
 				return nil, nil
@@ -75,7 +76,10 @@ func newKeyFinder(file string) *keyFinder {
 
 // find returns the keys. Its errors contain no secrets. They never wrap fs.ErrNotExist, which means a missing backup.
 func (f *keyFinder) find(ctx context.Context) (keys, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, keysTimeout, fmt.Errorf("timed out after %s while getting the keys: check credentials_file, the AWS profile or the machine's role", keysTimeout))
+	if f.failure != nil || f.given.complete() {
+		return f.given, f.failure
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, keysTimeout, fmt.Errorf("timed out after %s while getting the keys: check the AWS profile or the machine's role", keysTimeout))
 	defer cancel()
 	// Neither reading a file nor a profile's credential_process can be canceled.
 	return interruptible(ctx, f.busy, func() (keys, error) {
@@ -93,9 +97,6 @@ func (f *keyFinder) find(ctx context.Context) (keys, error) {
 
 // search uses the first source that is configured, even if it fails. Another source would be another identity.
 func (f *keyFinder) search(ctx context.Context) (keys, error) {
-	if f.file != "" {
-		return readCredentialsFile(f.file)
-	}
 	v, _ := new(credentials.EnvAWS).RetrieveWithCredContext(nil) // never fails
 	switch k := keysFrom(v, "in the agent's environment"); {
 	case k.complete():
@@ -125,13 +126,13 @@ func roleKeys(cc *credentials.CredContext) (keys, error) {
 	case cmp.Or(os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
 		os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != "":
 		role = "the container's role"
-		advice = "check the role, or set credentials_file"
+		advice = "check the role, or set access_key_id"
 	case strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true"):
-		return keys{}, errors.New("found no keys, and AWS_EC2_METADATA_DISABLED is true: set credentials_file")
+		return keys{}, errors.New("found no keys, and AWS_EC2_METADATA_DISABLED is true: set access_key_id")
 	default:
 		role = "the EC2 instance's role"
 		endpoint = strings.TrimSuffix(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
-		advice = "set credentials_file, or attach a role to the instance"
+		advice = "set access_key_id, or attach a role to the instance"
 	}
 	v, err := (&credentials.IAM{Endpoint: endpoint}).RetrieveWithCredContext(cc)
 	k := keysFrom(v, "of "+role)

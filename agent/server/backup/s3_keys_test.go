@@ -121,7 +121,7 @@ func TestKeySources(t *testing.T) {
 		"no task role": {env: env{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/hunter2"},
 			fails: "the container's role (404 Not Found)"},
 		"no instance role": {env: env{"AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://metadata.test/"},
-			fails: "the EC2 instance's role (404 Not Found): set credentials_file"},
+			fails: "the EC2 instance's role (404 Not Found): set access_key_id"},
 		"metadata disabled": {env: env{"AWS_EC2_METADATA_DISABLED": "true"}, fails: "found no keys"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -166,29 +166,12 @@ func TestHangingMetadataService(t *testing.T) {
 	wantError(t, err, "canceled")
 }
 
-func TestCredentialsFile(t *testing.T) {
+func TestGivenKeysNeverFallBackToTheEnvironment(t *testing.T) {
 	clearAWSEnvironment(t)
 	t.Setenv("AWS_ACCESS_KEY_ID", "ignored")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "ignored")
-	aws, path := &fakeAWS{}, writeTemp(t, "")
-	s := loopbackS3(t, S3Config{Address: testAddress, CredentialsFile: path}, aws.serve)
-	const only = "[only]\r\naws_access_key_id = id\r\naws_secret_access_key = hunter2=\r\n"
-	for _, c := range []struct{ text, profile, signer, fails string }{
-		{text: only, signer: "id"},
-		{text: "export AWS_ACCESS_KEY_ID='new'\nAWS_SECRET_ACCESS_KEY=s\nAWS_SESSION_TOKEN=t=", signer: "new t="},
-		{text: twoProfiles, signer: "first"},
-		{text: twoProfiles, profile: "other", signer: "second"},
-		{text: twoProfiles, profile: "typo", fails: `has no profile "typo"`},
-		{text: "id hunter2", fails: "must set AWS_ACCESS_KEY_ID"},
-		{text: only + only, fails: "twice"},
-	} {
-		check(t, os.WriteFile(path, []byte(c.text), 0o600))
-		t.Setenv("AWS_PROFILE", c.profile)
-		if c.fails == "" {
-			aws.wantSigner(t, s, c.signer)
-			continue
-		}
-		_, err := s.List(t.Context())
-		wantErrorWithoutSecrets(t, err, c.fails)
-	}
+	aws := &fakeAWS{}
+	aws.wantSigner(t, loopbackS3(t, withKeys(testAddress), aws.serve), "id")
+	_, err := newS3(S3Config{Address: testAddress, KeyID: "id"}).List(t.Context())
+	wantError(t, err, "lost in a restore")
 }

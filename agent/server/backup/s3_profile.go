@@ -67,27 +67,6 @@ func readProfiles(path string) (map[string]profile, error) {
 	return profiles, nil
 }
 
-// readCredentialsFile returns the keys of the file's only profile, or else of the profile that AWS_PROFILE names.
-func readCredentialsFile(path string) (keys, error) {
-	profiles, err := readProfiles(path)
-	if err != nil {
-		return keys{}, fmt.Errorf("credentials_file: %v", err) // not wrapped, to avoid confusion with a missing backup
-	}
-	name := profileName()
-	if names := slices.Collect(maps.Keys(profiles)); len(names) == 1 {
-		name = names[0]
-	}
-	if len(profiles) > 1 && profiles[name] == nil {
-		return keys{}, fmt.Errorf("credentials_file: %s has no profile %q: add it, or choose another with AWS_PROFILE",
-			path, name)
-	}
-	k := profiles[name].keys("in credentials_file")
-	if !k.complete() {
-		return keys{}, fmt.Errorf("credentials_file: %s must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", path)
-	}
-	return k, nil
-}
-
 // sharedProfileKeys returns the keys of the profile that the aws command would use. It returns errNoProfile if
 // AWS_PROFILE isn't set and the default profile says nothing about keys.
 func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
@@ -107,7 +86,7 @@ func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
 	origin := fmt.Sprintf("of the AWS profile %q", name)
 	switch k := settings.keys(origin); {
 	case settings["role_arn"] != "":
-		return keys{}, fmt.Errorf("AWS profile %q has role_arn, which Cube doesn't support: use credential_process, or set credentials_file", name)
+		return keys{}, fmt.Errorf("AWS profile %q has role_arn, which Cube doesn't support: use credential_process, or set access_key_id", name)
 	case k.complete():
 		return k, nil
 	case settings["credential_process"] != "" || settings["sso_role_name"] != "":

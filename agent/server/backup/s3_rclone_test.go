@@ -18,7 +18,7 @@ func TestS3WithRclone(t *testing.T) {
 	check(t, err)
 	const folder = "prod/a b+c=é"
 	config := S3Config{Address: server.Address + "/" + folder, Region: "eu-west-1",
-		CredentialsFile: server.CredentialsFile, Roots: x509.NewCertPool()}
+		KeyID: s3test.KeyID, SecretKey: s3test.Secret, Roots: x509.NewCertPool()}
 	config.Roots.AppendCertsFromPEM(pem)
 	open := func(change func(*S3Config)) Store {
 		c := config
@@ -31,17 +31,16 @@ func TestS3WithRclone(t *testing.T) {
 	testStore(t, store, filepath.Join(server.Dir, folder))
 
 	_, err = open(func(c *S3Config) { c.Roots = nil }).List(t.Context())
-	wantError(t, err, "set ca_file")
+	wantError(t, err, "set ca")
 	_, err = open(func(c *S3Config) { c.Address = server.Address + "-typo" }).List(t.Context())
 	wantError(t, err, "404 NoSuchBucket")
 
-	server.UseSecret(t, "wrong")
-	const refused = "403 SignatureDoesNotMatch: check the keys in credentials_file"
-	_, err = store.List(t.Context())
+	wrong := open(func(c *S3Config) { c.SecretKey = "wrong" })
+	const refused = "403 SignatureDoesNotMatch: check the keys in the backup block"
+	_, err = wrong.List(t.Context())
 	wantError(t, err, refused)
-	wantError(t, store.Put(t.Context(), "cube-c", []byte("x")), refused)
-	wantError(t, store.Delete(t.Context(), "cube-0000"), refused)
-	server.UseSecret(t, s3test.Secret)
+	wantError(t, wrong.Put(t.Context(), "cube-c", []byte("x")), refused)
+	wantError(t, wrong.Delete(t.Context(), "cube-0000"), refused)
 	_, err = store.Get(t.Context(), "cube-0000", 1)
 	check(t, err)
 }

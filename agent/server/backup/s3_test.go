@@ -29,7 +29,7 @@ const (
 )
 
 // loopbackS3 returns a store whose connections all end at handler, whichever host they are meant for. That includes the
-// connections to metadata services and STS. Without a credentials file, call clearAWSEnvironment first.
+// connections to metadata services and STS. Without keys, call clearAWSEnvironment first.
 func loopbackS3(t *testing.T, c S3Config, handler http.HandlerFunc) *s3 {
 	t.Helper()
 	issued := certtest.SelfSigned(t, time.Hour, "store.test", "sts.amazonaws.com", "*.s3.eu-west-1.amazonaws.com",
@@ -68,9 +68,8 @@ func writeTemp(t *testing.T, text string) string {
 	return path
 }
 
-func withKeys(t *testing.T, address string) S3Config {
-	const text = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hunter2\nAWS_SESSION_TOKEN=hunter3\n"
-	return S3Config{Address: address, CredentialsFile: writeTemp(t, text)}
+func withKeys(address string) S3Config {
+	return S3Config{Address: address, KeyID: "id", SecretKey: "hunter2"}
 }
 
 func wantErrorWithoutSecrets(t *testing.T, err error, want string) {
@@ -90,7 +89,7 @@ func TestS3UploadHasChecksumsAndIsRetried(t *testing.T) {
 	const content = "the state"
 	sum := md5.Sum([]byte(content))
 	var requests atomic.Int32
-	s := loopbackS3(t, withKeys(t, testAddress), func(w http.ResponseWriter, r *http.Request) {
+	s := loopbackS3(t, withKeys(testAddress), func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if string(body) != content || r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) ||
 			r.Header.Get("X-Amz-Content-Sha256") != digest(body) {
@@ -118,7 +117,7 @@ func TestS3Addressing(t *testing.T) {
 		{"oss-cn-hangzhou.aliyuncs.com/acme", "acme.oss-cn-hangzhou.aliyuncs.com/cube-a", "us-east-1"},
 		{"cos.ap-beijing.myqcloud.com/acme-1", "acme-1.cos.ap-beijing.myqcloud.com/cube-a", "us-east-1"},
 	} {
-		s := loopbackS3(t, withKeys(t, "s3://"+c.address), func(_ http.ResponseWriter, r *http.Request) {
+		s := loopbackS3(t, withKeys("s3://"+c.address), func(_ http.ResponseWriter, r *http.Request) {
 			signature := r.Header.Get("Authorization")
 			if r.Host+r.URL.Path != c.url || !strings.Contains(signature, "/"+c.region+"/s3/") {
 				t.Errorf("%s: got %s%s with %s", c.address, r.Host, r.URL, signature)
@@ -137,7 +136,7 @@ func TestS3Errors(t *testing.T) {
 		"503 SlowDown: Reduce your request rate": {maxAttempts, func(w http.ResponseWriter, _ *http.Request) {
 			refuse(w, 503, "SlowDown", "Reduce your\nrequest rate.")
 		}},
-		"403 SignatureDoesNotMatch: check the keys in credentials_file": {1,
+		"403 SignatureDoesNotMatch: check the keys in the backup block": {1,
 			func(w http.ResponseWriter, _ *http.Request) { refuse(w, 403, "SignatureDoesNotMatch", "") }},
 		"400 InvalidToken: bad token [redacted]": {1, func(w http.ResponseWriter, r *http.Request) {
 			refuse(w, 400, "InvalidToken", "bad token "+r.Header.Get("X-Amz-Security-Token"))
@@ -168,10 +167,12 @@ func TestS3Errors(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			var requests atomic.Int32
-			_, err := loopbackS3(t, withKeys(t, testAddress), func(w http.ResponseWriter, r *http.Request) {
+			s := loopbackS3(t, withKeys(testAddress), func(w http.ResponseWriter, r *http.Request) {
 				requests.Add(1)
 				c.respond(w, r)
-			}).List(t.Context())
+			})
+			s.keys.given.token = "hunter3" // as the keys of a role have
+			_, err := s.List(t.Context())
 			if wantErrorWithoutSecrets(t, err, want); requests.Load() != c.requests {
 				t.Errorf("got %d requests, want %d", requests.Load(), c.requests)
 			}
@@ -181,16 +182,16 @@ func TestS3Errors(t *testing.T) {
 
 func TestS3UnknownCA(t *testing.T) {
 	t.Parallel()
-	s := loopbackS3(t, withKeys(t, testAddress), func(http.ResponseWriter, *http.Request) { t.Error("got a request") })
+	s := loopbackS3(t, withKeys(testAddress), func(http.ResponseWriter, *http.Request) { t.Error("got a request") })
 	s.transport.TLSClientConfig.RootCAs = x509.NewCertPool()
 	_, err := s.List(t.Context())
-	wantError(t, err, "set ca_file")
+	wantError(t, err, "set ca")
 }
 
 func TestS3MissingFileOrBucket(t *testing.T) {
 	t.Parallel()
 	for code, missing := range map[string]bool{"NoSuchKey": true, "NoSuchBucket": false} {
-		s := loopbackS3(t, withKeys(t, testAddress), func(w http.ResponseWriter, _ *http.Request) {
+		s := loopbackS3(t, withKeys(testAddress), func(w http.ResponseWriter, _ *http.Request) {
 			refuse(w, 404, code, "")
 		})
 		if _, err := s.Get(t.Context(), "cube-a", 1); errors.Is(err, fs.ErrNotExist) != missing {
@@ -205,7 +206,7 @@ func TestS3MissingFileOrBucket(t *testing.T) {
 func TestS3StopsWaiting(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancelCause(t.Context())
-	_, err := loopbackS3(t, withKeys(t, testAddress), func(_ http.ResponseWriter, r *http.Request) {
+	_, err := loopbackS3(t, withKeys(testAddress), func(_ http.ResponseWriter, r *http.Request) {
 		cancel(errors.New("out of time"))
 		<-r.Context().Done()
 	}).List(ctx)

@@ -10,41 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"cube/internal/lib/stall"
 )
-
-// Target is a backup block from the server's configuration.
-type Target struct {
-	To    string // the store's address, as configured
-	Store Store
-	Every time.Duration
-	Keep  int // number of verified backups to keep; at least 1
-}
-
-// Equal reports whether two targets have the same settings.
-func (t Target) Equal(other Target) bool {
-	a, b := t.s3Config(), other.s3Config()
-	return t.To == other.To && t.Every == other.Every && t.Keep == other.Keep &&
-		a.Region == b.Region && a.CredentialsFile == b.CredentialsFile && a.Roots.Equal(b.Roots)
-}
-
-// CheckCredentials reads the target's credentials file, if it has one. It doesn't connect to the store.
-func (t Target) CheckCredentials() (err error) {
-	if file := t.s3Config().CredentialsFile; file != "" {
-		_, err = readCredentialsFile(file)
-	}
-	return err
-}
-
-// s3Config returns the zero value for a directory.
-func (t Target) s3Config() S3Config {
-	if s, ok := t.Store.(*s3); ok {
-		return s.S3Config
-	}
-	return S3Config{}
-}
 
 // Store is a tree of files. A name is a relative path with slashes that satisfies fs.ValidPath, and folders are created
 // as needed. The methods are safe for concurrent use and return promptly when ctx is done. An error only wraps

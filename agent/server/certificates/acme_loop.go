@@ -42,7 +42,7 @@ type ACMELoop struct {
 
 // Run runs the loop until ctx is canceled or a write fails. It waits for the attempts that it has started.
 func (l *ACMELoop) Run(ctx context.Context) error {
-	l.transport = newTransport(l.Authority.Roots)
+	l.transport = newTransport(l.Authority.Roots.Pool())
 	defer l.transport.CloseIdleConnections()
 	l.running = map[string]string{}
 	l.finished = make(chan string, maxAttempts)

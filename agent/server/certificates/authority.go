@@ -6,9 +6,9 @@ package certificates
 
 import (
 	"cmp"
-	"crypto/x509"
 
 	"cube/agent/server/dnszone"
+	"cube/api"
 )
 
 const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
@@ -16,9 +16,9 @@ const letsEncrypt = "https://acme-v02.api.letsencrypt.org/directory"
 // Authority configures automatic certificates. The zero value uses Let's Encrypt.
 type Authority struct {
 	Disabled  bool
-	Dev       bool           // like Disabled, but reports a different reason
-	Directory string         // URL
-	Roots     *x509.CertPool // for connections to the CA; nil uses the system roots
+	Dev       bool                 // like Disabled, but reports a different reason
+	Directory string               // URL
+	Roots     api.RootCertificates // for connections to the CA
 	Email     string
 
 	EABKeyID string // external account binding
@@ -30,3 +30,14 @@ type Authority struct {
 }
 
 func (a *Authority) directory() string { return cmp.Or(a.Directory, letsEncrypt) }
+
+// NewAuthority takes settings with decrypted credentials.
+func NewAuthority(s api.ACMESettings, dev bool) *Authority {
+	a := &Authority{Disabled: s.Enabled != nil && !*s.Enabled, Dev: dev, Directory: s.Directory, Roots: s.CA,
+		Email: s.Email, EABKeyID: s.EABKeyID, EABKey: s.BindingKey(),
+		SkipHostCheck: s.CheckHosts != nil && !*s.CheckHosts, Resolvers: s.ResolverAddresses()}
+	for _, p := range s.DNS {
+		a.DNS = append(a.DNS, dnszone.Provider(p))
+	}
+	return a
+}

@@ -105,7 +105,7 @@ func (a *attempt) awaitRecord(ctx context.Context, zone *dnszone.Zone, record dn
 func (a *attempt) deleteRecord(ctx context.Context) error {
 	provider := a.loop.Authority.providerOf(a.row.Host)
 	if provider == nil {
-		return errors.New("this server has no dns block for the domain")
+		return errors.New("the settings have no dns block for the domain")
 	}
 	client, err := provider.Open()
 	if err == nil {

@@ -15,8 +15,6 @@ import (
 // EdgeSets builds and caches the certificate sets that a server sends to edges. The zero value is ready to use and is
 // safe for concurrent use.
 type EdgeSets struct {
-	Authority Authority // must not change after the first Get
-
 	mu               sync.Mutex
 	builtFrom        setInputs
 	full, restricted *rpc.CertificateSet
@@ -30,8 +28,9 @@ type setInputs struct {
 
 // Get returns the certificate set for an edge. Without permission, an edge only gets the challenges, which are not
 // secret. The version is a hash of the contents, so it is the same on all servers. The caller must not modify the
-// result.
-func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed bool) *rpc.CertificateSet {
+// result. a must have the snapshot's settings.
+func (e *EdgeSets) Get(snapshot *fsm.Snapshot, a *Authority, clusterKey *seal.Key,
+	allowed bool) *rpc.CertificateSet {
 	inputs := setInputs{clusterKey, snapshot.Epoch(), snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableRoutes}),
 		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableCertificates}),
 		snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableSecrets})}
@@ -39,7 +38,7 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 	defer e.mu.Unlock()
 	if e.builtFrom != inputs {
 		e.builtFrom = inputs
-		e.full = withVersion(e.buildSet(snapshot, clusterKey))
+		e.full = withVersion(a.buildSet(snapshot, clusterKey))
 		e.restricted = withVersion(&rpc.CertificateSet{Challenges: e.full.Challenges, Denied: true})
 	}
 	if allowed {
@@ -50,9 +49,9 @@ func (e *EdgeSets) Get(snapshot *fsm.Snapshot, clusterKey *seal.Key, allowed boo
 
 // buildSet builds the certificate set for an edge. It includes expired certificates. Without a certificate, the edges
 // would fall back to serving the host over plain HTTP.
-func (e *EdgeSets) buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
+func (a *Authority) buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.CertificateSet {
 	set := &rpc.CertificateSet{Passwords: routePasswords(snapshot, clusterKey),
-		HTTPSOnly: e.Authority.httpsOnlyHosts(snapshot)}
+		HTTPSOnly: a.httpsOnlyHosts(snapshot)}
 	position := map[string]int{}
 	add := func(host, label string, pair *fsm.KeyPair) {
 		if i, ok := position[label]; ok {
@@ -70,7 +69,7 @@ func (e *EdgeSets) buildSet(snapshot *fsm.Snapshot, clusterKey *seal.Key) *rpc.C
 			}
 			continue
 		}
-		ordered := e.Authority.Covering(h).Host
+		ordered := a.Covering(h).Host
 		row := snapshot.ACMEHost(ordered)
 		if row.Current != nil {
 			add(h.Host, hostLabel+ordered, row.Current)

@@ -70,6 +70,7 @@ func TestBackupsIncludeImages(t *testing.T) {
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 1))
 		cubetest.WantCode(t, m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{}), "")
+		resume(m)
 		time.Sleep(time.Minute)
 		list, _, err := m.Images.ListImages(cubetest.AsOwner(), api.Query{})
 		if len(list) != 3 {

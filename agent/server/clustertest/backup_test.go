@@ -28,18 +28,27 @@ import (
 	"cube/internal/memnet"
 )
 
-func directoryTarget(dir string, every time.Duration, keep int) backup.Target {
-	return backup.Target{To: dir, Store: backup.NewDirectory(dir), Every: every, Keep: keep}
+func directoryTarget(dir string, every time.Duration, keep int) api.BackupStore {
+	return api.BackupStore{To: dir, Every: every.String(), Keep: &keep}
 }
 
 // startWithBackups starts a new cluster with a single server and waits until it has tried to write its first backups.
-func startWithBackups(t *testing.T, log hclog.Logger, targets ...backup.Target) *cubetest.Server {
-	m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(func(cfg *server.Config) {
-		cfg.Backups = targets
-		cfg.Logger = log
-	})))
+func startWithBackups(t *testing.T, log hclog.Logger, stores ...api.BackupStore) *cubetest.Server {
+	return startWithStores(t, func(cfg *server.Config) { cfg.Logger = log }, stores...)
+}
+
+func startWithStores(t *testing.T, change func(*server.Config), stores ...api.BackupStore) *cubetest.Server {
+	m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(change)))
+	m.Configure(api.Settings{Backups: stores})
 	time.Sleep(time.Second)
 	return m
+}
+
+// resume ends the hold after a restore, so that the cluster writes backups again.
+func resume(m *cubetest.Server) {
+	m.T.Helper()
+	time.Sleep(time.Second) // The restore has ended the leadership.
+	cubetest.WantCode(m.T, cubetest.LeaderOf(m).Snapshots.Resume(cubetest.AsOwner(), api.WriteMeta{}), "")
 }
 
 func backups(m *cubetest.Server) *api.BackupList {
@@ -135,10 +144,9 @@ func TestBackupsSurviveStoreOutage(t *testing.T) {
 func TestBackupScheduleSurvivesLeaderChanges(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, dir := cubetest.Empty(t), t.TempDir()
-		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
-			cfg.Backups = []backup.Target{directoryTarget(dir, 3*time.Minute, 10)}
-		}))
+		servers := c.StartThree()
 		first := cubetest.LeaderOf(servers...)
+		first.Configure(api.Settings{Backups: []api.BackupStore{directoryTarget(dir, 3*time.Minute, 10)}})
 		time.Sleep(time.Minute)
 		first.Crash()
 		second := cubetest.LeaderOf(slices.DeleteFunc(servers, func(m *cubetest.Server) bool { return m == first })...)
@@ -175,10 +183,13 @@ func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte
 func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		foreign, dir := startWithBackups(t, nil).SaveSnapshot(), t.TempDir()
-		target := directoryTarget(dir, time.Minute, 1)
-		store := &faultyStore{Store: target.Store}
-		target.Store = store
-		m := startWithBackups(t, nil, target)
+		store := &faultyStore{}
+		m := startWithStores(t, func(cfg *server.Config) {
+			cfg.Faults.WrapStore = func(s backup.Store) backup.Store {
+				store.Store = s
+				return store
+			}
+		}, directoryTarget(dir, time.Minute, 1))
 		for want, fault := range map[string]func([]byte) []byte{
 			"the file is incomplete":              func(b []byte) []byte { return b[:len(b)/2] },
 			"the file is empty":                   func([]byte) []byte { return nil },
@@ -215,9 +226,9 @@ func (hangingStore) Put(ctx context.Context, _ string, _ []byte) error {
 
 func TestHangingStoreIsOverdue(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		target := directoryTarget(t.TempDir(), time.Minute, 1)
-		target.Store = hangingStore{target.Store}
-		m := startWithBackups(t, nil, target)
+		m := startWithStores(t, func(cfg *server.Config) {
+			cfg.Faults.WrapStore = func(s backup.Store) backup.Store { return hangingStore{s} }
+		}, directoryTarget(t.TempDir(), time.Minute, 1))
 		wantBackupProblem(m, "", "")
 		time.Sleep(2 * time.Minute)
 		wantBackupProblem(m, api.SeverityError, "has not finished")
@@ -250,6 +261,7 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 			t.Fatalf("the job was not restored: %v", err)
 		}
 
+		resume(m)
 		time.Sleep(3*time.Minute + time.Second)
 		list = backups(m)
 		latest, err := list.Latest()
@@ -318,6 +330,8 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 			cubetest.WantWords(t, m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
 		}
 
+		resume(m)
+
 		// Without the key, a real backup can't be checked, but it can still be restored.
 		if err := fresh.Backups.RestoreBackup(cubetest.AsOwner(), backUp(m).Name, api.RestoreOptions{WithoutKey: true},
 			api.WriteMeta{}); err != nil {
@@ -361,10 +375,9 @@ func TestBackupStoresAreHiddenFromNamespaceReaders(t *testing.T) {
 func TestFollowersKnowTheirBackupDisk(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, dir := cubetest.Empty(t), t.TempDir()
-		servers := c.StartThree(cubetest.With(func(cfg *server.Config) {
-			cfg.Backups = []backup.Target{directoryTarget(dir, time.Hour, 1)}
-		}))
+		servers := c.StartThree()
 		first := cubetest.LeaderOf(servers...)
+		first.Configure(api.Settings{Backups: []api.BackupStore{directoryTarget(dir, time.Hour, 1)}})
 		time.Sleep(time.Second)
 		cubetest.WantCode(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)), "")
 		first.Crash()
@@ -393,6 +406,7 @@ func TestRehearsalNeverBecomesLatest(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			resume(m)
 			time.Sleep(time.Minute)
 			return backUp(m)
 		}

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server"
 	"cube/agent/server/certificates"
 	"cube/agent/server/certificates/certtest"
 	"cube/agent/server/ingress"
@@ -47,7 +46,7 @@ func wantServed(m *cubetest.Server, want api.CertificateRequest) {
 		m.T.Fatal(err)
 	}
 	var got api.CertificateRequest
-	for _, c := range new(certificates.EdgeSets).Get(m.Snapshot(), key, true).Certificates {
+	for _, c := range new(certificates.EdgeSets).Get(m.Snapshot(), &certificates.Authority{}, key, true).Certificates {
 		got.Chain += string(c.Chain)
 		got.Key += string(c.Key)
 	}
@@ -154,10 +153,8 @@ func TestCertificatesAfterRestore(t *testing.T) {
 
 func TestNoOrderWithoutEdge(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1", cubetest.With(func(c *server.Config) {
-			c.ACME.Directory = "https://127.0.0.1:1/dir"
-			c.ACME.SkipHostCheck = true
-		})))
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
+		m.Configure(api.Settings{ACME: api.ACMESettings{Directory: "https://127.0.0.1:1/dir", CheckHosts: new(false)}})
 		expiry := time.Now().Add(certificateMonth).Truncate(time.Second)
 		serveCustom(m, certtest.SelfSigned(t, certificateMonth, "a.test"))
 		cubetest.WantCode(t, submitTLSRoute(m, "shop", "b.test", "auto"), "")
@@ -215,7 +212,7 @@ func TestPasswordWaitsForTheCertificate(t *testing.T) {
 			file := routedFile("site", `route "`+host+`"`)
 			file.Source = strings.Replace(file.Source, "{}", `{ password = secret("site") }`, 1)
 			m.As("root").Expect(200, "", "POST /v1/jobs", file)
-			set := sets.Get(m.Snapshot(), key, true)
+			set := sets.Get(m.Snapshot(), &certificates.Authority{}, key, true)
 			if set.HTTPSOnly[host] != waits || versions[set.Version] {
 				t.Errorf("%s: edges get %v in version %d, after %v", host, set.HTTPSOnly, set.Version, versions)
 			}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/nodes"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
@@ -58,8 +57,8 @@ func TestNodeFails(t *testing.T) {
 		one.Disconnect()
 		one.Gossip(api.MemberFailed)
 		after := two.Poll()
-		if took := time.Since(start); len(after.Assignments) != 2 || took < nodes.DefaultNodeGrace ||
-			took > nodes.DefaultNodeGrace+2*time.Second {
+		if took := time.Since(start); len(after.Assignments) != 2 || took < api.DefaultNodeGrace ||
+			took > api.DefaultNodeGrace+2*time.Second {
 			t.Errorf("%d instances moved after %s, want 2 after the grace period", len(after.Assignments), took)
 		}
 		_, err = leader.Jobs.Logs(cubetest.AsOwner(), leader.Snapshot().Text().Format(before.Assignments[0].ID),
@@ -92,7 +91,7 @@ func TestNodeFails(t *testing.T) {
 }
 
 // TestDisconnectedNode checks that a node whose session is lost, but which gossip still sees, goes down only after
-// nodes.DefaultDisconnectAfter.
+// api.DefaultDisconnectAfter.
 func TestDisconnectedNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := cubetest.Empty(t)
@@ -108,8 +107,8 @@ func TestDisconnectedNode(t *testing.T) {
 		start := time.Now()
 		n.Disconnect()
 		m.Until("down", func(s *fsm.Snapshot) bool { return s.Node(n.Row.ID).Status == api.NodeDown })
-		if took := time.Since(start); took < nodes.DefaultDisconnectAfter ||
-			took > nodes.DefaultDisconnectAfter+2*time.Second {
+		if took := time.Since(start); took < api.DefaultDisconnectAfter ||
+			took > api.DefaultDisconnectAfter+2*time.Second {
 			t.Errorf("the node went down after %s", took)
 		}
 	})
@@ -124,7 +123,7 @@ func TestNodeFailsWithItsServer(t *testing.T) {
 	}{
 		"on the leader":      {0, true, 10 * time.Second},
 		"on a follower":      {1, true, 10 * time.Second},
-		"on another machine": {1, false, nodes.DefaultDisconnectAfter}, // It may be looking for a server.
+		"on another machine": {1, false, api.DefaultDisconnectAfter}, // It may be looking for a server.
 	} {
 		t.Run(name, func(t *testing.T) {
 			memnet.Bubble(t, func(t *testing.T) {

@@ -2,9 +2,10 @@
 package dnszone
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"net"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -12,18 +13,11 @@ import (
 
 	"github.com/libdns/cloudflare"
 
-	"cube/internal/lib/outbound"
+	"cube/api"
 )
 
-// Provider lets the leader change the records of a domain and all names below it.
-type Provider struct {
-	Domain          string
-	Name            string   // "cloudflare" or "rfc2136"
-	CredentialsFile string   // read for each use, so that it can be replaced without a restart
-	Server          string   // host:port that accepts updates; only for rfc2136
-	Alias           string   // the target of the domain's _acme-challenge CNAME records, if it has them
-	EdgeNames       []string // the names to keep pointed at the working edges
-}
+// Provider is a dns block of the cluster's settings.
+type Provider api.DNSProvider
 
 // Record is an A, AAAA, CNAME or TXT record.
 type Record struct {
@@ -68,41 +62,39 @@ type Client struct {
 	Settle time.Duration
 }
 
-// Validate checks the settings without reading the credentials.
-func (p *Provider) Validate() error {
-	switch {
-	case p.Name != "cloudflare" && p.Name != "rfc2136":
-		return fmt.Errorf(`provider must be "cloudflare" or "rfc2136", got %.40q`, p.Name)
-	case p.Name == "rfc2136" && p.Server == "":
-		return errors.New(`set "server" to the address of the name server that accepts updates`)
-	case p.Name != "rfc2136" && p.Server != "":
-		return errors.New(`"server" only applies to the provider "rfc2136"`)
+// Try returns an error unless the provider accepts the token. It changes no record.
+func (p *Provider) Try(ctx context.Context, resolvers []string) error {
+	client, err := p.Open()
+	if err != nil {
+		return err
 	}
-	return nil
-}
-
-// CheckCredentials returns an error if the credentials file is missing or malformed. It never quotes the file.
-func (p *Provider) CheckCredentials() error {
-	_, err := p.Open()
+	zone, err := Find(ctx, resolvers, cmp.Or(p.Alias, p.Domain))
+	if err != nil {
+		return err
+	}
+	_, err = client.Records(ctx, zone.Name, cmp.Or(p.Alias, "_acme-challenge."+p.Domain))
 	return err
 }
 
-// Open reads the credentials. It doesn't connect to the provider.
+// Open checks the form of the token, and never quotes it. It doesn't connect to the provider.
 func (p *Provider) Open() (*Client, error) {
-	file, err := outbound.ReadFile("credentials_file", p.CredentialsFile)
-	if err != nil {
-		return nil, err
+	text := string(p.Token)
+	if text == "" {
+		return nil, errors.New("the token was lost in a restore: set it again with 'cube settings apply'")
 	}
-	text := strings.TrimSpace(string(file))
-	if p.Name == "rfc2136" {
-		updater, ok := newUpdater(p.Server, text)
+	if p.Provider == "rfc2136" {
+		server := p.Server
+		if _, _, err := net.SplitHostPort(server); err != nil {
+			server = net.JoinHostPort(server, "53")
+		}
+		updater, ok := newUpdater(server, text)
 		if !ok {
-			return nil, fmt.Errorf("credentials_file: %s must contain the output of tsig-keygen, or hmac-sha256:NAME:SECRET", p.CredentialsFile)
+			return nil, errors.New("token must be the output of tsig-keygen, or hmac-sha256:NAME:SECRET")
 		}
 		return &Client{updater, time.Second, 2 * time.Second}, nil
 	}
-	if text == "" || strings.ContainsAny(text, " \t\r\n=\"") {
-		return nil, fmt.Errorf("credentials_file: %s must contain only the API token", p.CredentialsFile)
+	if strings.ContainsAny(text, " \t\r\n=\"") {
+		return nil, errors.New("token must be only the API token")
 	}
 	provider := &cloudflare.Provider{APIToken: text, HTTPClient: &http.Client{Timeout: requestTimeout}}
 	return &Client{cloudflareEditor{provider}, time.Minute, 10 * time.Second}, nil

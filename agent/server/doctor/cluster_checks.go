@@ -133,7 +133,7 @@ func checkBackups(f *Facts, found *findings) {
 	if len(f.Status.Backups) == 0 {
 		found.add(warning("No backups are configured",
 			"If the servers' disks are lost, all jobs, secrets and certificates are lost with them.",
-			`Add backup { to = "DIRECTORY" } to the server block of every server, and run 'cube agent reload' on each. Then save the output of 'cube operator recovery-key'.`), "", "")
+			`Add backup { to = "DIRECTORY" } to the cluster's settings, with 'cube settings apply'. Then save the output of 'cube operator recovery-key'.`), "", "")
 	}
 }
 

@@ -76,7 +76,6 @@ func checks() []check {
 		{"shared-machine", checkSharedMachine, production},
 		{"server-network", checkServerNetwork, always},
 		{"replication", checkReplication, always},
-		{"server-settings", checkServerSettings, always},
 		{"version", checkVersions, always},
 		{"gossip", checkGossip, always},
 		{TunnelCheck, checkTunnels, always},

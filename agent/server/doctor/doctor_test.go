@@ -41,7 +41,6 @@ func healthy(nodes int) *Facts {
 	for i := range 3 {
 		m := healthyMachine(fmt.Sprint("s", i+1))
 		m.Server = api.ServerStatus{Voter: true, Healthy: true, Address: m.Name + ":5556"}
-		m.Facts.Settings = map[string]string{"scheduler": "binpack"}
 		f.Servers = append(f.Servers, m)
 	}
 	for i := range nodes {
@@ -139,8 +138,6 @@ func faults() []fault {
 			c.s2.Facts.Unreachable = []string{c.s3.ID}
 		}},
 		{"warning replication s2", "50000", "'journalctl -u cube'", func(c cluster) { c.s2.Server.Behind = 50_000 }},
-		{"warning server-settings s3", "scheduler is spread, but binpack on s1", "'systemctl restart cube'",
-			func(c cluster) { c.s3.Facts.Settings["scheduler"] = "spread" }},
 		{"warning version n2 s3", "0.9.0", "servers first", func(c cluster) {
 			c.s3.Version, c.n2.Version = "0.9.0", "0.9.0"
 		}},

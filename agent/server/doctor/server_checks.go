@@ -1,11 +1,6 @@
 package doctor
 
-import (
-	"cmp"
-	"maps"
-	"slices"
-	"strings"
-)
+import "slices"
 
 // maxBehind is how many log entries a server may lag behind the leader. A busy cluster writes this many in a few
 // seconds.
@@ -63,29 +58,6 @@ func checkReplication(f *Facts, found *findings) {
 	for _, s := range f.Servers {
 		if s.Server.Behind > maxBehind {
 			found.add(behind, s.Name, "%d log entries behind", s.Server.Behind)
-		}
-	}
-}
-
-func checkServerSettings(f *Facts, found *findings) {
-	different := warning("Servers have different settings",
-		"The leader's settings apply, so the cluster will behave differently after the next election.",
-		"Use the same settings on all servers, and run 'cube agent reload' on each. If a setting needs a restart, restart the servers one at a time with 'systemctl restart cube'.")
-	self := f.self()
-	if self == nil {
-		return
-	}
-	for _, s := range responding(f.Servers) {
-		var differences []string
-		for _, name := range slices.Sorted(maps.Keys(self.Facts.Settings)) {
-			// A server running a different version may not support this setting.
-			if value, known := s.Facts.Settings[name]; known && value != self.Facts.Settings[name] {
-				differences = append(differences, name+" is "+cmp.Or(value, "not set")+", but "+
-					cmp.Or(self.Facts.Settings[name], "not set")+" on "+self.Name)
-			}
-		}
-		if len(differences) > 0 {
-			found.add(different, s.Name, "%s", strings.Join(differences, "; "))
 		}
 	}
 }

@@ -186,7 +186,7 @@ func TestAdviceForAnUnmanagedName(t *testing.T) {
 	inWorld(t, func(w *world) {
 		record := dnszone.AddressRecord("shop.test", ip(3), time.Hour)
 		w.add(w.Context(), record)
-		w.Apply(&fsm.SetUIHost{UIHost: api.UIHost{Host: "shop.test"}})
+		w.Apply(&fsm.SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "shop.test"}}})
 		w.Apply(&fsm.NodesDown{Nodes: []string{"e3"}})
 		w.Sleep(time.Minute)
 		w.reports("") // The edge still answers.

@@ -7,14 +7,19 @@ package edgedns
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"cube/agent/server/audit"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/dnszone"
+	"cube/agent/server/keyring"
 	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
@@ -22,60 +27,94 @@ import (
 	"cube/internal/lib/address"
 )
 
-// Config configures a Service.
+// Config holds what the loops need to reach the outside.
 type Config struct {
-	Providers []dnszone.Provider
 	Resolvers []string // ip:port; nil uses the system's
-	Dial      func(ctx context.Context, address string) (net.Conn, error)
+	Dial      DialFunc
 }
+
+// DialFunc opens a TCP connection.
+type DialFunc = func(ctx context.Context, address string) (net.Conn, error)
 
 // Service implements api.EdgeDNS. It is safe for concurrent use.
 type Service struct {
 	replica *replica.Replica
+	keyring *keyring.Service
 	audit   *audit.Service
-	cfg     Config
-	names   []string // all edge names, sorted
-	loops   replica.LeaderLocal[*loops]
+	dial    DialFunc
+	loops   replica.LeaderLocal[*loop.Follower[*loops]]
 }
 
+// loops holds the leader's loops for one version of the settings.
 type loops struct {
+	names      []string // all edge names, sorted
 	prober     *prober
 	publishers map[string]*publisher
 	advisor    *advisor
 }
 
 // New returns the service.
-func New(r *replica.Replica, audit *audit.Service, cfg Config) *Service {
-	s := &Service{replica: r, audit: audit, cfg: cfg}
-	for _, p := range cfg.Providers {
-		s.names = append(s.names, p.EdgeNames...)
-	}
-	slices.Sort(s.names)
-	return s
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dial DialFunc) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, dial: dial}
 }
 
 // Lead watches the edges and their records.
 func (s *Service) Lead(l *replica.Leadership) {
+	follower := &loop.Follower[*loops]{Leadership: l.Context(), Machine: s.replica.Machine(),
+		Part: func(settings *api.Settings) any { return [2]any{settings.ACME.DNS, settings.ACME.Resolvers} },
+		Build: func(_ context.Context, snapshot *fsm.Snapshot) *loops {
+			return s.newLoops(l, s.keyring.Settings(snapshot).ACME)
+		},
+		Work: func(ctx context.Context, all *loops) error { return all.run(ctx) }}
+	s.loops.Set(l, follower)
+	l.Go(follower.Run)
+}
+
+func (s *Service) newLoops(l *replica.Leadership, settings api.ACMESettings) *loops {
 	state := s.replica.LoopState("dns")
-	all := &loops{
-		prober:     &prober{State: state, probe: s.cfg.probe, self: address.Of(s.replica.Address())},
-		publishers: map[string]*publisher{},
-		advisor:    &advisor{State: state, managed: s.names, probe: s.cfg.probe, lookup: s.cfg.lookup},
-	}
-	s.loops.Set(l, all)
-	for _, provider := range s.cfg.Providers {
+	cfg := &Config{Resolvers: settings.ResolverAddresses(), Dial: s.dial}
+	all := &loops{publishers: map[string]*publisher{},
+		prober: &prober{State: state, probe: cfg.probe, self: address.Of(s.replica.Address())}}
+	for _, provider := range settings.DNS {
 		for _, name := range provider.EdgeNames {
 			all.publishers[name] = &publisher{State: state, name: name, prober: all.prober,
-				zone:   &providerZone{provider: provider, resolvers: s.cfg.Resolvers, name: name},
+				zone:   &providerZone{provider: dnszone.Provider(provider), resolvers: cfg.Resolvers, name: name},
 				verify: func(ctx context.Context) error { return s.replica.VerifyLeadership(ctx, l) }}
-			l.Go(all.publishers[name].run)
 		}
 	}
-	if len(s.names) > 0 {
-		l.Go(all.prober.run)
+	all.names = slices.Sorted(maps.Keys(all.publishers))
+	all.advisor = &advisor{State: state, managed: all.names, probe: cfg.probe, lookup: cfg.lookup}
+	return all
+}
+
+func (all *loops) run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, p := range all.publishers {
+		g.Go(func() error { return p.run(ctx) })
 	}
-	l.Go(all.advisor.run)
-	l.Go(func(context.Context) error { return forgetOtherNames(state, s.names) })
+	if len(all.names) > 0 {
+		g.Go(func() error { return all.prober.run(ctx) })
+	}
+	g.Go(func() error { return all.advisor.run(ctx) })
+	g.Go(func() error { return forgetOtherNames(all.advisor.State, all.names) })
+	return g.Wait()
+}
+
+// TrySettings implements settings.Subsystem. It covers the providers that only serve certificates too.
+func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) error {
+	for _, p := range next.ACME.DNS {
+		sameAccess := func(o api.DNSProvider) bool {
+			return o.Domain == p.Domain && o.Token == p.Token && o.Server == p.Server && o.Alias == p.Alias
+		}
+		if slices.ContainsFunc(old.ACME.DNS, sameAccess) {
+			continue
+		}
+		provider := dnszone.Provider(p)
+		if err := provider.Try(ctx, next.ACME.ResolverAddresses()); err != nil {
+			return fmt.Errorf("dns %q: %w", p.Domain, err)
+		}
+	}
+	return nil
 }
 
 // forgetOtherNames keeps drains from waiting for names that are no longer configured. Their zones stay as they are.
@@ -103,10 +142,14 @@ func (s *Service) AdoptEdgeName(ctx context.Context, n api.EdgeName, w api.Write
 		return nil, err
 	}
 	n.Name = strings.ToLower(strings.TrimSuffix(n.Name, "."))
-	p := s.loops.Get(l).publishers[n.Name]
+	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
+		return nil, err
+	}
+	all := s.loops.Get(l).Current()
+	p := all.publishers[n.Name]
 	if p == nil {
-		return nil, api.Errorf(api.CodeNotFound, "the name is not among the edge_names in the leader's configuration (%s)",
-			cmp.Or(strings.Join(s.names, ", "), "there are none"))
+		return nil, api.Errorf(api.CodeNotFound, "the name is not among the edge_names in the cluster's settings (%s)",
+			cmp.Or(strings.Join(all.names, ", "), "there are none"))
 	}
 	w = auditlog.About(w, n.Name, "")
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
@@ -127,16 +170,11 @@ func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
 	if l == nil || !api.PermissionsFrom(ctx).SeesAll() {
 		return
 	}
-	all := s.loops.Get(l)
+	all := s.loops.Get(l).Current()
 	out.Problems = slices.Concat(out.Problems, all.prober.problems.get(), all.advisor.problems.get())
-	for _, name := range s.names {
+	for _, name := range all.names {
 		out.Problems = append(out.Problems, all.publishers[name].problems.get()...)
 	}
-}
-
-// AddSettings implements status.Configured.
-func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
-	settings["edge_names"] = strings.Join(s.names, ", ")
 }
 
 // latest holds a loop's last result for other goroutines, which must not modify it.

@@ -106,10 +106,11 @@ func (s *Service) RenewCertificate(ctx context.Context, host string, w api.Write
 	if err := permissions.RequireFor(needs, hosts[i].Job); err != nil {
 		return err
 	}
-	if why := s.acme.Ineligible(s.replica.Snapshot(), hosts[i]); why != "" {
+	authority := s.authority(s.replica.Snapshot())
+	if why := authority.Ineligible(s.replica.Snapshot(), hosts[i]); why != "" {
 		return api.Errorf(api.CodeConflict, "%s", wording.Reason(why))
 	}
-	_, err := s.replica.Apply(&fsm.RenewCertificate{Host: s.acme.Covering(hosts[i]).Host}, replica.UserOrigin(w))
+	_, err := s.replica.Apply(&fsm.RenewCertificate{Host: authority.Covering(hosts[i]).Host}, replica.UserOrigin(w))
 	return err
 }
 
@@ -123,7 +124,7 @@ func (s *Service) CertificateStatus(snapshot *fsm.Snapshot, h fsm.TLSHost,
 	hasEdge := slices.ContainsFunc(edges, func(e api.EdgeView) bool {
 		return !e.Denied && !e.Local && e.Status != api.EdgeDown
 	})
-	return s.acme.Status(snapshot, key, h, hasEdge, s.replica.Time())
+	return s.authority(snapshot).Status(snapshot, key, h, hasEdge, s.replica.Time())
 }
 
 // CheckCertificates rejects jobs with a route that references an unusable certificate.

@@ -225,7 +225,7 @@ func (s *Service) CertificatesFor(snapshot *fsm.Snapshot, nodeID string) *rpc.Ce
 	if err != nil {
 		return nil
 	}
-	set := s.edgeSets.Get(snapshot, key, snapshot.EdgeAllowed(nodeID))
+	set := s.edgeSets.Get(snapshot, s.authority(snapshot), key, snapshot.EdgeAllowed(nodeID))
 	if set.Denied || snapshot.UIHost().Host == "" {
 		return set
 	}

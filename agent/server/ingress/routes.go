@@ -147,7 +147,7 @@ func (s *Service) explainRefusal(snapshot *fsm.Snapshot, v *api.RouteView) {
 		v.Problem = cmp.Or(s.passwordProblem(snapshot, j.SecretName(v.Route.PasswordSecret()), v.Edges), v.Problem)
 		fallthrough
 	case v.Route.Auth != "":
-		if s.acme.PasswordNeedsHTTPS(v.Route) && v.Certificate.NotAfter.IsZero() {
+		if s.authority(snapshot).PasswordNeedsHTTPS(v.Route) && v.Certificate.NotAfter.IsZero() {
 			v.Problem = cmp.Or(v.Problem, wording.PasswordAwaitsCertificate)
 		}
 	}
@@ -166,7 +166,7 @@ func hasGateway(snapshot *fsm.Snapshot, j *api.Job, v *api.RouteView) bool {
 
 func (s *Service) passwordProblem(snapshot *fsm.Snapshot, secret string, edges []api.EdgeView) string {
 	if key, err := s.keyring.ClusterKey(); err == nil {
-		if _, usable := s.edgeSets.Get(snapshot, key, true).Passwords[secret]; !usable {
+		if _, usable := s.edgeSets.Get(snapshot, s.authority(snapshot), key, true).Passwords[secret]; !usable {
 			return wording.UnusablePassword(secret)
 		}
 	}

@@ -10,9 +10,12 @@ import (
 	"cube/agent/server/certificates"
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/keyring"
+	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/agent/server/routing"
 	"cube/agent/server/sessions"
+	"cube/api"
+	"cube/fsm"
 )
 
 // Service implements api.Routing and api.Certificates. It is safe for concurrent use.
@@ -20,7 +23,7 @@ type Service struct {
 	replica    *replica.Replica
 	keyring    *keyring.Service
 	dispatcher *dispatcher.Service
-	acme       certificates.Authority
+	dev        bool
 	logger     hclog.Logger
 
 	routing    *routing.Cache
@@ -29,23 +32,31 @@ type Service struct {
 }
 
 // New returns the service. The caller must run TrackEndpoints.
-func New(r *replica.Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, acme certificates.Authority,
+func New(r *replica.Replica, keyring *keyring.Service, dispatcher *dispatcher.Service, dev bool,
 	logger hclog.Logger) *Service {
-	s := &Service{replica: r, keyring: keyring, dispatcher: dispatcher, acme: acme, logger: logger}
-	s.edgeSets.Authority = acme
+	s := &Service{replica: r, keyring: keyring, dispatcher: dispatcher, dev: dev, logger: logger}
 	s.routing = routing.New(s.replica.Machine())
 	return s
 }
 
 // Lead orders and renews certificates, and gives a cluster on one machine its edge.
 func (s *Service) Lead(l *replica.Leadership) {
-	automatic := &certificates.ACMELoop{State: s.replica.LoopState("acme"), Authority: s.acme,
-		ClusterKey: s.keyring.ClusterKey, AwaitEdges: s.AwaitEdges}
+	automatic := &loop.Follower[*certificates.ACMELoop]{Leadership: l.Context(), Machine: s.replica.Machine(),
+		Part: func(settings *api.Settings) any { return settings.ACME },
+		Build: func(_ context.Context, snapshot *fsm.Snapshot) *certificates.ACMELoop {
+			return &certificates.ACMELoop{State: s.replica.LoopState("acme"), Authority: *s.authority(snapshot),
+				ClusterKey: s.keyring.ClusterKey, AwaitEdges: s.AwaitEdges}
+		},
+		Work: func(ctx context.Context, acme *certificates.ACMELoop) error { return acme.Run(ctx) }}
 	l.Go(automatic.Run)
 	custom := &certificates.CustomLoop{State: s.replica.LoopState("certificates"), ClusterKey: s.keyring.ClusterKey,
 		ReadSecret: s.keyring.CurrentSecret}
 	l.Go(custom.Run)
 	l.Go(s.startLocalEdge)
+}
+
+func (s *Service) authority(snapshot *fsm.Snapshot) *certificates.Authority {
+	return certificates.NewAuthority(s.keyring.Settings(snapshot).ACME, s.dev)
 }
 
 // TrackEndpoints keeps the endpoints of followed services up to date, until ctx is done.

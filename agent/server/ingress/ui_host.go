@@ -7,9 +7,7 @@ import (
 	"hash/fnv"
 	"slices"
 
-	"cube/agent/server/auditlog"
 	"cube/agent/server/certificates"
-	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -21,31 +19,26 @@ import (
 // edgeKeyLabel is the label used to seal an edge's node ID, which produces model.UIBackend.Key.
 const edgeKeyLabel = "edge key"
 
-// SetUIHost implements api.Routing.
-func (s *Service) SetUIHost(ctx context.Context, u api.UIHost, w api.WriteMeta) (*api.UIHost, error) {
-	if err := u.Complete(); err != nil {
-		return nil, err
+// TrySettings implements settings.Subsystem.
+func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) error {
+	u, snapshot := next.UI, s.replica.Snapshot()
+	if u == old.UI || u.Host == "" {
+		return nil
 	}
-	if err := s.replica.CheckWrite(w); err != nil {
-		return nil, err
+	if err := checkFirstRoute(ctx, snapshot, nil); err != nil {
+		return fmt.Errorf("ui: %w", err)
 	}
-	if err := checkFirstRoute(ctx, s.replica.Snapshot(), nil); err != nil && u.Host != "" {
-		return nil, err
+	if u.Certificate == "" {
+		return nil
 	}
-	if u.Certificate != "" {
-		key, err := s.keyring.ClusterKey()
-		if err != nil {
-			return nil, err
-		}
-		if why := certificates.Unusable(s.replica.Snapshot(), key, u.Certificate, u.Host, s.replica.Time()); why != "" {
-			return nil, api.Errorf(api.CodeInvalid, "%s", wording.Reason(why))
-		}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return err
 	}
-	w = auditlog.About(w, u.Host, auditlog.Fields("certificate", u.Certificate))
-	if _, err := s.replica.Apply(&fsm.SetUIHost{UIHost: u}, replica.UserOrigin(w)); err != nil {
-		return nil, err
+	if why := certificates.Unusable(snapshot, key, u.Certificate, u.Host, s.replica.Time()); why != "" {
+		return fmt.Errorf("ui: %s", wording.Reason(why))
 	}
-	return &u, nil
+	return nil
 }
 
 // uiRouteView describes the route to the UI. The UI host must be configured.

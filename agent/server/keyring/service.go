@@ -1,5 +1,5 @@
 // Package keyring holds the cluster's keys: it creates them, opens this server's copy, rotates the gossip key, and
-// encrypts secrets.
+// encrypts secrets and the credentials in the settings.
 package keyring
 
 import (
@@ -16,7 +16,8 @@ type Service struct {
 	peers       *peers.Service
 	credentials *identity.Credentials
 
-	cachedKeys atomic.Pointer[Keys] // see Service.Keys
+	cachedKeys     atomic.Pointer[Keys] // see Service.Keys
+	cachedSettings atomic.Pointer[openedSettings]
 }
 
 // New returns the service.

@@ -26,11 +26,10 @@ const unheardLimit = 15 * time.Second
 // Liveness marks unreachable nodes as down, and engines that stay down as lost.
 type Liveness struct {
 	loop.State
-	Directory    *sessions.Directory
-	Roster       *members.Roster
-	GracePeriods GracePeriods
-	OtherVoters  func() []string // returns their IDs
-	StepDown     func()
+	Directory   *sessions.Directory
+	Roster      *members.Roster
+	OtherVoters func() []string // returns their IDs
+	StepDown    func()
 
 	unheardSince time.Time
 	massFailure  massFailureDetector
@@ -62,8 +61,9 @@ func awaitAfterPause(pass passFunc) passFunc {
 
 func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 	wake := loop.Wakeup{
-		Changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.Watch(fsm.TableNodes)},
-		Pause:   livenessInterval,
+		Changes: [4]<-chan struct{}{l.Directory.Changed.Wait(), l.Roster.Changed.Wait(), l.Watch(fsm.TableNodes),
+			l.Watch(fsm.TableSettings)},
+		Pause: livenessInterval,
 	}
 	if l.stepDownIfUnreachable(now) {
 		wake.At = now.Add(time.Second)
@@ -77,6 +77,8 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 			return wake, err
 		}
 	}
+	var grace GracePeriods
+	grace.Node, grace.Disconnect = l.Machine.Snapshot().Settings().Scheduling.GracePeriods()
 	due := make(map[api.Reason][]string) // node IDs
 	up, overdue, soon := 0, 0, 0
 	for n := range l.Machine.Snapshot().Nodes() {
@@ -86,7 +88,7 @@ func (l *Liveness) pass(now time.Time) (loop.Wakeup, error) {
 		up++
 		contact := l.Directory.Contact(n.ID, now)
 		silentServer := !contact.Connected && l.isSilentServer(n.ID, now)
-		at, reason, ok := l.GracePeriods.deadline(contact, l.Roster.Node(n.ID), silentServer)
+		at, reason, ok := grace.deadline(contact, l.Roster.Node(n.ID), silentServer)
 		if !ok {
 			continue
 		}
@@ -147,14 +149,6 @@ func (l *Liveness) isSilentServer(node string, now time.Time) bool {
 	m := l.Machine.Snapshot().MemberKey(l.Roster.ServerOn(node)) // Any node can invent a server in gossip.
 	return m != nil && m.Role == api.RoleServer && !m.Revoked && !l.Directory.Reporting(m.ID, now)
 }
-
-const (
-	// DefaultNodeGrace is how long a node has to reconnect once its session has closed and gossip has reported it as
-	// failed. It is long enough to cover an agent restart.
-	DefaultNodeGrace = 5 * time.Second
-	// DefaultDisconnectAfter is how long a node has to reconnect if gossip has not reported it as failed.
-	DefaultDisconnectAfter = 30 * time.Second
-)
 
 // GracePeriods defines how long a node can be out of contact before it is marked as down.
 type GracePeriods struct {

@@ -9,7 +9,6 @@ import (
 	"cube/agent/server/membership"
 	"cube/agent/server/replica"
 	"cube/api"
-	"cube/api/brief"
 	"cube/fsm"
 )
 
@@ -19,14 +18,12 @@ type Service struct {
 	roster     *members.Roster
 	dispatcher *dispatcher.Service
 	membership *membership.Service
-	grace      GracePeriods
 }
 
 // New returns the service.
 func New(r *replica.Replica, roster *members.Roster, dispatcher *dispatcher.Service,
-	membership *membership.Service, grace GracePeriods) *Service {
-	return &Service{replica: r, roster: roster, dispatcher: dispatcher, membership: membership,
-		grace: grace}
+	membership *membership.Service) *Service {
+	return &Service{replica: r, roster: roster, dispatcher: dispatcher, membership: membership}
 }
 
 // Lead advances drains, and detects failed nodes.
@@ -34,15 +31,9 @@ func (s *Service) Lead(l *replica.Leadership) {
 	drains := &DrainLoop{State: s.replica.LoopState("drain")}
 	l.Go(drains.Run)
 	liveness := &Liveness{State: s.replica.LoopState("liveness"), Directory: s.dispatcher.Directory(l),
-		Roster: s.roster, GracePeriods: s.grace, OtherVoters: s.replica.OtherVoters,
+		Roster: s.roster, OtherVoters: s.replica.OtherVoters,
 		StepDown: s.replica.TransferLeadership}
 	l.Go(liveness.Run)
-}
-
-// AddSettings implements status.Configured.
-func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
-	settings["node_grace"] = brief.Duration(s.grace.Node)
-	settings["disconnect_after"] = brief.Duration(s.grace.Disconnect)
 }
 
 // RefusedClients implements api.Nodes.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"syscall"
 	"time"
@@ -25,9 +24,6 @@ type rejectedError string
 
 func (e rejectedError) Error() string { return string(e) }
 
-// fileError means that one of an endpoint's files is missing or invalid.
-type fileError struct{ error }
-
 // throttledError is a response that asks for a delay before the next attempt.
 type throttledError struct {
 	error
@@ -40,49 +36,18 @@ type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 // endpoint describes where messages are posted.
 //
 // A webhook's URL is a secret, and some services put the secret in the host name. Errors therefore never include the
-// URL, the contents of a file, the response body or the text of a network error.
+// URL, the response body or the text of a network error.
 type endpoint struct {
-	urlFile string
-	caFile  string
-}
-
-// connection holds the contents of an endpoint's files.
-type connection struct {
 	url   string
 	roots *x509.CertPool // nil selects the system's certificate authorities
 }
 
-func isHTTPURL(text string) bool {
-	u, err := url.Parse(text)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
-		!strings.Contains(text, " ")
-}
-
-func (e *endpoint) load() (c connection, err error) {
-	text, err := outbound.ReadFile("url_file", e.urlFile)
-	if err != nil {
-		return c, err
-	}
-	if c.url = strings.TrimSpace(string(text)); !isHTTPURL(c.url) {
-		return c, fmt.Errorf("url_file: %s must contain one http:// or https:// URL", e.urlFile)
-	}
-	if e.caFile != "" {
-		pem, err := outbound.ReadFile("ca_file", e.caFile)
-		if err != nil {
-			return c, err
-		}
-		if c.roots = x509.NewCertPool(); !c.roots.AppendCertsFromPEM(pem) {
-			return c, fmt.Errorf("ca_file: %s contains no PEM certificates", e.caFile)
-		}
-	}
-	return c, nil
-}
+var errURLLost = errors.New("its URL was lost in a restore without the recovery key")
 
 // post sends body and gives up after requestTimeout.
-func (e *endpoint) post(ctx context.Context, dial DialFunc, body *message) error {
-	c, err := e.load()
-	if err != nil {
-		return fileError{err}
+func (e endpoint) post(ctx context.Context, dial DialFunc, body *message) error {
+	if e.url == "" {
+		return errURLLost
 	}
 	encoded, err := json.Marshal(body)
 	if err != nil {
@@ -93,9 +58,9 @@ func (e *endpoint) post(ctx context.Context, dial DialFunc, body *message) error
 	// Messages are rare, so an idle connection would only use memory.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
 		DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-		TLSClientConfig:     &tls.Config{RootCAs: c.roots},
+		TLSClientConfig:     &tls.Config{RootCAs: e.roots},
 		TLSHandshakeTimeout: 2 * requestTimeout} // The handshake isn't canceled along with the request.
-	response, err := outbound.Post(ctx, transport, c.url, http.Header{}, "application/json", encoded)
+	response, err := outbound.Post(ctx, transport, e.url, http.Header{}, "application/json", encoded)
 	if err != nil {
 		return networkError(err)
 	}
@@ -114,7 +79,7 @@ func networkError(err error) error {
 	case errors.As(err, &dns):
 		return errors.New("the host name could not be resolved")
 	case errors.As(err, &certificate):
-		return errors.New("the TLS certificate could not be verified (for a private CA, set ca_file)")
+		return errors.New("the TLS certificate could not be verified (for a private CA, set ca)")
 	case errors.As(err, &network) && network.Timeout():
 		return fmt.Errorf("no response within %s", requestTimeout)
 	case errors.Is(err, syscall.ECONNREFUSED):

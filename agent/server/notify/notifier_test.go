@@ -4,9 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -23,29 +20,27 @@ import (
 // soleLeader is a leader without Raft, with a webhook server at 10.0.0.2.
 type soleLeader struct {
 	Leader
-	notifier *Notifier
 
 	mu       sync.Mutex
 	writes   uint64
 	received []string // the path and store of each message
 }
 
-func startLeader(t *testing.T, config Config) *soleLeader {
+func startLeader(t *testing.T, w api.Webhook) *soleLeader {
 	l, network := &soleLeader{}, memnet.New(1)
-	l.Leader = Leader{Settings: &Settings{}, Dial: network.Host("10.0.0.1").Dial,
+	l.Leader = Leader{Dial: network.Host("10.0.0.1").Dial,
 		State: loop.State{Machine: fsm.New(), Now: time.Now, Apply: l.apply, Logger: hclog.NewNullLogger()}}
-	l.Settings.Set(config)
+	webhooks := []api.Webhook{w}
+	if err := l.apply(&fsm.SetSettings{Settings: api.Settings{Webhooks: webhooks}}); err != nil {
+		t.Fatal(err)
+	}
 	listener, err := network.Host("10.0.0.2").Listen("10.0.0.2:80")
 	if err != nil {
 		t.Fatal(err)
 	}
 	server := &http.Server{Handler: l}
 	go server.Serve(listener)
-	n, err := New(l.Leader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.notifier = n
+	n := New(l.Leader, webhooks)
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
@@ -88,29 +83,10 @@ func (l *soleLeader) failBackup(t *testing.T, store string) {
 	synctest.Wait()
 }
 
-func TestChangingTheSettings(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		webhook := func(name, url string) Webhook {
-			return Webhook{Name: name, URLFile: writeFile(t, url), On: api.NotifyEvents()}
-		}
-		l := startLeader(t, Config{Webhooks: []Webhook{webhook("ops", "typo"), webhook("old", "http://10.0.0.2/old")}})
-		l.failBackup(t, "first")
-		l.Settings.Set(Config{Webhooks: []Webhook{webhook("ops", "http://10.0.0.2/ops"),
-			webhook("new", "http://10.0.0.2/new")}})
-		synctest.Wait()
-		l.failBackup(t, "second")
-
-		slices.Sort(l.received)
-		if want := []string{"/new second", "/old first", "/ops first", "/ops second"}; !slices.Equal(l.received, want) {
-			t.Errorf("got %q, want %q", l.received, want)
-		}
-	})
-}
-
 func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: writeFile(t, "http://10.0.0.2/busy"),
-			On: api.NotifyEvents()}}})
+		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/busy",
+			On: api.NotifyEvents()})
 		l.failBackup(t, "first")
 		time.Sleep(150 * time.Second)
 		synctest.Wait()
@@ -120,34 +96,10 @@ func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 	})
 }
 
-func TestProblemEndsWhenFileIsFixed(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		missing, url := filepath.Join(t.TempDir(), "url"), writeFile(t, "typo")
-		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: url, On: api.NotifyEvents()},
-			{Name: "idle", URLFile: missing, On: []api.NotifyEvent{api.NotifyNodeDown}}}})
-		l.failBackup(t, "first")
-		time.Sleep(time.Hour)
-		if problems := l.notifier.Problems(); len(problems) != 2 {
-			t.Errorf("got %v, want a problem for each file", problems)
-		}
-
-		for path, text := range map[string]string{missing: "http://10.0.0.2/idle", url: "http://10.0.0.2/ops"} {
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(firstRetry)
-		synctest.Wait()
-		if problems := l.notifier.Problems(); len(problems) != 0 || !slices.Equal(l.received, []string{"/ops first"}) {
-			t.Errorf("after fixing the files, got the problems %v and the messages %q", problems, l.received)
-		}
-	})
-}
-
 func TestSkippedEventsAreRarelyCommitted(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		l := startLeader(t, Config{Webhooks: []Webhook{{Name: "ops", URLFile: writeFile(t, "http://10.0.0.2/ops"),
-			On: []api.NotifyEvent{api.NotifyNodeDown}}}})
+		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/ops",
+			On: []api.NotifyEvent{api.NotifyNodeDown}})
 		const events = 2*commitLag + 5
 		for range events {
 			l.failBackup(t, "unwanted")

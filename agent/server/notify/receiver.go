@@ -35,7 +35,6 @@ type step struct {
 
 // receiver delivers messages to one webhook, in order.
 type receiver struct {
-	name     string // identifies the cursor
 	webhook  Webhook
 	endpoint endpoint
 	leader   *Leader
@@ -51,13 +50,12 @@ type receiver struct {
 func (r *receiver) run(ctx context.Context) error {
 	var cursor fsm.NotifyCursor
 	for _, c := range r.leader.Machine.Snapshot().NotifyCursors() {
-		if c.Receiver == r.name {
+		if c.Receiver == r.webhook.Name {
 			cursor = c
 		}
 	}
-	// Report a missing or invalid file now, rather than when the first notification is due.
-	if _, err := r.endpoint.load(); err != nil {
-		r.record(fileError{err})
+	if r.endpoint.url == "" { // Report this now, rather than when the first notification is due.
+		r.record(errURLLost)
 	}
 	committed, delay := cursor.Position, firstRetry
 	for ctx.Err() == nil {
@@ -68,9 +66,7 @@ func (r *receiver) run(ctx context.Context) error {
 			if err := r.deliver(ctx, next.body); err != nil && !errors.Is(err, errDiscarded) {
 				throttled, _ := errors.AsType[throttledError](err)
 				signal.Wait(ctx, recovered, time.Now().Add(max(delay, throttled.wait)))
-				if !errors.As(err, new(fileError)) { // Without a request, there is no receiver to protect.
-					delay = backoff.Next(firstRetry, maxRetry, delay)
-				}
+				delay = backoff.Next(firstRetry, maxRetry, delay)
 				continue
 			}
 		}
@@ -134,14 +130,9 @@ func (r *receiver) record(err error) {
 	}
 }
 
-// problem returns why the receiver is failing, or nil. If a file was at fault, it reads the files again, because the
-// next message may be days away.
+// problem returns why the receiver is failing, or nil.
 func (r *receiver) problem() error {
 	r.mu.Lock()
-	err := r.failure
-	r.mu.Unlock()
-	if errors.As(err, new(fileError)) {
-		_, err = r.endpoint.load()
-	}
-	return err
+	defer r.mu.Unlock()
+	return r.failure
 }

@@ -1,50 +1,47 @@
+// Package notify posts cluster events to webhooks.
+//
+// The state machine queues the events and stores a cursor for each receiver. The leader runs one goroutine per
+// receiver, which sends the next message and then commits the cursor. Delivery is therefore at least once.
 package notify
 
 import (
 	"context"
-	"fmt"
-	"maps"
 
 	"cube/agent/server/audit"
+	"cube/agent/server/keyring"
+	"cube/agent/server/loop"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/fsm"
 )
 
 // Service implements api.Notifier, and runs a Notifier while this server leads. It is safe for concurrent use.
 type Service struct {
 	replica *replica.Replica
+	keyring *keyring.Service
 	audit   *audit.Service
 	dial    DialFunc
 
-	settings Settings
-	notifier replica.LeaderLocal[*Notifier]
+	notifier replica.LeaderLocal[*loop.Follower[*Notifier]]
 }
 
-// NewService returns a service without receivers; see SetNotify.
-func NewService(r *replica.Replica, audit *audit.Service, dial DialFunc) *Service {
-	return &Service{replica: r, audit: audit, dial: dial}
+// NewService returns the service.
+func NewService(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dial DialFunc) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, dial: dial}
 }
 
-// Lead registers the receivers in the state, so that events are queued for them from now on, and delivers the events.
-func (s *Service) Lead(l *replica.Leadership) error {
-	n, err := New(Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(),
-		Settings: &s.settings, Dial: s.dial})
-	if err != nil {
-		return fmt.Errorf("failed to register the webhooks: %w", err)
-	}
-	s.notifier.Set(l, n)
-	l.Go(n.Run)
-	return nil
+// Lead delivers the events.
+func (s *Service) Lead(l *replica.Leadership) {
+	leader := Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(), Dial: s.dial}
+	follower := &loop.Follower[*Notifier]{Leadership: l.Context(), Machine: s.replica.Machine(),
+		Part: func(settings *api.Settings) any { return settings.Webhooks },
+		Build: func(_ context.Context, snapshot *fsm.Snapshot) *Notifier {
+			return New(leader, s.keyring.Settings(snapshot).Webhooks)
+		},
+		Work: func(ctx context.Context, n *Notifier) error { return n.Run(ctx) }}
+	s.notifier.Set(l, follower)
+	l.Go(follower.Run)
 }
-
-// AddSettings implements status.Configured.
-func (s *Service) AddSettings(settings map[string]string, fingerprint func(string) string) {
-	maps.Copy(settings, s.settings.Describe(fingerprint))
-}
-
-// SetNotify replaces the webhooks of a running server. A webhook that keeps its name also keeps its undelivered
-// messages and its rate limit. SetNotify doesn't block and is safe for concurrent use.
-func (s *Service) SetNotify(c Config) { s.settings.Set(c) }
 
 // SendTestNotification implements api.Notifier.
 func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequest,
@@ -56,10 +53,13 @@ func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequ
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
+		return nil, err
+	}
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return nil, err
 	}
-	results, err := s.notifier.Get(l).SendTest(ctx, r.Name)
+	results, err := s.notifier.Get(l).Current().SendTest(ctx, r.Name)
 	s.audit.RecordFailure(ctx, w.Audit, err)
 	return results, err
 }
@@ -68,6 +68,6 @@ func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequ
 // hidden unless the caller can read all namespaces.
 func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
 	if l := s.replica.Leadership(); l != nil && api.PermissionsFrom(ctx).SeesAll() {
-		out.Problems = append(out.Problems, s.notifier.Get(l).Problems()...)
+		out.Problems = append(out.Problems, s.notifier.Get(l).Current().Problems()...)
 	}
 }

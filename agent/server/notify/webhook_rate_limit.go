@@ -19,13 +19,17 @@ const (
 	rateWindow = time.Hour
 )
 
+// Webhook is a notify block of the cluster's settings.
+type Webhook api.Webhook
+
+func (w Webhook) endpoint() endpoint { return endpoint{url: string(w.URL), roots: w.CA.Pool()} }
+
 func (w Webhook) receiver(l *Leader) *receiver {
-	return &receiver{name: "notify/" + w.Name, webhook: w, leader: l,
-		endpoint: endpoint{urlFile: w.URLFile, caFile: w.CAFile}, logger: l.Logger.With("webhook", w.Name)}
+	return &receiver{webhook: w, leader: l, endpoint: w.endpoint(), logger: l.Logger.With("webhook", w.Name)}
 }
 
 func (w Webhook) wants(n *model.Notification) bool {
-	return slices.Contains(w.On, n.Event) && (!n.Event.Namespaced() || w.covers(n.Namespace()))
+	return api.Webhook(w).Selects(n.Event) && (!n.Event.Namespaced() || w.covers(n.Namespace()))
 }
 
 func (w Webhook) covers(namespace string) bool {

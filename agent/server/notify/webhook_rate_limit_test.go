@@ -11,7 +11,7 @@ import (
 
 func TestFullQueueIsReported(t *testing.T) {
 	m := fsm.New()
-	m.Apply(1, &fsm.Command{Body: &fsm.SetNotifyReceivers{Receivers: []string{"ops"}}})
+	m.Apply(1, &fsm.Command{Body: &fsm.SetSettings{Settings: api.Settings{Webhooks: []api.Webhook{{Name: "ops"}}}}})
 	for i := range uint64(fsm.MaxNotifications + 7) {
 		m.Apply(i+2, &fsm.Command{Body: &fsm.RecordBackupFailure{}})
 	}

@@ -15,17 +15,10 @@ import (
 	"cube/scheduler"
 )
 
-// Policy holds the operator's settings for the scheduler.
-type Policy struct {
-	Algorithm string        // default algorithm for jobs
-	Preempt   []api.JobType // job types that can preempt lower-priority instances
-}
-
 // Service gives the scheduler its options, and limits how often requests run it. It is safe for concurrent use.
 type Service struct {
 	replica    *replica.Replica
 	dispatcher *dispatcher.Service
-	policy     Policy
 
 	limiter   *limiter
 	admission *admission
@@ -34,8 +27,8 @@ type Service struct {
 }
 
 // New returns the service.
-func New(r *replica.Replica, dispatcher *dispatcher.Service, policy Policy) *Service {
-	return &Service{replica: r, dispatcher: dispatcher, policy: policy, limiter: newLimiter(),
+func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
+	return &Service{replica: r, dispatcher: dispatcher, limiter: newLimiter(),
 		admission: newAdmission(r.Snapshot)}
 }
 
@@ -48,9 +41,6 @@ func (s *Service) Lead(l *replica.Leadership) {
 		RecordMetrics: s.planned}
 	l.Go(planner.Run)
 }
-
-// Policy returns the settings that the service was created with.
-func (s *Service) Policy() Policy { return s.policy }
 
 // Options returns the scheduler's options for this moment. loads is indexed by node ID, and may be nil.
 func (s *Service) Options(loads map[string]api.NodeLoad) scheduler.Options {
@@ -65,7 +55,8 @@ func (s *Service) leaderOptions(l *replica.Leadership) func(now time.Time) sched
 }
 
 func (s *Service) optionsAt(now int64, loads map[string]api.NodeLoad) scheduler.Options {
-	return scheduler.Options{Algorithm: s.policy.Algorithm, Preempt: s.policy.Preempt, Now: now,
+	policy := s.replica.Snapshot().Settings().Scheduling
+	return scheduler.Options{Algorithm: policy.Algorithm(), Preempt: policy.Preempt, Now: now,
 		Load: func(node string) (api.NodeLoad, bool) {
 			load, ok := loads[node]
 			return load, ok

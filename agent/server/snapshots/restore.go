@@ -124,7 +124,8 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 		return nil, err
 	}
 	audit := now.AuditTail() // keep the current chain, which must match the servers' audit files
-	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit}
+	raise := &fsm.RaiseEpoch{Above: now.Epoch(), Trust: trust, Audit: &audit,
+		Stores: s.storesAfterRestore(m.Snapshot(), o.Stores, clusterKey)}
 	raise.Tokens = new(s.tokensAfterRestore(m.Snapshot()))
 	// Other servers may have restored this snapshot before, and the nodes would remember the epoch from that
 	// restore. Skip an arbitrary number of epochs to make reuse very unlikely.
@@ -188,6 +189,31 @@ func (s *Service) tokensAfterRestore(saved *fsm.Snapshot) []fsm.StoredToken {
 	return slices.DeleteFunc(saved.Tokens(s.replica.Time()), func(t fsm.StoredToken) bool {
 		return t.Kind == api.TokenInvitation || t.ForBrowser()
 	})
+}
+
+// storesAfterRestore returns the snapshot's stores with the keys that work now, which may be newer than the snapshot.
+// It also adds the stores that the restore was given, because the volumes' backups are there too. If none were given,
+// it takes those of the new servers, but not the extra ones of a wrong snapshot that is on hold.
+func (s *Service) storesAfterRestore(saved *fsm.Snapshot, given []api.BackupStore, key *seal.Key) []api.BackupStore {
+	now := s.replica.Snapshot()
+	mayAdd := len(given) > 0 || !now.Held()
+	if len(given) == 0 {
+		given = s.keyring.Settings(now).Backups
+	}
+	stores := slices.Clone(saved.Settings().Backups)
+	for _, b := range keyring.SealSettings(key, &api.Settings{Backups: given}).Backups {
+		i := slices.IndexFunc(stores, func(o api.BackupStore) bool { return o.To == b.To })
+		lost := b.AccessKeyID != "" && b.SecretAccessKey == ""
+		switch {
+		case lost:
+		case i >= 0:
+			b.Every, b.Keep = stores[i].Every, stores[i].Keep
+			stores[i] = b
+		case mayAdd:
+			stores = append(stores, b)
+		}
+	}
+	return stores
 }
 
 // checkUnsigned rejects a backup without a valid signature if its keys were encrypted with ClusterKey, because the

@@ -139,6 +139,9 @@ func encryptedContents(saved *fsm.Snapshot) (parts []string) {
 	if len(jobs) > 0 {
 		parts = append(parts, fmt.Sprintf("the sensitive variables of its jobs (%s)", brief.List(jobs, listed)))
 	}
+	if len(saved.Settings().Credentials()) > 0 {
+		parts = append(parts, "the credentials in its settings")
+	}
 	for range saved.Images() {
 		return append(parts, "its pushed and built images")
 	}

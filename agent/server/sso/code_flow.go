@@ -65,7 +65,7 @@ func (s *Service) StartSSO(ctx context.Context, r api.SSOStart) (*api.SSOAttempt
 // checkOrigin keeps a stranger from having somebody's code sent to them, even if the provider would allow it.
 func (s *Service) checkOrigin(r api.SSOStart) error {
 	u, err := url.Parse(r.Origin)
-	if err == nil && r.Origin == u.Scheme+"://"+u.Host && isLoopback(u) {
+	if err == nil && r.Origin == u.Scheme+"://"+u.Host && api.IsLoopbackURL(u) {
 		return nil
 	}
 	// Other ports of the UI's host may belong to tasks. A load balancer has the default port.
@@ -75,7 +75,7 @@ func (s *Service) checkOrigin(r api.SSOStart) error {
 		return nil
 	}
 	return api.Errorf(api.CodeInvalid,
-		"single sign-on cannot return to %.80q: open the UI at the host that 'cube operator ui-host' has set", r.Origin)
+		"single sign-on cannot return to %.80q: open the UI at the host in the ui block of the settings", r.Origin)
 }
 
 func (s *Service) clientFor(ctx context.Context, a attempt) (*remote, *oauth2.Config, error) {
@@ -90,13 +90,8 @@ func (s *Service) clientFor(ctx context.Context, a attempt) (*remote, *oauth2.Co
 	if err != nil {
 		return nil, nil, err
 	}
-	secret, err := p.ReadSecret()
-	if err != nil {
-		p.warn(err)
-		return nil, nil, p.unavailable()
-	}
-	return p, &oauth2.Config{ClientID: p.ClientID, ClientSecret: secret, Endpoint: d.endpoint, Scopes: d.scopes,
-		RedirectURL: a.Redirect}, nil
+	return p, &oauth2.Config{ClientID: p.ClientID, ClientSecret: string(p.ClientSecret), Endpoint: d.endpoint,
+		Scopes: d.scopes, RedirectURL: a.Redirect}, nil
 }
 
 // FinishSSO implements api.SSO.

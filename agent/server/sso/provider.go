@@ -3,13 +3,11 @@ package sso
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -32,64 +30,8 @@ const (
 	refreshAfter   = 10 * time.Minute // until then, a key that the provider has withdrawn may still be accepted
 )
 
-// Provider is the configuration of an OpenID provider. It has a ClientID for people, or an Audience for pipelines.
-type Provider struct {
-	Name, Issuer    string
-	ClientID        string
-	CredentialsFile string   // has the client's secret; "" for a public client
-	Scopes          []string // besides openid; nil selects the usual ones
-	Audience        string
-	Roots           *x509.CertPool // nil for the machine's
-}
-
-// Validate checks the settings. It neither reads a file nor contacts the provider.
-func (p Provider) Validate() error {
-	switch u, err := url.Parse(p.Issuer); {
-	case err != nil || !isProtected(u) || u.User != nil || strings.ContainsAny(p.Issuer, "?#"):
-		return errors.New("issuer must be an https:// URL, such as https://accounts.google.com")
-	case (p.ClientID == "") == (p.Audience == ""):
-		return errors.New("set either client_id, for people, or audience, for pipelines")
-	case p.Audience != "" && (p.CredentialsFile != "" || p.Scopes != nil):
-		return errors.New("credentials_file and scopes are only allowed with client_id")
-	}
-	return api.CheckProviderName(p.Name)
-}
-
-// Equal reports whether p and o have the same settings.
-func (p Provider) Equal(o Provider) bool {
-	return p.describe() == o.describe() && p.CredentialsFile == o.CredentialsFile && p.Roots.Equal(o.Roots)
-}
-
-// describe returns the settings that should be the same on all servers.
-func (p Provider) describe() string {
-	if p.Audience != "" {
-		return fmt.Sprintf("%q (%s, audience %s)", p.Name, p.Issuer, p.Audience)
-	}
-	return fmt.Sprintf("%q (%s, client %s, scopes %s)", p.Name, p.Issuer, p.ClientID, p.Scopes)
-}
-
-// ReadSecret returns the client's secret. The file is read for each sign-in, so a new secret needs no restart.
-func (p Provider) ReadSecret() (string, error) {
-	if p.CredentialsFile == "" {
-		return "", nil
-	}
-	text, err := os.ReadFile(p.CredentialsFile)
-	if err != nil { // The "path" may be the secret itself.
-		return "", fmt.Errorf("cannot read credentials_file: %w", errors.Unwrap(err))
-	}
-	secret := strings.TrimSpace(string(text))
-	if secret == "" || strings.Contains(secret, "\n") {
-		return "", errors.New("credentials_file must contain only the client's secret")
-	}
-	return secret, nil
-}
-
-func isLoopback(u *url.URL) bool {
-	return u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
-}
-
-// isProtected reports whether requests for u are safe from the network.
-func isProtected(u *url.URL) bool { return (u.Scheme == "https" && u.Host != "") || isLoopback(u) }
+// Provider is an oidc block of the cluster's settings.
+type Provider api.OIDCProvider
 
 // DialFunc opens a TCP connection.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
@@ -115,7 +57,7 @@ type discovery struct {
 }
 
 func newRemote(p Provider, dial DialFunc, now func() time.Time, logger hclog.Logger) *remote {
-	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: p.Roots},
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: p.CA.Pool()},
 		DisableKeepAlives: true, MaxConnsPerHost: maxConnections, TLSHandshakeTimeout: requestTimeout,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }}
 	client := func(limit rate.Limit) *http.Client {
@@ -151,7 +93,7 @@ func (r *remote) fetchDiscovery(ctx context.Context) (*discovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	if page, err := url.Parse(p.Endpoint().AuthURL); r.ClientID != "" && (err != nil || !isProtected(page)) {
+	if page, err := url.Parse(p.Endpoint().AuthURL); r.ClientID != "" && (err != nil || !api.IsProtectedURL(page)) {
 		return nil, errors.New("the provider's authorization_endpoint is not an https:// URL")
 	}
 	var supported struct {
@@ -210,7 +152,7 @@ type transport struct {
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme != "https" && !(t.loopback && isLoopback(r.URL)) {
+	if r.URL.Scheme != "https" && !(t.loopback && api.IsLoopbackURL(r.URL)) {
 		return nil, errors.New("the provider must use https://")
 	}
 	if err := t.limiter.Wait(r.Context()); err != nil {

@@ -9,8 +9,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -33,39 +35,46 @@ const (
 
 // Service implements api.SSO. It is safe for concurrent use.
 type Service struct {
-	replica   *replica.Replica
-	keyring   *keyring.Service
-	audit     *audit.Service
-	ingress   *ingress.Service
-	access    *access.Service
-	providers []*remote
-	issued    identity.Attempts // by holder
+	replica *replica.Replica
+	keyring *keyring.Service
+	audit   *audit.Service
+	ingress *ingress.Service
+	access  *access.Service
+	dial    DialFunc
+	logger  hclog.Logger
+	issued  identity.Attempts // by holder
+
+	mu      sync.Mutex
+	remotes []*remote // the last result of providers; guarded by mu
 }
 
 // New returns the service. It contacts no provider.
 func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, ingress *ingress.Service,
-	access *access.Service, providers []Provider, dial DialFunc, logger hclog.Logger) *Service {
-	s := &Service{replica: r, keyring: keyring, audit: audit, ingress: ingress, access: access}
-	for _, p := range providers {
-		s.providers = append(s.providers, newRemote(p, dial, r.Time, logger))
-	}
-	return s
+	access *access.Service, dial DialFunc, logger hclog.Logger) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, ingress: ingress, access: access, dial: dial,
+		logger: logger}
 }
 
-// AddSettings implements status.Configured.
-func (s *Service) AddSettings(settings map[string]string, _ func(string) string) {
-	var all []string
-	for _, p := range s.providers {
-		all = append(all, p.describe())
+// providers returns those of the current settings. One that hasn't changed keeps its keys and its limits.
+func (s *Service) providers() (all []*remote) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, block := range s.keyring.Settings(s.replica.Snapshot()).OIDC {
+		p := Provider(block)
+		if i := slices.IndexFunc(s.remotes, func(r *remote) bool { return reflect.DeepEqual(r.Provider, p) }); i >= 0 {
+			all = append(all, s.remotes[i])
+		} else {
+			all = append(all, newRemote(p, s.dial, s.replica.Time, s.logger))
+		}
 	}
-	slices.Sort(all)
-	settings["oidc"] = strings.Join(all, " and ")
+	s.remotes = all
+	return all
 }
 
 // ListSSOProviders implements api.SSO.
 func (s *Service) ListSSOProviders(context.Context) ([]api.SSOProvider, error) {
 	list := []api.SSOProvider{}
-	for _, p := range s.providers {
+	for _, p := range s.providers() {
 		if p.ClientID != "" {
 			list = append(list, api.SSOProvider{Name: p.Name})
 		}
@@ -74,13 +83,13 @@ func (s *Service) ListSSOProviders(context.Context) ([]api.SSOProvider, error) {
 }
 
 func (s *Service) provider(name string) (*remote, error) {
-	for _, p := range s.providers {
+	for _, p := range s.providers() {
 		if p.Name == name {
 			return p, nil
 		}
 	}
 	return nil, api.Errorf(api.CodeNotFound,
-		"provider %.40q not found: check the name, or add an oidc block to the configuration of every server", name)
+		"provider %.40q not found: check the name, or add an oidc block with 'cube settings apply'", name)
 }
 
 // CheckGrantee refuses a set of claims that names an unknown provider, or that strangers could match.
@@ -110,7 +119,7 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 	if unverified == nil {
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token is malformed: it must be a signed JWT")
 	}
-	for _, p := range s.providers {
+	for _, p := range s.providers() {
 		if p.Audience != "" && unverified.text("iss") == p.Issuer && unverified.has("aud", p.Audience) {
 			c, err := p.verify(ctx, r.IDToken)
 			if err != nil {
@@ -119,7 +128,7 @@ func (s *Service) ExchangeIDToken(ctx context.Context, r api.IDTokenExchange,
 			return s.issue(ctx, p.Provider, c, api.TokenSSO, pipelineLifetime, w)
 		}
 	}
-	return nil, api.Errorf(api.CodeUnauthenticated, "no oidc block of the servers has the issuer %.100q and the audience %.100q",
+	return nil, api.Errorf(api.CodeUnauthenticated, "no oidc block of the settings has the issuer %.100q and the audience %.100q",
 		unverified.text("iss"), strings.Join(unverified.values("aud"), " "))
 }
 

@@ -8,7 +8,6 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
-	"cube/agent/server/keyring"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/peers"
@@ -24,21 +23,12 @@ type Reporter interface {
 	AddStatus(ctx context.Context, out *api.ClusterStatus)
 }
 
-// Configured is a subsystem whose settings should be the same on all servers. The doctor compares them.
-type Configured interface {
-	// AddSettings adds the settings by their configuration keys. fingerprint hides a confidential value. It is nil if
-	// this server doesn't have the cluster's key yet.
-	AddSettings(settings map[string]string, fingerprint func(string) string)
-}
-
 // Config holds what the service reports on besides the state.
 type Config struct {
-	Reporters      []Reporter
-	Configured     []Configured
-	MeasureHost    func(context.Context, model.HostQuery) model.HostFacts // optional
-	DataDir        string
-	RaftMultiplier int
-	Dev            bool
+	Reporters   []Reporter
+	MeasureHost func(context.Context, model.HostQuery) model.HostFacts // optional
+	DataDir     string
+	Dev         bool
 }
 
 // Service implements api.StatusReader. It is safe for concurrent use.
@@ -46,7 +36,6 @@ type Service struct {
 	replica    *replica.Replica
 	roster     *members.Roster
 	peers      *peers.Service
-	keyring    *keyring.Service
 	dispatcher *dispatcher.Service
 	scheduling *scheduling.Service
 	images     *images.Service
@@ -59,10 +48,10 @@ type Service struct {
 }
 
 // New returns the service. The caller must run RefreshNodeLoss.
-func New(r *replica.Replica, roster *members.Roster, peers *peers.Service, keyring *keyring.Service,
+func New(r *replica.Replica, roster *members.Roster, peers *peers.Service,
 	dispatcher *dispatcher.Service, scheduling *scheduling.Service, images *images.Service, ingress *ingress.Service,
 	membership *membership.Service, cfg Config) *Service {
-	return &Service{replica: r, roster: roster, peers: peers, keyring: keyring, dispatcher: dispatcher,
+	return &Service{replica: r, roster: roster, peers: peers, dispatcher: dispatcher,
 		scheduling: scheduling, images: images, ingress: ingress, membership: membership, cfg: cfg, cache: newCache(),
 		diagnosing: make(chan struct{}, 1)}
 }

@@ -53,6 +53,9 @@ func (v *source) fullName() string { return api.QualifiedName(v.job.Namespace(),
 
 // selectSources returns at least one volume that the caller may back up.
 func (s *Service) selectSources(p *api.Permissions, name, instance string) (selected []*source, _ error) {
+	if err := s.replica.Snapshot().CheckNotHeld(); err != nil {
+		return nil, err
+	}
 	all, _ := findSources(s.replica.Snapshot())
 	for _, v := range all {
 		if p.Sees(v.job.Name) && matches(name, v.job.Namespace(), v.Volume) && matchesInstance(instance, v.instance()) {

@@ -94,8 +94,12 @@ type workKey struct {
 func (l *scheduleLoop) Run(ctx context.Context) error {
 	defer l.running.Wait()
 	return loop.Run(ctx, l.Now, func(time.Time) (loop.Wakeup, error) {
-		next := loop.Wakeup{Changes: [4]<-chan struct{}{l.Watch(fsm.TableJobs)}, Pause: passInterval}
+		next := loop.Wakeup{Changes: [4]<-chan struct{}{l.Watch(fsm.TableJobs), l.Watch(fsm.TableSettings)},
+			Pause: passInterval}
 		state := l.Machine.Snapshot()
+		if state.Held() { // The stores refuse to write.
+			return next, nil
+		}
 		found, asked := findSources(state)
 		for _, c := range scheduleChanges(state, found, l.stores()) {
 			_ = l.Apply(c) // The next pass tries again.
@@ -143,7 +147,7 @@ func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (chang
 	set := func(v fsm.BackedUpVolume, c fsm.ScheduleVolumeBackups) {
 		c.VolumeCopy = v.VolumeCopy
 		c.Stores = stores
-		// A leader without stores must not hide that the backups have stopped, so the old entries become overdue.
+		// Removing the last store must not hide that the backups have stopped, so the old entries become overdue.
 		if len(stores) == 0 {
 			for _, s := range v.Stores {
 				c.Stores = append(c.Stores, s.To)

@@ -61,7 +61,7 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 		c.Sleep(150 * time.Minute)
 		equal(t, "backups later", backups.Load(), 3)
 
-		c.Apply(&fsm.SetNotifyReceivers{Receivers: []string{"chat"}})
+		c.Apply(&fsm.SetSettings{Settings: api.Settings{Webhooks: []api.Webhook{{Name: "chat"}}}})
 		stuck.Store(true)
 		c.Sleep(2 * time.Hour)
 		equal(t, "notifications", len(c.Machine.Snapshot().NotificationsAfter(0)), 1)

@@ -155,7 +155,7 @@ func orLeaderChange(ctx context.Context, stores []store, err error) error {
 }
 
 func (s *Service) noStore() error {
-	return api.Errorf(api.CodeInvalid, "server %s has no store for backups: add a backup block to the server block of its configuration, and run 'cube agent reload'", s.replica.Name())
+	return api.Errorf(api.CodeInvalid, "the cluster has no store for backups: add a backup block to its settings with 'cube settings apply'")
 }
 
 // holding runs work once the holder has a unit of the pool.

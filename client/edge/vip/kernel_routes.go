@@ -97,7 +97,7 @@ func CheckUnused(within netip.Prefix) error {
 		}
 		to := netip.PrefixFrom(netip.AddrFrom4([4]byte(native(destination))), bits.OnesCount32(mask))
 		if to.Overlaps(within) && (to.Bits() >= within.Bits() || (gateway == 0 && to.Bits() >= 8)) {
-			return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another with 'cube operator network set -range'", within, to, device)
+			return fmt.Errorf("the cluster's range %s overlaps the route to %s on %s. Choose another in the network block, with 'cube settings apply'", within, to, device)
 		}
 	}
 	return err

@@ -102,7 +102,7 @@ func TestClaimRefusesTheMachinesNetworks(t *testing.T) {
 	}
 	netnstest.Sh(t, "ip link add vpn up type bridge; ip address add 198.18.0.1/16 dev vpn")
 	_, err := Claim(newClient(t, t.TempDir(), api.DefaultNetworkRange))
-	if err == nil || !strings.Contains(err.Error(), "cube operator network set -range") {
+	if err == nil || !strings.Contains(err.Error(), "cube settings apply") {
 		t.Errorf("claim in a range that is in use: %v", err)
 	}
 	netnstest.Sh(t, "ip route add 10.0.0.0/8 via 198.18.0.2")

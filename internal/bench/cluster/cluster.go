@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cube/agent/config"
+	"cube/api"
 	"cube/api/rest"
 	"cube/internal/bench/process"
 )
@@ -33,7 +34,8 @@ type Config struct {
 	Cube    string // path to the binary; if empty, it is built from this checkout
 	Dir     string // directory for data and logs; defaults to a temporary directory that Stop deletes
 	Debug   bool   // enable profiling
-	Extra   string // additional server configuration, in HCL
+
+	Settings *api.Settings // optional
 }
 
 // Cluster is a set of running servers. Its methods are not safe for concurrent use, but the clients returned by API
@@ -94,7 +96,11 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 			return nil, err
 		}
 	}
-	return c, c.AwaitLeader(ctx)
+	if err := c.AwaitLeader(ctx); err != nil || cfg.Settings == nil {
+		return c, err
+	}
+	_, err = c.API(0).ApplySettings(ctx, *cfg.Settings, api.WriteMeta{})
+	return c, err
 }
 
 // createDataDir creates dir. It fails if dir contains data from a previous run, which the servers would otherwise
@@ -141,7 +147,7 @@ func freeNetwork() (string, error) {
 
 // configure writes a config file for the settings that have no flag.
 func (c *Cluster) configure() error {
-	text := fmt.Sprintf("debug = %v\n%s\n", c.cfg.Debug, c.cfg.Extra)
+	text := fmt.Sprintf("debug = %v\n", c.cfg.Debug)
 	if err := os.WriteFile(c.configFile(), []byte(text), 0o644); err != nil {
 		return fmt.Errorf("failed to write the servers' configuration: %w", err)
 	}

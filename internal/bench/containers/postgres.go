@@ -53,8 +53,8 @@ func (t *trial) prepareDatabases(ctx context.Context, image string) error {
 		return fmt.Errorf("%w: %s. To build the image, run: make tools", err, out)
 	}
 	err := t.machines[0].Daemon("agent", `mkdir store; echo $$ >server.pid
-		printf 'server {\nbackup { to = "./store" }\n}\n' >server.hcl
-		exec "$PROGRAM" agent -server -config server.hcl -bind 10.77.0.1 -data-dir n1`)
+		printf 'backup { to = "%s/store" }' "$PWD" >cluster.hcl
+		exec "$PROGRAM" agent -server -bind 10.77.0.1 -data-dir n1`)
 	if err == nil {
 		_, _, err = t.machines[1].Sh(ctx, fmt.Sprintf("docker load -i image; docker tag %q postgres:bench", image))
 	}
@@ -65,6 +65,7 @@ func (t *trial) prepareDatabases(ctx context.Context, image string) error {
 		return err
 	}
 	return t.onServer(ctx, `retry "$PROGRAM" node invite -t '{{.Invitation}}' >invitation2
+		"$PROGRAM" settings apply cluster.hcl >&2
 		ready() { "$PROGRAM" node status | grep -q ' ready'; }; retry ready
 		deploy 1 ""; everywhere pgbench -iq -s 5`)
 }

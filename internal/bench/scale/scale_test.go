@@ -63,7 +63,7 @@ func test(m *testing.M) int {
 func small(t *testing.T, servers, nodes int) Config {
 	return Config{
 		Cluster: cluster.Config{Servers: servers, Cube: cube, Dir: t.TempDir(), Debug: true,
-			Extra: "server {\n  disconnect_after = \"2s\"\n}\n"},
+			Settings: &api.Settings{Scheduling: api.SchedulingSettings{DisconnectAfter: "2s"}}},
 		Nodes: nodes, Classes: 2, Concurrency: 4, Node: api.Resources{CPU: 8000, Memory: 30 << 10, Disk: 100 << 10},
 		Timeout: 3 * time.Minute, Progress: t.Logf,
 	}

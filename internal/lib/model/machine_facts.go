@@ -38,8 +38,7 @@ type MachineFacts struct {
 	SmallPaths  []PathMTU         `json:",omitempty"` // those of them that only small packets reach
 
 	// Only servers set the following fields.
-	Settings    map[string]string `json:",omitempty"` // settings that should match on all servers, keyed by name
-	Unreachable []string          `json:",omitempty"` // IDs of the servers that this server can't connect to
+	Unreachable []string `json:",omitempty"` // IDs of the servers that this server can't connect to
 }
 
 // PathMTU describes a path between two nodes that loses large packets.
@@ -128,7 +127,7 @@ type PullFailure struct {
 // LimitForNode sanitizes a node's response, since servers don't trust nodes. It drops server-only fields and images
 // that were not requested, and truncates oversized values.
 func (f *MachineFacts) LimitForNode(r FactsRequest) {
-	f.Settings, f.Unreachable = nil, nil
+	f.Unreachable = nil
 	f.SilentPeers = slices.DeleteFunc(slices.Clone(r.Peers),
 		func(p netip.Addr) bool { return !slices.Contains(f.SilentPeers, p) })
 	f.SmallPaths = slices.DeleteFunc(f.SmallPaths[:min(len(f.SmallPaths), len(r.Peers))],

@@ -1,5 +1,6 @@
 # The agent reads all *.hcl files in this directory when it starts. For a list of settings, see
 # http://127.0.0.1:5555/docs/configuration. To check your changes, run: cube agent -check -config /etc/cube
+# Backups, webhooks and certificates are settings of the cluster: see cube settings -h
 #
 # These settings start a new cluster on this machine. To join an existing cluster instead, set "join" BEFORE you start
 # the agent for the first time.

@@ -27,7 +27,7 @@ async function goTo(page, name) {
 let cluster, store;
 before(async () => {
   store = await fs.mkdtemp(path.join(os.tmpdir(), 'cube-ui-store-'));
-  cluster = await startCluster({ clients: 1, serverConfig: `server {\n backup { to = "${store}" }\n}\n` });
+  cluster = await startCluster({ clients: 1, settings: `backup { to = "${store}" }` });
   await cluster.submit(
     task('db', 'echo rows > $CUBE_VOLUME_DATA/rows; exec sleep 3600', 'volume "data" {\n backup {}\n}'),
   );

@@ -15,21 +15,20 @@ let provider, cluster, home, root;
 before(async () => {
   provider = await startProvider();
   home = await fs.mkdtemp(path.join(os.tmpdir(), 'cube-sso-'));
-  await fs.writeFile(`${home}/secret`, `${clientSecret}\n`);
-  const serverConfig = `server {
+  const settings = `
     oidc "work" {
-      issuer           = "${provider.issuer}"
-      client_id        = "cube"
-      credentials_file = "${home}/secret"
+      issuer        = "${provider.issuer}"
+      client_id     = "cube"
+      client_secret = "${clientSecret}"
     }
     oidc "github" {
       issuer   = "${provider.issuer}"
       audience = "cube.test"
-    }
-  }`;
-  cluster = await startCluster({ clients: 1, serverConfig });
+    }`;
+  cluster = await startCluster({ clients: 1 });
   provider.redirects = [`${cluster.server.url}/ui/sso/work`, `http://127.0.0.1:${loginPort}/sso/work`];
   provider.rotateKey();
+  await cluster.applySettings(settings);
   root = (await cluster.cube('operator', 'trust', 'status', '-t', '{{.RootPin}}')).trim();
   await cluster.cube('access', 'grant', 'work:groups=dev', 'developer', '-namespace', 'shop');
 });
@@ -162,8 +161,6 @@ test('with the provider down, a server starts and logins keep working', async (t
 });
 
 test('removing the provider ends its roles', async () => {
-  await cluster.write('s1-0.hcl', '');
-  await cluster.server.kill();
-  await cluster.server.start();
+  await cluster.applySettings('# No provider is left.');
   await eventually('no role is left', async () => (await cube(['access', 'whoami'])).stdout.includes('no roles'));
 });

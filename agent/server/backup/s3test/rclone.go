@@ -24,10 +24,9 @@ const (
 
 // Server is a running S3 server with one bucket.
 type Server struct {
-	Address         string // s3://localhost:PORT/BUCKET
-	Dir             string // contains the bucket's files
-	CAFile          string
-	CredentialsFile string
+	Address string // s3://localhost:PORT/BUCKET
+	Dir     string // contains the bucket's files
+	CAFile  string
 }
 
 // Start starts a server on the loopback interface and stops it when the test ends.
@@ -35,14 +34,12 @@ func Start(t *testing.T) *Server {
 	t.Helper()
 	dir := t.TempDir()
 	root, key := filepath.Join(dir, "root"), filepath.Join(dir, "key.pem")
-	s := &Server{Dir: filepath.Join(root, "bucket"), CAFile: filepath.Join(dir, "ca.pem"),
-		CredentialsFile: filepath.Join(dir, "credentials")}
+	s := &Server{Dir: filepath.Join(root, "bucket"), CAFile: filepath.Join(dir, "ca.pem")}
 	certificate := certtest.SelfSigned(t, 24*time.Hour, "localhost")
 	if err := errors.Join(os.MkdirAll(s.Dir, 0o700), os.WriteFile(s.CAFile, []byte(certificate.Chain), 0o600),
 		os.WriteFile(key, []byte(certificate.Key), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	s.UseSecret(t, Secret)
 	cmd := exec.Command(rclone(), "serve", "s3", root, "--addr", "127.0.0.1:0", "--auth-key", KeyID+","+Secret,
 		"--cert", s.CAFile, "--key", key, "--config", os.DevNull, "--cache-dir", dir,
 		// This lets tests change the files in Dir. With zero, rclone spins on a timer for each folder and stalls.
@@ -51,13 +48,10 @@ func Start(t *testing.T) *Server {
 	return s
 }
 
-// UseSecret writes the credentials file with the given secret key.
-func (s *Server) UseSecret(t *testing.T, secret string) {
-	t.Helper()
-	text := fmt.Sprintf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", KeyID, secret)
-	if err := os.WriteFile(s.CredentialsFile, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+// Block returns a backup block for a settings file.
+func (s *Server) Block(to, secret string, more ...string) string {
+	return fmt.Sprintf("backup {\nto = %q\naccess_key_id = %q\nsecret_access_key = %q\nca = file(%q)\n%s\n}\n", to, KeyID,
+		secret, s.CAFile, strings.Join(more, "\n"))
 }
 
 func startAndReadPort(t *testing.T, cmd *exec.Cmd) string {

@@ -111,6 +111,11 @@ class Cluster {
     return (await exec(await program('.'), args, { cwd: this.dir, env, timeout: 3 * patience })).stdout;
   }
 
+  /** Replaces the cluster's settings with the text of a file. */
+  async applySettings(text) {
+    await this.cube('settings', 'apply', await this.write('cluster.hcl', text));
+  }
+
   /** Calls the API as an administrator. With a body, the method is POST. */
   async api(route, body, token = this.adminToken) {
     const response = await fetch(this.server.url + route, {
@@ -187,14 +192,15 @@ class Cluster {
 }
 
 /** Starts servers s1, s2, ... and clients n1, n2, ..., or `cube agent -dev`, and waits until all nodes are ready. */
-export async function startCluster({ servers = 1, clients = 0, dev = false, serverConfig, clientConfig } = {}) {
+export async function startCluster({ servers = 1, clients = 0, dev = false, settings, clientConfig } = {}) {
   await program('.');
   const cluster = new Cluster(await fs.mkdtemp(path.join(os.tmpdir(), 'cube-ui-')));
   try {
     if (dev) await cluster.addDevAgent();
-    for (let i = 0; !dev && i < servers; i++) await cluster.addServer(servers, serverConfig);
+    for (let i = 0; !dev && i < servers; i++) await cluster.addServer(servers);
     cluster.adminToken = await eventually('there is a leader', () => cluster.token('admin'));
     cluster.id = (await eventually('the token is valid', () => cluster.api('/v1/status'))).Cluster;
+    if (settings) await cluster.applySettings(settings);
     for (let i = 0; i < clients; i++) await cluster.addClient(clientConfig);
     await cluster.nodesReady(clients + Number(dev));
     return cluster;

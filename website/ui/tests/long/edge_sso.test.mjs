@@ -9,18 +9,14 @@ import { clientSecret, logIn, startProvider } from '../harness/provider.mjs';
 
 const site = 'http://wiki.localhost:18187';
 const ui = 'https://cube.localhost:18188';
-let provider, cluster;
+let provider, cluster, settings;
 
 before(async () => {
   provider = await startProvider();
   provider.redirects = [`${site}/oauth2/callback`, `${ui}/ui/sso/work`];
   provider.rotateKey();
-  cluster = await startCluster({ serverConfig: 'server {}' });
-  const secret = await cluster.write('secret', clientSecret);
-  const block = `oidc "work" {\n issuer = "${provider.issuer}"\n client_id = "cube"\n credentials_file = "${secret}"\n}`;
-  await cluster.write('s1-0.hcl', `server {\n${block}\n}`);
-  await cluster.server.kill();
-  await cluster.server.start();
+  settings = `oidc "work" {\n issuer = "${provider.issuer}"\n client_id = "cube"\n client_secret = "${clientSecret}"\n}`;
+  cluster = await startCluster({ settings });
   await cluster.addClient('edge {\n bind = "127.0.0.1"\n http_port = 18187\n https_port = 18188\n}');
   await cluster.nodesReady(1);
   await cluster.cube('node', 'edge', 'n1');
@@ -95,7 +91,7 @@ test("single sign-on works on the UI's host", async (t) => {
   const request = 'req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=cube.localhost';
   await exec('openssl', [...request.split(' '), '-addext', 'subjectAltName=DNS:cube.localhost'], { cwd: cluster.dir });
   await cluster.cube('certificate', 'set', 'ui', '-cert', 'cert.pem', '-key', 'key.pem');
-  await cluster.cube('operator', 'ui-host', '-tls', 'ui', 'cube.localhost');
+  await cluster.applySettings(`${settings}\nui {\n host = "cube.localhost"\n tls = "ui"\n}`);
   await cluster.cube('access', 'grant', 'work:groups=dev', 'viewer');
   const page = await (await newContext(t, { ignoreHTTPSErrors: true })).newPage();
   await eventually('the edge serves the UI', async () => (await page.goto(ui)).ok());

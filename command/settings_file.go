@@ -1,0 +1,126 @@
+package command
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/gohcl"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/function"
+
+	"cube/api"
+	"cube/jobspec"
+)
+
+// readSettings parses a settings file. Its functions read files and variables on this computer, so the servers only
+// get values.
+func readSettings(s *session, path string) (*api.Settings, error) {
+	text, err := readSettingsInput(path)
+	if err != nil {
+		return nil, err
+	}
+	readFile := func(name string) (string, error) {
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(path), name)
+		}
+		return readSettingsInput(name)
+	}
+	return parseSettings(text, path, readFile, s.Getenv)
+}
+
+func readSettingsInput(path string) (string, error) {
+	f, err := openFile(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, api.MaxSettingsSize+1))
+	if len(text) > api.MaxSettingsSize {
+		return "", fmt.Errorf("the file is larger than %s", api.FormatBytes(api.MaxSettingsSize))
+	}
+	return string(text), err
+}
+
+func parseSettings(text, path string, readFile func(string) (string, error),
+	getenv func(string) string) (*api.Settings, error) {
+	if strings.TrimSpace(text) == "" { // A redirection that has failed must not reset everything.
+		return nil, errors.New("the file is empty. To get the current settings, run 'cube settings show'")
+	}
+	body, err := jobspec.Syntax([]byte(text), path)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range body.Blocks {
+		if b.Type == "server" {
+			return nil, fmt.Errorf("line %d: a server block belongs in an agent's file. Write the cluster's blocks, such as backup, without it", b.TypeRange.Start.Line)
+		}
+	}
+	for _, name := range []string{"acme", "scheduling", "ui", "network"} { // gohcl would require these.
+		if !slices.ContainsFunc(body.Blocks, func(b *hclsyntax.Block) bool { return b.Type == name }) {
+			body.Blocks = append(body.Blocks, &hclsyntax.Block{Type: name, Body: &hclsyntax.Body{}})
+		}
+	}
+	functions := map[string]function.Function{
+		"file": settingsFunction(readFile),
+		"env":  settingsFunction(func(name string) (string, error) { return getenv(name), nil }),
+	}
+	var settings api.Settings
+	diags := gohcl.DecodeBody(body, &hcl.EvalContext{Functions: functions}, &settings)
+	if !diags.HasErrors() {
+		return &settings, nil
+	}
+	d := diags[0]
+	if d.Subject == nil {
+		return nil, errors.New(d.Detail)
+	}
+	return nil, fmt.Errorf("line %d: %s", d.Subject.Start.Line, d.Detail)
+}
+
+// settingsFunction refuses an empty value, which would silently keep the stored credential.
+func settingsFunction(read func(name string) (string, error)) function.Function {
+	return function.New(&function.Spec{
+		Params: []function.Parameter{{Name: "name", Type: cty.String}},
+		Type:   function.StaticReturnType(cty.String),
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
+			name := args[0].AsString()
+			value, err := read(name)
+			if err != nil {
+				return cty.NilVal, fmt.Errorf("%.200q: %w", name, err)
+			}
+			if value = strings.TrimSpace(value); value == "" {
+				return cty.NilVal, fmt.Errorf("%.200q has no value. To keep a stored credential, leave out its key", name)
+			}
+			return cty.StringVal(value), nil
+		},
+	})
+}
+
+// storesFlag is the -settings flag of the commands that read a lost cluster's stores.
+type storesFlag struct{ file string }
+
+func (f *storesFlag) declare(flags *flag.FlagSet) {
+	flags.StringVar(&f.file, "settings", "",
+		"Read the stores in this settings `file` instead of the cluster's. It only needs a backup block with its keys.")
+}
+
+// read returns no stores if the flag isn't set.
+func (f *storesFlag) read(s *session) (given api.GivenStores, _ error) {
+	if f.file == "" {
+		return given, nil
+	}
+	settings, err := readSettings(s, f.file)
+	if err != nil {
+		return given, fmt.Errorf("%s: %w", f.file, err)
+	}
+	if len(settings.Backups) == 0 {
+		return given, fmt.Errorf("%s has no backup block: add one with the store's address and keys", f.file)
+	}
+	return api.GivenStores{Stores: settings.Backups}, nil
+}
