@@ -25,12 +25,11 @@ import (
 // install the real packages under the real systemd.
 const withoutSystemd = `set -eo pipefail
 apt-get() {
-	mkdir -p /etc/docker; install -D -t /etc/cube "$PACKAGE/cube.hcl"
+	install -D -t /etc/cube "$PACKAGE/cube.hcl"
 	echo "edge { public_addresses = [\"$ADDRESS\"] }" >/etc/cube/edge.hcl # because it is a private one
 }
 journalctl() { timeout 60 tail -f -n +1 ~/log; } 2>/dev/null
 systemctl() {
-	[ "$*" != "reload docker" ] || { kill -HUP $(cat /run/docker.pid); return; }
 	[ "$*" = "enable --now cube" ] && touch ~/log
 	setsid cube agent -config /etc/cube -data-dir ~/data >>~/log 2>&1 &
 	grep -q '==> Cube agent' <(journalctl)
@@ -64,7 +63,8 @@ type guide struct {
 }
 
 func newGuide(t *testing.T) *guide {
-	g, store := &guide{dnsSite: newDNSSite(t, "", "", ""), machines: map[string]*reader{}}, s3test.Start(t)
+	g, store := &guide{dnsSite: newDNSSite(t, "", "", "@ A 10.77.0.1"), machines: map[string]*reader{}},
+		s3test.Start(t)
 	for i, name := range append(guideServers, "computer") {
 		g.machines[name] = rentForProduction(t, g.router.attach(t, name, i+1), store)
 	}
@@ -78,6 +78,8 @@ func newGuide(t *testing.T) *guide {
 		"shop.example.com", "shop.test", "YOUR-DNS-TOKEN", rightEdgeKey,
 		`"cloudflare"`, fmt.Sprintf("%q\nserver = %q", "rfc2136", routerIP),
 		"acme {", fmt.Sprintf("acme {\nenabled = false\nresolvers = [%q]", routerIP),
+		"cube cluster status",
+		`until [ "$(cube cluster status -t '{{.Voters}} {{.Nodes.Ready}}')" = "3 3" ]; do sleep 1; done`,
 		"cube operator doctor", "grep -F '[node-loss]' <(cube operator doctor)"}
 	return g
 }
@@ -121,11 +123,10 @@ func (g *guide) run(name, script string) {
 		}
 		g.t.Fatal("the commands failed")
 	}
-	if m := regexp.MustCompile(`cube server accept ([\w-]+)`).FindStringSubmatch(out); m != nil {
-		g.own = append(g.own, "CODE-OF-"+strings.ToUpper(name), m[1])
-	}
-	if m := regexp.MustCompile(`cube1-\S+`).FindString(out); m != "" {
-		g.own = append(g.own, "INVITATION", m)
+	if m := regexp.MustCompile(`cube1-\S+`).FindString(out); m != "" && strings.Contains(script, "server invite") {
+		g.own = append(g.own, "SERVER-INVITATION", m)
+	} else if m != "" {
+		g.own = append(g.own, "YOUR-INVITATION", m)
 	}
 }
 
