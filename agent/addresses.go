@@ -13,6 +13,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/address"
 	"cube/internal/lib/background"
+	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
 )
 
@@ -57,7 +58,7 @@ func (a *Agent) saveAddresses(ctx context.Context) error {
 	if a.detectedAddress && earlier.IsGlobalUnicast() && earlier != a.addresses.Record().Own {
 		signal.Pause(ctx, config.LateAddressWait)
 	}
-	a.awaitJoined(ctx)
+	awaitJoined(ctx, a.credentials())
 	writer := background.NewTask(func() {
 		for role, enabled := range map[api.Role]bool{api.RoleServer: a.server != nil, api.RoleClient: a.client != nil} {
 			dir, record := filepath.Join(a.cfg.DataDir, string(role)), a.addresses.Record()
@@ -78,10 +79,10 @@ func (a *Agent) saveAddresses(ctx context.Context) error {
 	return nil
 }
 
-func (a *Agent) awaitJoined(ctx context.Context) {
+func awaitJoined(ctx context.Context, c *identity.Credentials) {
 	for {
-		changed := a.credentials().Changed.Wait()
-		if a.credentials().Joined() || !signal.Wait(ctx, changed, time.Time{}) {
+		changed := c.Changed.Wait()
+		if c.Joined() || !signal.Wait(ctx, changed, time.Time{}) {
 			return
 		}
 	}
@@ -114,7 +115,7 @@ func (a *Agent) learnAsClient(ctx context.Context) {
 // hostile node, which would then pass for this server. They are only the last resort of a server that has no peers yet.
 func (a *Agent) learnAsServer(ctx context.Context) {
 	newcomer := !a.credentials().Joined()
-	a.awaitJoined(ctx)
+	awaitJoined(ctx, a.credentials())
 	var asked []string
 	var due time.Time
 	lastLed := time.Now()

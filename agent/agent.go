@@ -24,6 +24,7 @@ import (
 	"cube/client/volume"
 	"cube/fsm"
 	"cube/internal/lib/address"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/seal"
 	"cube/internal/lib/signal"
@@ -41,7 +42,9 @@ type Agent struct {
 
 	addresses       *address.Book
 	detectedAddress bool        // the user has not chosen the advertised address
-	restarting      atomic.Bool // see ErrAddressChanged
+	restarting      atomic.Bool // see ErrAddressChanged and ErrCopy
+
+	clientGeneration *generation.Counter // nil on server-only agents and with -dev
 
 	sockets  []net.Listener // Unix sockets for the HTTP API
 	serverID string         // "" on client-only agents
@@ -74,7 +77,8 @@ type Agent struct {
 }
 
 // New validates the configuration and opens the listeners and data directories so that most errors surface early. Logs
-// are written to w. On failure, New closes anything it has opened. The caller must call Run exactly once.
+// are written to w. On failure, New closes anything it has opened. The caller must have passed the CopyCheck, and
+// must call Run exactly once.
 func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	written := cfg
 	if err := cfg.Complete(); err != nil {
@@ -86,9 +90,7 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 			err = errors.Join(err, os.RemoveAll(cfg.DataDir))
 		}
 	}()
-	level := hclog.LevelFromString(cfg.LogLevel)
-	a := &Agent{cfg: cfg, logger: hclog.New(&hclog.LoggerOptions{Name: "cube", Level: level, JSONFormat: cfg.LogJSON,
-		Output: w})}
+	a := &Agent{cfg: cfg, logger: newLogger(cfg, w)}
 	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
 	a.reloader = config.NewReloader(written, cfg)
 	if cfg.Announce == nil {
@@ -108,6 +110,11 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	return a, nil
 }
 
+func newLogger(cfg config.Config, w io.Writer) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: "cube", Level: hclog.LevelFromString(cfg.LogLevel),
+		JSONFormat: cfg.LogJSON, Output: w})
+}
+
 func (a *Agent) open() error {
 	if err := a.listen(); err != nil {
 		return err
@@ -119,6 +126,7 @@ func (a *Agent) open() error {
 		if err := a.newClient(); err != nil {
 			return err
 		}
+		a.clientGeneration = a.openGeneration(a.connector.Credentials)
 		self.ID, self.NodeID = a.client.NodeID(), a.client.NodeID()
 	}
 	serverDir := filepath.Join(a.cfg.DataDir, "server")

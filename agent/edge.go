@@ -69,7 +69,14 @@ func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (clien
 		a.edge.NodeRemoved()
 		a.tunnel.NodeRemoved()
 	}
-	return conn, err
+	if err != nil {
+		return nil, err
+	}
+	if err := a.checkNewSession(ctx, conn.(*clientConn)); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // edgeAddresses returns the edge's line in the startup banner.

@@ -87,6 +87,7 @@ func runStages(ctx context.Context, timeout time.Duration, stages ...stage) erro
 // transfers leadership and stops. Gossip stops last because the other components depend on the member list.
 func (a *Agent) Run(ctx context.Context) error {
 	httpAPI := stage{a.serveAPI, a.watchAddress, a.learnAddress, a.announceAddresses, a.saveAddresses}
+	httpAPI = append(httpAPI, a.generationStage()...)
 	if a.cfg.NotifySocket != "" {
 		httpAPI = append(httpAPI, a.reportToSystemd)
 	}

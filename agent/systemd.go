@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // notifyTimeout prevents the agent's shutdown from hanging if the service manager isn't reading its socket.
@@ -72,14 +74,16 @@ func (a *Agent) statusLine() string {
 	return "Waiting for a leader"
 }
 
-func (a *Agent) notifySystemd(message string) {
-	conn, err := net.Dial("unixgram", a.cfg.NotifySocket)
+func (a *Agent) notifySystemd(message string) { notifySystemd(a.cfg.NotifySocket, message, a.logger) }
+
+func notifySystemd(socket, message string, logger hclog.Logger) {
+	conn, err := net.Dial("unixgram", socket)
 	if err == nil {
 		defer conn.Close()
 		_ = conn.SetWriteDeadline(time.Now().Add(notifyTimeout)) // This only fails if conn is closed.
 		_, err = io.WriteString(conn, message)
 	}
 	if err != nil {
-		a.logger.Warn("failed to notify systemd", "error", err)
+		logger.Warn("failed to notify systemd", "error", err)
 	}
 }

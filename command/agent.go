@@ -26,6 +26,7 @@ func (m *Meta) addAgentCommands() {
 	m.Edge = newEdgeCommand
 	m.Uninstall = newUninstallCommand
 	m.Recover = agent.Recover
+	m.TakeOver = agent.TakeOver
 	m.ReadBackup = agent.ReadBackup
 }
 
@@ -74,6 +75,14 @@ $ cube agent -check -config /etc/cube`,
 			cfg.Timings = metrics.RecordTimings()
 			log := background.NewLog(s.Stderr)
 			defer log.Flush()
+			if check := agent.NewCopyCheck(cfg, log); check != nil {
+				ctx, stop := s.Interrupt(ctx)
+				defer stop()
+				if err := check.Run(ctx); err != nil {
+					return copyCheckError(ctx, err)
+				}
+				stop()
+			}
 			a, err := agent.New(cfg, log)
 			if err != nil {
 				return failed(err, "starting the agent")
@@ -92,7 +101,8 @@ $ cube agent -check -config /etc/cube`,
 	}
 }
 
-// runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes.
+// runAgent runs the agent until ctx is done, and replaces it whenever the machine's address changes. A machine that
+// turns out to be a copy waits in between.
 func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Config, log io.Writer,
 	hangups <-chan os.Signal) error {
 	for {
@@ -102,17 +112,30 @@ func (s *session) runAgent(ctx context.Context, a *agent.Agent, cfg config.Confi
 		switch {
 		case err == nil:
 			return nil
-		case !errors.Is(err, agent.ErrAddressChanged):
+		case !errors.Is(err, agent.ErrAddressChanged) && !errors.Is(err, agent.ErrCopy):
 			return failed(err, "running the agent")
 		}
 		if cfg, err = restartConfig(cfg); err != nil {
 			return failed(err, "reading the configuration")
+		}
+		if check := agent.NewCopyCheck(cfg, log); check != nil {
+			if err := check.Run(ctx); err != nil {
+				return copyCheckError(ctx, err)
+			}
 		}
 		if a, err = agent.New(cfg, log); err != nil {
 			return failed(err, "restarting the agent")
 		}
 		s.banner(a)
 	}
+}
+
+// copyCheckError returns nil if the user has stopped the agent while it waited.
+func copyCheckError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return nil
+	}
+	return failed(err, "starting the agent")
 }
 
 // restartConfig reads the configuration again, as any restart would, so that reloaded settings are not undone.

@@ -65,7 +65,7 @@ func (f *agentFlags) declare(s *flag.FlagSet) {
 	s.StringVar(&f.cfg.Server.BootstrapKeyFile, "bootstrap-key", "",
 		"`File` with a random secret that all -bootstrap-expect servers share. Not needed if they run on one machine. Default: the path in the CUBE_BOOTSTRAP_KEY environment variable.")
 	s.BoolVar(&f.cfg.Client.NewIdentity, "new-identity", false,
-		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. The old node's instances on this machine are stopped, and its volumes are kept.")
+		"Register this client as a new node. Use this flag once after cloning a machine or when switching clusters. The old node's instances on this machine are stopped, and its volumes are kept. On a copy of a server, the server starts anew too.")
 }
 
 func (f *agentFlags) setHostAccess(value string) error {

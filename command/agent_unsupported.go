@@ -3,6 +3,7 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 )
@@ -12,6 +13,9 @@ func (m *Meta) addAgentCommands() {
 	m.Agent = func(m *Meta) runner { return unsupportedAgent{m} }
 	m.Recover = func(string) (string, error) {
 		return "", errors.New("servers only run on Linux. Run this command on the server's machine")
+	}
+	m.TakeOver = func(context.Context, string) (string, error) {
+		return "", errors.New("agents only run on Linux. Run this command on the copy")
 	}
 }
 

@@ -82,7 +82,7 @@ func (m *Meta) leafCommands() []*command {
 		newTokenCreate(m), newTokenList(m), newTokenRevoke(m), newAccessInvite(m), newLogin(m), newLogout(m),
 		newUI(m), newUIHost(m), newOperatorNetwork(m), newOperatorNetworkSet(m),
 		newOperatorDoctor(m), newOperatorAlerts(m), newOperatorDashboard(m),
-		newAgentReload(m),
+		newAgentReload(m), newAgentTakeOver(m),
 		newVersion(m),
 	)
 }

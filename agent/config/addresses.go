@@ -109,6 +109,18 @@ func (c *Config) EarlierAddresses() address.Record {
 	return cmp.Or(server, client)
 }
 
+// MachineAddress returns the address that tells this machine from a copy of it. That is Advertise if the machine has
+// that address. Otherwise, it is only a setting, which a copy has too. The configuration must be complete.
+func (c *Config) MachineAddress() netip.Addr {
+	advertise := address.Of(c.Advertise)
+	_, isHost := c.Network.(hostNetwork)
+	if !isHost || advertise.IsLoopback() || interfaceOf(advertise.String()) != "" {
+		return advertise
+	}
+	own, _ := c.Network.DefaultAddress()
+	return address.Of(own)
+}
+
 // HTTPAddress splits Config.HTTP into its host and port.
 func (c *Config) HTTPAddress() (host string, port int, err error) {
 	host, portText, err := net.SplitHostPort(c.HTTP)

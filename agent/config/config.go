@@ -58,6 +58,9 @@ type Config struct {
 	// MeasureHost lets tests replace the host checks run by 'cube operator doctor'.
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 
+	// NoSync lets tests count generations without waiting for the disk.
+	NoSync bool
+
 	Network Network // defaults to the host network
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in
 	// tests and benchmarks, the node serves neither routes nor service names.

@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"io"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -81,14 +82,7 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
-		return nil, err
-	}
-	if _, err := conn.Write([]byte{streamDiscovery}); err != nil {
-		return nil, err
-	}
-	answer, err := io.ReadAll(io.LimitReader(conn, maxDiscoveryAnswer))
-	servers := strings.Fields(string(answer))
+	servers, err := readDiscovery(conn)
 	if len(servers) > 0 {
 		self, marked := strings.CutPrefix(servers[0], selfPrefix)
 		if own, at := address.Of(self), address.Of(target); marked && at != own && at.IsGlobalUnicast() {
@@ -107,6 +101,39 @@ func (p *Pool) askForServers(target string) ([]string, error) {
 		_, err := netip.ParseAddrPort(addr)
 		return err != nil
 	}), err
+}
+
+func readDiscovery(conn net.Conn) (fields []string, err error) {
+	if err := conn.SetDeadline(time.Now().Add(streamTimeout)); err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write([]byte{streamDiscovery}); err != nil {
+		return nil, err
+	}
+	answer, err := io.ReadAll(io.LimitReader(conn, maxDiscoveryAnswer))
+	return strings.Fields(string(answer)), err
+}
+
+// ServersKnownTo is like Pool.DiscoverServers, for a machine that must not take part in gossip.
+func ServersKnownTo(ctx context.Context, dial func(context.Context, string) (net.Conn, error),
+	addr string) (servers []string) {
+	targets, _ := resolve(ctx, []string{addr})
+	for _, target := range targets {
+		conn, err := dial(ctx, target)
+		if err != nil {
+			continue
+		}
+		stop := context.AfterFunc(ctx, func() { conn.Close() })
+		fields, _ := readDiscovery(conn) // Part of an answer is better than none.
+		stop()
+		conn.Close()
+		for _, field := range fields {
+			if server, err := netip.ParseAddrPort(strings.TrimPrefix(field, selfPrefix)); err == nil {
+				servers = append(servers, server.String())
+			}
+		}
+	}
+	return servers
 }
 
 func answerDiscovery(w io.Writer, servers []string) {

@@ -53,6 +53,7 @@ import (
 	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
 	"cube/api"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/session"
 )
 
@@ -155,7 +156,8 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Secrets = secrets.New(s.Replica, s.Keyring, s.Audit, s.Access)
 	s.Membership = membership.New(s.Replica, s.Roster, c.Credentials, s.Peers, s.Keyring, s.Audit,
 		s.Dispatcher, s.Images, membership.Config{Listener: c.Listener, Stream: s.stream,
-			Gossip: c.Membership, Version: c.Version, Dev: c.Dev}, c.Logger)
+			Gossip: c.Membership, Version: c.Version, Dev: c.Dev,
+			Generations: generation.OpenTable(c.DataDir, c.Dev || c.Faults.NoSync)}, c.Logger)
 	s.Snapshots = snapshots.New(s.Replica, s.Peers, s.Keyring, s.Audit, c.DataDir, c.Logger)
 	s.Notify = notify.NewService(s.Replica, s.Audit, c.Dial)
 	s.Notify.SetNotify(c.Notify)
@@ -217,6 +219,7 @@ func (s *Server) Run(ctx context.Context, handler session.Handler) error {
 		s.Status.RefreshNodeLoss,
 		s.Membership.WatchMembers,
 		s.Membership.WatchRemoval,
+		s.Membership.SaveGenerations,
 		func(ctx context.Context) error { return s.Membership.AcceptConnections(ctx, handler) },
 	} {
 		g.Go(func() error { return work(run) })

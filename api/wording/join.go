@@ -24,3 +24,27 @@ func UnregisteredNodeProblem(name string) api.Problem {
 		Reason:  name + " was accepted and its agent runs, but it has not registered.",
 		Hint:    "The agent's log says why. It must reach a server on TCP port 5556. If another machine has its address, set -advertise."}
 }
+
+// copyChoices says what a person can do about a copy. flags are those that select its agent.
+func copyChoices(flags string) string {
+	return "If the original is lost, run 'cube agent take-over -machine-is-off" + flags +
+		"' on the copy. To keep both machines, start the copy's agent once with -new-identity. Otherwise, switch the copy off."
+}
+
+// CopiedMachineProblem describes a copy of a member that waits at the given address.
+func CopiedMachineProblem(role api.Role, name, address string) api.Problem {
+	p := api.Problem{Kind: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
+		Summary: "A copy of the machine is waiting",
+		Reason:  fmt.Sprintf("The machine at %s has the identity of %s, but an older state. It runs nothing.", address, name),
+		Hint:    copyChoices("")}
+	if role == api.RoleServer {
+		p.Kind = api.ProblemServer
+	}
+	return p
+}
+
+// CopiedMachine is what a copy says about itself. flags are those that select its agent, with a leading space.
+func CopiedMachine(original, flags string) string {
+	return fmt.Sprintf("this machine is an older copy of the one at %s, so it runs nothing until you decide. %s",
+		original, copyChoices(flags))
+}

@@ -122,7 +122,7 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a := &Agent{Name: name, IP: ip, t: c.t, net: c.Net, log: &log{}}
 	a.cfg = config.Config{
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
-		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)},
+		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)}, NoSync: true,
 	}
 	return a
 }
@@ -208,19 +208,49 @@ func (a *Agent) Start() {
 	}
 }
 
-// TryStart is like Start, but returns the error.
-func (a *Agent) TryStart() error {
-	running, err := agent.New(a.cfg, a.log)
-	if err != nil {
-		return err
+// TryStart is like Start, but returns the error. If the machine is held back as a possible copy, Stop returns it.
+func (a *Agent) TryStart() (err error) {
+	cfg, started := a.cfg, a.started
+	open := func() (*agent.Agent, error) {
+		running, err := agent.New(cfg, a.log)
+		if err == nil && started != nil {
+			started(running)
+		}
+		return running, err
 	}
-	if a.started != nil {
-		a.started(running)
+	var running *agent.Agent
+	if agent.NewCopyCheck(cfg, a.log) == nil {
+		if running, err = open(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.ended = cancel, make(chan error, 1)
-	go func() { a.ended <- running.Run(ctx) }() // Agent.Stop waits for this goroutine to exit.
+	go func() { a.ended <- a.run(ctx, cfg, running, open) }() // Agent.Stop waits for this goroutine to exit.
 	return nil
+}
+
+// run does what 'cube agent' does. running is nil if the machine has yet to pass the check for copies.
+func (a *Agent) run(ctx context.Context, cfg config.Config, running *agent.Agent,
+	open func() (*agent.Agent, error)) (err error) {
+	for {
+		if running != nil {
+			if err := running.Run(ctx); !errors.Is(err, agent.ErrCopy) {
+				return err
+			}
+		}
+		if check := agent.NewCopyCheck(cfg, a.log); check != nil {
+			if err := check.Run(ctx); err != nil && ctx.Err() == nil {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		if running, err = open(); err != nil {
+			return err
+		}
+	}
 }
 
 // Stop stops the agent gracefully. It is a no-op if the agent is already stopped.

@@ -1,9 +1,13 @@
 package cubetest
 
 import (
+	"os"
 	"slices"
 	"sync/atomic"
+	"testing/synctest"
 	"time"
+
+	"cube/agent"
 )
 
 // machine holds the faults of a server's disk and clock. They outlast a restart of the agent.
@@ -67,4 +71,35 @@ func (c *Cluster) Move(a *Agent, ip string) {
 		}
 	}
 	a.Return()
+}
+
+// Copy is a machine that was made from a snapshot of another one's disk.
+type Copy struct {
+	*Agent
+	admitted atomic.Bool
+}
+
+// Admitted reports whether the copy has ever got as far as opening its tunnel, gossip, Raft or drivers.
+func (c *Copy) Admitted() bool { return c.admitted.Load() }
+
+// Snapshot returns a copy of a machine as it is now, which is switched off and has another address. It is no part of
+// Servers or Clients.
+func (c *Cluster) Snapshot(of *Agent, ip string) *Copy {
+	c.t.Helper()
+	clone := &Copy{Agent: c.agent(c.t.TempDir(), of.Name, ip)}
+	if of.cfg.Server.Enabled {
+		c.enableServer(clone.Agent, of.cfg.Server.BootstrapExpect)
+		clone.cfg.Server.AfterApply = nil // The checker follows the original under this name.
+	}
+	if of.cfg.Client.Enabled {
+		clone.enableClient()
+	}
+	clone.cfg.Join = slices.Clone(of.cfg.Join)
+	clone.started = func(*agent.Agent) { clone.admitted.Store(true) }
+	synctest.Wait() // No file changes while all agents are blocked.
+	if err := os.CopyFS(clone.cfg.DataDir, os.DirFS(of.cfg.DataDir)); err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { c.finish(clone.Agent) })
+	return clone
 }

@@ -31,9 +31,10 @@ const (
 )
 
 // TestNemesis crashes, disconnects and restarts servers and clients at random. It also stalls disks, kills and hangs
-// engines, pauses and slows machines, jumps clocks, changes addresses and lets a node lie. Meanwhile, a writer submits,
-// changes and stops jobs, and instances fail. Afterwards, there must be one leader, no acknowledged write may be lost,
-// all servers must have the same state and the right time, and exactly the expected instances must be running.
+// engines, pauses and slows machines, jumps clocks, changes addresses, boots snapshots of machines and lets a node lie.
+// Meanwhile, a writer submits, changes and stops jobs, and instances fail. Afterwards, there must be one leader, no
+// acknowledged write may be lost, all servers must have the same state and the right time, and exactly the expected
+// instances must be running. No copy may ever have run an instance or held a seat.
 func TestNemesis(t *testing.T) {
 	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
 		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
@@ -48,6 +49,7 @@ func history(t *testing.T, seed uint64) {
 		c = New(t, 3, 4)
 	}
 	c.NodesReady(4, time.Minute)
+	copies := newCopies(c, seed)
 	w := newWriter(c, seed)
 	token, err := c.Up().CreateToken(t.Context(), api.TokenRequest{Name: "witness", Role: api.RoleViewer},
 		api.WriteMeta{})
@@ -60,6 +62,9 @@ func history(t *testing.T, seed uint64) {
 	w.start()
 	for end := time.Now().Add(storm); time.Now().Before(end); {
 		n.strike()
+		if what := copies.strike(); what != "" {
+			n.did = append(n.did, time.Now().Format("04:05.000 ")+what)
+		}
 		time.Sleep(time.Duration(n.r.IntN(6000)) * time.Millisecond)
 	}
 	n.heal()
@@ -73,6 +78,7 @@ func history(t *testing.T, seed uint64) {
 	c.agree()
 	c.checkStable(w.jobs)
 	c.checkTime(token.ID)
+	copies.check()
 }
 
 // nemesis injects random faults.
@@ -264,7 +270,7 @@ func (n *nemesis) heal() {
 			a.Engine.SlowStarts(0)
 		}
 		a.machine.writeDelay.Store(0)
-		if allMoved && a.Running() && !slices.Contains(n.Servers, a) {
+		if allMoved && a.Running() && (!slices.Contains(n.Servers, a) || a.awaitsConfirmation()) {
 			a.Crash() // It needs the new -join.
 		}
 		if !a.Running() {

@@ -286,8 +286,8 @@ func TestJoinToNothing(t *testing.T) {
 	}
 }
 
-// TestCopiedClient starts a second agent with a copy of a client's data directory. It must be rejected with a message
-// that suggests a solution.
+// TestCopiedClient starts a second agent with a copy of a client's data directory. It must wait, also after
+// the original is gone, until it gets a new identity or takes the original's place.
 func TestCopiedClient(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -303,20 +303,40 @@ func TestCopiedClient(t *testing.T) {
 		second.cmd.Process.Kill()
 		<-second.done
 	})
-	waittest.Eventually(v.t, "the second agent is rejected", 100*time.Second, func() error {
-		for _, want := range []string{"is already connected from " + v.client.bind, "-new-identity"} {
-			if !strings.Contains(second.log.String(), want) {
-				return fmt.Errorf("no %q in its log:\n%s", want, second.log)
+	waits := func(p *process, original string) {
+		t.Helper()
+		v.agentLogs(p, "an older copy of the one at "+original)
+		waittest.Eventually(t, "the copy is a problem", generous, func() error {
+			status, _, err := v.up().ClusterStatus(t.Context(), api.Query{})
+			if err != nil || !strings.Contains(fmt.Sprint(status.Problems), "The machine at "+p.bind) {
+				return fmt.Errorf("got %+v, %v", status, err)
 			}
-		}
-		return nil
-	})
+			return nil
+		})
+	}
+	waits(second, v.client.bind)
 	v.unharmed(t, "a copied client")
 	if err := v.nodesReady(2); err != nil {
 		t.Errorf("while a copy of the second node is running: %v", err)
 	}
+	takeOver := func(args ...string) said {
+		return cli(t, nil, nil, append([]string{"agent", "take-over"}, args...)...)
+	}
+	takeOver("-data-dir", dir).complains(t, "older data", "-machine-is-off")
+	takeOver("-data-dir", v.client.dir, "-machine-is-off").complains(t, "is not waiting as a copy")
+
+	v.client.end(t, syscall.SIGTERM)
 	second.end(t, syscall.SIGTERM)
-	second.args = append(second.args, "-new-identity")
+	second.log = &lockedBuffer{}
 	second.start(t)
+	waits(second, v.client.bind)
+	takeOver("-data-dir", dir, "-machine-is-off")
+	v.agentLogs(second, "connected: ")
+	v.client.start(t)
+	waits(v.client, second.bind)
+
+	v.client.end(t, syscall.SIGTERM)
+	v.client.args = append(v.client.args, "-new-identity")
+	v.client.start(t)
 	waittest.Eventually(v.t, "with -new-identity it becomes a third node", generous, func() error { return v.nodesReady(3) })
 }

@@ -231,8 +231,9 @@ func reconcileInventory(snapshot *fsm.Snapshot, r *rpc.Registration) (directives
 // pingTimeout is how long to wait for a ping response from an existing agent with the same node ID.
 const pingTimeout = 3 * time.Second
 
-// checkIdentity rejects a node whose ID is already in use by another running agent. This usually means that the data
-// directory was copied.
+// checkIdentity rejects a node whose ID is already in use by another running agent. A copy at another address never
+// gets this far (see package generation). One that has the original's address looks like a restart, and a thief doesn't
+// check in.
 func (s *Service) checkIdentity(ctx context.Context, l *replica.Leadership, known, claimed *api.Node) error {
 	if known == nil || known.Incarnation == claimed.Incarnation {
 		return nil

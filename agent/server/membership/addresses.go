@@ -79,8 +79,10 @@ func (s *Service) joinAddress() string {
 	return address.WithHost(self.GossipAddr, s.replica.Addresses().Public())
 }
 
-// AddStatus implements status.Reporter. It reports the machines that were accepted, but can't take part.
+// AddStatus implements status.Reporter. It reports the machines that were accepted, but can't take part, and the
+// copies of members.
 func (s *Service) AddStatus(_ context.Context, out *api.ClusterStatus) {
+	out.Problems = append(out.Problems, s.copyProblems()...)
 	snapshot, now := s.replica.Snapshot(), s.replica.Time()
 	for key := range snapshot.MemberKeys() {
 		switch {

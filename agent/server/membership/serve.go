@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/internal/lib/address"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/session"
 	"cube/internal/lib/signal"
@@ -62,6 +63,8 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 		}
 	case conn.Protocol == identity.ProtocolJoin:
 		s.serveJoin(ctx, conn)
+	case conn.Protocol == identity.ProtocolGeneration:
+		generation.Serve(ctx, conn, func(q generation.Query) generation.Answer { return s.answerQuery(conn.Peer, q) })
 	case conn.Protocol == identity.ProtocolHTTP:
 		s.apiConns.deliver(ctx, conn)
 	default:
@@ -104,6 +107,7 @@ func (s *Service) serveMember(ctx context.Context, conn *identity.Conn, handler 
 		signal.Wait(ctx, conn.Closed(), time.Time{})
 		return
 	}
+	handler.Call = s.withCheckIn(conn.Peer, handler.Call)
 	if in.Hello.Role == api.RoleClient {
 		remove := s.dispatcher.AddSession(in.Hello, in.Session)
 		defer remove()

@@ -18,6 +18,7 @@ import (
 	"cube/agent/server/raftnode"
 	"cube/agent/server/replica"
 	"cube/api"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 )
 
@@ -26,8 +27,10 @@ type Config struct {
 	Listener net.Listener     // closed when AcceptConnections returns
 	Stream   *raftnode.Stream // receives the connections that are meant for Raft
 	Gossip   interface{ Members() []api.Member }
-	Version  string
-	Dev      bool // rejects other servers
+	// Generations is what this server knows about where the members run. The service keeps it up to date.
+	Generations *generation.Table
+	Version     string
+	Dev         bool // rejects other servers
 }
 
 // Service guards the server's port, and implements api.Admissions and api.Servers. It is safe for concurrent use.
@@ -47,6 +50,7 @@ type Service struct {
 	apiConns       *apiListener
 	signer         certificateSigner
 	memberConns    memberConns
+	copies         waitingCopies
 	joinFailures   identity.Attempts // by address
 	renewals       identity.Attempts // by member ID; see auditRenewal
 	forwardedJoins chan struct{}     // a semaphore
@@ -56,7 +60,8 @@ type Service struct {
 	leaveOnce sync.Once
 }
 
-// New returns the service. The caller must run AcceptConnections, WatchMembers and WatchRemoval, and then call Wait.
+// New returns the service. The caller must run AcceptConnections, WatchMembers, WatchRemoval and SaveGenerations,
+// and then call Wait.
 func New(r *replica.Replica, roster *members.Roster, credentials *identity.Credentials, peers *peers.Service,
 	keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service, images *images.Service, cfg Config,
 	logger hclog.Logger) *Service {

@@ -48,6 +48,15 @@ func Open(dir string, role api.Role, id string) (*Credentials, error) {
 	return c, nil
 }
 
+// Load is like Open, but never writes to the directory.
+func Load(dir string, role api.Role) (*Credentials, error) {
+	b, err := os.ReadFile(filepath.Join(dir, FileName))
+	if err != nil {
+		return nil, err
+	}
+	return parseFile(b, role)
+}
+
 // Create is like Open, but always creates a new key.
 func Create(dir string, role api.Role, id string) (*Credentials, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {

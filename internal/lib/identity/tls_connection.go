@@ -14,6 +14,8 @@ const (
 	ProtocolServer = "cube-server/1" // sessions and Raft between servers
 	ProtocolJoin   = "cube-join/1"   // a single model.JoinRequest, from a machine that may not be a member
 	ProtocolHTTP   = "http/1.1"      // the HTTP API, for users with tokens
+	// ProtocolGeneration carries a single generation.Query, from a member that may be a copy.
+	ProtocolGeneration = "cube-generation/1"
 )
 
 // handshakeTimeout is long enough for a slow network and a busy machine.

@@ -1,0 +1,272 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"cube/agent/config"
+	"cube/agent/server/raftnode"
+	"cube/api"
+	"cube/api/wording"
+	"cube/client"
+	"cube/client/edge"
+	"cube/client/state"
+	"cube/client/tunnel"
+	"cube/internal/lib/generation"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// checkInterval is the pause between two rounds of queries, and between two looks for a person's decision.
+	checkInterval = time.Second
+	// reportInterval is how often a copy reminds the servers that it waits.
+	reportInterval = 10 * time.Second
+	// asideSuffix is added to the server's directory when a copy gets a new identity.
+	asideSuffix = ".copy"
+)
+
+// CopyCheck holds a machine back before its agent starts: while it is unknown whether it has moved or is a copy, and
+// for as long as it is a copy. Meanwhile, the machine has no tunnel, no gossip, no Raft and no new instances.
+type CopyCheck struct {
+	written config.Config
+	cfg     config.Config // complete; see load
+	logger  hclog.Logger
+	roles   []checkedRole
+}
+
+// checkedRole is a server or a client that is a member of a cluster.
+type checkedRole struct {
+	*generation.Counter
+	role        api.Role
+	credentials *identity.Credentials
+}
+
+// NewCopyCheck returns nil if the agent can start at once, as it does at the address where it last ran. Otherwise, the
+// caller must call Run before New. Logs are written to w.
+func NewCopyCheck(cfg config.Config, w io.Writer) *CopyCheck {
+	c := &CopyCheck{written: cfg}
+	if cfg.Dev || !c.load() {
+		return nil
+	}
+	c.logger = newLogger(c.cfg, w)
+	return c
+}
+
+// load detects the address and reads the files, and reports whether the machine is held back. It leaves errors to New.
+func (c *CopyCheck) load() (held bool) {
+	c.cfg = c.written
+	c.roles = nil
+	if c.cfg.Complete() != nil {
+		return false
+	}
+	if c.cfg.Server.Enabled {
+		c.loadRole(api.RoleServer)
+	}
+	if c.cfg.Client.Enabled && !c.cfg.Client.NewIdentity {
+		c.loadRole(api.RoleClient)
+	}
+	return slices.ContainsFunc(c.roles, func(r checkedRole) bool { return r.Original() != nil || r.Former().IsValid() })
+}
+
+func (c *CopyCheck) loadRole(role api.Role) {
+	if credentials, err := identity.Load(c.dir(role), role); err == nil && credentials.Joined() {
+		counter := generation.Open(c.dir(role), generation.KeyOf(credentials.Self()), c.cfg.MachineAddress(),
+			c.cfg.NoSync)
+		c.roles = append(c.roles, checkedRole{counter, role, credentials})
+	}
+}
+
+func (c *CopyCheck) dir(role api.Role) string { return filepath.Join(c.cfg.DataDir, string(role)) }
+
+// server returns nil unless the machine is a server of a cluster.
+func (c *CopyCheck) server() *checkedRole {
+	if len(c.roles) == 0 || c.roles[0].role != api.RoleServer {
+		return nil
+	}
+	return &c.roles[0]
+}
+
+// original returns the machine of which this one is known to be a copy, or nil.
+func (c *CopyCheck) original() *generation.Record {
+	for _, r := range c.roles {
+		if original := r.Original(); original != nil {
+			return original
+		}
+	}
+	return nil
+}
+
+// Run returns nil once the agent may start, or else ctx's error.
+func (c *CopyCheck) Run(ctx context.Context) error {
+	needsAnswer := c.needsAnswer()
+	for _, r := range c.roles {
+		lock, err := takeLock(filepath.Join(c.dir(r.role), "lock"))
+		if err != nil {
+			return err
+		}
+		defer lock.Close()
+	}
+	if c.original() == nil {
+		if err := c.investigate(ctx, needsAnswer); err != nil || c.original() == nil {
+			return err
+		}
+	}
+	if c.cfg.Client.NewIdentity {
+		return c.setServerAside()
+	}
+	return c.awaitDecision(ctx)
+}
+
+// needsAnswer is false for a machine that may be all there is of its cluster. It still asks, but doesn't insist.
+func (c *CopyCheck) needsAnswer() bool {
+	if c.server() == nil {
+		return !c.cfg.Server.Enabled
+	}
+	others, member, err := raftnode.OtherServers(c.dir(api.RoleServer))
+	return err == nil && member && others > 0
+}
+
+// investigate asks the servers until they have let the machine move, or have found it to be a copy.
+func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
+	c.logger.Info("the machine has another address than before; asking the servers whether it is a copy",
+		"address", c.cfg.MachineAddress())
+	c.notifySystemd("Waiting for a server to confirm the new address")
+	q := &inquiry{}
+	if server := c.server(); server != nil && needsAnswer {
+		stop, err := q.answerOthers(ctx, c.cfg, server.credentials)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	for warned := false; ; {
+		found := q.ask(ctx, c.cfg, c.roles, false)
+		answered := found[generation.NoObjection] || (c.server() != nil && found[generation.Leaderless])
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case found[generation.Copy]:
+			return c.eachRole((*generation.Counter).Save)
+		case !found[generation.Undecided] && (answered || !needsAnswer):
+			if err := c.eachRole((*generation.Counter).Move); err != nil {
+				c.logger.Warn("failed to save the machine's new address", "error", err)
+			}
+			return nil
+		case !found[generation.Undecided] && !warned:
+			warned = true
+			c.logger.Warn("waiting for a server to confirm the new address. If the servers have moved too, set -join to their new addresses")
+		}
+		signal.Pause(ctx, checkInterval)
+		if !c.load() { // The earlier address has come up late.
+			return nil
+		}
+	}
+}
+
+func (c *CopyCheck) eachRole(do func(*generation.Counter) error) (err error) {
+	for _, r := range c.roles {
+		err = errors.Join(err, do(r.Counter))
+	}
+	return err
+}
+
+// setServerAside gives the server of a copy a new identity too. A server that is no copy never loses its state.
+func (c *CopyCheck) setServerAside() error {
+	dir := c.dir(api.RoleServer)
+	if err := os.Rename(dir, dir+asideSuffix); err != nil {
+		return fmt.Errorf("failed to set the copied server's state aside: %w", err)
+	}
+	c.logger.Warn("the server is a copy too, and starts as a new one", "old_state", dir+asideSuffix)
+	return nil
+}
+
+// awaitDecision keeps a copy silent, apart from telling the servers that it exists.
+func (c *CopyCheck) awaitDecision(ctx context.Context) error {
+	c.notifySystemd("Waiting for a decision: this machine is a copy. See the agent's log")
+	c.logger.Error(wording.CopiedMachine(c.original().Address.String(), c.takeOverFlags()))
+	if err := c.silence(ctx); err != nil {
+		c.logger.Warn("failed to stop what the copy has left running", "error", err)
+	}
+	requested := func(r checkedRole) bool { return r.TakeOverRequested() }
+	for due := time.Now(); !slices.ContainsFunc(c.roles, requested); {
+		if !time.Now().Before(due) {
+			due = time.Now().Add(reportInterval)
+			new(inquiry).ask(ctx, c.cfg, c.roles, true)
+			_ = c.eachRole((*generation.Counter).Save) // The other role may be a copy too. One record holds both back.
+		}
+		if !signal.Pause(ctx, checkInterval) {
+			return ctx.Err()
+		}
+	}
+	c.logger.Warn("taking the original's place", "original", c.original().Address)
+	return c.eachRole((*generation.Counter).TakeOver)
+}
+
+func (c *CopyCheck) takeOverFlags() string {
+	if c.written.DataDir == "" {
+		return ""
+	}
+	return " -data-dir " + c.cfg.DataDir
+}
+
+// silence stops whatever outlives an agent. Volumes stay.
+func (c *CopyCheck) silence(ctx context.Context) error {
+	dir := c.dir(api.RoleClient)
+	if !c.cfg.Client.Enabled || !exists(dir) {
+		return nil
+	}
+	last, err := state.LastIdentity(dir)
+	if err != nil || last.Copied { // In a copy at another path, the files name the original's processes.
+		return err
+	}
+	if c.cfg.Executable != "" {
+		_, err = edge.Stop(edgeDir(c.cfg.DataDir))
+		err = errors.Join(err, tunnel.Stop(tunnelDir(c.cfg.DataDir)))
+	}
+	drivers := c.cfg.Client.Drivers
+	if drivers == nil {
+		drivers = hostDrivers(dir, "", func(string) bool { return true }, nil, hclog.NewNullLogger())
+	}
+	return errors.Join(err, client.StopInstances(ctx, dir, drivers))
+}
+
+// notifySystemd reports the agent as ready, because systemd would otherwise kill it for waiting.
+func (c *CopyCheck) notifySystemd(status string) {
+	if c.cfg.NotifySocket != "" {
+		notifySystemd(c.cfg.NotifySocket, "READY=1\nSTATUS="+status, c.logger)
+	}
+}
+
+// TakeOver lets the copy in a data directory replace its original, and returns a message for the user. It needs no
+// server. The agent carries it out, at once or when it next starts. For the default directory, see FindInstallation.
+func TakeOver(ctx context.Context, dataDir string) (string, error) {
+	i, err := FindInstallation(ctx, dataDir)
+	if err != nil {
+		return "", err
+	}
+	var original *generation.Record
+	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
+		dir := i.path(string(role))
+		if saved := generation.Load(dir); saved.Original != nil {
+			original = saved.Original
+			err = errors.Join(err, generation.RequestTakeOver(dir))
+		}
+	}
+	if original == nil {
+		return "", fmt.Errorf("the agent in %s is not waiting as a copy. Run this command on the machine that 'cube cluster status' names, and check -data-dir", i.DataDir)
+	}
+	message := fmt.Sprintf("This machine now replaces the one at %s.", original.Address)
+	if len(i.PIDs()) == 0 {
+		message += " Start its agent."
+	}
+	return message, err
+}

@@ -1,0 +1,118 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"cube/api"
+	"cube/internal/lib/generation"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
+)
+
+// ErrCopy is returned by Run if the servers know a newer machine with this one's identity. The caller should run a new
+// CopyCheck, which waits for a person's decision.
+var ErrCopy = errors.New("another machine has this one's identity and a newer state")
+
+const (
+	// aloneInterval spares the disk of a machine whose only server is its own. That server answers for it.
+	aloneInterval = time.Minute
+	// lastCheckInTimeout is what a server that is down can add to the agent's shutdown.
+	lastCheckInTimeout = 250 * time.Millisecond
+)
+
+// openGeneration returns nil with -dev, whose data doesn't outlive the agent.
+func (a *Agent) openGeneration(c *identity.Credentials) *generation.Counter {
+	if a.cfg.Dev || c == nil {
+		return nil
+	}
+	dir := filepath.Join(a.cfg.DataDir, string(c.Self().Role))
+	return generation.Open(dir, generation.KeyOf(c.Self()), a.cfg.MachineAddress(), a.cfg.NoSync)
+}
+
+// generationStage returns the functions that count the generations of the agent's roles.
+func (a *Agent) generationStage() (s stage) {
+	if c := a.openGeneration(a.serverCredentials); c != nil {
+		s = append(s, func(ctx context.Context) error {
+			return a.countGenerations(ctx, a.serverCredentials, c, a.server.Membership.CheckIn)
+		})
+	}
+	if a.clientGeneration != nil {
+		s = append(s, func(ctx context.Context) error {
+			return a.countGenerations(ctx, a.connector.Credentials, a.clientGeneration, a.checkInAsClient)
+		})
+	}
+	return s
+}
+
+// countGenerations advances a role's generation and reports it, until ctx is done or a server refuses it.
+func (a *Agent) countGenerations(ctx context.Context, credentials *identity.Credentials, c *generation.Counter,
+	checkIn func(context.Context, generation.Record) []generation.Answer) error {
+	step := func(ctx context.Context) (interval time.Duration) {
+		if err := c.Advance(); err != nil { // The disk's faults are reported elsewhere.
+			a.logger.Debug("failed to save the machine's generation", "error", err)
+		}
+		interval = generation.Interval
+		for _, answer := range checkIn(ctx, c.Claim()) {
+			c.Note(answer)
+			interval = max(interval, answer.Next)
+		}
+		return interval
+	}
+	awaitJoined(ctx, credentials)
+	for ctx.Err() == nil {
+		due, start := c.Due.Wait(), time.Now()
+		if c.Original() != nil {
+			return a.stopAsCopy(c)
+		}
+		signal.Wait(ctx, due, start.Add(step(ctx)))
+	}
+	if credentials.Joined() { // Every snapshot of this run is older than the disk that it leaves.
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckInTimeout)
+		defer cancel()
+		step(last)
+	}
+	return nil
+}
+
+func (a *Agent) stopAsCopy(c *generation.Counter) error {
+	if err := c.Save(); err != nil {
+		return fmt.Errorf("%s, and that can't be recorded: %w", ErrCopy.Error(), err)
+	}
+	a.restarting.Store(true)
+	return ErrCopy
+}
+
+func (a *Agent) checkInAsClient(ctx context.Context, claim generation.Record) []generation.Answer {
+	conn, connected := a.client.Current()
+	if !connected {
+		return nil
+	}
+	answer, err := generation.CheckIn{Claim: claim}.Send(ctx, conn.(*clientConn).session.Call)
+	if err != nil {
+		return nil
+	}
+	if a.server != nil && len(a.server.Replica.Servers()) == 1 {
+		answer.Next = aloneInterval
+	}
+	return []generation.Answer{answer}
+}
+
+// checkNewSession comes before the node registers, so a machine that was replaced while it was off starts nothing.
+func (a *Agent) checkNewSession(ctx context.Context, conn *clientConn) error {
+	if a.clientGeneration == nil {
+		return nil
+	}
+	answer, err := generation.CheckIn{Claim: a.clientGeneration.Claim()}.Send(ctx, conn.session.Call)
+	if err != nil {
+		return err
+	}
+	a.clientGeneration.Note(answer)
+	if answer.Status == generation.Copy {
+		return api.Errorf(api.CodeConflict, "%w", ErrCopy)
+	}
+	return nil
+}

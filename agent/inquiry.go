@@ -1,0 +1,161 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"cube/agent/config"
+	"cube/agent/gossip"
+	"cube/api"
+	"cube/internal/lib/address"
+	"cube/internal/lib/generation"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/signal"
+)
+
+// inquiryDialTimeout is what an address that leads nowhere adds to a move. It allows for two lost packets.
+const inquiryDialTimeout = 3500 * time.Millisecond
+
+// inquiry asks every server that a machine can find whether the machine is a copy.
+type inquiry struct {
+	callers  sync.Map // the addresses of servers that have asked this one, as netip.Addr
+	answered bool     // a server has answered in the last round
+}
+
+// ask sends one round of queries for each role, notes the answers in its counter, and returns their statuses.
+func (q *inquiry) ask(ctx context.Context, cfg config.Config, roles []checkedRole,
+	waiting bool) map[generation.Status]bool {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, inquiryDialTimeout)
+		defer cancel()
+		return cfg.Network.Dial(ctx, addr)
+	}
+	var (
+		all   sync.WaitGroup
+		asked sync.Map
+		mu    sync.Mutex
+		found = map[generation.Status]bool{} // guarded by mu
+	)
+	askServer := func(addr string) {
+		if _, again := asked.LoadOrStore(addr, true); again {
+			return
+		}
+		for _, r := range roles {
+			all.Go(func() {
+				status := r.query(ctx, dial, addr, waiting)
+				mu.Lock()
+				defer mu.Unlock()
+				found[status] = true
+			})
+		}
+	}
+	for _, contact := range q.contacts(cfg, roles) {
+		all.Go(func() {
+			for _, ip := range gossip.Resolve(ctx, []string{contact}) {
+				askServer(netip.AddrPortFrom(ip, config.DefaultRPCPort).String())
+			}
+			for _, addr := range gossip.ServersKnownTo(ctx, dial, contact) {
+				askServer(addr)
+			}
+		})
+	}
+	all.Wait()
+	delete(found, "")
+	q.answered = len(found) > 0
+	return found
+}
+
+// query returns "" if the server doesn't answer.
+func (r checkedRole) query(ctx context.Context, dial func(context.Context, string) (net.Conn, error), addr string,
+	waiting bool) generation.Status {
+	conn, err := dial(ctx, addr)
+	if err != nil {
+		return ""
+	}
+	answer, err := generation.Query{Claim: r.Claim(), Waiting: waiting}.Ask(ctx, conn, r.credentials)
+	if errors.Is(err, identity.ErrUnknownRoot) {
+		return generation.NoObjection // The cluster was replaced. Only a running agent can ask to join it.
+	}
+	if err != nil {
+		return ""
+	}
+	r.Note(answer)
+	return answer.Status
+}
+
+// contacts returns the gossip addresses at which there may be members. The machine's former addresses are among them,
+// since its original may be the only server. After a real move they only time out, so they go once a server answers.
+func (q *inquiry) contacts(cfg config.Config, roles []checkedRole) []string {
+	contacts := append([]string(nil), cfg.Join...)
+	add := func(ip netip.Addr) {
+		if ip.IsValid() {
+			contacts = append(contacts, ip.String())
+		}
+	}
+	for _, r := range roles {
+		dir := filepath.Join(cfg.DataDir, string(r.role))
+		contacts = append(contacts, (&peerCache{path: filepath.Join(dir, serversFile)}).load()...)
+		if q.answered {
+			continue
+		}
+		add(r.Former())
+		if original := r.Original(); original != nil {
+			add(original.Address)
+		}
+		add(address.Load(dir).Own)
+		add(address.Load(dir).External)
+	}
+	for ip := range q.callers.Range {
+		add(ip.(netip.Addr))
+	}
+	return contacts
+}
+
+// answerOthers answers queries from this server's table until stop is called. Servers that have all moved would
+// otherwise wait for each other.
+func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
+	credentials *identity.Credentials) (stop func(), err error) {
+	listener, _, err := listen(cfg.Network, cfg.Bind, config.DefaultRPCPort, false)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	table := generation.OpenTable(filepath.Join(cfg.DataDir, string(api.RoleServer)), cfg.NoSync)
+	acceptor := identity.NewAcceptor(credentials)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for ctx.Err() == nil {
+			raw, err := listener.Accept()
+			if err != nil {
+				signal.Pause(ctx, checkInterval)
+				continue
+			}
+			serving.Go(func() {
+				if conn, err := acceptor.Accept(ctx, raw); err == nil {
+					q.answer(ctx, conn, credentials, table)
+				}
+			})
+		}
+	})
+	return func() {
+		cancel()
+		listener.Close()
+		serving.Wait()
+	}, nil
+}
+
+func (q *inquiry) answer(ctx context.Context, conn *identity.Conn, own *identity.Credentials, table *generation.Table) {
+	key := generation.KeyOf(conn.Peer)
+	if conn.Protocol != identity.ProtocolGeneration || key == generation.KeyOf(own.Self()) ||
+		generation.VerifyServer(own, conn.Peer) != nil {
+		conn.Close()
+		return
+	}
+	q.callers.Store(address.Of(conn.RemoteAddr().String()), true)
+	generation.Serve(ctx, conn, func(query generation.Query) generation.Answer { return table.Judge(key, query.Claim) })
+}

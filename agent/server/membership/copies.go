@@ -1,0 +1,182 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/internal/lib/address"
+	"cube/internal/lib/generation"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/session"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// copyRetention is how long a copy stays a problem after its last query. It sends one every ten seconds.
+	copyRetention = 40 * time.Second
+	// saveInterval is how much of the table a power cut can cost. That only matters if it hits all servers.
+	saveInterval = 30 * time.Second
+)
+
+// waitingCopy is a copy of a member that has recently asked this server.
+type waitingCopy struct {
+	role    api.Role
+	name    string
+	address netip.Addr
+	seen    time.Time
+}
+
+// waitingCopies has the latest copy of each member, by generation.KeyOf. It is safe for concurrent use.
+type waitingCopies struct {
+	mu    sync.Mutex
+	byKey map[string]waitingCopy
+}
+
+// add reports whether the member had no copy before.
+func (w *waitingCopies) add(key string, c waitingCopy) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byKey == nil {
+		w.byKey = map[string]waitingCopy{}
+	}
+	old := w.byKey[key]
+	w.byKey[key] = c
+	return c.seen.Sub(old.seen) > copyRetention
+}
+
+func (w *waitingCopies) list(now time.Time) map[string]waitingCopy {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.byKey, func(_ string, c waitingCopy) bool { return now.Sub(c.seen) > copyRetention })
+	return maps.Clone(w.byKey)
+}
+
+// answerQuery tells a machine at a new address whether this server knows a newer one with the same key.
+func (s *Service) answerQuery(p identity.Peer, q generation.Query) generation.Answer {
+	key := generation.KeyOf(p)
+	answer := s.cfg.Generations.Judge(key, q.Claim)
+	_, _, led := s.replica.LeaderInfo()
+	switch {
+	case key == generation.KeyOf(s.credentials.Self()):
+		answer.Status = generation.Copy
+		answer.Known.Address = address.Of(s.replica.Address())
+	case answer.Status == generation.Copy:
+	case !q.Waiting && answer.Known.Address != q.Claim.Address && s.probeSessions(p):
+		answer.Status = generation.Undecided
+	case !led:
+		answer.Status = generation.Leaderless
+	}
+	if q.Waiting || answer.Status == generation.Copy {
+		s.noteCopy(p, q.Claim.Address)
+	}
+	return answer
+}
+
+// probeSessions reports whether the member has sessions with this server. Those that lead nowhere then end soon.
+func (s *Service) probeSessions(p identity.Peer) (found bool) {
+	if s.memberConns.count(p.ID) == 0 {
+		return false
+	}
+	for _, c := range s.memberConns.list() {
+		if c.session != nil && slices.Equal(c.Peer.PublicKey, p.PublicKey) {
+			c.session.Probe()
+			found = true
+		}
+	}
+	return found
+}
+
+func (s *Service) noteCopy(p identity.Peer, at netip.Addr) {
+	m, _ := s.memberWithKey(p.Role, p.ID, p.PublicKey)
+	if m != nil && s.copies.add(generation.KeyOf(p), waitingCopy{m.Role, m.Name, at, time.Now()}) {
+		s.logger.Warn("a copy of a machine is waiting for a decision", "role", m.Role, "name", m.Name, "address", at)
+	}
+}
+
+// copyProblems returns a problem for each machine that waits as a copy.
+func (s *Service) copyProblems() (problems []api.Problem) {
+	byAddress := map[netip.Addr]api.Problem{}
+	for key, c := range s.copies.list(time.Now()) {
+		original := s.cfg.Generations.Get(key).Address
+		hasTakenOver := original == c.address
+		if !hasTakenOver && byAddress[c.address].Kind != api.ProblemServer {
+			byAddress[c.address] = wording.CopiedMachineProblem(c.role, c.name, c.address.String())
+		}
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(byAddress), netip.Addr.Compare) {
+		problems = append(problems, byAddress[at])
+	}
+	return problems
+}
+
+// withCheckIn adds generation.Method to the calls of a member's session.
+func (s *Service) withCheckIn(p identity.Peer, next session.CallFunc) session.CallFunc {
+	key, isServer := generation.KeyOf(p), p.Role == api.RoleServer
+	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
+		if method != generation.Method {
+			return next(ctx, method, body)
+		}
+		var in generation.CheckIn
+		if (!isServer && len(body) > generation.MaxClaim) || json.Unmarshal(body, &in) != nil {
+			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
+		}
+		answer := s.cfg.Generations.CheckIn(key, in.Claim)
+		if isServer && answer.Status == generation.Recorded {
+			s.cfg.Generations.Merge(in.Others)
+		}
+		return json.Marshal(answer)
+	}
+}
+
+// CheckIn sends this server's claim and its table to the other servers, and returns the answers that it gets.
+func (s *Service) CheckIn(ctx context.Context, claim generation.Record) []generation.Answer {
+	s.forgetRemoved()
+	s.cfg.Generations.CheckIn(generation.KeyOf(s.credentials.Self()), claim)
+	in, servers := generation.CheckIn{Claim: claim, Others: s.cfg.Generations.Records()}, s.replica.Servers()
+	if !s.replica.InConfiguration(s.replica.ID()) {
+		return nil
+	}
+	answers := make([]generation.Answer, len(servers))
+	var all sync.WaitGroup
+	for i, server := range servers {
+		if id := string(server.ID); id != s.replica.ID() {
+			all.Go(func() {
+				if link, err := s.peers.Session(ctx, id); err == nil {
+					answers[i], _ = in.Send(ctx, link.Call) // The next check-in is the retry.
+				}
+			})
+		}
+	}
+	all.Wait()
+	return slices.DeleteFunc(answers, func(a generation.Answer) bool { return a.Status == "" })
+}
+
+func (s *Service) forgetRemoved() {
+	snapshot := s.replica.Snapshot()
+	if snapshot.RevokedMembers() == 0 {
+		return
+	}
+	for m := range snapshot.MemberKeys() {
+		if m.Revoked {
+			s.cfg.Generations.Forget(generation.KeyOf(identity.Peer{PublicKey: m.PublicKey}))
+		}
+	}
+}
+
+// SaveGenerations keeps the table of generations on disk until ctx is done.
+func (s *Service) SaveGenerations(ctx context.Context) error {
+	for running := true; running; {
+		running = signal.Pause(ctx, saveInterval)
+		if err := s.cfg.Generations.Save(); err != nil {
+			s.logger.Debug("failed to save the members' generations", "error", err)
+		}
+	}
+	return nil
+}
