@@ -17,6 +17,9 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 	for _, p := range t.peers {
 		both, ok := t.endpointsOf(self, p)
 		if !ok {
+			if t.isLedAstray(p, now) {
+				t.moved[p.Key] = true
+			}
 			continue
 		}
 		before := t.tried[p.Key]
@@ -34,6 +37,14 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 		}
 	}
 	t.tried = tried
+}
+
+// isLedAstray reports whether the device sends in vain to another endpoint than the peer's. WireGuard follows whoever
+// has the key, which can be a copy of the machine in the moment before it falls silent.
+func (t *Tunnel) isLedAstray(p rpc.TunnelPeer, now time.Time) bool {
+	c := t.contacts[p.Key]
+	silent := !c.waitingSince.IsZero() && now.Sub(c.waitingSince) >= responseTimeout
+	return silent && !p.BehindNAT && c.endpoint != p.Endpoint
 }
 
 // endpointsOf returns the two endpoints of a peer, the more promising one first. ok is false if it only has one.

@@ -44,3 +44,24 @@ func TestEndpointsOfTranslatedPeers(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentPeerGetsItsRecordedEndpointBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		learned    netip.AddrPort
+		silent     time.Duration
+		nat, reset bool
+	}{
+		"led astray":           {learned: public(9), silent: responseTimeout, reset: true},
+		"may still respond":    {learned: public(9), silent: time.Second},
+		"at its own endpoint":  {learned: public(2), silent: responseTimeout},
+		"only known by itself": {learned: public(9), silent: responseTimeout, nat: true},
+	} {
+		now, key := time.Now(), wgtypes.Key{2}
+		tunnel := &Tunnel{moved: map[wgtypes.Key]bool{},
+			peers:    map[netip.Addr]rpc.TunnelPeer{private(2): {Key: key, Endpoint: public(2), BehindNAT: c.nat}},
+			contacts: contacts{key: {peer: peer{endpoint: c.learned}, waitingSince: now.Add(-c.silent)}}}
+		if tunnel.chooseEndpoints(now); tunnel.moved[key] != c.reset {
+			t.Errorf("%s: reset is %t", name, !c.reset)
+		}
+	}
+}
