@@ -90,6 +90,9 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 			err = errors.Join(err, os.RemoveAll(cfg.DataDir))
 		}
 	}()
+	if err := checkDataDisk(cfg.DataDir, "/etc/fstab", "/proc/self/mounts"); err != nil && !cfg.Dev {
+		return nil, err
+	}
 	a := &Agent{cfg: cfg, logger: newLogger(cfg, w)}
 	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
 	a.reloader = config.NewReloader(written, cfg)
