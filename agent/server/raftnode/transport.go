@@ -96,7 +96,7 @@ func (t *guardedTransport) appendEntries(id raft.ServerID, address raft.ServerAd
 	if t.stalls.any() {
 		return errors.New("this server's disk is unresponsive")
 	}
-	return t.NetworkTransport.AppendEntries(id, targetOf(id, address), args, resp)
+	return retryStale(func() error { return t.NetworkTransport.AppendEntries(id, targetOf(id, address), args, resp) })
 }
 
 // RequestVote implements raft.Transport.
@@ -106,7 +106,8 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, address raft.ServerAddr
 }
 
 // retryStale repeats a request until it gets a connection that is still open. Followers don't talk to each other, so
-// their idle connections may be from before the other's restart, and Raft only asks for a vote once in an election.
+// their idle connections may be from before the other's restart. Raft only asks for a vote once in an election, and a
+// follower that misses a new leader's first entries starts another.
 func retryStale(request func() error) (err error) {
 	for range transportPool + 1 {
 		err = request()

@@ -156,6 +156,18 @@ func TestEntriesWaitForFollower(t *testing.T) {
 }
 
 func TestVoteReachesARestartedServer(t *testing.T) {
+	reachesARestartedServer(t, &raft.RequestVoteResponse{}, func(c *guardedTransport) error {
+		return c.RequestVote("s", "server", &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))
+	})
+}
+
+func TestEntriesReachARestartedServer(t *testing.T) {
+	reachesARestartedServer(t, &raft.AppendEntriesResponse{}, func(c *guardedTransport) error {
+		return c.appendEntries("s", "server", &raft.AppendEntriesRequest{}, new(raft.AppendEntriesResponse))
+	})
+}
+
+func reachesARestartedServer(t *testing.T, response any, request func(*guardedTransport) error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -175,11 +187,10 @@ func TestVoteReachesARestartedServer(t *testing.T) {
 		voter := newTransport(server, hclog.NewNullLogger())
 		go func() {
 			rpc := <-voter.Consumer()
-			rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
+			rpc.Respond(response, nil)
 		}()
-		var vote raft.RequestVoteResponse
-		if err := candidate.RequestVote("s", "server", &raft.RequestVoteRequest{}, &vote); !vote.Granted {
-			t.Errorf("no vote after %d restarts: %v", restarts, err)
+		if err := request(candidate); err != nil {
+			t.Errorf("no response after %d restarts: %v", restarts, err)
 		}
 		voter.Close()
 	}
