@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,9 +59,9 @@ type Agent struct {
 	boots  int // how often the machine has crashed
 
 	machine  machine
-	current  *agent.Agent       // its latest run
-	settings api.Settings       // those that newNotifyCluster gives its cluster
-	started  func(*agent.Agent) // optional; called before each run
+	current  atomic.Pointer[agent.Agent] // its latest run
+	settings api.Settings                // those that newNotifyCluster gives its cluster
+	started  func(*agent.Agent)          // optional; called before each run
 }
 
 // New starts a cluster that is stopped automatically when the test ends. It must be called inside a synctest bubble and
@@ -125,7 +126,7 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a := &Agent{Name: name, IP: ip, t: c.t, net: c.Net, log: &log{}}
 	a.cfg = config.Config{
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
-		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)},
+		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)}, NoSync: true,
 	}
 	return a
 }
@@ -214,20 +215,50 @@ func (a *Agent) Start() {
 	}
 }
 
-// TryStart is like Start, but returns the error.
-func (a *Agent) TryStart() error {
-	running, err := agent.New(a.cfg, a.log)
-	if err != nil {
-		return err
+// TryStart is like Start, but returns the error. If the machine is held back as a possible copy, Stop returns it.
+func (a *Agent) TryStart() (err error) {
+	cfg, started := a.cfg, a.started
+	open := func() (*agent.Agent, error) {
+		running, err := agent.New(cfg, a.log)
+		a.current.Store(running)
+		if err == nil && started != nil {
+			started(running)
+		}
+		return running, err
 	}
-	a.current = running
-	if a.started != nil {
-		a.started(running)
+	var running *agent.Agent
+	if agent.NewCopyCheck(cfg, a.log) == nil {
+		if running, err = open(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.ended = cancel, make(chan error, 1)
-	go func() { a.ended <- running.Run(ctx) }() // Agent.Stop waits for this goroutine to exit.
+	go func() { a.ended <- a.run(ctx, cfg, running, open) }() // Agent.Stop waits for this goroutine to exit.
 	return nil
+}
+
+// run does what 'cube agent' does. running is nil if the machine has yet to pass the check for copies.
+func (a *Agent) run(ctx context.Context, cfg config.Config, running *agent.Agent,
+	open func() (*agent.Agent, error)) (err error) {
+	for {
+		if running != nil {
+			if err := running.Run(ctx); !errors.Is(err, agent.ErrCopy) {
+				return err
+			}
+		}
+		if check := agent.NewCopyCheck(cfg, a.log); check != nil {
+			if err := check.Run(ctx); err != nil && ctx.Err() == nil {
+				return err
+			}
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		if running, err = open(); err != nil {
+			return err
+		}
+	}
 }
 
 // Stop stops the agent gracefully. It is a no-op if the agent is already stopped.

@@ -11,7 +11,7 @@ import (
 // The agent must be the leader.
 func (a *Agent) Configure(settings api.Settings) {
 	a.t.Helper()
-	s := a.current.Server()
+	s := a.current.Load().Server()
 	key, err := s.Keyring.ClusterKey()
 	if err == nil {
 		err = settings.Complete(&api.Settings{})
