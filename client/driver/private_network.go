@@ -50,6 +50,8 @@ type Attachment struct {
 	Gateway         netip.Addr // also the DNS server
 	Link            string     // what the node's end of a sandbox's veth pair must be called
 	Search, Options []string   // for resolv.conf
+	// UDPCallers is the range of the other nodes, if the member has a UDP port. See netns.FitAnswers.
+	UDPCallers netip.Prefix
 }
 
 // Member is an instance as the private network sees it.

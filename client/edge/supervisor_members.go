@@ -26,7 +26,12 @@ func (s *Supervisor) Attach(ctx context.Context, m driver.Member, taken []netip.
 	if bridge == nil || err != nil {
 		return a, func() {}, err
 	}
-	s.change(func() { a.Member, err = s.addMember(m, bridge.Subnet, taken) })
+	s.change(func() {
+		a.Member, err = s.addMember(m, bridge.Subnet, taken)
+		if m.OwnNetwork() && slices.ContainsFunc(m.Ports, func(p driver.HostPort) bool { return p.UDP }) {
+			a.UDPCallers = s.table.network().Nodes()
+		}
+	})
 	if err != nil {
 		return a, nil, err
 	}

@@ -185,6 +185,7 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 		}
 		return startResult{err: err}
 	}
+	d.fitAnswers(ctx, e, r.id)
 	return r
 }
 

@@ -143,6 +143,21 @@ func (d *Driver) followFromStart(ctx context.Context, e *endpoint, id string) (d
 	}
 }
 
+// fitAnswers calls netns.FitAnswers for a container that has just started. Without that, it still works.
+func (d *Driver) fitAnswers(ctx context.Context, e *endpoint, id string) {
+	if e == nil || e.ownStack || !e.UDPCallers.IsValid() {
+		return
+	}
+	namespace, err := d.openNetworkNamespace(ctx, id)
+	if err == nil {
+		defer namespace.Close()
+		err = netns.FitAnswers(namespace, e.UDPCallers)
+	}
+	if err != nil {
+		d.log.Debug("failed to tell a container the tunnel's MTU", "container", id, "error", err)
+	}
+}
+
 // whenLinksComeUp calls f for the events of connected veth pairs, until stop returns. It may miss some.
 func whenLinksComeUp(f func()) (stop func()) {
 	events, stopped := make(chan netlink.LinkUpdate), make(chan struct{})

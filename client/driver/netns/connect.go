@@ -51,6 +51,9 @@ func connect(namespace *os.File, a driver.Attachment) error {
 	if err := addNeighbor(outer, a.Address, a.MAC()); err != nil {
 		return err
 	}
+	if err := FitAnswers(namespace, a.UDPCallers); err != nil {
+		return err
+	}
 	return FollowSandbox(namespace, a)
 }
 

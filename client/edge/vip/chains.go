@@ -159,9 +159,7 @@ func (b *Block) redirectRules(r Redirect) []rule {
 func (b *Block) isolateRules() []rule {
 	var all rule
 	ethernet := all.equals(meta(expr.MetaKeyIIFTYPE), binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...)
-	rules := []rule{b.foreign().accept(), neighborDiscovery().accept(), all.to(loopback()).drop(),
-		// The tunnel's MTU is less than a task's. A program would only learn that by losing a datagram.
-		all.to(b.network.Nodes()).protocol(unix.IPPROTO_UDP).allowFragments()}
+	rules := []rule{b.foreign().accept(), neighborDiscovery().accept(), all.to(loopback()).drop()}
 	for _, v := range []ipVersion{ip4, ip6} {
 		sets, gateway := v.memberSets(nil), v.prefix(only(b.DNS()))
 		rules = append(rules,

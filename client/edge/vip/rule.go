@@ -143,16 +143,6 @@ func (r rule) clampMSS() rule {
 		&expr.Exthdr{SourceRegister: 1, Op: expr.ExthdrOpTcpopt, Type: maxSegmentOption, Offset: 2, Len: 2})
 }
 
-// allowFragments clears the "don't fragment" flag of an IPv4 packet.
-func (r rule) allowFragments() rule {
-	const flagsOffset, checksumOffset, dontFragment = 6, 10, 0x40
-	return r.version(ip4).and(
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: flagsOffset, Len: 2, DestRegister: 1},
-		bitwise([]byte{0xff &^ dontFragment, 0xff}, []byte{0, 0}),
-		&expr.Payload{OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: flagsOffset,
-			Len: 2, SourceRegister: 1, CsumType: expr.CsumTypeInet, CsumOffset: checksumOffset})
-}
-
 func (r rule) accept() rule { return r.and(&expr.Verdict{Kind: expr.VerdictAccept}) }
 func (r rule) drop() rule   { return r.and(&expr.Verdict{Kind: expr.VerdictDrop}) }
 func (r rule) goTo(chain string) rule {
