@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/internal/lib/diskspace"
 )
 
 // Machine reports the host's attributes, resources and load. Its methods must be safe for concurrent use.
@@ -130,15 +131,13 @@ func (m *procMachine) cgroupVersion() string {
 	return ""
 }
 
-// diskMiB returns the size of the file system containing path and the space available to unprivileged processes. It
-// avoids goprocinfo, which counts blocks reserved for root as free space.
+// diskMiB returns the size of the file system containing path and the space available to unprivileged processes. Like
+// df, it leaves out the blocks that are reserved for root.
 func diskMiB(path string) (total, available int64, err error) {
 	for {
-		var fs unix.Statfs_t
-		err := unix.Statfs(path, &fs)
+		space, err := diskspace.Of(path)
 		if err == nil {
-			block := uint64(fs.Bsize)
-			return int64(fs.Blocks * block / mib), int64(fs.Bavail * block / mib), nil
+			return space.Size / mib, space.Free / mib, nil
 		}
 		// The directory does not exist yet. It will be on the same file system as its parent.
 		if parent := filepath.Dir(path); errors.Is(err, unix.ENOENT) && parent != path {

@@ -3,7 +3,6 @@ package diskspace
 
 import (
 	"cmp"
-	"errors"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +22,10 @@ type Space struct {
 func Of(path string) (Space, error) {
 	var fs unix.Statfs_t
 	var stat unix.Stat_t
-	err := errors.Join(unix.Statfs(path, &fs), unix.Stat(path, &stat))
+	if err := unix.Statfs(path, &fs); err != nil {
+		return Space{}, err
+	}
+	err := unix.Stat(path, &stat)
 	block := int64(fs.Bsize)
 	return Space{
 		Device: uint64(stat.Dev), Size: int64(fs.Blocks-fs.Bfree+fs.Bavail) * block, Free: int64(fs.Bavail) * block,
