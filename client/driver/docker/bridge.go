@@ -67,6 +67,10 @@ func (d *Driver) joinBridge(ctx context.Context, c *driver.Config) (*endpoint, e
 	if _, ok := errors.AsType[*driver.StartError](err); ok || err == nil {
 		return e, d.withPortHolder(ctx, c, err)
 	}
+	// Only the beginning of a message is out of a task's reach.
+	if strings.HasPrefix(strings.ToLower(errorText(err)), "failed to setup ip tables") && lacksChain(err) {
+		return nil, d.rulesLost()
+	}
 	return nil, startFailed(false, fmt.Errorf("failed to set up the container's network: %s", d.errorText(err))).err
 }
 

@@ -16,12 +16,21 @@ const rulesLostText = "Docker's firewall rules are gone, so containers can't rea
 // firewallRules notices when a firewall reload deletes Docker's rules. Only Docker can put them back.
 //
 // Engines and their settings differ too much to say which rules should exist. So rules only count as lost if the same
-// bridge network had them before. Docker creates that network anew when it starts.
+// bridge network had them before, or if the engine has missed them itself. Docker creates that network anew when it
+// starts.
 type firewallRules struct {
 	path string // a file with the ID of the network that had its rules, so that a restarted agent knows too
 
-	mu   sync.Mutex // guards the file and lost
-	lost bool
+	mu      sync.Mutex // guards the file and the fields below
+	lost    bool
+	missed  bool   // a start has failed for lack of the rules, and the engine hasn't restarted since
+	network string // from the latest record
+}
+
+func (f *firewallRules) miss() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.missed = true
 }
 
 // record notes whether the network has its rules.
@@ -29,7 +38,11 @@ func (f *firewallRules) record(networkID string, present bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	had, _ := os.ReadFile(f.path) // missing until the rules have been seen
-	f.lost = !present && string(had) == networkID
+	if present || (f.network != "" && f.network != networkID) {
+		f.missed = false
+	}
+	f.network = networkID
+	f.lost = f.missed || (!present && string(had) == networkID)
 	if present && string(had) != networkID {
 		return os.WriteFile(f.path, []byte(networkID), 0o600)
 	}

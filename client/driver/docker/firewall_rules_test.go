@@ -22,3 +22,14 @@ func TestFirewallRulesAreOnlyLostIfTheyExisted(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedStartProvesThatRulesAreLost(t *testing.T) {
+	f := firewallRules{path: filepath.Join(t.TempDir(), "seen")}
+	f.miss()
+	if err := f.record("a", false); err != nil || !f.areLost() {
+		t.Errorf("the rules don't count as lost: %v", err)
+	}
+	if err := f.record("b", false); err != nil || f.areLost() {
+		t.Errorf("the rules count as lost after a restart of the engine: %v", err)
+	}
+}

@@ -21,8 +21,8 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		return &driver.StartError{Failure: model.FailurePortTaken, Port: port,
 			Err: fmt.Errorf("port %d on %s is in use by another program", port, c.Address)}
 	}
-	if network && hasText(err, "iptables failed") && hasText(err, "No chain/target/match") {
-		return &driver.StartError{Failure: model.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
+	if network && lacksChain(err) {
+		return d.rulesLost()
 	}
 	if problem := deviceError(c, text); problem != "" {
 		return startFailed(true, errors.New(problem)).err // retrying won't help until the machine is fixed
@@ -34,6 +34,16 @@ func (d *Driver) startError(c *driver.Config, err error) error {
 		permanent = permanent || strings.Contains(text, s)
 	}
 	return startFailed(permanent, errors.New(text)).err
+}
+
+func lacksChain(err error) bool {
+	return hasText(err, "iptables failed") && hasText(err, "No chain/target/match")
+}
+
+// rulesLost makes the node unhealthy, and returns the error for a start that needed Docker's firewall rules.
+func (d *Driver) rulesLost() error {
+	d.rules.miss()
+	return &driver.StartError{Failure: model.FailureEngine, Err: api.Errorf(api.CodeUnavailable, rulesLostText)}
 }
 
 // isNetworkError reports whether the engine failed to connect a container. Other errors quote the task's user, command
