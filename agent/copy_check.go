@@ -110,21 +110,32 @@ func (c *CopyCheck) Run(ctx context.Context) error {
 	needsAnswer := c.needsAnswer()
 	for _, r := range c.roles {
 		lock, err := takeLock(filepath.Join(c.dir(r.role), "lock"))
-		if err != nil {
+		if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
 			return err
+		}
+		if err != nil {
+			return fmt.Errorf("%s is in use by another Cube %s: stop it, or choose another -data-dir", c.dir(r.role),
+				r.role)
 		}
 		defer lock.Close()
 	}
-	if c.original() == nil {
-		if err := c.investigate(ctx, needsAnswer); err != nil || c.original() == nil {
+	for {
+		if c.original() == nil {
+			if err := c.investigate(ctx, needsAnswer); err != nil || c.original() == nil {
+				return err
+			}
+		}
+		if c.cfg.Client.NewIdentity {
+			return c.setServerAside()
+		}
+		if err := c.awaitDecision(ctx); !errors.Is(err, errOriginalAddress) {
 			return err
 		}
 	}
-	if c.cfg.Client.NewIdentity {
-		return c.setServerAside()
-	}
-	return c.awaitDecision(ctx)
 }
+
+// errOriginalAddress means that the machine has got the address of its supposed original.
+var errOriginalAddress = errors.New("the machine has the recorded address now")
 
 // needsAnswer is false for a machine that may be all there is of its cluster. It still asks, but doesn't insist.
 func (c *CopyCheck) needsAnswer() bool {
@@ -148,12 +159,17 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 		}
 		defer stop()
 	}
+	for _, r := range c.roles {
+		defer r.AwaitConfirmation()()
+	}
 	for warned := false; ; {
 		found := q.ask(ctx, c.cfg, c.roles, false)
 		answered := found[generation.NoObjection] || (c.server() != nil && found[generation.Leaderless])
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested):
+			return c.eachRole((*generation.Counter).TakeOver)
 		case found[generation.Copy]:
 			return c.eachRole((*generation.Counter).Save)
 		case !found[generation.Undecided] && (answered || !needsAnswer):
@@ -163,7 +179,7 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 			return nil
 		case !found[generation.Undecided] && !warned:
 			warned = true
-			c.logger.Warn("waiting for a server to confirm the new address. If the servers have moved too, set -join to their new addresses")
+			c.logger.Warn("waiting for a server to confirm the new address. If the servers have moved too, set -join to their new addresses. To start without one, run 'cube agent take-over -machine-is-off" + c.takeOverFlags() + "'")
 		}
 		signal.Pause(ctx, checkInterval)
 		if !c.load() { // The earlier address has come up late.
@@ -196,9 +212,12 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 	if err := c.silence(ctx); err != nil {
 		c.logger.Warn("failed to stop what the copy has left running", "error", err)
 	}
-	requested := func(r checkedRole) bool { return r.TakeOverRequested() }
-	for due := time.Now(); !slices.ContainsFunc(c.roles, requested); {
+	for due := time.Now(); !slices.ContainsFunc(c.roles, checkedRole.TakeOverRequested); {
 		if !time.Now().Before(due) {
+			if c.gotOriginalAddress() {
+				c.load()
+				return errOriginalAddress
+			}
 			due = time.Now().Add(reportInterval)
 			new(inquiry).ask(ctx, c.cfg, c.roles, true)
 			_ = c.eachRole((*generation.Counter).Save) // The other role may be a copy too. One record holds both back.
@@ -209,6 +228,15 @@ func (c *CopyCheck) awaitDecision(ctx context.Context) error {
 	}
 	c.logger.Warn("taking the original's place", "original", c.original().Address)
 	return c.eachRole((*generation.Counter).TakeOver)
+}
+
+// gotOriginalAddress detects the address again, because an interface can come up long after the agent.
+func (c *CopyCheck) gotOriginalAddress() bool {
+	now := c.written
+	if now.Complete() != nil {
+		return false
+	}
+	return now.MachineAddress() != c.cfg.MachineAddress() && now.MachineAddress() == c.original().Address
 }
 
 func (c *CopyCheck) takeOverFlags() string {
@@ -256,7 +284,11 @@ func TakeOver(ctx context.Context, dataDir string) (string, error) {
 	var original *generation.Record
 	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
 		dir := i.path(string(role))
-		if saved := generation.Load(dir); saved.Original != nil {
+		saved := generation.Load(dir)
+		if saved.Original == nil && exists(filepath.Join(dir, generation.UnconfirmedFile)) && len(i.PIDs()) > 0 {
+			saved.Original = &saved.Record // The machine may have moved from there.
+		}
+		if saved.Original != nil {
 			original = saved.Original
 			err = errors.Join(err, generation.RequestTakeOver(dir))
 		}

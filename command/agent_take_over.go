@@ -15,9 +15,11 @@ func newAgentTakeOver(m *Meta) *command {
 		description: `
 A machine that was booted from a snapshot of another one waits, and runs nothing. If the original is lost, run this
 command on the copy. It then takes the original's place in the cluster, with the data that it has. Whatever the original
-has written since the snapshot stays on the original's disk. If the original returns, it waits in turn.
+has written since the snapshot stays on the original's disk. If the original returns, it waits in turn,
+unless it is the only server: never start that again.
 
-The command needs no server. To keep both machines, start the copy's agent once with -new-identity instead.`,
+The command needs no server, so it also lets a machine start whose new address no server can confirm.
+To keep both machines, start the copy's agent once with -new-identity instead.`,
 		example: "$ cube agent take-over -machine-is-off",
 		flags: func(f *flag.FlagSet) {
 			f.StringVar(&dataDir, "data-dir", "",

@@ -229,6 +229,22 @@ func TestCopyThatIsCutOffStartsNothing(t *testing.T) {
 	})
 }
 
+func TestPersonConfirmsANewAddress(t *testing.T) {
+	withEachMachine(t, []string{"client"}, func(c *Cluster, a *Agent) {
+		a.powerCut()
+		moved := c.Snapshot(a, "10.0.4.1")
+		c.Net.Partition([]string{moved.IP})
+		moved.Start()
+		time.Sleep(time.Minute)
+		c.neverRan(moved)
+		moved.check(generation.RequestTakeOver(moved.roleDir()))
+		time.Sleep(time.Minute)
+		if !moved.Admitted() {
+			c.t.Error("the machine still waits")
+		}
+	})
+}
+
 func TestCopyOfAServerGetsANewIdentity(t *testing.T) {
 	withEachMachine(t, []string{"one of three"}, func(c *Cluster, a *Agent) {
 		clone := c.Snapshot(a, "10.0.4.1")

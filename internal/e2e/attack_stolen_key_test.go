@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,6 +23,7 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
@@ -156,6 +158,11 @@ func (c tokenCluster) copiedKey(t *testing.T) {
 	_, err := rpc.NewDispatcher(openSession(t, stolen).Call).Register(t.Context(), &rpc.Registration{Node: node})
 	if api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "already connected from "+tokenClient) {
 		t.Errorf("got %v, want a conflict with the original's address", err)
+	}
+	claim := generation.Record{Address: netip.MustParseAddr("192.0.2.1"), Generation: 1 << 40}
+	newer := generation.CheckIn{Claim: claim}
+	if answer, err := newer.Send(t.Context(), openSession(t, stolen).Call); answer.Status != generation.Undecided {
+		t.Errorf("a claim to be the newer machine got %+v, %v", answer, err)
 	}
 	if err := c.nodesReady(2); err != nil {
 		t.Error(err)

@@ -127,12 +127,23 @@ func (s *Service) withCheckIn(p identity.Peer, next session.CallFunc) session.Ca
 		if (!isServer && len(body) > generation.MaxClaim) || json.Unmarshal(body, &in) != nil {
 			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
 		}
+		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(p, answer, in.Claim) {
+			answer.Status = generation.Undecided
+			return json.Marshal(answer)
+		}
 		answer := s.cfg.Generations.CheckIn(key, in.Claim)
 		if isServer && answer.Status == generation.Recorded {
 			s.cfg.Generations.Merge(in.Others)
 		}
 		return json.Marshal(answer)
 	}
+}
+
+// contests reports whether a node claims a new address while it has another session with this server. A stolen key must
+// not silence the machine that it was taken from. If that machine is gone, its session ends soon.
+func (s *Service) contests(p identity.Peer, answer generation.Answer, claim generation.Record) bool {
+	moves := answer.Known.Address.IsValid() && answer.Known.Address != claim.Address
+	return moves && answer.Status != generation.Copy && s.memberConns.count(p.ID) > 1 && s.probeSessions(p)
 }
 
 // CheckIn sends this server's claim and its table to the other servers, and returns the answers that it gets.

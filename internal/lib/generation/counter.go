@@ -8,6 +8,7 @@ package generation
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -26,6 +27,8 @@ const (
 	counterFile = "generation.json"
 	// takeOverFile is empty, so that an agent can read it whichever user has made it.
 	takeOverFile = "take-over"
+	// UnconfirmedFile exists while an agent waits for a server to confirm its new address.
+	UnconfirmedFile = "unconfirmed"
 
 	// moveStep puts a machine that has moved ahead of the disk that it may have left behind. That disk can hold one
 	// generation that no server has heard of.
@@ -89,7 +92,11 @@ func Open(dir, key string, address netip.Addr, noSync bool) *Counter {
 	if saved.Key != key {
 		saved = Saved{Key: key}
 	}
-	return &Counter{dir: dir, address: address, noSync: noSync, saved: saved, original: saved.Original}
+	c := &Counter{dir: dir, address: address, noSync: noSync, saved: saved, original: saved.Original}
+	if c.original != nil && c.original.Address == address { // The machine's own address had only come up late.
+		c.original = nil
+	}
+	return c
 }
 
 // Claim returns what the member tells the servers.
@@ -167,6 +174,14 @@ func (c *Counter) Advance() error {
 // Move records that the servers have no objection to the new address.
 func (c *Counter) Move() error { return c.write(c.saved.Generation+moveStep, nil) }
 
+// AwaitConfirmation allows RequestTakeOver although the machine is not known to be a copy, until done is called.
+func (c *Counter) AwaitConfirmation() (done func()) {
+	file := filepath.Join(c.dir, UnconfirmedFile)
+	_ = os.Remove(filepath.Join(c.dir, takeOverFile)) // If there is one, it was about something else.
+	_ = os.WriteFile(file, nil, 0o600)                // Without it, the machine can only wait.
+	return func() { _ = os.Remove(file) }
+}
+
 // TakeOverRequested reports whether RequestTakeOver was called for the directory.
 func (c *Counter) TakeOverRequested() bool {
 	_, err := os.Stat(filepath.Join(c.dir, takeOverFile))
@@ -194,7 +209,9 @@ func (c *Counter) TakeOver() error {
 // write only changes the claim once the disk has it.
 func (c *Counter) write(generation uint64, original *Record) error {
 	next := Saved{Key: c.saved.Key, Record: Record{Address: c.address, Generation: generation}, Original: original}
-	if err := writeJSON(filepath.Join(c.dir, counterFile), next, c.noSync); err != nil {
+	path := filepath.Join(c.dir, counterFile)
+	// A full disk must not stop the count, or a snapshot of it would be as new as the machine.
+	if err := writeJSON(path, next, c.noSync); err != nil && overwriteJSON(path, next) != nil {
 		return err
 	}
 	c.mu.Lock()
@@ -215,4 +232,19 @@ func writeJSON(path string, v any, noSync bool) error {
 		_, err := f.Write(data)
 		return err
 	})
+}
+
+// overwriteJSON needs no free block. It writes a single sector, which a disk does entirely or not at all.
+func overwriteJSON(path string, v any) error {
+	const sector = 512
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%-*s", sector, data)
+	return errors.Join(err, f.Sync(), f.Close())
 }

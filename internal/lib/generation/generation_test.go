@@ -133,3 +133,32 @@ func TestMergeKeepsTheNewerRecord(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestCopyAtTheRecordedAddressIsTheMachine(t *testing.T) {
+	c, table := started(t)
+	rolledBack := snapshot(t, c)
+	run(t, c, table)
+	run(t, Open(rolledBack, key, at(2), true), table) // Its own address is not up yet.
+	if Open(rolledBack, key, at(2), true).Original() == nil || Open(rolledBack, key, at(1), true).Original() != nil {
+		t.Error("the machine must wait at the other address, and only there")
+	}
+}
+
+func TestTakeOverOutdoesALiar(t *testing.T) {
+	c, table := started(t)
+	table.CheckIn(key, Record{Address: at(2), Generation: 1<<64 - 1})
+	run(t, c, table)
+	noError(t, c.TakeOver())
+	if got := table.CheckIn(key, c.Claim()); got.Status != Recorded {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestOverwrittenCounterIsReadable(t *testing.T) {
+	c, _ := started(t)
+	want := Saved{Key: key, Record: Record{Address: at(1), Generation: 99}}
+	noError(t, overwriteJSON(filepath.Join(c.dir, counterFile), want))
+	if got := Load(c.dir); got != want {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -58,6 +58,7 @@ func (t *Table) CheckIn(key string, claim Record) Answer {
 	}
 	// A disk that was rolled back in place catches up, or the copies made since would be newer.
 	next := Record{Address: claim.Address.WithZone(""), Generation: max(claim.Generation, known.Generation)}
+	next.Generation = min(next.Generation, known.Generation+2*takeOverStep) // A liar must not use up all numbers.
 	t.records[key] = next
 	t.changed = t.changed || next != known
 	return Answer{Status: Recorded, Known: next, Next: max(Interval, time.Duration(len(t.records))*memberShare)}
