@@ -50,10 +50,30 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		}
 		d.Nodes = append(d.Nodes, nd)
 	}
+	demote(d.Nodes, int(r.soleNode()))
 	d.Nearest = r.nearest(d.Nodes)
 	d.RawAdvice = advice
 	r.diagnoseQuota(&d, s.Quota(job.Namespace()))
 	return d
+}
+
+// demote ranks a service's soleNode behind the best other node, as placer.next does. That shows as the cost of a
+// spread. sole may be -1.
+func demote(nodes []api.NodeDiagnosis, sole int) {
+	if sole < 0 || nodes[sole].Score == nil {
+		return
+	}
+	var best *api.Score
+	for i, n := range nodes {
+		if i != sole && n.Score != nil && (best == nil || n.Score.Total > best.Total) {
+			best = n.Score
+		}
+	}
+	if own := nodes[sole].Score; best != nil && own.Total >= best.Total {
+		cost := own.Total - best.Total + 1
+		own.Spread -= cost
+		own.Total -= cost
+	}
 }
 
 // slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. The
