@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -93,17 +92,6 @@ func (c *Config) completeRaftMultiplier() error {
 		return fmt.Errorf("raft_multiplier must be between 1 and 10, got %d", c.Server.RaftMultiplier)
 	}
 	return nil
-}
-
-// printable strips non-printable characters, such as terminal escapes, from s.
-func printable(s string) string {
-	out := make([]rune, 0, len(s))
-	for _, r := range s {
-		if strconv.IsPrint(r) {
-			out = append(out, r)
-		}
-	}
-	return string(out)
 }
 
 // SystemDataDir is the default data directory of an agent that runs as root.

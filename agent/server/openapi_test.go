@@ -161,7 +161,8 @@ func TestOpenAPIPromises(t *testing.T) {
 			t.Errorf("the document has %d blocking queries and %d optional bodies", blocking, len(withoutBody))
 		}
 		w.Configure(api.Settings{Backups: []api.BackupStore{{To: t.TempDir()}}}) // A restore needs a store.
-		for _, request := range withoutBody {                                    // These come last, because they stop the example job.
+		// These come last, because they stop the example job.
+		for _, request := range withoutBody {
 			status, text := root.Send(request, "")
 			if status == 400 && !strings.Contains(text, "cluster is in use") {
 				t.Errorf("%s requires a body: %s", request, text)
