@@ -30,7 +30,7 @@ func Recover(dataDir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("Server %s is now the only voter. Start it first. On each other server, delete only DATA-DIR/server, and start it with -join.", p.ID), nil
+	return fmt.Sprintf("Server %s is now the only voter. Start it first. On each other server, delete only DATA-DIR/server, and start it with -join. Backups, renewals and webhooks wait until you run 'cube operator resume'.", p.ID), nil
 }
 
 // ReadBackup writes a path of a volume's backup to w. It needs no cluster. See volumebackup.ReadOffline.

@@ -31,7 +31,7 @@ const (
 	LossSubpath    LossKind = "subpath"     // the job mounts another part of the volume
 	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
-	LossStore      LossKind = "store"       // the cluster no longer writes to a backup store, or reads from it
+	LossStore      LossKind = "store"       // the cluster gives up a backup store, or some of the backups in it
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
@@ -53,6 +53,7 @@ type Loss struct {
 	Secret    string    `json:",omitempty"` // for LossPassword
 	Variable  string    `json:",omitempty"` // for LossPassword, if no secret changes
 	Store     string    `json:",omitempty"` // for LossStore
+	Keep      int       `json:",omitempty"` // for LossStore, if it stays: the lower number of backups to keep
 	Trashed   string    `json:",omitempty"` // for LossTrash: the ID of the copy
 	Since     time.Time `json:",omitzero"`  // for LossReplaced: the time of the backup
 	PerNode   bool      `json:",omitempty"` // for LossRenamed: see VolumePerNode

@@ -7,13 +7,17 @@ import (
 	"cube/api"
 )
 
-// stores finds the backup stores that the settings no longer have.
+// stores finds the backup stores that the settings no longer have, and those that would keep fewer backups.
 func (c *comparison) stores() {
+	next := c.after.Settings().Backups
 	for _, old := range c.before.Settings().Backups {
-		if slices.ContainsFunc(c.after.Settings().Backups, func(b api.BackupStore) bool { return b.To == old.To }) {
-			continue
-		}
 		name := strings.NewReplacer(",", "%2C", " ", "%20").Replace(old.To) // Those separate the names in a consent.
-		c.Losses = append(c.Losses, api.Loss{Kind: api.LossStore, Name: name, Store: old.To})
+		loss := api.Loss{Kind: api.LossStore, Name: name, Store: old.To}
+		if i := slices.IndexFunc(next, func(b api.BackupStore) bool { return b.To == old.To }); i >= 0 {
+			loss.Keep = next[i].Kept()
+		}
+		if loss.Keep < old.Kept() {
+			c.Losses = append(c.Losses, loss)
+		}
 	}
 }

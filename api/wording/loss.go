@@ -16,6 +16,8 @@ func Loss(l *api.Loss) string {
 	switch {
 	case l.Kind == api.LossSecondWriter:
 		return secondWriter(l)
+	case l.Kind == api.LossStore && l.Keep > 0:
+		return fmt.Sprintf("all but the newest %s of the cluster in %s would be deleted. To keep the others, don't lower keep, and don't leave it out", count(l.Keep, "backup"), l.Store)
 	case l.Kind == api.LossStore:
 		return fmt.Sprintf("the backups to %s would end, and Cube could no longer restore those that are there. To keep the store, keep its backup block", l.Store)
 	case l.Job != "":

@@ -411,6 +411,9 @@ func (o *operator) changeSettings() {
 	if s := apply(store+scheduling, ""); s.refused() {
 		o.fail("a harmless command was refused: %s", s.err)
 	}
+	if s := apply(strings.Replace(store, "keep = 3", "keep = 2", 1)+scheduling, ""); len(s.losses) != 1 {
+		o.fail("backups are deleted without consent: %s%s", s.out, s.err)
+	}
 }
 
 func (o *operator) snapshotFile() string { return filepath.Join(o.dir, "snapshot") }

@@ -75,6 +75,7 @@ func checks() []check {
 		{"voters", checkVoters, production},
 		{"shared-machine", checkSharedMachine, production},
 		{"server-network", checkServerNetwork, always},
+		{"shared-store", checkSharedStores, always},
 		{"replication", checkReplication, always},
 		{"version", checkVersions, always},
 		{"gossip", checkGossip, always},

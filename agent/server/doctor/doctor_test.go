@@ -128,6 +128,17 @@ func faults() []fault {
 		}},
 		{"warning voters ", "failure tolerance: 1", "remove -only server", func(c cluster) { c.Status.Voters = 4 }},
 		{"warning shared-machine s2 s3", "", "'cube server invite'", func(c cluster) { c.s3.Facts.BootID = "boot-s2" }},
+		{"error shared-store s2", "/b: not mounted", "same disk", func(c cluster) {
+			c.s1.Server.Leader = true
+			c.s1.Facts.Stores = []model.StoreFacts{{To: "/b", Disk: "a"}}
+			c.s2.Facts.Stores = []model.StoreFacts{{To: "/b", Error: "not mounted"}}
+			c.s3.Facts.Stores = c.s1.Facts.Stores
+		}},
+		{"error shared-store s2", "another directory than on s1", "same disk", func(c cluster) {
+			c.s1.Server.Leader = true
+			c.s1.Facts.Stores = []model.StoreFacts{{To: "/b", Disk: "a"}}
+			c.s2.Facts.Stores = []model.StoreFacts{{To: "/b", Disk: "b"}}
+		}},
 		{"error server-network s2", "s3 at s3:5556", "port 5556", func(c cluster) {
 			c.s2.Facts.Unreachable = []string{c.s3.ID}
 		}},

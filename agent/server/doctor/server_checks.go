@@ -1,6 +1,10 @@
 package doctor
 
-import "slices"
+import (
+	"slices"
+
+	"cube/internal/lib/model"
+)
 
 // maxBehind is how many log entries a server may lag behind the leader. A busy cluster writes this many in a few
 // seconds.
@@ -47,6 +51,33 @@ func checkServerNetwork(f *Facts, found *findings) {
 		for _, to := range servers {
 			if slices.Contains(from.Facts.Unreachable, to.ID) {
 				found.add(blocked, from.Name, "can't connect to %s at %s", to.Name, to.Server.Address)
+			}
+		}
+	}
+}
+
+// checkSharedStores finds the stores that would stop working under another leader. The leader's own failures are
+// problems already.
+func checkSharedStores(f *Facts, found *findings) {
+	const fix = "Mount the same disk at that path on every server, or use a bucket with access_key_id."
+	unusable := failure("Server can't use a backup store", "Backups end when this server becomes the leader.", fix)
+	separate := failure("Servers have separate backup directories",
+		"After a change of leader, the earlier backups can't be found or restored.", fix)
+	servers := responding(f.Servers)
+	leader := slices.IndexFunc(servers, func(m *Machine) bool { return m.Server.Leader })
+	if leader < 0 {
+		return
+	}
+	for _, want := range servers[leader].Facts.Stores {
+		for _, s := range servers {
+			i := slices.IndexFunc(s.Facts.Stores, func(o model.StoreFacts) bool { return o.To == want.To })
+			if i < 0 || want.Error != "" {
+				continue
+			}
+			if got := s.Facts.Stores[i]; got.Error != "" {
+				found.add(unusable, s.Name, "%s: %s", got.To, got.Error)
+			} else if got.Disk != want.Disk && got.Disk != "" && want.Disk != "" {
+				found.add(separate, s.Name, "%s is another directory than on %s", got.To, servers[leader].Name)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"slices"
 
@@ -40,9 +41,15 @@ func (r *remote) try(ctx context.Context) error {
 		client := oauth2.Config{ClientID: r.ClientID, ClientSecret: string(r.ClientSecret), Endpoint: d.endpoint}
 		client.Endpoint.AuthStyle = style
 		_, err := client.Exchange(oidc.ClientContext(ctx, r.client), "trial")
-		if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || refusal.ErrorCode != "invalid_client" {
+		if !refusesClient(err) {
 			return nil
 		}
 	}
 	return errors.New("the provider refuses the client: check client_id and client_secret")
+}
+
+// refusesClient goes by the status too, because not all providers use the standard's error code.
+func refusesClient(err error) bool {
+	refusal, ok := errors.AsType[*oauth2.RetrieveError](err)
+	return ok && (refusal.ErrorCode == "invalid_client" || refusal.Response.StatusCode == http.StatusUnauthorized)
 }

@@ -27,7 +27,10 @@ func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineF
 		return nil, ctx.Err()
 	}
 	start := time.Now()
+	var stores sync.WaitGroup
+	stores.Go(func() { facts.Stores = s.cfg.Stores(ctx) })
 	facts.Unreachable = s.unreachableServers(ctx)
+	stores.Wait()
 	facts.Took += time.Since(start)
 	return facts, nil
 }

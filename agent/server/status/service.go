@@ -27,6 +27,7 @@ type Reporter interface {
 type Config struct {
 	Reporters   []Reporter
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts // optional
+	Stores      func(context.Context) []model.StoreFacts
 	DataDir     string
 	Dev         bool
 }

@@ -251,7 +251,7 @@ func (f *follower) store(ctx context.Context, to store, prefix string, r *round)
 func (f *follower) resume(ctx context.Context, to store) error {
 	name := f.archive()
 	if a := to.archive(name); f.writer != nil && f.writer.Archive.Folder == a.Folder {
-		f.writer.Archive = a // A reload may have changed the store's settings.
+		f.writer.Archive = a // The store's settings may have changed.
 		return nil
 	}
 	if f.writer = nil; name == "" {

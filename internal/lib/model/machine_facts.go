@@ -36,7 +36,15 @@ type MachineFacts struct {
 	SmallPaths  []PathMTU         `json:",omitempty"` // those of them that only small packets reach
 
 	// Only servers set the following fields.
-	Unreachable []string `json:",omitempty"` // IDs of the servers that this server can't connect to
+	Unreachable []string     `json:",omitempty"` // IDs of the servers that this server can't connect to
+	Stores      []StoreFacts `json:",omitempty"`
+}
+
+// StoreFacts describes a backup store as one server sees it.
+type StoreFacts struct {
+	To    string
+	Error string `json:",omitempty"` // why the server can't read it
+	Disk  string `json:",omitempty"` // the same on servers that share a directory; "" for a bucket
 }
 
 // PathMTU describes a path between two nodes that loses large packets.
@@ -116,7 +124,7 @@ type PullFailure struct {
 // LimitForNode sanitizes a node's response, since servers don't trust nodes. It drops server-only fields and images
 // that were not requested, and truncates oversized values.
 func (f *MachineFacts) LimitForNode(r FactsRequest) {
-	f.Unreachable = nil
+	f.Unreachable, f.Stores = nil, nil
 	f.SilentPeers = slices.DeleteFunc(slices.Clone(r.Peers),
 		func(p netip.Addr) bool { return !slices.Contains(f.SilentPeers, p) })
 	f.SmallPaths = slices.DeleteFunc(f.SmallPaths[:min(len(f.SmallPaths), len(r.Peers))],
