@@ -8,14 +8,15 @@ import (
 	"pgregory.net/rapid"
 
 	"cube/api"
+	"cube/api/reason"
 	"cube/internal/lib/model"
 	"cube/scheduler"
 	"cube/scheduler/schedtest"
 )
 
-// TestRebalanceEnds rebalances random clusters. Every move must achieve the minimum gain, and its target must be a node
-// that has room and that the scheduler would choose. Once the moves are applied, no further moves may be proposed. If
-// the test fails, rapid prints how to reproduce the failure.
+// TestRebalanceEnds rebalances random clusters. Every move must achieve the minimum gain or give a service its second
+// node, and its target must be a node that has room and that the scheduler would choose. Once the moves are applied, no
+// further moves may be proposed. If the test fails, rapid prints how to reproduce the failure.
 func TestRebalanceEnds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, o := drawUneven(t)
@@ -37,7 +38,7 @@ func TestRebalanceEnds(t *testing.T) {
 			}
 			moved := map[api.ID]bool{}
 			for _, m := range found.Moves {
-				if m.Gain < least || moved[m.Row.ID] {
+				if (m.Gain < least && m.Why != reason.Separates.New()) || moved[m.Row.ID] {
 					t.Fatalf("%+v gains less than %g, or moves twice", m, least)
 				}
 				moved[m.Row.ID] = true
