@@ -13,7 +13,8 @@ func newOperatorNetwork(m *Meta) *command {
 		meta: m, name: "operator network status",
 		synopsis: "Show the settings of the private network",
 		description: `
-Shows the address range of the private network. To change it, see 'cube settings -h'. To check that the nodes reach each other, run
+Shows the address range of the private network. To change it, see 'cube settings -h'.
+To check that the nodes reach each other, run
 'cube operator doctor'.`,
 		example: "$ cube operator network status",
 		flags:   read.declare,

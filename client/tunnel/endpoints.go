@@ -17,7 +17,7 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 	for _, p := range t.peers {
 		both, ok := t.endpointsOf(self, p)
 		if !ok {
-			if t.isLedAstray(p, now) {
+			if t.hasWrongEndpoint(p, now) {
 				t.moved[p.Key] = true
 			}
 			continue
@@ -39,9 +39,9 @@ func (t *Tunnel) chooseEndpoints(now time.Time) {
 	t.tried = tried
 }
 
-// isLedAstray reports whether the device sends in vain to another endpoint than the peer's. WireGuard follows whoever
-// has the key, which can be a copy of the machine in the moment before it falls silent.
-func (t *Tunnel) isLedAstray(p rpc.TunnelPeer, now time.Time) bool {
+// hasWrongEndpoint reports whether the device gets no answer from an endpoint that is not the peer's. WireGuard
+// switches to any sender that has the key, which can be a copy of the machine that is about to stop.
+func (t *Tunnel) hasWrongEndpoint(p rpc.TunnelPeer, now time.Time) bool {
 	c := t.contacts[p.Key]
 	silent := !c.waitingSince.IsZero() && now.Sub(c.waitingSince) >= responseTimeout
 	return silent && !p.BehindNAT && c.endpoint != p.Endpoint

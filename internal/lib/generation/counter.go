@@ -1,8 +1,8 @@
 // Package generation tells a machine from a copy of its disk, which has the same keys.
 //
 // Each member counts up a number on its disk, and reports it to the servers with its address. It writes first, so its
-// disk is never behind what a server has heard, not even after a power cut. A copy stands still from the moment it is
-// made. So whoever turns up at another address with a lower number is a copy. See DESIGN.md in package identity.
+// disk is never behind what a server has heard, not even after a power cut. A snapshot keeps the number that it was
+// made with. So a machine at another address with a lower number is a copy. See DESIGN.md in package identity.
 package generation
 
 import (
