@@ -79,8 +79,7 @@ func (c *CopyCheck) load() (held bool) {
 
 func (c *CopyCheck) loadRole(role api.Role) {
 	if credentials, err := identity.Load(c.dir(role), role); err == nil && credentials.Joined() {
-		counter := generation.Open(c.dir(role), generation.KeyOf(credentials.Self()), c.cfg.MachineAddress(),
-			c.cfg.NoSync)
+		counter := generation.Open(c.dir(role), generation.KeyOf(credentials.Self()), thisMachine(&c.cfg), c.cfg.NoSync)
 		c.roles = append(c.roles, checkedRole{counter, role, credentials})
 	}
 }
@@ -150,7 +149,7 @@ func (c *CopyCheck) needsAnswer() bool {
 func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	c.logger.Info("the machine has another address than before; asking the servers whether it is a copy",
 		"address", c.cfg.MachineAddress())
-	c.notifySystemd("Waiting for a server to confirm the new address")
+	c.notifySystemd("Waiting for a server to confirm the new address. See the agent's log")
 	q := &inquiry{}
 	if server := c.server(); server != nil && needsAnswer {
 		stop, err := q.answerOthers(ctx, c.cfg, server.credentials)
@@ -164,7 +163,6 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 	}
 	for warned := false; ; {
 		found := q.ask(ctx, c.cfg, c.roles, false)
-		answered := found[generation.NoObjection] || (c.server() != nil && found[generation.Leaderless])
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -172,20 +170,36 @@ func (c *CopyCheck) investigate(ctx context.Context, needsAnswer bool) error {
 			return c.eachRole((*generation.Counter).TakeOver)
 		case found[generation.Copy]:
 			return c.eachRole((*generation.Counter).Save)
-		case !found[generation.Undecided] && (answered || !needsAnswer):
+		case !found[generation.Undecided] && c.confirmed(found, needsAnswer):
 			if err := c.eachRole((*generation.Counter).Move); err != nil {
 				c.logger.Warn("failed to save the machine's new address", "error", err)
 			}
 			return nil
 		case !found[generation.Undecided] && !warned:
 			warned = true
-			c.logger.Warn("waiting for a server to confirm the new address. If the servers have moved too, set -join to their new addresses. To start without one, run 'cube agent take-over -machine-is-off" + c.takeOverFlags() + "'")
+			c.logger.Warn(wording.UnconfirmedMachine(c.onOtherHardware(), c.takeOverFlags()))
 		}
 		signal.Pause(ctx, checkInterval)
 		if !c.load() { // The earlier address has come up late.
 			return nil
 		}
 	}
+}
+
+// confirmed reports whether the answers are enough for the machine to move. Without a leader, they may only come from
+// other copies. That will do for a server that is still on its own hardware, because there may be no leader without it.
+func (c *CopyCheck) confirmed(found map[generation.Status]bool, needsAnswer bool) bool {
+	switch {
+	case found[generation.NoObjection]:
+		return true
+	case c.onOtherHardware():
+		return false
+	}
+	return !needsAnswer || (c.server() != nil && found[generation.Leaderless])
+}
+
+func (c *CopyCheck) onOtherHardware() bool {
+	return slices.ContainsFunc(c.roles, checkedRole.OnOtherHardware)
 }
 
 func (c *CopyCheck) eachRole(do func(*generation.Counter) error) (err error) {

@@ -72,7 +72,7 @@ func (a *Agent) connect(ctx context.Context, addr string, h client.Hello) (clien
 	if err != nil {
 		return nil, err
 	}
-	if err := a.checkNewSession(ctx, conn.(*clientConn)); err != nil {
+	if err := a.checkNewSession(ctx, conn); err != nil {
 		conn.Close()
 		return nil, err
 	}

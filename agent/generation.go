@@ -1,13 +1,17 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
+	"cube/agent/config"
 	"cube/api"
+	"cube/client"
 	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
@@ -30,7 +34,13 @@ func (a *Agent) openGeneration(c *identity.Credentials) *generation.Counter {
 		return nil
 	}
 	dir := filepath.Join(a.cfg.DataDir, string(c.Self().Role))
-	return generation.Open(dir, generation.KeyOf(c.Self()), a.cfg.MachineAddress(), a.cfg.NoSync)
+	return generation.Open(dir, generation.KeyOf(c.Self()), thisMachine(&a.cfg), a.cfg.NoSync)
+}
+
+// thisMachine needs a complete configuration. Only root can read the firmware's ID, and some machines have none.
+func thisMachine(cfg *config.Config) generation.Machine {
+	hardware := cmp.Or(cfg.HardwareID, readText("/sys/class/dmi/id/product_uuid"))
+	return generation.Machine{Address: cfg.MachineAddress(), Hardware: strings.ToLower(hardware)}
 }
 
 // generationStage returns the functions that count the generations of the agent's roles.
@@ -86,12 +96,17 @@ func (a *Agent) stopAsCopy(c *generation.Counter) error {
 	return ErrCopy
 }
 
+// CheckIn reports a client's generation over a session that a Connector has opened.
+func CheckIn(ctx context.Context, conn client.Conn, claim generation.Record) (generation.Answer, error) {
+	return generation.CheckIn{Claim: claim}.Send(ctx, conn.(*clientConn).session.Call)
+}
+
 func (a *Agent) checkInAsClient(ctx context.Context, claim generation.Record) []generation.Answer {
 	conn, connected := a.client.Current()
 	if !connected {
 		return nil
 	}
-	answer, err := generation.CheckIn{Claim: claim}.Send(ctx, conn.(*clientConn).session.Call)
+	answer, err := CheckIn(ctx, conn, claim)
 	if err != nil {
 		return nil
 	}
@@ -102,11 +117,11 @@ func (a *Agent) checkInAsClient(ctx context.Context, claim generation.Record) []
 }
 
 // checkNewSession comes before the node registers, so a machine that was replaced while it was off starts nothing.
-func (a *Agent) checkNewSession(ctx context.Context, conn *clientConn) error {
+func (a *Agent) checkNewSession(ctx context.Context, conn client.Conn) error {
 	if a.clientGeneration == nil {
 		return nil
 	}
-	answer, err := generation.CheckIn{Claim: a.clientGeneration.Claim()}.Send(ctx, conn.session.Call)
+	answer, err := CheckIn(ctx, conn, a.clientGeneration.Claim())
 	if err != nil {
 		return err
 	}

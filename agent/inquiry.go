@@ -78,8 +78,8 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 		return ""
 	}
 	answer, err := generation.Query{Claim: r.Claim(), Waiting: waiting}.Ask(ctx, conn, r.credentials)
-	if errors.Is(err, identity.ErrUnknownRoot) {
-		return generation.NoObjection // The cluster was replaced. Only a running agent can ask to join it.
+	if errors.Is(err, generation.ErrNewRoot) && !r.OnOtherHardware() {
+		return generation.NoObjection // Only a running agent can ask to join again.
 	}
 	if err != nil {
 		return ""
@@ -157,5 +157,11 @@ func (q *inquiry) answer(ctx context.Context, conn *identity.Conn, own *identity
 		return
 	}
 	q.callers.Store(address.Of(conn.RemoteAddr().String()), true)
-	generation.Serve(ctx, conn, func(query generation.Query) generation.Answer { return table.Judge(key, query.Claim) })
+	generation.Serve(ctx, conn, func(query generation.Query) generation.Answer {
+		answer := table.Judge(key, query.Claim)
+		if answer.Status == generation.NoObjection {
+			answer.Status = generation.Leaderless
+		}
+		return answer
+	})
 }

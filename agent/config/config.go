@@ -56,6 +56,8 @@ type Config struct {
 
 	// NoSync lets tests count generations without waiting for the disk.
 	NoSync bool
+	// HardwareID lets tests replace the ID that the machine's firmware gives it.
+	HardwareID string
 
 	Network Network // defaults to the host network
 	// Executable is the cube binary to run as the edge process. If it is empty, as for agents that are embedded in

@@ -48,3 +48,13 @@ func CopiedMachine(original, flags string) string {
 	return fmt.Sprintf("this machine is an older copy of the one at %s, so it runs nothing until you decide. %s",
 		original, copyChoices(flags))
 }
+
+// UnconfirmedMachine is what a machine with a new address says while no server can tell whether it is a copy. For
+// flags, see CopiedMachine.
+func UnconfirmedMachine(otherHardware bool, flags string) string {
+	takeOver := "run 'cube agent take-over -machine-is-off" + flags + "'"
+	if otherHardware {
+		return "this disk comes from another machine, and no server confirms that it has the latest state, so nothing runs. If that machine is gone for good, " + takeOver
+	}
+	return "waiting for a server to confirm the new address. If the servers have moved too, set -join to their new addresses. To start without one, " + takeOver
+}

@@ -127,6 +127,7 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 	a.cfg = config.Config{
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
 		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)}, NoSync: true,
+		HardwareID: "first at " + ip,
 	}
 	return a
 }

@@ -216,6 +216,69 @@ func TestCopyNeedsNoQuorumToWaitOrToTakeOver(t *testing.T) {
 	})
 }
 
+// Nobody is left to say how old these copies are. They would write to the cluster's stores, and point its DNS at them.
+func TestCopiesOfAllServersWaitForAPerson(t *testing.T) {
+	withEachMachine(t, []string{"only server", "one of three"}, func(c *Cluster, _ *Agent) {
+		var clones []*Copy
+		for i, s := range c.Servers {
+			clones = append(clones, c.Snapshot(s, fmt.Sprint("10.0.4.", i+1)))
+		}
+		for _, s := range c.Servers {
+			s.powerCut()
+		}
+		for _, clone := range clones {
+			clone.cfg.Join = []string{"10.0.4.1", "10.0.4.2", "10.0.4.3"}
+			clone.Start()
+		}
+		time.Sleep(time.Minute)
+		if slices.ContainsFunc(clones, (*Copy).Admitted) {
+			c.t.Fatal("a copy has started")
+		}
+		for _, clone := range clones[:len(clones)/2+1] { // A leader confirms the rest.
+			clone.check(generation.RequestTakeOver(clone.roleDir()))
+		}
+		c.runsOn(clones[len(clones)-1].Agent, 1)
+	})
+}
+
+func TestAnotherClusterConfirmsNoCopy(t *testing.T) {
+	withEachMachine(t, []string{"client"}, func(c *Cluster, a *Agent) {
+		foreign := c.agent(c.t.TempDir(), "foreign", "10.0.5.1")
+		foreign.cfg.Join = nil
+		foreign.cfg.Server.Enabled = true
+		foreign.Start()
+		defer foreign.Crash()
+		clone := c.Snapshot(a, "10.0.4.1")
+		clone.cfg.HardwareID = a.cfg.HardwareID
+		clone.cfg.Join = []string{foreign.IP}
+		c.Net.Partition([]string{clone.IP, foreign.IP})
+		clone.Start()
+		time.Sleep(time.Minute)
+		c.neverRan(clone)
+	})
+}
+
+// The copy may well connect to another server than the original.
+func TestCopyCannotSilenceARunningNode(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := NewBoth(t, 3, 1)
+		c.NodesReady(len(c.Clients), time.Minute)
+		a := c.Clients[len(c.Clients)-1]
+		for i, s := range c.Servers {
+			clone := c.Snapshot(a, fmt.Sprint("10.0.4.", i+1))
+			clone.cfg.Join = []string{s.IP}
+			clone.Start()
+			c.waitsAsCopy(clone.Agent, a)
+			clone.check(generation.RequestTakeOver(clone.roleDir()))
+			time.Sleep(2 * time.Minute)
+			if original := a.saved().Original; original != nil {
+				t.Fatalf("the node has given way to %v", original)
+			}
+			clone.Crash()
+		}
+	})
+}
+
 func TestCopyThatIsCutOffStartsNothing(t *testing.T) {
 	withEachMachine(t, []string{"client", "one of three"}, func(c *Cluster, a *Agent) {
 		clone := c.Snapshot(a, "10.0.4.1")

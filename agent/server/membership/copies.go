@@ -117,7 +117,7 @@ func (s *Service) copyProblems() (problems []api.Problem) {
 }
 
 // withCheckIn adds generation.Method to the calls of a member's session.
-func (s *Service) withCheckIn(p identity.Peer, next session.CallFunc) session.CallFunc {
+func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.CallFunc) session.CallFunc {
 	key, isServer := generation.KeyOf(p), p.Role == api.RoleServer
 	return func(ctx context.Context, method string, body []byte) ([]byte, error) {
 		if method != generation.Method {
@@ -127,7 +127,7 @@ func (s *Service) withCheckIn(p identity.Peer, next session.CallFunc) session.Ca
 		if (!isServer && len(body) > generation.MaxClaim) || json.Unmarshal(body, &in) != nil {
 			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
 		}
-		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(p, answer, in.Claim) {
+		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(h, answer, in.Claim) {
 			answer.Status = generation.Undecided
 			return json.Marshal(answer)
 		}
@@ -139,11 +139,16 @@ func (s *Service) withCheckIn(p identity.Peer, next session.CallFunc) session.Ca
 	}
 }
 
-// contests reports whether a node claims a new address while it has another session with this server. A stolen key must
-// not silence the machine that it was taken from. If that machine is gone, its session ends soon.
-func (s *Service) contests(p identity.Peer, answer generation.Answer, claim generation.Record) bool {
+// contests reports whether an agent claims a new address for a node that another agent has registered, and that is not
+// down. A stolen key must not silence the machine that it was taken from. If that machine is gone, the leader lets the
+// new agent register, and its next claim counts.
+func (s *Service) contests(h session.Hello, answer generation.Answer, claim generation.Record) bool {
 	moves := answer.Known.Address.IsValid() && answer.Known.Address != claim.Address
-	return moves && answer.Status != generation.Copy && s.memberConns.count(p.ID) > 1 && s.probeSessions(p)
+	if !moves || answer.Status == generation.Copy {
+		return false
+	}
+	n := s.replica.Snapshot().Node(h.Sender)
+	return n != nil && n.Status != api.NodeDown && n.Incarnation != h.Incarnation
 }
 
 // CheckIn sends this server's claim and its table to the other servers, and returns the answers that it gets.

@@ -107,7 +107,7 @@ func (s *Service) serveMember(ctx context.Context, conn *identity.Conn, handler 
 		signal.Wait(ctx, conn.Closed(), time.Time{})
 		return
 	}
-	handler.Call = s.withCheckIn(conn.Peer, handler.Call)
+	handler.Call = s.withCheckIn(conn.Peer, in.Hello, handler.Call)
 	if in.Hello.Role == api.RoleClient {
 		remove := s.dispatcher.AddSession(in.Hello, in.Session)
 		defer remove()

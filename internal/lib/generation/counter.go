@@ -43,6 +43,13 @@ type Record struct {
 	Generation uint64
 }
 
+// Machine is where a member's disk is in use.
+type Machine struct {
+	Address netip.Addr
+	// Hardware is the firmware's ID of the machine, which no snapshot of a disk carries along. It is "" if unknown.
+	Hardware string
+}
+
 // KeyOf returns the name under which a member is recorded. A TLS handshake proves it, so servers need no state for it.
 func KeyOf(p identity.Peer) string { return identity.ServerID(p.PublicKey) }
 
@@ -50,6 +57,7 @@ func KeyOf(p identity.Peer) string { return identity.ServerID(p.PublicKey) }
 type Saved struct {
 	Key string
 	Record
+	Hardware string  `json:",omitempty"` // see Machine
 	Original *Record `json:",omitempty"` // set on a copy, until a person decides
 }
 
@@ -74,7 +82,7 @@ type Counter struct {
 	Due signal.Broadcast
 
 	dir     string
-	address netip.Addr
+	machine Machine
 	noSync  bool
 
 	mu        sync.Mutex
@@ -85,15 +93,15 @@ type Counter struct {
 	original  *Record // from a server's refusal
 }
 
-// Open returns the counter of the member with that key, which now runs at the given address. It writes nothing.
+// Open returns the counter of the member with that key, which now runs on the given machine. It writes nothing.
 // With noSync, no write waits for the disk, which is only safe in tests.
-func Open(dir, key string, address netip.Addr, noSync bool) *Counter {
+func Open(dir, key string, m Machine, noSync bool) *Counter {
 	saved := Load(dir)
 	if saved.Key != key {
 		saved = Saved{Key: key}
 	}
-	c := &Counter{dir: dir, address: address, noSync: noSync, saved: saved, original: saved.Original}
-	if c.original != nil && c.original.Address == address { // The machine's own address had only come up late.
+	c := &Counter{dir: dir, machine: m, noSync: noSync, saved: saved, original: saved.Original}
+	if c.original != nil && c.original.Address == m.Address { // The machine's own address had only come up late.
 		c.original = nil
 	}
 	return c
@@ -103,7 +111,7 @@ func Open(dir, key string, address netip.Addr, noSync bool) *Counter {
 func (c *Counter) Claim() Record {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Record{Address: c.address, Generation: c.saved.Generation}
+	return Record{Address: c.machine.Address, Generation: c.saved.Generation}
 }
 
 // Note takes a server's answer to a claim. It counts from the next Save or Advance.
@@ -133,16 +141,22 @@ func (c *Counter) Original() *Record {
 
 // Former returns the address at which the directory was last used. It is zero if that is the current one, or unknown.
 func (c *Counter) Former() netip.Addr {
-	if c.saved.Address == c.address {
+	if c.saved.Address == c.machine.Address {
 		return netip.Addr{}
 	}
 	return c.saved.Address
 }
 
+// OnOtherHardware reports whether the directory is known to come from another physical or virtual machine.
+func (c *Counter) OnOtherHardware() bool {
+	known := c.saved.Hardware != "" && c.machine.Hardware != ""
+	return known && c.saved.Hardware != c.machine.Hardware
+}
+
 // Save writes the address and the servers' refusal, if those are news to the disk.
 func (c *Counter) Save() error {
 	original := c.Original()
-	if c.saved.Address == c.address && sameMachine(c.saved.Original, original) {
+	if c.saved.Address == c.machine.Address && sameMachine(c.saved.Original, original) {
 		return nil
 	}
 	if c.saved.Original == nil {
@@ -208,7 +222,8 @@ func (c *Counter) TakeOver() error {
 
 // write only changes the claim once the disk has it.
 func (c *Counter) write(generation uint64, original *Record) error {
-	next := Saved{Key: c.saved.Key, Record: Record{Address: c.address, Generation: generation}, Original: original}
+	next := Saved{Key: c.saved.Key, Record: Record{Address: c.machine.Address, Generation: generation},
+		Hardware: c.machine.Hardware, Original: original}
 	path := filepath.Join(c.dir, counterFile)
 	// A full disk must not stop the count, or a snapshot of it would be as new as the machine.
 	if err := writeJSON(path, next, c.noSync); err != nil && overwriteJSON(path, next) != nil {

@@ -10,7 +10,7 @@ import (
 
 const key = "k"
 
-func at(n byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, n}) }
+func at(n byte) Machine { return Machine{Address: netip.AddrFrom4([4]byte{10, 0, 0, n})} }
 
 func noError(t *testing.T, errs ...error) {
 	t.Helper()
@@ -98,7 +98,7 @@ func TestDiskThatIsLeftBehindIsTheCopy(t *testing.T) {
 	moved := Open(snapshot(t, c), key, at(2), true)
 	noError(t, c.Advance(), moved.Move()) // The power fails before the next check-in.
 	table.CheckIn(key, moved.Claim())
-	if got := table.CheckIn(key, c.Claim()); got.Status != Copy || got.Known.Address != at(2) {
+	if got := table.CheckIn(key, c.Claim()); got.Status != Copy || got.Known.Address != at(2).Address {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -112,7 +112,7 @@ func TestCopyStaysOneUntilItTakesOver(t *testing.T) {
 		t.Error("a new identity is a copy too")
 	}
 	clone := Open(dir, key, at(2), true)
-	if got := clone.Original(); got == nil || got.Address != at(1) || clone.TakeOverRequested() {
+	if got := clone.Original(); got == nil || got.Address != at(1).Address || clone.TakeOverRequested() {
 		t.Fatalf("after a restart, the original is %v", got)
 	}
 	run(t, c, table)
@@ -126,10 +126,10 @@ func TestCopyStaysOneUntilItTakesOver(t *testing.T) {
 
 func TestMergeKeepsTheNewerRecord(t *testing.T) {
 	table := OpenTable(t.TempDir(), true)
-	for _, r := range []Record{{at(1), 5}, {at(2), 7}, {at(1), 6}} {
+	for _, r := range []Record{{at(1).Address, 5}, {at(2).Address, 7}, {at(1).Address, 6}} {
 		table.Merge(map[string]Record{key: r})
 	}
-	if got := table.Get(key); got != (Record{at(2), 7}) {
+	if got := table.Get(key); got != (Record{at(2).Address, 7}) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -146,7 +146,7 @@ func TestCopyAtTheRecordedAddressIsTheMachine(t *testing.T) {
 
 func TestTakeOverOutdoesALiar(t *testing.T) {
 	c, table := started(t)
-	table.CheckIn(key, Record{Address: at(2), Generation: 1<<64 - 1})
+	table.CheckIn(key, Record{Address: at(2).Address, Generation: 1<<64 - 1})
 	run(t, c, table)
 	noError(t, c.TakeOver())
 	if got := table.CheckIn(key, c.Claim()); got.Status != Recorded {
@@ -156,7 +156,7 @@ func TestTakeOverOutdoesALiar(t *testing.T) {
 
 func TestOverwrittenCounterIsReadable(t *testing.T) {
 	c, _ := started(t)
-	want := Saved{Key: key, Record: Record{Address: at(1), Generation: 99}}
+	want := Saved{Key: key, Record: Record{Address: at(1).Address, Generation: 99}}
 	noError(t, overwriteJSON(filepath.Join(c.dir, counterFile), want))
 	if got := Load(c.dir); got != want {
 		t.Errorf("got %+v", got)

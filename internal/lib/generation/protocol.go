@@ -30,7 +30,7 @@ const (
 	NoObjection Status = "no-objection" // the answer to a query that is not refused
 	// Leaderless is like NoObjection, from a server that may have missed news.
 	Leaderless Status = "leaderless"
-	// Undecided means that the member is still connected from elsewhere. Soon that session ends, or it reports a newer
+	// Undecided means that the member may still be running elsewhere. Soon that one is gone, or it reports a newer
 	// generation.
 	Undecided Status = "undecided"
 	Copy      Status = "copy"
@@ -70,13 +70,21 @@ type Query struct {
 	Waiting bool `json:",omitempty"` // the sender knows that it is a copy, and waits for a person
 }
 
+// ErrNewRoot means that a server names the member's cluster, but can't prove it. That happens after a restore without
+// the recovery key.
+var ErrNewRoot = errors.New("the cluster has another root certificate")
+
 // VerifyServer checks that the peer is a server of the member's cluster. It accepts expired certificates, because
 // servers that have all been off for long can only renew theirs once they have found each other.
 func VerifyServer(c *identity.Credentials, p identity.Peer) error {
 	if p.RootPin() == "" {
 		return errors.New("the server has no certificate yet")
 	}
-	return p.VerifyServer(c.Self().RootPin(), time.Time{})
+	err := p.VerifyServer(c.Self().RootPin(), time.Time{})
+	if errors.Is(err, identity.ErrUnknownRoot) && p.Cluster == c.Self().Cluster {
+		return ErrNewRoot
+	}
+	return err
 }
 
 // Ask sends the query over a new connection, and closes that.
