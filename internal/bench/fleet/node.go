@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/client/fingerprint"
+	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
@@ -108,14 +110,15 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 		// Only one node writes logs. Otherwise, an error that affects every node would fill the disk.
 		logger = hclog.Default().Named(name(i))
 	}
+	address := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
 	cfg := client.Config{
 		Name: name(i), Datacenter: cmp.Or(n.cfg.Datacenter, api.DefaultDatacenter),
-		Address: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&0xff, i&0xff), Version: version.Number,
+		Address: address.String(), Version: version.Number,
 		Meta: map[string]string{"class": Class(i, n.cfg.Classes)}, Ephemeral: true, Machine: machine{n.cfg.Node},
 		NewDrivers: func(o driver.Owner) ([]driver.Driver, error) {
 			return []driver.Driver{withRegistry{engine.Driver(o)}}, nil
 		},
-		Connect:   connector.Connect,
+		Connect:   n.withCheckIns(ctx, connector, address),
 		Servers:   func() []string { return n.cfg.Servers },
 		DecodeJob: n.jobs.decode, Tunnel: n.newTunnel(), Logger: logger,
 		// Simulated hardware never changes, and checking it causes no traffic. The checks would only take CPU time away
@@ -132,6 +135,36 @@ func (n *nodes) node(ctx context.Context, i int, connector *agent.Connector) (*c
 	connector.Worker = func() http.Handler { return rpc.NewWorkerHandler(c) }
 	connector.Credentials, err = identity.New(api.RoleClient, c.NodeID())
 	return c, engine, err
+}
+
+// withCheckIns returns a client.Config.Connect whose sessions report generations like an agent's, but without a disk.
+func (n *nodes) withCheckIns(lifetime context.Context, connector *agent.Connector,
+	address netip.Addr) func(context.Context, string, client.Hello) (client.Conn, error) {
+	return func(ctx context.Context, addr string, h client.Hello) (client.Conn, error) {
+		conn, err := connector.Connect(ctx, addr, h)
+		if err != nil {
+			return nil, err
+		}
+		answer, err := agent.CheckIn(ctx, conn, generation.Record{Address: address})
+		if err != nil {
+			conn.Close()
+			return nil, err
+		}
+		n.running.Go(func() error {
+			for {
+				claim := generation.Record{Address: address, Generation: answer.Known.Generation + 1}
+				answer, _ = agent.CheckIn(lifetime, conn, claim) // The next check-in is the retry.
+				select {
+				case <-time.After(max(answer.Next, generation.Interval)):
+				case <-conn.Done():
+					return nil
+				case <-lifetime.Done():
+					return nil
+				}
+			}
+		})
+		return conn, nil
+	}
 }
 
 func name(i int) string { return fmt.Sprintf("node-%05d", i) }
