@@ -69,12 +69,13 @@ type Crowding struct {
 }
 
 // Crowded finds such tasks, in the order of their jobs. That happens if there was no other node with room when they
-// were placed. It leaves out the jobs that are being deployed or run together, and the tasks that data ties to a node.
+// were placed. It leaves out previews, the jobs that are being deployed or run together, and the tasks that data ties
+// to a node.
 func Crowded(s Cluster, o Options) (found []Crowding) {
 	var v *view
 	for job := range s.Jobs() {
 		if d := s.Deployment(job.Name); job.Type != api.JobService || job.Stopped || job.Together ||
-			(d != nil && d.Status.Active()) {
+			job.IsPreview() || (d != nil && d.Status.Active()) {
 			continue
 		}
 		for _, t := range job.Tasks {
@@ -83,7 +84,7 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 				continue
 			}
 			if v == nil {
-				v = newView(s, o)
+				v = viewWithoutPreviews(s, o)
 			}
 			r := newRequest(v, job, t)
 			r.count(slices.Collect(s.JobRows(job.Name)), nil)
@@ -93,6 +94,22 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 		}
 	}
 	return found
+}
+
+// viewWithoutPreviews counts the room of previews as free, because they give way.
+func viewWithoutPreviews(s Cluster, o Options) *view {
+	v := newView(s, o)
+	for job := range s.Jobs() {
+		if !job.IsPreview() {
+			continue
+		}
+		for row := range s.JobRows(job.Name) {
+			if node := row.NodeOrdinal; row.Live() && node >= 0 {
+				v.free[node] = v.free[node].Add(row.Held)
+			}
+		}
+	}
+	return v
 }
 
 // onlyNode returns the node of a task that has several instances, all current and on that node. Otherwise, it is -1.

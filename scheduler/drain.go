@@ -101,6 +101,9 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		c.cannotLeave(r, s, row, reason.OverQuota.New(c.job.RootNamespace()), false)
 		return false
 	}
+	if r.migrate().Order == api.OrderStartFirst && c.awaitsSecondNode(as, s) {
+		return false
+	}
 	away := s.nextRetry.avoid(c.view)
 	if s.moveTimedOut() && s.beside.NodeOrdinal >= 0 {
 		away = []int32{int32(s.beside.NodeOrdinal)}

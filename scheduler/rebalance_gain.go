@@ -38,6 +38,9 @@ func (h *search) findBest(t *movableTask) {
 	a.spreads = k.spreads
 	fronts := h.fronts(k)
 	a.crowded = r.soleNode() >= 0
+	if h.rotates(t.job) && !a.crowded {
+		return
+	}
 	seen := map[int]bool{}
 	for _, i := range t.movable {
 		s := &(*t.instances)[i]

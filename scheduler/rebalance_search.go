@@ -247,12 +247,13 @@ func (h *search) addJob(job *api.Job) {
 // unsettled returns the reason the job cannot be rebalanced, or "" if it can. rows holds the instances that should be
 // running.
 func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason {
+	crowded := func(t *api.Task) bool { return onlyNode(h.state, job, t) >= 0 }
 	switch {
 	case job.Type != api.JobService:
 		return reason.TypeNotMoved.New(string(job.Type))
 	case job.Together:
 		return reason.TogetherStays.New()
-	case cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin:
+	case h.rotates(job) && !slices.ContainsFunc(job.Tasks, crowded):
 		return reason.RoundRobin.New()
 	}
 	if d := h.state.Deployment(job.Name); d != nil && d.Status.Active() {
@@ -272,6 +273,12 @@ func (h *search) unsettled(job *api.Job, rows []model.AllocationRow) api.Reason 
 		return reason.JobWrongCount.New()
 	}
 	return ""
+}
+
+// rotates reports whether the job takes the nodes in turn. Then none is better than another, and an instance only moves
+// to give its service a second node.
+func (h *search) rotates(job *api.Job) bool {
+	return cmp.Or(job.Scheduler, h.options.Algorithm) == api.AlgorithmRoundRobin
 }
 
 // pinned returns the reason the instance cannot be moved, or "" if it can.
