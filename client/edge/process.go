@@ -23,6 +23,7 @@ import (
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
 	"cube/client/edge/web"
+	"cube/internal/lib/address"
 	"cube/internal/lib/background"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
@@ -111,7 +112,7 @@ func (p *process) start(ctx context.Context, in *startup) error {
 	ingress := in.Settings.Ingress
 	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log,
 		Hides:     func(caller netip.Addr, s *model.Service) bool { return p.network.Load().hides(caller, s) },
-		CallsFrom: func(a netip.Addr) bool { return a == p.network.Load().Machine || netns.CallsOutFrom(a) }})
+		CallsFrom: p.callsFrom})
 	if ingress.Enabled {
 		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
 			TrustedProxies: ingress.TrustedProxies, Apparent: p.streams.Apparent})
@@ -218,4 +219,16 @@ func (p *process) apply(u *rpc.RoutingUpdate) {
 	if p.web != nil {
 		p.web.SetReady(p.table.Ingress().Version != 0) // without an ingress, every route would return 404
 	}
+}
+
+// callsFrom implements stream.Config.CallsFrom.
+func (p *process) callsFrom(dialed netip.Addr) netip.Addr {
+	if dialed == p.network.Load().Machine {
+		return dialed
+	}
+	source := netns.DefaultSource(dialed)
+	if source == dialed || address.IsPublic(dialed) { // such as a floating IP
+		return source
+	}
+	return netip.Addr{}
 }

@@ -321,17 +321,19 @@ func (r *rented) largeDatagram(t *testing.T) {
 
 // callersOnAnyNode has a route that admits the cluster's machines, and a VPN that only the edge is in.
 func (r *rented) callersOnAnyNode(t *testing.T) {
-	const vpn = "10.8.0.1"
+	const vpn, floating = "10.8.0.1", "45.45.46.1"
 	edge := r.servers[0]
-	edge.host.sh(t, "ip address add %s/32 dev lo", vpn)
-	defer edge.host.sh(t, "ip address del %s/32 dev lo", vpn)
+	for _, address := range []string{vpn, floating} {
+		edge.host.sh(t, "ip address add %s/32 dev lo", address)
+		defer edge.host.sh(t, "ip address del %s/32 dev lo", address)
+	}
 	w := workload{name: "near", task: on("n1"), route: fmt.Sprintf(`from = ["%s0/24", %q]`, publicNet, vpn)}
 	near := r.deploy(w)[0]
 	defer r.does("task", "stop", "-purge", w.name)
 	for _, call := range []struct {
 		from     *api.Allocation
 		to, want string
-	}{{near, edge.bind, "200"}, {r.app, edge.bind, "200"}, {near, vpn, "403"}} {
+	}{{near, edge.bind, "200"}, {r.app, edge.bind, "200"}, {near, floating, "200"}, {near, vpn, "403"}} {
 		conn := r.processOf(call.from).network().connect(t, "tcp", call.to+":80")
 		fmt.Fprintf(conn, "GET / HTTP/1.0\r\nHost: %s\r\n\r\n", w.host())
 		if answer, _ := io.ReadAll(conn); !bytes.HasPrefix(answer, []byte("HTTP/1.0 "+call.want)) {

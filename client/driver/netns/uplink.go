@@ -39,14 +39,14 @@ func ReadUplink(maxMTU int) Uplink {
 	return u
 }
 
-// CallsOutFrom reports whether the address is the source of the machine's default route.
-func CallsOutFrom(address netip.Addr) bool {
+// DefaultSource returns the source of the machine's default route in the family of an address, or the zero value.
+func DefaultSource(like netip.Addr) netip.Addr {
 	to := anywhere4
-	if address.Is6() {
+	if like.Is6() {
 		to = anywhere6
 	}
 	source, _ := RouteTo(netip.MustParseAddr(to))
-	return address.IsValid() && source == address
+	return source
 }
 
 // MachineHasIPv6 reports whether the machine has a default route for IPv6, and an address to use with it.

@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -52,8 +53,8 @@ func (p *Proxy) Caller(address netip.Addr) (_ api.SlotName, known bool) {
 // on other nodes show with the address of their machine, so those on this node do too. They can't pick another one of
 // its addresses, such as that in a VPN.
 func (p *Proxy) Apparent(peer, dialed netip.Addr) netip.Addr {
-	if _, own := p.Caller(peer); own && p.config.CallsFrom != nil && p.config.CallsFrom(dialed) {
-		return dialed
+	if _, own := p.Caller(peer); own && p.config.CallsFrom != nil {
+		return cmp.Or(p.config.CallsFrom(dialed), peer)
 	}
 	return peer
 }

@@ -37,8 +37,9 @@ type Config struct {
 	Logger hclog.Logger
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
-	// CallsFrom reports whether the machine uses an address to call other nodes or the Internet. It is optional.
-	CallsFrom func(netip.Addr) bool
+	// CallsFrom returns the address from which the machine would call one of its own, if that were on another
+	// machine. It returns the zero value for networks that it doesn't share with the other nodes. It is optional.
+	CallsFrom func(dialed netip.Addr) netip.Addr
 }
 
 // Proxy forwards traffic for any number of sockets. It is safe for concurrent use.
