@@ -50,6 +50,8 @@ const (
 	excusedDelay = time.Second
 	// machineRetry is how often a start is retried while the machine makes it fail.
 	machineRetry = 5 * time.Second
+	// faultDelay limits the backoff on a machine with a fault, so that an instance is back soon after the repair.
+	faultDelay = 15 * time.Second
 	// clockSlack allows for an engine that has a clock of its own.
 	clockSlack = 10 * time.Second
 )
@@ -163,8 +165,11 @@ func (p *Policy) MayOverlap() bool { return p != nil && !p.Exclusive }
 
 // mayStartElsewhere reports whether nothing is lost if another node takes the allocation.
 func (a *State) mayStartElsewhere(p *Policy) bool {
-	untouched := a.Stage == StagePending && a.Status.StartedAt == 0 && len(a.Hooks) == 0
-	return p.MayOverlap() || (untouched && p != nil && !p.RunsOnce)
+	if p == nil || p.RunsOnce || a.Stage != StagePending {
+		return p.MayOverlap()
+	}
+	untouched := a.Status.StartedAt == 0 && len(a.Hooks) == 0
+	return untouched || !p.HasData
 }
 
 // apply hands the allocation back to the servers if it can. During an outage, the leader decides that.

@@ -20,6 +20,7 @@ type Policy struct {
 	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
+	HasData          bool // it writes to a volume on this node
 	RoutesEarly      bool // see model.RoutingEarly
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
@@ -51,13 +52,14 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 		Memory:        t.Resources.MemoryLimit(),
 		ShutdownDelay: t.ShutdownDelay, MaxRun: t.MaxRunDuration, StopDisconnected: t.Disconnect.StopOnClientAfter,
 		Hooks: t.Parts, HasInputs: hasInputs(t), Drain: t.DrainTimeout(), RunsOnce: j.OneOff != nil,
-		needsServer: needsServer(j, t), Exclusive: writesToVolume(t) || !t.Disconnect.IsZero() || j.OneOff != nil,
+		needsServer: needsServer(j, t), Exclusive: writesTo(t.Mounts()) || !t.Disconnect.IsZero() || j.OneOff != nil,
 	}
 	// The extra status update is only worth its Raft write if there may be no other instance to take the traffic.
 	p.RoutesEarly = j.Type == api.JobService && len(t.Ports) > 0 && (t.Count == 1 || t.HasStandbys())
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
+	p.HasData = writesTo(t.Volumes)
 	p.MayComplete = j.MayComplete(t)
 	p.HasDependencies = len(t.DependsOn) > 0
 	p.HealthAwaited = j.Awaited(t.Name, api.DependHealthy)
@@ -82,7 +84,7 @@ func needsServer(j *api.Job, t *api.Task) reason.Plain {
 	switch {
 	case j.Type.Completes() || j.OneOff != nil || j.MustComplete(t):
 		return reason.OfflineBatch
-	case writesToVolume(t):
+	case writesTo(t.Mounts()):
 		return reason.OfflineVolume
 	case t.Confidential():
 		return reason.OfflineSecret
@@ -92,8 +94,8 @@ func needsServer(j *api.Job, t *api.Task) reason.Plain {
 	return ""
 }
 
-func writesToVolume(t *api.Task) bool {
-	return slices.ContainsFunc(t.Mounts(), func(v api.VolumeRequest) bool { return !v.Reads() })
+func writesTo(volumes []api.VolumeRequest) bool {
+	return slices.ContainsFunc(volumes, func(v api.VolumeRequest) bool { return !v.Reads() })
 }
 
 // hasInputs reports whether any of the task's containers has secrets, sensitive values or templates.

@@ -35,6 +35,9 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 			return r.reason, false
 		}
 	}
+	if a.StartFault != "" {
+		restart.MaxDelay = min(restart.MaxDelay, faultDelay)
+	}
 	var delay time.Duration
 	a.Tracker, delay, ok = nextRestart(restart, a.Tracker, now, r.uptime, r.useMaxDelay)
 	if !ok {

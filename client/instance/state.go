@@ -115,12 +115,13 @@ type outcome struct {
 // transient contains the fields that are not preserved when the agent restarts. The exported ones say what the
 // caller is doing for the allocation; see record.go.
 type transient struct {
-	Busy      Op        // the driver call in flight
-	Queued    bool      // Queued is true while a driver call is held back by the concurrency limit.
-	Counting  bool      // a connection count is in flight
-	Announced bool      // the log says whether the allocation starts without a server
-	Refusals  uint32    // how many starts in a row the machine has made fail
-	SightAt   time.Time // when to look for the instance again during an outage
+	Busy       Op        // the driver call in flight
+	Queued     bool      // Queued is true while a driver call is held back by the concurrency limit.
+	Counting   bool      // a connection count is in flight
+	Announced  bool      // the log says whether the allocation starts without a server
+	Refusals   uint32    // how many starts in a row the machine has made fail
+	StartFault string    // see Starting.Fault
+	SightAt    time.Time // when to look for the instance again during an outage
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.
 	health       *healthTracker

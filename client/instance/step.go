@@ -16,8 +16,11 @@ type Event any
 
 // Events that drive an allocation's state machine.
 type (
-	Stop     struct{ Reason api.Reason }  // stop without a shutdown delay
-	Starting struct{ Address string }     // the client is about to call the driver's Start
+	Stop     struct{ Reason api.Reason } // stop without a shutdown delay
+	Starting struct {                    // the client is about to call the driver's Start
+		Address string
+		Fault   string // what is known to be wrong with the machine, if anything
+	}
 	Progress struct{ Message api.Reason } // progress update from a driver
 	Started  struct {                     // Start has succeeded
 		Handle driver.Handle
@@ -47,6 +50,7 @@ func step(a State, event Event, p *Policy, now time.Time) State {
 	case Starting:
 		a.Stage, a.Exit = StageStarting, nil
 		a.Address = e.Address
+		a.StartFault = e.Fault
 		a.StartedVersion, a.HasHooks = a.Version, p.hasHooks()
 		a.setStatus(func(s *model.AllocationStatus) { s.Phase, s.Message = api.PhasePreparing, "" })
 	case Progress:

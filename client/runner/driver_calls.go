@@ -2,12 +2,10 @@ package runner
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
-	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
 	"cube/client/instance"
@@ -158,7 +156,8 @@ func (r *Loop) inBackground(ref instance.Ref, d *managedDriver, do instance.Op, 
 // start starts the next instance of the given allocation or hook.
 func (r *Loop) start(a *instance.Allocation, d *managedDriver) {
 	ref := a.Ref()
-	r.Send(ref, instance.Starting{Address: r.cfg.Node.Describe().PortAddress()})
+	blame := r.newBlame(r.allocs[ref.ID], d.Name())
+	r.Send(ref, instance.Starting{Address: r.cfg.Node.Describe().PortAddress(), Fault: blame.fault()})
 	ctx, cancel := context.WithCancel(r.calls)
 	t := &turn{runner: &Handle{r.shared}, driver: d, ref: ref, job: a.Job(), cancel: cancel}
 	r.cancels[ref] = func() { t.abort(r) }
@@ -174,26 +173,8 @@ func (r *Loop) start(a *instance.Allocation, d *managedDriver) {
 	r.inBackground(ref, d, instance.OpStart, func(r *Handle) instance.Event {
 		defer cancel()
 		request.Progress = r.progress(ref)
-		return r.startInstance(ctx, t, request)
-	}, func(r *Loop, result instance.Event) { r.afterStart(t, result) })
-}
-
-// maxRefusals is how often the machine may make a start fail although no fingerprint finds a fault.
-const maxRefusals = 12
-
-// afterStart ends the turn, and hands an allocation back to the servers if the machine keeps it from starting.
-func (r *Loop) afterStart(t *turn, result instance.Event) {
-	failure, failed := result.(instance.StartFailed)
-	t.end(!failed)
-	if cause, ok := errors.AsType[*driver.StartError](failure.Err); !ok || cause.Failure != model.FailureEngine {
-		return
-	}
-	r.cfg.Node.RefreshSoon()
-	// Until the node is unhealthy, a replacement could be placed here again, which must not become a busy loop.
-	reported := r.cfg.Node.Describe().Drivers[t.driver.Name()].Fault != ""
-	if m := r.find(t.ref); m != nil && (reported || m.Refusals() >= maxRefusals) {
-		r.Step(r.allocs[t.ref.ID], instance.CannotStart{Ref: t.ref, Reason: reason.StartFailed.New(failure.Err)})
-	}
+		return r.startInstance(ctx, t, request, blame)
+	}, func(r *Loop, result instance.Event) { r.afterStart(t, result, blame) })
 }
 
 // Request describes the allocation's main instance for work in the background. It holds a copy of the state, because
@@ -204,11 +185,10 @@ func (r *Loop) Request(a *instance.Allocation) *launch.Request {
 		ID: r.text.Format(a.ID()), Progress: func(string) {}}
 }
 
-func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Request) instance.Event {
-	before := r.cfg.Node.Describe().Drivers[t.driver.Name()]
+func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Request, b blame) instance.Event {
 	c, err := r.cfg.Prepare(ctx, request)
 	if err != nil {
-		return startFailed(before, err)
+		return b.startFailed(err)
 	}
 	c.Pacing = t
 	h, at, err := r.cfg.Start(ctx, request, c)
@@ -217,18 +197,9 @@ func (r *Handle) startInstance(ctx context.Context, t *turn, request *launch.Req
 		if request.Inputs != nil {
 			err = request.Inputs.RedactError(err)
 		}
-		return startFailed(before, err)
+		return b.startFailed(err)
 	}
 	return instance.Started{Handle: h, At: at}
-}
-
-// startFailed blames the machine if a disk was full before the start, so that an image that fills every disk doesn't
-// wander. The error can't tell: a full disk shows in many ways, and a task can choose the text of some errors.
-func startFailed(before api.DriverInfo, err error) instance.Event {
-	if before.Fault == api.FaultFull {
-		err = &driver.StartError{Failure: model.FailureEngine, Err: fmt.Errorf("%s: %w", before.Reason, err)}
-	}
-	return instance.StartFailed{Err: err}
 }
 
 // cancelObsolete cancels a start that is no longer needed.

@@ -27,7 +27,8 @@ type Loop struct {
 	dirty   []api.ID  // allocations that may need a driver call; see advanceAll
 	timers  timerHeap // when to check allocations again
 
-	cancels map[instance.Ref]context.CancelFunc // cancels in-flight starts
+	cancels  map[instance.Ref]context.CancelFunc // cancels in-flight starts
+	tooLarge map[slotVersion]bool                // what has found no room since a disk became low; see blame
 
 	// registered is set once the node has registered since agent startup. See mayStart.
 	registered bool

@@ -66,6 +66,7 @@ func New(cfg Config) *Runner {
 		allocs: map[api.ID]*instance.Allocation{}, specs: map[state.SpecKey]*spec{},
 		drivers: map[string]*managedDriver{}, cancels: map[instance.Ref]context.CancelFunc{},
 		pending: pendingStops{allocs: map[api.ID]struct{}{}}, watchers: map[api.ID]chan struct{}{},
+		tooLarge: map[slotVersion]bool{},
 	}}
 }
 

@@ -15,13 +15,18 @@ const diskSize = 100 << 30
 
 // Disk is the one file system that a client sees. It starts empty, whatever the test's own disk looks like. Filling it
 // only keeps instances from starting: the agent's files are elsewhere.
-type Disk struct{ used atomic.Int64 }
+type Disk struct {
+	used atomic.Int64
+	// StartNeeds is how much of the disk a start takes for a moment, in percent. If it is negative, starts succeed on a
+	// full disk, as they do in the blocks that are reserved for root.
+	StartNeeds atomic.Int64
+}
 
 // Fill sets how much of the disk is used, in percent.
 func (d *Disk) Fill(percent int) { d.used.Store(diskSize / 100 * int64(percent)) }
 
 func (d *Disk) space(string) (diskspace.Space, error) {
-	return diskspace.Space{Size: diskSize, Free: diskSize - d.used.Load()}, nil
+	return diskspace.Space{Size: diskSize, Free: diskSize - d.used.Load(), InMemory: true}, nil
 }
 
 // onDisk is a driver whose engine writes to a Disk.
@@ -31,7 +36,7 @@ type onDisk struct {
 }
 
 func (d onDisk) Start(ctx context.Context, c *driver.Config, p driver.Progress) (driver.Handle, time.Time, error) {
-	if d.disk.used.Load() >= diskSize {
+	if d.disk.used.Load()+diskSize/100*d.disk.StartNeeds.Load() >= diskSize {
 		return driver.Handle{}, time.Time{}, syscall.ENOSPC
 	}
 	return d.Driver.Start(ctx, c, p)

@@ -52,6 +52,48 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
+func TestProgramThatDiesOfAFullDisk(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{"web": `disconnect { lost_after = "1h" }`, "db": writesToVolume})
+		full, other := c.Clients[0], c.Clients[1]
+		full.Disk.StartNeeds.Store(-5)
+		full.Disk.Fill(100)
+		c.hasProblem(c.Leader(), "Disk is full")
+		full.killInstances()
+		c.awaitJobsOn(full, 30*time.Second, "web", "db") // One crash proves nothing.
+		for range 300 {
+			full.killInstances()
+			time.Sleep(time.Second)
+		}
+		c.awaitJobsOn(other, time.Second, "web")
+		full.Disk.Fill(50)
+		c.awaitJobsOn(full, 20*time.Second, "db")
+	})
+}
+
+func TestImageThatDoesNotFit(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, nil)
+		for _, n := range c.Clients {
+			n.Disk.StartNeeds.Store(10)
+		}
+		c.Clients[0].Disk.Fill(95)
+		c.hasProblem(c.Leader(), "95% full")
+		c.Submit(fakeTask("web", "count = 2"))
+		c.runsOn(c.Clients[1], 2)
+
+		c.Clients[1].Disk.Fill(94)
+		c.hasProblem(c.Leader(), "94% full")
+		c.Submit(fakeTask("nowhere"))
+		time.Sleep(4 * time.Minute)
+		c.hasProblem(c.Leader(), "job nowhere", "no space left")
+		all, _, err := c.Up().JobAllocations(t.Context(), "nowhere", api.Query{})
+		if err != nil || len(all) != 3 {
+			t.Errorf("got %d instances, want one try on each node, and one that stays: %v", len(all), err)
+		}
+	})
+}
+
 // nodesOf returns the number of a job's running instances on each client that has any.
 func (c *Cluster) nodesOf(job string) map[*Agent]int {
 	found := map[*Agent]int{}
