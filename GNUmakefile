@@ -73,7 +73,8 @@ test-race: ## run the concurrent tests under the race detector; needs a C compil
 .PHONY: tools integration browser
 tools:
 	@.ci/install debootstrap:debootstrap runc:runc javac:default-jdk-headless qemu-system-x86_64:qemu-system-x86 \
-		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps busybox:busybox-static $(TOOLS)
+		qemu-img:qemu-utils syslinux:syslinux mcopy:mtools cpio:cpio depmod:kmod pgrep:procps busybox:busybox-static \
+		mkfs.ext4:e2fsprogs $(TOOLS)
 	@.ci/example-images
 	@.ci/guest-disk
 

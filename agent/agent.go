@@ -19,6 +19,7 @@ import (
 	"cube/api"
 	"cube/client"
 	"cube/client/device"
+	"cube/client/diskpressure"
 	"cube/client/edge"
 	"cube/client/tunnel"
 	"cube/client/volume"
@@ -90,9 +91,10 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 			err = errors.Join(err, os.RemoveAll(cfg.DataDir))
 		}
 	}()
-	if err := checkDataDisk(cfg.DataDir, "/etc/fstab", "/proc/self/mounts"); err != nil && !cfg.Dev {
+	if err := guardDataDisk(&cfg); err != nil {
 		return nil, err
 	}
+	diskpressure.MakeRoomForAgent(filepath.Join(cfg.DataDir, string(api.RoleClient)))
 	a := &Agent{cfg: cfg, logger: newLogger(cfg, w)}
 	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
 	a.reloader = config.NewReloader(written, cfg)

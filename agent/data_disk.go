@@ -4,10 +4,49 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"cube/agent/config"
 	"cube/api"
 	"cube/internal/lib/fstab"
 	"cube/internal/lib/identity"
 )
+
+const (
+	currentMounts = "/proc/self/mounts"
+	// usedMounts lists the disks that have held a service's data, in the format of fstab(5). That covers those which
+	// are mounted by hand, by ZFS or by a unit of their own.
+	usedMounts = "/var/lib/cube.mounts"
+)
+
+// guardDataDisk checks that the disk of the data directory is there, and remembers it.
+func guardDataDisk(cfg *config.Config) error {
+	if cfg.Dev {
+		return nil
+	}
+	if err := checkDataDisk(cfg.DataDir, "/etc/fstab", currentMounts); err != nil {
+		return err
+	}
+	if cfg.NotifySocket == "" { // Only a service starts at boot, with nobody looking.
+		return nil
+	}
+	if err := checkDataDisk(cfg.DataDir, usedMounts, currentMounts); err != nil {
+		return err
+	}
+	_ = recordDataDisk(cfg.DataDir, usedMounts, currentMounts) // An agent without root only has fstab.
+	return nil
+}
+
+// recordDataDisk adds the mount points of the data directory to the file used, unless that has them.
+func recordDataDisk(dataDir, used, mounted string) error {
+	for _, role := range []api.Role{api.RoleServer, api.RoleClient} {
+		dir := withoutLinks(filepath.Join(dataDir, string(role)))
+		if point := fstab.MountPoint(mounted, dir); len(point) > len(fstab.MountPoint(used, dir)) {
+			if err := fstab.Add(used, point); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
 
 // checkDataDisk keeps an agent from starting anew on the mount point of a disk that isn't mounted. A server would start
 // an empty cluster there. wanted and mounted are the files that list what should be mounted, and what is.

@@ -38,3 +38,20 @@ func TestAgentDoesNotStartAnewOnAMountPoint(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentRemembersADiskThatWasMountedByHand(t *testing.T) {
+	root := withoutLinks(t.TempDir())
+	data, used, mounted := root+"/my disk/cube", root+"/used", root+"/mounts"
+	if err := os.WriteFile(mounted, []byte("/dev/vdb "+root+`/my\040disk ext4`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := recordDataDisk(data, used, mounted); err != nil {
+		t.Fatal(err)
+	}
+	if err := checkDataDisk(data, used, mounted); err != nil {
+		t.Error(err)
+	}
+	if checkDataDisk(data, used, os.DevNull) == nil {
+		t.Error("the agent starts without its disk")
+	}
+}

@@ -27,6 +27,11 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.disks.CheckShare(r.Job.RootNamespace()); err != nil {
 		return nil, err
 	}
+	if r.Job.IsConsole() {
+		if err := c.disks.MakeRoomForConsole(); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.storage.CreateVolumes(r.Job, t, r.Main); err != nil {
 		return nil, err
 	}

@@ -141,8 +141,7 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 			place: func() (int, grant, bool) {
 				own := r.forSlot(s.number)
 				preempts := c.preemptsByPriority(r) && !(own.narrowed && own.feasible.empty())
-				return 0, grant{}, freed.Fits(ask) &&
-					(s.last.Health != api.HealthHealthy || preempts || own.canReplace(s.last))
+				return 0, grant{}, freed.Fits(ask) && (!r.worthKeeping(s.last) || preempts || own.canReplace(s.last))
 			}})
 		if begun {
 			stays.Placed++
@@ -166,6 +165,16 @@ func (c *reconciler) stopOlder(r *request, slots []slot, next []int, why api.Rea
 		}
 		c.result.Explanations = append(c.result.Explanations, stays)
 	}
+}
+
+// worthKeeping reports whether an outdated instance is better than none. On a full disk, even an unhealthy one is:
+// people enter it to delete files.
+func (r *request) worthKeeping(old *model.AllocationRow) bool {
+	if old.Health == api.HealthHealthy {
+		return true
+	}
+	runs := old.Phase == api.PhaseRunning && old.NodeOrdinal >= 0
+	return runs && r.view.nodes[old.NodeOrdinal].Drivers[r.task.Driver].Fault == api.FaultFull
 }
 
 // startSuccessors places replacements alongside the instances in the given slots. It returns the slots whose

@@ -42,6 +42,7 @@ type Config struct {
 type Watcher struct {
 	cfg     Config
 	blocked atomic.Pointer[map[string]api.Reason] // by namespace; written by Run
+	ballast ballast
 
 	// These belong to Run.
 	engineDirs []string
@@ -156,6 +157,11 @@ func (w *Watcher) Run(ctx context.Context) {
 		w.cfg.Node.SetLowDisks(w.lowDisks())
 		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
 		for i, d := range w.disks {
+			if d.data && !d.low.Level.Exceeds(api.DiskLow) {
+				if err := w.ballast.take(ballastDir(w.cfg.Dir.Path()), spaces[i]); err != nil {
+					w.cfg.Log.Debug("failed to set room aside for a console", "error", err)
+				}
+			}
 			if !almostFull(spaces[i]) || !(d.data || d.engine) {
 				continue
 			}
@@ -169,6 +175,17 @@ func (w *Watcher) Run(ctx context.Context) {
 		pressures = next
 		w.blocked.Store(&blocked)
 	}
+}
+
+// MakeRoomForConsole gives up the room that was set aside, if the data directory's disk is full.
+func (w *Watcher) MakeRoomForConsole() error {
+	if w.cfg.Dir == nil {
+		return nil
+	}
+	if d, err := w.cfg.SpaceOf(w.cfg.Dir.Path()); err != nil || d.Shortage(api.LowDisk{}).Level != api.DiskFull {
+		return nil
+	}
+	return w.ballast.release(ballastDir(w.cfg.Dir.Path()))
 }
 
 // reclaim runs before instances are blamed. A large disk with a tenth left has plenty of room.

@@ -46,10 +46,6 @@ const (
 	// Seen from another machine, only the node has Docker.
 	fromElsewhere = `cube() { DOCKER_HOST=unix:///nonexistent "$CUBE" "$@"; }
 	`
-	importBusybox = `mkdir bin tmp; chmod 755 .; chmod 1777 tmp
-		cp "$(command -v busybox)" bin; bin/busybox --install bin
-		for library in $(ldd bin/busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done
-		tar -c . | docker import - cube/busybox:1`
 )
 
 // withCompose starts an agent, and returns a function that runs a script and returns its output.

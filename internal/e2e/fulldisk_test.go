@@ -74,8 +74,10 @@ func TestLeaderDiskFull(t *testing.T) {
 	fill := filepath.Join(disks[full.name], "fill")
 	exhaust(t, fill)
 	waittest.Eventually(f.t, "another leader accepts writes", generous, func() error {
-		if err := put(4000); err != nil {
-			return err
+		for range 20 { // The room that the server has set aside must run out first.
+			if err := put(4000); err != nil {
+				return err
+			}
 		}
 		if leader := f.leader(); leader == full {
 			return fmt.Errorf("the leader is still %s, although its disk is full", full.name)
@@ -90,6 +92,9 @@ func TestLeaderDiskFull(t *testing.T) {
 	// The message is also sent to servers that ask for its vote.
 	if n := strings.Count(full.log.String(), "the disk is full: this server cannot store log"); n != 1 {
 		t.Errorf("disk-full error was logged %d times", n)
+	}
+	if _, err := f.api(2).Health(t.Context()); api.CodeOf(err) != api.CodeNoLeader {
+		t.Errorf("a server that can't follow must send its nodes elsewhere, but its health is %v", err)
 	}
 	select {
 	case <-full.done:
@@ -132,6 +137,44 @@ func TestLeaderDiskFull(t *testing.T) {
 	for i := range f.servers {
 		waittest.Eventually(f.t, f.servers[i].name+" has all acknowledged jobs", generous, func() error { return has(i) })
 	}
+}
+
+// TestConsoleRepairsAFullDisk has a task that doesn't run, so that Docker must start a container on the full disk.
+func TestConsoleRepairsAFullDisk(t *testing.T) {
+	t.Parallel()
+	node, disk := bootMachine(t, "vm"), t.TempDir()
+	node.sh(t, "mkfs.ext4 -q -m 0 -b 4096 -N 4000 %s 400M; mount -o loop %[1]s %s", write(t, "disk", ""), disk)
+	node.disk = filepath.Join(disk, "docker")
+	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
+	node.sh(t, "cd %s; %s", t.TempDir(), importBusybox)
+	a := newSoloAgent(t, node, "127.0.0.1")
+	a.dir = filepath.Join(disk, "cube")
+	a.boot().says("run "+write(t, "app.hcl", `task "app" {
+		image = "cube/busybox:1"
+		args  = ["sh", "-c", "touch /data/here; until [ -e /data/junk ]; do sleep 0.2; done; exit 1"]
+		volume "data" { destination = "/data" }
+		restart { delay = "5m" }
+		update { min_healthy_time = "1s" }
+	}`), "1 of 1 instances running")
+
+	junk := filepath.Join(filepath.Dir(node.sh(t, "find %s -name here", a.dir)), "junk")
+	node.sh(t, "mkdir %s", junk)
+	waittest.Eventually(t, "the container is gone", generous, func() error {
+		if left := node.sh(t, "docker ps -aq"); left != "" {
+			return errors.New("found " + left)
+		}
+		return nil
+	})
+	a.end(t, syscall.SIGTERM)
+	node.sh(t, "cd %s; seq 4000 | xargs touch 2>/dev/null || true", junk)
+	a.boot().says("node status", "has no inodes left")
+	node.sh(t, "for i in 1 2 3; do cat /dev/zero >>%s/1 || sync -f %[1]s; done", junk)
+
+	code, out := run(t, node.apiAddress(), "exec", "-fresh", "-write", "app", "--", "rm", "-r", "/data/junk")
+	if code != 0 {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+	a.says("status", "1/1")
 }
 
 // TestOnlyServerDiskFull repairs a full disk with Cube's own commands, while a program takes all room that is freed.

@@ -291,3 +291,9 @@ func enterNamespace(path string) (leave func() error, err error) {
 	}
 	return leave, nil
 }
+
+// importBusybox is a script that makes the image cube/busybox:1 in an empty directory.
+const importBusybox = `mkdir bin tmp; chmod 755 .; chmod 1777 tmp
+	cp "$(command -v busybox)" bin; bin/busybox --install bin
+	for library in $(ldd bin/busybox | grep -o '/[^ ]*'); do cp --parents "$library" .; done
+	tar -c . | docker import - cube/busybox:1`

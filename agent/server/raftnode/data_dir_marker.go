@@ -140,9 +140,7 @@ func (n *Node) markerLoop(ctx context.Context) error {
 		if n.store.marker.ClusterID == "" {
 			changed = n.machine.Watch(fsm.WatchKey{Table: fsm.TableAny})
 		}
-		if err := n.writeMarker(); isFull(err) {
-			n.disk.recordWrite(err) // The error isn't fatal because the marker is allowed to lag behind.
-		} else if err != nil {
+		if err := n.writeMarker(); err != nil {
 			return err
 		}
 		if n.store.marker.ClusterID != "" {
@@ -168,5 +166,8 @@ func (n *Node) writeMarker() error {
 	next.Index = max(next.Index, s.Index())
 	next.FSMVersion = max(next.FSMVersion, s.FSMVersion())
 	next.Recovered = n.recovered.Load()
-	return n.store.updateMarker(next)
+	if err := n.store.updateMarker(next); !isFull(err) { // The marker is allowed to lag behind.
+		return err
+	}
+	return nil
 }

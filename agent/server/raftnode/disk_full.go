@@ -47,8 +47,8 @@ func newDiskSpace(dir string, logger hclog.Logger) *diskSpace {
 	}}
 }
 
-// reserve sets room aside behind the end of raft.db, so that the only voter goes on leading when its disk is full. The
-// commands that free space need a leader. It must only be called by the goroutine that appends to the log.
+// reserve sets room aside behind the end of raft.db, so that the cluster keeps a leader when its disks are full. The
+// commands that free space need one. It must only be called by the goroutine that appends to the log.
 func (d *diskSpace) reserve() {
 	f, err := os.OpenFile(filepath.Join(d.lasting, raftFile), os.O_WRONLY, 0)
 	if err != nil {

@@ -69,7 +69,8 @@ func TestDeleteRange(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	w := &watchedStore{BoltStore: b, limit: writeTimeout, fail: func(err error) { t.Error(err) },
+	w := &watchedStore{stalls: &stalls{},
+		BoltStore: b, limit: writeTimeout, fail: func(err error) { t.Error(err) },
 		disk: newDiskSpace(t.TempDir(), hclog.NewNullLogger())}
 	var logs []*raft.Log
 	for i := range uint64(3*deleteBatchSize + 500) {

@@ -173,8 +173,8 @@ func (n *Node) AwaitFailure(ctx context.Context) error {
 	return context.Cause(n.failed)
 }
 
-// Stalled reports whether a write to the disk is overdue, so that this server's state can't follow the cluster's. The
-// channel is closed when that may have changed.
+// Stalled reports whether a write to the disk is overdue or has found no room, so that this server's state can't follow
+// the cluster's. The channel is closed when that may have changed.
 func (n *Node) Stalled() (bool, <-chan struct{}) {
 	changed := n.stalls.changed.Wait()
 	return n.stalls.any(), changed

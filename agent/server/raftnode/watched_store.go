@@ -22,13 +22,20 @@ const (
 	fatalTimeouts = 12
 )
 
-// stalls counts the writes that are overdue.
+// stalls tracks whether the disk keeps this server from following the cluster.
 type stalls struct {
-	writes  atomic.Int32
+	writes  atomic.Int32 // those that are overdue
+	noRoom  atomic.Bool  // the latest entries didn't fit. The leader keeps sending them.
 	changed signal.Broadcast
 }
 
-func (s *stalls) any() bool { return s.writes.Load() > 0 }
+func (s *stalls) any() bool { return s.writes.Load() > 0 || s.noRoom.Load() }
+
+func (s *stalls) setNoRoom(full bool) {
+	if s.noRoom.Swap(full) != full {
+		s.changed.Notify()
+	}
+}
 
 func (s *stalls) add(n int32) {
 	s.writes.Add(n)
@@ -111,7 +118,8 @@ func (w *watchedStore) StoreLogs(logs []*raft.Log) error {
 	defer w.watch("a write to the Raft log")()
 	err := w.BoltStore.StoreLogs(logs)
 	w.disk.recordWrite(err)
-	if err == nil && w.disk.lasting != "" && w.isOnlyVoter() {
+	w.stalls.setNoRoom(isFull(err) && !w.isOnlyVoter())
+	if err == nil && w.disk.lasting != "" {
 		w.disk.reserve()
 	}
 	return err

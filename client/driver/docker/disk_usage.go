@@ -74,5 +74,5 @@ func (d *Driver) ImageDiskUsage(ctx context.Context) (float64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("failed to get disk usage for %s: %w", dirs[0], err)
 	}
-	return space.Used(), nil
+	return max(space.Used(), space.UsedInodes()), nil
 }

@@ -36,6 +36,11 @@ func Of(path string) (Space, error) {
 // Used returns the used fraction of the space, from 0 to 1.
 func (s Space) Used() float64 { return float64(s.Size-s.Free) / float64(max(s.Size, 1)) }
 
+// UsedInodes is like Used, for inodes.
+func (s Space) UsedInodes() float64 {
+	return float64(s.Inodes-s.FreeInodes) / float64(max(s.Inodes, 1))
+}
+
 // Shortage returns what the file system is short of, without the mount point. It returns the zero value if there is
 // enough room. before is the previous result: it stands while little has changed, so that a disk at a threshold isn't
 // reported anew with each file.

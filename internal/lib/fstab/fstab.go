@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"cube/internal/lib/atomicfile"
 )
 
 // MountPoint returns the innermost mount point of a directory in a file like fstab(5), or "" for the root.
@@ -19,4 +21,10 @@ func MountPoint(table, directory string) (found string) {
 		}
 	}
 	return found
+}
+
+// Add appends a mount point to a file for MountPoint, which need not exist.
+func Add(table, point string) error {
+	text, _ := os.ReadFile(table)
+	return atomicfile.Write(table, append(text, "data "+strings.ReplaceAll(point, " ", `\040`)+"\n"...))
 }
