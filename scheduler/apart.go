@@ -75,7 +75,10 @@ func Crowded(s Cluster, o Options) (found []Crowding) {
 	var v *view
 	for job := range s.Jobs() {
 		if d := s.Deployment(job.Name); job.Type != api.JobService || job.Stopped || job.Together ||
-			job.IsPreview() || (d != nil && d.Status.Active()) {
+			(d != nil && d.Status.Active()) {
+			continue
+		}
+		if job.Priority == api.MinPriority && len(s.Previews()) > 0 { // Previews don't give way to it.
 			continue
 		}
 		for _, t := range job.Tasks {

@@ -63,7 +63,8 @@ func (r *request) requireDatacenter() {
 func (r *request) requireDriver() {
 	need := api.DriverNeedOf(r.job.Namespace(), r.task)
 	key, lacks := "driver "+need.Driver+" "+need.Namespace+" "+need.Value, need.Lacks
-	if r.job.IsConsole() && len(r.task.Volumes) > 0 { // It may be the only way to delete files in a volume.
+	// A console may be the only way to delete a task's files.
+	if r.job.IsConsole() && (len(r.task.Volumes) > 0 || len(r.task.WrittenHostPaths()) > 0) {
 		key += " on a full disk"
 		lacks = func(n *api.Node) api.Reason { return need.Lacks(withRoom(n, need.Driver)) }
 	}

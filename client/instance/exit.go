@@ -66,11 +66,7 @@ func (a *State) afterFailure(x driver.Exit, why api.Reason, p *Policy, now time.
 		return
 	}
 	a.restartOrFail(p, restartRequest{reason: why, uptime: uptime}, now)
-	// Docker can start a container in the blocks that are reserved for root, and leave it to the program to fail.
-	diedOfFault := a.StartFault != "" && uptime < shortRun && !x.OOM
-	if diedOfFault && a.Stage == StagePending && a.Part == "" {
-		CannotStart{Ref: a.Ref(), Reason: reason.Join(why, reason.Driver.New(a.StartFault))}.apply(a, p, now)
-	}
+	a.countFaultyRun(why, uptime < shortRun && !x.OOM, p, now)
 }
 
 // mayHaveStartedTooEarly reports whether a crash deserves another try, whatever the restart condition says. After a

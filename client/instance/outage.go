@@ -52,6 +52,8 @@ const (
 	machineRetry = 5 * time.Second
 	// faultDelay limits the backoff on a machine with a fault, so that an instance is back soon after the repair.
 	faultDelay = 15 * time.Second
+	// maxFaultyRuns is enough to tell the fault from an ordinary crash. There may be no other node to go to.
+	maxFaultyRuns = 3
 	// clockSlack allows for an engine that has a clock of its own.
 	clockSlack = 10 * time.Second
 )
@@ -160,6 +162,19 @@ func (a *State) retryStart(err error, now time.Time) {
 	a.setStatus(func(s *model.AllocationStatus) { s.Message = reason.StartFailed.New(err) })
 }
 
+// countFaultyRun hands the allocation back if its program keeps crashing on a machine with a fault. Docker can start a
+// container in the blocks that are reserved for root, and leave it to the program to fail.
+func (a *State) countFaultyRun(why api.Reason, short bool, p *Policy, now time.Time) {
+	if a.StartFault == "" || !short {
+		a.faultyRuns = 0
+		return
+	}
+	a.faultyRuns++
+	if restarts := a.Stage == StagePending && a.Part == ""; restarts && a.faultyRuns >= maxFaultyRuns {
+		CannotStart{Ref: a.Ref(), Reason: reason.Join(why, reason.Driver.New(a.StartFault))}.apply(a, p, now)
+	}
+}
+
 // MayOverlap reports whether it is harmless if the engine briefly runs the instance beside its replacement.
 func (p *Policy) MayOverlap() bool { return p != nil && !p.Exclusive }
 
@@ -178,7 +193,8 @@ func (e CannotStart) apply(a *State, p *Policy, now time.Time) {
 	if m == nil || a.Outage != OutageNone {
 		return
 	}
-	if m.Kind == api.KindPoststop && p.MayOverlap() { // It would keep the allocation from ending.
+	handedBack := a.Stage == StageCleanup && a.Status.Failure == model.FailureEngine
+	if m.Kind == api.KindPoststop && (p.MayOverlap() || handedBack) { // It would keep the allocation from ending.
 		a.stepHook(HookEvent{Ref: e.Ref, Event: Stop{Reason: e.Reason}}, p, now)
 		return
 	}

@@ -20,7 +20,7 @@ type Policy struct {
 	RunsOnce         bool // RunsOnce is set for hooks and one-off jobs, which are never restarted.
 	HasInputs        bool // see hasInputs
 	Exclusive        bool // a second copy of an instance could do harm
-	HasData          bool // it writes to a volume on this node
+	HasData          bool // it writes to a volume or a path on this node
 	RoutesEarly      bool // see model.RoutingEarly
 	Checks           []api.Check
 	DefaultChecks    bool          // Checks comes from api.Task.DefaultChecks.
@@ -59,7 +59,7 @@ func NewPolicy(j *api.Job, t *api.Task, moved bool) *Policy {
 	if moved {
 		p.MinHealthy, _ = t.MigrateTimes()
 	}
-	p.HasData = writesTo(t.Volumes)
+	p.HasData = writesTo(t.Volumes) || len(t.WrittenHostPaths()) > 0
 	p.MayComplete = j.MayComplete(t)
 	p.HasDependencies = len(t.DependsOn) > 0
 	p.HealthAwaited = j.Awaited(t.Name, api.DependHealthy)

@@ -35,7 +35,7 @@ func (a *State) scheduleRestart(p *Policy, r restartRequest, now time.Time) (why
 			return r.reason, false
 		}
 	}
-	if a.StartFault != "" {
+	if a.StartFault != "" && restart.Attempts < 0 { // Limited attempts would only run out sooner.
 		restart.MaxDelay = min(restart.MaxDelay, faultDelay)
 	}
 	var delay time.Duration

@@ -121,6 +121,7 @@ type transient struct {
 	Announced  bool      // the log says whether the allocation starts without a server
 	Refusals   uint32    // how many starts in a row the machine has made fail
 	StartFault string    // see Starting.Fault
+	faultyRuns uint8     // see countFaultyRun
 	SightAt    time.Time // when to look for the instance again during an outage
 	// health tracks the current instance's health checks. It is nil if there are none. A healthTracker is never
 	// modified in place.

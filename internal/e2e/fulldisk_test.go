@@ -73,28 +73,26 @@ func TestLeaderDiskFull(t *testing.T) {
 	}
 	fill := filepath.Join(disks[full.name], "fill")
 	exhaust(t, fill)
-	waittest.Eventually(f.t, "another leader accepts writes", generous, func() error {
-		for range 20 { // The room that the server has set aside must run out first.
-			if err := put(4000); err != nil {
-				return err
-			}
-		}
+	waittest.Eventually(f.t, "another server leads", generous, func() error {
 		if leader := f.leader(); leader == full {
 			return fmt.Errorf("the leader is still %s, although its disk is full", full.name)
 		}
 		return nil
 	})
-	for range 20 {
-		if err := put(4000); err != nil {
-			t.Fatalf("write %d after the leader change: %v", acknowledged, err)
+	waittest.Eventually(f.t, "it has used up its reserve, and sends its nodes elsewhere", generous, func() error {
+		for range 20 {
+			if err := put(4000); err != nil {
+				t.Fatalf("write %d after the leader change: %v", acknowledged, err)
+			}
 		}
-	}
+		if _, err := f.api(2).Health(t.Context()); api.CodeOf(err) != api.CodeNoLeader {
+			return fmt.Errorf("its health check returns %v", err)
+		}
+		return nil
+	})
 	// The message is also sent to servers that ask for its vote.
 	if n := strings.Count(full.log.String(), "the disk is full: this server cannot store log"); n != 1 {
 		t.Errorf("disk-full error was logged %d times", n)
-	}
-	if _, err := f.api(2).Health(t.Context()); api.CodeOf(err) != api.CodeNoLeader {
-		t.Errorf("a server that can't follow must send its nodes elsewhere, but its health is %v", err)
 	}
 	select {
 	case <-full.done:

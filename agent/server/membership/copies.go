@@ -127,7 +127,7 @@ func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.Cal
 		if (!isServer && len(body) > generation.MaxClaim) || json.Unmarshal(body, &in) != nil {
 			return nil, api.Errorf(api.CodeInvalid, "invalid check-in")
 		}
-		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(h, answer, in.Claim) {
+		if answer := s.cfg.Generations.Judge(key, in.Claim); !isServer && s.contests(p, h, answer, in.Claim) {
 			answer.Status = generation.Undecided
 			return json.Marshal(answer)
 		}
@@ -142,10 +142,13 @@ func (s *Service) withCheckIn(p identity.Peer, h session.Hello, next session.Cal
 // contests reports whether an agent claims a new address for a node that another agent has registered, and that is not
 // down. A stolen key must not silence the machine that it was taken from. If that machine is gone, the leader lets the
 // new agent register, and its next claim counts.
-func (s *Service) contests(h session.Hello, answer generation.Answer, claim generation.Record) bool {
+func (s *Service) contests(p identity.Peer, h session.Hello, answer generation.Answer, claim generation.Record) bool {
 	moves := answer.Known.Address.IsValid() && answer.Known.Address != claim.Address
 	if !moves || answer.Status == generation.Copy {
 		return false
+	}
+	if s.memberConns.count(p.ID) > 1 && s.probeSessions(p) { // The caller may have stolen the incarnation too.
+		return true
 	}
 	n := s.replica.Snapshot().Node(h.Sender)
 	return n != nil && n.Status != api.NodeDown && n.Incarnation != h.Incarnation

@@ -85,6 +85,7 @@ func (s *Service) Lead(l *replica.Leadership) {
 			return err
 		}}
 	l.Go(servers.Run)
+	l.Go(s.leaveFullDisk)
 }
 
 // Left returns a channel that is closed once this server has left or been removed.

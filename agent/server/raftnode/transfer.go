@@ -11,10 +11,10 @@ import (
 // at the next transfer, Raft 1.7.3 can wait for it forever, and refuses all writes whenever this server leads.
 const acknowledgmentsAfterTransfer = 3
 
-// StartTransfer begins to hand the leadership to the voter with the longest log. Use it instead of LeadershipTransfer.
-// It fails if no voter has answered since an earlier attempt.
-func (n *Node) StartTransfer() (raft.Future, error) {
-	to, ok := n.transport.commits.chooseSuccessor(n.Servers())
+// StartTransfer begins to hand the leadership to the voter among the servers that has the longest log. Use it instead
+// of LeadershipTransfer. It fails if no voter has answered since an earlier attempt.
+func (n *Node) StartTransfer(servers []raft.Server) (raft.Future, error) {
+	to, ok := n.transport.commits.chooseSuccessor(servers)
 	if !ok {
 		return nil, errors.New("no other server is storing entries")
 	}

@@ -176,12 +176,15 @@ const transferTimeout = 2 * time.Second
 
 // TransferLeadership hands off leadership to another voter. It is a no-op if this server isn't the leader or is the
 // only voter.
-func (r *Replica) TransferLeadership() {
+func (r *Replica) TransferLeadership() { r.TransferLeadershipAmong(r.Servers()) }
+
+// TransferLeadershipAmong is like TransferLeadership, but only considers the given servers.
+func (r *Replica) TransferLeadershipAmong(servers []raft.Server) {
 	if r.node.State() != raft.Leader || len(r.OtherVoters()) == 0 {
 		return
 	}
 	done := make(chan error, 1)
-	if transfer, err := r.node.StartTransfer(); err != nil {
+	if transfer, err := r.node.StartTransfer(servers); err != nil {
 		done <- err
 	} else {
 		go func() { done <- transfer.Error() }()

@@ -7,7 +7,9 @@ case $1 in remove | purge | 0) ;; *) exit 0 ;; esac
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 fi
-rm -f /var/lib/cube.mounts
+if [ "$1" = purge ]; then
+	rm -f /var/lib/cube.mounts
+fi
 if [ -d /var/lib/cube ]; then
 	echo "cube: Your data, including volumes, is still in /var/lib/cube."
 fi
