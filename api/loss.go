@@ -32,6 +32,7 @@ const (
 	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
 	LossStore      LossKind = "store"       // the cluster gives up a backup store, or some of the backups in it
+	LossSetting    LossKind = "setting"     // the settings lose a webhook, a provider or eab_key
 
 	// LossSecondWriter means that an instance may still write to the copy that is given up. It needs Consent.Off.
 	LossSecondWriter LossKind = "second-writer"
@@ -40,8 +41,8 @@ const (
 // Loss is one way in which a change would hide, split or discard data, or end its backups.
 type Loss struct {
 	Kind LossKind
-	// Name is what the consent must name: the volume, the host path, the store, JOB/password for
-	// LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
+	// Name is what the consent must name: the volume, the host path, the store, BLOCK/NAME for LossSetting,
+	// JOB/password for LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where

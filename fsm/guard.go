@@ -165,6 +165,7 @@ func (c *comparison) command(body Body, changes []WatchKey) {
 	case *SetSettings:
 		c.concernsData = true
 		c.stores()
+		c.droppedSettings()
 	case *HandOverVolume:
 		c.handover(b)
 	case *DeleteVolume:

@@ -47,7 +47,7 @@ func TestNotificationQueue(t *testing.T) {
 	equals(t, "restored queue", queuedEvents(restored.Snapshot(), 0), want[3:])
 	equal(t, "restored rate limit", restored.Snapshot().NotifyCursors()[0].Sent["x"], 4)
 
-	c.ok(webhooks())
+	c.losing(webhooks(), api.LossSetting, api.LossSetting)
 	equals(t, "queue without receivers", queuedEvents(c.m.Snapshot(), 0), nil)
 	equals(t, "queue in an earlier snapshot", queuedEvents(before, 0), want)
 	equal(t, "cursor in an earlier snapshot", before.NotifyCursors()[0].Position, 0)

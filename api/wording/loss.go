@@ -20,6 +20,8 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("all but the newest %s of the cluster in %s would be deleted. To keep the others, don't lower keep, and don't leave it out", count(l.Keep, "backup"), l.Store)
 	case l.Kind == api.LossStore:
 		return fmt.Sprintf("the backups to %s would end, and Cube could no longer restore those that are there. To keep the store, keep its backup block", l.Store)
+	case l.Kind == api.LossSetting:
+		return l.Name + " would be removed with any credential in it, which Cube can't show or bring back"
 	case l.Job != "":
 		return otherOwner(l)
 	case l.HostPath != "":
@@ -255,9 +257,14 @@ func LossError(losses []api.Loss) *api.Error {
 	if accept += strings.Join(flags, " "); slices.ContainsFunc(losses, func(l api.Loss) bool { return l.Name == "" }) {
 		accept = ""
 	}
-	return &api.Error{Code: api.CodeDataLoss, Losses: losses,
-		Message: strings.Join(lines, ".\nAlso, ") + ".\nNothing was changed" + accept}
+	message := strings.Join(lines, ".\nAlso, ")
+	if slices.ContainsFunc(losses, comesFromSettings) {
+		message += ".\nThe file replaces all settings. To change only some, start from the output of 'cube settings show'"
+	}
+	return &api.Error{Code: api.CodeDataLoss, Losses: losses, Message: message + ".\nNothing was changed" + accept}
 }
+
+func comesFromSettings(l api.Loss) bool { return l.Kind == api.LossStore || l.Kind == api.LossSetting }
 
 // alsoLost names the other data that the consent to a loss would cover.
 func alsoLost(first *api.Loss, rest []api.Loss, alike func(api.Loss) bool) string {

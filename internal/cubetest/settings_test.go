@@ -5,11 +5,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cube/api"
 	"cube/internal/memnet"
 )
 
@@ -96,6 +98,24 @@ func TestSettingsChangeAsAWhole(t *testing.T) {
 		a.types(0, "settings apply -json -accept-loss "+a.store()+" "+without, `"Kind": "removed"`)
 		a.types(1, "operator backup now", "no store")
 		a.types(0, "audit -json -action settings.apply", "removed backup", "accept-loss", "added notify ops")
+	})
+}
+
+func TestPartialFileDropsNoCredentialUnasked(t *testing.T) {
+	withAdministrator(t, 1, func(a administrator) {
+		a.Leader().Configure(api.Settings{
+			Webhooks: []api.Webhook{{Name: "ops", URL: "https://chat.test/a", On: []api.NotifyEvent{"all"}}},
+			OIDC:     []api.OIDCProvider{{Name: "work", Issuer: "https://id.test", ClientID: "a", ClientSecret: "b"}},
+			ACME: api.ACMESettings{Enabled: new(false), EABKeyID: "a", EABKey: "b2xk",
+				DNS: []api.DNSProvider{{Domain: "shop.test", Provider: "cloudflare", Token: "a"}}}})
+		edited := regexp.MustCompile(`eab_key += .*`).ReplaceAllString(a.types(0, "settings show"), `eab_key = "bmV3"`)
+		a.applies(0, edited, "eab_key", "Applied")
+
+		const flags = "-accept-loss notify/ops -accept-loss acme/eab_key -accept-loss dns/shop.test -accept-loss oidc/work"
+		partial := a.save("cluster.hcl", a.backupBlock())
+		a.types(0, "settings apply -plan "+partial, "Needs -accept-loss oidc/work")
+		a.types(1, "settings apply "+partial, "The file replaces all settings", "'cube settings show'", flags)
+		a.types(0, "settings apply "+flags+" "+partial, "Applied")
 	})
 }
 

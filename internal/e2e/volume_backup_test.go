@@ -199,7 +199,7 @@ func (f *backupFleet) restoreFiles() {
 
 func (f *backupFleet) directoryFillsUp() {
 	disk := smallDisk(f.t, 7) // for one backup, but not for two
-	f.applySettings(directoryStore(disk), "-accept-loss", f.storeAddress())
+	f.applySettings(directoryStore(disk), "-accept-loss", f.storeAddress(), "-accept-loss", "notify/ops")
 	good := f.backUp("files")
 	f.inVolume(f.clients[1], "files", changeFiles)
 	f.failsWith(1, "no space left", "volume", "backup", "now", "files")
