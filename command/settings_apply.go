@@ -22,7 +22,7 @@ func newSettingsApply(m *Meta) *command {
 Shows how the file differs from the cluster's settings, and replaces all of them. What the file leaves out goes back to
 its default, so start from 'cube settings show' if you don't have the file. No server needs a restart.
 
-The leader first tries each store, webhook, DNS provider and sign-on provider whose access has changed. A new webhook
+The leader first tries each store, webhook, CA, DNS provider and sign-on provider whose access has changed. A new webhook
 gets a test message. If anything fails, nothing changes. Removing a backup, notify, dns or oidc block or eab_key needs
 -accept-loss, and so does lowering keep.
 

@@ -149,7 +149,8 @@ func TestRestoredClusterIsSilentDuringTheHold(t *testing.T) {
 		a.Submit(fakeTask("web", "count = 0"))
 		a.types(1, "operator backup now", "on hold")
 		a.types(1, "operator notify test", "on hold")
-		a.applies(0, a.types(0, "settings show")+notifyBlock("new", webhookURL("new")))
+		a.applies(0, a.types(0, "settings show")+notifyBlock("new", webhookURL("new"))+
+			`acme { directory = "https://127.0.0.1:1/dir" }`)
 		time.Sleep(2 * time.Hour)
 		if after := a.storedFiles(); after != before || len(a.chat.received("ops"))+len(a.chat.received("new")) != 1 {
 			a.t.Fatalf("the store went from %s to %s, and the chat got %v", before, after, a.chat.requests)

@@ -147,7 +147,7 @@ func TestEdgeDNSStaysCalm(t *testing.T) {
 
 	drill := &dnsSite{site: &site{fleet: &fleet{t: t}, router: s.router}}
 	n4 := drill.add(4)
-	s.changesAtMost(0, func() {
+	s.changesAtMost(2, func() { // The trial of the settings adds a record and deletes it.
 		drill.boot(n4)
 		drill.applySettings(s.settings)
 		drill.awaitStatus("Another cluster has marked the name")

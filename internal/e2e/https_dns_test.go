@@ -28,7 +28,8 @@ func TestDNSChallenge(t *testing.T) {
 	}
 	secret := base64.StdEncoding.EncodeToString([]byte("the key that may change the zone"))
 	key := fmt.Sprintf("key \"cube\" {\n\talgorithm hmac-sha256;\n\tsecret %q;\n};\n", secret)
-	startBIND(t, key)
+	readOnly := strings.Replace(key, "cube", "reader", 1)
+	startBIND(t, key+readOnly)
 	secondary := startSecondary(t)
 	credentials := write(t, "key", key)
 	provider := fmt.Sprintf("provider = \"rfc2136\"\nserver = %q\ntoken = file(%q)\n", bindAddress, credentials)
@@ -48,10 +49,12 @@ func TestDNSChallenge(t *testing.T) {
 	}
 	records("_acme-challenge.shop.test", 1) // somebody else's, which must stay
 
-	if err := os.WriteFile(credentials, []byte("hmac-sha256:cube:d3Jvbmc="), 0o600); err != nil {
-		t.Fatal(err)
+	for wrong, answer := range map[string]string{"hmac-sha256:cube:d3Jvbmc=": "NOTAUTH", readOnly: "REFUSED"} {
+		if err := os.WriteFile(credentials, []byte(wrong), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f.says(1, "answered "+answer+". Check the key", "settings", "apply", write(t, "wrong.hcl", f.ca.settings))
 	}
-	f.says(1, "answered NOTAUTH. Check the key", "settings", "apply", write(t, "wrong.hcl", f.ca.settings))
 	run("default", "apex", "shop.test")
 	run("default", "wildcard", "*.shop.test")
 	run("team", "web", "*.other.test")

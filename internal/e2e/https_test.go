@@ -416,4 +416,16 @@ func (f *httpsFleet) authorityChanges() {
 	}
 	f.applySettings(f.ca.settings)
 	f.served("web.test", "")
+	if got := strings.Count(f.ca.received.String(), "externalAccountBinding"); got != 1 {
+		f.t.Errorf("the binding was used %d times, but some CAs accept it only once", got)
+	}
+	refuses := func(old, next, want string) {
+		f.t.Helper()
+		f.says(1, want, "settings", "apply", write(f.t, "wrong.hcl", strings.Replace(f.ca.settings, old, next, 1)))
+	}
+	refuses(`/dir"`, `/typo"`, "not an ACME directory")
+	refuses("  ca ", "# ca ", "unknown authority")
+	refuses(`eab_key = "`, `eab_key = "AAAA`, "Check eab_key_id and eab_key")
+	unbound := write(f.t, "wrong.hcl", strings.ReplaceAll(newPebble(f.t, true).settings, "eab_key", "# eab_key"))
+	f.says(1, "requires an external account binding", "settings", "apply", "-accept-loss", "acme/eab_key", unbound)
 }

@@ -28,17 +28,19 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	account := acme.Account{Location: stored.URL}
+	if stored.URL == "" && a.loop.Authority.EABKeyID != "" {
+		if err := a.adoptTrialAccount(ctx, &stored); err != nil {
+			return err
+		}
+	}
+	account := acme.Account{Location: stored.URL, Contact: a.loop.Authority.contact()}
 	if account.PrivateKey, err = openKey(a.clusterKey, accountLabel, stored.SealedKey); err != nil {
 		return err
 	}
 	email := a.loop.Authority.Email
-	if email != "" {
-		account.Contact = []string{"mailto:" + email}
-	}
 	switch {
 	case stored.URL == "":
-		if account, err = a.register(ctx, account); err != nil {
+		if account, err = a.loop.Authority.register(ctx, a.client, account); err != nil {
 			return err
 		}
 		stored.URL, stored.Email = account.Location, email
@@ -53,15 +55,23 @@ func (a *attempt) signIn(ctx context.Context) (err error) {
 	return a.save(fsm.UpdateACME{Account: &stored})
 }
 
-func (a *attempt) register(ctx context.Context, account acme.Account) (acme.Account, error) {
+func (a *Authority) contact() []string {
+	if a.Email == "" {
+		return nil
+	}
+	return []string{"mailto:" + a.Email}
+}
+
+func (a *Authority) binding() acme.EAB { return acme.EAB{KeyID: a.EABKeyID, MACKey: a.EABKey} }
+
+func (a *Authority) register(ctx context.Context, client *acme.Client, account acme.Account) (acme.Account, error) {
 	account.TermsOfServiceAgreed = true
-	if c := a.loop.Authority; c.EABKeyID != "" {
-		binding := acme.EAB{KeyID: c.EABKeyID, MACKey: c.EABKey}
-		if err := account.SetExternalAccountBinding(ctx, a.client, binding); err != nil {
+	if a.EABKeyID != "" {
+		if err := account.SetExternalAccountBinding(ctx, client, a.binding()); err != nil {
 			return account, err
 		}
 	}
-	return a.client.NewAccount(ctx, account)
+	return client.NewAccount(ctx, account)
 }
 
 // accountIsGone reports whether err means that the CA has lost or closed the account.

@@ -2,7 +2,6 @@ package certificates
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/mholt/acmez/v3/acme"
@@ -13,7 +12,6 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/seal"
-	"cube/internal/lib/version"
 )
 
 const attemptTimeout = 3 * time.Minute
@@ -65,9 +63,7 @@ func (a *attempt) run(leadership context.Context) error {
 	ctx, cancel := context.WithTimeout(leadership, attemptTimeout)
 	defer cancel()
 	a.observed.next = a.loop.transport
-	a.client = &acme.Client{Directory: a.row.Directory, UserAgent: "cube/" + version.Number,
-		PollInterval: time.Second / 2,
-		HTTPClient:   &http.Client{Transport: &a.observed, Timeout: requestTimeout}}
+	a.client = newClient(a.row.Directory, &a.observed)
 	if a.now().Before(a.row.Renewal.At) {
 		if a.updateRenewal(ctx); leadership.Err() != nil {
 			return nil

@@ -7,7 +7,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mholt/acmez/v3/acme"
+
 	"cube/internal/lib/outbound"
+	"cube/internal/lib/version"
 )
 
 const (
@@ -19,6 +22,11 @@ const (
 func newTransport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots},
 		TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: time.Minute}
+}
+
+func newClient(directory string, o *observer) *acme.Client {
+	return &acme.Client{Directory: directory, UserAgent: "cube/" + version.Number, PollInterval: time.Second / 2,
+		HTTPClient: &http.Client{Transport: o, Timeout: requestTimeout}}
 }
 
 // observer records response details that the ACME library omits from its errors. Each observer belongs to a single

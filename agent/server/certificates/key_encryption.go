@@ -16,6 +16,7 @@ import (
 // The labels bind each encrypted key to its row.
 const (
 	accountLabel = "acme account"
+	trialLabel   = "acme trial"
 	hostLabel    = "acme host "
 	customLabel  = "certificate "
 )

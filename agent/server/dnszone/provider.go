@@ -4,7 +4,9 @@ package dnszone
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -62,8 +64,8 @@ type Client struct {
 	Settle time.Duration
 }
 
-// Try returns an error unless the provider accepts the token. It changes no record.
-func (p *Provider) Try(ctx context.Context, resolvers []string) error {
+// Try reads the records of the domain's challenge. Unless onlyRead is set, it also adds one there and deletes it.
+func (p *Provider) Try(ctx context.Context, resolvers []string, onlyRead bool) error {
 	client, err := p.Open()
 	if err != nil {
 		return err
@@ -72,8 +74,21 @@ func (p *Provider) Try(ctx context.Context, resolvers []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = client.Records(ctx, zone.Name, cmp.Or(p.Alias, "_acme-challenge."+p.Domain))
-	return err
+	record := Record{Name: cmp.Or(p.Alias, "_acme-challenge."+p.Domain), Type: "TXT",
+		Value: "cube-trial-" + rand.Text(), TTL: client.MinTTL}
+	if _, err := client.Records(ctx, zone.Name, record.Name); err != nil || onlyRead {
+		return err
+	}
+	// A caller who gives up must not leave the record behind.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
+	defer cancel()
+	if err := client.Add(ctx, zone.Name, record); err != nil {
+		return fmt.Errorf("failed to add a test record: %w", err)
+	}
+	if err := client.Delete(ctx, zone.Name, record); err != nil {
+		return fmt.Errorf("failed to delete the test record %s at %s: %w", record.Value, record.Name, err)
+	}
+	return nil
 }
 
 // Open checks the form of the token, and never quotes it. It doesn't connect to the provider.

@@ -110,7 +110,7 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 			continue
 		}
 		provider := dnszone.Provider(p)
-		if err := provider.Try(ctx, next.ACME.ResolverAddresses()); err != nil {
+		if err := provider.Try(ctx, next.ACME.ResolverAddresses(), s.replica.Snapshot().Held()); err != nil {
 			return fmt.Errorf("dns %q: %w", p.Domain, err)
 		}
 	}

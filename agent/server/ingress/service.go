@@ -4,6 +4,7 @@ package ingress
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -57,6 +58,22 @@ func (s *Service) Lead(l *replica.Leadership) {
 
 func (s *Service) authority(snapshot *fsm.Snapshot) *certificates.Authority {
 	return certificates.NewAuthority(s.keyring.Settings(snapshot).ACME, s.dev)
+}
+
+// TrySettings implements settings.Subsystem.
+func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) error {
+	if err := s.tryUIHost(ctx, old, next); err != nil {
+		return err
+	}
+	key, err := s.keyring.ClusterKey()
+	if err != nil {
+		return err
+	}
+	before := certificates.NewAuthority(old.ACME, s.dev)
+	if err := certificates.NewAuthority(next.ACME, s.dev).Try(ctx, before, s.replica.Snapshot(), key); err != nil {
+		return fmt.Errorf("acme: %w", err)
+	}
+	return nil
 }
 
 // TrackEndpoints keeps the endpoints of followed services up to date, until ctx is done.

@@ -19,8 +19,7 @@ import (
 // edgeKeyLabel is the label used to seal an edge's node ID, which produces model.UIBackend.Key.
 const edgeKeyLabel = "edge key"
 
-// TrySettings implements settings.Subsystem.
-func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) error {
+func (s *Service) tryUIHost(ctx context.Context, old, next *api.Settings) error {
 	u, snapshot := next.UI, s.replica.Snapshot()
 	if u == old.UI || u.Host == "" {
 		return nil
