@@ -76,6 +76,12 @@ func (b BackupStore) Kept() int {
 	return *b.Keep
 }
 
+// SameAccess reports whether both blocks reach the same store in the same way.
+func (b BackupStore) SameAccess(other BackupStore) bool {
+	other.Every, other.Keep = b.Every, b.Keep
+	return other == b
+}
+
 // Webhook is a URL that gets a message for each selected event.
 type Webhook struct {
 	Name       string           `hcl:"name,label"` // required

@@ -278,6 +278,18 @@ func (b *RenewCertificate) apply(s *state, _ string) Result {
 	return s.done()
 }
 
+// retryCertificates ends the delays after failures, except for those that the CA has asked for.
+func (s *state) retryCertificates() {
+	for _, stored := range s.certificates.hosts.Items() {
+		h := *stored
+		h.Progress.Failures = 0
+		h.Progress.NextAttempt = time.Time{}
+		h.Record.NextDelete = time.Time{}
+		s.certificates.hosts.Set(&h)
+	}
+	s.touch(WatchKey{Table: TableCertificates})
+}
+
 func (s *state) emitCertificate(job string, detail api.Reason) {
 	if j := s.jobs.get(job); detail != "" && j != nil && j.current() != nil {
 		s.emit(model.Event{Type: model.EventCertificate, Job: job, Version: j.current().Version, Detail: detail})

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"reflect"
+	"slices"
 
 	"cube/api"
 )
@@ -38,6 +39,14 @@ func (b *SetSettings) apply(s *state, _ string) Result {
 	}
 	if old.UI != next.UI || !reflect.DeepEqual(old.ACME, next.ACME) { // Both decide what the edges serve.
 		s.touch(WatchKey{Table: TableRoutes})
+	}
+	if !reflect.DeepEqual(old.ACME, next.ACME) {
+		s.retryCertificates()
+	}
+	for _, store := range next.Backups {
+		if !slices.ContainsFunc(old.Backups, store.SameAccess) {
+			s.retryVolumeBackups(store.To)
+		}
 	}
 	if !reflect.DeepEqual(old.OIDC, next.OIDC) { // The roles of a removed provider end, also in open streams.
 		s.touch(WatchKey{Table: TableGrants})

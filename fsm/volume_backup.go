@@ -296,6 +296,17 @@ func (s *state) doubtBackups() {
 	}
 }
 
+// retryVolumeBackups ends the delays after failures in a store. The errors stay until a backup succeeds.
+func (s *state) retryVolumeBackups(to string) {
+	for _, v := range s.volumes.backups.Items() {
+		s.changeStores(v, func(store *VolumeStore) {
+			if store.To == to {
+				store.FailedAt = time.Time{}
+			}
+		})
+	}
+}
+
 func (s *state) rewindVolumeBackups(r rewind) {
 	for _, v := range s.volumes.backups.Items() {
 		r.past(&v.Rehearsal.Time)

@@ -98,11 +98,7 @@ func (s readOnlyStore) Delete(context.Context, string) error             { retur
 // TrySettings implements settings.Subsystem.
 func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) error {
 	for _, b := range next.Backups {
-		sameAccess := func(o api.BackupStore) bool {
-			o.Every, o.Keep = b.Every, b.Keep
-			return o == b
-		}
-		if slices.ContainsFunc(old.Backups, sameAccess) {
+		if slices.ContainsFunc(old.Backups, b.SameAccess) {
 			continue
 		}
 		if err := tryStore(ctx, s.open(b).Store, s.replica.Snapshot().Held()); err != nil {

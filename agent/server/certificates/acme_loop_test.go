@@ -73,3 +73,24 @@ func TestDueHosts(t *testing.T) {
 	l.Authority.Directory = "https://other.test/dir"
 	check("with another authority", key, 0, "bac")
 }
+
+func TestNewSettingsEndTheBackoff(t *testing.T) {
+	key, tomorrow := seal.NewKey(), time.Now().Add(day)
+	l := loopWithCertificate(t, key)
+	directory := l.Authority.Directory
+	for _, command := range []fsm.Body{
+		&fsm.UpdateACME{Hosts: []fsm.ACMEHost{
+			{Host: "failed.test", Directory: directory, Progress: fsm.Progress{Failures: 12, NextAttempt: tomorrow}},
+			{Host: "limited.test", Directory: directory, Progress: fsm.Progress{RetryAfter: tomorrow}}}},
+		&fsm.SetSettings{Settings: api.Settings{ACME: api.ACMESettings{Email: "ops@shop.test"}}},
+	} {
+		if err := l.Apply(command); err != nil {
+			t.Fatal(err)
+		}
+	}
+	hosts := []fsm.TLSHost{{Host: "a.test"}, {Host: "failed.test"}, {Host: "limited.test"}}
+	due, _ := l.due(l.Machine.Snapshot(), key, hosts, time.Now())
+	if len(due) != 1 || due[0].row.Host != "failed.test" {
+		t.Errorf("%d hosts are due, want only failed.test", len(due))
+	}
+}

@@ -136,8 +136,10 @@ func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.B
 	}
 	l.running.Go(func() {
 		defer l.busy.Delete(key)
+		newSettings := l.Watch(fsm.TableSettings)
 		if err := l.work(ctx, v, from, s.To); err != nil {
-			signal.Pause(ctx, firstRetry+min(l.Now().Sub(now), time.Hour)) // A long attempt has cost the store more.
+			delay := firstRetry + min(l.Now().Sub(now), time.Hour) // A long attempt has cost the store more.
+			signal.Wait(ctx, newSettings, time.Now().Add(delay))
 		}
 	})
 }

@@ -68,6 +68,35 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 	})
 }
 
+func TestNewKeysEndTheBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clusterWithBackups(t)
+		c.Report(api.HealthHealthy)
+		const bucket = "s3://store.test/bucket"
+		var attempts atomic.Int32
+		l := &scheduleLoop{stores: func() []string { return []string{bucket} },
+			followLogs: new(Service).followLogs, baseDue: new(Service).baseDue,
+			State: loop.State{Machine: c.Machine, Now: time.Now,
+				Apply: func(b fsm.Body) error { return c.Write(b, "") }}}
+		l.work = func(_ context.Context, v fsm.BackedUpVolume, _ *source, to string) error {
+			attempts.Add(1)
+			c.Apply(&fsm.RecordVolumeBackup{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage, To: to,
+				Results: fsm.VolumeBackupResults{Synced: true, Failures: 10, FailedAt: time.Now(), Error: "denied"}})
+			return failure("denied")
+		}
+		attemptsWith := func(key string) int32 {
+			stores := []api.BackupStore{{To: bucket, AccessKeyID: key}}
+			c.Apply(&fsm.SetSettings{Settings: api.Settings{Backups: stores}})
+			c.Sleep(2 * passInterval)
+			return attempts.Swap(0)
+		}
+		go l.Run(t.Context())
+		attemptsWith("old")
+		equal(t, "attempts with new keys", attemptsWith("new"), 1)
+		equal(t, "attempts with the same keys", attemptsWith("new"), 0)
+	})
+}
+
 // TestLastBackup keeps nothing but the state between its steps, like a cluster whose leader changes all the time.
 func TestLastBackup(t *testing.T) {
 	for name, stop := range map[string]fsm.Body{"stop": &fsm.StopJob{Name: "web"}, "purge": &fsm.StopJob{Name: "web"},
