@@ -14,7 +14,7 @@ import (
 type ClusterSettings interface {
 	Settings(ctx context.Context, q Query) (*Settings, ReadMeta, error)
 	PlanSettings(ctx context.Context, s Settings) (*SettingsChange, error)
-	ApplySettings(ctx context.Context, s Settings, w WriteMeta) (*SettingsChange, error)
+	ApplySettings(ctx context.Context, r SettingsRequest, w WriteMeta) (*SettingsChange, error)
 }
 
 // Settings holds what is true of the whole cluster. The zero value has the defaults. The hcl tags define the settings
@@ -29,10 +29,19 @@ type Settings struct {
 	Network    NetworkSettings    `json:",omitzero" hcl:"network,block"`
 }
 
+// SettingsRequest asks to replace the cluster's settings.
+type SettingsRequest struct {
+	Settings
+	// CheckIndex, if set, comes from a plan. The request fails with CodeConflict if the settings have changed since.
+	CheckIndex uint64 `json:",omitempty"`
+}
+
 // SettingsChange is the difference between the cluster's settings and new ones.
 type SettingsChange struct {
 	Blocks []*Diff // those that differ; never nil
 	Losses []Loss  `json:",omitempty"` // in a plan: what needs consent
+	// CheckIndex identifies the settings that the new ones were compared with. See SettingsRequest.
+	CheckIndex uint64
 }
 
 // Credential is a setting that is stored encrypted. Responses have a placeholder instead. In a request, that

@@ -60,7 +60,8 @@ func (a *settingsApplication) run(ctx context.Context, s *session, c api.Cluster
 		a.printPlan(s, plan)
 	}
 	if !a.onlyPlan && len(plan.Blocks) > 0 {
-		if err := a.apply(ctx, s, c, settings); err != nil {
+		request := api.SettingsRequest{Settings: *settings, CheckIndex: plan.CheckIndex}
+		if err := a.apply(ctx, s, c, request); err != nil {
 			return err
 		}
 		plan.Losses = nil
@@ -83,10 +84,10 @@ func (a *settingsApplication) printPlan(s *session, plan *api.SettingsChange) {
 	}
 }
 
-func (a *settingsApplication) apply(ctx context.Context, s *session, c api.Cluster, settings *api.Settings) error {
+func (a *settingsApplication) apply(ctx context.Context, s *session, c api.Cluster, r api.SettingsRequest) error {
 	stop := s.showWork(ctx, "trying the new settings")
 	_, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.SettingsChange, error) {
-		return c.ApplySettings(ctx, *settings, w)
+		return c.ApplySettings(ctx, r, w)
 	})
 	stop()
 	if err == nil && !a.read.printsData() {

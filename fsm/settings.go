@@ -10,13 +10,13 @@ import (
 // SetSettings replaces the cluster's settings. Their credentials are encrypted.
 type SetSettings struct {
 	Settings api.Settings
-	// IfIndex, if set, is the TableIndex of the settings that the leader has taken unchanged credentials from.
+	// IfIndex, if set, is the TableIndex of the settings that the plan and the unchanged credentials come from.
 	IfIndex uint64 `json:",omitempty"`
 }
 
 func (b *SetSettings) apply(s *state, _ string) Result {
 	if b.IfIndex != 0 && b.IfIndex != max(1, s.changed[TableSettings]) {
-		return refused(s.index, api.Errorf(api.CodeConflict, "the settings have changed in the meantime: try again"))
+		return refused(s.index, api.Errorf(api.CodeConflict, "the settings have changed in the meantime: compare your file with 'cube settings show', and try again"))
 	}
 	old, next := s.Settings(), new(b.Settings)
 	network, err := next.Network.Parse()

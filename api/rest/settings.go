@@ -18,6 +18,7 @@ func (c *Client) PlanSettings(ctx context.Context, s api.Settings) (*api.Setting
 
 // ApplySettings replaces all of the cluster's settings. The leader first tries the stores, webhooks and providers that
 // have changed, and nothing changes if one fails. Without consent, removing one of them returns [api.CodeDataLoss].
-func (c *Client) ApplySettings(ctx context.Context, s api.Settings, w api.WriteMeta) (*api.SettingsChange, error) {
-	return post[*api.SettingsChange](ctx, c, "/v1/operator/settings", s, w)
+func (c *Client) ApplySettings(ctx context.Context, r api.SettingsRequest,
+	w api.WriteMeta) (*api.SettingsChange, error) {
+	return post[*api.SettingsChange](ctx, c, "/v1/operator/settings", r, w)
 }

@@ -3,6 +3,7 @@ package cubetest
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,6 +39,8 @@ type operator struct {
 	minServers    int // for stories that need an election
 	moreStores    []api.BackupStore
 	extraPatience time.Duration // added to patience
+
+	beforeRequest func(*http.Request) // optional
 }
 
 // setting is what stays the same in a history.

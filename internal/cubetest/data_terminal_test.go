@@ -78,6 +78,9 @@ func (o *operator) cube(line string) screen {
 	var mu sync.Mutex // guards s
 	client := rest.NewTransportClient(roundTripper(func(r *http.Request) (*http.Response, error) {
 		fmt.Fprintln(&o.requests, r.Method, r.URL.EscapedPath())
+		if o.beforeRequest != nil {
+			o.beforeRequest(r)
+		}
 		response, err := transport.RoundTrip(r)
 		losses := lossesIn(response)
 		mu.Lock()

@@ -119,6 +119,19 @@ func TestPartialFileDropsNoCredentialUnasked(t *testing.T) {
 	})
 }
 
+func TestOnlyThePrintedPlanIsApplied(t *testing.T) {
+	withAdministrator(t, 1, func(a administrator) {
+		a.beforeRequest = func(r *http.Request) {
+			if r.URL.Path == "/v1/operator/settings" {
+				a.Leader().Configure(api.Settings{Scheduling: api.SchedulingSettings{NodeGrace: "9s"}})
+			}
+		}
+		a.applies(1, a.backupBlock(), "changed in the meantime")
+		a.beforeRequest = nil
+		a.applies(0, a.backupBlock(), "node_grace", "Applied")
+	})
+}
+
 func TestWebhookKeepsItsMessagesWhenItsURLChanges(t *testing.T) {
 	withAdministrator(t, 1, func(a administrator) {
 		a.applies(0, notifyBlock("ops", webhookURL("old")))

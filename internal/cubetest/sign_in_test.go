@@ -181,10 +181,12 @@ func TestBrowserTokensEnd(t *testing.T) {
 			time.Sleep(time.Minute)
 			return nil
 		})
-		_, err := c.Up().ApplySettings(ctx, api.Settings{UI: api.UIHost{Host: "old.test"}}, api.WriteMeta{})
+		_, err := c.Up().ApplySettings(ctx,
+			api.SettingsRequest{Settings: api.Settings{UI: api.UIHost{Host: "old.test"}}}, api.WriteMeta{})
 		s.check(err)
 		ends("changing the UI's host", s.API(), func(*rest.Client) error {
-			_, err := c.Up().ApplySettings(ctx, api.Settings{UI: api.UIHost{Host: "new.test"}}, api.WriteMeta{})
+			_, err := c.Up().ApplySettings(ctx,
+				api.SettingsRequest{Settings: api.Settings{UI: api.UIHost{Host: "new.test"}}}, api.WriteMeta{})
 			return err
 		})
 		removed := c.Servers[2]

@@ -307,7 +307,7 @@ func TestNewProviderIsTried(t *testing.T) {
 		apply := func(issuer string, secret api.Credential) error {
 			p := api.OIDCProvider{Name: "new", Issuer: issuer, ClientID: "cube", ClientSecret: secret}
 			_, err := LeaderOf(i.servers...).Settings.ApplySettings(AsOwner(),
-				api.Settings{OIDC: []api.OIDCProvider{p}},
+				api.SettingsRequest{Settings: api.Settings{OIDC: []api.OIDCProvider{p}}},
 				api.WriteMeta{Consent: api.Consent{Loss: []string{"oidc/work", "oidc/github"}}})
 			return err
 		}

@@ -3,6 +3,7 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -74,8 +75,8 @@ func (s *Service) prepare(ctx context.Context, next api.Settings) (*change, erro
 		return nil, err
 	}
 	c.Blocks = api.DiffSettings(c.old, c.next)
-	c.command = &fsm.SetSettings{Settings: *keyring.SealSettings(key, c.next),
-		IfIndex: snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableSettings})}
+	c.CheckIndex = snapshot.TableIndex(fsm.WatchKey{Table: fsm.TableSettings})
+	c.command = &fsm.SetSettings{Settings: *keyring.SealSettings(key, c.next), IfIndex: c.CheckIndex}
 	return c, nil
 }
 
@@ -104,17 +105,19 @@ func (s *Service) PlanSettings(ctx context.Context, next api.Settings) (*api.Set
 }
 
 // ApplySettings implements api.ClusterSettings.
-func (s *Service) ApplySettings(ctx context.Context, next api.Settings, w api.WriteMeta) (*api.SettingsChange, error) {
+func (s *Service) ApplySettings(ctx context.Context, r api.SettingsRequest,
+	w api.WriteMeta) (*api.SettingsChange, error) {
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
-	c, err := s.prepare(ctx, next)
+	c, err := s.prepare(ctx, r.Settings)
 	if err != nil {
 		return nil, err
 	}
 	if len(c.Blocks) == 0 {
 		return &c.SettingsChange, nil
 	}
+	c.command.IfIndex = cmp.Or(r.CheckIndex, c.CheckIndex)
 	w = auditlog.About(w, "", describe(c.Blocks))
 	if s.refusal(c, w.Consent) == nil { // Otherwise, Apply explains and audits the refusal.
 		if err := s.try(ctx, c); err != nil {

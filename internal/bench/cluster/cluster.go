@@ -99,7 +99,7 @@ func Start(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if err := c.AwaitLeader(ctx); err != nil || cfg.Settings == nil {
 		return c, err
 	}
-	_, err = c.API(0).ApplySettings(ctx, *cfg.Settings, api.WriteMeta{})
+	_, err = c.API(0).ApplySettings(ctx, api.SettingsRequest{Settings: *cfg.Settings}, api.WriteMeta{})
 	return c, err
 }
 
