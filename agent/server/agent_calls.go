@@ -82,6 +82,10 @@ func (c peerCalls) ServerFacts(ctx context.Context, in *struct{}) (*model.Machin
 	return c.server.Status.ServerFacts(ctx, in)
 }
 
+func (c peerCalls) DirectoryFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
+	return c.server.Status.DirectoryFacts(ctx, in)
+}
+
 func (c peerCalls) Clocks(ctx context.Context, in *struct{}) (*rpc.Clocks, error) {
 	return c.server.Clock.Clocks(ctx, in)
 }

@@ -69,6 +69,7 @@ func (s leader) Lead(l *replica.Leadership) error {
 	s.Refusals.Lead(l)
 	s.RouteHealth.Lead(l)
 	s.EdgeDNS.Lead(l)
+	s.Status.Lead(l)
 	l.Go((&periodic.Loop{State: s.Replica.LoopState("launch")}).Run)
 	l.Go((&retention.Loop{State: s.Replica.LoopState("retention")}).Run)
 	return nil

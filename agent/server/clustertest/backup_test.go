@@ -166,6 +166,43 @@ func TestBackupScheduleSurvivesLeaderChanges(t *testing.T) {
 	})
 }
 
+func TestStatusNamesServersThatDontShareTheDirectory(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		disks := t.TempDir()
+		servers := cubetest.Empty(t).StartThree(cubetest.With(func(cfg *server.Config) {
+			cfg.Faults.WrapStore = func(backup.Store) backup.Store {
+				return backup.NewDirectory(filepath.Join(disks, cfg.Name))
+			}
+		}))
+		mount := func(m *cubetest.Server, id string) {
+			dir := filepath.Join(disks, m.Replica.Name())
+			cubetest.WantCode(t, os.MkdirAll(dir, 0o700), "")
+			cubetest.WantCode(t, os.WriteFile(filepath.Join(dir, ".cube-store"), []byte(id), 0o600), "")
+		}
+		leader := cubetest.LeaderOf(servers...)
+		wantProblems := func(count int, words string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			status, _, err := leader.Status.ClusterStatus(cubetest.AsOwner(), api.Query{})
+			cubetest.WantCode(t, err, "")
+			if text := fmt.Sprint(status.Problems); strings.Count(text, words) != count {
+				t.Errorf("want %q %d times, got %s", words, count, text)
+			}
+		}
+		mount(leader, "own")
+		leader.Configure(api.Settings{Backups: []api.BackupStore{{To: "/backups"}}})
+		wantProblems(2, "/backups: the directory does not exist")
+		for _, m := range servers {
+			mount(m, m.Replica.Name())
+		}
+		wantProblems(2, "/backups is another directory")
+		for _, m := range servers {
+			mount(m, "shared")
+		}
+		wantProblems(0, "/backups")
+	})
+}
+
 // faultyStore changes the snapshots that it returns.
 type faultyStore struct {
 	backup.Store

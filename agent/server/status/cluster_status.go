@@ -28,6 +28,7 @@ const statusRefresh = 2 * time.Second
 func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
 	out, meta, err := s.statusWithAllProblems(ctx, q)
 	if err == nil {
+		out.Problems = append(out.Problems, s.directoryProblems(ctx)...) // The doctor checks this afresh.
 		keepWorstProblems(out)
 	}
 	return out, meta, err

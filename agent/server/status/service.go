@@ -8,6 +8,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
+	"cube/agent/server/loop"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
 	"cube/agent/server/peers"
@@ -28,6 +29,7 @@ type Config struct {
 	Reporters   []Reporter
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts // optional
 	Stores      func(context.Context) []model.StoreFacts
+	Directories func(context.Context) []model.StoreFacts // only the stores that are directories
 	DataDir     string
 	Dev         bool
 }
@@ -46,6 +48,8 @@ type Service struct {
 
 	cache      *cache
 	diagnosing chan struct{} // serializes Diagnose calls so that they can't flood the nodes
+
+	directories replica.LeaderLocal[*loop.Follower[*directoryCheck]]
 }
 
 // New returns the service. The caller must run RefreshNodeLoss.

@@ -183,6 +183,10 @@ func (m machines) ServerFacts(context.Context, *struct{}) (*model.MachineFacts, 
 	return &model.MachineFacts{}, m.failing
 }
 
+func (m machines) DirectoryFacts(context.Context, *struct{}) (*model.MachineFacts, error) {
+	return &model.MachineFacts{}, m.failing
+}
+
 // TestCalls makes each kind of call between agents.
 func TestCalls(t *testing.T) {
 	ctx := t.Context()
