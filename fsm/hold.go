@@ -34,7 +34,7 @@ func (t *tables) CheckNotHeld() error {
 	if !t.Held() {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "the cluster is on hold after a restore, so its volumes, stores and DNS stay as they are, and it calls no webhook. Run 'cube operator resume' first")
+	return api.Errorf(api.CodeConflict, "the cluster is on hold after a restore, so its volumes, stores and DNS stay as they are, and it calls no webhook. Run 'cube operator resume' first, unless this is a drill: 'cube volume backup rehearse' works on hold")
 }
 
 // HoldOn returns why no plan may place or stop the job's instances, or "". CommitPlan enforces it.

@@ -3,6 +3,7 @@ package cubetest
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/agent/server/backup"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/tier"
@@ -81,6 +83,61 @@ func TestRehearsal(t *testing.T) {
 		o.observe()
 		o.checkBackups(db)
 	})
+}
+
+// watchedStore fails the test if anything is written to it.
+type watchedStore struct {
+	backup.Store
+	t *testing.T
+}
+
+func (s watchedStore) Put(ctx context.Context, name string, _ []byte) error {
+	return s.Delete(ctx, name)
+}
+
+func (s watchedStore) PutFrom(ctx context.Context, name string, _ io.Reader) error {
+	return s.Delete(ctx, name)
+}
+
+func (s watchedStore) Delete(_ context.Context, name string) error {
+	s.t.Errorf("the drill has changed %s", name)
+	return nil
+}
+
+// startDrill restores the cluster on a spare machine in another network, and leaves it on hold.
+func (o *operator) startDrill() administrator {
+	o.saveCluster()
+	drill := administrator{operator: &operator{Cluster: newCluster(o.t), programs: o.programs, dir: o.dir,
+		setting: o.setting}}
+	drill.addMachine("spare", "10.0.0.1")
+	spare := drill.Clients[0]
+	drill.enableServer(spare, 1)
+	spare.cfg.Server.Faults.Restic = resticTwin{}
+	spare.cfg.Server.Faults.WrapStore = func(s backup.Store) backup.Store { return watchedStore{s, o.t} }
+	drill.Servers = drill.Clients
+	drill.Cluster.start()
+	drill.Leader()
+	drill.types(0, fmt.Sprintf("operator backup restore -hold -recovery-key %s/key %s", o.dir, o.snapshotFile()))
+	return drill
+}
+
+func TestDrillProvesItsBackupsOnHold(t *testing.T) {
+	for _, continuous := range []bool{false, true} {
+		withOperator(t, 1, func(o *operator) {
+			const rehearse = "volume backup rehearse db-data -- echo"
+			o.withBackup(o.apps[0])
+			o.Leader().Configure(api.Settings{Backups: []api.BackupStore{{To: o.store()}},
+				Scheduling: api.SchedulingSettings{Scheduler: api.AlgorithmBinpack}}) // It avoids the empty machine.
+			drill := o.startDrill()
+			drill.types(0, rehearse, "on spare passed") // Production's nodes still count as ready.
+			o.pause(60)
+			o.must("volume backup now db-data_db")
+			drill.types(0, rehearse, "on spare passed")
+			drill.types(0, "volume backup list", "db-data_db")
+			drill.types(0, "volume backup verify db-data", "no damage")
+			drill.types(0, "status", "on hold")
+		}, func(o *operator) { o.postgres = continuous })
+	}
 }
 
 func TestRehearsalEndsWithWhoeverDies(t *testing.T) {

@@ -70,6 +70,8 @@ type found struct {
 	name    string
 	backups []*manifest // newest first
 	errors  []api.BackupError
+	// onlyPast ends the log of the latest backup where this cluster was restored, if other servers have continued it.
+	onlyPast bool
 }
 
 // find returns the backups that the caller sees.

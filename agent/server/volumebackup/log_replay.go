@@ -132,6 +132,8 @@ func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, err
 		return best, nil
 	case best.hole != nil:
 		return nil, best.explainBreak(best.hole)
+	case f.onlyPast && !cluster.Includes(best.Ancestry, best.LogUntil):
+		return best.replayed(api.ReplayToTime, api.Latest(best.LogSince, cluster.ForkedAt(best.Ancestry))), nil
 	case !cluster.Includes(best.Ancestry, best.LogUntil):
 		return nil, public{api.Errorf(api.CodeAmbiguous, "other servers have continued the log of volume %s since this cluster was restored: use -at %s for this cluster's past, or -at %s with backup %.8s for their data",
 			f.name, moment(cluster.ForkedAt(best.Ancestry)), moment(best.LogUntil), best.ID)}

@@ -82,7 +82,7 @@ func (s *Service) RehearseVolumeBackup(ctx context.Context, name string, request
 
 // plan finds the task and its backups, and checks the caller's rights to them.
 func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error {
-	m, err := r.findData(ctx, stores, name, r.request.VolumeBackupSelector)
+	m, err := r.findBackup(ctx, stores, name, r.request.VolumeBackupSelector)
 	if err != nil {
 		return err
 	}
@@ -108,12 +108,9 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 	r.parent = j.Name
 	r.order.Version, r.order.Task, r.order.Slot = j.Version, t.Name, m.Slot
 	r.result.Instance = api.InstanceName(j.Name, t.Name, m.Slot)
-	if r.request.Node != "" {
-		n, err := r.dispatcher.FindNode(state, r.request.Node)
-		if err != nil {
-			return err
-		}
-		r.order.NodeID = n.ID
+	r.order.NodeID, err = r.chooseNode(state)
+	if err != nil {
+		return err
 	}
 	r.noteDifferences(t)
 	for _, v := range api.VolumeClaims(t.Volumes) {
@@ -125,6 +122,43 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 		}
 	}
 	return nil
+}
+
+// findBackup is like findData. But a cluster on hold may be a drill, beside which production goes on making backups.
+// A rehearsal replaces no data, so it takes the latest from before the restore without asking.
+func (r *rehearsal) findBackup(ctx context.Context, stores []store, name string,
+	of api.VolumeBackupSelector) (*manifest, error) {
+	f, err := r.find(ctx, stores, name, of.Instance)
+	if err != nil {
+		return nil, err
+	}
+	past := where(f.backups, func(m *manifest) bool { return !m.Foreign })
+	drill := r.replica.Snapshot().Held() && of.Backup == "latest"
+	if drill && len(past) > 0 {
+		f.backups = past
+		f.onlyPast = true
+	}
+	return f.data(ctx, of)
+}
+
+// chooseNode returns "" to leave the choice to the scheduler. That won't do right after a restore of the cluster, when
+// the nodes in the backup still count as ready.
+func (r *rehearsal) chooseNode(state *fsm.Snapshot) (id string, _ error) {
+	if r.request.Node != "" {
+		n, err := r.dispatcher.FindNode(state, r.request.Node)
+		if err != nil {
+			return "", err
+		}
+		return n.ID, nil
+	}
+	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool { return !n.Ready() || !hasRestic(n) })
+	if !slices.ContainsFunc(ready, func(n *api.Node) bool { return n.Restored }) {
+		return "", nil
+	}
+	if i := slices.IndexFunc(ready, r.dispatcher.Reaches); i >= 0 {
+		return ready[i].ID, nil
+	}
+	return "", api.Errorf(api.CodeBusy, "no node with restic has connected since the restore: see 'cube node status'")
 }
 
 // writerOf returns the task that writes to a volume, preferably the named one, or nil. j may be nil.
@@ -179,7 +213,7 @@ func (r *rehearsal) addVolume(ctx context.Context, stores []store, j *api.Job, v
 		if v.Access == api.AccessSingleWriter {
 			of.Instance = r.result.Instance
 		}
-		m, err := r.findData(ctx, stores, j.Namespace()+":"+v.Source, of)
+		m, err := r.findBackup(ctx, stores, j.Namespace()+":"+v.Source, of)
 		if err == nil {
 			return r.addBackup(m)
 		}
