@@ -40,6 +40,7 @@ type World struct {
 	moves       *model.Rebalance
 	bindings    []api.VolumeBinding // sorted by slot and task
 	started     map[api.ID]int64    // Unix milliseconds
+	previewJobs []string            // The scheduler asks for each placement, so this spares a search of all jobs.
 }
 
 type worldPort struct {
@@ -95,6 +96,9 @@ func (w *World) ordinal(id string) (int, bool) {
 
 // PutJob adds a job version and makes it current, replacing any existing version with the same number.
 func (w *World) PutJob(j *api.Job) {
+	if j.IsPreview() && w.jobs[j.Name] == nil {
+		w.previewJobs = append(w.previewJobs, j.Name)
+	}
 	w.index++
 	versions := slices.DeleteFunc(slices.Clone(w.jobs[j.Name]), func(o *api.Job) bool { return o.Version == j.Version })
 	set(&w.jobs, j.Name, append(versions, j))
@@ -102,6 +106,7 @@ func (w *World) PutJob(j *api.Job) {
 
 // RemoveJob removes all versions of a job but keeps its allocations.
 func (w *World) RemoveJob(name string) {
+	w.previewJobs = slices.DeleteFunc(w.previewJobs, func(other string) bool { return other == name })
 	w.index++
 	delete(w.jobs, name)
 }
@@ -424,10 +429,8 @@ func (w *World) WithReservations() iter.Seq[*api.Evaluation] {
 
 // Previews implements State. It only fills in the namespaces.
 func (w *World) Previews() (all []api.Preview) {
-	for j := range w.Jobs() {
-		if j.IsPreview() {
-			all = append(all, api.Preview{Namespace: j.Namespace()})
-		}
+	for _, name := range w.previewJobs {
+		all = append(all, api.Preview{Namespace: api.NamespaceOf(name)})
 	}
 	return all
 }
