@@ -186,6 +186,9 @@ func (s *story) node(words []string) error {
 			if value != "ok" {
 				info.Reason = value
 			}
+			if value == string(api.FaultFull) {
+				info.Fault = api.FaultFull
+			}
 			n.Drivers[sub] = info
 		case "no":
 			delete(n.Drivers, sub)
