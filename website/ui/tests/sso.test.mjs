@@ -161,6 +161,6 @@ test('with the provider down, a server starts and logins keep working', async (t
 });
 
 test('removing the provider ends its roles', async () => {
-  await cluster.applySettings('# No provider is left.');
+  await cluster.applySettings('# No provider is left.', '-accept-loss', 'oidc/work', '-accept-loss', 'oidc/github');
   await eventually('no role is left', async () => (await cube(['access', 'whoami'])).stdout.includes('no roles'));
 });

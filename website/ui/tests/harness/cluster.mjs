@@ -112,8 +112,8 @@ class Cluster {
   }
 
   /** Replaces the cluster's settings with the text of a file. */
-  async applySettings(text) {
-    await this.cube('settings', 'apply', await this.write('cluster.hcl', text));
+  async applySettings(text, ...flags) {
+    await this.cube('settings', 'apply', ...flags, await this.write('cluster.hcl', text));
   }
 
   /** Calls the API as an administrator. With a body, the method is POST. */
