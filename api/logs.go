@@ -18,6 +18,9 @@ type LogRequest struct {
 	Timestamps bool
 	// Part selects a sidecar or hook by name. If empty, the main container's logs are returned.
 	Part string
+	// Run, if positive, selects one run of the instance. The first is 1, and each restart begins another. It can't be
+	// combined with Follow.
+	Run uint32
 	// Runs is set by client agents to follow an allocation across restarts. If nil, all runs are selected. This field
 	// is not part of the HTTP API.
 	Runs *LogRuns
@@ -25,6 +28,9 @@ type LogRequest struct {
 	// timestamp of each record. Client agents use it to ship logs, with Tail set to -1. This field is not part of the
 	// HTTP API.
 	Records bool
+	// Unfinished leaves a run's last line without a newline if the program hasn't written one. It only applies to
+	// Records, and is not part of the HTTP API.
+	Unfinished bool
 }
 
 // LogRuns selects a range of an allocation's runs by run number. See driver.Key.Run.

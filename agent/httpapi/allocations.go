@@ -27,7 +27,7 @@ func (h *handler) allocationRoutes(service api.Allocations, logs logmerge.Source
 	}, {
 		Pattern: "GET /v1/allocations/{id}/logs", summary: "Read an instance's logs",
 		Capability: api.CapLogs, limited: api.CapRun, Scope: ScopeFiltered, Action: "instance.logs",
-		signature: service.Logs, media: mediaText, query: logParameters,
+		signature: service.Logs, media: mediaText, query: logParameters + " run:integer",
 		handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			httpio.ServeLogs(w, r, func(ctx context.Context, req api.LogRequest) (io.ReadCloser, error) {
 				source := limitedLogSource{Source: logs, open: &h.logStreams}

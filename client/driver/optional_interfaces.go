@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"time"
 
 	"cube/api"
 	"cube/internal/lib/model"
@@ -161,3 +162,14 @@ type SilentRotator interface {
 	// the log. It reports whether the log is long enough for its start to be missing.
 	DetectRotation(options map[string]any) func(record []byte) bool
 }
+
+// LogWatcher is a driver that deletes the start of a running instance's log to make room.
+type LogWatcher interface {
+	// WatchLog does no I/O.
+	WatchLog(h Handle) LogWatch
+}
+
+// LogWatch returns the time up to which an instance's output should be copied now, before rotation deletes it. That is
+// zero while the log is short, and then changes about once for each log file. A LogWatch is cheap enough to be called
+// every few seconds, by one goroutine at a time.
+type LogWatch func(context.Context) (time.Time, error)

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/client/driver/transcript"
 	"cube/client/runner"
 	"cube/client/state"
@@ -46,6 +47,9 @@ func (l *Reader) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 			l.cfg.NodeName)
 	}
 	ctx = transcript.WithBudget(ctx, &l.logBytes, v.Namespace)
+	if r.Run > 0 {
+		r.Runs = runsOf(r)
+	}
 	if !r.Follow {
 		return v.Driver.Logs(ctx, allocation, r)
 	}
@@ -57,6 +61,14 @@ func (l *Reader) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 		return nil, err
 	}
 	return f, nil
+}
+
+// runsOf returns the runs that r.Run selects. A sidecar or hook can have several in one run of the instance.
+func runsOf(r api.LogRequest) *api.LogRuns {
+	if r.Part != "" {
+		return &api.LogRuns{From: driver.Key{Of: r.Run - 1}.Run(), Before: driver.Key{Of: r.Run}.Run()}
+	}
+	return &api.LogRuns{From: driver.Key{Restarts: r.Run - 1}.Run(), Before: driver.Key{Restarts: r.Run}.Run()}
 }
 
 // logFollower follows an allocation's output across restarts. The driver's stream ends when the instance exits, at

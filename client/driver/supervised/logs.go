@@ -38,6 +38,17 @@ func (d *Driver) Logs(ctx context.Context, allocation api.ID, r api.LogRequest) 
 	}), nil
 }
 
+// WatchLog implements driver.LogWatcher.
+func (d *Driver) WatchLog(h driver.Handle) driver.LogWatch {
+	return func(context.Context) (time.Time, error) {
+		home, ok := d.archive.Dir(h.Key.Allocation)
+		if !ok {
+			return time.Time{}, nil
+		}
+		return transcript.RotatedAt(runDir(home, h.Key.Restarts), logFiles/2)
+	}
+}
+
 func (d *Driver) writeLogs(
 	ctx context.Context, w io.Writer, allocation api.ID, home string, runs []uint32, r api.LogRequest,
 ) error {

@@ -168,24 +168,46 @@ func (o *Output) drain(fn func(Record) error) error {
 
 // newer returns the sequence number of the next existing log file after the current one, or 0 if there is none.
 func (o *Output) newer() (int, error) {
-	entries, err := os.ReadDir(o.dir)
+	numbers, err := outputNumbers(o.dir)
+	for _, n := range numbers {
+		if n > o.number {
+			return n, nil
+		}
+	}
+	return 0, err
+}
+
+// outputNumbers returns the sequence numbers of the log files in dir, in ascending order.
+func outputNumbers(dir string) ([]int, error) {
+	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
+		return nil, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("failed to list log files: %w", err)
+		return nil, fmt.Errorf("failed to list log files: %w", err)
 	}
 	var numbers []int
 	for _, e := range entries {
 		middle := strings.TrimSuffix(strings.TrimPrefix(e.Name(), outputPrefix), outputSuffix)
-		if n, err := strconv.Atoi(middle); err == nil && e.Name() == outputName(n) && n > o.number {
+		if n, err := strconv.Atoi(middle); err == nil && e.Name() == outputName(n) {
 			numbers = append(numbers, n)
 		}
 	}
-	if len(numbers) == 0 {
-		return 0, nil
+	slices.Sort(numbers)
+	return numbers, nil
+}
+
+// RotatedAt returns when a Writer finished the nth file before its current one, or zero if there is no such file.
+func RotatedAt(dir string, n int) (time.Time, error) {
+	numbers, err := outputNumbers(dir)
+	if len(numbers) <= n {
+		return time.Time{}, err
 	}
-	return slices.Min(numbers), nil
+	info, err := os.Stat(filepath.Join(dir, outputName(numbers[len(numbers)-1-n])))
+	if err != nil {
+		return time.Time{}, err
+	}
+	return info.ModTime(), nil
 }
 
 func (o *Output) Close() error {

@@ -111,11 +111,12 @@ func (a *Response) writeGap() error {
 	return err
 }
 
-// EndRun marks the end of a run's output. If timestamps or records were requested, it terminates any incomplete line.
+// EndRun marks the end of a run's output. If timestamps or records were requested, it terminates any incomplete line,
+// unless the request is for unfinished lines.
 func (a *Response) EndRun() error {
 	for _, s := range []Stream{Stdout, Stderr} {
 		l := a.lines[s]
-		if l.open && (a.request.Timestamps || a.request.Records) {
+		if l.open && !a.request.Unfinished && (a.request.Timestamps || a.request.Records) {
 			if err := a.Add(Record{Stream: s, At: l.at, Text: []byte{'\n'}}); err != nil {
 				return err
 			}

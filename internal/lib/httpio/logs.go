@@ -69,6 +69,16 @@ func ParseLogRequest(v url.Values) (api.LogRequest, error) {
 		}
 		req.Tail = n
 	}
+	if s := v.Get("run"); s != "" {
+		n, err := strconv.ParseUint(s, 10, 32)
+		if err != nil || n == 0 {
+			return req, api.Errorf(api.CodeInvalid, "run must be a positive integer, got %.40q", s)
+		}
+		if req.Follow {
+			return req, api.Errorf(api.CodeInvalid, "run cannot be combined with follow")
+		}
+		req.Run = uint32(n)
+	}
 	if s := v.Get("since"); s != "" {
 		at, err := time.Parse(time.RFC3339Nano, s)
 		if err != nil {
@@ -88,6 +98,9 @@ func LogQuery(r api.LogRequest) string {
 	}
 	if r.Part != "" {
 		v.Set("part", r.Part)
+	}
+	if r.Run > 0 {
+		v.Set("run", strconv.FormatUint(uint64(r.Run), 10))
 	}
 	if r.Follow {
 		v.Set("follow", "true")
