@@ -10,6 +10,7 @@ import (
 // Limits of a LogSearch.
 const (
 	MaxSearchTail    = 10_000
+	MaxSearchContext = 100
 	MaxSearchLine    = 256 << 10 // bytes; longer lines are split
 	MaxSearchTime    = 10 * time.Minute
 	maxSearchPattern = 1024 // bytes
@@ -22,7 +23,8 @@ type LogSearcher interface {
 
 // LogSearch selects lines of a job and of the jobs that it has launched. Empty fields select everything.
 type LogSearch struct {
-	Grep         string    // a regular expression
+	Grep         string    // a regular expression, which ignores color codes
+	Context      int       // also this many of a container's selected lines before and after each match
 	Since, Until time.Time // inclusive, by each node's clock
 	Tail         int       // only this many of the latest matches
 	Stream       string    // "stdout" or "stderr"
@@ -39,6 +41,10 @@ func (q *LogSearch) Check() error {
 		return Errorf(CodeInvalid, "the pattern has %d bytes; the limit is %d", len(q.Grep), maxSearchPattern)
 	case q.Tail < 0 || q.Tail > MaxSearchTail:
 		return Errorf(CodeInvalid, "the tail of a search can have up to %d lines: omit it to get all", MaxSearchTail)
+	case q.Context < 0 || q.Context > MaxSearchContext:
+		return Errorf(CodeInvalid, "a search can show 0 to %d lines before and after a match", MaxSearchContext)
+	case q.Context > 0 && q.Grep == "":
+		return Errorf(CodeInvalid, "to show the lines around a match, give a pattern with grep")
 	case !q.Until.IsZero() && q.Until.Before(q.Since):
 		return Errorf(CodeInvalid, "the time range ends before it starts: swap since and until")
 	}
@@ -56,6 +62,10 @@ type LogEntry struct {
 	ID       string `json:",omitempty"` // allocation ID
 	Node     string `json:",omitempty"` // name of the node that has sent the entry
 	Text     string `json:",omitempty"`
+	// Context is set if the line is only shown because it is near a match.
+	Context bool `json:",omitempty"`
+	// StartsGroup marks the first of a container's consecutive lines, in a search with context.
+	StartsGroup bool `json:",omitempty"`
 	// Notice is "gap" if lines are or may be missing, and "failed" if some that should exist could not be read.
 	Notice  string `json:",omitempty"`
 	Message string `json:",omitempty"` // explains the notice

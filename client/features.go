@@ -110,6 +110,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.node.MeasureVolumes(ctx) })
 	running.Go(func() { c.metering.Record(ctx) })
 	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
+	running.Go(func() { c.logHistory.Watch(ctx) })
 	previews := previewgc.Collector{Runner: c.runner, Log: c.log, Purged: c.link.purgedJobs}
 	running.Go(func() { previews.Run(ctx) })
 }

@@ -20,6 +20,7 @@ type logFlags struct {
 	stdout, stderr bool
 	since, until   string
 	grep           string
+	context        int
 	json           bool
 	timestamps     bool
 	part           string
@@ -36,7 +37,9 @@ func (o *logFlags) declare(f *flag.FlagSet) {
 		"Show logs since this `time`: a duration such as 10m or 2d, or a time such as 15:04, \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z. Timestamps are based on each node's clock.")
 	f.StringVar(&o.until, "until", "", "Show logs up to this `time`, written as for -since.")
 	f.StringVar(&o.grep, "grep", "",
-		"Show only lines that match this regular `expression`. To ignore case, start it with (?i).")
+		"Show only lines that match this regular `expression`, apart from their colors. To ignore case, start it with (?i).")
+	f.IntVar(&o.context, "context", 0, "With -grep, also show this many `lines` before and after each match.")
+	f.IntVar(&o.context, "C", 0, "Short for -context `lines`.")
 	f.BoolVar(&o.json, "json", false, "Print each line as JSON, with its time, instance and node.")
 	f.StringVar(&o.part, "part", "",
 		"Show logs from the sidecar or hook with this `name` instead of the main container.")
@@ -79,13 +82,15 @@ func (o *logFlags) searches() bool { return !o.follow && o.since+o.until+o.grep 
 
 // search adds the remaining flags to the result of request, and checks them.
 func (o *logFlags) search(r api.LogRequest, now time.Time) (q api.LogSearch, err error) {
-	q = api.LogSearch{Grep: o.grep, Since: r.Since, Stream: r.Stream, Part: r.Part}
+	q = api.LogSearch{Grep: o.grep, Context: o.context, Since: r.Since, Stream: r.Stream, Part: r.Part}
 	if o.searches() {
 		q.Tail = max(r.Tail, 0)
 	}
 	switch {
 	case o.searches() && r.Tail == 0:
 		err = errors.New("a search with -tail 0 would show nothing: omit -tail, or add -f")
+	case o.context != 0 && (o.follow || o.grep == ""):
+		err = errors.New("-context needs -grep, and cannot be combined with -f")
 	case o.until != "" && o.follow:
 		err = errors.New("-until cannot be combined with -f")
 	case o.until != "":

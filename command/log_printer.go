@@ -6,6 +6,7 @@ import (
 	"io"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/charmbracelet/x/ansi"
 
@@ -34,7 +35,7 @@ func (p *logPrinter) alignNames(allocs []*api.Allocation) {
 
 // Line implements logmerge.Output.
 func (p *logPrinter) Line(l logmerge.Line) error {
-	if p.grep != nil && !p.grep.MatchString(l.Text) {
+	if p.grep != nil && !logmerge.Matches(p.grep, []byte(l.Text)) {
 		return nil
 	}
 	if a := l.Instance; p.json {
@@ -57,6 +58,18 @@ func (p *logPrinter) Line(l logmerge.Line) error {
 	}
 	_, err := io.WriteString(p.Stdout, prefix+text+"\n")
 	return err
+}
+
+// entry prints a line that a search has found. As in grep, "--" separates the groups of a search with context.
+func (p *logPrinter) entry(e api.LogEntry) error {
+	if p.json {
+		return json.NewEncoder(p.Stdout).Encode(e)
+	}
+	if hasPrinted := len(p.prefixes) > 0; hasPrinted && e.StartsGroup {
+		fmt.Fprintln(p.Stdout, p.style.paint(faint, "--"))
+	}
+	at, _ := time.Parse(time.RFC3339Nano, e.Time) // The zero time stands for an unknown one.
+	return p.Line(logmerge.Line{Instance: &api.Allocation{Name: e.Instance, Slot: e.Slot}, Time: at, Text: e.Text})
 }
 
 // Flush implements logmerge.Output.

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"cube/api"
 	"cube/api/logmerge"
@@ -37,6 +36,7 @@ In that case it exits with 1, unless -f is set.` + inProjectHelp + " The default
 $ cube task logs web -f -tail 20
 $ cube task logs web -since 10m -stderr
 $ cube task logs web -grep 'timeout|refused' -since 2d -until 1d
+$ cube task logs web -grep Traceback -C 20 -tail 1
 $ cube task logs web -part proxy
 $ cube task logs -alloc 3afe8858`,
 		flags: func(f *flag.FlagSet) {
@@ -141,9 +141,7 @@ func searchLogs(ctx context.Context, cluster api.Cluster, q api.LogSearch, task 
 			notices.WriteString("Warning: " + printable(e.Message) + "\n")
 			continue
 		}
-		at, _ := time.Parse(time.RFC3339Nano, e.Time) // The zero time stands for an unknown one.
-		from := &api.Allocation{ID: e.ID, Name: e.Instance, Slot: e.Slot, NodeName: e.Node}
-		if err := out.Line(logmerge.Line{Instance: from, Time: at, Text: e.Text}); err != nil {
+		if err := out.entry(e); err != nil {
 			return err
 		}
 	}

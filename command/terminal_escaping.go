@@ -9,6 +9,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"cube/api/logmerge"
 )
 
 // printable makes text safe to print as one line on a terminal. It escapes everything that could move the cursor,
@@ -49,14 +51,14 @@ func unsafeRune(r rune) bool {
 
 // printableColors is like printable, but preserves color codes and appends a reset code.
 func printableColors(line string) string {
-	line = strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "    ")
+	line = strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", logmerge.TabSpaces)
 	if !strings.Contains(line, "\x1b[") {
 		return printable(line)
 	}
 	var b strings.Builder
 	for line != "" {
-		if n := colorLength(line); n > 0 {
-			b.WriteString(line[:n])
+		if n := logmerge.ColorLength(line); n > 0 {
+			b.WriteString(line[:colorLength(line)]) // This drops "erase in line", which could hide the prefix.
 			line = line[n:]
 			continue
 		}
@@ -72,16 +74,8 @@ func printableColors(line string) string {
 
 // colorLength returns the length of the color sequence (SGR) at the beginning of s, or 0.
 func colorLength(s string) int {
-	if !strings.HasPrefix(s, "\x1b[") {
-		return 0
-	}
-	for i := 2; i < len(s); i++ {
-		switch c := s[i]; {
-		case c == 'm':
-			return i + 1
-		case c != ';' && (c < '0' || c > '9'):
-			return 0
-		}
+	if n := logmerge.ColorLength(s); n > 0 && s[n-1] == 'm' {
+		return n
 	}
 	return 0
 }

@@ -20,11 +20,11 @@ type Found struct {
 	Entries     iter.Seq[api.LogEntry]
 }
 
-// Merge combines the parts by time. If tail is positive, it only yields that many of the latest lines.
-func Merge(parts []Found, tail int) iter.Seq[api.LogEntry] {
+// Merge combines the parts by time. If q has a tail, it only yields the latest matches and their context.
+func Merge(parts []Found, q api.LogSearch) iter.Seq[api.LogEntry] {
 	return func(yield func(api.LogEntry) bool) {
-		if tail > 0 {
-			mergeTail(parts, tail, yield)
+		if q.Tail > 0 {
+			mergeTail(parts, q, yield)
 		} else {
 			mergeAll(parts, yield)
 		}
@@ -68,8 +68,11 @@ func mergeAll(parts []Found, yield func(api.LogEntry) bool) {
 }
 
 // mergeTail starts with the last part, so that it can skip those that are too old to matter.
-func mergeTail(parts []Found, n int, yield func(api.LogEntry) bool) {
-	latest := latestLines{limit: n}
+func mergeTail(parts []Found, q api.LogSearch, yield func(api.LogEntry) bool) {
+	latest := latestLines{limit: q.Tail}
+	if q.Context > 0 {
+		latest.limit = maxTailLines
+	}
 	for _, part := range slices.Backward(parts) {
 		if part.Last != "" && part.Last < latest.dropped {
 			continue
@@ -83,14 +86,48 @@ func mergeTail(parts []Found, n int, yield func(api.LogEntry) bool) {
 		}
 	}
 	latest.trim()
-	if latest.dropped != "" && len(latest.lines) < n &&
-		!yield(NoticeGap.Entry("only the last %d lines are shown, because they are very long", len(latest.lines))) {
+	lines, matches := lastMatches(latest.lines, q)
+	if latest.dropped != "" && matches < q.Tail &&
+		!yield(NoticeGap.Entry("only the last %d lines are shown, because the result is very long", len(lines))) {
 		return
 	}
-	slices.Values(latest.lines)(yield)
+	slices.Values(lines)(yield)
 }
 
-const maxTailBytes = 8 << 20
+// lastMatches returns the last q.Tail matches with their context, and how many matches that is.
+func lastMatches(lines []api.LogEntry, q api.LogSearch) (kept []api.LogEntry, matches int) {
+	first := map[string]int{}   // by allocation: the index of the first line to keep
+	missing := map[string]int{} // by allocation: how much context belongs before that line
+	for i, e := range slices.Backward(lines) {
+		switch {
+		case !e.Context && matches < q.Tail:
+			matches++
+			missing[e.ID] = q.Context
+		case missing[e.ID] > 0:
+			missing[e.ID]--
+			lines[i].Context = true
+		default:
+			continue
+		}
+		first[e.ID] = i
+		if e.StartsGroup {
+			missing[e.ID] = 0
+		}
+	}
+	for i, e := range lines {
+		if from, ok := first[e.ID]; ok && i >= from {
+			e.StartsGroup = e.StartsGroup || (i == from && q.Context > 0)
+			kept = append(kept, e)
+		}
+	}
+	return kept, matches
+}
+
+// These limit the memory for a tail.
+const (
+	maxTailBytes = 8 << 20
+	maxTailLines = 3 * api.MaxSearchTail // including context
+)
 
 // latestLines keeps the latest of the lines that it gets in any order.
 type latestLines struct {

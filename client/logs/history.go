@@ -8,6 +8,7 @@ import (
 	"iter"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cube/api"
@@ -36,12 +37,17 @@ const (
 
 var errCopyingLogs = errors.New("the instance's logs are still being copied")
 
-// History copies each container's log to the store before the container is removed, and answers searches.
+// History copies each container's log to the store, while it runs and before it is removed, and answers searches.
 type History struct {
 	cfg               Config
 	store             *logstore.Store
 	copiers, searches share.Pool
 	copies            map[driver.Handle]chan struct{} // closed when done; only the runner's goroutine uses the map
+	writing           driver.Locks                    // held during a copy
+
+	appenders share.Pool
+	watched   map[driver.Handle]*watchedLog // only the runner's goroutine uses the map
+	freedAt   atomic.Pointer[time.Time]     // see Free
 }
 
 // NewHistory returns a History. Without a data directory, it only searches the containers that exist.
@@ -50,7 +56,8 @@ func NewHistory(cfg Config, limits logstore.Limits) *History {
 	if cfg.Dir != nil {
 		dir = filepath.Join(cfg.Dir.Path(), "logs")
 	}
-	return &History{cfg: cfg, store: logstore.New(dir, limits), copies: map[driver.Handle]chan struct{}{}}
+	return &History{cfg: cfg, store: logstore.New(dir, limits), copies: map[driver.Handle]chan struct{}{},
+		watched: map[driver.Handle]*watchedLog{}}
 }
 
 // SetLimits changes how much is kept. It is safe for concurrent use.
@@ -72,11 +79,12 @@ func containerOf(r *runner.Loop, a *instance.Allocation, key driver.Key) logstor
 		c.Child = job.Name
 	}
 	c.Records = func(ctx context.Context) (io.ReadCloser, error) {
-		return d.Logs(ctx, key.Allocation, api.LogRequest{Tail: -1, Part: key.Part, Records: true,
+		return d.Logs(ctx, key.Allocation, api.LogRequest{Tail: -1, Part: key.Part, Records: true, Unfinished: true,
 			Runs: &api.LogRuns{From: key.Run(), Before: key.Run() + 1, Resumed: true}})
 	}
 	if rotator, ok := d.(driver.SilentRotator); ok && r.Task(a) != nil {
-		c.Rotated = rotator.DetectRotation(optionsOf(r.Task(a), key.Part))
+		options := optionsOf(r.Task(a), key.Part)
+		c.DetectRotation = func() func([]byte) bool { return rotator.DetectRotation(options) }
 	}
 	return c
 }
@@ -125,6 +133,7 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 	}
 	ctx, done := r.Context(), make(chan struct{})
 	h.copies[old] = done
+	h.unwatch(old)
 	r.Go(func(*runner.Handle) {
 		defer close(done)
 		if namespace := api.RootNamespaceOf(c.Job); !urgent {
@@ -133,9 +142,14 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 			}
 			defer h.copiers.Release(namespace, 1)
 		}
+		unlock, err := h.writing.Lock(ctx, old.Key)
+		if err != nil {
+			return
+		}
+		defer unlock()
 		limited, cancel := context.WithTimeout(ctx, maxCopyTime)
 		defer cancel()
-		if err := h.store.Add(limited, c); err != nil && ctx.Err() == nil {
+		if err := h.store.Finish(limited, c); err != nil && ctx.Err() == nil {
 			h.cfg.Log.Warn("failed to keep an instance's logs", "job", c.Job, "allocation", c.ID, "error", err)
 		}
 	})
@@ -188,8 +202,13 @@ func containersOf(r *runner.Loop, job string) (all []logstore.Container) {
 	return all
 }
 
-// Free deletes about this many bytes of logs, because the disk is almost full.
-func (h *History) Free(bytes int64) { h.warn(h.store.Free(bytes)) }
+// Free deletes about this many bytes of logs, because the disk is almost full. While the calls keep coming, running
+// containers are not copied.
+func (h *History) Free(bytes int64) {
+	now := time.Now()
+	h.freedAt.Store(&now)
+	h.warn(h.store.Free(bytes))
+}
 
 // Sweep deletes old logs, and those of purged jobs, until ctx is done.
 func (h *History) Sweep(ctx context.Context, purged func(context.Context, []string) (*rpc.PurgeAnswer, error)) {

@@ -3,7 +3,6 @@ package logstore
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -31,32 +30,53 @@ type Source struct {
 	Run     uint64 // see driver.Key.Run
 }
 
-func (s *Source) sameRun(o *Source) bool { return s.ID == o.ID && s.Part == o.Part && s.Run == o.Run }
-
-func (s *Source) fileName() string {
-	return url.PathEscape(fmt.Sprintf("%s.%s.%d%s", s.ID, s.Part, s.Run, fileSuffix))
+// runID identifies one run of a container.
+type runID struct {
+	allocation, part string
+	run              uint64
 }
+
+func (s *Source) runID() runID { return runID{s.ID, s.Part, s.Run} }
 
 func (s *Source) instance() string { return api.InstanceName(cmp.Or(s.Child, s.Job), s.Task, s.Slot) }
 
 // span describes the lines of a log.
 type span struct {
 	First, Last time.Time
-	Rotated     time.Time `json:",omitzero"` // lines before this time may be missing
+	// Rotation may have deleted lines between these times. GapStart is zero at the start of the log.
+	GapStart, GapEnd time.Time `json:",omitzero"`
 }
 
-// file is the header of a stored log. It never changes.
+func (s *span) include(at time.Time) {
+	s.First = api.Earliest(s.First, at)
+	if at.After(s.Last) {
+		s.Last = at
+	}
+}
+
+// file is the header of one piece of a run's log. It never changes.
 type file struct {
 	Source
 	span
-	bytes int64
+	Number  int64 // orders a run's files
+	Trailer int64 `json:",omitempty"` // the offset of the position at which the next file begins
+	bytes   int64
 }
+
+func (f *file) name() string {
+	return url.PathEscape(fmt.Sprintf("%s.%s.%d.%d%s", f.ID, f.Part, f.Run, f.Number, fileSuffix))
+}
+
+// endsRun reports whether no lines follow the file, which may be nil.
+func (f *file) endsRun() bool { return f != nil && f.Trailer == 0 }
 
 func (f *file) charge() int64 { return max(f.bytes, minCharge) }
 
 // A file starts with its header as JSON, padded with spaces, in a frame that zstd skips (RFC 8878, section 3.1.2).
+// Unless it ends its run, it has a position in another such frame at its end. One rename saves both lines and position.
 const (
 	fileSuffix     = ".zst"
+	fileBytes      = 16 << 20 // before compression; more than a driver's file holds by default
 	headerBytes    = 1024
 	skippableFrame = 0x184D2A50
 	frameStart     = 8         // the magic number and the length
@@ -86,36 +106,45 @@ func (f *file) writeHeader(to io.WriterAt) error {
 	if err != nil || len(text) > headerBytes-frameStart {
 		return cmp.Or(err, errors.New("the instance's name is too long"))
 	}
-	header := bytes.Repeat([]byte{' '}, headerBytes)
-	binary.LittleEndian.PutUint32(header, skippableFrame)
-	binary.LittleEndian.PutUint32(header[4:], headerBytes-frameStart)
-	copy(header[frameStart:], text)
-	_, err = to.WriteAt(header, 0)
+	padding := bytes.Repeat([]byte{' '}, headerBytes-frameStart-len(text))
+	_, err = to.WriteAt(skippable(append(text, padding...)), 0)
 	return err
 }
 
-// write returns no file for a container that has printed nothing.
-func (s *Store) write(ctx context.Context, c Container) (*file, error) {
-	log, err := c.open(ctx)
-	if log == nil {
-		return nil, err
+func skippable(content []byte) []byte {
+	frame := binary.LittleEndian.AppendUint32(nil, skippableFrame)
+	frame = binary.LittleEndian.AppendUint32(frame, uint32(len(content)))
+	return append(frame, content...)
+}
+
+// positionAfter returns where a file has ended. If f is nil, that is the start of the log.
+func (s *Store) positionAfter(f *file) (p position) {
+	if f == nil {
+		return p
 	}
-	defer log.Close()
+	in, err := os.Open(s.pathOf(f))
+	if err == nil {
+		defer in.Close()
+		err = json.NewDecoder(io.NewSectionReader(in, f.Trailer+frameStart, f.bytes)).Decode(&p)
+	}
+	if err != nil { // No record has this position, so the reader goes by time and reports a gap.
+		return position{Record: recordID{Time: -1}, Count: 1, Latest: f.Last}
+	}
+	return p
+}
+
+// write saves the log's next lines in the file that follows previous, which may be nil.
+func (s *Store) write(from Source, log *lineReader, previous *file) (*file, error) {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, err
 	}
-	f := &file{Source: c.Source}
-	return f, atomicfile.Replace(s.pathOf(&c.Source), s.dir, func(out *os.File) error {
-		packer, err := zstd.NewWriter(io.NewOffsetWriter(out, headerBytes), zstd.WithEncoderConcurrency(1),
-			zstd.WithWindowSize(window), zstd.WithEncoderLevel(zstd.SpeedFastest))
-		if err != nil {
-			return err
-		}
-		if _, err := io.Copy(packer, log); err != nil {
-			return err
-		}
-		f.span = log.span
-		if err := packer.Close(); err != nil {
+	// The clock keeps a deleted file's name from being used again.
+	f := &file{Source: from, Number: time.Now().UnixMilli()}
+	if previous != nil {
+		f.Number = max(f.Number, previous.Number+1)
+	}
+	return f, atomicfile.Replace(s.pathOf(f), s.dir, func(out *os.File) error {
+		if err := f.writeLines(out, log); err != nil {
 			return err
 		}
 		if err := f.writeHeader(out); err != nil {
@@ -124,10 +153,42 @@ func (s *Store) write(ctx context.Context, c Container) (*file, error) {
 		if err := out.Sync(); err != nil {
 			return err
 		}
-		f.bytes, err = out.Seek(0, io.SeekEnd)
-		if err != nil {
-			return err
-		}
-		return os.MkdirAll(s.dirOf(c.Job), 0o700)
+		return os.MkdirAll(s.dirOf(f.Job), 0o700)
 	})
+}
+
+// writeLines writes all that follows the header, and completes f.
+func (f *file) writeLines(out *os.File, log *lineReader) error {
+	if _, err := out.Seek(headerBytes, io.SeekStart); err != nil {
+		return err
+	}
+	packer, err := zstd.NewWriter(out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window),
+		zstd.WithEncoderLevel(zstd.SpeedFastest))
+	if err != nil {
+		return err
+	}
+	log.room = fileBytes
+	if _, err := io.Copy(packer, log); err != nil {
+		return err
+	}
+	if err := packer.Close(); err != nil {
+		return err
+	}
+	if log.Last.IsZero() { // The file only says that the run has ended.
+		log.include(log.at.Latest)
+	}
+	f.span = log.span
+	log.span = span{}
+	f.bytes, err = out.Seek(0, io.SeekCurrent)
+	if err != nil || (log.toEnd && log.err == io.EOF) {
+		return err
+	}
+	text, err := json.Marshal(log.at)
+	if err != nil {
+		return err
+	}
+	f.Trailer = f.bytes
+	f.bytes += int64(frameStart + len(text))
+	_, err = out.Write(skippable(text))
+	return err
 }

@@ -33,7 +33,9 @@ func compile(expression string) (*pattern, error) {
 	literals := requiredLiterals(tree)
 	p.fold = slices.ContainsFunc(literals, func(l *syntax.Regexp) bool { return l.Flags&syntax.FoldCase != 0 })
 	for _, l := range literals {
-		needle := []byte(string(l.Rune))
+		// Spaces can stand for a tab, so the needle is the longest word.
+		words := bytes.Split([]byte(string(l.Rune)), []byte(" "))
+		needle := slices.MaxFunc(words, func(a, b []byte) int { return len(a) - len(b) })
 		if p.fold {
 			needle = appendLower(nil, needle)
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"iter"
 	"os"
 	"slices"
@@ -52,24 +53,81 @@ func (s *Store) Search(ctx context.Context, q rpc.LogSearch, live []Container) (
 	if l := j.lost; l.Cause != "" && l.Created >= q.Created && !l.Until.Before(q.Since) {
 		parts = append(parts, logmerge.Found{Entries: slices.Values([]api.LogEntry{s.describe(l)})})
 	}
-	for _, f := range j.files {
-		isLive := func(c Container) bool { return c.sameRun(&f.Source) }
-		if x.selects(&f.Source) && !f.Last.Before(q.Since) && !slices.ContainsFunc(live, isLive) {
-			parts = append(parts, logmerge.Found{First: api.FormatLogTime(f.First), Last: api.FormatLogTime(f.Last),
-				Entries: x.entries(&f.Source, func(yield yieldFunc) (span, error) {
-					return x.readFile(ctx, f, yield)
-				})})
+	for _, r := range x.runs(j.files, live) {
+		parts = append(parts, x.partsOf(ctx, r)...)
+	}
+	return logmerge.Merge(parts, q.LogSearch), nil
+}
+
+// section is consecutive output of one run: some files, and then possibly what only the driver has.
+type section struct {
+	from     *Source
+	previous *file // the file before the section, or nil
+	files    []*file
+	live     *Container
+}
+
+// runs returns a section for each run that the search selects.
+func (x *search) runs(files []*file, live []Container) (all []*section) {
+	byID := map[runID]*section{}
+	of := func(from *Source) *section {
+		id := from.runID()
+		if byID[id] == nil {
+			byID[id] = &section{from: from}
+			all = append(all, byID[id])
+		}
+		return byID[id]
+	}
+	for _, f := range files {
+		if x.selects(&f.Source) {
+			r := of(&f.Source)
+			r.files = append(r.files, f)
 		}
 	}
 	for _, c := range live {
 		if x.selects(&c.Source) {
-			parts = append(parts, logmerge.Found{
-				Entries: x.entries(&c.Source, func(yield yieldFunc) (span, error) {
-					return x.readLive(ctx, c, yield)
-				})})
+			of(&c.Source).live = &c
 		}
 	}
-	return logmerge.Merge(parts, q.Tail), nil
+	for _, r := range all {
+		slices.SortFunc(r.files, byNumber)
+	}
+	return all
+}
+
+// partsOf cuts a run into its files, so that a tail can skip the old ones. Context needs them in one piece.
+func (x *search) partsOf(ctx context.Context, run *section) (parts []logmerge.Found) {
+	if x.Context > 0 {
+		return []logmerge.Found{x.part(ctx, run)}
+	}
+	for _, f := range run.files {
+		parts = append(parts, x.part(ctx, &section{from: run.from, files: []*file{f}}))
+	}
+	if run.live != nil {
+		parts = append(parts, x.part(ctx, &section{from: run.from, previous: lastOf(run.files), live: run.live}))
+	}
+	return parts
+}
+
+func (x *search) part(ctx context.Context, s *section) logmerge.Found {
+	var times span
+	if s.previous != nil {
+		times.include(s.previous.Last)
+	}
+	for _, f := range s.files {
+		times.include(f.First)
+		times.include(f.Last)
+	}
+	found := logmerge.Found{First: api.FormatLogTime(times.First), Entries: func(yield func(api.LogEntry) bool) {
+		out := &matcher{search: x, from: s.from, yield: yield}
+		if err := x.read(ctx, s, out); err != nil {
+			out.fail(err)
+		}
+	}}
+	if s.live == nil {
+		found.Last = api.FormatLogTime(times.Last)
+	}
+	return found
 }
 
 func (s *Store) describe(l loss) api.LogEntry {
@@ -82,7 +140,7 @@ func (s *Store) describe(l loss) api.LogEntry {
 	case causeDisk:
 		why = "were deleted because the disk was almost full"
 	}
-	return logmerge.NoticeGap.Entry("some lines up to %s %s", l.Until.UTC().Format(time.RFC3339), why)
+	return logmerge.NoticeGap.Entry("some lines up to %s %s", formatTime(l.Until), why)
 }
 
 func (x *search) selects(s *Source) bool {
@@ -91,59 +149,81 @@ func (x *search) selects(s *Source) bool {
 		allows(x.Task, s.Task) && allows(x.Allocation, s.ID) && (x.Slot == nil || *x.Slot == int(s.Slot))
 }
 
-type yieldFunc = func(api.LogEntry) bool
-
-var errEnough = errors.New("the caller needs no more lines")
-
-// entries yields what read finds, followed by a notice if that is not all.
-func (x *search) entries(from *Source, read func(yieldFunc) (span, error)) iter.Seq[api.LogEntry] {
-	return func(yield yieldFunc) {
-		switch lines, err := read(yield); {
-		case errors.Is(err, errEnough):
-		case err != nil:
-			yield(logmerge.NoticeFailed.Entry("failed to read the log of %s (%.8s): %s", from.instance(), from.ID, err))
-		case lines.Rotated.After(x.Since):
-			yield(logmerge.NoticeGap.Entry("the log of %s (%.8s) was rotated, so its lines before %s may be missing",
-				from.instance(), from.ID, lines.Rotated.UTC().Format(time.RFC3339)))
+func (x *search) read(ctx context.Context, s *section, out *matcher) error {
+	for files, last := s.files, s.previous; ; {
+		for _, f := range files {
+			if out.stopped || ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err := x.readFile(ctx, f, out); err != nil {
+				out.fail(err)
+			}
+			last = f
+		}
+		if s.live == nil || last.endsRun() || out.stopped {
+			return nil
+		}
+		var err error
+		files, err = x.readLive(ctx, s.live, last, out)
+		if len(files) == 0 {
+			return err
 		}
 	}
 }
 
-func (x *search) readLive(ctx context.Context, c Container, yield yieldFunc) (span, error) {
-	log, err := c.open(ctx)
-	if log != nil {
+// readLive reads the lines that follow a file. If those have moved to the store meanwhile, it returns their files.
+func (x *search) readLive(ctx context.Context, c *Container, last *file, out *matcher) ([]*file, error) {
+	log, err := c.open(ctx, x.store.positionAfter(last), true)
+	if err == nil {
 		defer log.Close()
 	}
-	// A container is copied before it is removed. So if there is no file yet, the driver has opened the whole log.
-	if f := x.store.find(&c.Source); f != nil {
-		return x.readFile(ctx, f, yield)
+	// A container is copied before it is removed. So if no file ends the run yet, the driver has opened the whole log.
+	newer := x.store.filesAfter(&c.Source, last)
+	continues := err == nil && last != nil && log.GapEnd.IsZero()
+	if len(newer) > 0 && (!continues || lastOf(newer).endsRun()) {
+		return newer, nil
 	}
-	if log == nil {
-		return span{}, err
+	if err != nil {
+		return nil, err
 	}
-	err = x.scan(ctx, &scanner{}, log, &c.Source, yield)
-	return log.span, err
+	if !log.GapEnd.IsZero() {
+		out.endGroup()
+	}
+	err = (&scanner{}).scan(ctx, log, out)
+	out.reportGap(log.span)
+	return nil, err
 }
 
-func (x *search) readFile(ctx context.Context, f *file, yield yieldFunc) (span, error) {
-	if ctx.Err() != nil || (!x.Until.IsZero() && f.First.After(x.Until)) {
-		return f.span, ctx.Err()
+func (x *search) readFile(ctx context.Context, f *file, out *matcher) error {
+	out.reportGap(f.span)
+	if !x.overlaps(f.First, f.Last) {
+		return nil
 	}
-	in, err := os.Open(x.store.pathOf(&f.Source))
+	in, err := os.Open(x.store.pathOf(f))
+	if errors.Is(err, fs.ErrNotExist) {
+		out.notify(logmerge.NoticeGap.Entry("some lines up to %s were deleted during the search", formatTime(f.Last)))
+		return nil
+	}
 	if err != nil {
-		return f.span, err
+		return err
 	}
 	defer in.Close()
 	s, err := x.takeScanner()
 	if err != nil {
-		return f.span, err
+		return err
 	}
 	defer func() { x.idle = append(x.idle, s) }()
 	if err := s.unpacker.Reset(in); err != nil {
-		return f.span, err
+		return err
 	}
-	return f.span, x.scan(ctx, s, s.unpacker, &f.Source, yield)
+	return s.scan(ctx, s.unpacker, out)
 }
+
+func (x *search) overlaps(first, last time.Time) bool {
+	return !last.Before(x.Since) && (x.Until.IsZero() || !first.After(x.Until))
+}
+
+func formatTime(at time.Time) string { return at.UTC().Format(time.RFC3339) }
 
 func (x *search) takeScanner() (*scanner, error) {
 	if n := len(x.idle); n > 0 {
@@ -157,7 +237,7 @@ func (x *search) takeScanner() (*scanner, error) {
 	return &scanner{unpacker: unpacker, block: make([]byte, 64<<10)}, err
 }
 
-func (x *search) scan(ctx context.Context, s *scanner, log io.Reader, from *Source, yield yieldFunc) error {
+func (s *scanner) scan(ctx context.Context, log io.Reader, out *matcher) error {
 	blocks := bufio.NewScanner(log)
 	blocks.Buffer(s.block, 2*api.MaxSearchLine)
 	blocks.Split(func(data []byte, _ bool) (int, []byte, error) {
@@ -166,25 +246,14 @@ func (x *search) scan(ctx context.Context, s *scanner, log io.Reader, from *Sour
 		}
 		return 0, nil, nil
 	})
-	e := api.LogEntry{Instance: from.instance(), Slot: int(from.Slot), ID: from.ID}
-	for ctx.Err() == nil && blocks.Scan() {
-		for line := range x.pattern.candidates(blocks.Bytes(), &s.scratch) {
-			if line = line[:len(line)-1]; !x.matches(line) {
-				continue
-			}
-			text := string(line)
-			e.Time, e.Text = text[:timeBytes], text[textAt:]
-			if !yield(e) {
-				return errEnough
-			}
-		}
+	for ctx.Err() == nil && !out.stopped && blocks.Scan() {
+		out.addBlock(blocks.Bytes(), &s.scratch)
 	}
 	return cmp.Or(ctx.Err(), blocks.Err())
 }
 
-func (x *search) matches(line []byte) bool {
-	return len(line) >= textAt && string(line[:timeBytes]) >= x.since &&
+func (x *search) selectsLine(line []byte) bool {
+	return len(line) > textAt && string(line[:timeBytes]) >= x.since &&
 		(x.Until.IsZero() || string(line[:timeBytes]) <= x.until) &&
-		transcript.Wanted(api.LogRequest{Stream: x.Stream}, transcript.Stream(line[streamAt])) &&
-		(x.Grep == "" || x.pattern.Match(line[textAt:]))
+		transcript.Wanted(api.LogRequest{Stream: x.Stream}, transcript.Stream(line[streamAt]))
 }

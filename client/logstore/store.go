@@ -1,5 +1,5 @@
-// Package logstore keeps the output of removed containers on a node, and searches it. Each job has a directory, with
-// one file for each run of a container. "zstd -dc" prints a file.
+// Package logstore keeps the output of a node's containers, and searches it. Each job has a directory, with one or more
+// files for each run of a container. "zstd -dc" prints a file.
 package logstore
 
 import (
@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"maps"
 	"net/url"
 	"os"
@@ -70,7 +71,7 @@ func New(dir string, limits Limits) *Store {
 	return s
 }
 
-// SetLimits takes effect with the next Add or Trim.
+// SetLimits takes effect with the next copy or Trim.
 func (s *Store) SetLimits(l Limits) {
 	s.limits.Store(&Limits{Age: cmp.Or(l.Age, 7*24*time.Hour), Bytes: cmp.Or(l.Bytes, 1<<30)})
 }
@@ -82,7 +83,7 @@ func (s *Store) lock() {
 		return
 	}
 	s.jobs = map[string]*jobLogs{}
-	entries, _ := os.ReadDir(s.dir) // The first Add creates it.
+	entries, _ := os.ReadDir(s.dir) // The first copy creates it.
 	for _, e := range entries {
 		if name, err := url.PathUnescape(e.Name()); err == nil && e.IsDir() {
 			s.load(name)
@@ -104,7 +105,7 @@ func (s *Store) load(name string) {
 		if filepath.Ext(path) != fileSuffix {
 			continue
 		}
-		if f, err := readHeader(path); err == nil {
+		if f, err := readHeader(path); err == nil && f.name() == e.Name() {
 			j.files = append(j.files, f)
 			j.bytes += f.charge()
 		} else {
@@ -121,7 +122,9 @@ func (s *Store) load(name string) {
 	}
 }
 
-func byLast(a, b *file) int { return a.Last.Compare(b.Last) }
+func byLast(a, b *file) int { return cmp.Or(a.Last.Compare(b.Last), byNumber(a, b)) }
+
+func byNumber(a, b *file) int { return cmp.Compare(a.Number, b.Number) }
 
 func (s *Store) job(name string) *jobLogs {
 	if s.jobs[name] == nil {
@@ -132,47 +135,83 @@ func (s *Store) job(name string) *jobLogs {
 
 func (s *Store) dirOf(job string) string { return filepath.Join(s.dir, url.PathEscape(job)) }
 
-func (s *Store) pathOf(from *Source) string { return filepath.Join(s.dirOf(from.Job), from.fileName()) }
+func (s *Store) pathOf(f *file) string { return filepath.Join(s.dirOf(f.Job), f.name()) }
 
-// Add copies the log of a container that has exited, unless the store has it. The file appears whole or not at all. If
-// Add fails for another reason than ctx, searches report the loss.
-func (s *Store) Add(ctx context.Context, c Container) error {
-	if s.find(&c.Source) != nil {
-		return nil
-	}
-	f, err := s.write(ctx, c)
-	s.lock()
-	defer s.mu.Unlock()
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		s.job(c.Job).lose(loss{c.Created, time.Now(), causeCopy})
-		return errors.Join(err, s.saveLoss(c.Job))
-	}
-	if err != nil || f == nil {
+// Append copies the lines of a running container that the store lacks. Each file appears whole or not at all, so the
+// next call makes up for one that fails. Calls of Append and Finish for the same container must not overlap.
+func (s *Store) Append(ctx context.Context, c Container) error { return s.copy(ctx, c, false) }
+
+// Finish is like Append for a container that has exited. If it fails for another reason than ctx, searches report the
+// loss.
+func (s *Store) Finish(ctx context.Context, c Container) error {
+	err := s.copy(ctx, c, true)
+	if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 		return err
 	}
-	j := s.job(c.Job)
-	if j.find(&c.Source) != nil { // Another Add was quicker.
+	s.lock()
+	defer s.mu.Unlock()
+	s.job(c.Job).lose(loss{c.Created, time.Now(), causeCopy})
+	return errors.Join(err, s.saveLoss(c.Job))
+}
+
+func (s *Store) copy(ctx context.Context, c Container, exited bool) error {
+	last := lastOf(s.filesAfter(&c.Source, nil))
+	if last.endsRun() {
 		return nil
 	}
+	log, err := c.open(ctx, s.positionAfter(last), exited)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	needsEnd := exited && last != nil // Otherwise, a search would look for more lines.
+	if log.start.IsZero() && !needsEnd {
+		return nil
+	}
+	for {
+		last, err = s.write(c.Source, log, last)
+		if err != nil {
+			return err
+		}
+		if err := s.insert(last); err != nil || log.err == io.EOF {
+			return err
+		}
+	}
+}
+
+func (s *Store) insert(f *file) error {
+	s.lock()
+	defer s.mu.Unlock()
+	j := s.job(f.Job)
 	at, _ := slices.BinarySearchFunc(j.files, f, byLast)
 	j.files = slices.Insert(j.files, at, f)
 	j.bytes += f.charge()
 	return s.shrink(s.limits.Load().Bytes, causeSize)
 }
 
-func (s *Store) find(from *Source) *file {
-	s.lock()
-	defer s.mu.Unlock()
-	return cmp.Or(s.jobs[from.Job], &jobLogs{}).find(from)
+// CopiedUntil returns the time of a run's last stored line, or zero.
+func (s *Store) CopiedUntil(from Source) time.Time {
+	return cmp.Or(lastOf(s.filesAfter(&from, nil)), &file{}).Last
 }
 
-func (j *jobLogs) find(from *Source) *file {
-	for _, f := range slices.Backward(j.files) {
-		if f.sameRun(from) {
-			return f
+// filesAfter returns the files of a run that follow previous, in order. If previous is nil, it returns all.
+func (s *Store) filesAfter(from *Source, previous *file) (files []*file) {
+	s.lock()
+	defer s.mu.Unlock()
+	for _, f := range cmp.Or(s.jobs[from.Job], &jobLogs{}).files {
+		if f.runID() == from.runID() && (previous == nil || f.Number > previous.Number) {
+			files = append(files, f)
 		}
 	}
-	return nil
+	slices.SortFunc(files, byNumber)
+	return files
+}
+
+func lastOf(files []*file) *file {
+	if len(files) == 0 {
+		return nil
+	}
+	return files[len(files)-1]
 }
 
 // Trim deletes what exceeds the limits.
@@ -233,7 +272,7 @@ func (s *Store) dropOldest(j *jobLogs, why cause) error {
 	j.files = j.files[1:]
 	j.bytes -= f.charge()
 	j.lose(loss{f.Created, f.Last, why})
-	return os.RemoveAll(s.pathOf(&f.Source))
+	return os.RemoveAll(s.pathOf(f))
 }
 
 func (j *jobLogs) lose(l loss) {
@@ -271,7 +310,7 @@ func (s *Store) Purge(name string, before uint64) (err error) {
 		if f.Created >= before || err != nil {
 			return false
 		}
-		if err = os.RemoveAll(s.pathOf(&f.Source)); err == nil {
+		if err = os.RemoveAll(s.pathOf(f)); err == nil {
 			j.bytes -= f.charge()
 		}
 		return err == nil
@@ -279,7 +318,7 @@ func (s *Store) Purge(name string, before uint64) (err error) {
 	if len(j.files) == 0 && j.lost.Created < before {
 		delete(s.jobs, name)
 		err = os.RemoveAll(filepath.Join(s.dirOf(name), lossFile))
-		_ = os.Remove(s.dirOf(name)) // This fails if an Add has just put a file there.
+		_ = os.Remove(s.dirOf(name)) // This fails if a copy has just put a file there.
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func container(job string, run int, records string) Container {
 
 func add(t testing.TB, s *Store, c Container) {
 	t.Helper()
-	if err := s.Add(t.Context(), c); err != nil {
+	if err := s.Finish(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -119,14 +119,14 @@ func TestLossesAreReported(t *testing.T) {
 	broken := container("broken", 0, "")
 	broken.Records = func(context.Context) (io.ReadCloser, error) { return nil, errors.New("no engine") }
 	expect(t, s, "broken", "", "no engine", broken)
-	if s.Add(t.Context(), broken) == nil {
+	if s.Finish(t.Context(), broken) == nil {
 		t.Error("the copy has succeeded")
 	}
 	expect(t, s, "broken", "", "could not be saved")
 
 	cut := container("cut", 0, "1 a\n")
 	add(t, s, cut)
-	if err := os.Truncate(s.pathOf(&cut.Source), headerBytes+20); err != nil {
+	if err := os.Truncate(s.pathOf(s.filesAfter(&cut.Source, nil)[0]), headerBytes+20); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, s, "cut", "", "failed to read the log")

@@ -43,8 +43,8 @@ func TestLogHistory(t *testing.T) {
 	f.logsSurviveDeployments()
 	f.logsSurviveManyRuns()
 
-	f.does("run", write(t, "rotating.hcl", printerTask("rotating", 30_000, `config { log_max_size = "1MiB" }`)))
-	f.comesToSay(generous, "was rotated, so its lines before", "logs", "rotating", "-grep", "^out 1$")
+	f.does("run", write(t, "rotating.hcl", printerTask("rotating", 30_000, `config { log_max_size = "16KiB" }`)))
+	f.comesToSay(generous, "was rotated, so its lines", "logs", "rotating", "-grep", "^out 1$")
 
 	f.does("stop", "-purge", "rotating")
 	f.does("stop", "-purge", "web")
@@ -90,8 +90,8 @@ func (f *fleet) logsSurviveManyRuns() {
 }
 
 func (f *fleet) logsSurviveKillDuringCopy() {
-	const lines = 300_000
-	f.does("run", write(f.t, "big.hcl", printerTask("big", lines, `config { log_max_size = "100MiB" }`)))
+	const lines = 300_000 // too few for a copy while the container runs
+	f.does("run", write(f.t, "big.hcl", printerTask("big", lines, `config { log_max_size = "1GiB" }`)))
 	f.comesToSay(generous, fmt.Sprint("out ", lines), "logs", "big", "-stdout", "-tail", "1")
 	f.follow("stop", "big")
 	waittest.Until(f.t, "the copy begins", generous, func() bool { return len(f.clientFiles("logs/*")) > 0 })

@@ -133,9 +133,10 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 // printContent prints the contents of the requested file and URL.
 func (o *options) printContent(to io.Writer) error {
 	if o.print != "" {
-		content, err := os.ReadFile(o.print)
+		file, err := os.Open(o.print)
 		if err == nil {
-			_, err = to.Write(content)
+			defer file.Close()
+			_, err = io.Copy(to, file)
 		}
 		if err != nil {
 			return err

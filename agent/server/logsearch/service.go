@@ -81,7 +81,7 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 			asking.Go(func() { parts[i].Entries = s.ask(ctx, n, query) })
 		}
 		asking.Wait()
-		logmerge.Merge(parts, q.Tail)(yield)
+		logmerge.Merge(parts, q)(yield)
 	}, nil
 }
 

@@ -20,6 +20,9 @@ func LogSearchQuery(q api.LogSearch) string {
 	if q.Slot != nil {
 		v.Set("instance", strconv.Itoa(*q.Slot))
 	}
+	if q.Context != 0 {
+		v.Set("context", strconv.Itoa(q.Context))
+	}
 	if !q.Until.IsZero() {
 		v.Set("until", api.FormatLogTime(q.Until))
 	}
@@ -33,6 +36,13 @@ func ParseLogSearch(v url.Values) (api.LogSearch, error) {
 		Task: v.Get("task"), Allocation: v.Get("allocation")}
 	if s := v.Get("until"); s != "" && q.Until.UnmarshalText([]byte(s)) != nil {
 		return q, api.Errorf(api.CodeInvalid, "until must be a timestamp such as 2026-11-23T10:00:00Z, got %.40q", s)
+	}
+	if s := v.Get("context"); s != "" {
+		lines, err := strconv.Atoi(s)
+		if err != nil {
+			return q, api.Errorf(api.CodeInvalid, "context must be a number of lines, got %.40q", s)
+		}
+		q.Context = lines
 	}
 	if s := v.Get("instance"); s != "" {
 		slot, err := strconv.Atoi(s)
