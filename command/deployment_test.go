@@ -90,8 +90,8 @@ func TestAFailedDeploymentIsExplained(t *testing.T) {
 }
 
 func TestOutputIsIndented(t *testing.T) {
-	if got, want := tailText([]string{"  -listen address", "\taddress \x1b[1mto serve"}, ""),
-		"      -listen address\n        address \\x1b[1mto serve\n"; got != want {
+	if got, want := tailText([]string{"  -listen address", "\taddress \x1b[1mto \x1b[2Jserve"}, ""),
+		"      -listen address\n        address to \\x1b[2Jserve\n"; got != want {
 		t.Errorf("%q", got)
 	}
 }

@@ -158,36 +158,43 @@ func failingInstances(allocs []*api.Allocation, now time.Time) []*api.Allocation
 	return out
 }
 
-// printTails prints each instance's most recent output, or an explanation if the output is unavailable.
-func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*api.Allocation) {
+// printTails prints each instance's most recent output, or an explanation if the output is unavailable. It
+// returns what it has printed below the headings.
+func printTails(ctx context.Context, s *session, cluster api.Cluster, allocs []*api.Allocation) []string {
 	more := len(allocs) - tailInstances
 	allocs = allocs[:min(len(allocs), tailInstances)]
 	tails := make([]string, len(allocs))
 	var g errgroup.Group
 	for i, a := range allocs {
 		g.Go(func() error {
-			tails[i] = readTail(ctx, cluster, a.ID, a.Part)
+			tails[i] = readTail(ctx, cluster, a, 0)
 			return nil
 		})
 	}
 	_ = g.Wait() // the functions never return errors
 	for i, a := range allocs {
-		name := printable(a.Name)
-		if part := a.Part; part != "" {
-			name = part + " of " + name
-		}
-		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output from "+name), tails[i])
+		fmt.Fprintf(s.Stdout, "\n%s\n%s", s.style.heading("Last output from "+failingName(a)), tails[i])
 	}
 	if more > 0 {
 		fmt.Fprintf(s.Stdout, "\n%s. To see their logs, run 'cube logs -alloc ID'\n", moreFailing(more))
 	}
+	return tails
 }
 
-// readTail returns the last few log lines from an instance, sidecar or hook, formatted for display.
-func readTail(ctx context.Context, cluster api.Cluster, id, part string) string {
+// failingName names an instance, or its sidecar or hook if that has failed.
+func failingName(a *api.Allocation) string {
+	if a.Part != "" {
+		return printable(a.Part + " of " + a.Name)
+	}
+	return printable(a.Name)
+}
+
+// readTail returns the last few log lines from an instance, sidecar or hook, formatted for display. For run, see
+// api.LogRequest.
+func readTail(ctx context.Context, cluster api.Cluster, a *api.Allocation, run uint32) string {
 	ctx, cancel := context.WithTimeout(ctx, tailTimeout)
 	defer cancel()
-	lines, err := tailOf(ctx, cluster, id, api.LogRequest{Tail: tailLines, Part: part})
+	lines, err := tailOf(ctx, cluster, a.ID, api.LogRequest{Tail: tailLines, Part: a.Part, Run: run})
 	missing := ""
 	if err != nil {
 		missing = err.Error()
@@ -227,7 +234,8 @@ func tailText(lines []string, missing string) string {
 	}
 	var b strings.Builder
 	for _, line := range lines {
-		b.WriteString("    " + printable(strings.ReplaceAll(line, "\t", "    ")) + "\n")
+		line = string(logmerge.StripColors([]byte(line)))
+		b.WriteString("    " + printable(strings.ReplaceAll(line, "\t", logmerge.TabSpaces)) + "\n")
 	}
 	return b.String()
 }

@@ -30,6 +30,7 @@ type runCondition struct {
 	wasHeld         bool // the job has waited for another task's release step
 	// earlierRestarts holds, by instance ID, the restarts from before this version's deployment.
 	earlierRestarts map[string]int
+	earlierRuns     map[string]uint32 // see runsBeforeSubmission
 }
 
 func newRunCondition(r api.RegisteredJob) *runCondition {
@@ -46,6 +47,7 @@ func (c *runCondition) observe(status *api.JobStatus, err error) {
 	if c.status == nil {
 		c.completeAtFirst = status.Summary.Status == api.JobComplete
 		c.earlierRestarts = restartsBeforeDeployment(status)
+		c.earlierRuns = c.runsBeforeSubmission(status)
 	}
 	c.status = status
 	c.wasHeld = c.wasHeld || len(status.Job.Holds) > 0

@@ -44,7 +44,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 			m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
 		}
 	}
-	printTails(ctx, m.session, m.cluster, failing)
+	shown := printTails(ctx, m.session, m.cluster, failing)
+	m.printCrashes(ctx, shown)
 }
 
 // adviseOnSecret prints advice as soon as an instance fails with a new secret value. It tells the user when the

@@ -15,6 +15,7 @@ type runMonitor struct {
 	explained map[string]string // last placement failure printed for each job
 	secret    string            // see runFlags
 	advised   bool              // adviseOnSecret has printed its advice
+	crashes   []crash           // see noteCrashes
 
 	notedSlowStart bool // noteSlowStart has printed its note
 }
@@ -39,7 +40,7 @@ func (m *runMonitor) run(ctx context.Context) error {
 		conditions[name] = c
 	}
 	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(sortedKeys(m.jobs)[0]))
-	return m.report(m.wait(ctx, conditions, m.onUpdate), detached)
+	return m.report(m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) }), detached)
 }
 
 // waitForRun blocks until the submitted jobs are running.
@@ -68,6 +69,7 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 		m.troubleshoot(ctx)
 		return err
 	}
+	m.printCrashes(ctx, nil)
 	for _, j := range registered.Jobs {
 		// After a change, the problem may be one that it has just fixed.
 		if status := m.jobs[j.Name].status; !j.Changed && status != nil && status.Summary.WorkProblem != nil {
@@ -86,12 +88,13 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 }
 
 // onUpdate prints new placement failures for the job.
-func (m *runMonitor) onUpdate(job string) {
+func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
 	m.noteReleases(c)
 	m.noteRefusals(c)
+	m.noteCrashes(ctx, c)
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Evaluation == nil {
 		return
 	}

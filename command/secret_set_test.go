@@ -56,7 +56,7 @@ func TestAdviceOnFailingSecret(t *testing.T) {
 		job.Name, job.Tasks[0].Secrets = "shop:web", api.SecretVersions{"db": 2}
 		m.jobs["web"].status = &api.JobStatus{Job: job, Allocations: []*api.Allocation{a}, Deployment: d}
 		for a.Restarts = range 3 {
-			m.onUpdate("web")
+			m.onUpdate(t.Context(), "web")
 			if strings.Count(p.stdout.String(), "cube secret revert shop:db") != min(a.Restarts, 1) {
 				t.Errorf("after %d restarts:\n%s", a.Restarts, &p.stdout)
 			}
@@ -79,11 +79,11 @@ func TestOtherRestartsAreNotBlamedOnSecret(t *testing.T) {
 			Deployment: &api.DeploymentView{Version: 2, Status: api.DeploymentRunning, CreateIndex: 9}},
 			nil)
 		cache.Restarts++
-		if m.onUpdate("web"); p.stdout.String() != "" {
+		if m.onUpdate(t.Context(), "web"); p.stdout.String() != "" {
 			t.Errorf("false alarm:\n%s", &p.stdout)
 		}
 		reloaded.Restarts++
-		m.onUpdate("web")
+		m.onUpdate(t.Context(), "web")
 		p.shows("is failing with the new value")
 	})
 }
