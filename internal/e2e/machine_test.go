@@ -65,6 +65,9 @@ type machine struct {
 
 func bootMachine(t *testing.T, name string) *machine {
 	t.Helper()
+	// The first call registers the removal of all of the test's directories. That must run after the machine has
+	// halted, because its processes write to them.
+	t.TempDir()
 	cmd := exec.Command("bash", "-ec", bootScript, name)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID | unix.CLONE_NEWUTS}
