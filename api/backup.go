@@ -46,8 +46,6 @@ type BackupList struct {
 // BackupError describes why a store, or a file in it, could not be used.
 type BackupError struct {
 	To, Message string
-	Volume      string `json:",omitempty"` // set in notifications about the backups of a volume
-	Job         string `json:",omitempty"` // the owner of that volume
 }
 
 // BackupTarget is the status of a backup block.

@@ -18,7 +18,7 @@ type ClusterStatus struct {
 	// capacity of those nodes. Both are nil unless the response came from the leader and the leader has received
 	// measurements.
 	Used, UsedOf  *MachineLoad `json:",omitempty"`
-	Problems      []Problem    // worst first; at most MaxProblems; never nil
+	Problems      []Problem    // errors first, and machines before jobs; at most MaxProblems; never nil
 	MoreProblems  int          // number of problems that are not listed
 	NodeLossCheck *NodeLossCheck
 	Backups       []BackupTarget `json:",omitempty"` // one for each backup block
@@ -146,5 +146,5 @@ type WorstLoss struct {
 	Resource string  // the scarcest resource
 }
 
-// MaxProblems is the maximum number of problems in a ClusterStatus.
+// MaxProblems is the maximum number of problems in a ClusterStatus, and of the consequences of each.
 const MaxProblems = 20

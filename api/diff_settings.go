@@ -36,7 +36,7 @@ func diffSettingsBlock(block string, a, b reflect.Value) *Diff {
 
 // diffSettingsBlocks compares two single blocks, or two lists whose blocks are identified by their first field.
 func diffSettingsBlocks(block string, a, b reflect.Value) (changed []*Diff) {
-	pairs := [][2]reflect.Value{{a, b}}
+	pairs := [][2]reflect.Value{{optionalBlock(a), optionalBlock(b)}}
 	if a.Kind() == reflect.Slice {
 		pairs = nil
 		for _, x := range a.Seq2() {
@@ -52,6 +52,14 @@ func diffSettingsBlocks(block string, a, b reflect.Value) (changed []*Diff) {
 		changed = append(changed, diffSettingsBlock(block, pair[0], pair[1]))
 	}
 	return slices.DeleteFunc(changed, func(d *Diff) bool { return len(d.Fields)+len(d.Blocks) == 0 })
+}
+
+// optionalBlock returns the struct that v points to, which is zero for nil. It returns other values as they are.
+func optionalBlock(v reflect.Value) reflect.Value {
+	if v.Kind() == reflect.Pointer && v.IsNil() {
+		return reflect.Zero(v.Type().Elem())
+	}
+	return reflect.Indirect(v)
 }
 
 func sameBlockIn(list, block reflect.Value) reflect.Value {

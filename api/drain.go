@@ -175,3 +175,6 @@ func (n *Node) KeepsForReboot(j *Job, task string) bool {
 		return (t.Name == task || j.Together) && len(j.BoundVolumes(t))+len(j.BoundHostPaths(t, n)) > 0
 	})
 }
+
+// RebootTime is how long a machine may be away for planned work before that raises an alarm.
+const RebootTime = 15 * time.Minute

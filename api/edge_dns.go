@@ -20,9 +20,6 @@ type EdgeName struct {
 	Name string
 }
 
-// EdgeDNSCheck is the Problem.Check of the problems with a name's records.
-const EdgeDNSCheck = "edge-dns"
-
 // EdgeRecord is an A or AAAA record that may send visitors to an edge node.
 type EdgeRecord struct {
 	Name    string

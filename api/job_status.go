@@ -143,8 +143,6 @@ type JobSummary struct {
 	Unconfirmed int `json:",omitempty"`
 	// Refusal is the job's call that failed most often of late. Only Jobs.ListJobs sets it.
 	Refusal *RefusalView `json:",omitempty"`
-	// BackupProblem is the worst problem with the job's volumes or their backups. Only Jobs.ListJobs sets it.
-	BackupProblem *Problem `json:",omitempty"`
 	// Maintenance lists the hosts whose visitors get a maintenance page instead of the job.
 	Maintenance []Maintenance `json:",omitempty"`
 	// RouteFailures lists the routes that keep failing. They make the job degraded or unhealthy.

@@ -69,6 +69,8 @@ type Node struct {
 	EligibilityBy     string    `json:",omitempty"` // user who last changed the eligibility, if known
 	EligibilityReason string    `json:",omitempty"` // user-supplied reason for the eligibility change or drain
 	Drain             *Drain    `json:",omitempty"` // current or latest drain; nil if the node is eligible
+	// RebootedAt is when the node last came back from a reboot that it was drained for.
+	RebootedAt time.Time `json:",omitzero"`
 	// MovingVolumes lists the volumes that tasks cannot use on this node because they are being moved. See
 	// VolumeMove.Locks.
 	MovingVolumes []string `json:",omitempty"`

@@ -13,26 +13,13 @@ const (
 	NotifyDeploymentFailed    NotifyEvent = "deployment-failed"
 	NotifyDeploymentCancelled NotifyEvent = "deployment-cancelled"
 	NotifyInstanceRestarted   NotifyEvent = "instance-restarted"
-	NotifyInstanceFailed      NotifyEvent = "instance-failed"
-	NotifyNodeDown            NotifyEvent = "node-down"
-	NotifyBackupFailed        NotifyEvent = "backup-failed"
-	NotifyVolumeProblem       NotifyEvent = "volume-problem"
-	NotifyRouteFailing        NotifyEvent = "route-failing"
-	NotifyRouteRecovered      NotifyEvent = "route-recovered"
-	NotifyScheduleBlocked     NotifyEvent = "schedule-blocked"
-	NotifyUploadRefused       NotifyEvent = "upload-refused"
+	NotifyProblem             NotifyEvent = "problem" // an entry in the list of problems has opened or ended
 )
 
 // NotifyEvents returns all events that a notify block can subscribe to.
 func NotifyEvents() []NotifyEvent {
-	return []NotifyEvent{NotifyDeploymentStarted, NotifyDeploymentSucceeded, NotifyDeploymentFailed,
-		NotifyDeploymentCancelled, NotifyInstanceRestarted, NotifyInstanceFailed, NotifyNodeDown, NotifyBackupFailed,
-		NotifyVolumeProblem, NotifyRouteFailing, NotifyRouteRecovered, NotifyScheduleBlocked, NotifyUploadRefused}
-}
-
-// Namespaced reports whether events of this kind belong to a namespace.
-func (e NotifyEvent) Namespaced() bool {
-	return e != NotifyNodeDown && e != NotifyBackupFailed && e != NotifyVolumeProblem
+	return []NotifyEvent{NotifyProblem, NotifyDeploymentStarted, NotifyDeploymentSucceeded, NotifyDeploymentFailed,
+		NotifyDeploymentCancelled, NotifyInstanceRestarted}
 }
 
 // Routine reports whether events of this kind happen when all is well.

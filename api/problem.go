@@ -1,21 +1,42 @@
 package api
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
-// Problem is something that needs attention: a fault in the cluster's status, a warning about a task file, or a finding
-// of the doctor. Problems are computed on demand and never stored.
+// Problem is something that needs attention: an entry in the cluster's list of problems, a warning about a task file,
+// or a finding of the doctor.
 type Problem struct {
-	// Kind and Name identify the object. Name is empty if the problem concerns all servers, and both are if it has
+	// ID is opaque, and stays the same while a problem in the cluster's list lasts, even if its kind changes.
+	ID string `json:",omitempty"`
+	// Kind says what is wrong, such as "node-down". Later versions may add kinds. For a finding of the doctor, it is
+	// the name of the check. A warning about a task file has none.
+	Kind string `json:",omitempty"`
+	// Object and Name are the subject. Name is empty if the problem concerns all servers, and both are if it has
 	// Subjects.
-	Kind     ProblemKind
+	Object   ProblemObject
 	Name     string
 	Severity Severity
-	Summary  string // what is wrong, such as "1 of 3 instances not placed"
-	Reason   string // the cause, or why it matters, in full sentences; may be empty
+	Since    time.Time `json:",omitzero"` // when the leader first saw it; only set in the cluster's list
+	Summary  string    // what is wrong, such as "1 of 3 instances not placed"
+	Reason   string    // the cause, or why it matters, in full sentences; may be empty
 	// Hint says how to fix it, in full sentences. Commands are in single quotes. Subjects may have their own.
-	Hint     string           `json:",omitempty"`
-	Check    string           `json:",omitempty"` // the check that found it, such as "clock"
-	Subjects []ProblemSubject `json:",omitempty"` // sorted by name
+	Hint string `json:",omitempty"`
+	// Planned is set while the problem is an expected part of work that has not overrun. It raises no alarm.
+	Planned bool `json:",omitempty"`
+
+	Job    string `json:",omitempty"` // the job that it concerns; for a run, the job that launched it
+	Task   string `json:",omitempty"`
+	NodeID string `json:",omitempty"` // the node where it occurs
+
+	Sites  []string `json:",omitempty"` // up to 100 routes and exposed ports that suffer from it
+	Impact string   `json:",omitempty"` // what their visitors get, in full sentences
+	// Consequences are the problems that follow from this one. They have no hints, and no consequences of their own.
+	Consequences     []Problem `json:",omitempty"`
+	MoreConsequences int       `json:",omitempty"` // number of those that are not listed
+
+	Subjects []ProblemSubject `json:",omitempty"` // only in the doctor's findings; sorted by name
 }
 
 // Line returns the summary, the reason and the hint as one line, without a final period.
@@ -27,9 +48,23 @@ func (p Problem) Line() string {
 	return p.Summary + ". " + strings.TrimSuffix(rest, ".")
 }
 
-// Same reports whether two problems say the same about the same object.
-func (p Problem) Same(o Problem) bool {
-	return p.Kind == o.Kind && p.Name == o.Name && p.Line() == o.Line()
+// Headline returns the subject's name and the summary, such as "n1: Node is down".
+func (p Problem) Headline() string {
+	if p.Name == "" {
+		return p.Summary
+	}
+	return p.Name + ": " + p.Summary
+}
+
+// Namespace returns "" if the problem belongs to the whole cluster.
+func (p Problem) Namespace() string {
+	switch {
+	case p.Object == ProblemNamespace:
+		return p.Name
+	case p.Job != "":
+		return NamespaceOf(p.Job)
+	}
+	return ""
 }
 
 // ProblemSubject is one of several machines, jobs, routes, images or tokens that have the same problem.
@@ -39,16 +74,67 @@ type ProblemSubject struct {
 	Hint   string `json:",omitempty"`
 }
 
-// ProblemKind is the kind of object that has a problem.
-type ProblemKind string
+// The kinds of problems that Cube relates to others, or that it waits for longer or shorter than usual.
+const (
+	KindNodeDown         = "node-down"
+	KindNodeDisconnected = "node-disconnected"
+	KindNodeUnhealthy    = "node-unhealthy"
+	KindReboot           = "reboot"
+	KindNoLeader         = "no-leader"
+	KindServerDown       = "server-down"
+	KindDrainStuck       = "drain-stuck"
+	KindTunnel           = "tunnel"
+	KindDiskLow          = "disk-low"
+	KindDiskFull         = "disk-full"
+	KindDataDir          = "data-dir"
+	KindHeartbeat        = "heartbeat"
+
+	KindCrashing     = "crashing"
+	KindRestarted    = "restarted"
+	KindOutOfMemory  = "out-of-memory"
+	KindCannotStart  = "cannot-start"
+	KindUnhealthy    = "unhealthy"
+	KindSlowStart    = "slow-start"
+	KindUnreachable  = "unreachable"
+	KindNotPlaced    = "not-placed"
+	KindWaiting      = "waiting"
+	KindCrowded      = "crowded"
+	KindRefused      = "connection-refused"
+	KindUpdateWaits  = "update-waits"
+	KindUpdateFailed = "update-failed"
+	KindMixedImages  = "mixed-images"
+	KindRunsSkipped  = "runs-skipped"
+	KindRunMissed    = "run-missed"
+
+	KindRouteFailing = "route-failing"
+	KindNoEdge       = "no-edge"
+	KindEdgeProbe    = "edge-probe"
+	KindStaleRecord  = "stale-dns-record"
+	KindCertificate  = "certificate"
+	KindMaintenance  = "maintenance"
+
+	KindDataUnreachable = "data-unreachable"
+	KindDataDrained     = "data-drained"
+	KindVolumeEmptied   = "volume-emptied"
+	KindStartedEmpty    = "started-empty"
+	KindSpareCopy       = "spare-copy"
+	KindBackupFailed    = "backup-failed"
+	KindBackupOverdue   = "backup-overdue"
+	KindBackupGap       = "backup-gap"
+	KindBackupBehind    = "backup-behind"
+)
+
+// ProblemObject is the type of a problem's subject.
+type ProblemObject string
 
 const (
-	ProblemServer    ProblemKind = "server"
-	ProblemJob       ProblemKind = "job"
-	ProblemNode      ProblemKind = "node"
-	ProblemVolume    ProblemKind = "volume"
-	ProblemRoute     ProblemKind = "route"
-	ProblemNamespace ProblemKind = "namespace"
+	ProblemServer    ProblemObject = "server"
+	ProblemJob       ProblemObject = "job"
+	ProblemNode      ProblemObject = "node"
+	ProblemVolume    ProblemObject = "volume"
+	ProblemRoute     ProblemObject = "route"
+	ProblemNamespace ProblemObject = "namespace"
+	ProblemToken     ProblemObject = "token"
 )
 
 // Severity indicates how urgent a problem is.

@@ -39,6 +39,7 @@ type RouteView struct {
 
 // EdgeView is the status of an edge node.
 type EdgeView struct {
+	NodeID  string
 	Name    string
 	Address string
 	EdgeInfo

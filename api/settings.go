@@ -22,6 +22,7 @@ type ClusterSettings interface {
 type Settings struct {
 	Backups    []BackupStore      `json:",omitempty" hcl:"backup,block"`
 	Webhooks   []Webhook          `json:",omitempty" hcl:"notify,block"`
+	Heartbeat  *Heartbeat         `json:",omitempty" hcl:"heartbeat,block"`
 	ACME       ACMESettings       `json:",omitzero" hcl:"acme,block"`
 	OIDC       []OIDCProvider     `json:",omitempty" hcl:"oidc,block"`
 	Scheduling SchedulingSettings `json:",omitzero" hcl:"scheduling,block"`
@@ -95,18 +96,25 @@ func (b BackupStore) SameAccess(other BackupStore) bool {
 type Webhook struct {
 	Name       string           `hcl:"name,label"` // required
 	URL        Credential       `json:",omitempty" hcl:"url,optional"`
-	On         []NotifyEvent    `hcl:"on,optional"`                          // required; may include "all"
-	Namespaces []string         `json:",omitzero" hcl:"namespaces,optional"` // limits the events of jobs
+	On         []NotifyEvent    `json:",omitzero" hcl:"on,optional"`         // may include "all"; see Selects
+	Namespaces []string         `json:",omitzero" hcl:"namespaces,optional"` // limits it to the jobs of a team
 	CA         RootCertificates `json:",omitempty" hcl:"ca,optional"`
 }
 
 const allEvents NotifyEvent = "all"
 
-// Selects reports whether the webhook gets events of a kind. One that is limited to namespaces usually belongs to a
-// team, so it only gets events about nodes and backups if it lists them.
+// Selects reports whether the webhook gets events of a kind. By default, it gets all that aren't routine.
 func (w Webhook) Selects(e NotifyEvent) bool {
-	all := slices.Contains(w.On, allEvents)
-	return slices.Contains(w.On, e) || (all && (e.Namespaced() || len(w.Namespaces) == 0))
+	if len(w.On) == 0 {
+		return !e.Routine()
+	}
+	return slices.Contains(w.On, e) || slices.Contains(w.On, allEvents)
+}
+
+// Heartbeat is a URL that the leader calls every minute, as long as it could report a problem.
+type Heartbeat struct {
+	URL Credential       `json:",omitempty" hcl:"url,optional"`
+	CA  RootCertificates `json:",omitempty" hcl:"ca,optional"`
 }
 
 // ACMESettings configures automatic certificates, and access to DNS. The zero value uses Let's Encrypt.
@@ -217,6 +225,10 @@ func (s Settings) ReplaceCredentials(replace func(place string, value Credential
 	s.Webhooks = slices.Clone(s.Webhooks)
 	for i, w := range s.Webhooks {
 		visit(&s.Webhooks[i].URL, "notify", w.Name)
+	}
+	if s.Heartbeat != nil {
+		s.Heartbeat = new(*s.Heartbeat)
+		visit(&s.Heartbeat.URL, "heartbeat")
 	}
 	visit(&s.ACME.EABKey, "acme", s.ACME.Directory, s.ACME.EABKeyID)
 	s.ACME.DNS = slices.Clone(s.ACME.DNS)

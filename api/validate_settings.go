@@ -70,6 +70,11 @@ func (s *Settings) canonicalize() {
 }
 
 func (s *Settings) checkSingleBlocks() error {
+	if h := s.Heartbeat; h != nil {
+		if err := checkReceiver(h.URL, h.CA); err != nil {
+			return fmt.Errorf("heartbeat: %w", err)
+		}
+	}
 	if err := s.ACME.check(); err != nil {
 		return fmt.Errorf("acme: %w", err)
 	}
@@ -157,16 +162,25 @@ func (s *Settings) checkWebhooks() error {
 	return nil
 }
 
-func (w Webhook) check() error {
-	u, err := url.Parse(string(w.URL))
+func checkReceiver(address Credential, ca RootCertificates) error {
+	u, err := url.Parse(string(address))
 	switch {
-	case w.URL.missing():
+	case address.missing():
 		return missingCredential("url")
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "",
-		strings.Contains(string(w.URL), " "):
+		strings.Contains(string(address), " "):
 		return errors.New("url must be one http:// or https:// URL")
-	case len(w.On) == 0:
-		return errors.New(`"on" must list at least one event, such as ["deployment-failed"] or ["all"]`)
+	}
+	return ca.check()
+}
+
+func (w Webhook) check() error {
+	if err := checkReceiver(w.URL, w.CA); err != nil {
+		return err
+	}
+	switch {
+	case w.On != nil && len(w.On) == 0:
+		return errors.New(`"on" must list at least one event: to get all problems and failures, remove the key`)
 	case w.Namespaces != nil && len(w.Namespaces) == 0:
 		return errors.New("namespaces must not be empty: to include all namespaces, remove the key")
 	}
@@ -181,7 +195,7 @@ func (w Webhook) check() error {
 			return unknownEvent(brief.Text(string(e), 40), known)
 		}
 	}
-	return w.CA.check()
+	return nil
 }
 
 func unknownEvent(name string, known []NotifyEvent) error {

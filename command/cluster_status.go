@@ -8,6 +8,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/api/wording"
 )
 
 func newClusterStatus(m *Meta) *command {
@@ -119,21 +120,43 @@ func printProblems(s *session, problems []api.Problem, more int) {
 	}
 	s.section("Problems")
 	for _, p := range problems {
-		paint, headline := yellow, p.Summary
-		if p.Severity == api.SeverityError {
-			paint = red
-		}
-		if p.Name != "" {
-			headline = p.Name + ": " + headline
-		}
-		s.print(s.style.paint(paint, printable(headline)) + "\n  " + printable(p.Reason) + "\n")
-		if p.Hint != "" {
-			s.print("  " + printable(p.Hint) + "\n")
-		}
+		printProblem(s, &p)
 	}
 	if more > 0 {
-		s.print(fmt.Sprintf("and %s. See 'cube status' and 'cube node status'\n",
-			countOf(more, "more problem")))
+		s.print("and " + countOf(more, "more problem") + ". To see all, run 'cube operator doctor -verbose'\n")
+	}
+}
+
+func printProblem(s *session, p *api.Problem) {
+	paint := yellow
+	if p.Severity == api.SeverityError {
+		paint = red
+	}
+	var notes []string
+	if p.Planned {
+		notes = append(notes, "planned")
+	}
+	if !p.Since.IsZero() {
+		notes = append(notes, "began "+format{now: s.Now()}.ago(p.Since))
+	}
+	s.print(s.style.paint(paint, printable(p.Headline())))
+	if len(notes) > 0 {
+		s.print(s.style.paint(faint, " ("+strings.Join(notes, ", ")+")"))
+	}
+	s.print("\n")
+	for _, line := range []string{p.Impact, p.Reason, p.Hint} {
+		if line != "" {
+			s.print("  " + printable(line) + "\n")
+		}
+	}
+	if len(p.Consequences) > 0 {
+		s.print("  Consequences:\n")
+	}
+	for _, c := range p.Consequences {
+		s.print("  - " + printable(wording.Consequence(&c)) + "\n")
+	}
+	if p.MoreConsequences > 0 {
+		s.print(fmt.Sprintf("  - and %d more\n", p.MoreConsequences))
 	}
 }
 

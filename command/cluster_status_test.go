@@ -24,11 +24,11 @@ func someCluster() *api.ClusterStatus {
 		Jobs:    api.JobCounts{Total: 7, Running: 4, Pending: 1, Degraded: 1, Stopped: 1},
 		Phases:  api.PhaseCounts{Running: 31, Queued: 2, Failed: 1, Pending: 1},
 		Problems: []api.Problem{
-			{Kind: api.ProblemJob, Name: "web", Severity: api.SeverityError, Summary: "2 of 6 instances not placed",
+			{Object: api.ProblemJob, Name: "web", Severity: api.SeverityError, Summary: "2 of 6 instances not placed",
 				Reason: "No node can run task web: not enough memory on all 4 nodes (1 GiB requested, 96 to 128 MiB " +
 					"free, most available on n2).",
 				Hint: "It would fit on n2 if the task requested at most 128 MiB of memory."},
-			{Kind: api.ProblemServer, Name: "s3", Severity: api.SeverityWarning, Summary: "Server is unhealthy",
+			{Object: api.ProblemServer, Name: "s3", Severity: api.SeverityWarning, Summary: "Server is unhealthy",
 				Reason: "The server's health check failed: no response within 1s."},
 		},
 		MoreProblems: 3,

@@ -45,9 +45,12 @@ func queryList[T any](ctx context.Context, s *session, read *readFlags, c api.Cl
 
 // jobsInNamespace filters out the jobs that are not in the selected namespace or its previews.
 func (s *session) jobsInNamespace(jobs []*api.JobSummary) []*api.JobSummary {
-	return slices.DeleteFunc(jobs, func(j *api.JobSummary) bool {
-		return !s.inNamespace(j.Name) && api.RootNamespaceOf(j.Name) != s.general.namespace
-	})
+	return slices.DeleteFunc(jobs, func(j *api.JobSummary) bool { return !s.lists(j.Name) })
+}
+
+// lists reports whether a job is in the selected namespace, or in one of its previews.
+func (s *session) lists(job string) bool {
+	return s.inNamespace(job) || api.RootNamespaceOf(job) == s.general.namespace
 }
 
 // hintName returns the name to use for a job in a suggested command. If CUBE_NAMESPACE selects another namespace, even

@@ -40,7 +40,7 @@ func newOperatorDoctor(m *Meta) *command {
 		description: `
 Checks the disks, clocks, limits, network and Docker settings of all servers and nodes, as well as the cluster's
 redundancy, backups, images, certificates and tokens. Each finding includes a suggested fix. The command makes no
-changes.
+changes. The leader runs the same checks regularly, and 'cube status' lists their errors.
 
 The exit code is 0 if there are no findings, 1 if there are only warnings, 2 if something is broken or about to break,
 and 255 if the checks could not run.`,
@@ -110,7 +110,7 @@ func printFinding(s *session, f format, finding *api.Problem) {
 	if finding.Severity == api.SeverityError {
 		label = s.style.paint(red, "Error:")
 	}
-	line(label+" ", finding.Summary+" ["+finding.Check+"]")
+	line(label+" ", finding.Summary+" ["+finding.Kind+"]")
 	shown := finding.Subjects
 	if !f.verbose {
 		shown = shown[:min(len(shown), shownSubjects)]

@@ -28,7 +28,7 @@ func TestOperatorDoctor(t *testing.T) {
 	p.cube(255, "operator", "doctor", "-ignore", "memory,dsik")
 	p.complains(`unknown check "dsik": must be one of autostart, `)
 
-	many := api.Problem{Check: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Hint: "Clean."}
+	many := api.Problem{Kind: "disk", Severity: api.SeverityWarning, Summary: "Full", Reason: "Bad.", Hint: "Clean."}
 	for i := range 7 {
 		many.Subjects = append(many.Subjects, api.ProblemSubject{Name: fmt.Sprint("n", i), Detail: "\x1b[2J"})
 	}
@@ -41,10 +41,10 @@ func TestOperatorDoctor(t *testing.T) {
 		t.Errorf("all subjects are listed:\n%s", p.stdout.String())
 	}
 
-	c.report.Findings = append(c.report.Findings, api.Problem{Check: "node", Severity: api.SeverityError,
+	c.report.Findings = append(c.report.Findings, api.Problem{Kind: "node", Severity: api.SeverityError,
 		Summary: "Down", Subjects: []api.ProblemSubject{{Name: "a", Hint: "Start a."}, {Name: "b", Hint: "Start b."}}})
 	p.cube(2, "operator", "doctor", "-verbose")
 	p.shows("n6", "Error: Down [node]\n  a\n    Fix: Start a.\n  b\n    Fix: Start b.\n\n", "1 error, 1 warning\n")
 	p.cube(2, "operator", "doctor", "-json")
-	p.shows(`"Check": "node"`)
+	p.shows(`"Kind": "node"`)
 }

@@ -11,7 +11,7 @@ func newOperatorAlerts(m *Meta) *command {
 	return &command{
 		meta: m, name: "operator alerts", offline: true, synopsis: "Print alert rules for Prometheus",
 		description: `
-Prints a Prometheus rule file with alerts for servers, nodes, tasks, backups and certificates. The rules expect
+Prints a Prometheus rule file with alerts for problems, a missing leader and an unreachable cluster. The rules expect
 Prometheus to discover the agents at /v1/metrics/targets.`,
 		example: "$ cube operator alerts > cube-alerts.yml",
 		run:     printFile(website.AlertRules()),

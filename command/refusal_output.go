@@ -20,16 +20,6 @@ func printRefusals(s *session, refusals []api.RefusalView) {
 	}
 }
 
-// worstRefusals returns one refusal for each job that has any.
-func worstRefusals(jobs []*api.JobSummary) (refusals []api.RefusalView) {
-	for _, j := range jobs {
-		if j.Refusal != nil {
-			refusals = append(refusals, *j.Refusal)
-		}
-	}
-	return refusals
-}
-
 // noteRefusals prints each of the job's refusals once while an instance is failing, since its deployment may take
 // minutes to give up.
 func (m *runMonitor) noteRefusals(c *runCondition) {

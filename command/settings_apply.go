@@ -23,8 +23,8 @@ Shows how the file differs from the cluster's settings, and replaces all of them
 its default, so start from 'cube settings show' if you don't have the file. No server needs a restart.
 
 The leader first tries each store, webhook, CA, DNS provider and sign-on provider whose access has changed. A new webhook
-gets a test message. If anything fails, nothing changes. Removing a backup, notify, dns or oidc block or eab_key needs
--accept-loss, and so does lowering keep.
+gets a test message. If anything fails, nothing changes. Removing a backup, notify, heartbeat, dns or oidc block or
+eab_key needs -accept-loss, and so does lowering keep.
 
 Write a credential as a string, as file("PATH") or as env("NAME"). Cube encrypts it, and never shows it again. To keep
 the stored one, leave out its key.`,

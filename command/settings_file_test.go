@@ -42,8 +42,9 @@ func TestInvalidSettings(t *testing.T) {
 		`backup { to = "/b" }; backup { to = "/b/" }`:       "the store has two blocks",
 		`backup {; to = "s3://h/b"; access_key_id = "a"; }`: "set secret_access_key",
 
-		ops + `on = ["deployment failed"]; }`: `did you mean "deployment-failed"?`,
-		ops + `}`:                             `"on" must list at least one event`,
+		ops + `on = ["deployment failed"]; }`:              `did you mean "deployment-failed"?`,
+		`heartbeat { url = "h" }`:                          "heartbeat: url must be",
+		ops + `on = []; }`:                                 `"on" must list at least one event`,
 		ops + `on = ["all"]; namespaces = ["Shop"]; }`:     `namespace "Shop" must contain only lowercase`,
 		ops + `on = ["all"]; namespaces = []; }`:           "namespaces must not be empty",
 		`notify "https://h/hunter2" {}`:                    "the name must consist of lowercase letters",
@@ -117,14 +118,5 @@ func TestDocumentedSettings(t *testing.T) {
 	}
 	if found < 10 {
 		t.Errorf("found only %d examples", found)
-	}
-}
-
-func TestAllEventsOfANamespace(t *testing.T) {
-	w := api.Webhook{On: []api.NotifyEvent{"all", api.NotifyNodeDown}, Namespaces: []string{"shop"}}
-	for _, e := range api.NotifyEvents() {
-		if want := e != api.NotifyBackupFailed && e != api.NotifyVolumeProblem; w.Selects(e) != want {
-			t.Errorf("%s: want %t", e, want)
-		}
 	}
 }

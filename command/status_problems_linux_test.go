@@ -46,7 +46,7 @@ func TestStatusAdmitsUnknownProblems(t *testing.T) {
 	withCluster(t, 1, func(u user) {
 		p := newTerminal(u.t, hangingStatus{u.c.Up()})
 		p.cube(0, "status")
-		p.shows("Problems of nodes, servers and volumes are unknown", "no answer within 10s")
+		p.shows("The cluster's problems are unknown", "no answer within 10s")
 	})
 }
 

@@ -22,7 +22,7 @@ func newTaskStatus(m *Meta) *command {
 		jobArg:   true,
 		synopsis: "List jobs, or show one job and its instances",
 		description: `
-Lists all jobs, and any problems with nodes, servers and volumes.
+Lists all jobs, and the cluster's problems.
 
 Given a job name (or job/task), shows the job's instances, why any of them are not running, recent events, and the last
 log lines of failing instances. Each instance is followed by the one it replaced. With -verbose,
@@ -68,35 +68,17 @@ $ cube task status web`,
 			if n := len(jobs) - len(shown); n > 0 {
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")
 			}
-			printRefusals(s, worstRefusals(shown))
-			printAllProblems(ctx, s, cluster, answered, shown)
+			printAllProblems(ctx, s, cluster, answered)
 			return nil
 		},
 	}
 }
 
-func listedProblems(jobs []*api.JobSummary) (problems []api.Problem) {
-	for _, j := range jobs {
-		if j.WorkProblem != nil {
-			problems = append(problems, *j.WorkProblem)
-		}
-		if j.BackupProblem != nil && !slices.ContainsFunc(problems, j.BackupProblem.Same) {
-			problems = append(problems, *j.BackupProblem)
-		}
-		for _, m := range j.Maintenance {
-			problems = append(problems, wording.MaintenanceProblem(j.Name, m))
-		}
-	}
-	return problems
-}
-
 // problemsWait is how long 'cube status' waits for the cluster's problems after it has listed the jobs.
 const problemsWait = 10 * time.Second
 
-// printAllProblems adds the problems of nodes, servers and volumes, which can threaten jobs that still look fine, and
-// says which part of a degraded job is down. If it can't get them, that is a problem too.
-func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query, jobs []*api.JobSummary) {
-	problems := listedProblems(jobs)
+// printAllProblems prints the cluster's problems. If it can't get them, that is a problem too.
+func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q api.Query) {
 	ctx, cancel := context.WithTimeout(ctx, problemsWait)
 	defer cancel()
 	status, _, err := cluster.ClusterStatus(ctx, q)
@@ -104,20 +86,12 @@ func printAllProblems(ctx context.Context, s *session, cluster api.Cluster, q ap
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer within %s", problemsWait)
 		}
-		printProblems(s, append(problems, api.Problem{Severity: api.SeverityWarning,
-			Summary: "Problems of nodes, servers and volumes are unknown",
-			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}), 0)
+		printProblems(s, []api.Problem{{Severity: api.SeverityWarning,
+			Summary: "The cluster's problems are unknown",
+			Reason:  "Failed to read them: " + err.Error() + ".", Hint: "To try again, run 'cube cluster status'."}}, 0)
 		return
 	}
-	kinds := []api.ProblemKind{api.ProblemNode, api.ProblemServer, api.ProblemVolume, api.ProblemNamespace}
-	for _, p := range status.Problems {
-		degrades := func(j *api.JobSummary) bool { return j.Name == p.Name && j.Status == api.JobDegraded }
-		shown := slices.Contains(kinds, p.Kind) || p.Check == api.EdgeDNSCheck ||
-			(p.Kind == api.ProblemJob && slices.ContainsFunc(jobs, degrades))
-		if shown && !slices.ContainsFunc(problems, p.Same) {
-			problems = append(problems, p)
-		}
-	}
+	problems := slices.DeleteFunc(status.Problems, func(p api.Problem) bool { return p.Job != "" && !s.lists(p.Job) })
 	printProblems(s, problems, status.MoreProblems)
 }
 

@@ -109,6 +109,7 @@ func (s *state) endRebootDrain(n, old *api.Node) {
 	if old.AwaitsReboot() && old.Incarnation != n.Incarnation && (n.BootID == "" || n.BootID != old.BootID) {
 		*n = *s.withEligibility(n, true, "")
 		n.Drain = nil
+		n.RebootedAt = s.time()
 		s.emit(model.Event{Type: model.EventEligible, Node: n.ID})
 	}
 }

@@ -33,7 +33,7 @@ func (c Clearance) Uncovered(losses []api.Loss) []api.Loss {
 func Guarded(b Body) bool {
 	switch b.(type) {
 	case *RegisterNode, *NodeReady, *NodesDown, *EnginesLost, *UpdateStatuses, *RecordVolumeSizes, *RecordAccess,
-		*RecordVolumeBackup, *RecordVolumeLog, *RecordOverdueBackup:
+		*RecordVolumeBackup, *RecordVolumeLog, *RecordProblems, *RecordSignOfLife:
 		return false // They record what has already happened.
 	case *CommitPlan:
 		return false // It carries out what guarded commands have asked for, and checks each placement's bindings.

@@ -37,6 +37,9 @@ func guardedSettings(s *api.Settings) (names []string) {
 	for _, w := range s.Webhooks {
 		names = append(names, "notify/"+w.Name)
 	}
+	if s.Heartbeat != nil {
+		names = append(names, "heartbeat/url")
+	}
 	if s.ACME.EABKey != "" {
 		names = append(names, "acme/eab_key")
 	}

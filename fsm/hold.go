@@ -164,6 +164,7 @@ func (*Resume) apply(s *state, _ string) Result {
 		return s.done()
 	}
 	s.hold = hold{Orphans: s.hold.Orphans}
+	s.notifications.Alive = signOfLife{} // It is as old as the backup, and says nothing about the outage.
 	s.touch(WatchKey{Table: TableSettings})
 	absent := &NodesDown{Reason: reason.NotReported.New()}
 	for _, n := range s.nodes.rows.Items() {

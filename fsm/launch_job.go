@@ -5,7 +5,6 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
-	"cube/internal/lib/model"
 )
 
 // LaunchJob launches a run of a periodic or parameterized job. The run is a separate job. See package launch.
@@ -52,9 +51,6 @@ func (b *LaunchJob) apply(s *state, who string) Result {
 	s.replaceVersion(row, 0, noted)
 	if skipped, ok := launch.SkippedEvent(noted); ok {
 		s.emit(skipped)
-		if noted.Launched.Blocked && !parent.Launched.Blocked {
-			s.queueLastEvent(model.Notification{Event: api.NotifyScheduleBlocked})
-		}
 	}
 	if child != nil {
 		s.emit(launch.LaunchedEvent(child))

@@ -204,7 +204,7 @@ func (s *state) apply(index uint64, c *Command) Result {
 		s.appendAudit(c, result)
 	}
 	s.timeline.Record(s.events)
-	s.queueFailures()
+	s.queueCrashes()
 	return result
 }
 

@@ -5,16 +5,12 @@ import (
 	"sort"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/fsm/timeline"
 	"cube/internal/lib/model"
 )
 
 // MaxNotifications bounds the queue. If a receiver falls further behind, it loses notifications; see evict.
 const MaxNotifications = 1000
-
-// maxBackupError is the maximum size of a backup error in the queue, in bytes.
-const maxBackupError = 512
 
 // notificationQueue holds the notifications that at least one receiver (a webhook) has not processed yet.
 // It is always empty if there are no receivers.
@@ -25,6 +21,7 @@ type notificationQueue struct {
 	Last    uint64                // Seq of the latest notification
 	Cursors []NotifyCursor        `json:",omitempty"`
 	Pending []*model.Notification `json:",omitempty"`
+	Alive   signOfLife            `json:",omitzero"`
 }
 
 // NotifyCursor records a receiver's progress and the state of its rate limit, so that a new leader can resume both.
@@ -50,7 +47,11 @@ func (s *state) setNotifyReceivers(webhooks []api.Webhook) {
 		}
 		cursors = append(cursors, c)
 	}
+	if len(q.Cursors) == 0 { // The leader may have had no reason to give signs of life.
+		q.Alive = signOfLife{}
+	}
 	s.setNotifyCursors(cursors)
+	s.deleteProblems(func(r *model.ProblemRecord) bool { return !s.isReceiver(r.Receiver) })
 }
 
 // AdvanceNotifyCursor stores a receiver's progress. It fails with CodeConflict if the receiver is unknown, or if the
@@ -67,17 +68,6 @@ func (b *AdvanceNotifyCursor) apply(s *state, _ string) Result {
 	cursors := slices.Clone(q.Cursors)
 	cursors[i] = b.NotifyCursor
 	s.setNotifyCursors(cursors)
-	return s.done()
-}
-
-// RecordBackupFailure queues a notification about a failed backup.
-type RecordBackupFailure struct{ api.BackupError }
-
-func (b *RecordBackupFailure) apply(s *state, _ string) Result { return s.recordBackupFailure(b) }
-
-func (s *state) recordBackupFailure(b *RecordBackupFailure) Result {
-	s.queueNotification(model.Notification{Event: api.NotifyBackupFailed,
-		Backup: &api.BackupError{To: b.To, Message: brief.Text(b.Message, maxBackupError)}})
 	return s.done()
 }
 
@@ -123,73 +113,51 @@ func (s *state) queueDeploymentChange(change model.DeploymentChange, d *model.De
 	default:
 		return
 	}
-	s.queueLastEvent(n)
-}
-
-// queueLastEvent queues a notification about the event that was just emitted.
-func (s *state) queueLastEvent(n model.Notification) {
 	entry := s.events[len(s.events)-1].TimelineEntry()
 	n.Entry = &entry
 	s.queueNotification(n)
 }
 
-// queueFailures queues notifications for the instances and nodes that failed in the current log entry. Similar failures
-// share one notification.
-func (s *state) queueFailures() {
+// queueCrashes queues notifications for the instances that crashed in the current log entry, unless that makes them a
+// problem. Similar crashes share one notification.
+func (s *state) queueCrashes() {
 	if len(s.notifications.Cursors) == 0 {
 		return
 	}
-	var failures []model.Event
-	for i := range s.events {
-		if s.currentJob(s.events[i].Job).IsConsole() { // Its user has already seen the exit code.
+	var crashes []model.Event
+	for _, e := range s.events {
+		if e.Type != model.EventRestarted {
 			continue
 		}
-		switch s.events[i].Type {
-		case model.EventRestarted, model.EventFailed, model.EventDown, model.EventFault:
-			failures = append(failures, s.events[i])
+		a, _ := s.allocations.get(e.Allocation)
+		row := s.row(&a)
+		// A batch job's attempts don't matter. It becomes a problem if all of them fail.
+		if j := s.currentJob(e.Job); j != nil && !j.Type.Completes() && row.CrashedOnce() {
+			crashes = append(crashes, e)
 		}
 	}
-	for _, entry := range timeline.Merge(failures) {
-		n := model.Notification{Event: api.NotifyInstanceFailed, Entry: &entry}
-		switch entry.Type {
-		case model.EventRestarted:
-			n.Event = api.NotifyInstanceRestarted
-		case model.EventDown, model.EventFault:
-			n.Event = api.NotifyNodeDown
-		}
-		s.queueNotification(n)
+	for _, entry := range timeline.Merge(crashes) {
+		s.queueNotification(model.Notification{Event: api.NotifyInstanceRestarted, Entry: &entry})
 	}
 }
 
-// queueVolumeProblems queues what is new about the volumes of a node that registers. old is nil for a new node.
-func (s *state) queueVolumeProblems(n, old *api.Node) {
-	spare := s.spareCopies(n)
-	for _, v := range n.Volumes {
-		v.Replaced = slices.Contains(spare, v.Name)
-		returned := v.Replaced && (old == nil || old.Status == api.NodeDown)
-		var was *api.NodeVolume
-		if old != nil {
-			was = old.Volume(v.Name)
-		}
-		emptied := v.Emptied && (was == nil || !was.Emptied)
-		startedEmpty := was != nil && !v.StartedEmpty.IsZero() && !v.StartedEmpty.Equal(was.StartedEmpty)
-		if (returned || emptied || startedEmpty) && !slices.Contains(n.MovingVolumes, v.Name) {
-			s.queueNotification(model.Notification{Event: api.NotifyVolumeProblem,
-				Volume: &model.VolumeNotice{Copy: v, Data: s.VolumeData(n.ID, v.Name)}})
-		}
+// worth ranks a notification for evict.
+func (q *notificationQueue) worth(n *model.Notification) int {
+	switch i := q.find(n.Receiver); {
+	case n.Receiver != "" && (i < 0 || q.Cursors[i].Position >= n.Seq): // It has been delivered.
+		return 0
+	case n.Event == api.NotifyProblem:
+		return 3
+	case n.Event == api.NotifyDeploymentFailed:
+		return 2
 	}
+	return 1
 }
 
-// evict drops the oldest notification of the namespace that has the most. Those about the cluster itself count as one
-// more namespace. As long as there are routine events or restarts, only those are considered.
+// evict drops one of the notifications with the least worth: the oldest of the namespace that has the most.
 func (q *notificationQueue) evict() {
-	expendable := func(n *model.Notification) bool {
-		return n.Event.Routine() ||
-			n.Event == api.NotifyInstanceRestarted
-	}
-	if !slices.ContainsFunc(q.Pending, expendable) {
-		expendable = func(*model.Notification) bool { return true }
-	}
+	least := q.worth(slices.MinFunc(q.Pending, func(a, b *model.Notification) int { return q.worth(a) - q.worth(b) }))
+	expendable := func(n *model.Notification) bool { return q.worth(n) == least }
 	counts := map[string]int{}
 	most := 0
 	for _, n := range q.Pending {
@@ -225,7 +193,7 @@ func (s *Snapshot) NotificationsAfter(position uint64) []*model.Notification {
 }
 
 func (q *notificationQueue) persist(k *snapshotWriter) {
-	if q.Last > 0 || len(q.Cursors) > 0 {
+	if q.Last > 0 || len(q.Cursors) > 0 || !q.Alive.At.IsZero() {
 		k.json(q)
 		k.row()
 	}
@@ -235,7 +203,7 @@ func (q *notificationQueue) restore(r *reader) {
 	r.json(q)
 	for i, n := range q.Pending {
 		if n == nil || n.Seq > q.Last || (i > 0 && n.Seq <= q.Pending[i-1].Seq) ||
-			(n.Entry == nil) == (n.Backup == nil && n.Volume == nil && n.Upload == nil) {
+			(n.Entry == nil) == (n.Message == nil && n.Outage == 0) {
 			r.Fail("notification %d of %d is incomplete or out of order", i+1, len(q.Pending))
 			return
 		}

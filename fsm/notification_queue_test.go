@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	"cube/api"
 	"cube/internal/lib/model"
@@ -24,14 +25,14 @@ func TestNotificationQueue(t *testing.T) {
 	equals(t, "events from before the first receiver", queuedEvents(c.m.Snapshot(), 0), nil)
 
 	c.register(testJob("web", api.JobService, 1))
-	c.report(c.run("web", 1, "n1")[0], api.PhaseFailed)
-	c.ok(&NodesDown{Nodes: []string{"n2", "n3"}, Reason: "silent"})
+	c.ok(&RecordProblems{Receiver: "a", Put: []model.ProblemRecord{{ID: "x"}},
+		Messages: make([]model.ProblemMessage, 2)})
+	c.ok(&RecordProblems{Receiver: "removed", Messages: make([]model.ProblemMessage, 1)})
 	c.ok(webhooks("a", "b"))
 	c.ok(&StopJob{Name: "web"})
-	want := []string{"1 deployment-started", "2 instance-failed", "3 node-down", "4 deployment-cancelled"}
+	want := []string{"1 deployment-started", "2 problem", "3 problem", "4 deployment-cancelled"}
 	before := c.m.Snapshot()
 	equals(t, "queue", queuedEvents(before, 0), want)
-	equal(t, "nodes in one notification", before.NotificationsAfter(2)[0].Entry.Count, 2)
 	equal(t, "position of the new receiver", before.NotifyCursors()[1].Position, 3)
 
 	c.refused(api.CodeConflict, &AdvanceNotifyCursor{NotifyCursor{Receiver: "b", Position: 2}})
@@ -49,6 +50,8 @@ func TestNotificationQueue(t *testing.T) {
 
 	c.losing(webhooks(), api.LossSetting, api.LossSetting)
 	equals(t, "queue without receivers", queuedEvents(c.m.Snapshot(), 0), nil)
+	equal(t, "records without receivers", len(c.m.Snapshot().ProblemRecords()), 0)
+	equal(t, "records in an earlier snapshot", len(before.ProblemRecords()), 1)
 	equals(t, "queue in an earlier snapshot", queuedEvents(before, 0), want)
 	equal(t, "cursor in an earlier snapshot", before.NotifyCursors()[0].Position, 0)
 }
@@ -57,7 +60,7 @@ func TestNotificationQueueIsBounded(t *testing.T) {
 	s := newState()
 	s.setNotifyReceivers([]api.Webhook{{Name: "a"}})
 	for range MaxNotifications + 5 {
-		s.recordBackupFailure(&RecordBackupFailure{})
+		s.queueNotification(model.Notification{})
 	}
 	pending := s.notifications.after(0)
 	equal(t, "length", len(pending), MaxNotifications)
@@ -70,7 +73,7 @@ func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 	fail := func(job string) {
 		entry := &model.TimelineEntry{}
 		entry.Job = job
-		s.queueNotification(model.Notification{Event: api.NotifyInstanceFailed, Entry: entry})
+		s.queueNotification(model.Notification{Event: api.NotifyDeploymentFailed, Entry: entry})
 	}
 	fail("shop:db")
 	for range MaxNotifications + 5 {
@@ -80,23 +83,37 @@ func TestFullNotificationQueueEvictsFromLargestNamespace(t *testing.T) {
 	equal(t, "after the gap", s.notifications.after(1)[0].Seq, 8)
 }
 
-func TestReturnedCopyIsNotifiedOnce(t *testing.T) {
-	c := boundCluster(t)
-	c.ok(&RaiseEpoch{})
-	c.ok(&NodesDown{Nodes: []string{"n1"}})
-	c.ok(webhooks("ops"))
-	c.ok(holder("n3", "host-n3", api.CopyRecord{ID: "newer", Replaces: []string{dataOn("n1").ID}}))
-	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID}))
-	c.ok(holder("n1", "host-n1", api.CopyRecord{ID: dataOn("n1").ID, Replaced: true}))
-	if got := c.m.Snapshot().NotificationsAfter(0); len(got) != 1 || !got[0].Volume.Copy.Replaced {
-		t.Errorf("got %+v", got)
+func TestFullQueueKeepsUndeliveredProblemsLongest(t *testing.T) {
+	entry := &model.TimelineEntry{Event: model.Event{Job: "web"}}
+	q := notificationQueue{Cursors: []NotifyCursor{{Receiver: "stuck"}, {Receiver: "fine", Position: 4}},
+		Pending: []*model.Notification{{Seq: 1, Event: api.NotifyProblem, Receiver: "stuck"},
+			{Seq: 2, Event: api.NotifyDeploymentFailed, Entry: entry},
+			{Seq: 3, Event: api.NotifyDeploymentStarted, Entry: entry},
+			{Seq: 4, Event: api.NotifyProblem, Receiver: "fine"}}}
+	for range 3 {
+		q.evict()
+		equal(t, "the last one left", q.Pending[len(q.Pending)-1].Seq, uint64(len(q.Pending)))
 	}
 }
 
-func TestFullQueueKeepsFailures(t *testing.T) {
-	entry := &model.TimelineEntry{Event: model.Event{Job: "web"}}
-	failure := &model.Notification{Event: api.NotifyDeploymentFailed, Entry: entry}
-	q := notificationQueue{Pending: []*model.Notification{failure, {Event: api.NotifyDeploymentStarted, Entry: entry}}}
-	q.evict()
-	equal(t, "the remaining event", q.Pending[0].Event, failure.Event)
+func TestOutageIsMeasuredBetweenSignsOfLife(t *testing.T) {
+	for name, tc := range map[string]struct {
+		planned bool
+		gap     time.Duration
+		term    uint64
+		want    int
+	}{
+		"an election":      {false, SignOfLifeInterval + 10*time.Second, 2, 0},
+		"lost quorum":      {false, time.Minute, 2, 1},
+		"the clock jumps":  {false, time.Hour, 1, 0},
+		"a planned reboot": {true, 5 * time.Minute, 2, 0},
+		"it overruns":      {true, time.Hour, 2, 1},
+	} {
+		c := newCluster(t)
+		c.ok(webhooks("ops"))
+		c.ok(&RecordSignOfLife{Term: 1, Planned: tc.planned})
+		c.wait(tc.gap)
+		c.ok(&RecordSignOfLife{Term: tc.term})
+		equal(t, name, len(c.m.Snapshot().NotificationsAfter(0)), tc.want)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"cube/api"
 	"cube/internal/lib/model"
 )
 
@@ -21,9 +20,6 @@ type RecordRefusedUpload struct{ Namespace, Name string }
 func (b *RecordRefusedUpload) apply(s *state, _ string) Result {
 	refused := model.RefusedUpload{Namespace: b.Namespace, Name: b.Name, At: s.time()}
 	all := s.RefusedUploads(s.time())
-	if !slices.ContainsFunc(all, func(u model.RefusedUpload) bool { return u.Namespace == b.Namespace }) {
-		s.queueNotification(model.Notification{Event: api.NotifyUploadRefused, Upload: &refused})
-	}
 	s.refusedUploads = all[max(0, len(all)-maxRefusedUploads+1):]
 	s.forgetRefusedUpload(b.Namespace, "")
 	s.refusedUploads = append(s.refusedUploads, refused)

@@ -62,6 +62,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	node.StatusAt = time.Time{}
 	node.Ineligible = false
 	node.EligibilityAt = time.Time{}
+	node.RebootedAt = time.Time{}
 	node.EligibilityBy = ""
 	node.EligibilityReason = ""
 	node.Drain, node.Disconnection = nil, nil
@@ -77,6 +78,7 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 		node.CreateIndex = old.CreateIndex
 		node.Ineligible = old.Ineligible
 		node.EligibilityAt = old.EligibilityAt
+		node.RebootedAt = old.RebootedAt
 		node.Drain = old.Drain
 		node.EdgeRecords = old.EdgeRecords
 		node.EligibilityBy, node.EligibilityReason = old.EligibilityBy, old.EligibilityReason
@@ -124,7 +126,6 @@ func (b *RegisterNode) apply(s *state, _ string) Result {
 	s.lockNewlyShared(&node)
 	s.unlockLeftovers(node.ID)
 	s.endLastResortsOn(old)
-	s.queueVolumeProblems(&node, old)
 	if engineBack {
 		s.evaluateKept(row)
 	}

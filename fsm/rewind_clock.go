@@ -64,6 +64,7 @@ func (b *RewindClock) apply(s *state, _ string) Result {
 	s.rewindACME(r)
 	s.rewindVolumeBackups(r)
 	s.rewindNotifications(r)
+	s.rewindProblems(r)
 	s.rewindPreviews()
 	return s.done()
 }
@@ -125,7 +126,7 @@ func (s *state) rewindJobs(r rewind) {
 func (s *state) rewindNodes(r rewind) {
 	for old := range s.snapshot().Nodes() {
 		n := *old
-		changed := r.past(&n.StatusAt, &n.EligibilityAt)
+		changed := r.past(&n.StatusAt, &n.EligibilityAt, &n.RebootedAt)
 		if n.Disconnection = cloned(n.Disconnection); n.Disconnection != nil {
 			changed = r.past(&n.Disconnection.Since, &n.Disconnection.Until) || changed
 		}
@@ -226,4 +227,5 @@ func (s *state) rewindNotifications(r rewind) {
 		cursors[i].WindowEnd = r.deadline(cursors[i].WindowEnd)
 	}
 	s.notifications.Cursors = cursors
+	r.past(&s.notifications.Alive.At)
 }

@@ -64,7 +64,7 @@ func TestRewindClockForgetsNoTime(t *testing.T) {
 		s := restored(t, m.Snapshot()).state
 		now, root := s.time(), reflect.ValueOf(&s.tables)
 		walkFields("", root, func(name string, v reflect.Value) {
-			if name != "api.Token.Grants" { // only set in responses
+			if name != "api.Token.Grants" && !strings.HasPrefix(name, "api.Problem.") { // only set in responses
 				fillTimes(v, now)
 			}
 		})

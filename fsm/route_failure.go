@@ -24,20 +24,17 @@ func (b *SetRouteFailures) apply(s *state, _ string) Result {
 	next := *old
 	next.failures = b.Failures
 	s.putJob(&next)
-	announce := func(t model.EventType, n api.NotifyEvent, route string, detail api.Reason) {
+	announce := func(t model.EventType, detail api.Reason) {
 		s.emit(model.Event{Type: t, Job: b.Job, Version: old.current().Version, Detail: detail})
-		s.queueLastEvent(model.Notification{Event: n, Route: route})
 	}
 	for _, f := range next.failures {
 		if !old.fails(f.Route) {
-			announce(model.EventRouteFailing, api.NotifyRouteFailing, f.Route,
-				reason.RouteFailing.New(f.Route, string(f.Cause), f.Percent, f.Edge))
+			announce(model.EventRouteFailing, reason.RouteFailing.New(f.Route, string(f.Cause), f.Percent, f.Edge))
 		}
 	}
 	for _, f := range old.failures {
 		if !next.fails(f.Route) {
-			announce(model.EventRouteRecovered, api.NotifyRouteRecovered, f.Route,
-				reason.RouteRecovered.New(f.Route))
+			announce(model.EventRouteRecovered, reason.RouteRecovered.New(f.Route))
 		}
 	}
 	return s.done()

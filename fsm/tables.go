@@ -50,6 +50,7 @@ type tables struct {
 
 	certificates  certificateTables
 	notifications notificationQueue
+	problems      []*model.ProblemRecord // by receiver and ID
 
 	hold           hold
 	refusedUploads []model.RefusedUpload
@@ -296,6 +297,11 @@ var schema = []tableSchema{
 		section: 36,
 		persist: (*tables).persistHold,
 		restore: func(l *loader, r *reader) { r.json(&l.hold) },
+	},
+	{
+		section: 37,
+		persist: (*tables).persistProblems,
+		restore: (*loader).restoreProblem,
 	},
 }
 

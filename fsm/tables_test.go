@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/fsm/launch"
+	"cube/internal/lib/model"
 )
 
 // These tests find the tables by reflection, so they cover a new table or index without being told about it.
@@ -21,7 +22,7 @@ import (
 var sharedFields = []string{
 	"names", "nodes.order", "nodes.disconnected", "nodes.rebalance", "volumes.moves", "trust.root", "audit.Lines",
 	"certificates.account", "notifications.Cursors", "notifications.Pending", "ancestry", "refusedUploads",
-	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans", "settings",
+	"previews.Rows", "writeLocks", "hold.Copies", "hold.Orphans", "settings", "problems",
 }
 
 // localFields are not replicated, so a restore may change them.
@@ -160,6 +161,10 @@ func otherTablesStory(t failer) *cluster {
 	c.ok(&RaiseFSMVersion{Version: 1})
 	c.ok(&SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "cube.test"}, Webhooks: []api.Webhook{{Name: "ops"}},
 		Network: api.NetworkSettings{Range: "100.80.0.0/15"}}})
+	c.ok(&RecordSignOfLife{Term: 2})
+	now := time.Unix(0, c.m.Snapshot().Now()).UTC()
+	c.ok(&RecordProblems{Receiver: "ops", Put: []model.ProblemRecord{{ID: "b", Since: now, ToldAt: now}, {ID: "a"}},
+		Messages: []model.ProblemMessage{{Body: "{}"}}})
 	c.ok(&GrantRestartLock{Server: "s1", Boot: 7})
 	c.ok(&SetQuota{Namespace: "shop", Change: api.Quota{CPU: new(int64(1000))}})
 	c.ok(c.token("1", api.TokenService, ""))

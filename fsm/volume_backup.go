@@ -8,7 +8,6 @@ import (
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm/rowtree"
-	"cube/internal/lib/model"
 )
 
 // VolumeKey names a node's volume.
@@ -50,10 +49,10 @@ type VolumeWriter struct {
 
 // VolumeStore is the schedule and the results of a volume's backups in one store.
 type VolumeStore struct {
-	To      string
-	Every   time.Duration // 0 while no running job asks for backups
-	Since   time.Time     // when Every began to apply
-	Overdue bool          `json:",omitempty"` // the receivers of notifications know that a backup is overdue
+	To    string
+	Every time.Duration // 0 while no running job asks for backups
+	Since time.Time     // when Every began to apply
+
 	// Stopped is when the writer stopped, while its last backup is outstanding. Every applies until that has succeeded.
 	Stopped time.Time `json:",omitzero"`
 	Log     VolumeLog `json:",omitzero"`
@@ -185,13 +184,15 @@ func (s *VolumeStore) setInterval(every time.Duration, now time.Time) {
 	}
 	s.Stopped = time.Time{}
 	if s.Every = every; every == 0 {
-		s.Overdue = false
 		s.Failures, s.Error = 0, ""
 	}
 }
 
-// RecordVolumeBackup stores the results of the work on one store, and queues a notification if they have turned bad.
-// It fails if the volume has been moved, released or replaced in the meantime.
+// maxBackupError is the maximum size of a stored error, in bytes.
+const maxBackupError = 512
+
+// RecordVolumeBackup stores the results of the work on one store. It fails if the volume has been moved, released or
+// replaced in the meantime.
 type RecordVolumeBackup struct {
 	VolumeCopy
 	Lineage, Restore string // as in the row when the work began
@@ -214,15 +215,8 @@ func (c *RecordVolumeBackup) apply(s *state, _ string) Result {
 	if old.Every == 0 { // No later attempt would clear the failure.
 		r.Failures, r.Error = 0, ""
 	}
-	switch failure := cmp.Or(r.Error, r.CheckError); {
-	case r.Damage != "" && old.Damage == "":
-		s.notifyVolumeBackup(c.VolumeKey, c.To, r.Damage)
-	case failure != "" && old.Status().Error == "":
-		s.notifyVolumeBackup(c.VolumeKey, c.To, failure)
-	}
 	s.changeStores(v, func(store *VolumeStore) {
 		if store.To == c.To {
-			store.Overdue = store.Overdue && !r.LastGood.After(store.LastGood)
 			store.VolumeBackupResults = r
 			store.finishLast(c.LastFor, s.time())
 		}
@@ -238,30 +232,6 @@ func (s *VolumeStore) finishLast(stopped, now time.Time) {
 	if !stopped.IsZero() && stopped.Equal(s.Stopped) {
 		s.setInterval(0, now)
 	}
-}
-
-// RecordOverdueBackup queues a notification about an overdue backup of a volume, once until the next good one.
-type RecordOverdueBackup struct {
-	VolumeCopy
-	To, Message string
-}
-
-func (c *RecordOverdueBackup) apply(s *state, _ string) Result {
-	if v, ok := s.BackedUpVolume(c.VolumeCopy); ok {
-		s.changeStores(v, func(store *VolumeStore) {
-			if store.To == c.To && !store.Overdue {
-				store.Overdue = true
-				s.notifyVolumeBackup(c.VolumeKey, c.To, c.Message)
-			}
-		})
-	}
-	return s.done()
-}
-
-func (s *state) notifyVolumeBackup(k VolumeKey, to, message string) {
-	s.queueNotification(model.Notification{Event: api.NotifyBackupFailed,
-		Backup: &api.BackupError{To: to, Message: message, Volume: k.Volume,
-			Job: s.VolumeData(k.NodeID, k.Volume).Job}})
 }
 
 // moveBackups lets a volume's backups follow it to another copy.

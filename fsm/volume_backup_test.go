@@ -67,20 +67,6 @@ func TestClusterRestoreEndsRepositories(t *testing.T) {
 	equal(t, "results", c.backupStore("n1").VolumeBackupResults, VolumeBackupResults{Size: 7})
 }
 
-func TestBadBackupsNotifyOnce(t *testing.T) {
-	c := backedUpCluster(t)
-	c.ok(webhooks("chat"))
-	for i, command := range []Body{
-		c.backupResults(VolumeBackupResults{Error: "full"}),
-		c.backupResults(VolumeBackupResults{Error: "full", Damage: "bad pack"}),
-		&RecordOverdueBackup{VolumeCopy: dataOn("n1"), To: "/backups"},
-	} {
-		c.ok(command)
-		c.ok(command)
-		equal(t, "notifications", len(c.m.Snapshot().NotificationsAfter(0)), i+1)
-	}
-}
-
 func TestRestoreOnlyDisplacesALostNode(t *testing.T) {
 	c := backedUpCluster(t)
 	c.refused(api.CodeDataLoss, &RestoreVolume{Volume: api.NodeVolume{Name: "data"}, From: "n1", To: "n1"})

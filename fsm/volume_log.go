@@ -50,8 +50,8 @@ func (s VolumeStore) logStatus() *api.LogBackupStatus {
 	return status
 }
 
-// RecordVolumeLog stores the health of a continuous backup, and queues a notification if it has turned bad or has a new
-// gap. It fails if the volume has been moved, released or replaced in the meantime.
+// RecordVolumeLog stores the health of a continuous backup. It fails if the volume has been moved, released or
+// replaced in the meantime.
 type RecordVolumeLog struct {
 	VolumeCopy
 	Lineage, Restore string
@@ -61,15 +61,12 @@ type RecordVolumeLog struct {
 
 func (c *RecordVolumeLog) apply(s *state, _ string) Result {
 	v, _ := s.BackedUpVolume(c.VolumeCopy)
-	old, ok := v.Store(c.To)
+	_, ok := v.Store(c.To)
 	if !ok || v.Lineage != c.Lineage || v.Restore != c.Restore {
 		return refused(s.index, api.Errorf(api.CodeConflict, "volume %s was moved, released or replaced", c.Volume))
 	}
 	l := c.Log
 	l.Error = brief.Text(l.Error, maxBackupError)
-	if l.Error != "" && (old.Log.Error == "" || l.Gap.After(old.Log.Gap)) {
-		s.notifyVolumeBackup(c.VolumeKey, c.To, l.Error)
-	}
 	s.changeStores(v, func(store *VolumeStore) {
 		if store.To == c.To {
 			store.Log = l

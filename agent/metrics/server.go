@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 
 	"cube/agent/server/ingress"
 	"cube/agent/server/status"
@@ -22,6 +23,7 @@ func (e *Exporter) serverMetrics(ctx context.Context, s *scrape) error {
 	}
 	cluster, err := e.server.Status.ClusterMetrics(ctx)
 	if cluster != nil {
+		problemMetrics(s, cluster.Problems)
 		capacityMetrics(s, cluster)
 		taskMetrics(s, cluster)
 		volumeBackupMetrics(s, cluster)
@@ -76,6 +78,22 @@ func backupMetrics(s *scrape, targets []api.BackupTarget) {
 	}
 }
 
+func problemMetrics(s *scrape, problems []api.Problem) {
+	counts := map[[6]string]int{}
+	for _, p := range problems {
+		if p.Object == api.ProblemJob {
+			p.Name = p.Job // The runs of a job share its series.
+		}
+		counts[[6]string{p.Kind, string(p.Object), p.Name, p.Namespace(), string(p.Severity),
+			strconv.FormatBool(p.Planned)}]++
+	}
+	open := s.gauges("cube_problems", "Number of open problems, as 'cube status' lists them.")
+	for l, n := range counts {
+		open.add(float64(n), labels("kind", l[0], "object", l[1], "name", l[2], "namespace", l[3], "severity", l[4],
+			"planned", l[5]))
+	}
+}
+
 func capacityMetrics(s *scrape, m *status.ClusterMetrics) {
 	nodes := s.gauges("cube_nodes", "Number of nodes.")
 	for _, state := range []api.NodeState{api.NodeStateInitializing, api.NodeStateReady,
@@ -108,12 +126,10 @@ func taskMetrics(s *scrape, m *status.ClusterMetrics) {
 	wanted := s.gauges("cube_task_instances_wanted", "Number of instances that should be running.")
 	healthy := s.gauges("cube_task_instances_healthy", "Number of healthy instances.")
 	status := s.gauges("cube_job_status", "1 for the job's current status, as 'cube status' shows it.")
-	failing := s.gauges("cube_job_routes_failing", "Number of routes and exposed ports that keep failing.")
 	for _, j := range m.Jobs {
 		if j.Status != "" {
 			namespace, name := api.SplitName(j.Name)
 			status.add(1, labels("namespace", namespace, "job_name", name, "status", j.Status))
-			failing.add(float64(j.FailingRoutes), labels("namespace", namespace, "job_name", name))
 		}
 		for _, t := range j.Tasks {
 			name := taskLabels(j.Name, t.Name, "type", string(j.Type))

@@ -78,12 +78,8 @@ func (c peerCalls) DeliverRoutes(ctx context.Context, in *rpc.RouteReport) (*str
 	return c.server.RouteHealth.DeliverRoutes(ctx, in)
 }
 
-func (c peerCalls) ServerFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
+func (c peerCalls) ServerFacts(ctx context.Context, in *model.ServerFactsRequest) (*model.MachineFacts, error) {
 	return c.server.Status.ServerFacts(ctx, in)
-}
-
-func (c peerCalls) DirectoryFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
-	return c.server.Status.DirectoryFacts(ctx, in)
 }
 
 func (c peerCalls) Clocks(ctx context.Context, in *struct{}) (*rpc.Clocks, error) {

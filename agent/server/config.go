@@ -38,7 +38,7 @@ type Config struct {
 	// Dev runs a single throwaway server. It uses relaxed Raft timers, skips fsync, and rejects other servers.
 	Dev bool
 
-	// MeasureHost is optional. It collects host facts for status.Service.Diagnose.
+	// MeasureHost is optional. It collects host facts for the doctor's checks.
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts
 
 	Membership Membership

@@ -186,8 +186,8 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	s.Status = status.New(s.Replica, s.Roster, s.Peers, s.Dispatcher, s.Scheduling,
 		s.Images, s.Ingress, s.Membership, status.Config{
 			Reporters:   []status.Reporter{s.Backups, s.Notify, s.Refusals, s.Images, s.Membership, s.EdgeDNS},
-			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Directories: s.Backups.DirectoryFacts,
-			DataDir: c.DataDir, Dev: c.Dev})
+			MeasureHost: c.MeasureHost, Stores: s.Backups.StoreFacts, Backups: s.Backups.BackupStatus,
+			Announce: s.Notify.Announce, DataDir: c.DataDir, Dev: c.Dev})
 }
 
 // Run runs the server until ctx is done, the server is removed, or a fatal error occurs, such as a stalled disk or a

@@ -15,10 +15,12 @@ func BackupProblem(server string, t api.BackupTarget, leaderSince, now time.Time
 	if t.Error == "" && (!overdue || now.Sub(leaderSince) <= t.Every) {
 		return api.Problem{}, false
 	}
-	p := api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+	p := api.Problem{Kind: api.KindBackupFailed,
+		Object: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
 		Summary: "Backup to " + t.To + " failed", Reason: "The latest attempt failed: " + t.Error + ".",
 		Hint: "Check the store and its backup block in 'cube settings show'. Cube keeps retrying. To retry right away, run 'cube operator backup now'."}
 	if t.Error == "" {
+		p.Kind = api.KindBackupOverdue
 		p.Summary = "Backup to " + t.To + " is overdue"
 		p.Reason = "The current attempt has not finished."
 		p.Hint = "Check whether the store is slow or unresponsive."

@@ -13,7 +13,8 @@ import (
 	"cube/internal/lib/model"
 )
 
-const nodeDown = "Node is down"
+// machineID makes one problem of the states that a machine goes through on its way down.
+func machineID(n *api.Node) string { return "machine/" + n.ID }
 
 // NodeDownProblem describes a node that is down. If other such nodes have its name, the hint uses its ID.
 func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
@@ -25,7 +26,8 @@ func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 	if sharesName {
 		node = fmt.Sprintf("%.8s", n.ID)
 	}
-	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: nodeDown,
+	p := api.Problem{ID: machineID(n), Kind: api.KindNodeDown, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is down",
 		Reason: "The servers can't reach the node: " + cmp.Or(Reason(n.StatusReason), "connection lost") + ".",
 		Hint: fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node %s %s'.",
 			verb, node)}
@@ -38,24 +40,23 @@ func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 // faultEffect is what follows from a fault that is no outage.
 const faultEffect = "The node gets no new containers. Running instances stay, and those without data that can't start again move to other nodes."
 
-// MachineProblems describes the disks of a node that are running out of room, and the faults of its drivers.
-func MachineProblems(n *api.Node) (problems []api.Problem) {
+// NodeDiskProblems describes the disks of a node that are running out of room.
+func NodeDiskProblems(n *api.Node) (problems []api.Problem) {
 	for _, d := range n.LowDisks {
-		p := LowDiskProblem(api.ProblemNode, n.Name, d)
+		p := LowDiskProblem(api.ProblemNode, n.ID, n.Name, d)
+		p.NodeID = n.ID
 		if d.Level == api.DiskFull && n.Unhealthy() {
 			p.Reason += " " + faultEffect
 		}
 		problems = append(problems, p)
 	}
-	if p := unhealthyProblem(n); p.Reason != "" {
-		problems = append(problems, p)
-	}
 	return problems
 }
 
-// unhealthyProblem has no Reason unless a driver has a fault other than a full disk.
-func unhealthyProblem(n *api.Node) api.Problem {
-	p := api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is unhealthy",
+// NodeUnhealthyProblem describes the fault of a driver. ok is false if there is none other than a full disk.
+func NodeUnhealthyProblem(n *api.Node) (_ api.Problem, ok bool) {
+	p := api.Problem{ID: machineID(n), Kind: api.KindNodeUnhealthy, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Node is unhealthy",
 		Hint: faultEffect}
 	for _, name := range slices.Sorted(maps.Keys(n.Drivers)) {
 		if d := n.Drivers[name]; d.Fault != "" && d.Fault != api.FaultFull {
@@ -70,12 +71,33 @@ func unhealthyProblem(n *api.Node) api.Problem {
 	if n.EngineDown() {
 		p.Hint += " Those with a volume wait for the node."
 	}
+	return p, p.Reason != ""
+}
+
+// RebootProblem describes a node that was drained for a reboot, and has either not gone down yet, or just come back.
+func RebootProblem(n *api.Node) api.Problem {
+	p := api.Problem{ID: machineID(n), Kind: api.KindReboot, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+		Summary: "Node has just rebooted", Reason: "Its instances are starting."}
+	if n.AwaitsReboot() {
+		p.Summary = "Node is waiting for a reboot"
+		p.Reason = "It takes no instances until its machine has rebooted."
+		p.Hint = fmt.Sprintf("Reboot the machine, or run 'cube node %s %s'.", undoDrain(n), n.Name)
+	}
 	return p
+}
+
+func undoDrain(n *api.Node) string {
+	if n.Drain.Active() {
+		return "drain -cancel"
+	}
+	return "eligibility -enable"
 }
 
 // NodeDisconnectedProblem describes a node that has lost its connection, but is not down yet.
 func NodeDisconnectedProblem(n *api.Node) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+	return api.Problem{ID: machineID(n), Kind: api.KindNodeDisconnected, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Node is disconnected",
 		Reason:  "The node lost its connection to the servers and will be marked as down unless it reconnects soon.",
 		Hint:    "Check the machine's network and its Cube agent."}
@@ -86,14 +108,16 @@ func UnconfirmedProblem(job string, instances int) *api.Problem {
 	if instances == 0 {
 		return nil
 	}
-	return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+	return &api.Problem{Kind: "unconfirmed", Job: job,
+		Object: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
 		Summary: count(instances, "instance") + " unconfirmed",
 		Reason:  "Cube only has the last known state of instances whose nodes are not connected."}
 }
 
 // CrowdedProblem describes a task whose instances all run on one node, although the other node has room for one.
 func CrowdedProblem(job, task string, instances int, node, other string) api.Problem {
-	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
+	return api.Problem{Kind: api.KindCrowded, Job: job, Task: task,
+		Object: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
 		Summary: "All instances share a node",
 		Reason: fmt.Sprintf("If %s fails, task %s loses all of its %d instances. There is room on %s.", node, task,
 			instances, other),
@@ -102,7 +126,8 @@ func CrowdedProblem(job, task string, instances int, node, other string) api.Pro
 
 // StuckDrainProblem describes a drain that is waiting for an instance that cannot move.
 func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
+	return api.Problem{Kind: api.KindDrainStuck, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning, Summary: "Drain is stuck",
 		Reason: "An instance can't move: " + stuck.Waits + ".",
 		Hint:   fmt.Sprintf("If the instance can't move by %s, it will be stopped. To cancel the drain, run 'cube node drain -cancel %s'.", n.Drain.Deadline.UTC().Format("2006-01-02 15:04 MST"), n.Name)}
 }
@@ -110,7 +135,8 @@ func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
 func StoredDataProblem(n *api.Namespace) api.Problem {
 	limit := n.Quota.StoredLimit(n.Name)
-	p := api.Problem{Kind: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
+	p := api.Problem{Kind: "stored-data",
+		Object: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Stored data is near its limit",
 		Reason:  fmt.Sprintf("It stores %s of %s on the servers. At the limit, new job versions are refused. At 125%%, periodic runs are skipped.", api.FormatBytes(n.StoredBytes), api.FormatBytes(limit)),
 		Hint: fmt.Sprintf("Purge old jobs, delete unused secrets, or run 'cube namespace set %s -stored %dMiB'.",
@@ -122,46 +148,30 @@ func StoredDataProblem(n *api.Namespace) api.Problem {
 	return p
 }
 
-// ServerProblems returns a problem for each server that is unreachable or short of disk space. If the cluster has no
-// leader, one problem stands for the unreachable ones.
-func ServerProblems(c *api.ClusterStatus) (problems []api.Problem) {
-	for _, s := range c.Servers {
-		p := LowDiskProblem(api.ProblemServer, s.Name, s.LowDisk)
-		ofItsNode := func(other api.Problem) bool { return other.Name == p.Name && other.Hint == p.Hint }
-		if s.LowDisk.Level != "" && !slices.ContainsFunc(c.Problems, ofItsNode) {
-			problems = append(problems, p)
-		}
+// ServerDownProblem describes a server that is not healthy, in a cluster that has a leader.
+func ServerDownProblem(c *api.ClusterStatus, s *api.ServerStatus) api.Problem {
+	p := api.Problem{ID: "server/" + s.ID, Kind: api.KindServerDown, Object: api.ProblemServer, Name: s.Name,
+		Severity: api.SeverityWarning, Summary: "Server is unhealthy",
+		Reason: "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
+		Hint:   fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.", s.Name)}
+	if s.Voter && c.Spare == 0 {
+		p.Reason += " If another server fails, the cluster will stop accepting changes."
 	}
-	return append(problems, quorumProblems(c)...)
+	return p
 }
 
 func hasFullDisk(s api.ServerStatus) bool { return s.LowDisk.Level == api.DiskFull }
 
-func quorumProblems(c *api.ClusterStatus) (problems []api.Problem) {
+// NoLeaderProblem describes a cluster without a leader. It also stands for the servers that are unreachable.
+func NoLeaderProblem(c *api.ClusterStatus) api.Problem {
 	var missing []string
 	for _, s := range c.Servers {
-		if s.Healthy || (s.Trouble == "" && c.Leader == "") {
-			continue
+		if s.Trouble != "" {
+			missing = append(missing, s.Name)
 		}
-		missing = append(missing, s.Name)
-		p := api.Problem{Kind: api.ProblemServer, Name: s.Name, Severity: api.SeverityWarning,
-			Summary: "Server is unhealthy",
-			Reason:  "The server's health check failed: " + cmp.Or(s.Trouble, "no known leader") + ".",
-			Hint:    fmt.Sprintf("Check the machine and its Cube agent. If it is gone for good, run 'cube node remove %s'.", s.Name)}
-		for _, node := range c.Problems { // One machine gets one advice, which depends on its volumes.
-			if node.Name == s.Name && node.Summary == nodeDown {
-				p.Hint = node.Hint
-			}
-		}
-		if s.Voter && c.Spare == 0 {
-			p.Reason += " If another server fails, the cluster will stop accepting changes."
-		}
-		problems = append(problems, p)
 	}
-	if c.Leader != "" {
-		return problems
-	}
-	p := api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
+	p := api.Problem{Kind: api.KindNoLeader,
+		Object: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster has no leader",
 		Reason: "The servers are electing a leader.",
 		Hint:   "Running instances are not affected, but nothing can be changed."}
 	if c.Healthy > c.Voters/2 {
@@ -176,23 +186,26 @@ func quorumProblems(c *api.ClusterStatus) (problems []api.Problem) {
 		p.Reason = "A server needs room to lead, and on " + c.Servers[i].Name + ", " + LowDisk(c.Servers[i].LowDisk) + "."
 		p.Hint += " Free up space, and the server goes on by itself."
 	}
-	return []api.Problem{p}
+	return p
 }
 
 // NoEdgeProblem describes a route or exposed port that no edge node serves.
 func NoEdgeProblem(route, job string, edges []api.EdgeView) api.Problem {
-	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
+	p := api.Problem{Kind: api.KindNoEdge,
+		Object: api.ProblemRoute, Name: route, Severity: api.SeverityWarning,
 		Summary: "Not reachable from outside",
 		Reason:  "Traffic for job " + job + " requires an edge node, but the cluster has none.",
 		Hint:    "Run 'cube node edge NODE' for a node that your users can reach."}
 	if at := slices.IndexFunc(edges, func(e api.EdgeView) bool { return e.Status == api.EdgeDraining }); at >= 0 {
 		p.Severity = api.SeverityError
+		p.NodeID = edges[at].NodeID
 		p.Summary = "No edge node is ready"
 		p.Reason = "Traffic for job " + job + " depends on " + edges[at].Name + ", which is draining. It answers until it shuts down, but load balancers no longer use it."
 	} else if len(edges) > 0 {
 		p.Severity = api.SeverityError
 		p.Reason = "Traffic for job " + job + " requires an edge node, but all edge nodes are down or disconnected."
 		p.Hint = "For details, run 'cube node status " + edges[0].Name + "'."
+		p.NodeID = edges[0].NodeID
 	}
 	return p
 }
@@ -203,7 +216,8 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 	case "", reason.Ordering, reason.ACMEDev, reason.ACMEDisabled, reason.HostNotPublic:
 		return api.Problem{}, false
 	}
-	p := api.Problem{Kind: api.ProblemRoute, Name: route, Severity: api.SeverityError, Summary: "No certificate",
+	p := api.Problem{Kind: api.KindCertificate,
+		Object: api.ProblemRoute, Name: route, Severity: api.SeverityError, Summary: "No certificate",
 		Reason: "HTTPS doesn't work: " + c.Message + ".", Hint: "For details, run 'cube route'."}
 	switch {
 	case c.NotAfter.After(now):
@@ -218,7 +232,8 @@ func CertificateProblem(route string, c *api.CertificateStatus, now time.Time) (
 
 // RefusedUploadProblem describes an image store that had no room.
 func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
-	return api.Problem{Kind: api.ProblemNamespace, Name: u.Namespace, Severity: api.SeverityError,
+	return api.Problem{Kind: "upload-refused",
+		Object: api.ProblemNamespace, Name: u.Namespace, Severity: api.SeverityError,
 		Summary: "The image store refuses uploads",
 		Reason: "The image store had no room for " + u.Name + " in namespace " + u.Namespace +
 			", so it can't be deployed.",
@@ -227,7 +242,8 @@ func RefusedUploadProblem(u model.RefusedUpload) api.Problem {
 
 // HoldProblem describes a cluster that nobody has resumed since it was restored.
 func HoldProblem() api.Problem {
-	return api.Problem{Kind: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster is on hold",
+	return api.Problem{Kind: "hold",
+		Object: api.ProblemServer, Severity: api.SeverityError, Summary: "The cluster is on hold",
 		Reason: "Its state was restored and may be out of date, so no job with data is placed or stopped, and it makes no backups.",
 		Hint:   "To see the differences and end the hold, run 'cube operator resume'."}
 }

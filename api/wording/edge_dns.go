@@ -9,8 +9,16 @@ import (
 )
 
 func dnsProblem(name, summary, why, hint string) api.Problem {
-	return api.Problem{Kind: api.ProblemRoute, Name: name, Severity: api.SeverityWarning, Summary: summary,
-		Reason: why, Hint: hint, Check: api.EdgeDNSCheck}
+	return api.Problem{Object: api.ProblemRoute, Name: name, Severity: api.SeverityWarning, Summary: summary,
+		Reason: why, Hint: hint, Kind: "edge-dns"}
+}
+
+// aboutRecord ties a problem to the node that a record points to.
+func aboutRecord(p api.Problem, a netip.Addr, nodeID string) api.Problem {
+	p.ID = "record/" + p.Name + "/" + a.String()
+	p.Kind = api.KindStaleRecord
+	p.NodeID = nodeID
+	return p
 }
 
 // DNSProviderProblem says that the records of an edge name can't be read or changed.
@@ -41,32 +49,35 @@ func EmptyNameProblem(name string) api.Problem {
 }
 
 // KeptRecordProblem says why an edge that seems to be out of service stays in DNS.
-func KeptRecordProblem(name, node string, a netip.Addr, doubted bool) api.Problem {
+func KeptRecordProblem(name, nodeID, node string, a netip.Addr, doubted bool) api.Problem {
 	why := "No other edge is ready to take its place."
 	if doubted {
 		why = "The leader reaches too few edges to tell whether the fault is its own."
 	}
-	return dnsProblem(name, fmt.Sprintf("DNS still points to %s (node %s)", a, node), why, "")
+	return aboutRecord(dnsProblem(name, fmt.Sprintf("DNS still points to %s (node %s)", a, node), why, ""), a, nodeID)
 }
 
 // StaleRecordProblem names a record that the operator has to change. state is "down", "drained" or "no longer an edge".
-func StaleRecordProblem(name, recordType string, a netip.Addr, node, state string) api.Problem {
-	return dnsProblem(name, "A DNS record needs a change",
+func StaleRecordProblem(name, recordType string, a netip.Addr, nodeID, node, state string) api.Problem {
+	p := dnsProblem(name, "A DNS record needs a change",
 		fmt.Sprintf("It sends visitors to node %s, which is %s.", node, state),
 		fmt.Sprintf("Remove %s from the %s records of %s, or replace it with a working edge's address.", a, recordType,
 			name))
+	return aboutRecord(p, a, nodeID)
 }
 
 // EdgeProbeProblem says that the leader gets no good answer from the edge of a node that is up.
-func EdgeProbeProblem(node string, target netip.AddrPort, err error) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: node, Severity: api.SeverityWarning,
+func EdgeProbeProblem(n *api.Node, target netip.AddrPort, err error) api.Problem {
+	return api.Problem{ID: "probe/" + target.String(), Kind: api.KindEdgeProbe, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Edge fails its probe", Reason: fmt.Sprintf("The leader's last result was: %v.", err),
 		Hint: fmt.Sprintf("Check that the servers can reach %s.", target)}
 }
 
 // EdgeAddressProblem says that an edge has no public address, or one that no operator has accepted.
 func EdgeAddressProblem(node string, claimed []netip.Addr) api.Problem {
-	p := api.Problem{Kind: api.ProblemNode, Name: node, Severity: api.SeverityWarning,
+	p := api.Problem{Kind: "edge-address",
+		Object: api.ProblemNode, Name: node, Severity: api.SeverityWarning,
 		Summary: "Edge has no public address", Reason: "It can't be added to DNS.",
 		Hint: "Set public_addresses in its edge block, restart its agent, and run 'cube node edge -allow " + node + "'."}
 	if len(claimed) > 0 {

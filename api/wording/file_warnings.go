@@ -12,7 +12,7 @@ import (
 
 // JobWarning returns a warning about a submitted job. The summary names what it is about, and the hint may be empty.
 func JobWarning(job, summary, hint string) api.Problem {
-	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning, Summary: summary, Hint: hint}
+	return api.Problem{Object: api.ProblemJob, Name: job, Severity: api.SeverityWarning, Summary: summary, Hint: hint}
 }
 
 // FileWarnings finds the settings that are valid, but probably don't do what the user expects. It needs no cluster.

@@ -12,8 +12,8 @@ import (
 	"cube/internal/lib/model"
 )
 
-func jobProblem(job string, severity api.Severity, summary, reason, hint string) api.Problem {
-	return api.Problem{Kind: api.ProblemJob, Name: job, Severity: severity, Summary: summary,
+func jobProblem(kind, job string, severity api.Severity, summary, reason, hint string) api.Problem {
+	return api.Problem{Kind: kind, Object: api.ProblemJob, Name: job, Job: job, Severity: severity, Summary: summary,
 		Reason: strings.TrimSuffix(reason, ".") + ".", Hint: hint}
 }
 
@@ -21,8 +21,8 @@ func jobProblem(job string, severity api.Severity, summary, reason, hint string)
 // closest to fitting, or nil if there is none.
 func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis) api.Problem {
 	missing := e.Wanted - e.Placed
-	p := jobProblem(j.Name, api.SeverityError, fmt.Sprintf("%d of %s not placed", missing, count(e.Wanted, "instance")),
-		whyNotPlaced(e), "")
+	p := jobProblem(api.KindNotPlaced, j.Name, api.SeverityError,
+		someInstances(missing, e.Wanted, TaskLabel(j, e.Task))+" not placed", whyNotPlaced(e), "")
 	if j.Type.Completes() || (!e.NoNodeFits() && !e.GaveUp) {
 		p.Severity = api.SeverityWarning // It is normal for batch jobs and dependent tasks to wait.
 	}
@@ -36,7 +36,32 @@ func NotPlacedProblem(j *api.Job, e *api.Explanation, nearest *api.NodeDiagnosis
 	case nearest != nil:
 		p.Hint = whatWouldFit(nearest)
 	}
+	if p.Severity == api.SeverityWarning {
+		p.Kind = api.KindWaiting
+	}
+	p.Hint = cmp.Or(p.Hint, explainHint(j.Name))
 	return p
+}
+
+func explainHint(job string) string { return "For details, run 'cube task explain " + job + "'." }
+
+// TaskLabel returns the task's name if a summary needs it, because the job has others.
+func TaskLabel(j *api.Job, task string) string {
+	if len(j.Tasks) == 1 {
+		return ""
+	}
+	return task
+}
+
+// someInstances returns text such as "1 of 3 web instances". label may be empty.
+func someInstances(n, of int, label string) string {
+	return fmt.Sprintf("%d of %s", n, count(of, strings.TrimSpace(label+" instance")))
+}
+
+// UnexplainedProblem describes instances that should run, and for whose absence Cube has no better explanation.
+func UnexplainedProblem(j *api.Job, missing int) api.Problem {
+	return jobProblem(api.KindWaiting, j.Name, api.SeverityWarning, count(missing, "instance")+" not placed",
+		"The scheduler has neither placed them nor recorded a reason", explainHint(j.Name))
 }
 
 func whyNotPlaced(e *api.Explanation) string {
@@ -106,26 +131,42 @@ type FailingInstances struct {
 	Row            model.AllocationRow
 	Status         model.AllocationStatus
 	Node           string // name of the example's node
+	Label          string // see TaskLabel
+	Batch          bool   // the job runs to completion
 }
 
-func (f *FailingInstances) describe(severity api.Severity, state, verb, detail, hint string) api.Problem {
+func (f *FailingInstances) describe(kind string, severity api.Severity, state, verb, detail, hint string) api.Problem {
 	name := api.InstanceName(f.Row.Job, f.Row.Task, f.Row.Slot)
 	reason := fmt.Sprintf("Instance %s on %s %s", name, f.Node, verb)
 	if detail != "" {
 		reason += ": " + detail
 	}
-	summary := fmt.Sprintf("%d of %s %s", f.Count, count(max(f.Count, f.Desired), "instance"), state)
-	return jobProblem(f.Row.Job, severity, summary, reason, hint)
+	summary := someInstances(f.Count, max(f.Count, f.Desired), f.Label) + " " + state
+	p := jobProblem(kind, f.Row.Job, severity, summary, reason, hint)
+	p.NodeID = f.Row.Node
+	return p
+}
+
+func (f *FailingInstances) cannotStart(state, verb, detail, hint string) api.Problem {
+	return f.describe(api.KindCannotStart, api.SeverityError, state, verb, detail, hint)
+}
+
+// UnreachableProblem describes instances whose node is down or has lost its engine, and that have not been replaced.
+func UnreachableProblem(f *FailingInstances) api.Problem {
+	return f.describe(api.KindUnreachable, api.SeverityWarning, "out of reach", "is waiting for its node", "",
+		"To see what is wrong with the node, run 'cube node status "+f.Node+"'.")
 }
 
 // FailureProblem describes instances that cannot start, keep exiting or have failed. t is their task.
 func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	logs := "'cube task logs " + f.Row.Job + "'"
 	state, verb, severity := "crashing", "has been restarted "+count(int(f.Row.Restarts), "time"), api.SeverityError
+	kind := api.KindCrashing
 	switch {
 	case f.Row.Phase == api.PhaseFailed:
 		state, verb = "failed", "has failed"
-	case f.Row.Restarts <= 1:
+	case f.Row.CrashedOnce() || f.Batch: // A batch job has attempts left.
+		kind = api.KindRestarted
 		state, verb, severity = "restarted", "has exited", api.SeverityWarning
 	}
 	// The message is cleared when an instance runs again, but the cause of its last exit is kept.
@@ -138,33 +179,33 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 	switch f.Row.Failure {
 	case model.FailureImage:
 		if len(t.Artifacts) > 0 {
-			return f.describe(api.SeverityError, "cannot start", "cannot get its files", cmp.Or(message, retrying),
+			return f.cannotStart("cannot start", "cannot get its files", cmp.Or(message, retrying),
 				"Fix the error in the task file, then run the job again.")
 		}
 		if api.IsClusterImage(t.Image) {
-			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Push the image again, or run the task file again if the task has a build block.")
 		}
 		if name, pin := api.CutLocalPin(t.Image); pin != "" {
-			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"Build or load the image "+name+" on that node, then run the file again.")
 		}
 		if _, digest := api.SplitPin(t.Image); digest != "" {
-			return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+			return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 				"If the registry has deleted this image, run the task file with -pull. If it is private, the node needs credentials for the registry.")
 		}
-		return f.describe(api.SeverityError, "cannot pull the image", "cannot start", cmp.Or(message, retrying),
+		return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
 				". If it is private, the node needs credentials for the registry.")
 	case model.FailureStart, model.FailurePortTaken:
-		return f.describe(api.SeverityError, "cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
+		return f.cannotStart("cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
 	case model.FailureOOM:
-		return f.describe(api.SeverityError, "out of memory", verb, cmp.Or(message, "out of memory"),
-			memoryHint(f, t))
+		return f.describe(api.KindOutOfMemory, api.SeverityError, "out of memory", verb,
+			cmp.Or(message, "out of memory"), memoryHint(f, t))
 	case model.FailureCheck:
-		return f.describe(severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
+		return f.describe(kind, severity, state, verb, cmp.Or(message, "its health check failed"), checkHint(f))
 	case model.FailureTimeout:
-		return f.describe(severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
+		return f.describe(kind, severity, state, verb, cmp.Or(message, "it exceeded its time limit"),
 			"Raise max_run_duration, or find out why it is slow with "+logs+".")
 	}
 	hint := "The program's output usually shows the cause: run " + logs + "."
@@ -175,7 +216,7 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		hint += " To try again, run 'cube task restart " + f.Row.Job + "/" + t.Name + "'."
 	}
 	exit := api.ExitText(int(f.Status.ExitCode), int(f.Status.Signal))
-	return f.describe(severity, state, verb, cmp.Or(message, exit), hint)
+	return f.describe(kind, severity, state, verb, cmp.Or(message, exit), hint)
 }
 
 func memoryHint(f *FailingInstances, t *api.Task) string {
@@ -208,16 +249,18 @@ func UnhealthyProblem(f *FailingInstances, t *api.Task) api.Problem {
 	if failsOver && !knowsRoles && f.Count == t.Count-1 {
 		hint = "If the check only passes on a primary, set routing_only = true in it. " + hint
 	}
-	return f.describe(severity, "unhealthy", "is failing its health check", Reason(f.Status.Message), hint)
+	return f.describe(api.KindUnhealthy, severity, "unhealthy", "is failing its health check",
+		Reason(f.Status.Message), hint)
 }
 
 // SlowStartProblem describes instances that are taking unusually long to start or to become healthy.
 func SlowStartProblem(f *FailingInstances) api.Problem {
 	if f.Row.Phase == api.PhaseRunning {
-		return f.describe(api.SeverityWarning, "not healthy yet", "has not passed its health check yet",
-			Reason(f.Status.Message), checkHint(f))
+		return f.describe(api.KindSlowStart, api.SeverityWarning, "not healthy yet",
+			"has not passed its health check yet", Reason(f.Status.Message), checkHint(f))
 	}
-	return f.describe(api.SeverityWarning, "slow to start", "has not started yet", Reason(f.Status.Message), "")
+	return f.describe(api.KindSlowStart, api.SeverityWarning, "slow to start", "has not started yet",
+		Reason(f.Status.Message), explainHint(f.Row.Job))
 }
 
 func startHint(f *FailingInstances) string {
@@ -244,14 +287,14 @@ func DeploymentProblem(d *model.Deployment) api.Problem {
 		if reason.Has(d.Reason, reason.MoreErrors) {
 			retry = "Run 'cube task logs " + d.Job + "' to find the cause. If the errors are expected, set ignore_errors = true in the update block."
 		}
-		return jobProblem(d.Job, api.SeverityError, update+" failed", "The deployment stopped: "+Reason(d.Reason),
-			retry)
+		return jobProblem(api.KindUpdateFailed, d.Job, api.SeverityError, update+" failed",
+			"The deployment stopped: "+Reason(d.Reason), retry)
 	case api.DeploymentPaused:
-		return jobProblem(d.Job, api.SeverityWarning, update+" is paused", "It was paused by "+cmp.Or(d.By, "a user"),
-			"To continue, run "+command("resume")+".")
+		return jobProblem(api.KindUpdateWaits, d.Job, api.SeverityWarning, update+" is paused",
+			"It was paused by "+cmp.Or(d.By, "a user"), "To continue, run "+command("resume")+".")
 	}
-	return jobProblem(d.Job, api.SeverityWarning, update+" is waiting for promotion", "All canaries are healthy",
-		"To update the other instances, run "+command("promote")+".")
+	return jobProblem(api.KindUpdateWaits, d.Job, api.SeverityWarning, update+" is waiting for promotion",
+		"All canaries are healthy", "To update the other instances, run "+command("promote")+".")
 }
 
 // HeldProblem describes a job that can't run its version, because the release step of another job has failed. launched
@@ -261,8 +304,8 @@ func HeldProblem(j *api.Job, w model.ReleaseWait, launched *api.Job) api.Problem
 	if launched != nil {
 		reason += fmt.Sprintf(". Its runs use version %d", launched.Version)
 	}
-	return jobProblem(j.Name, api.SeverityError, fmt.Sprintf("Version %d cannot start", j.Version), reason,
-		"Fix the step or go back to the earlier code, and run the task file again.")
+	return jobProblem("release-failed", j.Name, api.SeverityError, fmt.Sprintf("Version %d cannot start", j.Version),
+		reason, "Fix the step or go back to the earlier code, and run the task file again.")
 }
 
 // LapsedTokenProblem describes a task whose token has lost its role; see api.TaskAPI.GrantedBy.
@@ -271,14 +314,14 @@ func LapsedTokenProblem(j *api.Job, t *api.Task, by api.Submitter) api.Problem {
 	if j.IsRun() {
 		fix = "Stop this run. Then run the task file again, and dispatch another."
 	}
-	return jobProblem(j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+	return jobProblem("task-token", j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
 		fmt.Sprintf("Its token has the role %s from %s, whose access was revoked or has expired", t.API.Role,
 			strings.TrimPrefix(by.Subjects[0], "user:")), fix)
 }
 
 // RotatedTokenProblem describes a task with an instance whose token is older than the root certificate.
 func RotatedTokenProblem(j *api.Job, t *api.Task) api.Problem {
-	return jobProblem(j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
+	return jobProblem("task-token", j.Name, api.SeverityError, "Task "+t.Name+" can no longer use the API",
 		"Its token ended when the root certificate was replaced",
 		"To give it a new token, run 'cube task restart "+j.Name+"'.")
 }
@@ -297,8 +340,15 @@ func BlockedScheduleProblem(j *api.Job) api.Problem {
 	if run := j.Launched.Blocker(); run != "" {
 		hint = "If that run hangs, run 'cube task stop " + run + "'. To limit future runs, set max_run_duration."
 	}
-	return jobProblem(j.Name, api.SeverityError, "Scheduled runs are being skipped",
+	return jobProblem(api.KindRunsSkipped, j.Name, api.SeverityError, "Scheduled runs are being skipped",
 		"The run at "+j.Periodic.Local(j.Launched.Time)+" was not started: "+Reason(j.Launched.Note), hint)
+}
+
+// MissedRunProblem describes a periodic job whose run at the given time did not start. why may be empty.
+func MissedRunProblem(j *api.Job, at time.Time, why api.Reason) api.Problem {
+	return jobProblem(api.KindRunMissed, j.Name, api.SeverityWarning, "A scheduled run was missed",
+		"The run at "+j.Periodic.Local(at)+" was not started: "+cmp.Or(Reason(why), "the leader's log says why"),
+		"To make up for it, run 'cube task dispatch "+j.Name+"'.")
 }
 
 // DuringUpdate rewrites a job's problem to mention the update if the job's status shows a failed or stuck update.

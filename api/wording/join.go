@@ -11,7 +11,8 @@ const UnreachableServerFix = "Allow TCP port 5556 to it, and behind NAT, forward
 
 // UnreachableServerProblem describes a server that was accepted, but that the leader can't add to Raft.
 func UnreachableServerProblem(name, address string) api.Problem {
-	return api.Problem{Kind: api.ProblemServer, Name: name, Severity: api.SeverityError,
+	return api.Problem{Kind: "cannot-join",
+		Object: api.ProblemServer, Name: name, Severity: api.SeverityError,
 		Summary: "Server can't join",
 		Reason:  fmt.Sprintf("%s was accepted, but the leader can't connect to it at %s.", name, address),
 		Hint:    fmt.Sprintf("%s: run 'cube node remove %s', and join without -server.", UnreachableServerFix, name)}
@@ -19,7 +20,8 @@ func UnreachableServerProblem(name, address string) api.Problem {
 
 // UnregisteredNodeProblem describes a client that was accepted and runs, but has not become a node.
 func UnregisteredNodeProblem(name string) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
+	return api.Problem{Kind: "cannot-join",
+		Object: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
 		Summary: "Node can't join",
 		Reason:  name + " was accepted and its agent runs, but it has not registered.",
 		Hint:    "The agent's log says why. It must reach a server on TCP port 5556. If another machine has its address, set -advertise."}
@@ -33,12 +35,13 @@ func copyChoices(flags string) string {
 
 // CopiedMachineProblem describes a copy of a member that waits at the given address.
 func CopiedMachineProblem(role api.Role, name, address string) api.Problem {
-	p := api.Problem{Kind: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
+	p := api.Problem{ID: "copy/" + address, Kind: "copied-machine",
+		Object: api.ProblemNode, Name: name, Severity: api.SeverityWarning,
 		Summary: "A copy of the machine is waiting",
 		Reason:  fmt.Sprintf("The machine at %s has the identity of %s, but an older state. It runs nothing.", address, name),
 		Hint:    copyChoices("")}
 	if role == api.RoleServer {
-		p.Kind = api.ProblemServer
+		p.Object = api.ProblemServer
 	}
 	return p
 }

@@ -20,13 +20,15 @@ func LowDisk(d api.LowDisk) string {
 }
 
 // LowDiskProblem describes such a disk of a node or a server.
-func LowDiskProblem(kind api.ProblemKind, machine string, d api.LowDisk) api.Problem {
-	p := api.Problem{Kind: kind, Name: machine, Severity: api.SeverityError, Summary: "Disk is almost full",
+func LowDiskProblem(object api.ProblemObject, id, machine string, d api.LowDisk) api.Problem {
+	p := api.Problem{ID: "disk/" + id + d.Mount, Kind: api.KindDiskLow,
+		Object: object, Name: machine, Severity: api.SeverityError, Summary: "Disk is almost full",
 		Reason: "On " + machine + ", " + LowDisk(d) + ".", Hint: lowDiskHint(d)}
 	switch d.Level {
 	case api.DiskLow:
 		p.Severity = api.SeverityWarning
 	case api.DiskFull:
+		p.Kind = api.KindDiskFull
 		p.Summary = "Disk is full"
 	}
 	return p

@@ -15,7 +15,8 @@ func InMaintenance(host string) string {
 
 // MaintenanceProblem keeps maintenance from being forgotten.
 func MaintenanceProblem(job string, m api.Maintenance) api.Problem {
-	return api.Problem{Kind: api.ProblemRoute, Name: m.Host, Severity: api.SeverityWarning, Summary: "In maintenance",
+	return api.Problem{Kind: api.KindMaintenance,
+		Object: api.ProblemRoute, Name: m.Host, Severity: api.SeverityWarning, Summary: "In maintenance",
 		Reason: "Visitors get a maintenance page instead of job " + job + ".",
 		Hint:   "To end it, run 'cube route maintenance off " + m.Host + "'."}
 }

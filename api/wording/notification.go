@@ -6,86 +6,27 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/api/brief"
 	"cube/internal/lib/model"
 )
 
-// Notification describes a notification in one line. The name callback resolves node IDs to names.
-func Notification(n *model.Notification, name func(id string) string) string {
-	if b := n.Backup; b != nil && b.Volume != "" {
-		return "Backup of volume " + b.Volume + " to " + b.To + " failed: " + b.Message
+// Notification describes a job's event in one line. The name callback resolves node IDs to names.
+func Notification(e *model.TimelineEntry, name func(id string) string) string {
+	v := Event(e, model.IDText{}, name)
+	if v.Topic == api.TopicAllocation {
+		v.Text += " (" + strings.TrimSpace(onNodes(e, v.Nodes)) + ")"
 	}
-	if n.Backup != nil {
-		return "Backup to " + n.Backup.To + " failed: " + n.Backup.Message
-	}
-	if n.Upload != nil {
-		p := RefusedUploadProblem(*n.Upload)
-		return p.Reason + " " + p.Hint
-	}
-	if v := n.Volume; v != nil {
-		if !v.Copy.Replaced && !v.Copy.Emptied {
-			return fmt.Sprintf("Volume %s on %s had files, but was empty when its program started. It has no backups. If the program empties it by itself, keep a file such as .keep in it.",
-				v.Data.Volume, v.Data.NodeName)
-		}
-		p := EmptiedProblem(&v.Data, v.Copy.Empty)
-		if v.Copy.Replaced {
-			p = SpareCopyProblem(v.Data.NodeName, &v.Copy)
-		}
-		return p.Reason + " " + p.Hint
-	}
-	v := Event(n.Entry, model.IDText{}, name)
-	if n.Event != api.NotifyNodeDown {
-		if v.Topic == api.TopicAllocation {
-			v.Text += " (" + strings.TrimSpace(onNodes(n.Entry, v.Nodes)) + ")"
-		}
-		return "Job " + v.Job + ": " + v.Text
-	}
-	text := "Node " + strings.Join(v.Nodes, ", ") + " " + nodeVerbs[n.Entry.Type]
-	if v.Count > 1 {
-		names := strings.Join(v.Nodes, ", ")
-		if more := v.Count - len(v.Nodes); more > 0 {
-			names += fmt.Sprintf(" and %d more", more)
-		}
-		text = fmt.Sprintf("%d nodes are down (%s)", v.Count, names)
-	}
-	if v.Detail != "" {
-		text += ": " + v.Detail
-	}
-	return text
+	return "Job " + v.Job + ": " + v.Text
 }
 
-// AffectedJobs names jobs along with their sites. It returns "" if there are none, and otherwise starts a new line.
-func AffectedJobs(jobs []*api.Job) string {
-	var sites, others []string
-	for _, j := range jobs {
-		if claims := j.RouteClaims(); len(claims) > 0 {
-			sites = append(sites, j.Name+" ("+claims[0].Name+")")
-		} else {
-			others = append(others, j.Name)
-		}
-	}
-	if len(jobs) == 0 {
-		return ""
-	}
-	return "\nAffected: " + brief.List(append(sites, others...), 10) + "."
+// Outage describes a time without a leader that has ended.
+func Outage(end time.Time, length time.Duration) string {
+	return fmt.Sprintf("Resolved: The cluster had no leader for up to %s, until %s. Running instances were left alone, but nothing could be changed, rescheduled or reported.", lasting(length), moment(end))
 }
 
-// RecoveryAdvice is the line that a notification adds for a node that is down and has volumes.
-func RecoveryAdvice(n *api.Node) string {
-	return fmt.Sprintf("\n%s has volumes. If the machine is gone for good, run 'cube node recover %.8s'.", n.Name, n.ID)
-}
-
-// NotifyLimitReached returns a notice that the source of n has reached a webhook's rate limit. The notice is appended
-// to the last message sent before the limit takes effect.
-func NotifyLimitReached(n *model.Notification, limit int, until time.Time) string {
-	source := string(n.Event) + " events"
-	if n.Event.Routine() {
-		source = "routine events"
-	}
-	if n.Event.Namespaced() {
-		source += " in namespace " + n.Namespace()
-	}
-	return fmt.Sprintf("This webhook has reached its limit of %d messages an hour for %s. The rest will be summarized at %s.", limit, source, until.UTC().Format("15:04 MST"))
+// NotifyLimitReached returns a notice that a source, such as "job web", has reached a webhook's rate limit. The notice
+// is appended to the last message sent before the limit takes effect.
+func NotifyLimitReached(source string, limit int, until time.Time) string {
+	return fmt.Sprintf("That was the limit of %d messages an hour for such events of %s. The rest will be summarized at %s. Problems are still sent.", limit, source, until.UTC().Format("15:04 MST"))
 }
 
 // NotifyRejected returns the text that replaces a message that a webhook has rejected.
@@ -118,7 +59,19 @@ func NotifyTest(webhook, server string) string {
 
 // WebhookProblem describes a webhook whose latest delivery failed.
 func WebhookProblem(server, webhook, failure string) api.Problem {
-	return api.Problem{Kind: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
+	return api.Problem{ID: WebhookProblemID(webhook), Kind: "webhook",
+		Object: api.ProblemServer, Name: server, Severity: api.SeverityWarning,
 		Summary: fmt.Sprintf("Webhook %q is failing", webhook), Reason: "The latest attempt failed: " + failure + ".",
 		Hint: "Check the webhook. To change its URL, use 'cube settings apply'. To try again right away, run 'cube operator notify test " + webhook + "'."}
+}
+
+// WebhookProblemID returns the ID of a WebhookProblem.
+func WebhookProblemID(webhook string) string { return "webhook/" + webhook }
+
+// HeartbeatProblem says why the latest heartbeat did not arrive.
+func HeartbeatProblem(server, failure string) api.Problem {
+	return api.Problem{ID: "heartbeat", Kind: api.KindHeartbeat, Object: api.ProblemServer, Name: server,
+		Severity: api.SeverityWarning, Summary: "The heartbeat has stopped",
+		Reason: "The latest one did not arrive: " + failure + ".",
+		Hint:   "Check the heartbeat and notify blocks in 'cube settings show', and the services behind their URLs."}
 }

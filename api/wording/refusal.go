@@ -169,15 +169,18 @@ func RefusalProblem(job string, v api.RefusalView, other *api.Problem) *api.Prob
 		return &p
 	}
 	if v.Kind == api.BrokenTunnel {
-		return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning,
-			Summary: "cut off from another node", Reason: "Job " + endSentence(v.String())}
+		return new(refusalProblem(job, v.Task, "cut off from another node", "Job "+endSentence(v.String())))
 	}
 	summary := "a connection was refused"
 	if v.Kind == api.UnresolvedWord || v.Kind == api.UnresolvedName {
 		summary = "a name doesn't resolve"
 	}
-	return &api.Problem{Kind: api.ProblemJob, Name: job, Severity: api.SeverityWarning, Summary: summary,
-		Reason: "Instance " + endSentence(v.String())}
+	return new(refusalProblem(job, v.Task, summary, "Instance "+endSentence(v.String())))
+}
+
+func refusalProblem(job, task, summary, why string) api.Problem {
+	return api.Problem{ID: "refused/" + job, Kind: api.KindRefused, Object: api.ProblemJob, Name: job, Job: job,
+		Task: task, Severity: api.SeverityWarning, Summary: summary, Reason: why}
 }
 
 func endSentence(text string) string {

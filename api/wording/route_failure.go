@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"strings"
 
 	"cube/api"
 	"cube/api/brief"
@@ -54,7 +55,7 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 	case api.OutcomeNoEdge:
 		hint = "Bring " + worst.Edge + " back, or run 'cube node edge NODE' and point your DNS records to that node."
 	}
-	return jobProblem(job, api.SeverityError, "Requests to "+brief.List(names, 2)+" are failing",
+	return jobProblem(api.KindRouteFailing, job, api.SeverityError, "Requests to "+brief.List(names, 2)+" are failing",
 		"At "+worst.Route+", "+RouteFailure(worst), hint)
 }
 
@@ -64,4 +65,21 @@ func WithRouteFailures(p api.Problem, failures []api.RouteFailure) api.Problem {
 		p.Reason += " " + RouteFailureProblem(p.Name, failures).Reason
 	}
 	return p
+}
+
+// SiteImpact says what the visitors of some sites get. lacking has the sites whose own task runs, but depends on one
+// that is down.
+func SiteImpact(down, lacking, failing []string) string {
+	var sentences []string
+	add := func(sites []string, one, several string) {
+		if len(sites) == 1 {
+			sentences = append(sentences, sites[0]+one)
+		} else if len(sites) > 1 {
+			sentences = append(sentences, brief.List(sites, 10)+several)
+		}
+	}
+	add(down, " is down.", " are down.")
+	add(lacking, " depends on a task that is down.", " depend on tasks that are down.")
+	add(failing, " fails for some visitors.", " fail for some visitors.")
+	return strings.Join(sentences, " ")
 }

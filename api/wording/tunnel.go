@@ -29,7 +29,8 @@ func Tunnel(n *api.Node) string {
 
 // TunnelDownProblem describes a node that can't run its tunnel.
 func TunnelDownProblem(n *api.Node) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
+	return api.Problem{Kind: api.KindTunnel, NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityError, Summary: "Tunnel is down",
 		Reason: n.Name + " can't run its tunnel: " +
 			brief.Text(n.Attributes[api.AttributeTunnelTrouble], 300) + ".",
 		Hint: "Fix this on the machine."}
@@ -37,7 +38,8 @@ func TunnelDownProblem(n *api.Node) api.Problem {
 
 // NoTunnelProblem describes a node without a tunnel in a cluster whose other nodes have one.
 func NoTunnelProblem(n *api.Node) api.Problem {
-	return api.Problem{Kind: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
+	return api.Problem{Kind: "no-tunnel", NodeID: n.ID,
+		Object: api.ProblemNode, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Node has no tunnel",
 		Reason:  "Traffic to its tasks is not encrypted, and it can't reach tasks on machines that have a tunnel.",
 		Hint:    "To see why, run 'cube node status " + n.Name + "'."}
@@ -51,7 +53,8 @@ func BlockedTunnelProblem(to *api.Node, from []*api.Node) api.Problem {
 	} else if len(from) > 2 {
 		callers += ", " + from[1].Name + " and " + count(len(from)-2, "other node")
 	}
-	p := api.Problem{Kind: api.ProblemNode, Name: to.Name, Severity: api.SeverityError, Summary: "Tunnel is blocked",
+	p := api.Problem{Kind: api.KindTunnel, NodeID: to.ID,
+		Object: api.ProblemNode, Name: to.Name, Severity: api.SeverityError, Summary: "Tunnel is blocked",
 		Reason: fmt.Sprintf("%s can't reach %s at %s, UDP port %d.", callers, to.Name,
 			cmp.Or(to.ExternalAddress(), to.Address), to.Tunnel.Port),
 		Hint: fmt.Sprintf("Allow UDP port %d between the nodes, in both directions.", to.Tunnel.Port)}

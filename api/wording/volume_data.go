@@ -15,7 +15,9 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 	if store == nil {
 		return api.Problem{}, false
 	}
-	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError}
+	p := api.Problem{ID: "backup/" + d.NodeID + "/" + d.Volume, Kind: "backup-" + string(fault),
+		Job: d.Job, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError}
 	what := "volume " + d.Volume + " on " + d.NodeName
 	backUp := "'cube volume backup now " + d.Arguments() + "'"
 	switch fault {
@@ -54,6 +56,27 @@ func VolumeBackupProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bo
 		p.Hint = "If the data is permanently lost, run '" + d.RestoreCommand() + "'."
 	}
 	return p, true
+}
+
+// LogGapProblem describes a recent gap in a database's continuous backup. Nothing can repair it, so it ends by itself.
+func LogGapProblem(d *api.VolumeData, now time.Time) (_ api.Problem, ok bool) {
+	for _, store := range d.Backups {
+		if store.Log != nil && now.Sub(store.Log.Gap) < time.Hour {
+			return api.Problem{Kind: api.KindBackupGap, Job: d.Job, NodeID: d.NodeID, Object: api.ProblemVolume,
+				Name: d.Volume, Severity: api.SeverityWarning, Summary: "Continuous backup has a gap",
+				Reason: fmt.Sprintf("Some moments before %s can't be restored from %s.", moment(store.Log.Gap), store.To),
+				Hint:   "To see what can be restored, run 'cube volume backup list'. This notice ends after an hour."}, true
+		}
+	}
+	return api.Problem{}, false
+}
+
+// NoStoreProblem describes a volume that should be backed up, in a cluster without a store.
+func NoStoreProblem(b *api.VolumeBinding) api.Problem {
+	return api.Problem{ID: "backup/" + b.NodeID + "/" + b.Volume, Kind: "no-backup-store", Job: b.Job,
+		Object: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError, Summary: "Volume gets no backups",
+		Reason: "Job " + b.Job + " asks for backups, but the cluster has no store.",
+		Hint:   "Add a backup block to the cluster's settings with 'cube settings apply'."}
 }
 
 // StartedOverAdvice names the ways out of api.BackupStartedOver.
@@ -130,16 +153,26 @@ func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 	if !empty {
 		what, finding, start = "swapped", "is not the directory that had its data", "with the files that are there now"
 	}
-	return api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+	return api.Problem{Kind: api.KindVolumeEmptied, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
 		Summary: "Volume was " + what,
 		Reason:  fmt.Sprintf("Volume %s on %s %s, so Cube starts nothing on it.", d.Volume, d.NodeName, finding),
 		Hint: fmt.Sprintf("%sTo start %s, run 'cube volume release -node %s %s'.", hint, start, d.NodeName,
 			d.Volume)}
 }
 
+// StartedEmptyProblem describes a volume that has api.CopyRecord.StartedEmpty.
+func StartedEmptyProblem(d *api.VolumeData, at time.Time) api.Problem {
+	return api.Problem{Kind: api.KindStartedEmpty, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityWarning, Summary: "Volume started empty",
+		Reason: fmt.Sprintf("Volume %s on %s had files, but was empty when its program started at %s. It has no backups.", d.Volume, d.NodeName, moment(at)),
+		Hint:   "If the program empties it by itself, keep a file such as .keep in it. This notice ends after a day."}
+}
+
 // SpareCopyProblem describes a copy of a volume whose instances have gone on without it.
 func SpareCopyProblem(node string, v *api.NodeVolume) api.Problem {
-	p := api.Problem{Kind: api.ProblemVolume, Name: v.Name, Severity: api.SeverityWarning,
+	p := api.Problem{ID: "spare/" + node + "/" + v.Name, Kind: api.KindSpareCopy,
+		Object: api.ProblemVolume, Name: v.Name, Severity: api.SeverityWarning,
 		Summary: "A second copy needs a decision",
 		Reason:  fmt.Sprintf("Node %s has a copy of volume %s that no instance uses. It may have writes that are in no backup and no other copy.", node, v.Name)}
 	if !v.LastWrite.IsZero() {
@@ -169,7 +202,8 @@ func LastCopyProblem(node string, v *api.NodeVolume) api.Problem {
 
 // UnreachableDataProblem describes a volume that a job needs, and whose node is down or removed.
 func UnreachableDataProblem(d *api.VolumeData) api.Problem {
-	p := api.Problem{Kind: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
+	p := api.Problem{Kind: api.KindDataUnreachable, Job: d.Job, NodeID: d.NodeID,
+		Object: api.ProblemVolume, Name: d.Volume, Severity: api.SeverityError,
 		Summary: "Data of job " + d.Job + " is unreachable",
 		Reason: fmt.Sprintf("%s has its data in volume %s on %s, which Cube can't reach.", d.Instance, d.Volume,
 			d.NodeName)}
@@ -198,19 +232,17 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 
 // DrainedDataProblem describes an instance that a drain has stopped, because it can't leave its volume.
 func DrainedDataProblem(b *api.VolumeBinding, n *api.Node) api.Problem {
-	undo := "eligibility -enable"
-	if n.Drain.Active() {
-		undo = "drain -cancel"
-	}
-	return api.Problem{Kind: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
+	return api.Problem{Kind: api.KindDataDrained, Job: b.Job, NodeID: n.ID,
+		Object: api.ProblemVolume, Name: b.Volume, Severity: api.SeverityError,
 		Summary: "A drain has stopped " + b.Instance(),
 		Reason:  fmt.Sprintf("Its data is in volume %s on %s, so it can't run on another node.", b.Volume, n.Name),
-		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undo, n.Name, b.Volume)}
+		Hint:    fmt.Sprintf("To start it there again, run 'cube node %s %s'. To move it, run 'cube volume move -from %[2]s -to <node> %s'.", undoDrain(n), n.Name, b.Volume)}
 }
 
 // UnreachableWriterProblem describes the lock of a node that is down or removed.
 func UnreachableWriterProblem(l *api.WriteLock) api.Problem {
-	return api.Problem{Kind: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
+	return api.Problem{Kind: api.KindDataUnreachable, Job: l.Job, NodeID: l.NodeID,
+		Object: api.ProblemVolume, Name: l.Directory, Severity: api.SeverityError,
 		Summary: "Job " + l.Job + " waits for its last writer",
 		Reason:  fmt.Sprintf("An instance on %s may still write to shared directory %s.", l.NodeName, l.Directory),
 		Hint:    fmt.Sprintf("Bring that machine back, or switch it off and run 'cube node recover %.8s'.", l.NodeID)}

@@ -21,7 +21,7 @@ func TestProperties(t *testing.T) {
 		{api.Task{}, "KillTimeout", `"x-unit":"nanoseconds"`},
 		{api.Task{}, "Drain", "If it is absent, DefaultDrain (10s) applies."},
 		{api.Restart{}, "Mode", `"enum":["delay","fail"]`},
-		{api.Problem{}, "Kind", `"const":""`},
+		{api.Problem{}, "Object", `"const":""`},
 		{api.Job{}, "Datacenters", `"type":["array","null"]`},
 		{api.Job{}, "Tasks", `"type":"array"`},
 	} {

@@ -24,6 +24,7 @@ import (
 //   - no more pieces go at once than parallel has allowed, and none runs twice, unless a machine has failed;
 //   - a run only starts on the node that was chosen for it;
 //   - a task's token works as long as its instance runs, and not much longer;
+//   - what stays broken is announced, and what is repaired is closed;
 //   - in the end, the array is complete and each result has arrived once;
 //   - what is shown as complete has run to its end.
 //
@@ -75,6 +76,7 @@ func withBatchOperator(t *testing.T, seed uint64, work func(*batchOperator)) {
 				return []driver.Driver{workDriver{m.Engine.Driver(owner), o.work, m.Name}}, nil
 			}
 		}
+		withPager(o.operator)
 		o.start()
 		o.reconnect()
 		o.submit("frames", 2)
@@ -95,8 +97,10 @@ func (o *batchOperator) history() {
 			o.work.allowRepeats(array.Tasks[0].Name)
 		}
 	}
+	o.checkAnnounced(nil)
 	o.step(o.finish, nil)
 	o.step(o.checkTokens, nil)
+	o.checkClosed()
 }
 
 func (o *batchOperator) actions() []action {

@@ -22,6 +22,7 @@ import (
 	"cube/client/driver"
 	"cube/client/driver/fake"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/memnet"
 	"cube/internal/waittest"
 )
@@ -128,6 +129,8 @@ func (c *Cluster) agent(dir, name, ip string) *Agent {
 		Join: []string{"10.0.0.1", "10.0.0.2"}, LogLevel: "debug", Name: name, Bind: ip, HTTP: ip + ":5555",
 		DataDir: filepath.Join(dir, name), Network: host{Host: c.Net.Host(ip)}, NoSync: true,
 		HardwareID: "first at " + ip,
+		// The real machine's disk and memory must not become problems of the simulated ones.
+		MeasureHost: func(context.Context, model.HostQuery) model.HostFacts { return model.HostFacts{BootID: name} },
 	}
 	return a
 }

@@ -40,7 +40,11 @@ func (o *operator) start() {
 	o.Cluster.start()
 	o.Servers[0].check(os.MkdirAll(o.store(), 0o700))
 	stores := append([]api.BackupStore{{To: o.store(), Every: "24h", Keep: new(3)}}, o.moreStores...)
-	o.Leader().Configure(api.Settings{Backups: stores})
+	settings := api.Settings{Backups: stores}
+	if o.pager != nil {
+		settings.Webhooks = opsWebhook()
+	}
+	o.Leader().Configure(settings)
 }
 
 func (o *operator) store() string { return filepath.Join(o.dir, "store") }
@@ -205,6 +209,7 @@ func (o *operator) wipeVolume(a *app) {
 		return
 	}
 	o.tell("FAULT: %s is wiped", p.place)
+	o.wiped = append(o.wiped, p.place.name)
 	o.programs.mu.Lock()
 	o.destroy(rowsBelow(p.dir.Name()))
 	entries, err := fs.ReadDir(p.dir.FS(), ".")
@@ -252,6 +257,9 @@ func (o *operator) restoreOnNewServer() {
 		s.Crash()
 	}
 	o.Servers = nil
+	if o.pager != nil {
+		o.pager.forgetSince(o.saved.at)
+	}
 	s := o.addServer(fmt.Sprint("s", time.Now().Unix()), "10.0.0.1", 1)
 	s.cfg.Server.AfterApply = nil // Its log is unrelated to that of the lost servers.
 	s.Return()

@@ -24,6 +24,8 @@ type operator struct {
 	faults   map[*Agent]fault
 	machines map[string]*Agent // by the IDs that they have had as nodes
 	saved    snapshotFacts
+	wiped    []string // the volumes that a fault has emptied
+	pager    *pager   // optional
 	setting
 	variety
 	lostRecords bool // a configured directory has outlived its node's records, so Cube can't recognize its data
@@ -398,6 +400,7 @@ func (o *operator) drain(a *app) {
 func (o *operator) changeSettings() {
 	apply := func(text, flags string) screen {
 		file := filepath.Join(o.dir, "cluster.hcl")
+		text += when(o.pager != nil, `notify "ops" {}`)
 		o.Servers[0].check(os.WriteFile(file, []byte(text), 0o600))
 		return o.enter("settings apply " + flags + file)
 	}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/memnet"
 	"cube/internal/tier"
@@ -32,14 +31,13 @@ func (c *Cluster) runDatabase() (rows string) {
 func TestNotificationsNameTheData(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops",
-				On: []api.NotifyEvent{api.NotifyNodeDown, api.NotifyVolumeProblem}})
+			a.addWebhook(problemsOnly("ops"))
 		})
 		rows, n1 := c.runDatabase(), c.Clients[0]
 		n1.Crash()
-		got := chat.accepts("ops", 3*time.Minute, "Node n1 is down")[0].Text
-		if !strings.Contains(got, "Data of job db is unreachable: db[0] has its data in volume data_db on n1") ||
-			!strings.Contains(got, "cube node recover "+n1.nodeID()[:8]) {
+		got := chat.accepts("ops", 3*time.Minute, "Error: n1: Node is down")[0].Text
+		if !strings.Contains(got, "Data of job db is unreachable. db[0] has its data in volume data_db on n1") ||
+			!strings.Contains(got, "cube node recover "+n1.Name) {
 			t.Errorf("got %q", got)
 		}
 		time.Sleep(10 * time.Minute)
@@ -49,21 +47,21 @@ func TestNotificationsNameTheData(t *testing.T) {
 		n1.Engine.Recover()
 		n1.Return()
 		time.Sleep(5 * time.Minute)
-		chat.accepts("ops", time.Minute, "Node n1 is down", "Volume data_db on n1 had data and is now empty")
+		chat.accepts("ops", time.Minute, "Error: n1", "Error: data_db: Volume was emptied", "Resolved")
 	})
 }
 
 func TestEmptiedVolumeStartsWithANotification(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyVolumeProblem}})
+			a.addWebhook(problemsOnly("ops"))
 		})
 		c.Clients[0].check(os.Remove(c.runDatabase()))
 		o := &operator{Cluster: c}
 		if s := o.cube("task restart db"); s.code != 0 {
 			t.Fatalf("got %+v", s)
 		}
-		chat.accepts("ops", time.Minute, "Volume data_db on n1 had files, but was empty when its program started")
+		chat.accepts("ops", time.Minute, "Warning: data_db: Volume started empty")
 		if s := o.cube("volume status data_db"); !strings.Contains(s.out, "Started Empty") {
 			t.Errorf("got %+v", s)
 		}

@@ -33,11 +33,12 @@ const operatorSteps = 25 // The story of a longer history is hard to read.
 //   - no command destroys the data of a volume for good, unless Cube has said so about that copy;
 //   - backups don't end without consent;
 //   - harmless commands are not refused, and suggested ones work;
+//   - what stays broken is announced, and what is repaired is closed;
 //   - in the end, Cube's advice gets every app running, and needs no consent if the data is intact.
 func TestCarelessOperator(t *testing.T) {
 	history := countingExcuses(t)
 	tier.Search(t, tier.Seeds{Short: 2, CI: 8, Long: 500}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, history, varietyFor(seed).apply)
+		withOperator(t, seed, history, varietyFor(seed).apply, withPager)
 	})
 }
 
@@ -45,7 +46,7 @@ func TestCarelessOperator(t *testing.T) {
 func TestCarelessTogether(t *testing.T) {
 	history := countingExcuses(t)
 	tier.Search(t, tier.Seeds{Short: 1, CI: 2, Long: 100}, func(t *testing.T, seed uint64) {
-		withOperator(t, seed, history, variety{together: true}.apply)
+		withOperator(t, seed, history, variety{together: true}.apply, withPager)
 	})
 }
 
@@ -154,6 +155,7 @@ func (o *operator) history() {
 		o.consents = o.r.IntN(3) > 0
 		o.step(pick(o.r, deck...).do, pick(o.r, o.apps...))
 	}
+	o.checkAnnounced(o.idleJobs)
 	for _, m := range o.Clients {
 		if o.faults[m] != "" {
 			o.step(func(*app) { o.repair(m) }, nil)
@@ -163,6 +165,37 @@ func (o *operator) history() {
 		o.step(o.bringBack, a)
 		o.step(o.checkBackups, a)
 	}
+	o.checkClosed(o.hasSpareCopy, o.wasWiped)
+}
+
+// idleJobs returns the services that should run, but have no program.
+func (o *operator) idleJobs() (jobs []string) {
+	for _, a := range o.apps {
+		status := o.jobOf(a)
+		if a.array || status == nil || status.Job.Stopped || status.Job.Tasks[0].Count == 0 {
+			continue
+		}
+		if len(o.programs.find(func(p *program) bool { return p.dataset.app == a.name })) == 0 {
+			jobs = append(jobs, status.Job.Name)
+		}
+	}
+	return jobs
+}
+
+// wasWiped reports whether an alarm is about a volume that a fault has emptied. It stays while nothing uses the
+// volume, and for a day if a program has started without the data.
+func (o *operator) wasWiped(a alarm) bool {
+	unused := len(o.programs.find(func(p *program) bool { return p.place.name == a.name })) == 0
+	stays := a.kind == api.KindStartedEmpty || (a.kind == api.KindVolumeEmptied && unused)
+	return stays && slices.Contains(o.wiped, a.name)
+}
+
+// hasSpareCopy reports whether an alarm is about a copy of a volume that is still on a disk, and that nothing uses.
+func (o *operator) hasSpareCopy(a alarm) bool {
+	return a.kind == api.KindSpareCopy && slices.ContainsFunc(o.Clients, func(m *Agent) bool {
+		writers := o.programs.find(func(p *program) bool { return p.place.name == a.name && p.place.machine == m.Name })
+		return len(writers) == 0 && len(rowsIn(m.DataDir(), []string{"/client/volumes/" + a.name, "-srv"})) > 0
+	})
 }
 
 // step gives each action its own random numbers, so that a difference in one doesn't change the rest of the history.

@@ -57,7 +57,7 @@ func (c *Cluster) diagnosis(on *Agent) (lines []string, report *api.DoctorReport
 		c.t.Fatal(err)
 	}
 	for _, f := range report.Findings {
-		line := fmt.Sprint(f.Severity, " ", f.Check)
+		line := fmt.Sprint(f.Severity, " ", f.Kind)
 		for _, s := range f.Subjects {
 			line += " " + s.Name
 		}

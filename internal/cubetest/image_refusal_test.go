@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/notify"
 	"cube/api"
 	"cube/internal/lib/ociarchive"
 	"cube/internal/lib/ociarchive/archivetest"
@@ -64,7 +63,7 @@ func TestFullImageStoreIsAProblem(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.cfg.Server.ImageStoreSize = 1 << 20
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyUploadRefused}})
+			a.addWebhook(problemsOnly("ops"))
 		})
 		for _, size := range []int{2 << 20, 2 << 20, 1} {
 			err := imageCluster{Cluster: c}.push("default", "1", archivetest.New(t, strings.Repeat("x", size)))
@@ -74,6 +73,6 @@ func TestFullImageStoreIsAProblem(t *testing.T) {
 			}
 			time.Sleep(2 * time.Minute)
 		}
-		chat.accepts("ops", 0, "The image store had no room for ")
+		chat.accepts("ops", 0, "Error: default: The image store refuses uploads", "Resolved")
 	})
 }

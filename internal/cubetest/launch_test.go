@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/notify"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/memnet"
@@ -146,7 +145,7 @@ task "resize" {
 func TestHungRunIsAProblem(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyScheduleBlocked}})
+			a.addWebhook(problemsOnly("ops"))
 		})
 		c.Submit(fakeTask("dump", `type = "batch"`, `config { run_for = "270s" }`,
 			"periodic {\ncrons = [\"* * * * *\"]\nprohibit_overlap = true\n}"))
@@ -154,7 +153,7 @@ func TestHungRunIsAProblem(t *testing.T) {
 		c.shows("dump", api.JobWaiting, "", 0)
 		c.shows("dump", api.JobBlocked, "was not started", time.Minute)
 		c.shows("dump", api.JobWaiting, "", 160*time.Second)
-		chat.accepts("ops", 0, "Job dump: ")
+		chat.accepts("ops", 30*time.Second, "Error: dump: Scheduled runs are being skipped", "Resolved")
 	})
 }
 

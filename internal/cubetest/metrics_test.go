@@ -281,8 +281,8 @@ func TestAttackMetricsOfOtherNamespaces(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, server := range c.Servers {
 			all, own := c.scrape(c.withToken(server, unlimited)), c.scrape(c.withToken(server, limited))
-			// Two job series and two task series from the leader, and five series for each of the two instances.
-			if len(all.matching("hidden")) != 14 || len(own.matching("shop")) != 14 {
+			// One job series and two task series from the leader, and five series for each of the two instances.
+			if len(all.matching("hidden")) != 13 || len(own.matching("shop")) != 13 {
 				t.Errorf("through %s: series are missing: %v, %v", server.Name, all.matching("hidden"),
 					own.matching("shop"))
 			}

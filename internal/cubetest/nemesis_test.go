@@ -35,7 +35,8 @@ const (
 // node lie. Meanwhile, a writer submits, changes and stops jobs, and instances fail. Afterwards, there must be one
 // leader, no acknowledged write may be lost, all servers must have the same state and the right time, and exactly the
 // expected instances must be running. No copy may ever have run an instance or held a seat. A service that is left on
-// one node must be reported, with advice that works.
+// one node must be reported, with advice that works. The faults that outlast the storm must be announced, and in the
+// end, all alarms must be closed.
 func TestNemesis(t *testing.T) {
 	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 500}, func(t *testing.T, seed uint64) {
 		memnet.Bubble(t, func(t *testing.T) { history(t, seed) })
@@ -50,13 +51,14 @@ func history(t *testing.T, seed uint64) {
 		c = New(t, 3, 4)
 	}
 	c.NodesReady(4, time.Minute)
+	pager := &pager{chat: c.onCall()}
 	copies := newCopies(c, seed)
 	w := newWriter(c, seed)
 	token, err := c.Up().CreateToken(t.Context(), api.TokenRequest{Name: "witness", Role: api.RoleViewer},
 		api.WriteMeta{})
 	c.Servers[0].check(err)
 	n := &nemesis{Cluster: c, r: rand.New(rand.NewPCG(seed, 1)), kept: map[*Agent][]byte{}, writer: w,
-		liar: c.AddLiar()}
+		liar: c.AddLiar(), badEngines: map[*Agent]bool{}}
 	if seed%2 == 0 {
 		n.liar.Driver = "fake"
 	}
@@ -68,10 +70,12 @@ func history(t *testing.T, seed uint64) {
 		}
 		time.Sleep(time.Duration(n.r.IntN(6000)) * time.Millisecond)
 	}
-	n.heal()
+	n.healQuorum()
 	w.stop()
 	t.Logf("%d writes acknowledged, %d unknown. Faults:\n%s", w.acknowledged, w.doubtful,
 		strings.Join(n.did, "\n"))
+	c.Servers[0].check(pager.awaitAnnounced(n.broken))
+	n.heal()
 
 	time.Sleep(doubt)
 	n.liar.Remove()
@@ -85,6 +89,12 @@ func history(t *testing.T, seed uint64) {
 	}
 	c.checkTime(token.ID)
 	copies.check()
+	c.Servers[0].check(pager.awaitClosed(copies.isWaiting))
+}
+
+// isWaiting reports whether an alarm is about a copy that is still switched on.
+func (s *copies) isWaiting(a alarm) bool {
+	return slices.ContainsFunc(s.all, func(clone *Copy) bool { return clone.Running() && a.id == "copy/"+clone.IP })
 }
 
 // nemesis injects random faults.
@@ -98,6 +108,8 @@ type nemesis struct {
 	liar    *Liar
 	stalled *Agent // the server whose disk has stalled, if any; it can't be restarted
 	moves   int
+
+	badEngines map[*Agent]bool // dead or hung
 }
 
 func (n *nemesis) strike() {
@@ -135,15 +147,19 @@ func (n *nemesis) sicken() (what string) {
 		return "stall the disk of " + server.Name
 	case k == 1:
 		node.Engine.Crash()
+		n.badEngines[node] = true
 		return "kill the engine and the instances of " + node.Name
 	case k == 2:
 		node.Engine.Break("killed")
+		n.badEngines[node] = true
 		return "kill the engine of " + node.Name
 	case k == 3:
 		node.Engine.Freeze()
+		n.badEngines[node] = true
 		return "hang the engine of " + node.Name
 	case k < 6:
 		node.Engine.Recover()
+		delete(n.badEngines, node)
 		return "recover the engine of " + node.Name
 	case k == 6:
 		skew := []time.Duration{0, time.Minute, 5 * time.Hour, -24 * time.Hour, 4000 * 24 * time.Hour}[n.r.IntN(5)]
@@ -254,7 +270,7 @@ func (n *nemesis) corruptState(a *Agent) (what string) {
 	var err error
 	switch k := n.r.IntN(4); {
 	case k == 0:
-		what, err = ", and delete its state", os.Remove(a.stateFile())
+		what, err = ", and delete its state", os.RemoveAll(a.stateFile()) // It may still be gone.
 	case k == 1 && n.kept[a] != nil:
 		what, err = ", and restore its old state", os.WriteFile(a.stateFile(), n.kept[a], 0o600)
 	}
@@ -266,23 +282,59 @@ func (n *nemesis) corruptState(a *Agent) (what string) {
 
 func (a *Agent) stateFile() string { return filepath.Join(a.cfg.DataDir, "client", "state.db") }
 
-func (n *nemesis) heal() {
+// broken returns the faults that healQuorum leaves.
+func (n *nemesis) broken() breakage {
+	broken := breakage{}
+	for _, a := range n.agents() {
+		switch {
+		case !a.Running() && a.Engine == nil:
+			broken["the server "+a.Name] = aboutMachine(a, api.KindServerDown)
+		case !a.Running():
+			broken["the agent of "+a.Name] = aboutMachine(a, "node-")
+		case a.Disk.used.Load() > 0:
+			broken["the disk of "+a.Name] = aboutMachine(a, "disk-")
+		case n.badEngines[a]:
+			broken["the engine of "+a.Name] = aboutMachine(a, "node-")
+		}
+	}
+	return broken
+}
+
+// healQuorum repairs what Cube needs to send a message: the network, and enough servers.
+func (n *nemesis) healQuorum() {
 	n.Net.Heal()
 	n.Net.SetLatency(0, 0)
 	n.Net.SetLoss(0)
 	n.correctClocks()
 	n.resumeDisk()
-	allMoved := !slices.ContainsFunc(n.Servers, func(s *Agent) bool { return strings.HasPrefix(s.IP, "10.0.0.") })
+	unmoved := slices.DeleteFunc(slices.Clone(n.Servers),
+		func(s *Agent) bool { return !strings.HasPrefix(s.IP, "10.0.0.") })
+	canSpareOne := len(unmoved) == len(n.Servers) // A server that has moved may need the third to find the other.
+	for _, a := range n.agents() {
+		a.machine.writeDelay.Store(0)
+		isServer := slices.Contains(n.Servers, a)
+		switch {
+		case a.Running():
+			if len(unmoved) == 0 && (!isServer || a.awaitsConfirmation()) {
+				a.Crash() // It needs the new -join.
+				a.Return()
+			}
+		case isServer && canSpareOne:
+			canSpareOne = false
+		case isServer:
+			a.Return()
+		}
+	}
+}
+
+// heal repairs the rest.
+func (n *nemesis) heal() {
 	for _, a := range n.agents() {
 		if a.Engine != nil {
 			a.Disk.Fill(0)
 			a.Engine.Recover()
 			a.Engine.Hang(nil)
 			a.Engine.SlowStarts(0)
-		}
-		a.machine.writeDelay.Store(0)
-		if allMoved && a.Running() && (!slices.Contains(n.Servers, a) || a.awaitsConfirmation()) {
-			a.Crash() // It needs the new -join.
 		}
 		if !a.Running() {
 			a.Return()

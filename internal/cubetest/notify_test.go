@@ -33,15 +33,18 @@ type chatServer struct {
 type chatMessage struct {
 	Text, ID, Event, Job string
 	Suppressed           map[string]int
+	State                string
+	Problems             []struct{ ID, Kind, Name string }
 
 	at       time.Time
 	body     string
 	accepted bool
 }
 
-// newNotifyCluster starts servers and one client. The configure function is called for each server.
-func newNotifyCluster(t *testing.T, servers int, configure func(*Agent)) (*Cluster, *chatServer) {
-	c, dir := newCluster(t), t.TempDir()
+func (m chatMessage) String() string { return m.at.Format(time.TimeOnly) + " " + m.Text }
+
+func (c *Cluster) startChat() *chatServer {
+	t := c.t
 	chat := &chatServer{c: c, faults: map[string]http.HandlerFunc{}, requests: map[string][]chatMessage{}}
 	listener, err := c.Net.Host("10.0.9.1").Listen("10.0.9.1:80")
 	if err != nil {
@@ -50,6 +53,13 @@ func newNotifyCluster(t *testing.T, servers int, configure func(*Agent)) (*Clust
 	server := &http.Server{Handler: chat}
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
+	return chat
+}
+
+// newNotifyCluster starts servers and one client. The configure function is called for each server.
+func newNotifyCluster(t *testing.T, servers int, configure func(*Agent)) (*Cluster, *chatServer) {
+	c, dir := newCluster(t), t.TempDir()
+	chat := c.startChat()
 	for i := 1; i <= servers; i++ {
 		a := c.agent(dir, fmt.Sprintf("s%d", i), fmt.Sprintf("10.0.0.%d", i))
 		c.enableServer(a, servers)
@@ -109,7 +119,8 @@ func (s *chatServer) accepts(name string, within time.Duration, want ...string) 
 		got = slices.DeleteFunc(s.received(name), func(m chatMessage) bool { return !m.accepted })
 		startsWith := func(m chatMessage, text string) bool { return strings.HasPrefix(m.Text, text) }
 		if !slices.EqualFunc(got, want, startsWith) {
-			return fmt.Errorf("got %+v", got)
+			time.Sleep(min(within/10, time.Second)) // saves real time
+			return fmt.Errorf("got %q", got)
 		}
 		return nil
 	})
@@ -120,15 +131,18 @@ func deploymentsStarted(name string) notify.Webhook {
 	return notify.Webhook{Name: name, On: []api.NotifyEvent{api.NotifyDeploymentStarted}}
 }
 
+func problemsOnly(name string) notify.Webhook {
+	return notify.Webhook{Name: name, On: []api.NotifyEvent{api.NotifyProblem}}
+}
+
 func TestNotifyEvents(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		store := filepath.Join(t.TempDir(), "missing")
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
 			a.settings.Backups = []api.BackupStore{{To: store}}
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyBackupFailed, api.NotifyNodeDown,
-				api.NotifyInstanceRestarted, api.NotifyInstanceFailed}})
+			a.addWebhook(notify.Webhook{Name: "ops"})
 			a.addWebhook(notify.Webhook{Name: "shop", Namespaces: []string{"shop"}, On: []api.NotifyEvent{
-				api.NotifyDeploymentSucceeded, api.NotifyDeploymentFailed, api.NotifyInstanceFailed}})
+				api.NotifyDeploymentSucceeded, api.NotifyDeploymentFailed, api.NotifyProblem}})
 		})
 		c.Submit(fakeTask("web"))
 		c.Submit(fakeTask("web", `namespace = "shop"`))
@@ -136,13 +150,17 @@ func TestNotifyEvents(t *testing.T) {
 		c.Submit(fakeTask("once", `type = "batch"`, "config {\n run_for = \"1s\"\n exit_code = 3\n}",
 			"restart {\n attempts = 1\n mode = \"fail\"\n}", "reschedule { attempts = 0 }"))
 		time.Sleep(3 * time.Minute) // The backup is retried every minute, but must be reported only once.
+		want := []string{"Error: s1: Backup to " + store + " failed", "Error: once: 1 of 1 instance failed"}
+		chat.accepts("ops", 0, want...)
+		chat.accepts("shop", 0, "Job shop:web")
+
 		c.Clients[0].Engine.Crash()
 		time.Sleep(time.Minute)
 		c.Clients[0].Crash()
-		chat.accepts("ops", 2*time.Minute, "Backup to "+store+" failed: ", "Job once: once[0] restarted: exit code 3",
-			"Job once: once[0] failed: exit code 3", "Node n1 is unhealthy: ", "Node n1 is down")
-		if got := chat.received("shop"); len(got) != 1 {
-			t.Errorf("a webhook got events from outside its namespace: %+v", got)
+		chat.accepts("ops", 3*time.Minute, append(want, "Error: n1: Node is unhealthy", "Error: n1: Node is down")...)
+		got := chat.accepts("shop", time.Second, "Job shop:web", "Error: n1: Node is unh", "Error: n1: Node is down")
+		if text := got[2].Text; !strings.Contains(text, "- shop:web: ") || strings.Contains(text, "- web: ") {
+			t.Errorf("a team must hear of its own jobs, and of no others: %s", text)
 		}
 	})
 }
@@ -252,12 +270,12 @@ func TestNotifyRateLimit(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) { a.addWebhook(deploymentsStarted("ops")) })
 		var want []string
-		for i := range 23 {
+		for i := range 63 {
 			c.Submit(fakeTask(fmt.Sprint("j", i), "count = 0"))
 			want = append(want, fmt.Sprintf("Job j%d:", i))
 		}
-		want = want[:20]
-		if last := chat.accepts("ops", time.Minute, want...)[19]; !strings.Contains(last.Text, "limit of 20 messages") {
+		want = want[:60]
+		if last := chat.accepts("ops", time.Minute, want...)[59]; !strings.Contains(last.Text, "limit of 60 messages") {
 			t.Errorf("the last message doesn't mention the limit: %s", last.Text)
 		}
 		time.Sleep(time.Second) // A new leader must not start a new hour or forget the suppressed events.
@@ -275,7 +293,7 @@ func TestNotifyRateLimit(t *testing.T) {
 		c.Submit(fakeTask("next", "count = 0"))
 		got := chat.accepts("ops", time.Minute,
 			append(want, "Events suppressed by the hourly limit: 4 deployment-started.", "Job next:")...)
-		if summary := got[20]; summary.Event != "summary" || summary.Suppressed["deployment-started"] != 4 {
+		if summary := got[60]; summary.Event != "summary" || summary.Suppressed["deployment-started"] != 4 {
 			t.Errorf("got %+v", summary)
 		}
 	})
@@ -317,30 +335,11 @@ func TestRejectedMessageIsReplaced(t *testing.T) {
 	})
 }
 
-func TestRateLimitIsPerNamespace(t *testing.T) {
-	memnet.Bubble(t, func(t *testing.T) {
-		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyInstanceRestarted,
-				api.NotifyDeploymentStarted, api.NotifyNodeDown}})
-		})
-		// The namespace is named after an event, but must not use up that event's limit.
-		for i := range 6 {
-			c.Submit(fakeTask(fmt.Sprint("loop", i), `namespace = "node-down"`,
-				"resources {\n cpu = 0.01\n memory = 16\n}", "config {\n run_for = \"1s\"\n exit_code = 3\n}"))
-		}
-		want := slices.Repeat([]string{"Job node-down:loop"}, 6+20) // all deployments, and the limit of restarts
-		time.Sleep(2 * time.Minute)
-		chat.accepts("ops", time.Minute, want...)
-		c.Submit(fakeTask("web", "count = 0"))
-		c.Clients[0].Crash()
-		chat.accepts("ops", 2*time.Minute, append(want, "Job web:", "Node n1 is down")...)
-	})
-}
-
 func TestRoutineMessagesDoNotSilenceAFailure(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c, chat := newNotifyCluster(t, 1, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops", On: api.NotifyEvents()})
+			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyDeploymentStarted,
+				api.NotifyDeploymentCancelled, api.NotifyDeploymentFailed}})
 		})
 		for i := range 14 {
 			c.Submit(fakeTask("blog", fmt.Sprintf(`env = { V = "%d" }`, i)))
@@ -351,6 +350,7 @@ func TestRoutineMessagesDoNotSilenceAFailure(t *testing.T) {
 			t.Fatal(err)
 		}
 		chat.accepts("ops", time.Minute,
-			append(slices.Repeat([]string{"Job blog:"}, 20), "Job shop: deployment of version 1 failed")...)
+			append(slices.Repeat([]string{"Job blog:"}, 20), "Job shop: deployment of version 1 started",
+				"Job shop: deployment of version 1 failed")...)
 	})
 }

@@ -25,6 +25,7 @@ const (
 
 // TestSlowMachines pauses and slows machines at random, within the documented limits, while new versions roll out. No
 // healthy instance may be replaced, and no deployment may fail. With even seeds, the leader may not change either.
+// Nothing breaks, so no alarm may stay open.
 func TestSlowMachines(t *testing.T) {
 	tier.Search(t, tier.Seeds{Short: 2, CI: 3, Long: 200}, func(t *testing.T, seed uint64) {
 		memnet.Bubble(t, func(t *testing.T) { slowHistory(t, seed) })
@@ -42,6 +43,7 @@ func slowHistory(t *testing.T, seed uint64) {
 		c = New(t, 3, 3)
 	}
 	c.NodesReady(3, time.Minute)
+	pager := &pager{chat: c.onCall()}
 	c.Submit(fakeTask("web", "count = 6", `scheduler = "spread"`))
 	c.healthy("web", 6, time.Minute)
 	before, elections := c.Runs("web", 6, 0), c.logged("this server is the leader")
@@ -63,6 +65,9 @@ func slowHistory(t *testing.T, seed uint64) {
 	if more := c.logged("this server is the leader") - elections; more > 0 && serverPause == leaderPause {
 		t.Errorf("there were %d elections", more)
 	}
+	n.healQuorum()
+	n.heal()
+	c.Servers[0].check(pager.awaitClosed())
 }
 
 // deployed returns an error while a version rolls out, and fails the test if that goes wrong.

@@ -17,15 +17,22 @@ func fakeTask(name string, lines ...string) string {
 	return fmt.Sprintf("task %q {\n driver = \"fake\"\n%s\n}\n", name, strings.Join(lines, "\n"))
 }
 
-// problemsOf returns one line for each problem. It always succeeds, even without a leader.
+func withConsequences(list []api.Problem) (all []api.Problem) {
+	for _, p := range list {
+		all = slices.Concat(all, []api.Problem{p}, p.Consequences)
+	}
+	return all
+}
+
+// problemsOf returns one line for each problem and consequence. It always succeeds, even without a leader.
 func (c *Cluster) problemsOf(client *rest.Client) (lines []string) {
 	c.t.Helper()
 	status, _, err := client.ClusterStatus(c.t.Context(), api.Query{Stale: true})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, p := range status.Problems {
-		lines = append(lines, fmt.Sprintf("%s %s %s | %s | %s | %s", p.Severity, p.Kind, p.Name, p.Summary, p.Reason,
+	for _, p := range withConsequences(status.Problems) {
+		lines = append(lines, fmt.Sprintf("%s %s %s | %s | %s | %s", p.Severity, p.Object, p.Name, p.Summary, p.Reason,
 			p.Hint))
 	}
 	return lines
@@ -44,6 +51,35 @@ func (c *Cluster) hasProblem(on *Agent, parts ...string) {
 		time.Sleep(time.Second)
 		return fmt.Errorf("got:\n%s", strings.Join(lines, "\n"))
 	})
+}
+
+// listsProblems waits for exactly these problems, such as "node-down n1 (not-placed db)".
+func (c *Cluster) listsProblems(within time.Duration, want ...string) (list []api.Problem) {
+	c.t.Helper()
+	c.Eventually(fmt.Sprintf("the problems %q", want), within, func(ctx context.Context) error {
+		status, _, err := c.Up().ClusterStatus(ctx, api.Query{})
+		if err != nil {
+			return err
+		}
+		list = status.Problems
+		if got := outline(list); !slices.Equal(got, want) {
+			time.Sleep(time.Second)
+			return fmt.Errorf("got %q", got)
+		}
+		return nil
+	})
+	return list
+}
+
+func outline(list []api.Problem) (lines []string) {
+	for _, p := range list {
+		line := p.Kind + " " + p.Name
+		if len(p.Consequences) > 0 {
+			line += " (" + strings.Join(outline(p.Consequences), ", ") + ")"
+		}
+		lines = append(lines, line)
+	}
+	return lines
 }
 
 func TestJobProblems(t *testing.T) {
@@ -203,12 +239,12 @@ func TestSearch(t *testing.T) {
 	})
 }
 
-func TestPinnedInstanceAsksForItsNode(t *testing.T) {
+func TestPinnedInstanceIsAConsequenceOfItsNode(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		c := runOnFirst(t, 4, map[string]string{"db": writesToVolume,
 			"pinned": "constraint {\n attribute = \"node.name\"\n value = \"n1\"\n}"})
 		c.Clients[0].Crash()
-		c.hasProblem(c.Leader(), "error job pinned", "It would fit on n1", "Bring the node back")
-		c.hasProblem(c.Leader(), "error job db", "It would fit on n1", "Bring the node back")
+		c.hasProblem(c.Leader(), "error job pinned")
+		c.listsProblems(time.Minute, "node-down n1 (not-placed db, not-placed pinned, data-unreachable data_db)")
 	})
 }

@@ -23,6 +23,7 @@ import (
 //   - only running the file brings in new code, and a revert brings back exactly the code of its target;
 //   - the database only gets a new image with -pull;
 //   - a job that has served nobody for a minute is not shown as healthy;
+//   - what stays broken is announced, and what is repaired is closed;
 //   - in the end, a good image can be deployed, and then it is all that runs.
 //
 // See TestCarelessOperator for the seeds.
@@ -85,6 +86,7 @@ task "invoices" {
   driver           = "fake"
   image            = "app:latest"
   max_run_duration = "5s"
+  config { run_for = "4s" }
   periodic { crons = ["* * * * *"] }
 }`
 
@@ -104,6 +106,7 @@ func withReleaser(t *testing.T, seed uint64, work func(*releaser)) {
 				return []driver.Driver{registryDriver{m.Engine.Driver(owner), o.registry, m.Name}}, nil
 			}
 		}
+		withPager(o.operator)
 		o.start()
 		o.reconnect()
 		for _, tag := range []string{"app:latest", "db:1", "proxy:1"} {
@@ -126,7 +129,21 @@ func (o *releaser) history() {
 	for range operatorSteps {
 		o.step(pick(o.r, deck...).do, nil)
 	}
+	o.checkAnnounced(o.brokenJobs)
 	o.step(o.shipFix, nil)
+	o.checkClosed()
+}
+
+// brokenJobs returns the services that have no container that does their work.
+func (o *releaser) brokenJobs() (jobs []string) {
+	serves := func(s started) bool { return s.Key.Part == "" && !s.isReleaseStep() && s.build.flaw == flawless }
+	if !slices.ContainsFunc(o.registry.running("web"), serves) {
+		jobs = append(jobs, "shop")
+	}
+	if !slices.ContainsFunc(o.registry.running("mailer"), func(s started) bool { return s.build.flaw != crashes }) {
+		jobs = append(jobs, "mailer")
+	}
+	return jobs
 }
 
 func (o *releaser) actions() []action {

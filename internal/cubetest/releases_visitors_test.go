@@ -74,4 +74,5 @@ func (v *visitors) shipAtNight() {
 	v.tell("the visitors return")
 	v.asleep.Store(false)
 	v.pause(70)
+	v.checkAnnounced(v.brokenJobs)
 }

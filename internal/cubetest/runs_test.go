@@ -80,7 +80,7 @@ func TestJobArrayIsNoProblemWhileItWaits(t *testing.T) {
 			cluster, _, err := c.Up().ClusterStatus(t.Context(), api.Query{})
 			WantCode(t, err, "")
 			for _, p := range cluster.Problems {
-				if p.Kind == api.ProblemJob {
+				if p.Object == api.ProblemJob {
 					t.Fatal(p)
 				}
 			}

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/notify"
 	"cube/api"
 	"cube/client"
 	"cube/client/edge/outcome"
@@ -83,8 +82,7 @@ func withSite(t *testing.T, servers int, test func(*testing.T, *site)) {
 	memnet.Bubble(t, func(t *testing.T) {
 		s := &site{}
 		s.Cluster, s.chat = newNotifyCluster(t, servers, func(a *Agent) {
-			a.addWebhook(notify.Webhook{Name: "ops", On: []api.NotifyEvent{api.NotifyRouteFailing,
-				api.NotifyRouteRecovered, api.NotifyNodeDown}})
+			a.addWebhook(problemsOnly("ops"))
 		})
 		s.edge = s.makeEdge(s.Clients[0])
 		s.deploy(1, 0, "", api.DeploymentSuccessful)
@@ -150,8 +148,9 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 			return err
 		}
 		shown := []*api.Problem{nil, page.Jobs[0].Problem, detail.Summary.WorkProblem}
-		if i := slices.IndexFunc(cluster.Problems, func(p api.Problem) bool { return p.Name == job }); i >= 0 {
-			shown[0] = &cluster.Problems[i]
+		listed := withConsequences(cluster.Problems)
+		if i := slices.IndexFunc(listed, func(p api.Problem) bool { return p.Name == job }); i >= 0 {
+			shown[0] = &listed[i]
 		}
 		for i, p := range shown {
 			if detail.Summary.Status != status || (p == nil) != (problem == "") ||
@@ -170,7 +169,8 @@ func (c *Cluster) shows(job, status, problem string, within time.Duration) {
 
 func TestFailingRouteIsAProblem(t *testing.T) {
 	withSite(t, 3, func(t *testing.T, s *site) {
-		const failing, over = "Job web: web.example.com is failing: ", "Job web: web.example.com has stopped failing"
+		const failing, over = "Error: web: Requests to web.example.com are failing", "Resolved after"
+		const server = "Warning: s"
 		s.errors[1].Store(100)
 		s.shows("web", api.JobUnhealthy, "all requests get a server error", 40*time.Second)
 		s.chat.accepts("ops", time.Second, failing)
@@ -182,7 +182,7 @@ func TestFailingRouteIsAProblem(t *testing.T) {
 		s.shows("web", api.JobDegraded, "% of requests get", 20*time.Second)
 		s.errors[1].Store(2)
 		s.shows("web", api.JobRunning, "", 40*time.Second)
-		s.chat.accepts("ops", time.Second, failing, over)
+		s.chat.accepts("ops", 30*time.Second, failing, server, over)
 		if a := s.Runs("web", 1, 0)[0]; a.Restarts > 0 {
 			t.Errorf("the errors have restarted the instance")
 		}
@@ -193,12 +193,7 @@ func TestFailingRouteIsAProblem(t *testing.T) {
 		s.leave()
 		s.deploy(1, 0, "", api.DeploymentSuccessful)
 		s.shows("web", api.JobRunning, "", 40*time.Second)
-
-		s.Clients[0].Crash()
-		got := s.chat.accepts("ops", 5*time.Minute, failing, over, failing, over, "Node n1 is down", failing)
-		if text := got[4].Text; !strings.Contains(text, "Affected: web (web.example.com).") {
-			t.Errorf("the message doesn't name the site: %s", text)
-		}
+		s.chat.accepts("ops", 30*time.Second, failing, server, over, failing, over)
 	})
 }
 

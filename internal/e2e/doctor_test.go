@@ -29,7 +29,7 @@ func (f *fleet) findings() (code int, lines []string) {
 	}
 	for _, finding := range report.Findings {
 		for _, s := range finding.Subjects {
-			lines = append(lines, fmt.Sprintf("%s %s %s: %s", finding.Severity, finding.Check, s.Name, s.Detail))
+			lines = append(lines, fmt.Sprintf("%s %s %s: %s", finding.Severity, finding.Kind, s.Name, s.Detail))
 		}
 	}
 	return code, lines

@@ -92,8 +92,8 @@ const monitoredVolume = `task "db" {
   }
 }`
 
-// TestPrometheus follows monitor.md with a server, a separate client and a real Prometheus. The cluster has backups
-// and a certificate, so that it exports every metric.
+// TestPrometheus follows monitor.md with a server, a separate client and a real Prometheus. The cluster has backups,
+// a certificate and a problem, so that it exports every metric.
 func TestPrometheus(t *testing.T) {
 	if onOwnMachine(t) {
 		return
@@ -113,6 +113,8 @@ func TestPrometheus(t *testing.T) {
 	}
 	f.does("task", "run", "-detach", write(t, "web.hcl", fmt.Sprintf(monitoredTask, helloimage.Tag)))
 	f.does("task", "run", "-detach", write(t, "db.hcl", fmt.Sprintf(monitoredVolume, helloimage.Tag)))
+	f.does("task", "run", "-detach", write(t, "big.hcl", "task \"big\" {\nimage = \""+helloimage.Tag+
+		"\"\nresources { cpu = 900 }\n}"))
 	page := readRepositoryFile(t, "website/docs/monitor.md")
 	dir := f.startPrometheus(page)
 
@@ -120,6 +122,7 @@ func TestPrometheus(t *testing.T) {
 		`count(up) == 2 and sum(up{instance="s1", cube_role="server"} or up{instance="n1", cube_role="client"}) == 2`,
 		`cube_task_instances_healthy{instance="s1", job="cube", namespace="default", job_name="web", task="web"} == 2`,
 		`count(0 < cube_instance_memory_bytes{instance="n1", job_name="web", slot=~"0|1"} < 32 * 2^20) == 2`,
+		`cube_problems{kind="not-placed", name="big"} and on (name) ALERTS{alertname="CubeError"}`,
 		`cube_instance_cpu_seconds_total{instance="n1", job_name="web", slot="1"} > 0`,
 		`count(process_resident_memory_bytes > 0 and go_goroutines > 0 and cube_gossip_probe_seconds_count > 0) == 2`,
 		`cube_raft_log_write_seconds_sum > 0 and cube_raft_commit_seconds_sum > 0 and cube_raft_apply_seconds_sum > 0`,

@@ -84,7 +84,7 @@ func (f *backupFleet) configureStore() {
 		io.Copy(&f.messages, r.Body)
 	}))
 	f.t.Cleanup(webhook.Close)
-	f.applySettings(f.storeBlock() + fmt.Sprintf("notify \"ops\" {\nurl = %q\non = [\"backup-failed\"]\n}\n", webhook.URL))
+	f.applySettings(f.storeBlock() + fmt.Sprintf("notify \"ops\" {\nurl = %q\non = [\"problem\"]\n}\n", webhook.URL))
 }
 
 func (f *backupFleet) storeAddress() string {

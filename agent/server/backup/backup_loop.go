@@ -26,13 +26,12 @@ type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 // Loop periodically writes backups to one target while this server is the leader. Its methods are safe for concurrent
 // use.
 type Loop struct {
-	target    Target
-	source    Source
-	images    *images.Service
-	onFailure func(api.BackupError)
-	logger    hclog.Logger
-	busy      chan struct{}        // semaphore held while a backup is running
-	checked   map[string]time.Time // when each layer was last read back, by ID; guarded by busy
+	target  Target
+	source  Source
+	images  *images.Service
+	logger  hclog.Logger
+	busy    chan struct{}        // semaphore held while a backup is running
+	checked map[string]time.Time // when each layer was last read back, by ID; guarded by busy
 
 	mu     sync.Mutex
 	status api.BackupTarget // guarded by mu
@@ -41,10 +40,9 @@ type Loop struct {
 	onlyLayers bool
 }
 
-// NewLoop returns a loop for a new leader. If several backups fail in a row, onFailure is only called for the first.
-func NewLoop(t Target, source Source, images *images.Service, onFailure func(api.BackupError),
-	logger hclog.Logger) *Loop {
-	return &Loop{target: t, source: source, images: images, onFailure: onFailure, logger: logger.With("to", t.To),
+// NewLoop returns a loop for a new leader.
+func NewLoop(t Target, source Source, images *images.Service, logger hclog.Logger) *Loop {
+	return &Loop{target: t, source: source, images: images, logger: logger.With("to", t.To),
 		busy: make(chan struct{}, 1), checked: map[string]time.Time{},
 		status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
 }
@@ -110,9 +108,6 @@ func (l *Loop) attempt(ctx context.Context, why reason) (*api.Backup, error) {
 	}
 	b, err := l.backUp(ctx, why == resumed)
 	if ctx.Err() == nil { // Don't count a canceled attempt as a store failure.
-		if err != nil && l.Status().Error == "" {
-			l.onFailure(api.BackupError{To: l.target.To, Message: err.Error()})
-		}
 		l.recordOutcome(err, b != nil)
 	}
 	return b, err

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"sync"
 	"time"
 
@@ -83,11 +84,15 @@ func runBackups(ctx context.Context, set *backupSet) error {
 // BackupStatus returns the status of each backup block. Followers return only the configured values.
 // Addresses and errors describe the operator's infrastructure, so they are hidden unless the caller in ctx can read all
 // namespaces.
-func (s *Service) BackupStatus(ctx context.Context) (targets []api.BackupTarget) {
+func (s *Service) BackupStatus(ctx context.Context) []api.BackupTarget {
 	set := &backupSet{targets: s.Targets()}
 	if l := s.replica.Leadership(); l != nil {
 		set = s.backups.Get(l).Current()
 	}
+	return set.status(ctx)
+}
+
+func (set *backupSet) status(ctx context.Context) (targets []api.BackupTarget) {
 	for i, t := range set.targets {
 		status := api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}
 		if set.loops != nil {
@@ -104,18 +109,25 @@ func (s *Service) BackupStatus(ctx context.Context) (targets []api.BackupTarget)
 	return targets
 }
 
-// AddStatus adds the backup blocks and their problems to a status.
-func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
-	out.Backups = s.BackupStatus(ctx)
+// AddProblems implements status.Reporter.
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
 	l := s.replica.Leadership()
 	if l == nil || s.replica.Snapshot().Held() { // The hold is a problem of its own.
-		return
+		return list
 	}
-	for _, t := range out.Backups {
-		if p, ok := wording.BackupProblem(s.replica.Name(), t, s.backups.Get(l).Current().since, time.Now()); ok {
-			out.Problems = append(out.Problems, p)
+	set := s.backups.Get(l).Current()
+	for i, t := range set.status(ctx) {
+		id := fmt.Sprintf("store/%08x", crc32.ChecksumIEEE([]byte(set.targets[i].To))) // Teams don't see the address.
+		since := set.since
+		if r := s.replica.Snapshot().ProblemRecord("", id); r != nil && r.Kind == api.KindBackupOverdue {
+			since = time.Time{} // An election is no excuse for what was overdue before.
+		}
+		if p, ok := wording.BackupProblem(s.replica.Name(), t, since, time.Now()); ok {
+			p.ID = id
+			list = append(list, p)
 		}
 	}
+	return list
 }
 
 func (s *Service) backupLoops(l *replica.Leadership, targets []Target) (loops []*Loop) {
@@ -132,16 +144,7 @@ func (s *Service) backupLoops(l *replica.Leadership, targets []Target) (loops []
 		return snapshot, key, err
 	}
 	for _, target := range targets {
-		loops = append(loops, NewLoop(target, source, s.images, s.notifyBackupFailure, s.logger.Named("backup")))
+		loops = append(loops, NewLoop(target, source, s.images, s.logger.Named("backup")))
 	}
 	return loops
-}
-
-// notifyBackupFailure queues a notification, if there are any receivers.
-func (s *Service) notifyBackupFailure(failure api.BackupError) {
-	if len(s.replica.Snapshot().NotifyCursors()) == 0 {
-		return
-	}
-	// This write only fails if leadership is lost. The next leader tries the backup again and reports its own failure.
-	_ = s.replica.LoopState("backup").Apply(&fsm.RecordBackupFailure{BackupError: failure})
 }

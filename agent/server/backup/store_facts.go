@@ -5,11 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
-	"cube/api"
 	"cube/internal/lib/model"
 )
 
@@ -18,16 +16,7 @@ const factsTimeout = 5 * time.Second
 
 // StoreFacts says whether this server could use each store if it were the leader. It only reads.
 func (s *Service) StoreFacts(ctx context.Context) []model.StoreFacts {
-	return factsOf(ctx, s.Targets())
-}
-
-// DirectoryFacts is like StoreFacts, but leaves out the buckets.
-func (s *Service) DirectoryFacts(ctx context.Context) []model.StoreFacts {
-	isBucket := func(t Target) bool { return api.BackupStore{To: t.To}.IsBucket() }
-	return factsOf(ctx, slices.DeleteFunc(s.Targets(), isBucket))
-}
-
-func factsOf(ctx context.Context, targets []Target) []model.StoreFacts {
+	targets := s.Targets()
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	facts := make([]model.StoreFacts, len(targets))

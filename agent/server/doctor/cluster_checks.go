@@ -9,24 +9,33 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 )
 
 // gossipSettleTime is how long an agent may take to join gossip after it starts.
 const gossipSettleTime = time.Minute
 
-// statusProblems returns a check that reports the problems of the given kind from the cluster status.
-func statusProblems(kind api.ProblemKind) func(*Facts, *findings) {
+// statusProblems returns a check that reports the problems of one type of object from the cluster status.
+func statusProblems(object api.ProblemObject) func(*Facts, *findings) {
 	return func(f *Facts, found *findings) {
 		for _, p := range f.Status.Problems {
-			if p.Kind != kind {
+			if p.Object != object {
 				continue
 			}
 			fix := cmp.Or(p.Hint, "For details, run 'cube cluster status'.")
-			if kind == api.ProblemNode { // Node names are untrusted, and these hints use them in shell commands.
+			if object == api.ProblemNode { // Node names are untrusted, and these hints use them in shell commands.
 				fix = strings.ReplaceAll(fix, " "+p.Name+"'", " "+shellWord(p.Name, "NODE")+"'")
 			}
-			found.add(issue{severity: p.Severity, summary: p.Summary, fix: fix}, p.Name, "%s", p.Reason)
+			detail := strings.TrimSpace(p.Impact + " " + p.Reason)
+			var consequences []string
+			for _, c := range p.Consequences {
+				consequences = append(consequences, c.Name+" ("+c.Summary+")")
+			}
+			if len(consequences) > 0 {
+				detail += " Consequences: " + brief.List(consequences, 5) + "."
+			}
+			found.add(issue{severity: p.Severity, summary: p.Summary, fix: fix}, p.Name, "%s", detail)
 		}
 	}
 }

@@ -6,6 +6,8 @@
 package doctor
 
 import (
+	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"slices"
 	"strings"
@@ -49,8 +51,15 @@ type Machine struct {
 	Asked, Answered time.Time // measured on the server that collected the facts
 }
 
-// ImageCheck is the name of the check that makes nodes contact registries.
-const ImageCheck = "image"
+// These checks need facts that are costly to collect.
+const (
+	ImageCheck  = "image"        // nodes contact registries
+	TunnelCheck = api.KindTunnel // nodes contact each other
+	StoreCheck  = "shared-store" // servers contact the backup stores
+)
+
+// TokenCheck is the name of the check whose findings only administrators may see.
+const TokenCheck = "token"
 
 type check struct {
 	name string
@@ -75,7 +84,7 @@ func checks() []check {
 		{"voters", checkVoters, production},
 		{"shared-machine", checkSharedMachine, production},
 		{"server-network", checkServerNetwork, always},
-		{"shared-store", checkSharedStores, always},
+		{StoreCheck, checkSharedStores, always},
 		{"replication", checkReplication, always},
 		{"version", checkVersions, always},
 		{"gossip", checkGossip, always},
@@ -83,7 +92,7 @@ func checks() []check {
 		{"encryption", checkEncryption, production},
 		{"clock", checkClocks, always},
 
-		{"data-dir", checkDataDir, always},
+		{api.KindDataDir, checkDataDir, always},
 		{"fsync", checkSyncTime, production},
 		{"memory", checkMemory, always},
 		{"open-files", checkOpenFiles, always},
@@ -109,7 +118,7 @@ func checks() []check {
 		{"backup", checkBackups, production},
 		{"node-loss", checkNodeLoss, production},
 		{"single-edge", checkSingleEdge, production},
-		{"token", checkTokens, always},
+		{TokenCheck, checkTokens, always},
 	}
 }
 
@@ -147,6 +156,42 @@ func Diagnose(f *Facts, ignore []string) *api.DoctorReport {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
 	return report
+}
+
+// Problems runs the selected checks, and returns the findings that belong in the cluster's list of problems: the
+// errors, and the warnings about work that isn't being done. The others are advice. f.Status must have no problems.
+func Problems(f *Facts, selects func(check string) bool) (problems []api.Problem) {
+	for _, c := range checks() {
+		if (c.production && f.Dev) || !selects(c.name) {
+			continue
+		}
+		found := &findings{check: c.name}
+		c.run(f, found)
+		for _, p := range found.each {
+			if p.Severity == api.SeverityError || c.name == "log-shipping" || c.name == "replication" {
+				problems = append(problems, f.withSubject(p))
+			}
+		}
+	}
+	return problems
+}
+
+func (f *Facts) withSubject(p api.Problem) api.Problem {
+	p.ID = fmt.Sprintf("%s/%s/%08x", p.Kind, p.Name, crc32.ChecksumIEEE([]byte(p.Job+p.Summary)))
+	node := slices.IndexFunc(f.Nodes, func(m Machine) bool { return m.Name == p.Name && m.Facts != nil })
+	switch {
+	case p.Job != "":
+		p.Object = api.ProblemJob
+		p.Name = p.Job
+	case p.Kind == TokenCheck:
+		p.Object = api.ProblemToken
+	case node >= 0:
+		p.Object = api.ProblemNode
+		p.NodeID = f.Nodes[node].ID
+	default:
+		p.Object = api.ProblemServer
+	}
+	return p
 }
 
 // responding returns the machines that reported their facts.

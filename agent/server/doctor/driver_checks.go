@@ -52,7 +52,8 @@ func checkRuncVersion(f *Facts, found *findings) {
 }
 
 func checkForwarding(f *Facts, found *findings) {
-	blocked := failure("The firewall drops the containers' traffic",
+	// This is only a warning, because the chain's own rules may let the traffic pass.
+	blocked := warning("The firewall drops the containers' traffic",
 		"Docker's nftables backend doesn't open the machine's firewall, so containers can't reach or serve other machines.",
 		`Set "firewall-backend": "iptables" in /etc/docker/daemon.json, and run 'systemctl restart docker'. If you have opened the firewall yourself, skip this check with '-ignore forwarding'.`)
 	for _, m := range f.engines() {
@@ -130,6 +131,7 @@ func checkImages(f *Facts, found *findings) {
 			if p.Permanent {
 				i = gone
 			}
+			i.job = p.Job
 			found.add(i, api.ShortImage(p.Image), "job %s on %s: %s", p.Job, m.Name, p.Error)
 		}
 	}

@@ -18,13 +18,14 @@ const maxText = 600
 type issue struct {
 	severity             api.Severity
 	summary, reason, fix string
+	job                  string // set if the issue belongs to a job
 }
 
 func warning(summary, reason, fix string) issue {
-	return issue{api.SeverityWarning, summary, reason, fix}
+	return issue{severity: api.SeverityWarning, summary: summary, reason: reason, fix: fix}
 }
 func failure(summary, reason, fix string) issue {
-	return issue{api.SeverityError, summary, reason, fix}
+	return issue{severity: api.SeverityError, summary: summary, reason: reason, fix: fix}
 }
 
 // urgentIf raises the issue's severity to error if the condition is true.
@@ -40,6 +41,7 @@ type findings struct {
 	check string
 	list  []api.Problem
 	index map[issue]int // position in list, by severity and summary
+	each  []api.Problem // the same issues, with one problem for each subject
 }
 
 // add records that the named subject has an issue. The remaining arguments format the subject's detail.
@@ -53,10 +55,13 @@ func (f *findings) add(i issue, name, format string, args ...any) {
 		at = len(f.list)
 		f.index[key] = at
 		f.list = append(f.list,
-			api.Problem{Check: f.check, Severity: i.severity, Summary: plain(i.summary), Reason: i.reason})
+			api.Problem{Kind: f.check, Severity: i.severity, Summary: plain(i.summary), Reason: i.reason})
 	}
-	f.list[at].Subjects = append(f.list[at].Subjects,
-		api.ProblemSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Hint: plain(i.fix)})
+	s := api.ProblemSubject{Name: plain(name), Detail: plain(fmt.Sprintf(format, args...)), Hint: plain(i.fix)}
+	f.list[at].Subjects = append(f.list[at].Subjects, s)
+	f.each = append(f.each, api.Problem{Kind: f.check, Name: s.Name, Job: i.job, Severity: i.severity,
+		Summary: plain(i.summary), Reason: "Found: " + strings.TrimSuffix(s.Detail, ".") + ". " + i.reason,
+		Hint: s.Hint})
 }
 
 // grouped returns the findings. If all subjects have the same fix, it is set once on the finding instead.

@@ -3,7 +3,6 @@ package doctor
 import (
 	"slices"
 
-	"cube/api"
 	"cube/internal/lib/model"
 )
 
@@ -82,19 +81,6 @@ func checkSharedStores(f *Facts, found *findings) {
 			}
 		}
 	}
-}
-
-// StoreProblems returns what checkSharedStores finds, as problems of single servers for the cluster's status.
-func StoreProblems(servers []Machine) (problems []api.Problem) {
-	var found findings
-	checkSharedStores(&Facts{Servers: servers}, &found)
-	for _, p := range found.list {
-		for _, server := range p.Subjects {
-			problems = append(problems, api.Problem{Kind: api.ProblemServer, Name: server.Name, Severity: p.Severity,
-				Summary: p.Summary, Reason: server.Detail + ". " + p.Reason, Hint: server.Hint})
-		}
-	}
-	return problems
 }
 
 func checkReplication(f *Facts, found *findings) {

@@ -8,9 +8,6 @@ import (
 	"cube/api/wording"
 )
 
-// TunnelCheck is the name of the check that makes nodes contact each other.
-const TunnelCheck = "tunnel"
-
 func checkTunnels(f *Facts, found *findings) {
 	callers := map[netip.Addr][]*api.Node{}
 	for _, m := range responding(f.Nodes) {

@@ -40,8 +40,8 @@ type advisor struct {
 
 // suspect is an edge that shouldn't get visitors.
 type suspect struct {
-	node, state string
-	port        uint16
+	id, node, state string
+	port            uint16
 }
 
 func (c *Config) lookup(ctx context.Context, host string) ([]dnszone.Record, error) {
@@ -83,7 +83,7 @@ func (a *advisor) run(ctx context.Context) error {
 func suspectsOf(snapshot *fsm.Snapshot) map[netip.Addr]suspect {
 	suspects := map[netip.Addr]suspect{}
 	for a, m := range knownAddresses(snapshot) {
-		suspects[a] = suspect{m.Name, stateFormer, defaultPort}
+		suspects[a] = suspect{m.ID, m.Name, stateFormer, defaultPort}
 	}
 	var inService []netip.Addr
 	for n := range snapshot.Nodes() {
@@ -94,9 +94,9 @@ func suspectsOf(snapshot *fsm.Snapshot) map[netip.Addr]suspect {
 		for _, a := range slices.Concat(accepted, n.PublicAddresses(), []netip.Addr{address.Of(n.Address)}) {
 			switch {
 			case n.Status == api.NodeDown:
-				suspects[a] = suspect{n.Name, stateDown, uint16(n.Edge.HTTPPort)}
+				suspects[a] = suspect{n.ID, n.Name, stateDown, uint16(n.Edge.HTTPPort)}
 			case n.Drain != nil:
-				suspects[a] = suspect{n.Name, stateDrained, uint16(n.Edge.HTTPPort)}
+				suspects[a] = suspect{n.ID, n.Name, stateDrained, uint16(n.Edge.HTTPPort)}
 			default:
 				inService = append(inService, a)
 			}
@@ -164,7 +164,7 @@ func (a *advisor) advise(ctx context.Context, stale []dnszone.Record,
 			serves[ip] = a.probe(ctx, netip.AddrPortFrom(ip, s.port)) == nil
 		}
 		if !serves[ip] {
-			problems = append(problems, wording.StaleRecordProblem(r.Name, r.Type, ip, s.node, s.state))
+			problems = append(problems, wording.StaleRecordProblem(r.Name, r.Type, ip, s.id, s.node, s.state))
 		}
 	}
 	return problems

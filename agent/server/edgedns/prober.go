@@ -212,7 +212,7 @@ func edgeProblems(snapshot *fsm.Snapshot, all edges) (problems []api.Problem) {
 	}
 	for _, a := range sorted(all) {
 		if e := all[a]; e.failing() && !e.down() && e.node.Drain == nil {
-			problems = append(problems, wording.EdgeProbeProblem(e.node.Name, e.target, e.err))
+			problems = append(problems, wording.EdgeProbeProblem(e.node, e.target, e.err))
 		}
 	}
 	return problems

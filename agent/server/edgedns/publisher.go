@@ -255,9 +255,9 @@ func (p *publisher) findProblems() (problems []api.Problem) {
 	all := p.prober.edges()
 	for _, a := range makePlan(all, p.published).kept {
 		if e := all[a]; e != nil {
-			problems = append(problems, wording.KeptRecordProblem(p.name, e.node.Name, a, !e.out()))
+			problems = append(problems, wording.KeptRecordProblem(p.name, e.node.ID, e.node.Name, a, !e.out()))
 		} else if m := knownAddresses(p.Machine.Snapshot())[a]; m != nil {
-			problems = append(problems, wording.KeptRecordProblem(p.name, m.Name, a, false))
+			problems = append(problems, wording.KeptRecordProblem(p.name, m.ID, m.Name, a, false))
 		}
 	}
 	return problems

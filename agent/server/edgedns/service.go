@@ -164,17 +164,18 @@ func (s *Service) AdoptEdgeName(ctx context.Context, n api.EdgeName, w api.Write
 	return &n, nil
 }
 
-// AddStatus implements status.Reporter. The problems are hidden unless the caller can read all namespaces.
-func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+// AddProblems implements status.Reporter. The problems are hidden unless the caller can read all namespaces.
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
 	l := s.replica.Leadership()
 	if l == nil || !api.PermissionsFrom(ctx).SeesAll() {
-		return
+		return list
 	}
 	all := s.loops.Get(l).Current()
-	out.Problems = slices.Concat(out.Problems, all.prober.problems.get(), all.advisor.problems.get())
+	list = slices.Concat(list, all.prober.problems.get(), all.advisor.problems.get())
 	for _, name := range all.names {
-		out.Problems = append(out.Problems, all.publishers[name].problems.get()...)
+		list = append(list, all.publishers[name].problems.get()...)
 	}
+	return list
 }
 
 // latest holds a loop's last result for other goroutines, which must not modify it.

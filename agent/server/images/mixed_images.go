@@ -58,14 +58,15 @@ func (s *Service) comparisons() map[string]comparison {
 // MixedImages returns the problem of a job whose instances run different code, or nil. Only the leader knows.
 func (s *Service) MixedImages(job string) *api.Problem { return s.comparisons()[job].problem }
 
-// AddStatus implements status.Reporter.
-func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+// AddProblems implements status.Reporter.
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
 	all := s.comparisons()
 	for _, job := range slices.Sorted(maps.Keys(all)) {
 		if p := all[job].problem; p != nil && api.PermissionsFrom(ctx).Sees(job) {
-			out.Problems = append(out.Problems, *p)
+			list = append(list, *p)
 		}
 	}
+	return list
 }
 
 func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {

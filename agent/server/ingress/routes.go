@@ -63,7 +63,7 @@ func (s *Service) EdgeViews(snapshot *fsm.Snapshot) (edges []api.EdgeView) {
 			continue
 		}
 		e := api.EdgeView{Name: n.Name, Address: cmp.Or(n.ExternalAddress(), n.Address), EdgeInfo: *n.Edge,
-			Status: api.EdgeReady, Records: n.EdgeRecords, Denied: !snapshot.EdgeAllowed(n.ID)}
+			Status: api.EdgeReady, Records: n.EdgeRecords, Denied: !snapshot.EdgeAllowed(n.ID), NodeID: n.ID}
 		if e.Local {
 			e.Address = "127.0.0.1"
 		}

@@ -146,7 +146,6 @@ func (s *Service) ListJobs(ctx context.Context, q api.Query) ([]*api.JobSummary,
 					summary := snapshot.Summary(j.Name)
 					summary.Unconfirmed = unconfirmed[j.Name]
 					summary.Refusal = refusals.Worst(j.Name)
-					summary.BackupProblem = s.worstDataProblem(ctx, snapshot, j)
 					summary.WorkProblem = cmp.Or(workProblem(snapshot, j, &summary, s.replica.Time()),
 						s.images.MixedImages(j.Name))
 					out = append(out, &summary)

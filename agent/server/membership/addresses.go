@@ -79,24 +79,26 @@ func (s *Service) joinAddress() string {
 	return address.WithHost(self.GossipAddr, s.replica.Addresses().Public())
 }
 
-// AddStatus implements status.Reporter. It reports the machines that were accepted, but can't take part, and the
+// AddProblems implements status.Reporter. It reports the machines that were accepted, but can't take part, and the
 // copies of members.
-func (s *Service) AddStatus(_ context.Context, out *api.ClusterStatus) {
-	out.Problems = append(out.Problems, s.copyProblems()...)
+func (s *Service) AddProblems(_ context.Context, list []api.Problem) []api.Problem {
+	list = append(list, s.copyProblems()...)
 	snapshot, now := s.replica.Snapshot(), s.replica.Time()
+	_, _, hasLeader := s.replica.LeaderInfo()
 	for key := range snapshot.MemberKeys() {
 		switch {
-		case out.Leader == "" || key.Revoked || key.Leaving || now.Sub(key.AcceptedAt) < JoinTime:
+		case !hasLeader || key.Revoked || key.Leaving || now.Sub(key.AcceptedAt) < JoinTime:
 		case key.Role == api.RoleClient:
 			if snapshot.Node(key.ID) == nil && s.roster.Node(key.ID) == api.MemberAlive {
-				out.Problems = append(out.Problems, wording.UnregisteredNodeProblem(key.Name))
+				list = append(list, wording.UnregisteredNodeProblem(key.Name))
 			}
 		case !s.replica.InConfiguration(key.ID):
 			m, seen := s.roster.Server(key.ID)
 			if seen && m.Status != api.MemberLeft && !m.HasState && s.peers.WhyIncompatible(key.ID) == "" {
 				at := strings.Join(m.RPCAddrs(), " or ")
-				out.Problems = append(out.Problems, wording.UnreachableServerProblem(key.Name, at))
+				list = append(list, wording.UnreachableServerProblem(key.Name, at))
 			}
 		}
 	}
+	return list
 }

@@ -106,7 +106,7 @@ func (s *Service) copyProblems() (problems []api.Problem) {
 	for key, c := range s.copies.list(time.Now()) {
 		original := s.cfg.Generations.Get(key).Address
 		hasTakenOver := original == c.address
-		if !hasTakenOver && byAddress[c.address].Kind != api.ProblemServer {
+		if !hasTakenOver && byAddress[c.address].Object != api.ProblemServer {
 			byAddress[c.address] = wording.CopiedMachineProblem(c.role, c.name, c.address.String())
 		}
 	}

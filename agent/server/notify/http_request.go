@@ -44,14 +44,27 @@ type endpoint struct {
 
 var errURLLost = errors.New("its URL was lost in a restore without the recovery key")
 
-// post sends body and gives up after requestTimeout.
 func (e endpoint) post(ctx context.Context, dial DialFunc, body *message) error {
-	if e.url == "" {
-		return errURLLost
-	}
-	encoded, err := json.Marshal(body)
+	encoded, err := json.Marshal(body.forChats())
 	if err != nil {
 		return rejectedError(err.Error())
+	}
+	return e.call(ctx, dial, func(ctx context.Context, t http.RoundTripper) (*http.Response, error) {
+		return outbound.Post(ctx, t, e.url, http.Header{}, "application/json", encoded)
+	})
+}
+
+func (e endpoint) get(ctx context.Context, dial DialFunc) error {
+	return e.call(ctx, dial, func(ctx context.Context, t http.RoundTripper) (*http.Response, error) {
+		return outbound.Get(ctx, t, e.url)
+	})
+}
+
+// call makes a request and gives up after requestTimeout.
+func (e endpoint) call(ctx context.Context, dial DialFunc,
+	request func(context.Context, http.RoundTripper) (*http.Response, error)) error {
+	if e.url == "" {
+		return errURLLost
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -60,7 +73,7 @@ func (e endpoint) post(ctx context.Context, dial DialFunc, body *message) error 
 		DialContext:         func(_ context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
 		TLSClientConfig:     &tls.Config{RootCAs: e.roots},
 		TLSHandshakeTimeout: 2 * requestTimeout} // The handshake isn't canceled along with the request.
-	response, err := outbound.Post(ctx, transport, e.url, http.Header{}, "application/json", encoded)
+	response, err := request(ctx, transport)
 	if err != nil {
 		return networkError(err)
 	}

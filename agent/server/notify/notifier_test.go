@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"sync"
 	"testing"
@@ -23,7 +24,8 @@ type soleLeader struct {
 
 	mu       sync.Mutex
 	writes   uint64
-	received []string // the path and store of each message
+	commits  int      // of cursors
+	received []string // the path and text of each message
 }
 
 func startLeader(t *testing.T, w api.Webhook) *soleLeader {
@@ -40,7 +42,7 @@ func startLeader(t *testing.T, w api.Webhook) *soleLeader {
 	}
 	server := &http.Server{Handler: l}
 	go server.Serve(listener)
-	n := New(l.Leader, webhooks)
+	n := New(l.Leader, &api.Settings{Webhooks: webhooks})
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
@@ -59,35 +61,46 @@ func (l *soleLeader) apply(b fsm.Body) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.writes++
+	if _, ok := b.(*fsm.AdvanceNotifyCursor); ok {
+		l.commits++
+	}
 	return l.Machine.Apply(l.writes, &fsm.Command{Body: b}).Err
 }
 
 func (l *soleLeader) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var m message
-	_ = json.NewDecoder(r.Body).Decode(&m) // An invalid message is recorded without a store.
+	_ = json.NewDecoder(r.Body).Decode(&m) // An invalid message is recorded without text.
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.received = append(l.received, r.URL.Path+" "+m.Store)
+	l.received = append(l.received, r.URL.Path+" "+m.Text)
 	if r.URL.Path == "/busy" {
 		w.Header().Set("Retry-After", "100")
 		w.WriteHeader(http.StatusTooManyRequests)
 	}
 }
 
-// failBackup queues a notification and lets a second of virtual time pass.
-func (l *soleLeader) failBackup(t *testing.T, store string) {
-	if err := l.apply(&fsm.RecordBackupFailure{BackupError: api.BackupError{To: store}}); err != nil {
+// submit starts a deployment, and lets a second of virtual time pass.
+func (l *soleLeader) submit(t *testing.T, job string) {
+	if err := l.apply(submission(job)); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(time.Second)
 	synctest.Wait()
 }
 
+func submission(job string) fsm.Body {
+	task := api.DefaultTask(job)
+	task.Image = "hello"
+	j := &api.Job{Name: job, Type: api.JobService, Tasks: []*api.Task{task}}
+	j.Canonicalize()
+	return &fsm.RegisterJobs{Jobs: []*api.Job{j}}
+}
+
 func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/busy",
 			On: api.NotifyEvents()})
-		l.failBackup(t, "first")
+		l.submit(t, "first")
 		time.Sleep(150 * time.Second)
 		synctest.Wait()
 		if len(l.received) != 2 {
@@ -99,14 +112,14 @@ func TestRetryAfterDelaysTheNextAttempt(t *testing.T) {
 func TestSkippedEventsAreRarelyCommitted(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
 		l := startLeader(t, api.Webhook{Name: "ops", URL: "http://10.0.0.2/ops",
-			On: []api.NotifyEvent{api.NotifyNodeDown}})
+			On: []api.NotifyEvent{api.NotifyDeploymentFailed}})
 		const events = 2*commitLag + 5
-		for range events {
-			l.failBackup(t, "unwanted")
+		for i := range events {
+			l.submit(t, fmt.Sprint("unwanted", i))
 		}
-		time.Sleep(24 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		commits, queued := l.writes-1-events, len(l.Machine.Snapshot().NotificationsAfter(0))
+		commits, queued := l.commits, len(l.Machine.Snapshot().NotificationsAfter(0))
 		if commits != 2 || queued != 5 || len(l.received) != 0 {
 			t.Errorf("got %d commits, %d queued events and the messages %q", commits, queued, l.received)
 		}

@@ -1,6 +1,6 @@
-// Package notify posts cluster events to webhooks.
+// Package notify tells webhooks of problems and events, and sends the heartbeat.
 //
-// The state machine queues the events and stores a cursor for each receiver. The leader runs one goroutine per
+// The state machine queues the messages and stores a cursor for each receiver. The leader runs one goroutine per
 // receiver, which sends the next message and then commits the cursor. Delivery is therefore at least once.
 package notify
 
@@ -32,15 +32,24 @@ func NewService(r *replica.Replica, keyring *keyring.Service, audit *audit.Servi
 
 // Lead delivers the events.
 func (s *Service) Lead(l *replica.Leadership) {
-	leader := Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(), Dial: s.dial}
+	leader := Leader{State: s.replica.LoopState("notify"), Name: s.replica.Name(), Dial: s.dial,
+		Term: s.replica.Raft().CurrentTerm()}
 	follower := &loop.Follower[*Notifier]{Leadership: l.Context(), Machine: s.replica.Machine(),
-		Part: func(settings *api.Settings) any { return settings.Webhooks },
+		Part: func(settings *api.Settings) any { return []any{settings.Webhooks, settings.Heartbeat} },
 		Build: func(_ context.Context, snapshot *fsm.Snapshot) *Notifier {
-			return New(leader, s.keyring.Settings(snapshot).Webhooks)
+			return New(leader, s.keyring.Settings(snapshot))
 		},
 		Work: func(ctx context.Context, n *Notifier) error { return n.Run(ctx) }}
 	s.notifier.Set(l, follower)
 	l.Go(follower.Run)
+}
+
+// Announce calls Notifier.Announce, unless the cluster is on hold.
+func (s *Service) Announce(l *replica.Leadership, p Problems) error {
+	if s.replica.Snapshot().Held() {
+		return nil
+	}
+	return s.notifier.Get(l).Current().Announce(p)
 }
 
 // SendTestNotification implements api.Notifier.
@@ -64,10 +73,11 @@ func (s *Service) SendTestNotification(ctx context.Context, r api.NotifyTestRequ
 	return results, err
 }
 
-// AddStatus adds failing webhooks to the cluster status. They belong to the operator's infrastructure, so they are
+// AddProblems implements status.Reporter. Failing webhooks belong to the operator's infrastructure, so they are
 // hidden unless the caller can read all namespaces.
-func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
 	if l := s.replica.Leadership(); l != nil && api.PermissionsFrom(ctx).SeesAll() {
-		out.Problems = append(out.Problems, s.notifier.Get(l).Current().Problems()...)
+		list = append(list, s.notifier.Get(l).Current().Problems()...)
 	}
+	return list
 }

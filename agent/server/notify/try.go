@@ -14,6 +14,11 @@ func (s *Service) TrySettings(ctx context.Context, old, next *api.Settings) erro
 	if snapshot.Held() {
 		return nil
 	}
+	if h := next.Heartbeat; h != nil && (old.Heartbeat == nil || *old.Heartbeat != *h) {
+		if err := heartbeatEndpoint(h).get(ctx, s.dial); err != nil {
+			return fmt.Errorf("heartbeat: a test call failed: %w", err)
+		}
+	}
 	for _, w := range next.Webhooks {
 		if slices.ContainsFunc(old.Webhooks, func(o api.Webhook) bool { return o.URL == w.URL && o.CA == w.CA }) {
 			continue

@@ -1,39 +1,41 @@
 package notify
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
-	"cube/agent/server/view"
 	"cube/api"
+	"cube/api/brief"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/model"
 )
 
-// message is the body of a webhook request. Slack and Mattermost display Text and ignore the other fields, so don't
-// add a field that they interpret, such as type, channel, username or priority.
+// message is the body of a webhook request. Slack and Mattermost display Text, and Discord displays Content. They
+// ignore the other fields, so don't add one that they interpret, such as type, channel, username, flags or priority.
 type message struct {
-	Text    string    `json:"text"`
+	Text     string          `json:"text"`
+	Content  string          `json:"content,omitempty"`
+	Mentions json.RawMessage `json:"allowed_mentions,omitempty"` // for Discord
+
 	ID      string    `json:"id"`    // stays the same if the message is sent again
 	Event   string    `json:"event"` // an api.NotifyEvent, "summary", "rejected" or "test"
 	Time    time.Time `json:"time"`
 	Cluster string    `json:"cluster"`
 
+	State    string    `json:"state,omitempty"` // of Problems: stateOpen or stateResolved
+	Problems []problem `json:"problems,omitempty"`
+
 	Namespace  string   `json:"namespace,omitempty"`
 	Job        string   `json:"job,omitempty"`
 	Task       string   `json:"task,omitempty"`
-	Route      string   `json:"route,omitempty"`
-	Affected   []string `json:"affected,omitempty"`
 	Version    uint64   `json:"version,omitempty"`
 	Deployment string   `json:"deployment,omitempty"`
 	Instances  string   `json:"instances,omitempty"`
 	Nodes      []string `json:"nodes,omitempty"`
-	Store      string   `json:"store,omitempty"`
-	Volume     string   `json:"volume,omitempty"`
 	Count      int      `json:"count,omitempty"`
 	Reason     string   `json:"reason,omitempty"`
 
@@ -41,70 +43,83 @@ type message struct {
 	Dropped    uint64                  `json:"dropped,omitempty"`
 }
 
+const (
+	stateOpen     = "open"
+	stateResolved = "resolved"
+)
+
+// problem is the part of an api.Problem that a program needs to open an incident, and to close it.
+type problem struct {
+	ID        string            `json:"id"`
+	Kind      string            `json:"kind"`
+	Object    api.ProblemObject `json:"object"`
+	Name      string            `json:"name,omitempty"`
+	Namespace string            `json:"namespace,omitempty"`
+	Severity  api.Severity      `json:"severity"`
+	Since     time.Time         `json:"since"`
+	Summary   string            `json:"summary"`
+}
+
+const (
+	maxContent = 1950 // Discord refuses more than 2,000 characters.
+	maxText    = 4000 // Slack splits longer messages.
+	maxListed  = 500  // Problems in one message, which is then about 100 kB.
+)
+
+// forChats returns the message as it is sent.
+func (m message) forChats() message {
+	m.Content = brief.Text(strings.ReplaceAll(m.Text, "](", "] ("), maxContent)
+	m.Mentions = json.RawMessage(`{"parse":[]}`)
+	m.Text = escapeMarkup(m.Text)
+	return m
+}
+
+// problemMessage prepares a message about problems that have all opened, or all ended.
+func problemMessage(text string, records []model.ProblemRecord) (out model.ProblemMessage) {
+	m := message{Text: brief.Text(text, maxText), State: stateOpen, Count: len(records)}
+	if records[0].Ended {
+		m.State = stateResolved
+	}
+	for _, r := range records {
+		out.Urgent = out.Urgent || (!r.Ended && r.Severity == api.SeverityError)
+		m.Problems = append(m.Problems,
+			problem{r.ID, r.Kind, r.Object, r.Name, r.Namespace, r.Severity, r.Since.UTC(), r.Summary})
+	}
+	body, _ := json.Marshal(m) // can't fail
+	out.Body = string(body)
+	return out
+}
+
 func eventMessage(s *fsm.Snapshot, n *model.Notification) *message {
+	m, at := &message{}, time.Unix(0, n.At).UTC()
+	switch {
+	case n.Message != nil:
+		_ = json.Unmarshal([]byte(n.Message.Body), m) // It comes from problemMessage.
+	case n.Entry != nil:
+		m = jobMessage(s, n)
+	default:
+		m = &message{Text: wording.Outage(at, n.Outage), State: stateResolved, Count: 1,
+			Problems: []problem{{ID: api.KindNoLeader, Kind: api.KindNoLeader, Object: api.ProblemServer,
+				Severity: api.SeverityError, Since: at.Add(-n.Outage), Summary: "The cluster has no leader"}}}
+	}
 	// The ID includes the index, because sequence numbers can repeat after a snapshot is restored.
-	m := &message{Text: escapeMarkup(wording.Notification(n, s.NodeName)), ID: fmt.Sprintf("%d-%d", n.Index, n.Seq),
-		Event: string(n.Event), Time: time.Unix(0, n.At).UTC(), Cluster: s.ClusterID(), Count: eventCount(n)}
-	if n.Backup != nil {
-		m.Store, m.Reason = n.Backup.To, n.Backup.Message
-		m.Volume = n.Backup.Volume
-		return m
-	}
-	if n.Upload != nil {
-		m.Namespace = n.Upload.Namespace
-		return m
-	}
-	if n.Volume != nil {
-		m.Volume, m.Nodes = n.Volume.Copy.Name, []string{n.Volume.Data.NodeName}
-		return m
-	}
-	if n.Entry.Type == model.EventDown {
-		m.Text += escapeMarkup(unreachableData(s, n.Entry.Nodes))
-	}
+	m.ID = fmt.Sprintf("%d-%d", n.Index, n.Seq)
+	m.Event = string(n.Event)
+	m.Time = at
+	m.Cluster = s.ClusterID()
+	return m
+}
+
+func jobMessage(s *fsm.Snapshot, n *model.Notification) *message {
 	v := wording.Event(n.Entry, s.Text(), s.NodeName)
-	m.Task = v.Task
-	m.Route = n.Route
-	m.Version = v.Version
-	m.Instances = v.Instances
-	m.Nodes = v.Nodes
-	m.Reason = v.Detail
-	if n.Event.Namespaced() {
-		m.Namespace, m.Job = api.NamespaceOf(v.Job), api.ShortName(v.Job)
-	}
+	m := &message{Text: wording.Notification(n.Entry, s.NodeName), Count: int(n.Entry.Count),
+		Namespace: api.NamespaceOf(v.Job), Job: api.ShortName(v.Job), Task: v.Task, Version: v.Version,
+		Instances: v.Instances, Nodes: v.Nodes, Reason: v.Detail}
 	if d := n.Deployment; d != nil {
 		m.Deployment = s.Text().Format(d.ID)
 		m.Reason = wording.Reason(d.Reason)
 	}
 	return m
-}
-
-// unreachableData returns a line for each volume that the nodes have taken down with them, and the command that
-// recovers them.
-func unreachableData(s *fsm.Snapshot, nodes []string) (text string) {
-	const maxLines = 5 // Chat services limit the size of a message.
-	elsewhere := func(b api.VolumeBinding) bool { return !slices.Contains(nodes, b.NodeID) }
-	bindings := slices.DeleteFunc(s.AllVolumeBindings(), elsewhere)
-	problems := view.OutageProblems(&api.Permissions{Owner: true}, s, bindings)
-	for _, p := range problems[:min(len(problems), maxLines)] {
-		text += "\n" + p.Summary + ": " + p.Reason
-	}
-	if len(problems) > maxLines {
-		text += "\nFor the other volumes, run 'cube status'."
-	}
-	for _, id := range nodes {
-		if n := s.Node(id); n != nil && n.Status == api.NodeDown && s.NeedsRecovery(id) {
-			text += wording.RecoveryAdvice(n)
-		}
-	}
-	return text
-}
-
-// eventCount returns the number of events that were merged into a notification.
-func eventCount(n *model.Notification) int {
-	if n.Entry == nil {
-		return 1
-	}
-	return int(n.Entry.Count)
 }
 
 func summaryMessage(s *fsm.Snapshot, c fsm.NotifyCursor, now time.Time) *message {

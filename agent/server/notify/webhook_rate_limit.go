@@ -11,13 +11,10 @@ import (
 	"cube/internal/lib/model"
 )
 
-// A webhook gets at most rateLimit messages per rateWindow from each source, so that a large outage doesn't flood a
-// chat channel. The first message starts the window, which all sources share. When the window ends, any suppressed
-// events are reported in a single summary.
-const (
-	rateLimit  = 20
-	rateWindow = time.Hour
-)
+// rateWindow is the period of the limits on events, which keep a busy day from flooding a chat channel. The first
+// message starts the window, which all limits share. When it ends, any suppressed events are reported in a single
+// summary. Problems are never suppressed; see announcer.
+const rateWindow = time.Hour
 
 // Webhook is a notify block of the cluster's settings.
 type Webhook api.Webhook
@@ -29,20 +26,48 @@ func (w Webhook) receiver(l *Leader) *receiver {
 }
 
 func (w Webhook) wants(n *model.Notification) bool {
-	return api.Webhook(w).Selects(n.Event) && (!n.Event.Namespaced() || w.covers(n.Namespace()))
+	switch {
+	case n.Message != nil:
+		return n.Receiver == w.Name
+	case n.Entry == nil: // An outage concerns every team.
+		return api.Webhook(w).Selects(n.Event)
+	}
+	return api.Webhook(w).Selects(n.Event) && w.covers(n.Namespace())
 }
 
 func (w Webhook) covers(namespace string) bool {
 	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, api.RootNamespace(namespace))
 }
 
-// sourceOf returns the key that a notification is counted under. Each kind of failure is counted separately in each
-// namespace, so that neither a busy day nor a crash loop can suppress messages about anything else.
-func sourceOf(n *model.Notification) string {
+// rateLimit is the number of messages in a window about one class of events, from one job or namespace.
+type rateLimit struct {
+	class, source string
+	messages      int
+}
+
+func (l rateLimit) key() string { return l.class + " of " + l.source }
+
+// limitsOf returns the limits that a job's event counts toward. One job can't use up the limit of its namespace.
+func limitsOf(n *model.Notification) []rateLimit {
+	job, namespace := "job "+n.Entry.Job, "namespace "+api.RootNamespace(n.Namespace())
 	if n.Event.Routine() {
-		return "routine/" + api.RootNamespace(n.Namespace())
+		return []rateLimit{{"routine", job, 20}, {"routine", namespace, 60}}
 	}
-	return string(n.Event) + "/" + api.RootNamespace(n.Namespace())
+	return []rateLimit{{string(n.Event), job, 5}, {string(n.Event), namespace, 20}}
+}
+
+// counted returns the step that sends a message, and counts it toward the limits.
+func counted(m *message, c fsm.NotifyCursor, limits []rateLimit) step {
+	sent := map[string]int{}
+	maps.Copy(sent, c.Sent)
+	for _, l := range limits {
+		sent[l.key()]++
+		if sent[l.key()] == l.messages {
+			m.Text += "\n" + wording.NotifyLimitReached(l.source, l.messages, time.Unix(0, c.WindowEnd))
+		}
+	}
+	c.Sent = sent
+	return step{body: m, cursor: c}
 }
 
 // next returns the webhook's next message, if one is due.
@@ -66,22 +91,17 @@ func (w Webhook) next(c fsm.NotifyCursor, s *fsm.Snapshot, now time.Time) step {
 		if !w.wants(n) {
 			continue
 		}
+		if n.Event == api.NotifyProblem {
+			return step{body: eventMessage(s, n), cursor: c}
+		}
 		if expired {
 			c.WindowEnd, c.Sent = now.Add(rateWindow).UnixNano(), nil
 		}
-		if source := sourceOf(n); c.Sent[source] < rateLimit {
-			sent := map[string]int{}
-			maps.Copy(sent, c.Sent)
-			sent[source]++
-			c.Sent = sent
-			m := eventMessage(s, n)
-			w.addAffectedJobs(m, s, n)
-			if sent[source] == rateLimit {
-				m.Text += "\n" + wording.NotifyLimitReached(n, rateLimit, time.Unix(0, c.WindowEnd))
-			}
-			return step{body: m, cursor: c}
+		limits := limitsOf(n)
+		if !slices.ContainsFunc(limits, func(l rateLimit) bool { return c.Sent[l.key()] >= l.messages }) {
+			return counted(eventMessage(s, n), c, limits)
 		}
-		suppressed[n.Event] += eventCount(n)
+		suppressed[n.Event] += int(n.Entry.Count)
 		c.Suppressed = suppressed
 	}
 	if needsSummary(c) {

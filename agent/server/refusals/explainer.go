@@ -39,22 +39,22 @@ func (s *Service) Explainer(ctx context.Context, snapshot *fsm.Snapshot) *Explai
 	return x
 }
 
-// AddStatus implements status.Reporter. A refusal is only a problem of the job that called.
-func (s *Service) AddStatus(ctx context.Context, out *api.ClusterStatus) {
+// AddProblems implements status.Reporter. A refusal is only a problem of the job that called.
+func (s *Service) AddProblems(ctx context.Context, list []api.Problem) []api.Problem {
 	x := s.Explainer(ctx, s.replica.Snapshot())
-	known := map[string]int{}
-	for i, p := range out.Problems {
-		if p.Kind == api.ProblemJob {
-			known[p.Name] = i
-		}
-	}
 	for _, job := range slices.Sorted(slices.Values(x.store.callers())) {
-		if i, ok := known[job]; ok {
-			out.Problems[i] = *x.Problem(job, &out.Problems[i])
-		} else if p := x.Problem(job, nil); p != nil {
-			out.Problems = append(out.Problems, *p)
+		v := x.Worst(job)
+		if v == nil {
+			continue
 		}
+		for i, p := range list { // It may be why the task fails.
+			if p.Job == job && p.Task == v.Task && p.Severity == api.SeverityError {
+				list[i] = *wording.RefusalProblem(job, *v, &p)
+			}
+		}
+		list = append(list, *wording.RefusalProblem(job, *v, nil))
 	}
+	return list
 }
 
 // All returns the job's calls that were refused, and then those that it refused. A run shares its parent's calls.

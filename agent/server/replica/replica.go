@@ -154,6 +154,10 @@ func (r *Replica) ServerName(id string) string {
 	if m, ok := r.roster.Server(id); ok && m.Name != "" {
 		return m.Name
 	}
+	// Gossip doesn't know a server that has been down since before this one started.
+	if key := r.Snapshot().MemberKey(id); key != nil && key.Name != "" {
+		return key.Name
+	}
 	return id
 }
 

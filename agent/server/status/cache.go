@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/agent/server/jobs"
 	"cube/api"
 	"cube/fsm"
 )
@@ -103,13 +102,13 @@ func (t *throttled[T]) run(ctx context.Context) error {
 // namespaces and filtered for each caller, so their cost doesn't depend on the number of callers.
 type cache struct {
 	nodeLoss *throttled[*api.NodeLossCheck]
-	problems *throttled[[]jobs.OwnedProblem]
+	problems *throttled[[]api.Problem]
 	jobs     *throttled[[]*JobMetrics]
 	fineJobs map[string]uint64 // see jobs.Problems; only used while problems is being computed
 }
 
 func newCache() *cache {
-	return &cache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]jobs.OwnedProblem](),
+	return &cache{nodeLoss: newThrottled[*api.NodeLossCheck](), problems: newThrottled[[]api.Problem](),
 		jobs: newThrottled[[]*JobMetrics]()}
 }
 

@@ -26,37 +26,64 @@ const statusRefresh = 2 * time.Second
 
 // ClusterStatus implements api.StatusReader. It queries the health of every server.
 func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
-	out, meta, err := s.statusWithAllProblems(ctx, q)
-	if err == nil {
-		out.Problems = append(out.Problems, s.directoryProblems(ctx)...) // The doctor checks this afresh.
-		keepWorstProblems(out)
+	out, snapshot, meta, err := s.summary(ctx, q)
+	if err != nil {
+		return nil, meta, err
 	}
-	return out, meta, err
+	all, err := s.listProblems(ctx, snapshot, out, s.routineFindings(ctx))
+	if err != nil {
+		return nil, meta, err
+	}
+	out.Problems, out.MoreProblems = shorten(all)
+	return out, meta, nil
 }
 
-func (s *Service) statusWithAllProblems(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+// summary returns the status without the problems, and the state that it describes.
+func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus, *fsm.Snapshot, api.ReadMeta, error) {
 	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
-	out, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*api.ClusterStatus]{
+	snapshot, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*fsm.Snapshot]{
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
-		Get: func(snapshot *fsm.Snapshot) (*api.ClusterStatus, error) {
-			var connected func(string) bool
-			var loads map[string]api.NodeLoad
-			if t := s.replica.Leadership(); t != nil {
-				directory := s.dispatcher.Directory(t)
-				connected = func(node string) bool { return directory.Contact(node, time.Now()).Connected }
-				loads = directory.Loads(time.Now())
-			}
-			out := clusterStatus(api.PermissionsFrom(ctx), snapshot, connected, loads)
-			return out, s.addFindings(ctx, out, snapshot, s.scheduling.Options(loads))
-		},
+		Get:  func(snapshot *fsm.Snapshot) (*fsm.Snapshot, error) { return snapshot, nil },
 	})
 	if err != nil {
-		return nil, api.ReadMeta{}, err
+		return nil, nil, api.ReadMeta{}, err
 	}
+	var loads map[string]api.NodeLoad
+	if l := s.replica.Leadership(); l != nil {
+		loads = s.dispatcher.Directory(l).Loads(time.Now())
+	}
+	p := api.PermissionsFrom(ctx)
+	out := clusterStatus(p, snapshot, s.connected(), loads)
+	loss, err := s.checkNodeLoss(ctx, snapshot, isLarge(snapshot), s.scheduling.Options(loads))
+	if err != nil {
+		return nil, nil, api.ReadMeta{}, err
+	}
+	out.NodeLossCheck = filterNodeLoss(p, loss)
+	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
+	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
+	out.Backups = s.cfg.Backups(ctx)
+	s.addServers(ctx, out)
+	return out, snapshot, meta, nil
+}
+
+// connected returns a function that reports whether a node has a session. Only the leader knows of any that hasn't.
+func (s *Service) connected() func(node string) bool {
+	l := s.replica.Leadership()
+	if l == nil {
+		return func(string) bool { return true }
+	}
+	directory, now := s.dispatcher.Directory(l), time.Now()
+	return func(node string) bool { return directory.Contact(node, now).Connected }
+}
+
+// addServers fills in the leader, the servers and the counts of voters. out.Index must be set.
+func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
 	leader, _, _ := s.replica.LeaderInfo()
 	out.Leader = leader.Name
-	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
 	out.Servers = s.serverStatuses(ctx, leader.ID)
+	if l := s.replica.Leadership(); l != nil {
+		keepLowDisks(out.Servers, s.tracker.Get(l).servers.Load().Servers)
+	}
 	for i := range out.Servers {
 		status := &out.Servers[i]
 		if status.Index < out.Index && status.Index > 0 {
@@ -70,11 +97,16 @@ func (s *Service) statusWithAllProblems(ctx context.Context, q api.Query) (*api.
 		}
 	}
 	out.Spare = max(0, out.Healthy-out.Voters/2-1)
-	out.Problems = append(out.Problems, wording.ServerProblems(out)...)
-	for _, r := range s.cfg.Reporters {
-		r.AddStatus(ctx, out)
+}
+
+// keepLowDisks remembers the disks of the servers that no longer answer, perhaps because of those disks.
+func keepLowDisks(servers, before []api.ServerStatus) {
+	for i, s := range servers {
+		at := slices.IndexFunc(before, func(b api.ServerStatus) bool { return b.ID == s.ID })
+		if at >= 0 && !s.Healthy && s.LowDisk.Level == "" {
+			servers[i].LowDisk = before[at].LowDisk
+		}
 	}
-	return out, meta, nil
 }
 
 // serverStatuses queries the health of all servers concurrently.
@@ -121,18 +153,13 @@ func (s *Service) serverStatuses(ctx context.Context, leader string) []api.Serve
 	return out
 }
 
-// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances. The optional
-// connected callback reports whether a node has a session.
+// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances.
 func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
 	loads map[string]api.NodeLoad) *api.ClusterStatus {
 	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
 	devices := map[string]*api.DeviceFill{}
-	out.Problems = downProblems(s)
-	if s.Held() {
-		out.Problems = append(out.Problems, wording.HoldProblem())
-	}
 	for n, held := range s.Nodes() {
-		countNode(out, n, connected)
+		countNode(&out.Nodes, n, connected)
 		if n.Ready() { // An unhealthy node counts, because it may be the one with the full disk.
 			addLoad(out, loads[n.ID])
 		}
@@ -143,7 +170,6 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 			}
 		}
 	}
-	out.Problems = append(out.Problems, tunnelProblems(liveNodes(s, connected))...)
 	for _, d := range devices {
 		out.Devices = append(out.Devices, *d)
 	}
@@ -156,7 +182,6 @@ func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node stri
 		countJob(&out.Jobs, &summary)
 		addPhases(&out.Phases, &summary.Counts)
 	}
-	slices.SortStableFunc(out.Problems, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 
@@ -175,29 +200,12 @@ func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
 	out.UsedOf.Memory += load.MemoryTotal
 }
 
-func downProblems(s *fsm.Snapshot) (problems []api.Problem) {
-	var down []*api.Node
-	named := map[string]int{}
-	for n := range s.Nodes() {
-		if n.Status == api.NodeDown {
-			down = append(down, n)
-			named[n.Name]++
-		}
-	}
-	for _, n := range down {
-		problems = append(problems, wording.NodeDownProblem(n, named[n.Name] > 1, s.NeedsRecovery(n.ID)))
-	}
-	return problems
-}
-
-func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool) {
-	c := &out.Nodes
+func countNode(c *api.NodeCounts, n *api.Node, connected func(string) bool) {
 	c.Total++
 	if n.Status == api.NodeDown {
 		c.Down++
 		return
 	}
-	out.Problems = append(out.Problems, wording.MachineProblems(n)...)
 	switch {
 	case n.Unhealthy():
 		c.Unhealthy++
@@ -210,9 +218,8 @@ func countNode(out *api.ClusterStatus, n *api.Node, connected func(string) bool)
 	default:
 		c.Ineligible++
 	}
-	if connected != nil && !connected(n.ID) {
+	if !connected(n.ID) {
 		c.Disconnected++
-		out.Problems = append(out.Problems, wording.NodeDisconnectedProblem(n))
 	}
 }
 

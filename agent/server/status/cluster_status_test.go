@@ -12,6 +12,8 @@ import (
 
 var owner = &api.Permissions{Owner: true}
 
+func allConnected(string) bool { return true }
+
 func TestClusterStatus(t *testing.T) {
 	m := fsm.New()
 	index := uint64(0)
@@ -67,13 +69,13 @@ func TestClusterStatus(t *testing.T) {
 	if len(got.Devices) != 1 || got.Devices[0].Type != "gpu" || got.Devices[0].Total != api.WholeDevice {
 		t.Errorf("got devices %+v", got.Devices)
 	}
-	if got.Phases.Queued < 12 || len(got.Problems) != 2 || got.Problems[0].Summary != "Node is disconnected" {
-		t.Errorf("got phases %+v and problems %+v", got.Phases, got.Problems)
+	if got.Phases.Queued < 12 {
+		t.Errorf("got phases %+v", got.Phases)
 	}
 	if *got.Used != (api.MachineLoad{CPU: 1, Memory: 3}) || *got.UsedOf != (api.MachineLoad{CPU: 2, Memory: 4}) {
 		t.Errorf("got load %+v of %+v, want only that of the ready node", got.Used, got.UsedOf)
 	}
-	if unknown := clusterStatus(owner, m.Snapshot(), nil, nil); unknown.Nodes.Disconnected != 0 || unknown.Used != nil {
-		t.Errorf("got %d disconnected nodes without information about sessions", unknown.Nodes.Disconnected)
+	if unknown := clusterStatus(owner, m.Snapshot(), allConnected, nil); unknown.Used != nil {
+		t.Errorf("got the load %+v without any measurements", unknown.Used)
 	}
 }

@@ -37,60 +37,83 @@ func (s *Service) Diagnose(ctx context.Context, r api.DoctorRequest) (*api.Docto
 			return nil, err
 		}
 	}
-	status, _, err := s.statusWithAllProblems(ctx, api.Query{Stale: true})
+	status, snapshot, _, err := s.summary(ctx, api.Query{Stale: true})
 	if err != nil {
 		return nil, err
 	}
-	snapshot := s.replica.Snapshot()
+	problems, err := s.listProblems(ctx, snapshot, status, nil) // The routine checks are about to run afresh.
+	if err != nil {
+		return nil, err
+	}
 	facts := s.knownFacts(ctx, snapshot, status)
+	for n := range snapshot.Nodes() {
+		facts.Nodes = append(facts.Nodes, s.machineOf(n))
+		facts.Data = append(facts.Data, snapshot.DataOnNode(n)...)
+	}
+	selects := func(check string) bool { return !slices.Contains(r.Ignore, check) }
 	var images imageChecks
-	if !slices.Contains(r.Ignore, doctor.ImageCheck) {
-		images = assignImageChecks(snapshot, func(node string) bool { return s.reachableWorker(node) != nil })
+	if selects(doctor.ImageCheck) {
+		images = assignImageChecks(snapshot, s.isReachable)
 	}
-	if !slices.Contains(r.Ignore, doctor.TunnelCheck) {
-		assignProbes(facts.Nodes, func(node string) bool { return s.reachableWorker(node) != nil })
-	}
-	var all sync.WaitGroup
-	for i := range facts.Servers {
-		all.Go(func() { s.askServer(ctx, &facts.Servers[i]) })
-	}
-	askNodes(ctx, facts.Nodes, images, s.reachableWorker)
-	all.Wait()
+	s.askMachines(ctx, facts, images, selects)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
+	if l := s.replica.Leadership(); l != nil {
+		// The facts only have the tokens that the caller may see.
+		s.tracker.Get(l).checks.record(snapshot, facts, func(check string) bool {
+			return selects(check) && (check != doctor.TokenCheck || seesTokens(ctx))
+		})
+	}
+	status.Problems = problems
 	report := doctor.Diagnose(facts, r.Ignore)
 	report.ImagesOmitted = images.omitted
 	return report, nil
 }
 
-// knownFacts returns the facts that are available locally, without querying other agents.
+// askMachines has the machines in f report the facts that the selected checks need.
+func (s *Service) askMachines(ctx context.Context, f *doctor.Facts, images imageChecks, selects func(string) bool) {
+	if selects(doctor.TunnelCheck) {
+		assignProbes(f.Nodes, s.isReachable)
+	}
+	r := &model.ServerFactsRequest{Stores: selects(doctor.StoreCheck) && len(f.Servers) > 1}
+	var all sync.WaitGroup
+	for i := range f.Servers {
+		all.Go(func() { s.askServer(ctx, &f.Servers[i], r) })
+	}
+	askNodes(ctx, f.Nodes, images, s.reachableWorker)
+	all.Wait()
+}
+
+func (s *Service) machineOf(n *api.Node) doctor.Machine {
+	return doctor.Machine{ID: n.ID, Name: n.Name, Version: n.Version, Gossip: s.roster.Node(n.ID), Node: n}
+}
+
+func (s *Service) isReachable(node string) bool { return s.reachableWorker(node) != nil }
+
+func seesTokens(ctx context.Context) bool {
+	return api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces)
+}
+
+// knownFacts returns the facts that are available locally, without querying other agents. It adds no nodes.
 func (s *Service) knownFacts(ctx context.Context, snapshot *fsm.Snapshot, status *api.ClusterStatus) *doctor.Facts {
 	f := &doctor.Facts{Now: s.replica.Time(), Dev: s.cfg.Dev, Status: status, Self: s.replica.ID()}
 	f.ClusterOffset = time.Until(f.Now)
-	members, _ := s.membership.Members(ctx) // never fails
 	for _, server := range status.Servers {
 		m := doctor.Machine{ID: server.ID, Name: server.Name, Version: server.Version, Server: server}
-		for _, member := range members {
-			if member.Role == api.RoleServer && member.ID == server.ID {
-				m.Version = member.Version // available even if the server is unhealthy
-				m.Gossip = member.Status
-				m.NodeID = member.NodeID
-				m.Incompatible = member.Incompatible
-			}
+		if member, known := s.roster.Server(server.ID); known {
+			m.Version = member.Version // available even if the server is unhealthy
+			m.Gossip = member.Status
+			m.NodeID = member.NodeID
+			m.Incompatible = s.peers.WhyIncompatible(server.ID)
 		}
 		f.Servers = append(f.Servers, m)
-	}
-	for n := range snapshot.Nodes() {
-		f.Nodes = append(f.Nodes,
-			doctor.Machine{ID: n.ID, Name: n.Name, Version: n.Version, Gossip: s.roster.Node(n.ID), Node: n})
-		f.Data = append(f.Data, snapshot.DataOnNode(n)...)
 	}
 	for range snapshot.RoutedJobs() {
 		f.Routed = true
 		break
 	}
-	if api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces) {
+	if seesTokens(ctx) {
 		f.Tokens = access.SelectTokens(snapshot, f.Now, func(api.Token) bool { return true })
 	}
 	return f
@@ -118,12 +141,12 @@ const (
 	maxConcurrentFacts = 128
 )
 
-func (s *Service) askServer(ctx context.Context, m *doctor.Machine) {
+func (s *Service) askServer(ctx context.Context, m *doctor.Machine, r *model.ServerFactsRequest) {
 	get := s.ServerFacts
 	if m.ID != s.replica.ID() {
 		get = s.peers.Peer(m.ID).ServerFacts
 	}
-	askMachine(ctx, m, func(ctx context.Context) (*model.MachineFacts, error) { return get(ctx, &struct{}{}) })
+	askMachine(ctx, m, func(ctx context.Context) (*model.MachineFacts, error) { return get(ctx, r) })
 }
 
 // askNodes fills in the facts of all nodes for which WorkerOf returns a client.

@@ -22,8 +22,6 @@ type JobMetrics struct {
 	Status string // see api.JobSummary; "" for the aggregate, and if only launched jobs are left
 	Tasks  []TaskMetrics
 
-	FailingRoutes int
-
 	created uint64
 }
 
@@ -59,7 +57,6 @@ func jobMetrics(s *fsm.Snapshot) (out []*JobMetrics) {
 		}
 		if j.Parent == "" {
 			m.Status = s.Summary(j.Name).Status
-			m.FailingRoutes = len(s.RouteFailures(j.Name))
 		}
 		for _, t := range taskMetrics(s, j) {
 			m.add(t)

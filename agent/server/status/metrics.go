@@ -58,6 +58,9 @@ func (s *Service) Metrics() Metrics {
 // has to scan every instance.
 const nodeLossMetricAge = time.Minute
 
+// maxMetricProblems limits the number of series, like maxMetricJobs.
+const maxMetricProblems = 1000
+
 // ClusterMetrics describes the whole cluster rather than one server.
 type ClusterMetrics struct {
 	Nodes    map[api.NodeState]int
@@ -67,6 +70,7 @@ type ClusterMetrics struct {
 	Jobs              []*JobMetrics // shared; must not be modified
 	SummedJobs        int           // number of jobs over the limit, which are summed in the last entry of Jobs
 	Volumes           []*VolumeMetrics
+	Problems          []api.Problem // at most maxMetricProblems
 }
 
 // ClusterMetrics returns nil unless this server is the leader, so that nothing is reported twice. The result only
@@ -89,7 +93,12 @@ func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
 		m.Capacity[n.Datacenter] = fill
 	}
 	backedUp := view.BackedUpData(api.PermissionsFrom(ctx), snapshot, snapshot.AllVolumeBindings())
-	m.Volumes = volumeMetrics(backedUp, s.replica.Time())
+	m.Volumes = volumeMetrics(backedUp)
+	problems, err := s.listProblems(ctx, snapshot, s.tracker.Get(l).servers.Load(), s.routineFindings(ctx))
+	if err != nil {
+		return nil, err
+	}
+	m.Problems = mostVaried(problems, maxMetricProblems)
 	mayLag := isLarge(snapshot)
 	jobs, err := s.cache.jobs.get(ctx, snapshot.Index(), mayLag, func() []*JobMetrics { return jobMetrics(snapshot) })
 	if err != nil {

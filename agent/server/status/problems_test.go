@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -64,7 +63,7 @@ func (h *healthyState) report(job string, health api.HealthStatus) {
 	h.do(&update)
 }
 
-func (h *healthyState) inspect(wasFine map[string]uint64) ([]jobs.OwnedProblem, map[string]uint64) {
+func (h *healthyState) inspect(wasFine map[string]uint64) ([]api.Problem, map[string]uint64) {
 	return jobs.Problems(h.Snapshot(), scheduler.Options{}, time.Unix(3600, 0), wasFine)
 }
 
@@ -77,7 +76,7 @@ func TestRememberedJobsAreScannedAgainWhenTheyChange(t *testing.T) {
 	h.report("job1", api.HealthUnhealthy)
 	for range 2 {
 		problems, fine = h.inspect(fine)
-		if len(fine) != 1 || !strings.Contains(fmt.Sprint(problems), "job1 error 100 of 100 instances unhealthy") {
+		if len(fine) != 1 || len(problems) != 1 || problems[0].Headline() != "job1: 100 of 100 instances unhealthy" {
 			t.Errorf("got problems %v and fine jobs %v", problems, fine)
 		}
 	}
@@ -89,7 +88,7 @@ func BenchmarkClusterStatus(b *testing.B) {
 	h := newHealthyState(b, 5000, 10_000)
 	_, fine := h.inspect(nil)
 	for name, part := range map[string]func(){
-		"counts":           func() { clusterStatus(owner, h.Snapshot(), nil, nil) },
+		"counts":           func() { clusterStatus(owner, h.Snapshot(), allConnected, nil) },
 		"all jobs changed": func() { h.inspect(nil) },
 		"no job changed":   func() { h.inspect(fine) },
 		"node loss": func() {
@@ -111,7 +110,7 @@ func TestAlmostFullNamespaceIsAProblem(t *testing.T) {
 		t.Helper()
 		var got api.Severity
 		for _, p := range namespaceProblems(h.Snapshot(), time.Now()) {
-			if api.NamespaceOf(p.Owner) == "blog" {
+			if p.Namespace() == "blog" {
 				got = p.Severity
 			}
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // ServerFacts implements rpc.Peer.
-func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineFacts, error) {
+func (s *Service) ServerFacts(ctx context.Context, in *model.ServerFactsRequest) (*model.MachineFacts, error) {
 	// I/O on a stalled disk can't be canceled, so use a goroutine that can be abandoned.
 	collected := make(chan *model.MachineFacts, 1)
 	go func() {
@@ -28,7 +28,9 @@ func (s *Service) ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineF
 	}
 	start := time.Now()
 	var stores sync.WaitGroup
-	stores.Go(func() { facts.Stores = s.cfg.Stores(ctx) })
+	if in.Stores {
+		stores.Go(func() { facts.Stores = s.cfg.Stores(ctx) })
+	}
 	facts.Unreachable = s.unreachableServers(ctx)
 	stores.Wait()
 	facts.Took += time.Since(start)

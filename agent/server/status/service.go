@@ -1,5 +1,5 @@
 // Package status reports on the whole cluster: its summary and problems, its metrics, the search, and the facts for the
-// doctor. It only reads.
+// doctor. It only writes when each problem began.
 package status
 
 import (
@@ -8,9 +8,9 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/images"
 	"cube/agent/server/ingress"
-	"cube/agent/server/loop"
 	"cube/agent/server/members"
 	"cube/agent/server/membership"
+	"cube/agent/server/notify"
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
@@ -18,10 +18,10 @@ import (
 	"cube/internal/lib/model"
 )
 
-// Reporter is a subsystem that has a part in the cluster's status.
+// Reporter is a subsystem that has problems of its own.
 type Reporter interface {
-	// AddStatus adds what the caller in ctx may see.
-	AddStatus(ctx context.Context, out *api.ClusterStatus)
+	// AddProblems appends those that the caller in ctx may see. It must not block.
+	AddProblems(ctx context.Context, list []api.Problem) []api.Problem
 }
 
 // Config holds what the service reports on besides the state.
@@ -29,7 +29,8 @@ type Config struct {
 	Reporters   []Reporter
 	MeasureHost func(context.Context, model.HostQuery) model.HostFacts // optional
 	Stores      func(context.Context) []model.StoreFacts
-	Directories func(context.Context) []model.StoreFacts // only the stores that are directories
+	Backups     func(context.Context) []api.BackupTarget
+	Announce    func(*replica.Leadership, notify.Problems) error // called whenever the problems may have changed
 	DataDir     string
 	Dev         bool
 }
@@ -49,7 +50,7 @@ type Service struct {
 	cache      *cache
 	diagnosing chan struct{} // serializes Diagnose calls so that they can't flood the nodes
 
-	directories replica.LeaderLocal[*loop.Follower[*directoryCheck]]
+	tracker replica.LeaderLocal[*tracker]
 }
 
 // New returns the service. The caller must run RefreshNodeLoss.

@@ -13,7 +13,7 @@ import (
 // liveNodes returns the ready nodes that have a session. The others are already reported, and needn't respond.
 func liveNodes(s *fsm.Snapshot, connected func(node string) bool) (live []*api.Node) {
 	for n := range s.Nodes() {
-		if n.Status == api.NodeReady && (connected == nil || connected(n.ID)) {
+		if n.Status == api.NodeReady && connected(n.ID) {
 			live = append(live, n)
 		}
 	}

@@ -15,10 +15,9 @@ type VolumeMetrics struct {
 	Namespace string
 	Name      string // "other" for the volumes over the limit
 	LastGood  time.Time
-	Faults    map[api.BackupFault]bool
 }
 
-func volumeMetrics(all []api.VolumeData, now time.Time) (out []*VolumeMetrics) {
+func volumeMetrics(all []api.VolumeData) (out []*VolumeMetrics) {
 	type key struct{ namespace, name string }
 	byKey := map[key]*VolumeMetrics{}
 	holder := func(d api.VolumeData) (string, int) { return api.RootNamespaceOf(d.Job), 1 }
@@ -33,17 +32,12 @@ func volumeMetrics(all []api.VolumeData, now time.Time) (out []*VolumeMetrics) {
 		}
 		m := byKey[k]
 		if m == nil {
-			m = &VolumeMetrics{k.namespace, k.name, lastGood, map[api.BackupFault]bool{}}
+			m = &VolumeMetrics{k.namespace, k.name, lastGood}
 			byKey[k] = m
 			out = append(out, m)
 		}
 		if lastGood.Before(m.LastGood) {
 			m.LastGood = lastGood
-		}
-		for _, store := range d.Backups {
-			for _, f := range api.BackupFaults() {
-				m.Faults[f] = m.Faults[f] || store.Has(f, now)
-			}
 		}
 	}
 	return out

@@ -34,6 +34,17 @@ func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBi
 		if problem, ok := wording.VolumeBackupProblem(&d, now); ok {
 			out = append(out, problem)
 		}
+		if problem, ok := wording.LogGapProblem(&d, now); ok {
+			out = append(out, problem)
+		}
+	}
+	if len(s.Settings().Backups) == 0 {
+		out = nil // They describe stores that are gone.
+		for _, b := range bindings {
+			if !b.Borrowed && p.Sees(b.Job) && isNeeded(s, &b) && s.Job(b.Job).ForSlot(b.Slot).BacksUp(b.Volume) {
+				out = append(out, wording.NoStoreProblem(&b))
+			}
+		}
 	}
 	slices.SortStableFunc(out, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	return out

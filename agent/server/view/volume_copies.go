@@ -2,6 +2,7 @@ package view
 
 import (
 	"slices"
+	"time"
 
 	"cube/api"
 	"cube/api/wording"
@@ -14,6 +15,7 @@ func CopyProblems(p *api.Permissions, s *fsm.Snapshot, selects func(*api.NodeVol
 		for i := range n.Volumes {
 			if v := &n.Volumes[i]; selects(v) && SeesVolume(p, v) {
 				if problem := CopyProblem(s, n, v); problem != nil {
+					problem.NodeID = n.ID
 					out = append(out, *problem)
 				}
 			}
@@ -48,4 +50,17 @@ func FilterTrash(p *api.Permissions, all []api.TrashedCopy) (seen []api.TrashedC
 		}
 	}
 	return seen
+}
+
+// StartedEmptyProblems returns a problem for each volume that the caller can see, and whose files have vanished within
+// the last day. Nothing shows when that has been dealt with, so it ends by itself.
+func StartedEmptyProblems(p *api.Permissions, s *fsm.Snapshot, now time.Time) (out []api.Problem) {
+	for n := range s.Nodes() {
+		for i := range n.Volumes {
+			if v := &n.Volumes[i]; now.Sub(v.StartedEmpty).Abs() < 24*time.Hour && SeesVolume(p, v) {
+				out = append(out, wording.StartedEmptyProblem(new(s.VolumeData(n.ID, v.Name)), v.StartedEmpty))
+			}
+		}
+	}
+	return out
 }

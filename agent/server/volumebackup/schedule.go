@@ -122,10 +122,6 @@ func (l *scheduleLoop) Run(ctx context.Context) error {
 func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
 	s fsm.VolumeStore) {
 	now := l.Now()
-	if status := s.Status(); !s.Overdue && status.Has(api.BackupOverdue, now) {
-		_ = l.Apply(&fsm.RecordOverdueBackup{VolumeCopy: v.VolumeCopy, To: s.To,
-			Message: "it is overdue: no good backup for two intervals"}) // The next pass tries again.
-	}
 	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) &&
 		!l.baseDue(v, from, s) {
 		return

@@ -61,10 +61,10 @@ func TestScheduleFollowsTheJob(t *testing.T) {
 		c.Sleep(150 * time.Minute)
 		equal(t, "backups later", backups.Load(), 3)
 
-		c.Apply(&fsm.SetSettings{Settings: api.Settings{Webhooks: []api.Webhook{{Name: "chat"}}}})
 		stuck.Store(true)
 		c.Sleep(2 * time.Hour)
-		equal(t, "notifications", len(c.Machine.Snapshot().NotificationsAfter(0)), 1)
+		status := c.Machine.Snapshot().BackedUpVolumes()[0].Stores[0].Status()
+		equal(t, "overdue", status.Has(api.BackupOverdue, time.Now()), true)
 	})
 }
 

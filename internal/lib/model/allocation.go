@@ -111,6 +111,13 @@ type AllocationRow struct {
 // Live reports whether the allocation is non-terminal and therefore still holds resources on its node.
 func (r *AllocationRow) Live() bool { return !r.Phase.Terminal() }
 
+// CrashedOnce reports whether the instance has had its first restart, for a reason that may well not come back.
+// Anything worse is an error in the list of problems.
+func (r *AllocationRow) CrashedOnce() bool {
+	mayPass := r.Failure == FailureExit || r.Failure == FailureCheck || r.Failure == FailureTimeout
+	return mayPass && r.Restarts <= 1 && r.Phase != api.PhaseFailed
+}
+
 // Wanted reports whether the instance should be running: it is neither terminal nor being stopped.
 func (r *AllocationRow) Wanted() bool { return r.Live() && r.Desired == api.DesiredRun }
 

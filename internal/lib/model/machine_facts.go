@@ -21,10 +21,15 @@ type FactsRequest struct {
 	Peers    []netip.Addr `json:",omitempty"` // private addresses to contact; at most MaxProbedPeers
 }
 
+// ServerFactsRequest asks a server for its MachineFacts.
+type ServerFactsRequest struct {
+	Stores bool `json:",omitempty"` // try the backup stores, whose requests may cost money
+}
+
 // JobImage pairs an image with a job that uses it. The job's namespace determines which registry logins apply.
 type JobImage struct{ Image, Job string }
 
-// MachineFacts holds the machine details that an agent reports for 'cube operator doctor'. Facts are collected on
+// MachineFacts holds the machine details that an agent reports for the doctor's checks. Facts are collected on
 // demand and never stored. A zero value means that the fact is unknown.
 type MachineFacts struct {
 	HostFacts

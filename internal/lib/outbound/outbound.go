@@ -36,6 +36,19 @@ func Post(
 	}
 	maps.Copy(request.Header, header)
 	request.Header.Set("Content-Type", contentType)
+	return send(transport, request)
+}
+
+// Get is like Post, but has no body and no headers of its own.
+func Get(ctx context.Context, transport http.RoundTripper, url string) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, ErrInvalidURL
+	}
+	return send(transport, request)
+}
+
+func send(transport http.RoundTripper, request *http.Request) (*http.Response, error) {
 	request.Header.Set("User-Agent", "cube/"+version.Number)
 	client := http.Client{
 		Transport:     transport,
@@ -44,7 +57,7 @@ func Post(
 	return client.Do(request)
 }
 
-// ErrInvalidURL means that Post couldn't parse the URL. It doesn't quote the URL, which may be a secret.
+// ErrInvalidURL means that the URL can't be parsed. It doesn't quote the URL, which may be a secret.
 var ErrInvalidURL = errors.New("the URL is invalid")
 
 // ReadFile reads a regular file of at most 4 MiB. Errors start with the name of the setting that holds the path.

@@ -179,11 +179,7 @@ func (m machines) Deliver(_ context.Context, b *ReportBatch) (*ReportBatchAnswer
 
 func (m machines) Clocks(context.Context, *struct{}) (*Clocks, error) { return &Clocks{}, m.failing }
 
-func (m machines) ServerFacts(context.Context, *struct{}) (*model.MachineFacts, error) {
-	return &model.MachineFacts{}, m.failing
-}
-
-func (m machines) DirectoryFacts(context.Context, *struct{}) (*model.MachineFacts, error) {
+func (m machines) ServerFacts(context.Context, *model.ServerFactsRequest) (*model.MachineFacts, error) {
 	return &model.MachineFacts{}, m.failing
 }
 
@@ -228,7 +224,7 @@ func TestCalls(t *testing.T) {
 			return err
 		}(),
 		"a node asking for facts": func() error {
-			_, err := NewPeer(asNode).ServerFacts(ctx, &struct{}{})
+			_, err := NewPeer(asNode).ServerFacts(ctx, &model.ServerFactsRequest{})
 			return err
 		}(),
 		"a server as a node": func() error {

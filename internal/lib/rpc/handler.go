@@ -27,7 +27,6 @@ func NewHandler(d Dispatcher, p Peer, sender senderFunc) CallFunc {
 	serve(methods, secretsMethod(), fromNode(sender, d.AllocationSecrets))
 	serveToServers(methods, sessionsMethod(), sender, p.Sessions)
 	serveToServers(methods, methodServerFacts, sender, p.ServerFacts)
-	serveToServers(methods, methodDirectoryFacts, sender, p.DirectoryFacts)
 	serveToServers(methods, enrollMethod(), sender, p.Enroll)
 	serveToServers(methods, admitMethod(), sender, p.Admit)
 	serveToServers(methods, deliverMethod(), sender, p.Deliver)

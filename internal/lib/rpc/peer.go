@@ -26,9 +26,7 @@ type Peer interface {
 	// DeliverRoutes forwards an edge's failing routes.
 	DeliverRoutes(ctx context.Context, r *RouteReport) (*struct{}, error)
 	// ServerFacts collects the server's machine facts for StatusReader.Diagnose. Any server can handle this call.
-	ServerFacts(ctx context.Context, _ *struct{}) (*model.MachineFacts, error)
-	// DirectoryFacts is the cheap part of ServerFacts that describes the backup directories.
-	DirectoryFacts(ctx context.Context, _ *struct{}) (*model.MachineFacts, error)
+	ServerFacts(ctx context.Context, in *model.ServerFactsRequest) (*model.MachineFacts, error)
 	// Clocks reads the server's clocks. Any server can handle this call.
 	Clocks(ctx context.Context, _ *struct{}) (*Clocks, error)
 	// Admit forwards a new machine's request to join.
@@ -139,16 +137,10 @@ func (p peer) Clocks(ctx context.Context, in *struct{}) (*Clocks, error) {
 	return methodClocks.call(ctx, p.call, in)
 }
 
-var methodServerFacts = newJSONMethod[struct{}, model.MachineFacts]("server-facts")
+var methodServerFacts = newJSONMethod[model.ServerFactsRequest, model.MachineFacts]("server-facts")
 
-func (p peer) ServerFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
+func (p peer) ServerFacts(ctx context.Context, in *model.ServerFactsRequest) (*model.MachineFacts, error) {
 	return methodServerFacts.call(ctx, p.call, in)
-}
-
-var methodDirectoryFacts = newJSONMethod[struct{}, model.MachineFacts]("directory-facts")
-
-func (p peer) DirectoryFacts(ctx context.Context, in *struct{}) (*model.MachineFacts, error) {
-	return methodDirectoryFacts.call(ctx, p.call, in)
 }
 
 func (p peer) GrantRestartLock(ctx context.Context, in *RestartLockRequest) (*api.RestartLock, error) {

@@ -30,7 +30,7 @@
   const status = watch<ClusterStatus>(() =>
     node?.State === 'ready' && !node.Problems?.length ? '/v1/status' : undefined,
   );
-  const observed = $derived(status.data?.Problems?.filter((p) => p.Kind === 'node' && p.Name === node?.Name) ?? []);
+  const observed = $derived(status.data?.Problems?.filter((p) => p.Object === 'node' && p.Name === node?.Name) ?? []);
 </script>
 
 {#snippet ineligible(what: string, at?: string, by?: string, reason?: string)}

@@ -12,7 +12,7 @@
   const asOf = $derived(Math.min(socket.heardAt, ...outdated.map((data) => data.asOf)));
 
   const status = watch<ClusterStatus>(() => (unconfirmed.size > 0 ? '/v1/status' : undefined));
-  const cause = $derived(status.data?.Problems.find((p) => p.Kind === 'server' && !p.Name)?.Reason);
+  const cause = $derived(status.data?.Problems.find((p) => p.Kind === 'no-leader')?.Reason);
 </script>
 
 <div class="bar">

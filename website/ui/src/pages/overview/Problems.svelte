@@ -3,6 +3,7 @@
   import Icon from '../../components/Icon.svelte';
   import Prose from '../../components/Prose.svelte';
   import Reason from '../../components/Reason.svelte';
+  import Time from '../../components/Time.svelte';
   import { number, plural, sentence } from '../../lib/format';
   import { unconfirmed } from '../../lib/live.svelte';
   import { jobURL, nodeURL } from '../../lib/router.svelte';
@@ -15,12 +16,13 @@
   const total = $derived(problems.length + (status.MoreProblems ?? 0));
   const outdated = $derived(socket.state !== 'live' || unconfirmed.size > 0);
 
-  function pageOf({ Kind, Name }: Problem): string {
-    if (Kind === 'job') return jobURL(Name);
-    if (Kind === 'node') return nodeURL(Name);
-    if (Kind === 'volume') return `/ui/volumes?search=${encodeURIComponent(Name)}`;
-    if (Kind === 'namespace') return '/ui/namespaces';
-    return Kind === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
+  function pageOf({ Object: type, Name }: Problem): string {
+    if (type === 'job') return jobURL(Name);
+    if (type === 'node') return nodeURL(Name);
+    if (type === 'volume') return `/ui/volumes?search=${encodeURIComponent(Name)}`;
+    if (type === 'token') return '/ui/access?tab=tokens';
+    if (type === 'namespace') return '/ui/namespaces';
+    return type === 'server' ? '/ui/nodes?tab=servers' : '/ui/routes';
   }
 </script>
 
@@ -45,7 +47,8 @@
             <Icon name={problem.Severity} size={18} /><span class="visually-hidden">{problem.Severity}</span>
           </span>
           <div class="stack tight">
-            <h3>{sentence(problem.Kind)} <a href={pageOf(problem)}>{problem.Name}</a>: {problem.Summary}</h3>
+            <h3>{sentence(problem.Object)} <a href={pageOf(problem)}>{problem.Name}</a>: {problem.Summary}</h3>
+            {#if problem.Impact}<p class="impact">{problem.Impact}</p>{/if}
             <dl class="facts">
               {#if problem.Reason}
                 <dt>Cause</dt>
@@ -55,9 +58,25 @@
                 <dt>Fix</dt>
                 <dd><Prose text={sentence(problem.Hint)} /></dd>
               {/if}
+              {#if problem.Since}
+                <dt>Began</dt>
+                <dd><Time at={problem.Since} />{problem.Planned ? ', as part of planned work' : ''}</dd>
+              {/if}
             </dl>
+            {#if problem.Consequences}
+              <h4 class="muted">Consequences</h4>
+              <ul class="consequences">
+                {#each problem.Consequences as effect}
+                  <li>
+                    {sentence(effect.Object)} <a href={pageOf(effect)}>{effect.Name}</a>: {effect.Summary}.
+                    {#if effect.Object !== 'job'}<span class="muted"><Prose text={effect.Reason} /></span>{/if}
+                  </li>
+                {/each}
+                {#if problem.MoreConsequences}<li>And {number(problem.MoreConsequences)} more</li>{/if}
+              </ul>
+            {/if}
           </div>
-          {#if problem.Kind === 'job'}
+          {#if problem.Object === 'job'}
             <div class="links row">
               <a class="button small" href={jobURL(problem.Name, 'why')} data-key="w">Why</a>
               <a class="button small" href={jobURL(problem.Name, 'logs')} data-key="l">Logs</a>
@@ -82,20 +101,37 @@
     align-items: center;
     gap: var(--space-4);
   }
-  li {
+  [data-row] {
     display: grid;
     grid-template-columns: auto minmax(0, 1fr) auto;
     align-items: start;
     gap: var(--space-2) var(--space-4);
   }
-  li,
+  [data-row],
   .more {
     padding: var(--space-4) var(--padding);
     border-top: 1px solid var(--border);
   }
   dl.facts {
-    grid-template-columns: 44px minmax(0, 1fr);
+    grid-template-columns: max-content minmax(0, 1fr);
     gap: 2px var(--space-2);
+  }
+  .impact {
+    color: var(--error);
+    font-weight: 600;
+  }
+  h4 {
+    margin: 0;
+    font: inherit;
+  }
+  .consequences a {
+    text-decoration: underline;
+  }
+  .consequences {
+    margin: 0;
+    padding-left: var(--space-4);
+    list-style: disc;
+    overflow-wrap: anywhere;
   }
   .badge {
     display: grid;
@@ -118,7 +154,7 @@
     color: var(--error);
   }
   @media (max-width: 720px) {
-    li {
+    [data-row] {
       grid-template-columns: auto minmax(0, 1fr);
       column-gap: var(--space-2);
     }

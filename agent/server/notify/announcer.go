@@ -1,0 +1,326 @@
+package notify
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/model"
+)
+
+const (
+	// reconnectTime is how long the nodes take to find a new leader. Until then, they are blamed for nothing.
+	reconnectTime = 10 * time.Second
+	// sitePatience limits the patience with any problem that keeps a site down.
+	sitePatience = 5 * time.Minute
+	// aftermath is how long after a message further consequences are expected, and no news.
+	aftermath = 5 * time.Minute
+	// recoveryTime is how long a consequence may outlast its cause before it is announced as a problem of its own.
+	recoveryTime = 2 * time.Minute
+
+	// A problem that has come back flapLimit times, each within flapMemory, only ends once it stays away for calmTime.
+	flapLimit  = 2
+	flapMemory = time.Hour
+	calmTime   = 30 * time.Minute
+
+	// maxSingles is the most problems at once that get a message each. More share a summary.
+	maxSingles = 3
+	// After burst messages from one namespace, its problems are collected and sent every stormPace.
+	burst     = 5
+	stormPace = time.Minute
+	// maxBacklog is how many messages may wait for a webhook. What is still open when it works again is sent then.
+	maxBacklog = 20
+)
+
+// patience returns how long a problem must last before it is announced. A kind only needs an entry here if it comes
+// and goes in a healthy cluster, or if it is a warning that can't wait.
+func patience(p *api.Problem) time.Duration {
+	if p.Severity == api.SeverityError {
+		switch p.Kind {
+		case api.KindNotPlaced, api.KindUnhealthy, api.KindCertificate, api.KindTunnel, api.KindNoEdge,
+			api.KindWaiting, api.KindRestarted, api.KindSlowStart:
+			return 30 * time.Second // An update waits for room, or an agent restarts.
+		case api.KindNodeDisconnected:
+			return time.Minute
+		case "fsync", "memory", "clock", "server-network":
+			return 90 * time.Second // It takes a second measurement.
+		}
+		return 0
+	}
+	switch p.Kind {
+	case api.KindBackupFailed, api.KindBackupGap, api.KindStartedEmpty, api.KindDiskLow:
+		return 0
+	case api.KindSpareCopy:
+		return 10 * time.Second // A restore makes one for a moment.
+	case api.KindServerDown:
+		return 45 * time.Second // Its node is marked as down before that, and then they are one problem.
+	case api.KindRestarted, api.KindSlowStart, api.KindWaiting, api.KindRefused, api.KindRunMissed,
+		api.KindHeartbeat, api.KindMixedImages:
+		return 15 * time.Minute
+	case api.KindCrowded:
+		return time.Hour // A round of reboots moves instances several times.
+	}
+	return time.Minute
+}
+
+// isDue reports whether a problem or one of its consequences has lasted long enough to be announced.
+func isDue(p *api.Problem, now time.Time) bool {
+	hasLasted := func(p api.Problem) bool { return !p.Planned && now.Sub(p.Since) >= patience(&p) }
+	switch age := now.Sub(p.Since); {
+	case p.Planned, p.Kind == api.KindNodeDisconnected && age < reconnectTime:
+		return false
+	case len(p.Sites) > 0 && age >= sitePatience:
+		return true
+	}
+	return hasLasted(*p) || slices.ContainsFunc(p.Consequences, hasLasted)
+}
+
+// announcer compares the problems with what one webhook has been told, which is in the state. Its own fields only
+// delay messages, so a new leader can start without them. It is not safe for concurrent use.
+type announcer struct {
+	webhook  Webhook
+	causes   map[string]explanation // by the ID of a consequence
+	absences map[string]time.Time   // by ID: since when a flapping problem has been away
+	paces    map[string]time.Time   // by source: when its burst is whole again
+}
+
+// explanation is the cause that a problem last had.
+type explanation struct {
+	cause string
+	kind  string // of the consequence
+	at    time.Time
+}
+
+func newAnnouncer(w Webhook) *announcer {
+	return &announcer{webhook: w, causes: map[string]explanation{}, absences: map[string]time.Time{},
+		paces: map[string]time.Time{}}
+}
+
+// permissions returns those of the webhook's readers.
+func (w Webhook) permissions() *api.Permissions {
+	p := &api.Permissions{Owner: len(w.Namespaces) == 0}
+	for _, namespace := range w.Namespaces {
+		p.Grants = append(p.Grants, api.Grant{Role: api.RoleViewer, Namespace: namespace})
+	}
+	return p
+}
+
+// concerns reports whether the webhook is told of a problem. A team only hears of machines if its jobs suffer.
+func (w Webhook) concerns(p api.Problem) bool {
+	if len(w.Namespaces) == 0 {
+		return p.ID != wording.WebhookProblemID(w.Name) // By the time that arrives, it is over.
+	}
+	isMachine := p.Object == api.ProblemNode || p.Object == api.ProblemServer
+	return !isMachine || p.Job != "" || len(p.Sites) > 0 || slices.ContainsFunc(p.Consequences, w.concerns)
+}
+
+// news is a problem that needs a message, along with its record after that message.
+type news struct {
+	problem api.Problem
+	record  model.ProblemRecord
+}
+
+// next returns the change that brings the webhook up to date, or nil. The caller must commit it.
+func (a *announcer) next(s *fsm.Snapshot, list []api.Problem, lasts func(id string) bool,
+	now time.Time) *fsm.RecordProblems {
+	list, recovering := a.withoutRecovering(list, now)
+	if len(backlog(s, a.webhook.Name)) >= maxBacklog {
+		return nil
+	}
+	change := &fsm.RecordProblems{Receiver: a.webhook.Name}
+	var opened []news
+	for _, p := range list {
+		if !a.webhook.concerns(p) || !isDue(&p, now) {
+			continue
+		}
+		old := s.ProblemRecord(a.webhook.Name, p.ID)
+		if r, isNews := recordAfter(old, &p, now); isNews {
+			opened = append(opened, news{p, r})
+		} else if len(r.Told) != len(old.Told) && len(change.Put) < maxListed {
+			change.Put = append(change.Put, r)
+		}
+	}
+	ended := a.ended(s, change, func(id string) bool { return lasts(id) || recovering[id] }, now)
+	a.send(change, opened, now)
+	a.send(change, ended, now)
+	if len(change.Put)+len(change.Delete) == 0 {
+		return nil
+	}
+	return change
+}
+
+// withoutRecovering leaves out the problems that have just lost their cause, and returns the IDs of those causes.
+func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest []api.Problem, causes map[string]bool) {
+	maps.DeleteFunc(a.causes, func(_ string, e explanation) bool { return now.Sub(e.at) >= recoveryTime })
+	causes = map[string]bool{}
+	for _, p := range list {
+		fails := p.Kind == api.KindCrashing || p.Kind == api.KindOutOfMemory || p.Kind == api.KindCannotStart
+		if e, ok := a.causes[p.ID]; ok && (e.kind == p.Kind || !fails) {
+			causes[e.cause] = true
+			continue
+		}
+		rest = append(rest, p)
+		if !p.Planned && !isDue(&p, now) { // A cause that nobody has heard of explains nothing.
+			continue
+		}
+		for _, c := range p.Consequences {
+			a.causes[c.ID] = explanation{p.ID, c.Kind, now}
+		}
+	}
+	return rest, causes
+}
+
+// factsOf returns what makes a message about an open problem necessary, if it is new. Consequences only do so for a
+// machine or a volume, and after the aftermath.
+func factsOf(p *api.Problem) (urgent, consequences []string) {
+	const maxConsequences = 100 // limits the size of a record
+	if p.Severity == api.SeverityError {
+		urgent = append(slices.Clone(p.Sites), "kind "+p.Kind)
+	}
+	for _, c := range p.Consequences {
+		if p.Object != api.ProblemJob && c.Severity == api.SeverityError && len(consequences) < maxConsequences {
+			consequences = append(consequences, c.ID)
+		}
+	}
+	return urgent, consequences
+}
+
+func setOf(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+// recordAfter returns an open problem's next record, and whether it is new or has become worse. old may be nil.
+func recordAfter(old *model.ProblemRecord, p *api.Problem, now time.Time) (r model.ProblemRecord, isNews bool) {
+	urgent, consequences := factsOf(p)
+	r = model.RecordOf(p)
+	r.Summary = p.Summary
+	r.Severity = p.Severity
+	r.Told = setOf(urgent, consequences)
+	r.ToldAt = now.UTC()
+	if old == nil {
+		return r, true
+	}
+	if old.Ended {
+		r.Returns = old.Returns + 1
+		return r, true
+	}
+	isNew := func(fact string) bool { return !slices.Contains(old.Told, fact) }
+	isLate := now.Sub(old.ToldAt) >= aftermath
+	told := setOf(r.Told, old.Told)
+	if p.Kind == api.KindNodeDown && now.Sub(old.ToldAt) >= calmTime {
+		told = r.Told // A node can be down for weeks. What has recovered from that is news if it fails again.
+	}
+	isNews = slices.ContainsFunc(urgent, isNew) || (isLate && slices.ContainsFunc(consequences, isNew))
+	if !isNews {
+		r = *old
+	}
+	r.Told = told
+	r.Since = old.Since
+	r.Returns = old.Returns
+	return r, isNews
+}
+
+// ended returns the announced problems that are over. It adds what else changes about the records to change.
+func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts func(id string) bool,
+	now time.Time) (ended []news) {
+	for _, old := range s.ProblemRecords() {
+		r := *old
+		away, wasAway := a.absences[r.ID]
+		switch {
+		case r.Receiver != a.webhook.Name:
+		case r.Ended:
+			if now.Sub(r.ToldAt) >= flapMemory {
+				change.Delete = append(change.Delete, r.ID)
+			}
+		case lasts(r.ID):
+			if wasAway {
+				delete(a.absences, r.ID)
+				r.Returns++
+				change.Put = append(change.Put, r)
+			}
+		case r.Returns >= flapLimit && !wasAway:
+			a.absences[r.ID] = now
+		case r.Returns < flapLimit || now.Sub(away) >= calmTime:
+			r.Ended = true
+			r.Told = nil
+			r.ToldAt = now.UTC()
+			p := api.Problem{Kind: r.Kind, Object: r.Object, Name: r.Name, Summary: r.Summary, Since: r.Since}
+			ended = append(ended, news{p, r})
+		}
+	}
+	return ended
+}
+
+// source keeps namespaces from delaying each other or the machines, and anything from delaying an error.
+func (n *news) source() string {
+	if n.record.Ended {
+		return stateResolved
+	}
+	return string(n.record.Severity) + "/" + api.RootNamespace(n.record.Namespace)
+}
+
+// send adds messages about problems that have all opened, or all ended. Those that have to wait come up again.
+func (a *announcer) send(change *fsm.RecordProblems, all []news, now time.Time) {
+	maps.DeleteFunc(a.paces, func(_ string, at time.Time) bool { return !at.After(now) })
+	all = slices.DeleteFunc(all, func(n news) bool { return a.paces[n.source()].Sub(now) > (burst-1)*stormPace })
+	all = all[:min(len(all), maxListed)]
+	var problems []api.Problem
+	var records []model.ProblemRecord
+	debts := map[string]int{}
+	for _, n := range all {
+		problems = append(problems, n.problem)
+		records = append(records, n.record)
+		debts[n.source()]++
+	}
+	inStorm := false
+	for source, n := range debts {
+		debt := max(0, a.paces[source].Sub(now)) + time.Duration(n)*stormPace
+		inStorm = inStorm || debt > burst*stormPace
+		a.paces[source] = now.Add(min(debt, burst*stormPace))
+	}
+	change.Put = append(change.Put, records...)
+	switch {
+	case len(all) <= maxSingles && !inStorm:
+		for i, n := range all {
+			change.Messages = append(change.Messages, problemMessage(a.text(&n, now), records[i:i+1]))
+		}
+	case records[0].Ended:
+		change.Messages = append(change.Messages, problemMessage(wording.ProblemsEnded(problems), records))
+	default:
+		change.Messages = append(change.Messages, problemMessage(wording.ProblemsOpened(problems), records))
+	}
+	for _, r := range records {
+		delete(a.absences, r.ID)
+	}
+}
+
+func (a *announcer) text(n *news, now time.Time) string {
+	flaps := n.record.Returns >= flapLimit
+	switch {
+	case n.record.Ended && flaps:
+		return wording.ProblemEnded(&n.problem, a.absences[n.record.ID], n.record.Returns)
+	case n.record.Ended:
+		return wording.ProblemEnded(&n.problem, now, 0)
+	case flaps:
+		return wording.ProblemOpened(&n.problem) + "\n" + wording.Flapping(calmTime)
+	}
+	return wording.ProblemOpened(&n.problem)
+}
+
+// backlog returns the messages about problems that a webhook has yet to accept, oldest first.
+func backlog(s *fsm.Snapshot, webhook string) (waiting []*model.Notification) {
+	for _, c := range s.NotifyCursors() {
+		if c.Receiver != webhook {
+			continue
+		}
+		for _, n := range s.NotificationsAfter(c.Position) {
+			if n.Receiver == webhook {
+				waiting = append(waiting, n)
+			}
+		}
+	}
+	return waiting
+}

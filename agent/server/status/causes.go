@@ -1,0 +1,362 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/model"
+)
+
+// detectionLag is how much later Cube may notice a cause than its consequence. What is older has another cause.
+const detectionLag = time.Minute
+
+// causes relates problems to each other. It only follows what the state says: where instances and their data are, which
+// nodes are edges, and depends_on. It guesses nothing from timing, other than that a cause comes first.
+type causes struct {
+	*fsm.Snapshot
+	machines  map[string]*api.Problem    // by node ID: why the node is out of service
+	volumes   map[[2]string]*api.Problem // by node ID and name: why no instance can use the volume
+	tasks     map[[2]string]*api.Problem // by job and task
+	fullDisks map[string]*api.Problem    // by the name of the machine
+	drains    map[string]*api.Problem    // by node ID: those that are stuck
+	noLeader  *api.Problem
+	lastEdge  *api.Problem // set if all edge nodes are down
+	states    map[string]map[string]*taskState
+}
+
+// taskState sums up a task's instances.
+type taskState struct {
+	serves  bool         // at least one is healthy, or has done its work
+	machine *api.Problem // keeps one from running
+	volume  *api.Problem // likewise
+}
+
+// groupByCause returns the problems that don't follow from another, with the rest as their consequences. It modifies
+// all.
+func groupByCause(reader *api.Permissions, s *fsm.Snapshot, all []api.Problem) (list []api.Problem) {
+	if len(all) == 0 {
+		return nil
+	}
+	c := newCauses(s, all)
+	roots := make([]*api.Problem, len(all))
+	for i := range all {
+		roots[i] = c.rootOf(&all[i])
+	}
+	c.addSites(reader, all)
+	for i, root := range roots {
+		if p := all[i]; root != &all[i] {
+			if p.Severity == api.SeverityError && !p.Planned {
+				root.Severity = p.Severity
+			}
+			if p.Kind == api.KindStaleRecord { // Recovering from the loss of a machine doesn't correct DNS.
+				p.Reason = strings.TrimSpace(p.Reason + " " + p.Hint)
+			}
+			p.Hint = ""
+			root.Consequences = append(root.Consequences, p)
+		}
+	}
+	for i, root := range roots {
+		isOver := root.Kind == api.KindReboot && !c.isStillUp(root) && len(root.Consequences) == 0
+		if root == &all[i] && !isOver {
+			list = append(list, *root)
+		}
+	}
+	return list
+}
+
+func newCauses(s *fsm.Snapshot, all []api.Problem) *causes {
+	c := &causes{Snapshot: s, machines: map[string]*api.Problem{}, volumes: map[[2]string]*api.Problem{},
+		tasks: map[[2]string]*api.Problem{}, states: map[string]map[string]*taskState{},
+		fullDisks: map[string]*api.Problem{}, drains: map[string]*api.Problem{}}
+	for i := range all {
+		switch p := &all[i]; p.Kind {
+		case api.KindNodeDown, api.KindNodeDisconnected, api.KindNodeUnhealthy, api.KindReboot:
+			c.machines[p.NodeID] = p
+		case api.KindNoLeader:
+			c.noLeader = p
+		case api.KindDrainStuck:
+			c.drains[p.NodeID] = p
+		case api.KindDiskFull:
+			c.fullDisks[p.Name] = p
+		case api.KindDataUnreachable, api.KindDataDrained, api.KindVolumeEmptied:
+			c.volumes[[2]string{p.NodeID, p.Name}] = p
+		case api.KindCrashing, api.KindRestarted, api.KindOutOfMemory, api.KindCannotStart, api.KindUnhealthy,
+			api.KindSlowStart, api.KindUnreachable, api.KindNotPlaced, api.KindWaiting:
+			c.tasks[[2]string{p.Name, p.Task}] = p
+		}
+	}
+	for n := range s.Nodes() {
+		if n.Edge == nil || n.Edge.Local {
+			continue
+		}
+		if n.Status != api.NodeDown {
+			c.lastEdge = nil
+			break
+		}
+		c.lastEdge = latest(c.lastEdge, c.machines[n.ID])
+	}
+	return c
+}
+
+// latest returns the problem that began last. Either may be nil.
+func latest(a, b *api.Problem) *api.Problem {
+	if a == nil || (b != nil && b.Since.After(a.Since)) {
+		return b
+	}
+	return a
+}
+
+// rootOf follows the causes of a problem. That ends, because they only lead from routes to tasks, along depends_on, to
+// volumes, and to machines.
+func (c *causes) rootOf(p *api.Problem) *api.Problem {
+	cause := c.causeOf(p)
+	if cause == nil {
+		return p
+	}
+	root := c.rootOf(cause)
+	// A volume blocks its instance for certain, even if something else did before.
+	if root.Object != api.ProblemVolume && !p.Since.IsZero() && root.Since.Sub(p.Since) > detectionLag {
+		return p
+	}
+	return root
+}
+
+// causeOf returns nil if Cube knows no other problem that explains p.
+func (c *causes) causeOf(p *api.Problem) *api.Problem {
+	machine := c.machines[p.NodeID]
+	switch p.Kind {
+	case api.KindServerDown, api.KindStaleRecord, api.KindDrainStuck, api.KindDataUnreachable:
+		return machine
+	case api.KindTunnel, api.KindEdgeProbe, api.KindBackupFailed, api.KindBackupOverdue, api.KindBackupBehind:
+		if machine != nil && !c.isStillUp(machine) {
+			return machine
+		}
+	case api.KindNoEdge:
+		return cmp.Or(c.lastEdge, machine)
+	case api.KindNotPlaced, api.KindWaiting, api.KindUnreachable, api.KindSlowStart:
+		state := c.state(p.Name, p.Task)
+		return cmp.Or(state.machine, state.volume, machine, c.dependencyOf(p.Name, p.Task), c.drainOf(p))
+	case api.KindCannotStart:
+		return c.state(p.Name, p.Task).volume
+	case api.KindCrashing, api.KindRestarted, api.KindUnhealthy:
+		return c.dependencyOf(p.Name, p.Task)
+	case api.KindRefused: // A failure of its task quotes it.
+		return cmp.Or(c.failureOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
+	case api.KindUpdateFailed: // So do those of the job's tasks.
+		return c.failureOf(p.Name, "")
+	case api.KindRouteFailing:
+		return cmp.Or(c.lastEdge, c.outageOf(p.Name, p.Task), c.dependencyOf(p.Name, p.Task))
+	case api.KindDataDir:
+		return c.fullDisks[p.Name]
+	case api.KindRunMissed:
+		return c.noLeader
+	case api.KindRunsSkipped:
+		return c.blockerOf(p.Name)
+	}
+	return nil
+}
+
+// drainOf returns the stuck drain of a node that a waiting task has to leave, or nil.
+func (c *causes) drainOf(p *api.Problem) *api.Problem {
+	if p.Kind != api.KindWaiting || len(c.drains) == 0 {
+		return nil
+	}
+	for row := range c.JobRows(p.Name) {
+		if drain := c.drains[row.Node]; drain != nil && row.Task == p.Task && row.Live() {
+			return drain
+		}
+	}
+	return nil
+}
+
+// isStillUp reports whether a machine's problem is a reboot that has not begun.
+func (c *causes) isStillUp(machine *api.Problem) bool {
+	return machine.Kind == api.KindReboot && c.Node(machine.NodeID).AwaitsReboot()
+}
+
+// failureOf returns the error of a task, or nil. An empty name selects any task of the job.
+func (c *causes) failureOf(job, task string) *api.Problem {
+	for _, t := range cmp.Or(c.Job(job), &api.Job{}).Tasks {
+		p := c.tasks[[2]string{job, t.Name}]
+		if (task == "" || task == t.Name) && p != nil && p.Severity == api.SeverityError {
+			return p
+		}
+	}
+	return nil
+}
+
+// blockerOf returns the problem of a job's latest run, if that is waiting for a node.
+func (c *causes) blockerOf(job string) (found *api.Problem) {
+	c.Launches().Each(job, func(run string) bool {
+		for _, t := range c.Job(run).Tasks {
+			if p := c.tasks[[2]string{run, t.Name}]; p != nil && p.Kind == api.KindWaiting {
+				found = p
+			}
+		}
+		return false
+	})
+	return found
+}
+
+// outageOf returns why none of a task's instances serves. It is nil if one does, or if no problem explains it. A task
+// that keeps crashing counts as down, although it may look healthy between two crashes.
+func (c *causes) outageOf(job, task string) *api.Problem {
+	state, own := c.state(job, task), c.tasks[[2]string{job, task}]
+	if state.serves {
+		return nil
+	}
+	return cmp.Or(own, state.machine, state.volume)
+}
+
+// dependencyOf returns the outage of a task that the given one depends on, or nil.
+func (c *causes) dependencyOf(job, task string) *api.Problem {
+	j := c.Job(job)
+	if j == nil || j.Task(task) == nil { // The problem may come from an earlier state.
+		return nil
+	}
+	for _, other := range j.WithDependencies(task)[1:] {
+		if p := c.outageOf(job, other); p != nil {
+			return p
+		}
+	}
+	return nil
+}
+
+func (c *causes) state(job, task string) taskState {
+	if c.states[job] == nil {
+		c.states[job] = c.scan(c.Job(job))
+	}
+	return *cmp.Or(c.states[job][task], &taskState{})
+}
+
+// scan returns the states of a job's tasks. j may be nil.
+func (c *causes) scan(j *api.Job) map[string]*taskState {
+	states := map[string]*taskState{}
+	if j == nil {
+		return states
+	}
+	for _, t := range j.Tasks {
+		states[t.Name] = &taskState{}
+	}
+	rows := slices.Collect(c.JobRows(j.Name))
+	for i, row := range rows {
+		t := j.Task(row.Task)
+		if t == nil || (!j.Type.EveryNode() && int(row.Slot) >= t.Count) {
+			continue
+		}
+		state, machine := states[t.Name], c.machineOf(&row)
+		isReplaced := i+1 < len(rows) && rows[i+1].Task == row.Task && rows[i+1].Slot == row.Slot
+		if machine == nil && c.serves(&row) {
+			state.serves = true
+		} else if !isReplaced {
+			state.machine = latest(state.machine, machine)
+		}
+	}
+	for b := range c.VolumeBindings(j.VolumeOwner(), "") {
+		if state := states[b.Task]; state != nil {
+			state.volume = cmp.Or(state.volume, c.volumes[[2]string{b.NodeID, b.Volume}])
+		}
+	}
+	return states
+}
+
+func (c *causes) serves(row *model.AllocationRow) bool {
+	if row.Phase == api.PhaseComplete {
+		return row.Desired == api.DesiredRun
+	}
+	own := c.tasks[[2]string{row.Job, row.Task}]
+	keepsCrashing := row.Failure != model.FailureNone && own != nil && own.Kind == api.KindCrashing
+	return row.Live() && row.Health == api.HealthHealthy && !keepsCrashing
+}
+
+// machineOf returns the problem of the machine that keeps an instance from serving, or nil.
+func (c *causes) machineOf(row *model.AllocationRow) *api.Problem {
+	healthy := row.Live() && row.Health == api.HealthHealthy
+	ownFault := row.Failure != model.FailureNone && row.Failure != model.FailureEngine
+	machine := c.machines[row.Node]
+	switch {
+	case row.Phase == api.PhaseComplete:
+		return nil
+	case machine != nil && machine.Kind != api.KindNodeUnhealthy && !c.isStillUp(machine):
+		// That includes the time just after a reboot, because its callers take longer to recover than the instance.
+		return machine
+	case healthy || ownFault:
+		return nil
+	case machine != nil:
+		return machine
+	}
+	// A replacement that is still starting is missing for the same reason as the instance before it.
+	if before, ok := c.Row(row.Replaces); ok && before.Phase == api.PhaseLost && row.Health != api.HealthUnhealthy {
+		return c.machines[before.Node]
+	}
+	return nil
+}
+
+const maxSites = 100
+
+// siteLists has the arguments of wording.SiteImpact.
+type siteLists struct{ down, lacking, failing []string }
+
+// addSites tells each cause which sites suffer from it. It doesn't wait for the edges, which only notice if a site has
+// visitors.
+func (c *causes) addSites(reader *api.Permissions, all []api.Problem) {
+	reported := map[[2]string]*api.Problem{} // by job and task
+	troubled := map[string]bool{}
+	for i, p := range all {
+		troubled[p.Job] = true
+		if p.Kind == api.KindRouteFailing {
+			reported[[2]string{p.Name, p.Task}] = &all[i]
+		}
+	}
+	lists := map[*api.Problem]*siteLists{}
+	for j := range c.RoutedJobs() {
+		summary := c.Summary(j.Name)
+		if !reader.Sees(j.Name) || (!troubled[j.Name] && summary.Healthy >= summary.Desired) {
+			continue
+		}
+		for _, claim := range j.RouteClaims() {
+			if c.ShouldServe(j.Name, claim.Name) {
+				c.addSite(lists, claim, reported[[2]string{j.Name, claim.Task}])
+			}
+		}
+	}
+	for p, l := range lists {
+		p.Sites = slices.Concat(l.down, l.lacking, l.failing)
+		p.Sites = p.Sites[:min(len(p.Sites), maxSites)]
+		if p.Kind != api.KindRouteFailing { // Its summary says so already.
+			p.Impact = wording.SiteImpact(l.down, l.lacking, l.failing)
+		}
+	}
+}
+
+// addSite lists a site under its cause, if it suffers. reported is the edges' report about its task, or nil.
+func (c *causes) addSite(lists map[*api.Problem]*siteLists, site api.RouteClaim, reported *api.Problem) {
+	of := func(p *api.Problem) *siteLists {
+		root := c.rootOf(p)
+		lists[root] = cmp.Or(lists[root], &siteLists{})
+		return lists[root]
+	}
+	failures := c.RouteFailures(site.Job)
+	i := slices.IndexFunc(failures, func(f api.RouteFailure) bool { return f.Route == site.Name })
+	if i >= 0 && reported != nil {
+		if l := of(reported); failures[i].Down {
+			l.down = append(l.down, site.Name)
+		} else {
+			l.failing = append(l.failing, site.Name)
+		}
+	} else if p := cmp.Or(c.lastEdge, c.outageOf(site.Job, site.Task)); c.stopsInstances(p) {
+		of(p).down = append(of(p).down, site.Name)
+	} else if p := c.dependencyOf(site.Job, site.Task); c.stopsInstances(p) {
+		of(p).lacking = append(of(p).lacking, site.Name)
+	}
+}
+
+// stopsInstances is false for nil, and for the problems during which instances may well be serving.
+func (c *causes) stopsInstances(p *api.Problem) bool {
+	return p != nil && p.Kind != api.KindNodeDisconnected && p.Kind != api.KindReboot
+}

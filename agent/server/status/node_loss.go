@@ -1,0 +1,37 @@
+package status
+
+import (
+	"context"
+	"slices"
+
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/model"
+	"cube/scheduler"
+	"cube/scheduler/whatif"
+)
+
+// maxSimulations caps the number of simulations used to check whether the cluster can survive the loss of any single
+// node. Each takes 3 to 8 ms in a large, full cluster. None are needed if there is enough spare capacity.
+const maxSimulations = 250
+
+// checkNodeLoss runs the node-loss check or returns a cached result. The result is shared and must not be modified.
+func (s *Service) checkNodeLoss(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool,
+	o scheduler.Options) (*api.NodeLossCheck, error) {
+	return s.cache.nodeLoss.getWithoutDelay(ctx, snapshot.Index(), mayLag,
+		func(ctx context.Context) *api.NodeLossCheck {
+			return whatif.CheckNodeLoss(ctx, snapshot, maxSimulations, o)
+		})
+}
+
+func filterNodeLoss(p *api.Permissions, shared *api.NodeLossCheck) *api.NodeLossCheck {
+	check := new(*shared)
+	check.Critical = slices.Clone(check.Critical)
+	for i := range check.Critical {
+		if loss := &check.Critical[i]; !p.Sees(loss.Instance) {
+			loss.Instance = model.HiddenName
+			loss.Lacks = api.Filter{}
+		}
+	}
+	return check
+}

@@ -1,0 +1,94 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/api"
+	"cube/fsm"
+)
+
+const (
+	// manualWork is how long a person may take over maintenance, a paused update, or the preparation of a reboot.
+	manualWork = time.Hour
+	// startupTime is how long instances have to come back after a planned reboot, or in a stop-first update.
+	startupTime = 2 * time.Minute
+	// serverRestart is how long a server may be away after it was stopped in good order. Servers can't be drained, so
+	// this is all that announces their reboot.
+	serverRestart = 3 * time.Minute
+)
+
+// isPlanned reports whether a problem is expected of work that a user has begun, and that has not overrun.
+func isPlanned(s *fsm.Snapshot, p *api.Problem, now time.Time) bool {
+	age := now.Sub(cmp.Or(p.Since, now))
+	switch n := s.Node(p.NodeID); p.Kind {
+	case api.KindMaintenance, api.KindUpdateWaits:
+		return age < manualWork
+	case api.KindServerDown:
+		return p.Planned && age < serverRestart
+	case api.KindStaleRecord:
+		return n != nil && n.Drain != nil && age < api.RebootTime
+	case api.KindNodeDown, api.KindNodeDisconnected, api.KindReboot:
+		return isPlannedAbsence(n, age, now)
+	case api.KindNodeUnhealthy: // Docker is being upgraded.
+		return isPlannedAbsence(n, age, now) && age < api.RebootTime
+	case api.KindNotPlaced, api.KindWaiting, api.KindBackupBehind:
+		return age < api.RebootTime && movesVolume(s, p.Job)
+	case api.KindRouteFailing:
+		return (age < api.RebootTime && movesVolume(s, p.Job)) ||
+			(age < startupTime && isBetweenVersions(s, p.Job, p.Since))
+	}
+	return false
+}
+
+func movesVolume(s *fsm.Snapshot, job string) bool {
+	for b := range s.VolumeBindings(job, "") {
+		if n := s.Node(b.NodeID); n != nil && n.Status != api.NodeDown && slices.Contains(n.MovingVolumes, b.Volume) {
+			return true
+		}
+	}
+	return false
+}
+
+// isBetweenVersions reports whether a job's routes only fail because its deployment has had no healthy instance.
+// The edges take a moment to see the end of that.
+func isBetweenVersions(s *fsm.Snapshot, job string, since time.Time) bool {
+	d := s.Deployment(job)
+	if d == nil {
+		return false
+	}
+	justEnded := d.Status == api.DeploymentSuccessful && d.ModifiedAt.After(since)
+	hasOtherCause := func(f api.RouteFailure) bool { return f.Cause != api.OutcomeNoInstance }
+	return (d.Status.Active() || justEnded) && !slices.ContainsFunc(s.RouteFailures(job), hasOtherCause)
+}
+
+func isPlannedAbsence(n *api.Node, age time.Duration, now time.Time) bool {
+	switch down := n.Status == api.NodeDown; {
+	case n.Drain == nil:
+		return !down && hasJustRebooted(n, now)
+	case !n.Drain.Reboot:
+		return !n.Drain.Active() && age < api.RebootTime
+	case down:
+		return expectsReboot(n, n.StatusAt) && now.Sub(n.StatusAt) < api.RebootTime
+	}
+	return expectsReboot(n, now)
+}
+
+// expectsReboot is false for a drain that was forgotten, which must not excuse a crash days later.
+func expectsReboot(n *api.Node, at time.Time) bool {
+	return n.AwaitsReboot() && !at.Before(n.Drain.StartedAt) && at.Sub(n.Drain.StartedAt) < manualWork
+}
+
+func hasJustRebooted(n *api.Node, now time.Time) bool { return now.Sub(n.RebootedAt) < startupTime }
+
+// expectsOutage reports whether the reboots that users have announced will leave too few servers for a quorum.
+func (s *Service) expectsOutage(snapshot *fsm.Snapshot, c *api.ClusterStatus, now time.Time) bool {
+	rebooting := 0
+	for _, server := range c.Servers {
+		if n := snapshot.Node(s.nodeOf(snapshot, &server)); server.Voter && n != nil && expectsReboot(n, now) {
+			rebooting++
+		}
+	}
+	return rebooting > (c.Voters-1)/2
+}
