@@ -76,6 +76,7 @@ func TestProductionLosesAMachine(t *testing.T) {
 		return strings.Join(strings.Fields(laptop.run("cube status")), " ")
 	})
 	t.Log(laptop.run("cube status"))
+	awaitText(t, "the chat", "cube node recover "+victim, g.calls.String)
 	start := time.Now()
 	g.run("computer", fmt.Sprintf("echo y | script -qec %q /dev/null\n",
 		strings.ReplaceAll(tail(recovery, 1), "m2", victim)))

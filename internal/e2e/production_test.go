@@ -4,7 +4,9 @@ package e2e
 
 import (
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -59,7 +61,8 @@ type guide struct {
 	*dnsSite
 	machines map[string]*reader
 	prelude  string
-	own      []string // pairs of the page's values and the reader's
+	calls    lockedBuffer // the paths and bodies that the chat and the heartbeat's service have received
+	own      []string     // pairs of the page's values and the reader's
 }
 
 func newGuide(t *testing.T) *guide {
@@ -73,8 +76,10 @@ func newGuide(t *testing.T) *guide {
 		t.Fatal(err)
 	}
 	g.prelude = fmt.Sprintf("export PACKAGE=%q SSL_CERT_FILE=%q\n%s", files, store.CAFile, withoutSystemd)
+	receiver := g.startReceiver()
 	g.own = []string{"203.0.113.1", "10.77.0.1", "YOUR-KEY-ID", s3test.KeyID, "YOUR-SECRET-KEY", s3test.Secret,
 		"s3://s3.eu-west-1.amazonaws.com/acme-backups", store.Address,
+		"https://chat.example.com", receiver, "https://checks.example.com", receiver,
 		"shop.example.com", "shop.test", "YOUR-DNS-TOKEN", rightEdgeKey,
 		`"cloudflare"`, fmt.Sprintf("%q\nserver = %q", "rfc2136", routerIP),
 		"acme {", fmt.Sprintf("acme {\nenabled = false\nresolvers = [%q]", routerIP),
@@ -82,6 +87,25 @@ func newGuide(t *testing.T) *guide {
 		`until [ "$(cube cluster status -t '{{.Voters}} {{.Nodes.Ready}}')" = "3 3" ]; do sleep 1; done`,
 		"cube operator doctor", "grep -F '[node-loss]' <(cube operator doctor)"}
 	return g
+}
+
+// startReceiver returns the URL of a server that records its calls.
+func (g *guide) startReceiver() string {
+	var listener net.Listener
+	err := inNamespace(string(g.router.network), func() (err error) {
+		listener, err = net.Listen("tcp", routerIP+":0")
+		return err
+	})
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // A partial body fails the checks.
+		fmt.Fprintf(&g.calls, "%s %s\n", r.URL.Path, body)
+	})}
+	go server.Serve(listener)
+	g.t.Cleanup(func() { server.Close() })
+	return "http://" + listener.Addr().String()
 }
 
 // follow runs the page's blocks until the site is up, and returns the last one, which is for a lost machine.
@@ -109,6 +133,10 @@ func (g *guide) follow() (recovery string) {
 			return err
 		})
 	}
+	if calls := g.calls.String(); !strings.Contains(calls, "/hook") || strings.Count(calls, "/ping") < 2 {
+		g.t.Errorf("want a test message, a test call and a heartbeat, got:\n%s", calls)
+	}
+	g.t.Cleanup(func() { g.t.Logf("the calls to the two URLs:\n%s", &g.calls) })
 	return all[len(all)-1].text
 }
 
