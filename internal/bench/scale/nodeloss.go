@@ -32,6 +32,11 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	r.Set("lost", l.Lost)
 	addSimulationNotes(r)
 	r.Note("Without gossip, servers only notice that a session has ended. A node is declared down when disconnect_after (30 s) has passed since then")
+	chat := newChat()
+	defer chat.Close()
+	if err := chat.subscribe(ctx, s.apiClient); err != nil {
+		return nil, err
+	}
 	victims := s.fleets[1]
 	st, err := victims.Stats()
 	if err != nil {
@@ -71,6 +76,11 @@ func (l NodeLoss) Run(ctx context.Context, cfg Config) (_ *result.Result, err er
 	if _, err := s.verifyRunning(l.Instances); err != nil {
 		return nil, err
 	}
+	err = s.withTimeout(ctx, func(ctx context.Context) error { return chat.awaitNodesDown(ctx, l.Lost) })
+	if err != nil {
+		return nil, err
+	}
+	r.AtMost("messages until the webhook has heard of every node", float64(chat.messages.Load()), "", 7)
 	r.Add("instances lost", float64(st.Running), "")
 	r.Add("kill to first node declared down", first.Sub(gone).Seconds(), "s")
 	r.Add("time until the last node is declared down", last.Sub(gone).Seconds(), "s")
