@@ -124,8 +124,11 @@ func (m *diskMarker) create(root *os.Root) error {
 		return nil
 	}
 	id, err := readMarker(root)
-	if len(id) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	if len(id) > 0 { // Another server may have written it since the check.
+		return m.check(root)
 	}
 	if err := atomicfile.CopyIn(root, markerName, strings.NewReader(rand.Text()+"\n")); err != nil {
 		return err
