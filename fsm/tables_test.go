@@ -161,7 +161,7 @@ func otherTablesStory(t failer) *cluster {
 	c.ok(&RaiseFSMVersion{Version: 1})
 	c.ok(&SetSettings{Settings: api.Settings{UI: api.UIHost{Host: "cube.test"}, Webhooks: []api.Webhook{{Name: "ops"}},
 		Network: api.NetworkSettings{Range: "100.80.0.0/15"}}})
-	c.ok(&RecordSignOfLife{Term: 2})
+	c.ok(&RecordSignOfLife{Term: 2, Planned: true})
 	now := time.Unix(0, c.m.Snapshot().Now()).UTC()
 	c.ok(&RecordProblems{Receiver: "ops", Put: []model.ProblemRecord{{ID: "b", Since: now, ToldAt: now}, {ID: "a"}},
 		Messages: []model.ProblemMessage{{Body: "{}"}}})
