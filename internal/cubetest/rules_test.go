@@ -37,10 +37,11 @@ func TestNoLogEntriesWhenIdle(t *testing.T) {
 				s.Crash()
 				time.Sleep(20 * time.Second)
 				s.Return()
-				time.Sleep(20 * time.Second)
+				time.Sleep(time.Minute)
 			}
 		}
-		if after := c.index(); after != before {
+		const problemEntries = 2 * 2 // the start and the end of each server's absence
+		if after := c.index(); after != before+problemEntries {
 			t.Errorf("new sessions moved the index from %d to %d", before, after)
 		}
 	})
