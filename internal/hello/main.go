@@ -130,15 +130,28 @@ func run(args []string, stdin *os.File, stdout, stderr io.Writer) int {
 	return o.serve(signals, stdout, stderr)
 }
 
+// printFile passes on a named pipe as it fills. It reads any other file whole, so that /dev/zero uses up its memory.
+func printFile(to io.Writer, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		_, err = io.Copy(to, file)
+		return err
+	}
+	content, err := io.ReadAll(file)
+	if err == nil {
+		_, err = to.Write(content)
+	}
+	return err
+}
+
 // printContent prints the contents of the requested file and URL.
 func (o *options) printContent(to io.Writer) error {
 	if o.print != "" {
-		file, err := os.Open(o.print)
-		if err == nil {
-			defer file.Close()
-			_, err = io.Copy(to, file)
-		}
-		if err != nil {
+		if err := printFile(to, o.print); err != nil {
 			return err
 		}
 	}
