@@ -84,7 +84,7 @@ type Image struct {
 	Name         string   // the name under which the image was last pushed
 	Tags         []string `json:",omitempty"` // sorted, in the form name:tag
 	Architecture string   // same format as the cpu.arch node attribute
-	Volumes      []string `json:",omitempty"` // its VOLUMEs
+	ImageFacts
 	ImageManifest
 	PushedAt time.Time
 	PushedBy string

@@ -75,6 +75,10 @@ type Job struct {
 	Restarted         *Restarted  `json:",omitempty"` // instances to replace even though their task has not changed
 	OneOff            *OneOff     `json:",omitempty"` // nil unless the job is a release step or a console
 	Run               RunState    `json:",omitzero"`  // only for a run of a parameterized or periodic job
+	// SubmitIndex is the Raft index at which this version was created. The versions of one run share it.
+	SubmitIndex uint64 `json:",omitempty"`
+	// Replaces is the version before this one, not counting restarts. It is 0 if this version created the job.
+	Replaces uint64 `json:",omitempty"`
 	// DeletedResults is the highest Raft index at which one of the job's deleted runs had finished.
 	DeletedResults uint64 `json:",omitempty"`
 	// Set is the Submission.Set that the job was last submitted with, qualified by that submission's namespace.
@@ -86,12 +90,16 @@ type Job struct {
 	Unreleased []string `json:",omitempty"`
 	// Holds lists the tasks that wait for the release step of another task.
 	Holds []ReleaseHold `json:",omitempty"`
-	// NoRevertTo lists the earlier versions that the user who submitted this version was not allowed to run. A failed
-	// deployment is never reverted to them.
+	// NoRevertTo lists the earlier versions that the user who submitted this version could not run without another
+	// permission or consent. A failed deployment is never reverted to them.
 	NoRevertTo []uint64 `json:",omitempty"`
 	// DataPasswords lists the secrets that were the passwords of the job's databases when it was submitted. No revert
 	// takes their values back.
 	DataPasswords []string `json:",omitempty"`
+	// Databases lists the tasks that were known to be databases when the job was submitted. See Downgrades.
+	Databases []string `json:",omitempty"`
+	// DataImages has an entry for each task with data that has been healthy. Only the current version's is up to date.
+	DataImages map[string]DataImage `json:",omitempty"`
 	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name. It also limits
 	// the job's registries; see NodeAccess.AllowsImage.
@@ -138,7 +146,7 @@ func (j *Job) Provenance() Reason {
 // Source holds the task file from which a job version was created. The values of sensitive variables are omitted.
 type Source struct {
 	FileName  string
-	HCL       string
+	HCL       string            // empty if a revert has mixed two versions
 	Variables map[string]string `json:",omitempty"`
 	Builds    []Build           `json:",omitempty"` // the build blocks of this job's tasks
 	EnvFiles  []EnvFile         `json:",omitempty"` // in the order in which they override each other

@@ -30,20 +30,11 @@ type TagRequest struct {
 	Remove  bool   `json:",omitempty"`
 }
 
-// RevertRequest reverts a job to an earlier version.
-type RevertRequest struct {
-	// To is the version to revert to, in the same format as TagRequest.Version. It defaults to the latest stable
-	// version whose specification differs from the current one.
-	To string `json:",omitempty"`
-	// CheckIndex, if set, must match the job's modify index. Otherwise, the request fails with CodeConflict and nothing
-	// is written.
-	CheckIndex *uint64 `json:",omitempty"`
-}
-
 // History is the API for job version history and related operations.
 type History interface {
 	JobHistory(ctx context.Context, name string, q Query) ([]*Revision, ReadMeta, error)
 	TagVersion(ctx context.Context, name string, r TagRequest, w WriteMeta) (*Job, error)
+	PlanRevert(ctx context.Context, name string, r RevertRequest) (*RevertPlan, error)
 	RevertJob(ctx context.Context, name string, r RevertRequest, w WriteMeta) (*Registered, error)
 	ScaleJob(ctx context.Context, name string, r ScaleRequest, w WriteMeta) (*Registered, error)
 	RestartJob(ctx context.Context, name string, r RestartRequest, w WriteMeta) (*Registered, error)
@@ -75,7 +66,3 @@ func (j *Job) spec() *Job {
 		Periodic: j.Periodic, Parameterized: j.Parameterized, Tasks: j.Tasks,
 	}
 }
-
-// CanRevertTo reports whether v qualifies as the default revert target for j. To qualify, v must be stable and differ
-// from j.
-func (j *Job) CanRevertTo(v *Job) bool { return v.Stable && v != j && !SpecEqual(v, j) }

@@ -31,6 +31,7 @@ const (
 	LossSubpath    LossKind = "subpath"     // the job mounts another part of the volume
 	LossRenamed    LossKind = "renamed"     // Job comes from the file of the volume's owner, and starts without it
 	LossHandedOver LossKind = "handed-over" // the volume of Job is now another job's; no consent helps
+	LossDowngrade  LossKind = "downgrade"   // a revert takes a database off the image that has worked on its data
 	LossStore      LossKind = "store"       // the cluster gives up a backup store, or some of the backups in it
 	LossSetting    LossKind = "setting"     // the settings lose a webhook, a provider or eab_key
 
@@ -42,7 +43,8 @@ const (
 type Loss struct {
 	Kind LossKind
 	// Name is what the consent must name: the volume, the host path, the store, BLOCK/NAME for LossSetting,
-	// JOB/password for LossPassword, or the node for LossSecondWriter. It is empty if no consent would help.
+	// JOB/password for LossPassword, JOB/downgrade for LossDowngrade, or the node for LossSecondWriter. It is empty if
+	// no consent would help.
 	Name    string
 	Message string     // what would be lost, and the safe alternative
 	Data    VolumeData // whose data it is, and where
@@ -63,6 +65,11 @@ type Loss struct {
 	// file then doesn't count, because that is how a program gets its configuration.
 	Subpath string `json:",omitempty"`
 	Given   bool   `json:",omitempty"`
+
+	// A LossDowngrade leads from Image to EarlierImage. With CanStay, RevertRequest.KeepDatabases avoids it.
+	Image        string `json:",omitempty"`
+	EarlierImage string `json:",omitempty"`
+	CanStay      bool   `json:",omitempty"`
 }
 
 // Consent is what a user accepts along with one request.

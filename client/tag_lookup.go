@@ -29,7 +29,7 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 		if !ok {
 			return nil, api.Errorf(api.CodeNotSupported, "the images of driver %s have no volumes", q.Driver)
 		}
-		answer.Volumes, err = reader.ImageVolumes(ctx, use, q.Volumes)
+		answer.Facts, err = reader.ReadImage(ctx, use, q.Volumes)
 	case q.OnNode != nil:
 		keeper, ok := resolver.(driver.LocalImageKeeper)
 		if !ok {

@@ -40,10 +40,8 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 		if c := m.jobs[job]; c.status != nil && len(c.status.Job.Unreleased) > 0 && !c.deploying() {
 			m.print("    To try the release step again, run the same task file again\n")
 		}
-		if m.canRevert(ctx, m.jobs[job]) {
-			m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
-		}
 	}
+	m.suggestRevert(ctx)
 	shown := printTails(ctx, m.session, m.cluster, failing)
 	m.printCrashes(ctx, shown)
 }
@@ -116,6 +114,19 @@ func (m *runMonitor) explainNoNodes(ctx context.Context) {
 	m.print("        cube agent -client -join " + m.joinAddress(ctx) + "\n\n")
 }
 
+// suggestRevert names one job of each namespace, because the others go back with it, and a second revert would undo the
+// first. A new secret is no run, so its jobs go back one by one.
+func (m *runMonitor) suggestRevert(ctx context.Context) {
+	suggested := map[string]bool{}
+	for _, job := range sortedKeys(m.jobs) {
+		if suggested[api.NamespaceOf(job)] || !m.canRevert(ctx, m.jobs[job]) {
+			continue
+		}
+		m.print("    To roll back: cube task revert " + m.hintName(job) + "\n")
+		suggested[api.NamespaceOf(job)] = m.secret == ""
+	}
+}
+
 // canRevert reports whether an update failed and there is a stable version for 'cube task revert' to restore.
 func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
 	if c.status == nil || c.status.Job.Version != c.version || c.status.Job.Stopped || c.check(m.Now()).state == met {
@@ -123,7 +134,7 @@ func (m *runMonitor) canRevert(ctx context.Context, c *runCondition) bool {
 	}
 	history, _, err := m.cluster.JobHistory(ctx, c.name, api.Query{})
 	return err == nil && slices.ContainsFunc(history, func(r *api.Revision) bool {
-		return history[0].Job.Version <= c.version && history[0].Job.CanRevertTo(r.Job)
+		return history[0].Job.Version <= c.version && r.Job.Stable && history[0].Job.CanRevertTo(r.Job)
 	})
 }
 

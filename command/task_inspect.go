@@ -39,8 +39,10 @@ $ cube task inspect -version 2 web`,
 				}
 				job := history[0].Job
 				switch {
-				case job.Source != nil || read.json || read.template != "":
+				case read.json, read.template != "", job.Source != nil && job.Source.HCL != "":
 					return job, nil
+				case job.Source != nil:
+					return nil, api.Errorf(api.CodeNotFound, "version %d of job %q is an earlier one with a newer database, so it has no task file. Use -json, or choose another with -version", job.Version, job.Name)
 				case job.Parent != "":
 					return nil, api.Errorf(api.CodeNotFound,
 						"job %q has no task file of its own. Run 'cube task inspect %s'", job.Name,

@@ -115,10 +115,7 @@ func printForecast(s *session, f *api.Forecast, what string) {
 			printNewVolumes(s, j.NewVolumes)
 		}
 		printEffects(s, j)
-		for _, l := range j.Losses {
-			warning := "Needs -accept-loss " + l.Name + ": " + l.Message
-			s.print("\n" + s.style.paint(yellow, printable(warning)) + "\n")
-		}
+		printLosses(s, j.Losses)
 	}
 	for i, name := range f.Orphans {
 		line := fmt.Sprintf("- job %q (no longer in any file: -prune stops it, and its data stays)", name)
@@ -130,6 +127,13 @@ func printForecast(s *session, f *api.Forecast, what string) {
 	if f.Changes() || len(f.Orphans) > 0 {
 		s.print(fmt.Sprintf("\nTo apply exactly this plan:\n\n    cube task run -check-index %d%s\n", f.CheckIndex,
 			what))
+	}
+}
+
+func printLosses(s *session, losses []api.Loss) {
+	for _, l := range losses {
+		warning := "Needs -accept-loss " + l.Name + ": " + l.Message
+		s.print("\n" + s.style.paint(yellow, printable(warning)) + "\n")
 	}
 }
 

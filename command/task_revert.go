@@ -2,36 +2,102 @@ package command
 
 import (
 	"context"
+	"flag"
+	"fmt"
+	"slices"
 
 	"cube/api"
 )
 
 func newTaskRevert(m *Meta) *command {
 	var o runFlags
+	var request api.RevertRequest
+	var dryRun bool
 	return &command{
 		meta: m, name: "task revert", args: "<name> [version]", min: 1, max: 2, predict: predictJobs,
 		mayLoseData: true,
 		jobArg:      true,
 		synopsis:    "Revert a job to an earlier version",
 		description: `
-Reverts a job to an earlier version by resubmitting it as a new version. By default, this is the latest stable version
-that differs from the current one. A version is stable if its deployment succeeded. To choose another version, specify
-a version number, a tag or 'previous'. 'cube task history' lists all versions. Reverting a stopped job also starts it.
+Undoes a run: the job goes back to an earlier version, together with the other jobs that were changed with it. A job
+that has changed again since, or that the run created, stays and is named. The command first prints what it changes.
+
+The default is the latest stable version that differs from the current one. A version is stable if its deployment
+succeeded. To choose another, give its number, a tag or 'previous'. 'cube task history' lists all versions. Reverting
+a stopped job also starts it. Data never goes back, so a database only gets an earlier image with your consent.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
 $ cube task revert web
-$ cube task revert web 3`,
-		flags: o.declareFollow,
+$ cube task revert -dry-run web 3
+$ cube task revert -alone web`,
+		flags: func(f *flag.FlagSet) {
+			f.BoolVar(&request.Alone, "alone", false, "Leave the other jobs of the run as they are.")
+			f.BoolVar(&request.KeepDatabases, "keep-databases", false, "Leave the databases as they are that have worked with a newer image, and revert the rest.")
+			f.BoolVar(&dryRun, "dry-run", false, "Only print what would change.")
+			acceptPublicVar(f, &request.AcceptPublic)
+			o.declareFollow(f)
+		},
 		run: func(ctx context.Context, s *session, args []string) error {
-			to := ""
 			if len(args) == 2 {
-				to = args[1]
+				request.To = args[1]
 			}
-			return changeJob(ctx, s, &o, "reverting", args[0],
-				func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
-					return c.RevertJob(ctx, args[0], api.RevertRequest{To: to, CheckIndex: o.check.index}, w)
-				})
+			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			request.CheckIndex = o.check.index
+			plan, err := retry(ctx, s, shouldRetryWrite, func() (*api.RevertPlan, error) {
+				return cluster.PlanRevert(ctx, args[0], request)
+			})
+			if err != nil {
+				return failed(err, "reverting %q", args[0])
+			}
+			if dryRun {
+				printRevertPlan(s, plan)
+				for _, j := range plan.Jobs {
+					printLosses(s, j.Losses)
+				}
+				return nil
+			}
+			return revert(ctx, s, &o, request, plan)
 		},
 	}
+}
+
+// revert prints a plan, and carries it out unless the job has changed since.
+func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequest, plan *api.RevertPlan) error {
+	stdout := s.Stdout
+	if o.detach { // Scripts read the evaluations from standard output.
+		s.Stdout = s.Stderr
+	}
+	printRevertPlan(s, plan)
+	s.Stdout = stdout
+	name := plan.Jobs[0].Name
+	request.CheckIndex = &plan.CheckIndex
+	printed := func(w api.Problem) bool {
+		return slices.ContainsFunc(plan.Warnings, func(o api.Problem) bool { return o.Summary == w.Summary })
+	}
+	return changeJob(ctx, s, o, "reverting", name,
+		func(ctx context.Context, c api.Cluster, w api.WriteMeta) (*api.Registered, error) {
+			r, err := c.RevertJob(ctx, name, request, w)
+			if err == nil {
+				r.Warnings = slices.DeleteFunc(r.Warnings, printed)
+			}
+			return r, err
+		})
+}
+
+func printRevertPlan(s *session, plan *api.RevertPlan) {
+	for _, j := range plan.Jobs {
+		note := fmt.Sprintf("from version %d back to %d", j.From, j.To)
+		if j.Diff.Kind == api.DiffNone {
+			note = fmt.Sprintf("stays as in version %d", j.To)
+		}
+		if j.Commit != nil {
+			note += fmt.Sprintf(", commit %.7s %s", j.Commit.Hash, j.Commit.Subject)
+		}
+		printDiff(s, j.Diff, 0, " ("+printable(note)+")")
+	}
+	s.printWarnings(plan.Warnings)
 }

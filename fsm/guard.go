@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"cube/api"
+	"cube/api/reason"
 )
 
 // The guard keeps Cube's promise about data. It tries a command on a copy of the state, compares the two states, and
@@ -62,7 +62,8 @@ func (m *Machine) Judge(c *Command, clearance Clearance) (*Verdict, error) {
 	}
 	v := &Verdict{}
 	losses, err := m.try(raw, v)
-	if len(v.NoRevert) > 0 { // The deployments fail without their reverts, which is another outcome to judge.
+	for judged := 0; judged < len(v.NoRevert); { // Without those reverts, there is another outcome to judge.
+		judged = len(v.NoRevert)
 		losses, err = m.try(raw, v)
 	}
 	if err != nil {
@@ -184,6 +185,9 @@ func (c *comparison) row(k WatchKey) {
 	switch {
 	case k.Table == TableJobs && c.first(k):
 		c.concernsData = c.concernsData || c.hasData(k.Key)
+		if target := c.revertedJob(k.Key, reason.Reverted); target != nil {
+			c.downgrades(c.before.currentJob(k.Key), target)
+		}
 		c.job(k.Key, c.after.currentJob(k.Key))
 	case k.Table == TableNodes && c.first(k):
 		c.node(k.Key)
@@ -214,31 +218,6 @@ func (c *comparison) hasData(name string) bool {
 }
 
 func mountsData(t *api.Task) bool { return len(t.Mounts()) > 0 || t.KeepsData() }
-
-// reverts adds the automatic reverts that would lose data to the verdict. Nobody is there to consent, and if the whole
-// command were refused, the deployment would never end.
-func (c *comparison) reverts(changes []WatchKey, v *Verdict) {
-	for _, k := range changes {
-		if k.Table != TableDeployments || !c.first(k) {
-			continue
-		}
-		diff := comparison{before: c.before, after: c.after, automatic: true}
-		switch d := c.after.deployments.Newest(k.Key); {
-		case d == nil:
-		case d.Status == api.DeploymentFailed: // What stands in the way of its revert may be gone in a moment.
-			c.concernsData = c.concernsData || c.hasData(d.Job)
-		case d.Automatic && d.CreateIndex == c.after.index:
-			diff.job(d.Job, c.after.currentJob(d.Job))
-		}
-		if len(diff.Losses) == 0 {
-			continue
-		}
-		if v.NoRevert == nil {
-			v.NoRevert = map[string]string{}
-		}
-		v.NoRevert[k.Key] = cmp.Or(diff.Losses[0].Name, diff.Losses[0].Data.Volume)
-	}
-}
 
 // job compares a job with its next state, which is nil if it is purged.
 func (c *comparison) job(name string, next *api.Job) {

@@ -131,7 +131,7 @@ const (
 type PutImage struct {
 	api.ImagePush
 	Architecture string
-	Volumes      []string `json:",omitempty"`
+	api.ImageFacts
 	// Since is the log index at which the leader started verifying that the blobs exist. If an image was deleted after
 	// that, servers may have removed blobs that it shared with this image, so the command fails with CodeBusy.
 	Since uint64
@@ -151,7 +151,7 @@ func (b *PutImage) apply(s *state, who string) Result {
 		return refused(s.index, api.Errorf(api.CodeBusy,
 			"another image was deleted during the push, so the image was not saved: try again"))
 	}
-	row := &api.Image{Namespace: b.Namespace, Name: b.Name, Architecture: b.Architecture, Volumes: b.Volumes,
+	row := &api.Image{Namespace: b.Namespace, Name: b.Name, Architecture: b.Architecture, ImageFacts: b.ImageFacts,
 		ImageManifest: b.ImageManifest, PushedAt: s.time(), PushedBy: who}
 	if old := s.Image(KeyOf(row)); old != nil {
 		row.Tags = old.Tags

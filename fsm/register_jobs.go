@@ -47,31 +47,12 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 		return refused(s.index, err)
 	}
 	for _, j := range b.Jobs {
-		if err := s.checkType(j); err != nil {
-			return refused(s.index, err)
-		}
 		if err := s.checkImages(j); err != nil {
 			return refused(s.index, err)
 		}
-		if err := s.CheckPreviews(j.Namespace()); err != nil {
-			return refused(s.index, err)
-		}
 	}
-	if err := s.CheckRoutes(b.Jobs...); err != nil {
-		return refused(s.index, err)
-	}
-	pinned := make([]*api.Job, len(b.Jobs))
-	for i, j := range b.Jobs {
-		var err error
-		if pinned[i], err = s.PinSecrets(j); err != nil {
-			return refused(s.index, err)
-		}
-	}
-	pinned = api.WithReleaseHolds(pinned, s.Versions)
-	if err := s.CheckStoredJobs(pinned...); err != nil {
-		return refused(s.index, err)
-	}
-	if err := s.CheckAddresses(pinned...); err != nil {
+	pinned, err := s.CheckSubmission(b.Jobs)
+	if err != nil {
 		return refused(s.index, err)
 	}
 	s.noteRenames(b)
@@ -84,6 +65,40 @@ func (b *RegisterJobs) apply(s *state, who string) Result {
 		}
 	}
 	return r
+}
+
+// CheckSubmission returns copies of submitted jobs as RegisterJobs would store them, or the error that it would give.
+// Their images need not have been uploaded yet.
+func (t *tables) CheckSubmission(jobs []*api.Job) ([]*api.Job, error) {
+	if err := t.checkVersions(jobs); err != nil {
+		return nil, err
+	}
+	var pinned []*api.Job
+	for _, j := range jobs {
+		withSecrets, err := t.PinSecrets(j)
+		if err != nil {
+			return nil, err
+		}
+		pinned = append(pinned, withSecrets)
+	}
+	pinned = api.WithReleaseHolds(pinned, t.Versions)
+	return pinned, t.CheckStoredJobs(pinned...)
+}
+
+// checkVersions has the rules that hold for a submission and a revert alike.
+func (t *tables) checkVersions(jobs []*api.Job) error {
+	for _, j := range jobs {
+		if err := t.checkType(j); err != nil {
+			return err
+		}
+		if err := t.CheckPreviews(j.Namespace()); err != nil {
+			return err
+		}
+	}
+	if err := t.CheckRoutes(jobs...); err != nil {
+		return err
+	}
+	return t.CheckAddresses(jobs...)
 }
 
 // noteOrigin records a job's file and its set, or that it has none. That is no change that needs a new version.
@@ -142,6 +157,9 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	accepted.SkipShutdownDelay = false
 	accepted.SubmittedAt = time.Unix(0, s.now).UTC()
 	accepted.CreateIndex, accepted.ModifyIndex = s.index, s.index
+	accepted.SubmitIndex = s.index
+	accepted.Replaces = 0
+	accepted.DataImages = nil
 	accepted.Scaled = nil
 	accepted.Tags = nil
 	accepted.StoppedBy = ""
@@ -151,6 +169,8 @@ func (s *state) registerJob(spec *api.Job, r registration) RegisteredJob {
 	if old != nil {
 		accepted.CreateIndex = old.CreateIndex
 		accepted.Set, accepted.File = old.Set, old.File
+		accepted.Replaces = old.SubmittedVersion()
+		accepted.DataImages = old.DataImages
 		accepted.Run = old.Run
 		accepted.DeletedResults = old.DeletedResults
 	}
@@ -184,13 +204,13 @@ func (t *tables) retries(old, next *api.Job, cause string) bool {
 
 // checkIndex returns an error if any of the jobs has been modified since the user ran the plan. Modify indexes are
 // strictly increasing, so only the highest needs to be compared.
-func (s *state) checkIndex(check *uint64, jobs ...*api.Job) error {
+func (t *tables) checkIndex(check *uint64, jobs ...*api.Job) error {
 	if check == nil {
 		return nil
 	}
 	var last *api.Job
 	for _, j := range jobs {
-		if c := s.jobs.get(j.Name).current(); c != nil && (last == nil || c.ModifyIndex > last.ModifyIndex) {
+		if c := t.currentJob(j.Name); c != nil && (last == nil || c.ModifyIndex > last.ModifyIndex) {
 			last = c
 		}
 	}
@@ -208,8 +228,8 @@ func (s *state) checkIndex(check *uint64, jobs ...*api.Job) error {
 
 // checkType rejects a new version if its type is not compatible with the existing job. For example, the slots of a
 // service and of a system job have different meanings.
-func (s *state) checkType(j *api.Job) error {
-	old := s.jobs.get(j.Name).current()
+func (t *tables) checkType(j *api.Job) error {
+	old := t.currentJob(j.Name)
 	switch {
 	case old == nil:
 	case old.Parent != "" && j.Parent == "":

@@ -36,6 +36,11 @@ func (t *requestTable) copy() requestTable { return requestTable{t.rows.Copy()} 
 // withoutSubmitter returns b without the user's name. A retry may go through another server, where the same local user
 // has a different name, such as root@s2 instead of root@s1.
 func withoutSubmitter(b Body) Body {
+	if revert, ok := b.(*RevertJob); ok {
+		out := *revert
+		out.Admitted = nil // The first attempt has changed what there is to admit.
+		return &out
+	}
 	register, ok := b.(*RegisterJobs)
 	if !ok {
 		return b
@@ -47,6 +52,7 @@ func withoutSubmitter(b Body) Body {
 			anonymous := *j
 			anonymous.SubmittedBy = ""
 			anonymous.NoRevertTo = nil // The first attempt may have pushed one of these versions out of the history.
+			anonymous.Databases = nil  // An image may not be readable each time.
 			out.Jobs[i] = &anonymous
 		}
 	}
@@ -78,6 +84,13 @@ func (s *state) findRetry(c *Command) (*Result, [sha256.Size]byte, error) {
 	}
 	return &Result{Index: first.index, Registered: first.registered, Evaluation: first.evaluation, Replayed: true},
 		hash, nil
+}
+
+// HasApplied reports whether a request with this ID has succeeded. A retry of it gets the first result.
+func (m *Machine) HasApplied(requestID string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.replies[requestID] != nil
 }
 
 // remember stores the result of a request. Failed requests are not stored, because they changed nothing and the client

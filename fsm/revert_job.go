@@ -1,73 +1,80 @@
 package fsm
 
 import (
-	"errors"
-	"maps"
 	"slices"
 	"strconv"
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/internal/lib/model"
 )
 
-// RevertJob resubmits an older version as a new version. The To field holds a version number, a tag, api.VersionCurrent
-// or api.VersionPrevious, and defaults to the latest stable version. The field is not resolved until the entry is
-// applied, so a retried request is identical to the original.
+// RevertJob resubmits earlier versions as new ones, atomically; see api.RevertRequest and RevertPlan. The To field
+// holds a version number, a tag, api.VersionCurrent or api.VersionPrevious, and defaults to the latest stable version.
+// It is not resolved until the entry is applied, so a retried request is identical to the original.
 type RevertJob struct {
-	Name       string
-	To         string
-	CheckIndex *uint64 `json:",omitempty"`
-	// Forbidden lists the versions that the user is not allowed to submit.
-	Forbidden []uint64 `json:",omitempty"`
+	Name          string
+	To            string
+	Alone         bool    `json:",omitempty"`
+	KeepDatabases bool    `json:",omitempty"`
+	CheckIndex    *uint64 `json:",omitempty"`
+	// Admitted, unless it is nil, has the versions that the leader has checked. The command fails if it finds others.
+	Admitted []AdmittedVersion `json:",omitzero"`
+}
+
+// AdmittedVersion is an earlier version that the user may run.
+type AdmittedVersion struct {
+	Job        string
+	Version    uint64
+	NoRevertTo []uint64 `json:",omitempty"` // for the new version; see api.Job
 }
 
 func (b *RevertJob) apply(s *state, who string) Result {
-	row := s.jobs.get(b.Name)
-	if row.current() == nil {
-		return refused(s.index, noJob(b.Name))
-	}
-	if err := s.checkIndex(b.CheckIndex, row.current()); err != nil {
-		return refused(s.index, err)
-	}
-	if err := row.current().CheckNotOneOff(); err != nil {
-		return refused(s.index, err)
-	}
-	pos, err := row.revertTarget(b.To)
+	plan, err := s.PlanRevert(b)
 	if err != nil {
 		return refused(s.index, err)
 	}
-	target, _ := s.WithDataPasswords(row.versions[pos].job)
-	spec := *target
-	if slices.Contains(b.Forbidden, spec.Version) {
-		return refused(s.index, api.Errorf(api.CodeForbidden,
-			"you are not allowed to revert to version %d because it uses the raw_exec driver, an api block, an exposed port, a wildcard host or a volume that was not created for the job's namespace", spec.Version))
+	targets := plan.Targets()
+	matches := func(a AdmittedVersion, j *api.Job) bool { return a.Job == j.Name && a.Version == j.Version }
+	if b.Admitted != nil && !slices.EqualFunc(b.Admitted, targets, matches) {
+		return refused(s.index, api.Errorf(api.CodeConflict,
+			"job %.80q or another job of its run changed while Cube checked the revert: try again", b.Name))
 	}
-	// Only check that the secrets still exist. The old job version keeps the other values that it had.
-	if _, err := s.PinSecrets(&spec); err != nil {
+	if err := s.CheckRevert(targets); err != nil {
 		return refused(s.index, err)
 	}
-	if err := s.checkRunnable(&spec); err != nil {
-		return refused(s.index, err)
+	for i, a := range b.Admitted {
+		targets[i].NoRevertTo = a.NoRevertTo
 	}
-	if err := s.CheckRoutes(&spec); err != nil {
-		return refused(s.index, err)
-	}
-	if err := s.checkStoredCopy(row.name, row.versions[pos].bytes); err != nil {
-		return refused(s.index, err)
-	}
-	if err := s.CheckAddresses(&spec); err != nil {
-		return refused(s.index, err)
-	}
-	tag := ""
-	if b.To != "" && b.To != strconv.FormatUint(spec.Version, 10) {
-		tag = b.To
-	}
-	spec.SubmittedBy, spec.Origin = who, reason.Reverted.New(spec.Version, tag)
-	spec.NoRevertTo = b.Forbidden
 	r := s.done()
-	r.Registered = []RegisteredJob{s.registerJob(&spec, registration{cause: api.CauseRevert, who: who})}
+	for _, spec := range targets {
+		tag := ""
+		if spec.Name == b.Name && b.To != strconv.FormatUint(spec.Version, 10) {
+			tag = b.To
+		}
+		spec.SubmittedBy = who
+		spec.Origin = reason.Reverted.New(spec.Version, tag)
+		r.Registered = append(r.Registered, s.registerJob(spec, registration{cause: api.CauseRevert, who: who}))
+	}
 	return r
+}
+
+// CheckRevert returns the error that RevertJob would give for the targets of a RevertPlan.
+func (t *tables) CheckRevert(targets []*api.Job) error {
+	var size int64
+	for _, j := range targets {
+		// Only check that the secrets still exist. An earlier version keeps the values that it had.
+		if _, err := t.PinSecrets(j); err != nil {
+			return err
+		}
+		if err := t.checkRunnable(j); err != nil {
+			return err
+		}
+		size += rowBytes(j)
+	}
+	if err := t.checkVersions(targets); err != nil {
+		return err
+	}
+	return t.checkStoredCopy(targets[0].Name, size)
 }
 
 // RevertTarget returns the version that RevertJob would restore, or nil if there is none.
@@ -102,101 +109,4 @@ func (j *job) lastStable() int {
 	return slices.IndexFunc(j.versions, func(v version) bool {
 		return j.current().CanRevertTo(v.job)
 	})
-}
-
-// RevertsOnFailure reports whether the job has an active deployment whose failure would lead to a revert.
-func (s *Snapshot) RevertsOnFailure(name string) bool {
-	d := s.Deployment(name)
-	return d != nil && d.Status.Active() && s.jobs.get(name).revertsOnFailure()
-}
-
-// revertsOnFailure reports whether a failed deployment of the current version should be reverted. A deployment caused
-// by a secret change is reverted even without auto_revert, because the user who set the secret may know nothing about
-// the job.
-func (j *job) revertsOnFailure() bool {
-	if slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
-		return true
-	}
-	pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable })
-	return pos >= 0 && pos == j.lastStable() && api.SameExceptSecrets(j.current(), j.versions[pos].job)
-}
-
-// revertFailed resubmits the last stable version after a failed deployment, subject to revertsOnFailure. A failed
-// revert is never itself reverted, since the job could otherwise alternate between two versions forever.
-func (s *state) revertFailed(d *model.Deployment) {
-	row := s.jobs.get(d.Job)
-	current := row.current()
-	if current.Stopped || current.Version != d.Version || !row.revertsOnFailure() {
-		return
-	}
-	if d.Automatic {
-		d.Reason = reason.Join(d.Reason, reason.RevertedOnce.New())
-		return
-	}
-	if current.IsRestart() {
-		d.Reason = reason.Join(d.Reason, reason.SameAsBefore.New())
-		return
-	}
-	pos := row.lastStable()
-	if pos < 0 {
-		d.Reason = reason.Join(d.Reason, reason.NoStableVersion.New())
-		return
-	}
-	spec := *row.versions[pos].job
-	if slices.Contains(current.NoRevertTo, spec.Version) {
-		d.Reason = reason.Join(d.Reason, reason.RevertForbidden.New())
-		return
-	}
-	if s.LacksImage(&spec) {
-		d.Reason = reason.Join(d.Reason, reason.RevertNoImage.New())
-		return
-	}
-	if !api.SameExceptSecrets(current, &spec) { // Otherwise, the new password is what has failed.
-		withPasswords, _ := s.WithDataPasswords(&spec)
-		spec.Tasks = withPasswords.Tasks
-	}
-	var lost string
-	if spec.Tasks, lost = s.withRestrictionsOf(&spec, current); lost != "" {
-		d.Reason = reason.Join(d.Reason, reason.RevertOpensPath.New(lost, d.Job))
-		return
-	}
-	if api.SpecEqual(current, &spec) {
-		d.Reason = reason.Join(d.Reason, reason.OnlyRestricted.New())
-		return
-	}
-	var refusal *api.RouteError
-	if errors.As(s.CheckRoutes(&spec), &refusal) {
-		d.Reason = reason.Join(d.Reason, reason.RevertRouteLost.New(refusal.Claim.Name))
-		return
-	}
-	if name, loses := s.noRevert[d.Job]; loses {
-		d.Reason = reason.Join(d.Reason, reason.RevertLosesData.New(name, d.Job))
-		return
-	}
-	spec.Tasks = withBackupsOf(&spec, current)
-	s.noteRolledBackSecrets(current, &spec)
-	d.Status, d.RevertedTo = api.DeploymentReverted, row.next
-	spec.SubmittedBy, spec.Origin = d.By, reason.RolledBack.New(spec.Version, d.Version, d.Reason)
-	// Store the deployment first. If it were still active, registering the new version would cancel it.
-	s.putDeployment(d)
-	s.registerJob(&spec, registration{cause: api.CauseRevert, who: d.By, automatic: true})
-}
-
-// noteRolledBackSecrets updates Secret.RolledBack if new secret values are the only possible cause of the deployment's
-// failure.
-func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
-	tried, working := failed.SecretVersions(), stable.SecretVersions()
-	if len(tried) == 0 || !api.SameExceptSecrets(failed, stable) {
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(tried)) {
-		c, err := s.Secret(name)
-		if err != nil || tried[name] != c.Last || working[name] == c.Last ||
-			slices.Contains(c.RolledBack, failed.Name) {
-			continue
-		}
-		next := *c
-		next.RolledBack = append(slices.Clone(c.RolledBack), failed.Name)
-		s.putSecret(&next)
-	}
 }

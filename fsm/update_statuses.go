@@ -80,6 +80,9 @@ func (s *state) applyStatus(old allocation, st *model.AllocationStatus) {
 	s.change(j, old, a)
 	if a.live() {
 		s.updateStranded(j, &old, &a)
+		if a.health == api.HealthHealthy && old.health != api.HealthHealthy {
+			s.noteDataImage(j, &a)
+		}
 		return
 	}
 	if s.completesSlot(j, &a, st.Message) {

@@ -12,7 +12,7 @@ type Verdict struct {
 	Data bool `json:",omitempty"`
 	// Index is that of the last such entry when the guard looked.
 	Index uint64 `json:",omitempty"`
-	// NoRevert has the jobs whose automatic revert would lose data, each with the api.Loss.Name.
+	// NoRevert has the jobs whose automatic revert would lose data, each with the name of that data.
 	NoRevert map[string]string `json:",omitempty"`
 }
 

@@ -16,9 +16,14 @@ func (h *handler) historyRoutes(service api.History) []Route {
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.tag",
 		handler: writeBody("name", service.TagVersion),
 	}, {
-		Pattern: "POST /v1/jobs/{name}/revert", summary: "Revert a job to an earlier version",
+		Pattern: "POST /v1/jobs/{name}/revert", summary: "Revert a job, and the other jobs of its run",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.revert",
 		handler: writeBody("name", service.RevertJob),
+	}, {
+		Pattern: "POST /v1/jobs/{name}/revert/plan", summary: "Show what a revert would change",
+		Capability: api.CapRun, Scope: ScopeName, Action: "job.plan",
+		signature: service.PlanRevert,
+		handler:   writeBody("name", planRevert(service)),
 	}, {
 		Pattern: "POST /v1/jobs/{name}/scale", summary: "Change a task's instance count",
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.scale",
@@ -28,6 +33,12 @@ func (h *handler) historyRoutes(service api.History) []Route {
 		Capability: api.CapRun, Scope: ScopeName, Action: "job.restart",
 		handler: writeBody("name", service.RestartJob),
 	}}
+}
+
+func planRevert(service api.History) writeFunc[api.RevertRequest, *api.RevertPlan] {
+	return func(ctx context.Context, name string, r api.RevertRequest, _ api.WriteMeta) (*api.RevertPlan, error) {
+		return service.PlanRevert(ctx, name, r)
+	}
 }
 
 // scaleBody is the request body for POST /v1/jobs/NAME/scale. Unlike api.ScaleRequest, it can distinguish an omitted

@@ -120,3 +120,23 @@ const (
 	MoreErrors    = Args4[string, int, int, int]("more-errors")
 	AwaitRequests = Plain("await-requests")
 )
+
+// Reason codes for the other jobs of a reverted run, and for what a revert leaves alone.
+const (
+	RunFailed     = Args1[string]("run-failed")            // the job whose deployment failed
+	AlsoReverted  = Args1[string]("also-reverted")         // the jobs' names
+	DatabaseStays = Args1[string]("database-stays")        // JOB/TASK
+	JobStays      = Args2[string, Reason]("job-stays")     // the job, why
+	OnlyDatabase  = Args2[string, string]("only-database") // task, job
+	JobsStay      = Args1[string]("jobs-stay")             // the names of further ones
+
+	StaysOnRequest = Plain("stays-on-request")
+	StaysCreated   = Plain("stays-created")
+	StaysUnknown   = Plain("stays-unknown")
+	StaysStopped   = Args1[string]("stays-stopped") // the job
+	// The arguments are the job, and its version before the run.
+	StaysChanged   = Args2[string, uint64]("stays-changed")
+	StaysElsewhere = Args2[string, uint64]("stays-elsewhere")
+	StaysBatch     = Args2[string, uint64]("stays-batch")
+	StaysUnproven  = Args2[string, uint64]("stays-unproven")
+)

@@ -17,7 +17,13 @@ func (c *Client) TagVersion(ctx context.Context, name string, r api.TagRequest, 
 	return post[*api.Job](ctx, c, expand("/v1/jobs/{name}/tag", name), r, w)
 }
 
-// RevertJob registers a copy of an earlier version as a new version. Reverting a stopped job also starts it.
+// PlanRevert returns what [Client.RevertJob] would change, and changes nothing.
+func (c *Client) PlanRevert(ctx context.Context, name string, r api.RevertRequest) (*api.RevertPlan, error) {
+	return post[*api.RevertPlan](ctx, c, expand("/v1/jobs/{name}/revert/plan", name), r, api.WriteMeta{})
+}
+
+// RevertJob registers a copy of an earlier version as a new version, and does the same for the other jobs that the
+// undone runs have changed. The named job comes first in the result. Reverting a stopped job also starts it.
 func (c *Client) RevertJob(ctx context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	return post[*api.Registered](ctx, c, expand("/v1/jobs/{name}/revert", name), r, w)

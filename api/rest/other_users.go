@@ -58,7 +58,7 @@ func mayContainSecrets(r *http.Request) bool {
 		"POST /v1/nodes/{id}/eligibility", "POST /v1/nodes/{id}/drain", "POST /v1/nodes/{id}/drain/cancel",
 		"POST /v1/volumes/{name}/recover", "POST /v1/routes/adopt", "POST /v1/nodes/{id}/unlock",
 		"POST /v1/volumes", "POST /v1/volumes/{name}/delete", "POST /v1/volumes/{name}/release",
-		"POST /v1/volumes/{name}/handover",
+		"POST /v1/volumes/{name}/handover", "POST /v1/jobs/{name}/revert/plan",
 		"POST /v1/volumes/{name}/move", "POST /v1/volumes/{name}/move/cancel", "POST /v1/namespaces/{name}/quota",
 		"POST /v1/secrets/{name}/revert", "DELETE /v1/secrets/{name}", "POST /v1/rebalance/plan",
 		"POST /v1/rebalance", "POST /v1/rebalance/cancel", "POST /v1/operator/raft/peers/{id}/remove",

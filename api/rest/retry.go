@@ -91,7 +91,7 @@ func repeatable(method, target string) bool {
 	return method == http.MethodGet || slices.ContainsFunc([]string{
 		// These write nothing.
 		"/v1/validate", "/v1/plan", "/v1/simulate", "/v1/fmt", "/v1/variables", "/v1/rebalance/plan",
-		"/v1/operator/settings/plan", "/v1/operator/backups/find",
+		"/v1/operator/settings/plan", "/v1/operator/backups/find", "/v1/jobs/{name}/revert/plan",
 		// The servers recognize these by their request ID.
 		"/v1/jobs", "/v1/jobs/{name}/stop", "/v1/jobs/{name}/scale", "/v1/jobs/{name}/restart",
 		"/v1/jobs/{name}/revert", "/v1/jobs/{name}/tag", "/v1/jobs/{name}/dispatch", "/v1/allocations/{id}/stop",

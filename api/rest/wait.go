@@ -103,8 +103,12 @@ func Superseded(status *api.JobStatus, version uint64) *WaitError {
 			job.Version)
 		return &WaitError{ErrReverted, summary, []string{wording.Reason(job.Origin)}, status}
 	}
-	return &WaitError{Err: ErrSuperseded, Status: status,
+	why := &WaitError{Err: ErrSuperseded, Status: status,
 		Summary: fmt.Sprintf("job %q has been updated to version %d", job.Name, job.Version)}
+	if job.Origin != "" {
+		why.Reasons = []string{wording.Reason(job.Origin)}
+	}
+	return why
 }
 
 // WatchJob yields a job's status now and whenever it may have changed, until ctx ends. After it has yielded an error,

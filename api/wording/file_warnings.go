@@ -110,3 +110,18 @@ func warnAboutGuest(t *api.Task, kind api.JobType, warn func(summary, hint strin
 			"Add an http check.")
 	}
 }
+
+// StartsOver warns that a stopped batch job with several instances doesn't go on where it was. current may be nil.
+func StartsOver(current, next *api.Job) []api.Problem {
+	if current == nil || !current.Stopped || next.Type != api.JobBatch || next.Launches() {
+		return nil
+	}
+	instances := 0
+	for _, t := range next.Tasks {
+		instances += t.Count
+	}
+	if instances < 2 {
+		return nil
+	}
+	return []api.Problem{JobWarning(next.Name, fmt.Sprintf("job %q was stopped, so it starts over: all %d instances run, also those that had completed", next.Name, instances), "")}
+}

@@ -85,18 +85,3 @@ func TagMissing(job, image string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("cannot look up image %s: it doesn't exist, or needs a login", image),
 		"Only nodes that already have it can start it.")
 }
-
-// Downgrades warns about the tasks with data that a revert gives another image.
-func Downgrades(current, target *api.Job) (found []api.Problem) {
-	for _, t := range target.Tasks {
-		// An app with uploads has data too, but it has a route or a release step, and is what users mean to revert.
-		now := current.Task(t.Name)
-		if now != nil && now.Image != t.Image && t.KeepsData() && len(t.Routes) == 0 && t.Release == nil {
-			found = append(found, JobWarning(current.Name,
-				fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)),
-				fmt.Sprintf("If it can't read the newer data, run 'cube task revert %s %d'.", current.Name,
-					current.Version)))
-		}
-	}
-	return found
-}

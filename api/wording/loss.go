@@ -20,6 +20,8 @@ func Loss(l *api.Loss) string {
 		return fmt.Sprintf("all but the newest %s of the cluster in %s would be deleted. To keep the others, don't lower keep, and don't leave it out", count(l.Keep, "backup"), l.Store)
 	case l.Kind == api.LossStore:
 		return fmt.Sprintf("the backups to %s would end, and Cube could no longer restore those that are there. To keep the store, keep its backup block", l.Store)
+	case l.Kind == api.LossDowngrade:
+		return downgrade(l)
 	case l.Kind == api.LossSetting:
 		return l.Name + " would be removed with any credential in it, which Cube can't show or bring back"
 	case l.Job != "":
@@ -271,6 +273,9 @@ func alsoLost(first *api.Loss, rest []api.Loss, alike func(api.Loss) bool) strin
 	name := func(l *api.Loss) string {
 		if l.Kind == api.LossSecondWriter {
 			return l.Data.NodeName
+		}
+		if l.Data.NodeName == "" {
+			return l.Data.Instance
 		}
 		return cmp.Or(l.Data.Instance, "the copy") + " on " + l.Data.NodeName
 	}

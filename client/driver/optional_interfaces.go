@@ -46,8 +46,8 @@ type TagResolver interface {
 // ImageReader is implemented by a TagResolver whose images can have VOLUMEs. It starts no instance with one that
 // api.UndeclaredVolumes returns.
 type ImageReader interface {
-	// ImageVolumes returns the api.ImageVolumePaths of c.Image. Only Job, Image and Access are set in c.
-	ImageVolumes(ctx context.Context, c *Config, from model.ImageOrigin) ([]string, error)
+	// ReadImage returns the api.FactsOfImage of c.Image. Only Job, Image and Access are set in c.
+	ReadImage(ctx context.Context, c *Config, from model.ImageOrigin) (*api.ImageFacts, error)
 }
 
 // LocalImageKeeper is implemented by a TagResolver that can run images with a local pin. See api.LocalPinPrefix.

@@ -265,6 +265,6 @@ func (dockerTwin) ImageCopies(context.Context, model.JobImage) ([]model.ImageCop
 	return nil, nil
 }
 
-func (dockerTwin) ImageVolumes(_ context.Context, c *driver.Config, _ model.ImageOrigin) ([]string, error) {
-	return strings.Fields(when(strings.HasPrefix(c.Image, imageWithVolume), innerPath)), nil
+func (dockerTwin) ReadImage(_ context.Context, c *driver.Config, _ model.ImageOrigin) (*api.ImageFacts, error) {
+	return &api.ImageFacts{Volumes: strings.Fields(when(strings.HasPrefix(c.Image, imageWithVolume), innerPath))}, nil
 }

@@ -46,14 +46,14 @@ func (imageDriver) ImageCopies(context.Context, model.JobImage) ([]model.ImageCo
 	return nil, nil
 }
 
-func (d imageDriver) ImageVolumes(_ context.Context, c *driver.Config, from model.ImageOrigin) ([]string, error) {
+func (d imageDriver) ReadImage(_ context.Context, c *driver.Config, from model.ImageOrigin) (*api.ImageFacts, error) {
 	d.c.mu.Lock()
 	defer d.c.mu.Unlock()
 	if from != d.c.origin {
 		return nil, d.c.failure
 	}
 	tag, _, _ := strings.Cut(c.Image, "@")
-	return d.c.volumes[tag], nil
+	return &api.ImageFacts{Volumes: d.c.volumes[tag], Database: strings.HasPrefix(tag, "postgres")}, nil
 }
 
 func (d imageDriver) Start(ctx context.Context, c *driver.Config, p driver.Progress) (driver.Handle, time.Time, error) {

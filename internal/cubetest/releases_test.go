@@ -21,6 +21,7 @@ import (
 //   - no container gets the app's code before a release step with that code has succeeded;
 //   - all containers of a version that name one tag run one image;
 //   - only running the file brings in new code, and a revert brings back exactly the code of its target;
+//   - a revert takes the other jobs of the file along, or names them;
 //   - the database only gets a new image with -pull;
 //   - a job that has served nobody for a minute is not shown as healthy;
 //   - what stays broken is announced, and what is repaired is closed;
@@ -163,7 +164,14 @@ func (o *releaser) actions() []action {
 		{2, func(*app) { o.copyVersion("task restart -detach shop", o.versions()[0]) }},
 		{2, func(*app) {
 			target := pick(o.r, o.versions()...)
-			o.copyVersion(fmt.Sprint("task revert -detach shop ", target.Version), target)
+			together := o.jobsWithShopsCode()
+			line := fmt.Sprintf("task revert -detach %s shop %d", pick(o.r, "", "", "-alone"), target.Version)
+			said := o.copyVersion(line, target)
+			for _, job := range together {
+				if !slices.Contains(o.jobsWithShopsCode(), job) && said.code == 0 && !strings.Contains(said.err, job) {
+					o.fail("%s is left on other code, and is not named: %s", job, said.err)
+				}
+			}
 		}},
 		{2, func(*app) {
 			if len(o.faults) < 2 {
@@ -203,10 +211,23 @@ func (o *releaser) versions() []*api.Job {
 	return versions
 }
 
+// jobsWithShopsCode returns the other jobs whose current versions have the app's image.
+func (o *releaser) jobsWithShopsCode() (jobs []string) {
+	for _, name := range []string{"mailer", "invoices"} {
+		status, _, err := o.Up().Job(o.t.Context(), name, api.Query{})
+		o.Servers[0].check(err)
+		if status.Job.Tasks[0].Image == o.versions()[0].Task("web").Image {
+			jobs = append(jobs, name)
+		}
+	}
+	return jobs
+}
+
 // copyVersion runs a command whose new version must have the code of an earlier one.
-func (o *releaser) copyVersion(line string, of *api.Job) {
+func (o *releaser) copyVersion(line string, of *api.Job) screen {
 	before := o.versions()[0].Version
-	if s := o.enter(line); s.code == 0 && o.versions()[0].Version == before+1 {
+	said := o.enter(line)
+	if said.code == 0 && o.versions()[0].Version == before+1 {
 		o.registry.mu.Lock()
 		defer o.registry.mu.Unlock()
 		o.copies[before+1] = of.Version
@@ -214,6 +235,7 @@ func (o *releaser) copyVersion(line string, of *api.Job) {
 			o.checkOneImage(s, o.registry.starts[:i])
 		}
 	}
+	return said
 }
 
 func (o *releaser) repairAll() {

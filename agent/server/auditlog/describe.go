@@ -40,7 +40,13 @@ func DescribeCommand(body fsm.Body) (object, detail string) {
 	case *fsm.SetQuota:
 		return b.Namespace, describeQuota(b.Change)
 	case *fsm.RevertJob:
-		return b.Name, Fields("to", b.To)
+		var others []string
+		for _, a := range b.Admitted {
+			if a.Job != b.Name {
+				others = append(others, a.Job)
+			}
+		}
+		return b.Name, Fields("to", b.To, "with", strings.Join(others, ","))
 	case *fsm.RevertSecret:
 		if b.To != 0 {
 			return b.Name, Fields("to", b.To)

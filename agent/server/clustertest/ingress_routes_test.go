@@ -28,6 +28,7 @@ func TestAttackRoutesOfOtherNamespaces(t *testing.T) {
 		root.Expect(200, "", submit, routedFile("hidden:site", `route "a.test"`))
 
 		seen := eve.Expect(409, "another namespace", "POST /v1/jobs/shop:site/revert", api.RevertRequest{To: "1"})
+		seen += eve.Expect(409, "another namespace", "POST /v1/jobs/shop:site/revert/plan", api.RevertRequest{To: "1"})
 		for _, request := range []string{submit, "POST /v1/plan", "POST /v1/validate"} {
 			root.Expect(409, `f.hcl:4:1: job \"hidden:site\"`, request, stolen)
 			seen += eve.Expect(409, "f.hcl:4:1: host a.test is already used by another namespace", request, stolen)

@@ -25,58 +25,72 @@ const (
 	pullPause = 100 * time.Millisecond
 )
 
-// imageReader finds out the VOLUMEs of one container's image.
+// imageReader finds out the facts of one container's image.
 type imageReader struct {
 	service  *Service
 	snapshot *fsm.Snapshot
 	job      *api.Job
 	task     *api.Task
+	part     string // "" for the main container
 	image    string
 	before   *api.Task // the container in the job's current version; zero if it has none
 	purpose  Purpose
 }
 
-// readVolumes sets ImageVolumes throughout the jobs, whose images must have been pinned.
+// readVolumes sets ImageVolumes and Databases throughout the jobs, whose images must have been pinned.
 func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.BuiltImage, p Purpose) error {
 	ctx, cancel := context.WithTimeout(ctx, volumesTimeout)
 	defer cancel()
 	snapshot := s.replica.Snapshot()
 	var readers []imageReader
-	var fields []*[]string
 	for _, j := range jobs {
 		current := cmp.Or(snapshot.Job(j.Name), &api.Job{})
 		for _, t := range j.Tasks {
 			for _, part := range t.ImageUsers() {
 				readers = append(readers, imageReader{service: s, snapshot: snapshot, job: j, task: t, purpose: p,
-					image: t.Container(part).Image, before: cmp.Or(current.Task(t.Name).Container(part), &api.Task{})})
-				field := &t.ImageVolumes
-				if part != "" {
-					field = &t.Part(part).ImageVolumes
-				}
-				fields = append(fields, field)
+					part: part, image: t.Container(part).Image,
+					before: cmp.Or(current.Task(t.Name).Container(part), &api.Task{})})
 			}
 		}
 	}
+	facts := make([]*api.ImageFacts, len(readers))
 	failures := make([]error, len(readers))
 	var all sync.WaitGroup
 	for i, r := range readers {
-		all.Go(func() { *fields[i], failures[i] = r.read(ctx, built) })
+		all.Go(func() { facts[i], failures[i] = r.read(ctx, built) })
 	}
 	all.Wait()
-	return cmp.Or(failures...)
+	for i, r := range readers {
+		if failures[i] != nil {
+			return failures[i]
+		}
+		r.record(facts[i])
+	}
+	return nil
 }
 
-func (r imageReader) read(ctx context.Context, built []api.BuiltImage) ([]string, error) {
+func (r imageReader) record(facts *api.ImageFacts) {
+	if r.part != "" {
+		r.task.Part(r.part).ImageVolumes = facts.Volumes
+		return
+	}
+	r.task.ImageVolumes = facts.Volumes
+	if facts.Database || r.job.DeclaresDatabase(r.task) {
+		r.job.Databases = append(r.job.Databases, r.task.Name)
+	}
+}
+
+func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.ImageFacts, error) {
 	_, digest := api.SplitPin(r.image)
 	switch {
 	case r.image == "" || api.TraitsOf(r.task.Driver).Program:
-		return nil, nil
+		return &api.ImageFacts{}, nil
 	case api.IsClusterImage(r.image):
 		if i := r.snapshot.Image(fsm.ImageKey{Namespace: r.job.RootNamespace(), Digest: digest}); i != nil {
-			return i.Volumes, nil
+			return &i.ImageFacts, nil
 		}
 		if i := slices.IndexFunc(built, func(b api.BuiltImage) bool { return b.Digest == digest }); i >= 0 {
-			return cleanPaths(built[i].Volumes), nil
+			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
 		}
 		return r.assumed(), nil
 	case r.purpose == ForSimulate:
@@ -94,16 +108,18 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) ([]string
 
 func (r imageReader) changed() bool { return r.image != r.before.Image }
 
-// assumed stands in for the VOLUMEs of an image that nobody can read. No job loses a volume for that reason.
-func (r imageReader) assumed() []string {
-	if r.changed() && !r.job.AutoVolumes {
-		return nil
+// assumed stands in for the facts of an image that nobody can read. No job loses a volume for that reason.
+func (r imageReader) assumed() *api.ImageFacts {
+	current := cmp.Or(r.snapshot.Job(r.job.Name), &api.Job{})
+	facts := &api.ImageFacts{Database: slices.Contains(current.Databases, r.task.Name)}
+	if !r.changed() || r.job.AutoVolumes {
+		facts.Volumes = r.before.ImageVolumes
 	}
-	return r.before.ImageVolumes
+	return facts
 }
 
 // askNodes only pulls if the check at the instance's start would come too late.
-func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error) {
+func (r imageReader) askNodes(ctx context.Context, pinned bool) (*api.ImageFacts, error) {
 	nodes, running := r.nodes()
 	// The task has yet to get its automatic volumes, which the current version has.
 	stopsFirst := running != nil && (r.task.StopsFirst(r.job.Type) != "" || (r.job.AutoVolumes && r.before.KeepsData()))
@@ -114,10 +130,10 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error
 		}
 		return r.assumed(), nil
 	}
-	paths, err := r.askInTurn(ctx, nodes, pinned, needed)
+	facts, err := r.askInTurn(ctx, nodes, pinned, needed)
 	switch {
 	case err == nil:
-		return paths, nil
+		return facts, nil
 	case !needed, api.CodeOf(err) == api.CodeNotSupported:
 	case errors.Is(err, errPulling):
 		return nil, &PendingPull{reader: r, node: nodes[0]}
@@ -128,15 +144,15 @@ func (r imageReader) askNodes(ctx context.Context, pinned bool) ([]string, error
 }
 
 // askInTurn tries the cheap ways first.
-func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, pull bool) ([]string, error) {
-	paths, err := r.ask(ctx, nodes, model.FromNode)
+func (r imageReader) askInTurn(ctx context.Context, nodes []*api.Node, pinned, pull bool) (*api.ImageFacts, error) {
+	facts, err := r.ask(ctx, nodes, model.FromNode)
 	if err != nil && pinned && r.changed() {
-		paths, err = r.ask(ctx, nodes[:1], model.FromRegistry)
+		facts, err = r.ask(ctx, nodes[:1], model.FromRegistry)
 	}
 	if err != nil && pull {
 		return r.ask(ctx, nodes[:1], model.FromPull)
 	}
-	return paths, err
+	return facts, err
 }
 
 // nodes returns whom to ask, and a node on which the task runs now, or nil. A node that has had the task comes first.
@@ -195,7 +211,8 @@ func (p *PendingPull) Wait(ctx context.Context) error {
 }
 
 // ask returns the answer of the first node that has one, or else the error of the first node.
-func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.ImageOrigin) (_ []string, first error) {
+func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.ImageOrigin) (*api.ImageFacts, error) {
+	var first error
 	if from == model.FromNode {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, localTimeout)
@@ -213,7 +230,8 @@ func (r imageReader) ask(ctx context.Context, nodes []*api.Node, from model.Imag
 		case err == nil && answer.Pulling:
 			return nil, errPulling
 		case err == nil:
-			return cleanPaths(answer.Volumes), nil
+			said := cmp.Or(answer.Facts, &api.ImageFacts{})
+			return &api.ImageFacts{Volumes: cleanPaths(said.Volumes), Database: said.Database}, nil
 		case api.CodeOf(err) == api.CodeNotSupported:
 			return nil, err
 		}

@@ -46,8 +46,11 @@ func (s *Service) CheckVolumes(ctx context.Context, j *api.Job, task string) err
 		for _, part := range t.ImageUsers() {
 			c := t.Container(part)
 			r := imageReader{service: s, snapshot: s.replica.Snapshot(), job: j, task: t, image: c.Image, before: c}
-			paths, _ := r.read(ctx, nil) // Without an answer, the node still checks at the start.
-			if paths = c.Undeclared(paths); len(paths) > 0 {
+			facts, err := r.read(ctx, nil)
+			if err != nil {
+				continue // The node still checks at the start.
+			}
+			if paths := c.Undeclared(facts.Volumes); len(paths) > 0 {
 				return api.Errorf(api.CodeConflict, "image %s has a VOLUME at %s, which version %d of job %q doesn't declare: use 'cube run' with the job's file instead", api.ShortImage(c.Image), paths[0], j.Version, j.Name)
 			}
 		}

@@ -40,52 +40,26 @@ func (s *Service) RegisterJobs(ctx context.Context, sub api.Submission, w api.Wr
 }
 
 func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteMeta) (*api.Registered, error) {
-	p, err := s.parseAuthorized(ctx, sub, images.ForSubmit)
-	if err != nil {
+	a := &admission{sub: &sub, purpose: images.ForSubmit}
+	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
 	}
-	jobs := p.jobs
-	if err := checkNodeAccess(s.replica.Snapshot(), jobs...); err != nil {
-		return nil, err
-	}
-	if err := ingress.CheckWebPorts(ctx, s.replica.Snapshot(), jobs...); err != nil {
-		return nil, err
-	}
-	if err := checkPublicDatabases(s.replica.Snapshot(), jobs, sub.AcceptPublic); err != nil {
-		return nil, err
-	}
-	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForSubmit)
-	if err != nil {
-		return nil, err
-	}
-	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
-	if err != nil {
-		return nil, err
-	}
-	w = auditlog.About(w, auditlog.DescribeJobs(jobs),
-		auditlog.Fields("digests-from", strings.Join(pins.Nodes, ","), "promoted-from", sub.From))
-	check := s.access.NewHostCheck(ctx)
-	for _, j := range jobs {
+	w = auditlog.About(w, auditlog.DescribeJobs(a.jobs),
+		auditlog.Fields("digests-from", strings.Join(a.pins.Nodes, ","), "promoted-from", sub.From))
+	for _, j := range a.jobs {
 		j.SubmittedBy = w.Who
-		j.NoRevertTo = check.ForbiddenVersions(j.Name)
-		j.DataPasswords = j.DatabaseSecrets(j.Tasks...)
 	}
-	if err := s.keyring.SealJobs(jobs); err != nil {
-		return nil, err
-	}
-	before := s.replica.Snapshot()
-	s.access.SetGrantors(ctx, before, jobs)
-	volumes := volumes.ToCreate(before, jobs...)
-	command := &fsm.RegisterJobs{Jobs: withoutSharedSource(jobs), Set: setOf(ctx, sub), CheckIndex: sub.CheckIndex}
+	volumes := volumes.ToCreate(s.replica.Snapshot(), a.jobs...)
+	command := &fsm.RegisterJobs{Jobs: withoutSharedSource(a.jobs), Set: setOf(ctx, sub), CheckIndex: sub.CheckIndex}
 	out, err := s.replica.WriteJobs(command, w)
-	if err == nil {
-		out.NewVolumes = volumes
-		out.Warnings = slices.Concat(warnings(before, jobs, pins), limited, p.warnings, conflicts)
-		out.Orphans = p.orphans
-		out.PreviewChanges = p.previewChanges
+	if err != nil {
+		return nil, explainRouteError(ctx, err, a.jobs...)
 	}
-	return out, explainRouteError(ctx, err, jobs...)
+	out.NewVolumes = volumes
+	out.Warnings = a.warnings
+	out.Orphans = a.orphans
+	out.PreviewChanges = a.previewChanges
+	return out, nil
 }
 
 // StopJob implements api.Jobs.

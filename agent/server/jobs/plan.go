@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"cube/agent/server/images"
-	"cube/agent/server/ingress"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/view"
 	"cube/agent/server/volumes"
@@ -21,41 +20,16 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 	if sub.OnlySeeds {
 		return s.planSeeds(ctx, sub)
 	}
-	p, err := s.parseAuthorized(ctx, sub, images.ForPlan)
-	if err != nil {
+	if _, err := s.replica.CurrentLeadership(); err != nil {
 		return nil, err
 	}
-	jobs := p.jobs
-	limited := limitMemory(s.replica.Snapshot(), jobs)
-	pins, err := s.resolveImages(ctx, p, sub.Pull, images.ForPlan)
-	if err != nil {
+	a := &admission{sub: &sub, purpose: images.ForPlan}
+	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
 	}
-	conflicts, err := s.conflicts.Check(ctx, s.replica.Snapshot(), jobs)
-	if err != nil {
-		return nil, err
-	}
+	jobs := a.jobs
 	f, err := scheduling.OnLeader(ctx, s.scheduling,
 		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
-			if err := checkNodeAccess(snapshot, jobs...); err != nil {
-				return nil, err
-			}
-			if err := ingress.CheckWebPorts(ctx, snapshot, jobs...); err != nil {
-				return nil, err
-			}
-			if err := snapshot.CheckRoutes(jobs...); err != nil {
-				return nil, explainRouteError(ctx, err, jobs...)
-			}
-			if err := s.asStored(ctx, snapshot, jobs); err != nil {
-				return nil, err
-			}
-			jobs = api.WithReleaseHolds(jobs, snapshot.Versions)
-			if err := snapshot.CheckStoredJobs(jobs...); err != nil {
-				return nil, err
-			}
-			if err := snapshot.CheckAddresses(jobs...); err != nil {
-				return nil, err
-			}
 			f := whatif.Plan(snapshot, jobs, o)
 			forecastReleases(f, snapshot, jobs)
 			wording.PlainForecast(f)
@@ -63,11 +37,9 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 			for i, j := range jobs {
 				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
 			}
-			f.Warnings = slices.Concat(warnings(snapshot, jobs, pins), limited, p.warnings, conflicts)
-			f.Orphans = p.orphans
-			f.PreviewChanges = p.previewChanges
-			opened := newPublicDatabases(snapshot, jobs...)
-			f.Warnings = append(f.Warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
+			f.Warnings = a.warnings
+			f.Orphans = a.orphans
+			f.PreviewChanges = a.previewChanges
 			return f, nil
 		})
 	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
@@ -77,8 +49,8 @@ func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Foreca
 }
 
 func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
-	p, err := s.parseAuthorized(ctx, sub, images.ForSimulate) // Nothing has been built or packed yet.
-	if err != nil {
+	a := &admission{sub: &sub, purpose: images.ForSimulate, onlySeeds: true}
+	if err := s.admitSubmission(ctx, a); err != nil {
 		return nil, err
 	}
 	// A stale answer could take a volume with data for a new one.
@@ -86,7 +58,7 @@ func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forec
 		return &api.Forecast{Jobs: []api.JobForecast{}}, nil
 	})
 	if err == nil {
-		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, p.jobs)
+		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, a.jobs)
 	}
 	return f, err
 }
@@ -101,20 +73,16 @@ func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
 	steps := make([]whatif.Step, len(r.Changes))
 	for i := range r.Changes {
 		if run := r.Changes[i].Run; run != nil {
-			p, err := s.parseAuthorized(ctx, *run, images.ForSimulate)
-			if err != nil {
+			a := &admission{sub: run, purpose: images.ForSimulate, whatIf: true}
+			if err := s.admitSubmission(ctx, a); err != nil {
 				return nil, meta, err
 			}
-			steps[i].Run = p.jobs
-			limitMemory(s.replica.Snapshot(), steps[i].Run)
-			if _, err = s.resolveImages(ctx, p, api.PullNone, images.ForSimulate); err != nil {
-				return nil, meta, err
-			}
+			steps[i].Run = a.jobs
 		}
 	}
 	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
 		for i := range r.Changes {
-			if err := s.resolveStep(ctx, snapshot, &r.Changes[i], &steps[i]); err != nil {
+			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
 				return nil, err
 			}
 		}
@@ -156,8 +124,7 @@ func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []w
 }
 
 // resolveStep replaces node names with IDs, and submitted jobs with their stored form.
-func (s *Service) resolveStep(ctx context.Context, snapshot *fsm.Snapshot, from *api.Assumption,
-	to *whatif.Step) error {
+func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
 	if from.Scale != nil {
 		scale := *from.Scale
 		scale.Job = api.CanonicalName(scale.Job)
@@ -176,7 +143,14 @@ func (s *Service) resolveStep(ctx context.Context, snapshot *fsm.Snapshot, from 
 		}
 		*node.id = n.ID
 	}
-	return s.asStored(ctx, snapshot, to.Run)
+	for i, j := range to.Run {
+		pinned, err := snapshot.PinSecrets(j)
+		if err != nil {
+			return err
+		}
+		to.Run[i] = pinned
+	}
+	return nil
 }
 
 // warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the

@@ -42,18 +42,23 @@ type publicDatabase struct {
 // newPublicDatabases leaves out what the jobs' current versions open already, so that consent is only needed once.
 func newPublicDatabases(before *fsm.Snapshot, jobs ...*api.Job) (found []publicDatabase) {
 	for _, j := range jobs {
-		current := cmp.Or(before.Job(j.Name), &api.Job{})
-		for _, t := range j.Tasks {
-			had := cmp.Or(current.Task(t.Name), &api.Task{}).Ports
-			for _, d := range databasePorts {
-				isNew := func(p api.Port) bool {
-					return d.openedBy(p) && !slices.ContainsFunc(had, func(old api.Port) bool {
-						return d.openedBy(old) && (old.IsPublic() || old.Address == p.Address)
-					})
-				}
-				if i := slices.IndexFunc(t.Ports, isNew); i >= 0 {
-					found = append(found, publicDatabase{d, j, t.Name, t.Ports[i]})
-				}
+		found = append(found, openedDatabases(cmp.Or(before.Job(j.Name), &api.Job{}), j)...)
+	}
+	return found
+}
+
+// openedDatabases returns those that j opens, and current doesn't.
+func openedDatabases(current, j *api.Job) (found []publicDatabase) {
+	for _, t := range j.Tasks {
+		had := cmp.Or(current.Task(t.Name), &api.Task{}).Ports
+		for _, d := range databasePorts {
+			isNew := func(p api.Port) bool {
+				return d.openedBy(p) && !slices.ContainsFunc(had, func(old api.Port) bool {
+					return d.openedBy(old) && (old.IsPublic() || old.Address == p.Address)
+				})
+			}
+			if i := slices.IndexFunc(t.Ports, isNew); i >= 0 {
+				found = append(found, publicDatabase{d, j, t.Name, t.Ports[i]})
 			}
 		}
 	}

@@ -47,15 +47,22 @@ func setOf(ctx context.Context, sub api.Submission) string {
 	}
 }
 
-// orphans returns the running members of the submission's set that it lacks, as far as the caller could stop them.
+// orphans returns the running members of the submission's set that it lacks. It only looks in the namespaces
+// of the jobs, because a variable may choose between staging and production. The caller may run jobs in those.
 func orphans(ctx context.Context, snapshot *fsm.Snapshot, sub api.Submission, jobs []*api.Job) (names []string) {
 	set := setOf(ctx, sub)
 	if set == "" {
 		return nil
 	}
+	submitted := map[string]bool{}
+	namespaces := map[string]bool{}
+	for _, j := range jobs {
+		submitted[j.Name] = true
+		namespaces[j.Namespace()] = true
+	}
 	for j := range snapshot.Jobs() {
-		if j.Set == set && !j.Stopped && j.Parent == "" && api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace()) &&
-			!slices.ContainsFunc(jobs, func(o *api.Job) bool { return o.Name == j.Name }) {
+		member := j.Set == set && j.Parent == "" && namespaces[j.Namespace()]
+		if member && !j.Stopped && !submitted[j.Name] {
 			names = append(names, j.Name)
 		}
 	}

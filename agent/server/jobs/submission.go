@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -11,10 +12,8 @@ import (
 
 	"cube/agent/server/auditlog"
 	"cube/agent/server/images"
-	"cube/agent/server/previews"
 	"cube/agent/server/promotion"
 	"cube/agent/server/view"
-	"cube/agent/server/volumes"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
@@ -65,30 +64,43 @@ func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*a
 	return file.Jobs, sub.Commit.Check()
 }
 
-// ValidateJobs implements api.Jobs.
+// ValidateJobs implements api.Jobs. It asks no node and no registry, and needs nothing to be built.
 func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Validation, error) {
 	jobs, err := s.parseSubmission(ctx, sub)
 	if err != nil {
 		return nil, err
 	}
-	// The result reveals which hosts are taken or allowed, so only check the jobs that the caller could submit.
-	own := slices.DeleteFunc(slices.Clone(jobs), func(j *api.Job) bool {
-		return !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace())
-	})
-	if _, err := previews.Adapt(s.replica.Snapshot(), sub.Namespace, own); err != nil {
-		return nil, err
-	}
-	if err := s.replica.Snapshot().CheckRoutes(own...); err != nil {
-		return nil, explainRouteError(ctx, err, own...)
-	}
-	if err := s.ingress.CheckCertificates(own); err != nil {
-		return nil, err
-	}
 	v := &api.Validation{Warnings: wording.FileWarnings(jobs)}
+	a := &admission{sub: &sub, purpose: images.ForSimulate, acceptPublic: sub.AcceptPublic}
 	for _, j := range jobs {
 		v.Jobs = append(v.Jobs, j.Redacted())
+		// The result reveals which hosts are taken or allowed, so only check the jobs that the caller could submit.
+		if !api.PermissionsFrom(ctx).Allows(api.CapRun, j.Namespace()) {
+			continue
+		}
+		own, err := cloneJob(j) // The caller gets the jobs in a form that can be submitted.
+		if err != nil {
+			return nil, err
+		}
+		a.jobs = append(a.jobs, own)
 	}
+	if len(a.jobs) == 0 {
+		return v, nil
+	}
+	if err := s.admit(ctx, a); err != nil {
+		return nil, err
+	}
+	v.Warnings = withoutRepeats(append(v.Warnings, a.warnings...))
 	return v, nil
+}
+
+func cloneJob(j *api.Job) (*api.Job, error) {
+	encoded, err := json.Marshal(j)
+	if err != nil {
+		return nil, err
+	}
+	clone := &api.Job{}
+	return clone, json.Unmarshal(encoded, clone)
 }
 
 // checkNodeAccess rejects jobs that are not allowed to run on any node. It only provides an early error: the scheduler
@@ -103,64 +115,15 @@ func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 	return nil
 }
 
-// parsed is a submission that the caller may run.
-type parsed struct {
-	jobs           []*api.Job
-	warnings       []api.Problem
-	previewChanges []string
-	orphans        []string
-	built          []api.BuiltImage // including those that are promoted
-}
-
-// parseAuthorized parses a submission and checks that the caller may run every job in it. The check cannot happen any
-// earlier, because only the parsed file shows which namespaces, drivers and volumes it uses. It also pins
-// the jobs' cluster images.
-func (s *Service) parseAuthorized(ctx context.Context, sub api.Submission, p images.Purpose) (out parsed, _ error) {
-	jobs, err := s.parseSubmission(ctx, sub)
+// admitSubmission parses a.sub, and admits its jobs.
+func (s *Service) admitSubmission(ctx context.Context, a *admission) (err error) {
+	a.acceptPublic = a.sub.AcceptPublic
+	a.jobs, err = s.parseSubmission(ctx, *a.sub)
 	if err != nil {
-		return out, err
+		return err
 	}
-	api.SetAuditObject(ctx, auditlog.DescribeJobs(jobs))
-	for _, j := range jobs {
-		if err := api.PermissionsFrom(ctx).RequireFor(api.CapRun, j.Name); err != nil {
-			return out, fmt.Errorf("job %q: %w", j.Name, err)
-		}
-		if err := s.keepEnvValues(j); err != nil {
-			return out, err
-		}
-	}
-	snapshot := s.replica.Snapshot()
-	preview, err := previews.Adapt(snapshot, sub.Namespace, jobs)
-	if err != nil {
-		return out, err
-	}
-	out = parsed{jobs: jobs, previewChanges: preview.Changes, orphans: orphans(ctx, snapshot, sub, jobs)}
-	if err := api.CheckReleaseSteps(jobs); err != nil {
-		return out, err
-	}
-	if err := volumes.Name(snapshot, jobs); err != nil {
-		return out, err
-	}
-	if err := previews.CheckVolumes(jobs); err != nil {
-		return out, err
-	}
-	if err := s.authorizeHosts(ctx, jobs); err != nil {
-		return out, err
-	}
-	if err := checkRenamed(snapshot, jobs, out.orphans); err != nil {
-		return out, err
-	}
-	if err := s.pinImages(ctx, sub, &out, p); err != nil || (sub.OnlySeeds && p == images.ForSimulate) {
-		return out, err
-	}
-	out.warnings = append(out.warnings, preview.Warnings...)
-	if err := s.addSecretFiles(jobs, sub.Built); err != nil {
-		return out, err
-	}
-	if err := s.backups.CheckVolumeBackups(s.replica.Snapshot(), jobs); err != nil {
-		return out, err
-	}
-	return out, s.ingress.CheckCertificates(jobs)
+	api.SetAuditObject(ctx, auditlog.DescribeJobs(a.jobs))
+	return s.admit(ctx, a)
 }
 
 // authorizeHosts checks what the jobs may do on their nodes.
@@ -169,7 +132,7 @@ func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 	for _, j := range jobs {
 		j.NoHostVolumes = !check.Exempt(j.Name)
 		if err := check.NewVersion(j); err != nil {
-			return explainRouteError(ctx, err, j)
+			return err
 		}
 		// Also authorize the current version, because the job can later be reverted to it.
 		if err := check.ReplacedVersion(j.Name); err != nil {
@@ -183,33 +146,24 @@ func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 }
 
 // pinImages gives the jobs their images from the cluster's store, and those that are promoted.
-func (s *Service) pinImages(ctx context.Context, sub api.Submission, out *parsed, p images.Purpose) error {
-	promoted, err := promotion.Apply(ctx, s.replica.Snapshot(), sub, out.jobs)
+func (s *Service) pinImages(ctx context.Context, a *admission) error {
+	promoted, err := promotion.Apply(ctx, s.replica.Snapshot(), *a.sub, a.jobs)
 	if err != nil {
 		return err
 	}
-	if p == images.ForSubmit {
-		err = promoted.Copy(ctx, s.images)
+	if a.purpose == images.ForSubmit {
+		if err := promoted.Copy(ctx, s.images); err != nil {
+			return err
+		}
 	}
-	out.warnings = promoted.Warnings
-	out.built = append(promoted.Built, sub.Built...)
-	for i := 0; err == nil && i < len(out.jobs); i++ {
-		err = images.Pin(s.replica.Snapshot(), out.jobs[i], out.built, p)
+	a.warnings = append(a.warnings, promoted.Warnings...)
+	a.built = append(promoted.Built, a.sub.Built...)
+	for _, j := range a.jobs {
+		if err := images.Pin(s.replica.Snapshot(), j, a.built, a.purpose); err != nil {
+			return err
+		}
 	}
-	return err
-}
-
-// resolveImages pins the tags of a submission, and settles the VOLUMEs of the images that they stand for.
-func (s *Service) resolveImages(ctx context.Context, sub parsed, pull api.PullPolicy,
-	p images.Purpose) (images.TagPins, error) {
-	pins, err := s.images.PinTags(ctx, sub.jobs, pull, p)
-	if err != nil {
-		return pins, err
-	}
-	warnings, err := s.images.SettleVolumes(ctx, sub.jobs, sub.built, p)
-	pins.Warnings = append(pins.Warnings, warnings...)
-	volumes.NameAdded(s.replica.Snapshot(), sub.jobs)
-	return pins, err
+	return nil
 }
 
 // authorizePriority prevents jobs in one namespace from preempting or overtaking normal-priority jobs in another. An
@@ -246,21 +200,6 @@ func explainRouteError(ctx context.Context, err error, jobs ...*api.Job) error {
 		}
 	}
 	return view.ErrorInFile(api.CodeOf(err), job, refusal.Field)
-}
-
-// asStored converts submitted jobs to the form in which they would be stored, so that a dry run can compare them with
-// the current versions.
-func (s *Service) asStored(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) (err error) {
-	for i := range jobs {
-		if jobs[i], err = snapshot.PinSecrets(jobs[i]); err != nil {
-			return err
-		}
-	}
-	if err := s.keyring.SealJobs(jobs); err != nil {
-		return err
-	}
-	s.access.SetGrantors(ctx, snapshot, jobs)
-	return nil
 }
 
 // withoutSharedSource drops the task file from jobs that are in different namespaces. A reader of one of the jobs

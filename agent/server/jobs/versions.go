@@ -3,11 +3,8 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
-	"cube/agent/server/ingress"
 	"cube/agent/server/replica"
 	"cube/agent/server/view"
 	"cube/api"
@@ -109,54 +106,6 @@ func (s *Service) TagVersion(_ context.Context, name string, r api.TagRequest, w
 		return nil, api.Errorf(api.CodeConflict, "job %.80q no longer exists", name)
 	}
 	return view.Job(j), nil
-}
-
-// RevertJob implements api.History.
-func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertRequest,
-	w api.WriteMeta) (*api.Registered, error) {
-	if err := validateVersionName("To", r.To, true); err != nil {
-		return nil, err
-	}
-	check := s.access.NewHostCheck(ctx)
-	if err := check.ReplacedVersion(name); err != nil {
-		return nil, err
-	}
-	snapshot := s.replica.Snapshot()
-	target := snapshot.RevertTarget(name, r.To)
-	if target != nil {
-		if err := s.authorizePriority(check.Permissions, target); err != nil {
-			return nil, err
-		}
-		if err := checkNodeAccess(snapshot, target); err != nil {
-			return nil, err
-		}
-		if err := ingress.CheckWebPorts(ctx, snapshot, target); err != nil {
-			return nil, err
-		}
-		if err := s.images.CheckVolumes(ctx, target, ""); err != nil {
-			return nil, err
-		}
-	}
-	// The target is only resolved when the command is applied, so the command has to carry the restriction.
-	revert := &fsm.RevertJob{Name: name, To: r.To, CheckIndex: r.CheckIndex, Forbidden: check.ForbiddenVersions(name)}
-	out, err := s.replica.WriteJobs(revert, w)
-	if errors.As(err, new(*api.RouteError)) {
-		return nil, explainRouteError(ctx, err)
-	}
-	if api.CodeOf(err) == api.CodeForbidden && len(revert.Forbidden) > 0 {
-		err = fmt.Errorf("%w: %w", err, check.Permissions.RequireFor(api.CapHost, name))
-	}
-	if err == nil && target != nil {
-		out.Warnings = append(out.Warnings, wording.LostRestrictions(snapshot.Job(name), target)...)
-		out.Warnings = append(out.Warnings, wording.Downgrades(snapshot.Job(name), target)...)
-		out.Warnings = append(out.Warnings, publicDatabaseWarnings(newPublicDatabases(snapshot, target), "")...)
-		out.Warnings = append(out.Warnings, s.volumes.SeedsNotReverted(ctx, snapshot.Job(name), target)...)
-		_, kept := snapshot.WithDataPasswords(target)
-		for _, secret := range kept {
-			out.Warnings = append(out.Warnings, wording.PasswordKept(name, secret))
-		}
-	}
-	return out, err
 }
 
 // validateVersionName rejects invalid version names before they are written to the log.

@@ -22,6 +22,7 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 		found = append(found, slices.Concat(
 			wording.LostRestrictions(current, j),
 			wording.ScaleWarnings(current, j),
+			wording.StartsOver(current, j),
 			wording.LabelWarnings(current, j),
 			wording.MovedPasswords(current, j),
 			envFileWarnings(current, j),
@@ -31,6 +32,10 @@ func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.
 			volumes.OtherWriters(before, j),
 		)...)
 	}
+	return withoutRepeats(found)
+}
+
+func withoutRepeats(found []api.Problem) []api.Problem {
 	seen := map[string]bool{}
 	return slices.DeleteFunc(found, func(p api.Problem) bool {
 		repeated := seen[p.Summary]

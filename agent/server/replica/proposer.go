@@ -239,3 +239,6 @@ func auditEntryFor(body fsm.Body, o Origin) *api.AuditEntry {
 	e.Detail = auditlog.Text(strings.TrimSpace(cmp.Or(detail, e.Detail)+" "+consent), auditlog.MaxText)
 	return &e
 }
+
+// HasApplied is fsm.Machine.HasApplied.
+func (r *Replica) HasApplied(requestID string) bool { return r.machine.HasApplied(requestID) }

@@ -20,10 +20,10 @@ const pullPatience = 5 * time.Second
 
 var _ driver.ImageReader = (*Driver)(nil)
 
-// ImageVolumes implements driver.ImageReader.
-func (d *Driver) ImageVolumes(ctx context.Context, c *driver.Config, from model.ImageOrigin) ([]string, error) {
+// ReadImage implements driver.ImageReader.
+func (d *Driver) ReadImage(ctx context.Context, c *driver.Config, from model.ImageOrigin) (*api.ImageFacts, error) {
 	if from == model.FromRegistry {
-		return registryVolumes(ctx, c.Image, mayLogIn(c, c.Image))
+		return registryFacts(ctx, c.Image, mayLogIn(c, c.Image))
 	}
 	if err := d.negotiate(ctx); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (d *Driver) ImageVolumes(ctx context.Context, c *driver.Config, from model.
 		if err != nil {
 			return nil, err
 		}
-		return volumesOf(i), nil
+		return factsOf(i), nil
 	}
 	i, err := d.inspectImage(ctx, c.Image)
 	if isNotFound(err) && from == model.FromPull {
@@ -51,7 +51,7 @@ func (d *Driver) ImageVolumes(ctx context.Context, c *driver.Config, from model.
 	if err := d.checkImageAccess(ctx, c, func(string) {}); err != nil {
 		return nil, err
 	}
-	return volumesOf(i), nil
+	return factsOf(i), nil
 }
 
 // pullAhead begins or joins a pull that outlasts the call. It ends when the driver is closed.
@@ -67,11 +67,11 @@ func (d *Driver) pullAhead(c *driver.Config) error {
 	}
 }
 
-func volumesOf(i image.InspectResponse) []string {
+func factsOf(i image.InspectResponse) *api.ImageFacts {
 	if i.Config == nil {
-		return nil
+		return &api.ImageFacts{}
 	}
-	return api.ImageVolumePaths(i.Config.Volumes)
+	return api.FactsOfImage(i.Config.Volumes, i.Config.Env)
 }
 
 // checkImageVolumes pulls the image if it is missing, and refuses a VOLUME at which nothing is mounted. Docker would
@@ -90,7 +90,7 @@ func (d *Driver) checkImageVolumes(ctx context.Context, c *driver.Config, p driv
 		return nil, startFailed(errdefs.IsInvalidArgument(err) || isNotFound(err),
 			fmt.Errorf("failed to create container from %s: %s", api.ShortImage(c.Image), why)).err
 	}
-	volumes := volumesOf(i)
+	volumes := factsOf(i).Volumes
 	if len(volumes) == 0 {
 		return c, nil
 	}

@@ -40,8 +40,8 @@ type repository struct {
 	client auth.Client
 }
 
-// registryVolumes returns the VOLUMEs of a pinned image for this machine's architecture.
-func registryVolumes(ctx context.Context, image string, logIn bool) ([]string, error) {
+// registryFacts reads the configuration of a pinned image for this machine's architecture.
+func registryFacts(ctx context.Context, image string, logIn bool) (*api.ImageFacts, error) {
 	ctx, cancel := context.WithTimeout(ctx, configTimeout)
 	defer cancel()
 	r, err := openRepository(ctx, image, logIn)
@@ -68,7 +68,7 @@ func registryVolumes(ctx context.Context, image string, logIn bool) ([]string, e
 	if err := r.read(ctx, "blobs", manifest.Config.Digest.String(), &config); err != nil {
 		return nil, err
 	}
-	return api.ImageVolumePaths(config.Config.Volumes), nil
+	return api.FactsOfImage(config.Config.Volumes, config.Config.Env), nil
 }
 
 func openRepository(ctx context.Context, image string, logIn bool) (*repository, error) {

@@ -62,9 +62,9 @@ func TestRegistryVolumes(t *testing.T) {
 		"a forgery":  {forged, true, false},
 		"a redirect": {moved, true, false},
 	} {
-		got, err := registryVolumes(t.Context(), host+"/db:1@"+c.digest, c.logIn)
-		if (err == nil) != c.works || slices.Equal(got, []string{"/data"}) != c.works {
-			t.Errorf("%s: got %q, %v", name, got, err)
+		got, err := registryFacts(t.Context(), host+"/db:1@"+c.digest, c.logIn)
+		if (err == nil) != c.works || (c.works && !slices.Equal(got.Volumes, []string{"/data"})) {
+			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
 }

@@ -20,7 +20,7 @@ type TagQuery struct {
 	Local bool
 	// Copies asks for TagAnswer.Copies instead of the digest.
 	Copies bool
-	// Volumes asks for TagAnswer.Volumes instead, and says where to look. The image may then have a digest.
+	// Volumes asks for TagAnswer.Facts instead, and says where to look. The image may then have a digest.
 	Volumes ImageOrigin `json:",omitempty"`
 	// OnNode asks for TagAnswer.Pin instead.
 	OnNode *LocalImageQuery `json:",omitempty"`
@@ -46,10 +46,10 @@ const (
 // TagAnswer is the response to a TagQuery.
 type TagAnswer struct {
 	// Digest is that of the registry's index for all platforms. It is empty for an image built or loaded on the node.
-	Digest  string      `json:",omitempty"`
-	Copies  []ImageCopy `json:",omitempty"`
-	Volumes []string    `json:",omitempty"`
-	Pulling bool        `json:",omitempty"` // Volumes is not known yet
+	Digest  string          `json:",omitempty"`
+	Copies  []ImageCopy     `json:",omitempty"`
+	Facts   *api.ImageFacts `json:",omitempty"`
+	Pulling bool            `json:",omitempty"` // Facts is not known yet
 	// Pin is a local pin, or the digest of an image that came from a registry. It is empty if the node lacks the tag.
 	Pin string `json:",omitempty"`
 }

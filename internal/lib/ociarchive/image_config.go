@@ -17,8 +17,11 @@ import (
 type Config struct {
 	Architecture string
 	OS           string
-	Config       struct{ Volumes map[string]struct{} }
-	RootFS       struct {
+	Config       struct {
+		Volumes map[string]struct{}
+		Env     []string
+	}
+	RootFS struct {
 		Layers []string `json:"diff_ids"` // digests, base layer first
 	}
 }

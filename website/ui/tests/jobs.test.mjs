@@ -168,6 +168,28 @@ test('instances show their usage, and keys lead to the details of one', async (t
   await checkPage(page, 'job-why-placed');
 });
 
+test('a revert first shows the jobs of its run', async (t) => {
+  for (const version of [1, 2]) {
+    await cluster.submit(['front', 'back'].map((name) => task(name, { memory: 10 * version })).join('\n'));
+    await deployed('front', version);
+    await deployed('back', version);
+  }
+  const page = await open(t, cluster, '/ui/jobs/front');
+  const dialog = page.getByRole('dialog');
+  await button(page, 'Revert').click();
+  await dialog.getByText('back goes from version 2 back to 1').waitFor();
+  assert.match(await dialog.innerText(), /-\s+memory = 20.*\+\s+memory = 10/s);
+  await checkPage(page, 'job-revert');
+  await dialog.getByLabel('Revert front alone').check();
+  await dialog.getByText('is not rolled back').waitFor();
+  await dialog.getByLabel('Revert front alone').uncheck();
+  await button(dialog, 'Revert').click();
+  for (const name of ['front', 'back']) {
+    await deployed(name, 3);
+    await cluster.api(`/v1/jobs/${name}/stop`, {});
+  }
+});
+
 test('scale, restart, revert, stop and start', async (t) => {
   const source = (memory) => task('web', { count: 2, memory, update: 'max_parallel = 3' });
   await cluster.submit(source(100));

@@ -23,12 +23,14 @@
     /** The dialog's title, and the label of its confirm button. */
     title?: string;
     confirm?: string;
+    /** False while the dialog has yet to show what the user would confirm. */
+    ready?: boolean;
     onopen?: () => void;
     /** Performs the action and returns a message for the user. */
     run: () => Promise<string>;
     children?: Snippet;
   }
-  let { label, needs, job, disabled = '', look = '', title, confirm, onopen, run, children }: Props = $props();
+  let { label, needs, job, disabled = '', look = '', title, confirm, ready = true, onopen, run, children }: Props = $props();
 
   const id = $props.id();
   let dialog = $state<HTMLDialogElement>();
@@ -48,7 +50,7 @@
   }
 
   async function perform() {
-    if (running || offline) return;
+    if (running || offline || !ready) return;
     running = true;
     try {
       toast(await run());
@@ -79,7 +81,7 @@
       {#if error}<Failure {error} />{/if}
       <div class="buttons row">
         <button type="button" onclick={() => dialog?.close()}>Cancel</button>
-        <button class={['primary', { danger: look.includes('danger') }]} aria-disabled={running || !!offline}>
+        <button class={['primary', { danger: look.includes('danger') }]} aria-disabled={running || !!offline || !ready}>
           {confirm ?? label}
         </button>
       </div>

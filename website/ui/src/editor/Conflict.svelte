@@ -7,7 +7,7 @@
 
   let { theirs, base, merge, discard }: { theirs: Job; base: Base; merge(): void; discard(): void } = $props();
 
-  const textDiffers = $derived(!!theirs.Source && theirs.Source.HCL !== base.source);
+  const textDiffers = $derived(!!theirs.Source?.HCL && theirs.Source.HCL !== base.source);
 </script>
 
 <div role="alert">
@@ -20,7 +20,7 @@
           at={theirs.Scaled.At}
         />.{/if}
       {#if theirs.Stopped}{theirs.StoppedBy || 'Someone'} stopped the job.{/if}
-      {#if !theirs.Source}That version has no task file to merge with.{/if}
+      {#if !theirs.Source?.HCL}That version has no task file to merge with.{/if}
       Your draft has been kept.
     </p>
     {#snippet actions()}

@@ -104,10 +104,10 @@
     // Without a common base, the two files can only be compared.
     const related = theirs.Name === job?.Name;
     const { text, collisions } =
-      related && theirs.Source
+      related && theirs.Source?.HCL
         ? mergeLines(draft.base.source, draft.source, next.source)
         : { text: draft.source, collisions: 0 };
-    merging = theirs.Source && next.source !== draft.base.source ? { theirs, collisions } : undefined;
+    merging = theirs.Source?.HCL && next.source !== draft.base.source ? { theirs, collisions } : undefined;
     if (theirs.Name === job?.Name) draft.rebase(next, text);
     overtaken = undefined;
     view?.focus();

@@ -14,7 +14,7 @@
   const draft = untrack(() => new Draft(job.Name, baseOf(job), namespaceOf(job.Name)));
 
   // A draft stays open even if somebody has since submitted the job as JSON.
-  const editable = $derived(!job.Parent && (!!job.Source || draft.edited));
+  const editable = $derived(!job.Parent && (!!job.Source?.HCL || draft.edited));
 </script>
 
 {#if editable}
@@ -24,11 +24,13 @@
     <Notice>
       {#if job.Parent}
         <p>This job was launched by <a href={jobURL(job.Parent, 'file')}>{job.Parent}</a>. Edit that job instead.</p>
+      {:else if job.Source}
+        <p>This version is an earlier one with a newer database, so there is no task file to edit.</p>
       {:else}
         <p>This job was submitted as JSON or with other namespaces, so there is no task file to edit.</p>
       {/if}
     </Notice>
-    <Card title="Version {job.Version}"><pre>{job.Source?.HCL ?? JSON.stringify(job, null, 2)}</pre></Card>
+    <Card title="Version {job.Version}"><pre>{job.Source?.HCL || JSON.stringify(job, null, 2)}</pre></Card>
   </div>
 {/if}
 

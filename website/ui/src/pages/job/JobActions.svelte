@@ -7,6 +7,7 @@
   import type { JobOverview } from '../../lib/schema';
   import { changeJob, type Changes } from './change';
   import { jobPath } from './paths';
+  import Revert from './Revert.svelte';
   import RunNow from './RunNow.svelte';
 
   let { job }: { job: JobOverview } = $props();
@@ -98,15 +99,12 @@
 {/if}
 
 {#if !job.Stopped}
-  <Action
-    {...common}
+  <Revert
+    name={job.Name}
+    version={job.RevertTo}
     label="Revert"
-    title="Revert {job.Name} to version {seen?.RevertTo}?"
     disabled={job.RevertTo ? '' : 'There is no earlier stable version. Choose one under Versions.'}
-    run={() => change('revert', { To: `${seen!.RevertTo}` }, `Reverting to version ${seen!.RevertTo}`)}
-  >
-    <p>This is the latest stable version that differs from the current one. Cube deploys it as a new version.</p>
-  </Action>
+  />
 {/if}
 
 <!-- Stop and Start are one button, so that it keeps the focus. -->
@@ -120,6 +118,7 @@
 >
   {#if seen?.Stopped}
     <p>Cube starts the job again with the same specification.</p>
+    {#if job.Type === 'batch' && !launches}<p>It starts over: instances that had completed run again.</p>{/if}
   {:else if launches}
     <p>No more runs will start. You can start the job again later.</p>
   {:else}

@@ -1,6 +1,5 @@
 <!-- A job's versions with what each of them changed. -->
 <script lang="ts">
-  import Action from '../../components/Action.svelte';
   import Card from '../../components/Card.svelte';
   import Load from '../../components/Load.svelte';
   import Pager, { pageOffset } from '../../components/Pager.svelte';
@@ -8,18 +7,14 @@
   import Time from '../../components/Time.svelte';
   import { watch } from '../../lib/live.svelte';
   import type { ChangePage, JobOverview } from '../../lib/schema';
-  import { changeJob } from './change';
   import { jobPath } from './paths';
+  import Revert from './Revert.svelte';
   import SpecDiff from './SpecDiff.svelte';
 
   let { name, job }: { name: string; job: JobOverview } = $props();
 
   const size = 10;
   const changes = watch<ChangePage>(() => jobPath(name, 'changes', { limit: size, offset: pageOffset(size) }));
-  let checkIndex = 0;
-
-  const revert = (version: number) =>
-    changeJob(name, 'revert', { To: `${version}`, CheckIndex: checkIndex }, `Reverting to version ${version}`);
 </script>
 
 <Load of={changes}>
@@ -61,18 +56,7 @@
               {#if version.ImageRemoved}
                 <p class="muted small">No revert: its image was removed to make room.</p>
               {:else if version.Version !== job.Version}
-                <Action
-                  label="Revert to version {version.Version}"
-                  look="small"
-                  title="Revert {name} to version {version.Version}?"
-                  confirm="Revert"
-                  needs="run"
-                  job={name}
-                  onopen={() => (checkIndex = job.ModifyIndex)}
-                  run={() => revert(version.Version)}
-                >
-                  <p>Cube submits a copy of version {version.Version} as a new version and deploys it.</p>
-                </Action>
+                <Revert {name} version={version.Version} label="Revert to version {version.Version}" look="small" />
               {/if}
             </div>
             {#if !version.Diff}

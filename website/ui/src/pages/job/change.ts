@@ -1,5 +1,5 @@
 import { post } from '../../lib/api';
-import type { Registered, RestartRequest, RevertRequest, ScaleBody } from '../../lib/schema';
+import type { Problem, Registered, RestartRequest, RevertRequest, ScaleBody } from '../../lib/schema';
 import { jobPath } from './paths';
 
 /** The request body of each route. */
@@ -9,13 +9,15 @@ export interface Changes {
   revert: RevertRequest;
 }
 
-/** Changes a job. It returns the given confirmation, followed by the server's warnings. */
+/** Changes a job. It returns the given confirmation, followed by the warnings that were not shown before. */
 export async function changeJob<Route extends keyof Changes>(
   name: string,
   route: Route,
   body: Changes[Route],
   done: string,
+  shown: Problem[] = [],
 ) {
   const { Warnings = [] } = await post<Registered, Changes[Route]>(jobPath(name, route), body);
-  return [done, ...Warnings.map((warning) => `Warning: ${warning.Summary}`)].join('. ');
+  const news = Warnings.filter((warning) => !shown.some((old) => old.Summary === warning.Summary));
+  return [done, ...news.map((warning) => `Warning: ${warning.Summary}`)].join('. ');
 }

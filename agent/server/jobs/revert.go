@@ -1,0 +1,108 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"cube/agent/server/images"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// PlanRevert implements api.History.
+func (s *Service) PlanRevert(ctx context.Context, name string, r api.RevertRequest) (*api.RevertPlan, error) {
+	leadership, err := s.replica.CurrentLeadership()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.VerifyLeadership(ctx, leadership); err != nil {
+		return nil, err
+	}
+	plan, warnings, err := s.admitRevert(ctx, name, r, images.ForPlan)
+	if err != nil {
+		return nil, err
+	}
+	out := &api.RevertPlan{CheckIndex: plan.Jobs[0].Current.ModifyIndex, Warnings: warnings}
+	for _, j := range plan.Jobs {
+		one := api.JobRevert{Name: j.Current.Name, From: j.Current.Version, To: j.Target.Version,
+			Diff:   api.DiffJobs(j.Current, j.Target.KeepCounts(j.Current)),
+			Losses: s.volumes.Inspect(ctx, s.replica.Snapshot().RevertLosses(j), api.Consent{})}
+		if j.Target.Source != nil {
+			one.Commit = j.Target.Source.Commit
+		}
+		out.Jobs = append(out.Jobs, one)
+	}
+	return out, nil
+}
+
+// RevertJob implements api.History.
+func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertRequest,
+	w api.WriteMeta) (*api.Registered, error) {
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	command := revertCommand(name, r)
+	plan, warnings, err := s.admitRevert(ctx, name, r, images.ForSubmit)
+	if s.replica.HasApplied(w.RequestID) { // The plan is then one to undo the first attempt.
+		return s.replica.WriteJobs(command, w)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, j := range plan.Targets() {
+		command.Admitted = append(command.Admitted,
+			fsm.AdmittedVersion{Job: j.Name, Version: j.Version, NoRevertTo: j.NoRevertTo})
+	}
+	out, err := s.replica.WriteJobs(command, w)
+	if err != nil {
+		return nil, explainRouteError(ctx, err)
+	}
+	out.Warnings = warnings
+	return out, nil
+}
+
+// revertCommand returns the command for a request, with nothing admitted yet.
+func revertCommand(name string, r api.RevertRequest) *fsm.RevertJob {
+	return &fsm.RevertJob{Name: name, To: r.To, Alone: r.Alone, KeepDatabases: r.KeepDatabases,
+		CheckIndex: r.CheckIndex, Admitted: []fsm.AdmittedVersion{}}
+}
+
+func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequest,
+	p images.Purpose) (*fsm.RevertPlan, []api.Problem, error) {
+	if err := validateVersionName("To", r.To, true); err != nil {
+		return nil, nil, err
+	}
+	plan, err := s.replica.Snapshot().PlanRevert(revertCommand(name, r))
+	if err != nil {
+		return nil, nil, err
+	}
+	a := &admission{jobs: plan.Targets(), purpose: p, acceptPublic: r.AcceptPublic}
+	if err := s.admit(ctx, a); err != nil {
+		return nil, nil, err
+	}
+	return plan, append(s.revertWarnings(ctx, plan), a.warnings...), nil
+}
+
+// revertWarnings names what doesn't go back, and what goes back although the user may not expect it.
+func (s *Service) revertWarnings(ctx context.Context, plan *fsm.RevertPlan) (found []api.Problem) {
+	for _, j := range plan.Staying {
+		if api.PermissionsFrom(ctx).Sees(j.Name) {
+			found = append(found, wording.JobStays(j.Name, j.Why))
+		}
+	}
+	for _, j := range plan.Jobs {
+		for _, task := range j.KeptDatabases {
+			found = append(found, wording.DatabaseStays(j.Current, task))
+		}
+		for _, secret := range j.KeptSecrets {
+			found = append(found, wording.PasswordKept(j.Current.Name, secret))
+		}
+		found = slices.Concat(found,
+			wording.LostRestrictions(j.Current, j.Target),
+			wording.DataUnderEarlierCode(j.Current, j.Target),
+			wording.StartsOver(j.Current, j.Target),
+			s.volumes.SeedsNotReverted(ctx, j.Current, j.Target))
+	}
+	return found
+}

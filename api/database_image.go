@@ -1,0 +1,95 @@
+package api
+
+import (
+	"slices"
+	"strings"
+)
+
+// ImageFacts is what Cube reads from an image's configuration.
+type ImageFacts struct {
+	Volumes  []string `json:",omitempty"` // its VOLUMEs; see ImageVolumePaths
+	Database bool     `json:",omitempty"` // it sets a variable of an official database image
+}
+
+// FactsOfImage takes the fields Volumes and Env of an image's configuration.
+func FactsOfImage(volumes map[string]struct{}, env []string) *ImageFacts {
+	ofDatabase := func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return slices.Contains(serverVariables(), name) || slices.Contains(passwordVariables(), name)
+	}
+	return &ImageFacts{Volumes: ImageVolumePaths(volumes), Database: slices.ContainsFunc(env, ofDatabase)}
+}
+
+// serverVariables lists variables that the official database images set, and that their clients don't need. The list is
+// policy, so no log entry may depend on it; see Job.Databases.
+func serverVariables() []string {
+	return []string{
+		"ARANGO_VERSION", "CASSANDRA_VERSION", "CLICKHOUSE_CONFIG", "COUCHDB_VERSION", "INFLUXDB_VERSION",
+		"MARIADB_VERSION", "MONGO_MAJOR", "MYSQL_MAJOR", "NEO4J_HOME", "PGDATA", "RABBITMQ_DATA_DIR",
+	}
+}
+
+// DeclaresDatabase reports whether the settings of one of the job's tasks say that it is a database.
+func (j *Job) DeclaresDatabase(t *Task) bool {
+	continuous := func(r VolumeRequest) bool { return r.Backup != nil && r.Backup.Continuous != "" }
+	sets := func(name string) bool { return t.Env[name] != "" || t.Env[name+"_FILE"] != "" }
+	if slices.ContainsFunc(t.Volumes, continuous) {
+		return true
+	}
+	// An app with uploads often has its database's variables too, and is what people mean to revert.
+	isApp := func(o *Task) bool { return o.Image == t.Image && (len(o.Routes) > 0 || o.Release != nil) }
+	hasVariable := slices.ContainsFunc(serverVariables(), sets) || slices.ContainsFunc(passwordVariables(), sets)
+	return hasVariable && !slices.ContainsFunc(j.Tasks, isApp)
+}
+
+// DataImage is the image that has last worked on a task's data.
+type DataImage struct {
+	Image   string
+	Version uint64 // of the job, when the task first became healthy with the image
+}
+
+// Downgrade is a database that an earlier version would take off the image that has worked on its data.
+type Downgrade struct {
+	Earlier *Task
+	Current *Task  // nil if the job no longer has it; it may have another name
+	Image   string // see DataImage
+}
+
+// Downgrades returns those that a revert from j to an earlier version would bring.
+func (j *Job) Downgrades(earlier *Job) (found []Downgrade) {
+	for _, t := range earlier.Tasks {
+		now := j.successorOf(earlier, t)
+		name := t.Name
+		if now != nil {
+			name = now.Name
+		}
+		isDatabase := slices.Contains(j.Databases, name) || slices.Contains(earlier.Databases, t.Name)
+		if !isDatabase || !t.KeepsData() || (now != nil && SameImage(now.Image, t.Image)) {
+			continue
+		}
+		if had, ran := j.DataImages[name]; ran && !SameImage(had.Image, t.Image) {
+			found = append(found, Downgrade{Earlier: t, Current: now, Image: had.Image})
+		}
+	}
+	return found
+}
+
+// SameImage reports whether two references are known to stand for one image.
+func SameImage(a, b string) bool { return imageCode(a) == imageCode(b) }
+
+// successorOf returns the task of j that has the name of an earlier version's task, or else has taken over its data.
+func (j *Job) successorOf(earlier *Job, t *Task) *Task {
+	if same := j.Task(t.Name); same != nil {
+		return same
+	}
+	written := func(source string) bool { return slices.Contains(t.WrittenSources(), source) }
+	for _, o := range j.Tasks {
+		if earlier.Task(o.Name) == nil && slices.ContainsFunc(o.WrittenSources(), written) {
+			return o
+		}
+	}
+	return nil
+}
+
+// DowngradeConsent is the Loss.Name for a LossDowngrade.
+func DowngradeConsent(job string) string { return job + "/downgrade" }

@@ -1,0 +1,44 @@
+package wording
+
+import (
+	"fmt"
+	"slices"
+
+	"cube/api"
+	"cube/api/reason"
+)
+
+// JobStays names a job that doesn't go back with the others of its run.
+func JobStays(job string, why api.Reason) api.Problem {
+	return JobWarning(job, Reason(reason.JobStays.New(job, why)), "")
+}
+
+// DatabaseStays names a task that doesn't go back with its job.
+func DatabaseStays(j *api.Job, task string) api.Problem {
+	return JobWarning(j.Name, Reason(reason.DatabaseStays.New(j.Name+"/"+task)), "")
+}
+
+// DataUnderEarlierCode names the tasks with data that a revert gives another image, unless that needs consent.
+func DataUnderEarlierCode(current, target *api.Job) (found []api.Problem) {
+	downgrades := current.Downgrades(target)
+	for _, t := range target.Tasks {
+		now := current.Task(t.Name)
+		needsConsent := slices.ContainsFunc(downgrades, func(d api.Downgrade) bool { return d.Earlier == t })
+		if now == nil || api.SameImage(now.Image, t.Image) || !t.KeepsData() || needsConsent {
+			continue
+		}
+		found = append(found, JobWarning(current.Name,
+			fmt.Sprintf("task %q has data, and goes back to image %s", t.Name, api.ShortImage(t.Image)),
+			"Its volumes keep what the newer code has written."))
+	}
+	return found
+}
+
+func downgrade(l *api.Loss) string {
+	advice := "To go back with the rest only, revert with -keep-databases"
+	if !l.CanStay {
+		advice = "To go back with the rest only, run the earlier file with the newer image"
+	}
+	return fmt.Sprintf("the database %s has worked on its data with image %s, and would go back to %s, which may refuse that data or start on older files. %s",
+		l.Data.Instance, api.ShortImage(l.Image), api.ShortImage(l.EarlierImage), advice)
+}

@@ -1,0 +1,211 @@
+package fsm
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/api/reason"
+	"cube/internal/lib/model"
+)
+
+// RevertsOnFailure reports whether the job has an active deployment whose failure would lead to a revert.
+func (s *Snapshot) RevertsOnFailure(name string) bool {
+	d := s.Deployment(name)
+	return d != nil && d.Status.Active() && s.jobs.get(name).revertsOnFailure()
+}
+
+// revertsOnFailure reports whether a failed deployment of the current version should be reverted. A deployment caused
+// by a secret change is reverted even without auto_revert, because the user who set the secret may know nothing about
+// the job.
+func (j *job) revertsOnFailure() bool {
+	if slices.ContainsFunc(j.current().Tasks, func(t *api.Task) bool { return t.Update.AutoRevert }) {
+		return true
+	}
+	pos := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable })
+	return pos >= 0 && pos == j.lastStable() && api.SameExceptSecrets(j.current(), j.versions[pos].job)
+}
+
+// revertFailed undoes the runs since the last stable version after a failed deployment, subject to revertsOnFailure.
+func (s *state) revertFailed(d *model.Deployment) {
+	row := s.jobs.get(d.Job)
+	current := row.current()
+	if current.Stopped || current.Version != d.Version || !row.revertsOnFailure() {
+		return
+	}
+	plan, obstacle := s.planAutoRevert(row, d)
+	if obstacle != "" {
+		d.Reason = reason.Join(d.Reason, obstacle)
+		return
+	}
+	s.noteRolledBackSecrets(current, plan.Jobs[0].Target)
+	d.Status = api.DeploymentReverted
+	d.RevertedTo = row.next
+	d.Reason = reason.Join(d.Reason, plan.notes())
+	// Store the deployment first. If it were still active, registering the new version would cancel it.
+	s.putDeployment(d)
+	for _, j := range plan.Jobs {
+		why := d.Reason
+		if j.Current != current {
+			why = reason.RunFailed.New(d.Job)
+		}
+		j.Target.SubmittedBy = d.By
+		j.Target.Origin = reason.RolledBack.New(j.Target.Version, j.Current.Version, why)
+		s.registerJob(j.Target, registration{cause: api.CauseRevert, who: d.By, automatic: true})
+	}
+}
+
+// planAutoRevert returns what can go back without asking anybody, or else why the failed job can't.
+func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.Reason) {
+	pos := row.lastStable()
+	switch {
+	case d.Automatic: // The job could otherwise alternate between two versions forever.
+		return nil, reason.RevertedOnce.New()
+	case row.current().IsRestart():
+		return nil, reason.SameAsBefore.New()
+	case pos < 0:
+		return nil, reason.NoStableVersion.New()
+	}
+	plan := s.undoRuns(row, pos, false)
+	obstacles := map[string]api.Reason{}
+	for i := range plan.Jobs {
+		obstacles[plan.Jobs[i].Current.Name] = s.makeSafe(&plan.Jobs[i], plan)
+	}
+	for obstacles[row.name] == "" { // Each further round drops a job, which then keeps its routes.
+		plan.drop(obstacles)
+		refusal, refused := errors.AsType[*api.RouteError](s.CheckRoutes(plan.Targets()...))
+		if !refused {
+			return plan, ""
+		}
+		job := refusal.Claim.Job
+		if !slices.ContainsFunc(plan.Jobs, func(j RevertedJob) bool { return j.Current.Name == job }) {
+			job = row.name
+		}
+		obstacles[job] = reason.RevertRouteLost.New(refusal.Claim.Name)
+	}
+	return nil, obstacles[row.name]
+}
+
+// makeSafe gives the target what an automatic revert must keep: databases, their passwords, restrictions and backups.
+// It returns why the job can't go back, or "".
+func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
+	name := j.Current.Name
+	switch {
+	case slices.Contains(j.Current.NoRevertTo, j.Target.Version):
+		return reason.RevertForbidden.New()
+	case s.LacksImage(j.Target):
+		return reason.RevertNoImage.New()
+	case s.neverWorked(j.Target):
+		return reason.StaysUnproven.New(name, j.Target.Version)
+	}
+	if !api.SameExceptSecrets(j.Current, j.Target) { // Otherwise, the new password is what has failed.
+		j.Target, j.KeptSecrets = s.WithDataPasswords(j.Target)
+	}
+	j.keepDatabases()
+	tasks, lost := s.withRestrictionsOf(j.Target, j.Current)
+	if lost == "" {
+		lost = plan.takenPrivateRoute(j.Target)
+	}
+	if lost != "" {
+		return reason.RevertOpensPath.New(lost, name)
+	}
+	j.Target.Tasks = tasks
+	if api.SpecEqual(j.Current, j.Target) {
+		if len(j.KeptDatabases) > 0 {
+			return reason.OnlyDatabase.New(j.KeptDatabases[0], name)
+		}
+		return reason.OnlyRestricted.New()
+	}
+	if data, loses := s.noRevert[name]; loses {
+		return reason.RevertLosesData.New(data, name)
+	}
+	j.Target.Tasks = withBackupsOf(j.Target, j.Current)
+	return ""
+}
+
+// neverWorked reports whether a version has failed its deployment, or still waits for a release step.
+func (s *state) neverWorked(v *api.Job) bool {
+	failed := func(d *model.Deployment) bool {
+		return d.Version == v.Version && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
+	}
+	return !v.Stable && (v.Held() || slices.ContainsFunc(s.deployments.OfJob(v.Name), failed))
+}
+
+// takenPrivateRoute returns a route that target takes back from another job, which restricts it now.
+func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
+	claims := target.RouteClaims()
+	for _, other := range p.Jobs {
+		for _, t := range other.Current.Tasks {
+			for _, r := range t.Routes {
+				taken := slices.ContainsFunc(claims, func(c api.RouteClaim) bool { return c.Name == r.Pattern() })
+				if taken && r.Private() && other.Current.Name != target.Name {
+					return r.Pattern()
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// drop lets the jobs stay that have an obstacle.
+func (p *RevertPlan) drop(obstacles map[string]api.Reason) {
+	var going []RevertedJob
+	for _, j := range p.Jobs {
+		if why := obstacles[j.Current.Name]; why != "" {
+			p.Staying = append(p.Staying, StayingJob{Name: j.Current.Name, Why: why})
+		} else {
+			going = append(going, j)
+		}
+	}
+	p.Jobs = going
+}
+
+// notes says what else goes back, and what stays. Its readers may only know the namespace of the failed job.
+func (p *RevertPlan) notes() api.Reason {
+	const maxNames, maxExplained = 10, 3
+	var notes []api.Reason
+	var going, unexplained []string
+	for _, j := range p.Jobs {
+		going = append(going, j.Current.Name)
+		for _, task := range j.KeptDatabases {
+			notes = append(notes, reason.DatabaseStays.New(j.Current.Name+"/"+task))
+		}
+	}
+	for _, j := range p.Staying {
+		switch {
+		case api.NamespaceOf(j.Name) != p.Jobs[0].Current.Namespace():
+		case len(notes) < maxExplained:
+			notes = append(notes, reason.JobStays.New(j.Name, j.Why))
+		default:
+			unexplained = append(unexplained, j.Name)
+		}
+	}
+	if len(unexplained) > 0 {
+		notes = append(notes, reason.JobsStay.New(brief.List(unexplained, maxNames)))
+	}
+	if len(going) > 1 {
+		notes = slices.Insert(notes, 0, reason.AlsoReverted.New(brief.List(going[1:], maxNames)))
+	}
+	return reason.Join(notes...)
+}
+
+// noteRolledBackSecrets updates Secret.RolledBack if new secret values are the only possible cause of the deployment's
+// failure.
+func (s *state) noteRolledBackSecrets(failed, stable *api.Job) {
+	tried, working := failed.SecretVersions(), stable.SecretVersions()
+	if len(tried) == 0 || !api.SameExceptSecrets(failed, stable) {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(tried)) {
+		c, err := s.Secret(name)
+		if err != nil || tried[name] != c.Last || working[name] == c.Last ||
+			slices.Contains(c.RolledBack, failed.Name) {
+			continue
+		}
+		next := *c
+		next.RolledBack = append(slices.Clone(c.RolledBack), failed.Name)
+		s.putSecret(&next)
+	}
+}

@@ -1,0 +1,230 @@
+package fsm
+
+import (
+	"slices"
+
+	"cube/api"
+	"cube/api/reason"
+)
+
+// RevertPlan says which jobs a revert takes back, and to what. RevertJob and auto_revert both begin with it.
+type RevertPlan struct {
+	Jobs    []RevertedJob // the named job comes first
+	Staying []StayingJob  // in any namespace
+}
+
+// RevertedJob is a job that goes back.
+type RevertedJob struct {
+	Current *api.Job
+	// Target is a shallow copy of the earlier version, with its number, and with what is kept of Current.
+	Target        *api.Job
+	KeptDatabases []string // tasks
+	KeptSecrets   []string // see Job.DataPasswords
+}
+
+// StayingJob is a job that an undone run has changed, but that doesn't go back.
+type StayingJob struct {
+	Name string
+	Why  api.Reason
+}
+
+// Targets returns the Target of each job.
+func (p *RevertPlan) Targets() (targets []*api.Job) {
+	for _, j := range p.Jobs {
+		targets = append(targets, j.Target)
+	}
+	return targets
+}
+
+// PlanRevert returns what the command would register. It scans all jobs, since reverts are too rare for an index.
+func (t *tables) PlanRevert(b *RevertJob) (*RevertPlan, error) {
+	row := t.jobs.get(b.Name)
+	if row.current() == nil {
+		return nil, noJob(b.Name)
+	}
+	if err := t.checkIndex(b.CheckIndex, row.current()); err != nil {
+		return nil, err
+	}
+	if err := row.current().CheckNotOneOff(); err != nil {
+		return nil, err
+	}
+	pos, err := row.revertTarget(b.To)
+	if err != nil {
+		return nil, err
+	}
+	plan := t.undoRuns(row, pos, b.Alone)
+	for i := range plan.Jobs {
+		j := &plan.Jobs[i]
+		j.Target.Stopped = false
+		j.Target, j.KeptSecrets = t.WithDataPasswords(j.Target)
+		if b.KeepDatabases {
+			j.keepDatabases()
+		}
+	}
+	return plan, nil
+}
+
+// undoRuns takes a job back to the version at pos, and with it the jobs that its later runs have changed.
+func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
+	plan := &RevertPlan{Jobs: []RevertedJob{{Current: row.current(), Target: new(*row.versions[pos].job)}}}
+	undone := row.changesSince(pos)
+	if len(undone.runs) == 0 {
+		return plan
+	}
+	for _, other := range t.jobs.all() {
+		if other == row || other.current() == nil || other.current().Parent != "" {
+			continue
+		}
+		target, why := undone.targetOf(other)
+		switch {
+		case target != nil && alone:
+			why = reason.StaysOnRequest.New()
+		case target != nil && t.LacksImage(target):
+			why = reason.RevertNoImage.New()
+		}
+		if why != "" {
+			plan.Staying = append(plan.Staying, StayingJob{Name: other.name, Why: why})
+		} else if target != nil {
+			plan.Jobs = append(plan.Jobs, RevertedJob{Current: other.current(), Target: target})
+		}
+	}
+	return plan
+}
+
+// undoneChanges is what a revert takes back of the job that it names. A restart is no change.
+type undoneChanges struct {
+	current, target *api.Job
+	// Both hold values of Job.SubmitIndex, newest first. A new secret doesn't tie its users together, so it is no run.
+	all, runs []uint64
+	complete  bool // no version between the two has been dropped
+}
+
+func (j *job) changesSince(pos int) undoneChanges {
+	u := undoneChanges{current: j.current(), target: j.versions[pos].job, complete: true}
+	for i, v := range j.versions[:pos] {
+		if v.job.IsRestart() {
+			continue
+		}
+		u.complete = u.complete && j.replacedBy(i) != nil
+		u.all = append(u.all, v.job.SubmitIndex)
+		if !reason.Has(v.job.Origin, reason.SecretChanged, reason.SecretsChanged) {
+			u.runs = append(u.runs, v.job.SubmitIndex)
+		}
+	}
+	return u
+}
+
+// replacedBy returns the version that the one at pos has replaced, or nil if that is not kept.
+func (j *job) replacedBy(pos int) *api.Job {
+	if pos+1 < len(j.versions) && j.versions[pos+1].job.SubmittedVersion() == j.versions[pos].job.Replaces {
+		return j.versions[pos+1].job
+	}
+	return nil
+}
+
+// firstRunOf returns the position of the oldest version that the runs have given another job, or -1.
+func (u undoneChanges) firstRunOf(other *job) int {
+	for pos, v := range slices.Backward(other.versions) {
+		if !v.job.IsRestart() && slices.Contains(u.runs, v.job.SubmitIndex) {
+			return pos
+		}
+	}
+	return -1
+}
+
+// targetOf returns the version to which another job goes back, or why it stays. Both are zero if it has nothing to undo.
+func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
+	current := other.current()
+	first := u.firstRunOf(other)
+	if first < 0 {
+		if u.mayHavePruned(current) {
+			return nil, reason.StaysStopped.New(other.name)
+		}
+		return nil, ""
+	}
+	target := other.replacedBy(first)
+	isOwnChange := func(v version) bool { return !v.job.IsRestart() && !slices.Contains(u.all, v.job.SubmitIndex) }
+	switch {
+	case other.versions[first].job.Replaces == 0:
+		return nil, reason.StaysCreated.New()
+	case target == nil, !u.complete && target.SubmitIndex > u.target.SubmitIndex:
+		return nil, reason.StaysUnknown.New()
+	case api.SpecEqual(current, target):
+		return nil, ""
+	case current.Stopped, slices.ContainsFunc(other.versions[:first], isOwnChange):
+		return nil, reason.StaysChanged.New(other.name, target.Version)
+	case current.Namespace() != u.current.Namespace():
+		return nil, reason.StaysElsewhere.New(other.name, target.Version)
+	case target.Type.Completes() && !target.Launches():
+		return nil, reason.StaysBatch.New(other.name, target.Version)
+	}
+	return withScaledCounts(target, current), ""
+}
+
+// mayHavePruned reports whether a job of the same directory was stopped after the first of the runs.
+func (u undoneChanges) mayHavePruned(j *api.Job) bool {
+	sameSet := j.Set != "" && j.Set == u.current.Set && j.Namespace() == u.current.Namespace()
+	return sameSet && j.Stopped && j.ModifyIndex > u.runs[len(u.runs)-1]
+}
+
+// withScaledCounts returns a copy of target. If somebody has scaled the job since its run, it keeps that size.
+func withScaledCounts(target, current *api.Job) *api.Job {
+	next := new(*target)
+	next.Tasks = slices.Clone(target.Tasks)
+	for i, t := range target.Tasks {
+		if now := current.Task(t.Name); current.Scaled != nil && now != nil && t.Scale == nil {
+			next.Tasks[i] = new(*t)
+			next.Tasks[i].Count = now.Count
+		}
+	}
+	return next
+}
+
+// keepDatabases leaves the tasks as they are that the target would downgrade. If one doesn't fit into the earlier
+// version, it remains a downgrade, which the guard finds.
+func (j *RevertedJob) keepDatabases() {
+	sameShape := j.Current.Type == j.Target.Type && j.Current.Together == j.Target.Together
+	for _, d := range j.Current.Downgrades(j.Target) {
+		name := d.Earlier.Name
+		if !sameShape || j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
+			continue
+		}
+		kept := *d.Current
+		kept.DependsOn = d.Earlier.DependsOn // Its own may name tasks that the earlier version lacks.
+		j.Target.Tasks = slices.Clone(j.Target.Tasks)
+		j.Target.Tasks[slices.Index(j.Target.Tasks, d.Earlier)] = &kept
+		j.Target.Source = sourceWithTask(j.Target.Source, j.Current.Source, name)
+		j.Target.Databases = union(j.Target.Databases, []string{name})
+		j.Target.DataPasswords = union(j.Target.DataPasswords, j.Current.DataPasswords)
+		j.Target.NoHostVolumes = j.Target.NoHostVolumes || j.Current.NoHostVolumes
+		j.KeptDatabases = append(j.KeptDatabases, name)
+	}
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// sourceWithTask returns the source of a version that has one task from another. No file says what such a version runs,
+// and running the earlier one would downgrade the task, so the result has no text.
+func sourceWithTask(own, other *api.Source, task string) *api.Source {
+	if own == nil || other == nil {
+		return nil
+	}
+	mixed := &api.Source{FileName: own.FileName, Commit: own.Commit}
+	take := func(from *api.Source, wanted func(string) bool) {
+		for _, b := range from.Builds {
+			if wanted(b.Task) {
+				mixed.Builds = append(mixed.Builds, b)
+			}
+		}
+		for _, f := range from.EnvFiles {
+			if wanted(f.Task) {
+				mixed.EnvFiles = append(mixed.EnvFiles, f)
+			}
+		}
+	}
+	take(own, func(name string) bool { return name != task })
+	take(other, func(name string) bool { return name == task })
+	return mixed
+}
