@@ -18,7 +18,7 @@ type Quota struct {
 	// limits, it has a default; see StoredLimit.
 	Stored *int64 `json:",omitempty"`
 	// Hosts lists the hosts that new routes may use. "*.example.com" allows all subdomains of example.com, at any
-	// depth.
+	// depth. The list also reserves them; see ReservedFrom.
 	Hosts *[]string `json:",omitempty"`
 	// Previews is the number of previews that the namespace may have. Unlike the other limits, nil allows none. A
 	// namespace that allows previews can't have jobs of its own, because every branch can read its secrets.
@@ -177,10 +177,47 @@ func (q Quota) CheckClaim(c RouteClaim) error {
 		return nil
 	}
 	for _, allowed := range *q.Hosts {
-		if allowed == c.Host || (IsWildcardHost(allowed) && strings.HasSuffix(c.Host, allowed[1:])) {
+		if coversHost(allowed, c.Host) {
 			return nil
 		}
 	}
 	return c.Errorf("namespace %[1]s may not use host %[2]s (allowed: %[3]s). An admin can change this with 'cube namespace set %[1]s -hosts'", RootNamespaceOf(c.Job), c.Host,
 		cmp.Or(brief.Text(strings.Join(*q.Hosts, ", "), maxKey), "none"))
+}
+
+func coversHost(entry, host string) bool {
+	return entry == host || (IsWildcardHost(entry) && strings.HasSuffix(host, entry[1:]))
+}
+
+// ReservedFrom returns a host that a route's host matches, and that q assigns more narrowly than the claimant's quota
+// does, or "". Namespaces with the same entry share it.
+func (q Quota) ReservedFrom(claimant Quota, host string) string {
+	if q.assignment(host) > claimant.assignment(host) {
+		return host
+	}
+	if q.Hosts == nil || !IsWildcardHost(host) {
+		return ""
+	}
+	for _, entry := range *q.Hosts {
+		if WildcardFor(entry) == host && q.assignment(entry) > claimant.assignment(entry) {
+			return entry
+		}
+	}
+	return ""
+}
+
+// assignment returns how many characters of a host the narrowest entry of q spells out, or 0 if none covers it.
+func (q Quota) assignment(host string) (most int) {
+	if q.PreviewDomain != "" && WildcardFor(host) == "*."+q.PreviewDomain {
+		most = len("." + q.PreviewDomain)
+	}
+	if q.Hosts == nil {
+		return most
+	}
+	for _, entry := range *q.Hosts {
+		if coversHost(entry, host) {
+			most = max(most, len(strings.TrimPrefix(entry, "*")))
+		}
+	}
+	return most
 }

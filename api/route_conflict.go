@@ -59,6 +59,20 @@ func (c RouteClaim) ConflictWithStatic(held RouteClaim) *RouteError {
 	return err
 }
 
+// ConflictWithStopped returns the error for a host that a stopped job of another namespace has.
+func (c RouteClaim) ConflictWithStopped(held RouteClaim) *RouteError {
+	err := c.Errorf("%s belongs to the stopped job %q of another namespace: choose another host, purge that job, or run it without the route", held.Host, held.Job)
+	err.Owner = held.Job
+	return err
+}
+
+// ConflictWithAssigned returns the error for a host that an administrator has assigned to another namespace.
+func (c RouteClaim) ConflictWithAssigned(host, namespace string) *RouteError {
+	err := c.Errorf("%s is reserved for namespace %s: choose another host, or ask an admin to change that namespace's -hosts or -preview-domain", host, namespace)
+	err.Owner = QualifiedName(namespace, "*")
+	return err
+}
+
 // Errorf returns a *RouteError that rejects the claim.
 func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
 	path := []string{fmt.Sprintf("task %q", c.Task), c.Block, ""}
@@ -68,7 +82,7 @@ func (c RouteClaim) Errorf(format string, args ...any) *RouteError {
 // RouteError explains why a claim was rejected.
 type RouteError struct {
 	Claim RouteClaim
-	Owner string // the job that holds a conflicting claim, if any; also named in Field
+	Owner string // the job that holds a conflicting claim, if any, or a namespace as "shop:*"; also named in Field
 	Field *FieldError
 }
 
@@ -144,7 +158,15 @@ func (s *RouteClaimSet) Conflict(c RouteClaim) (RouteClaim, bool) {
 	if other, ok := s.byName[c.Name]; ok {
 		return other, true
 	}
-	if other, ok := s.byHost[c.Host]; ok && (c.foreignTo(other) || c.TLS != other.TLS) {
+	if other, ok := s.byHost[c.Host]; ok && c.TLS != other.TLS {
+		return other, true
+	}
+	return s.SharedHost(c)
+}
+
+// SharedHost returns a claim of another namespace that can match the same host as c.
+func (s *RouteClaimSet) SharedHost(c RouteClaim) (RouteClaim, bool) {
+	if other, ok := s.byHost[c.Host]; ok && c.foreignTo(other) {
 		return other, true
 	}
 	if other, ok := s.byHost[WildcardFor(c.Host)]; ok && c.foreignTo(other) {

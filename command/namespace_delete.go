@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"strings"
@@ -15,29 +16,28 @@ func newNamespaceDelete(m *Meta) *command {
 	var preview string
 	var detach bool
 	return &command{
-		meta: m, name: "namespace delete", args: "<namespace>", min: 1, max: 1, predict: predictNamespaces,
+		meta: m, name: "namespace delete", args: "[preview]", max: 1, namespaced: true, predict: predictNamespaces,
 		synopsis: "Delete a preview with its data",
 		description: `
 Deletes a preview now, instead of 3 days after its last run. Its jobs, volumes and logs are gone for good. If one of its
-nodes is down, Cube finishes when that is back.
+nodes is down, Cube finishes when that is back. Name it by its namespace, or as you did for 'cube task run'.
 
 Other namespaces can't be deleted. They end when you purge their jobs and remove their quota.`,
 		example: `
 $ cube namespace delete review--42
-$ cube namespace delete -preview feature/login review`,
+$ cube namespace delete feature/login
+$ cube namespace delete -namespace review -preview feature/login`,
 		flags: func(f *flag.FlagSet) {
-			f.Func("preview", "The preview's `name` as you gave it to 'cube task run'. The argument is then its parent.",
+			f.Func("preview", "The preview's `name` as you gave it to 'cube task run'. Its parent is -namespace, or the argument.",
 				nonEmpty(&preview))
 			f.BoolVar(&detach, "detach", false, "Return immediately.")
 		},
-		run: func(ctx context.Context, s *session, args []string) (err error) {
-			name := args[0]
-			if preview != "" {
-				if name, err = previewNamespace(name, preview); err != nil {
-					return err
-				}
-			}
+		run: func(ctx context.Context, s *session, args []string) error {
 			cluster, err := s.cluster()
+			if err != nil {
+				return err
+			}
+			name, err := choosePreview(ctx, s, cluster, args, preview)
 			if err != nil {
 				return err
 			}
@@ -57,6 +57,51 @@ $ cube namespace delete -preview feature/login review`,
 			return nil
 		},
 	}
+}
+
+// choosePreview returns the namespace that the command line means.
+func choosePreview(ctx context.Context, s *session, cluster api.Cluster, args []string, branch string) (string, error) {
+	switch {
+	case branch != "" && len(args) > 0:
+		return previewNamespace(args[0], branch)
+	case branch != "":
+		return previewNamespace(s.general.namespace, branch)
+	case len(args) == 0:
+		return "", errors.New("name the preview to delete: see 'cube namespace list'")
+	}
+	all, err := retry(ctx, s, serversAway, func() ([]*api.Namespace, error) {
+		all, _, err := cluster.ListNamespaces(ctx, api.Query{})
+		return all, err
+	})
+	if err != nil {
+		return "", failed(err, "deleting %q", args[0])
+	}
+	return findPreview(all, s.general.namespace, args[0])
+}
+
+// findPreview accepts a namespace, the name that made a preview, or that name behind its parent. selected may be "".
+func findPreview(all []*api.Namespace, selected, name string) (string, error) {
+	var found []string
+	for _, n := range all {
+		if n.Name == name {
+			return name, nil
+		}
+		parent, _ := api.SplitPreview(n.Name)
+		if made, _ := previewNamespace(parent, name); made == n.Name && (selected == "" || selected == parent) {
+			found = append(found, made)
+		}
+	}
+	switch parent, branch := api.SplitPreview(name); {
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return "", fmt.Errorf("several previews were made as %.80q: name one of %s", name, someNames(found))
+	case branch != "":
+		return previewNamespace(parent, branch)
+	case selected != "":
+		return previewNamespace(selected, name)
+	}
+	return "", fmt.Errorf("%.80q is not a preview: see 'cube namespace list'", name)
 }
 
 func awaitDeletion(ctx context.Context, s *session, cluster api.Cluster, name string) error {

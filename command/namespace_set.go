@@ -27,8 +27,8 @@ Limits that you don't specify stay the same. To remove a limit, set it to 'none'
 -stored limits the size of the job versions and secrets that the servers store for the namespace. It is 64MiB by
 default, and 1GiB for the default namespace.
 
--hosts limits which host names the namespace's routes can use. *.example.com allows all names below example.com. Use
-'any' to remove this limit, or 'none' to allow no routes. Running jobs keep the routes that they already have.
+-hosts limits which host names the namespace's routes can use, and reserves them for it. *.example.com stands for all
+names below example.com. Use 'any' to remove the list, or 'none' to allow no routes. Running jobs keep their routes.
 
 -previews reserves the namespace for 'cube task run -preview'. Its previews share its grants, secrets and quota. Point
 all names below the -preview-domain at the cluster.`,

@@ -35,8 +35,8 @@ func TestRoutesWithoutInstances(t *testing.T) {
 	equal(t, "scaled to zero", c.m.Snapshot().Ingress().Routes[0].ScaledToZero, true)
 	c.ok(&StopJob{Name: "web"})
 	equal(t, "stopped routes", len(c.m.Snapshot().StoppedRoutes()), 2)
-	c.ok(submitRouted("blog:web", "a.test/x"))
-	equal(t, "after another namespace took a host", len(c.m.Snapshot().StoppedRoutes()), 1)
+	c.ok(submitRouted("blog", "a.test"))
+	equal(t, "after another job took a route", len(c.m.Snapshot().StoppedRoutes()), 1)
 }
 
 func TestRoutePasswordNeedsItsSecret(t *testing.T) {

@@ -90,6 +90,11 @@ func (t *tables) checkParent(namespace string, q api.Quota) error {
 	if namespace == api.DefaultNamespace || slices.ContainsFunc(t.rowsIn(namespace), exists) {
 		return api.Errorf(api.CodeConflict, "every branch could read the secrets of the jobs in namespace %s: give the previews a namespace of their own, such as review", namespace)
 	}
+	for _, other := range t.quotas.all() {
+		if other.Namespace != namespace && other.Quota.PreviewDomain == q.PreviewDomain {
+			return api.Errorf(api.CodeConflict, "the previews of namespace %s already use %s, and two previews could get one host: choose another domain", other.Namespace, q.PreviewDomain)
+		}
+	}
 	return nil
 }
 

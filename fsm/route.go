@@ -165,6 +165,9 @@ func (t *tables) CheckRoutes(jobs ...*api.Job) (err error) {
 	if !changed {
 		return nil
 	}
+	if err := t.checkHostOwners(jobs, &wanted); err != nil {
+		return api.Errorf(api.CodeConflict, "%w", err)
+	}
 	t.routes.Scan(func(row routeRow) bool {
 		for _, held := range row.claims {
 			if c, found := wanted.Conflict(held); found && !submitted[row.job] {

@@ -88,6 +88,43 @@ func TestRouteHostBelongsToOneNamespace(t *testing.T) {
 		together(submitRouted("shop:api", "b.a.test", "c.a.test"), submitRouted("blog:web", "d.a.test")))
 }
 
+func TestStoppedJobKeepsItsHosts(t *testing.T) {
+	for _, pair := range [][2]string{{"a.test", "a.test/x"}, {"*.a.test", "b.a.test"}, {"b.a.test", "*.a.test"}} {
+		for _, release := range []Body{&Reap{Jobs: []string{"shop:web"}}, submitRouted("shop:web"),
+			together(submitRouted("shop:web"), submitRouted("blog:web", pair[1]))} {
+			c := newCluster(t)
+			c.ok(submitRouted("shop:web", pair[0]))
+			c.ok(&StopJob{Name: "shop:web"})
+			c.refusedSaying(api.CodeConflict, "stopped job", submitRouted("blog:web", pair[1]))
+			c.ok(release)
+			c.ok(submitRouted("blog:web", pair[1]))
+		}
+	}
+}
+
+func TestAssignedHostsAreReserved(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("old", "old.b.test"))
+	c.ok(&SetQuota{"shop", api.Quota{Hosts: &[]string{"shop.a.test", "*.b.test"}}})
+	c.ok(&SetQuota{"blog", api.Quota{Hosts: &[]string{"x.b.test"}}})
+	previews := api.Quota{Previews: new(int64(1)), PreviewDomain: "pr.b.test"}
+	c.ok(&SetQuota{"review", previews})
+	c.refusedSaying(api.CodeConflict, "another domain", &SetQuota{"other", previews})
+	for job, hosts := range map[string][]string{
+		"web":      {"shop.a.test/x", "*.a.test", "y.z.b.test", "*.z.b.test"},
+		"shop:web": {"x.b.test", "*.b.test", "1-web.pr.b.test", "*.pr.b.test"},
+	} {
+		for _, host := range hosts {
+			c.refusedSaying(api.CodeConflict, "is reserved", submitRouted(job, host))
+		}
+	}
+	c.ok(submitRouted("shop:web", "shop.a.test", "y.b.test"))
+	c.ok(submitRouted("blog:web", "x.b.test"))
+	c.ok(submitRouted("review--1:web", "1-web.pr.b.test"))
+	c.ok(&StopJob{Name: "old"})
+	c.ok(submitRouted("old", "old.b.test", "b.test"))
+}
+
 func TestRouteTakenBeforeAutoRevert(t *testing.T) {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test"))

@@ -15,9 +15,9 @@ const (
 	maxNamespaceStoppedRouteBytes = 512 << 10
 )
 
-// StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job claims nothing,
-// so a route is left out if a running job, or one that was submitted later, has the same pattern or has taken the host
-// to another namespace. Nothing else ends a restriction.
+// StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job only keeps its
+// hosts for its namespace, so a route is left out if a running job, or one that was submitted later, has the same
+// pattern. Nothing else ends a restriction.
 func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	stopped := slices.DeleteFunc(s.routes.Items(), func(row routeRow) bool { return len(row.stopped) == 0 })
 	if len(stopped) == 0 {

@@ -15,10 +15,22 @@ import (
 
 // host returns a host of the preview. It is one label below the domain, so that a wildcard certificate covers it.
 func (a *adapter) host(label string) string {
-	if label = a.name + "-" + label; len(label) > api.MaxNameLength {
-		label = fmt.Sprintf("%.56s-%.3x", label, sha256.Sum256([]byte(label)))
+	const hashLength = len("-123456")
+	prefix := a.name + "-"
+	if strings.Contains(a.name, "-") { // Otherwise, a-b-shop could belong to preview a or to a-b.
+		prefix += "-"
 	}
-	return label + "." + a.domain
+	if room := api.MaxNameLength - len(prefix); len(label) > room || strings.Contains(label, "--") {
+		hashed := fmt.Sprintf("%.*s-%.3x", max(0, room-hashLength), label, sha256.Sum256([]byte(label)))
+		label = strings.Join(strings.FieldsFunc(hashed, func(r rune) bool { return r == '-' }), "-")
+	}
+	return prefix + label + "." + a.domain
+}
+
+// owns reports whether a.host can return the host. That holds for at most one preview.
+func (a *adapter) owns(host string) bool {
+	label, _, _ := strings.Cut(strings.TrimPrefix(host, a.name), ".")
+	return a.host(strings.TrimLeft(label, "-")) == host
 }
 
 // chooseHosts names each host after its first label, or after all of them if another host has the same.
@@ -28,8 +40,8 @@ func (a *adapter) chooseHosts(jobs []*api.Job) {
 	for _, j := range jobs {
 		for _, c := range j.RouteClaims() {
 			// The file from 'cube task init' puts the namespace in front.
-			label, rest, _ := strings.Cut(strings.TrimPrefix(c.Host, j.Namespace()+"."), ".")
-			if own := rest == a.domain && strings.HasPrefix(label, a.name+"-"); c.Host != "" && !own {
+			label, _, _ := strings.Cut(strings.TrimPrefix(c.Host, j.Namespace()+"."), ".")
+			if c.Host != "" && !a.owns(c.Host) {
 				byLabel[label] = append(byLabel[label], c.Host)
 			}
 		}
