@@ -60,13 +60,14 @@ func (v *variableFlags) composeOptions(s *session, file sourceFile) (compose.Opt
 	}
 	inside := filepath.Join(o.Dir, projectFile)
 	repository := v.project.repository(inside)
+	o.Exists = repository.Exists
 	o.ReadEnv = v.project.reader(inside)
 	o.ReadCompose = func(path string) (string, error) { return readProjectFile(repository, path, api.MaxSourceBytes) }
 	for _, entry := range s.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		if variable, ok := strings.CutPrefix(name, variablePrefix); ok {
 			o.Variables[variable] = value
-		} else if !strings.HasPrefix(name, "CUBE_") { // A project can come from anyone, and must not get the token.
+		} else if !s.signsInWith(name, value) { // A project can come from anyone.
 			o.Shell[name] = value
 		}
 	}

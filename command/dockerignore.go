@@ -71,14 +71,17 @@ func secretFiles(jobs ...*api.Job) (paths []string) {
 }
 
 // warnAboutCopiedSecrets only warns, because the Dockerfile may not copy the files, or may need them.
-func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build) {
+func warnAboutCopiedSecrets(s *session, root *project.Root, j *api.Job, b api.Build, copied *project.Build) {
 	files := ignoreFiles(root, j, b)
 	d := files[len(files)-1]
 	paths := secretFiles(j)
 	if s.compose != nil {
 		paths = append(paths, s.compose.project.SecretFiles...)
 	}
-	for _, name := range d.admitted(slices.DeleteFunc(paths, func(p string) bool { return !isFile(p) })...) {
+	for _, name := range d.admitted(paths...) {
+		if !isFile(filepath.Join(copied.Context, name)) {
+			continue
+		}
 		fmt.Fprintln(s.Stderr, printable(fmt.Sprintf("Warning: the build can copy %s into the image, where it is not secret. Add it to %s", name, d.path)))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,22 @@ import (
 
 // exchangeTimeout covers a slow runner, an election and a slow provider.
 const exchangeTimeout = 2 * time.Minute
+
+// With these, a job of GitHub Actions asks its runner for an ID token.
+const (
+	runnerURLVariable   = "ACTIONS_ID_TOKEN_REQUEST_URL"
+	runnerTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
+)
+
+// signsInWith reports whether an environment variable is Cube's own, or has the value of one of its credentials, as
+// after CUBE_TOKEN=$DEPLOY_TOKEN.
+func (m *Meta) signsInWith(name, value string) bool {
+	if strings.HasPrefix(name, "CUBE_") || name == runnerURLVariable {
+		return true
+	}
+	same := func(credential string) bool { return m.Getenv(credential) == value }
+	return value != "" && slices.ContainsFunc([]string{"CUBE_TOKEN", "CUBE_ID_TOKEN", runnerTokenVariable}, same)
+}
 
 // connectAsPipeline exchanges the pipeline's ID token for a token, which is never written to disk.
 func (m *Meta) connectAsPipeline(address string) (api.Cluster, error) {
@@ -58,14 +75,14 @@ func (m *Meta) exchangeIDToken(address, root string) (*api.IssuedToken, error) {
 // gitHubIDToken asks the runner of GitHub Actions. The pipeline names the audience. If the server did, it could obtain
 // the pipeline's access to another cluster or a cloud.
 func (m *Meta) gitHubIDToken(ctx context.Context) (string, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, m.Getenv("ACTIONS_ID_TOKEN_REQUEST_URL"), nil)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, m.Getenv(runnerURLVariable), nil)
 	if err != nil || r.URL.Host == "" {
 		return "", errors.New("on GitHub, add the permission 'id-token: write'. Elsewhere, set CUBE_ID_TOKEN")
 	}
 	query := r.URL.Query()
 	query.Set("audience", m.Getenv("CUBE_AUDIENCE"))
 	r.URL.RawQuery = query.Encode()
-	r.Header.Set("Authorization", "Bearer "+m.Getenv("ACTIONS_ID_TOKEN_REQUEST_TOKEN"))
+	r.Header.Set("Authorization", "Bearer "+m.Getenv(runnerTokenVariable))
 	response, err := (&http.Client{CheckRedirect: httpio.NoRedirects}).Do(r)
 	if err != nil {
 		return "", err

@@ -134,6 +134,7 @@ func (s *session) readLocalProject() (p localProject, _ error) {
 	}
 	v := &variableFlags{}
 	if file.isCompose() {
+		v.project.startAt(s.Context, s, file) // An untracked .env may give the project another name.
 		o, err := v.composeOptions(s, file)
 		if err != nil {
 			return p, err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -114,9 +115,7 @@ services:
   web: {image: web, ports: ["80:2000", "443:443"]}
   admin: {image: adminer, ports: ["127.0.0.1:8080:8080"]}
   db: {image: postgres, ports: ["5432:5432"]}`)
-		project.write(".env", "PASSWORD=real")
 		u.types(0, "run", "-detach", "-namespace", "review", "-preview", "7", project.dir)
-		u.complains("files that Git doesn't track: .env.")
 		u.complains("port 80 becomes 7-blog-web.pr.example.net", "port 8080 is private", "port 5432 is private")
 		for _, task := range u.job("review--7:blog").Job.Tasks {
 			if slices.ContainsFunc(task.Ports, func(p api.Port) bool { return p.Published() || p.Static != 0 }) ||
@@ -138,6 +137,67 @@ func TestPreviewOnlyGetsTrackedFiles(t *testing.T) {
 		project.sh("git init -q; git add .; mkdir data/db; echo customers >data/db/rows; echo customers >data/dump")
 		project.run(0, "-namespace", "review", "-preview", "1")
 		u.onlyVolume().sh(`test "$(ls)" = conf`)
+	})
+}
+
+func TestPreviewReadsNoUntrackedSettings(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(1)
+		project := seedDir{u, u.t.TempDir()}
+		project.write("compose.yaml", `{name: app, include: [{path: db.yaml}],
+  services: {web: {image: "web:${TAG:-none}", env_file: .env}}}`)
+		project.write("db.yaml", `services: {db: {image: "db:${TAG:-none}-$OWN"}}`)
+		project.sh("git init -q; git add .; echo TAG=real >.env; echo OWN=own >.env.review; echo real >key")
+		project.write("compose.override.yaml", "services: {web: {image: real}}")
+		u.types(0, "run", "-detach", "-namespace", "review", "-preview", "1", project.dir)
+		u.complains("Git doesn't track: .env, compose.override.yaml.")
+		j := u.job("review--1:app").Job
+		_, leaked := j.Task("web").Env["TAG"]
+		if leaked || j.Task("web").Image != "web:none" || j.Task("db").Image != "db:none-own" {
+			u.t.Errorf("got %+v and %+v", j.Task("web"), j.Task("db"))
+		}
+
+		project.write("web.hcl", `task "review--1:web" {
+  driver   = "fake"
+  env_file = ".env"
+  env      = { KEY = file("key") }
+}`)
+		project.run(1)
+		u.complains("add -namespace review--1")
+		project.run(1, "-namespace", "review--1")
+		u.complains("that Git tracks; to read it, add -allow-read")
+		project.run(0, "-namespace", "review--1", "-allow-read", filepath.Join(project.dir, "key"))
+		if got := sortedKeys(u.job("review--1:web").Job.Tasks[0].Env); !slices.Equal(got, []string{"KEY", "OWN"}) {
+			u.t.Errorf("got the variables %q", got)
+		}
+	})
+}
+
+func TestPreviewIsDeletedByTheNameThatMadeIt(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(1)
+		ci := u.through(u.c.WithRole(api.RoleCI, "review"))
+		for _, name := range []string{"feature/Coupons", "review--feature/Coupons", "-preview feature/Coupons review",
+			"-namespace review -preview feature/Coupons"} {
+			ci.previews(0, "feature/Coupons", `task "web" { driver = "fake" }`)
+			ci.types(0, strings.Fields("namespace delete "+name)...)
+			ci.shows("Deleted preview review--feature-coupons-")
+		}
+	})
+}
+
+func TestPreviewsNeverShareAHost(t *testing.T) {
+	withCluster(t, 1, func(u user) {
+		u.allowsPreviews(2)
+		for _, host := range []string{"b-shop.test", "b--shop.test", "a-b--shop.pr.example.net",
+			"review--a.a-shop.pr.example.net", strings.Repeat("x-", 31) + "x.test"} {
+			u.previews(0, "a", strings.ReplaceAll(previewedShop, "shop.example.com", host))
+			u.shows("URL: a-")
+			u.previews(0, "a-b", previewedShop)
+		}
+		if got := u.job("review--a-b:shop").Job.Task("web").Routes[0].Host; got != "a-b--shop.pr.example.net" {
+			u.t.Errorf("got the host %s", got)
+		}
 	})
 }
 

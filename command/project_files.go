@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"cube/api"
+	"cube/api/brief"
 	"cube/command/compose"
 	"cube/command/project"
 	"cube/jobspec"
@@ -18,7 +20,8 @@ import (
 // projectFiles is the -allow-read flag. Package project decides what else a project may read.
 type projectFiles struct {
 	allowed stringList
-	secret  []string // the files that a Compose project names as env files or secrets
+	secret  []string         // the files that a Compose project names as env files or secrets
+	tracked *project.Tracked // set for a preview
 }
 
 func (p *projectFiles) declare(f *flag.FlagSet) {
@@ -30,7 +33,7 @@ func (p *projectFiles) declare(f *flag.FlagSet) {
 // input, the project is the working directory.
 func (p *projectFiles) reader(fileName string) jobspec.ReadFunc {
 	dir := filepath.Dir(fileName)
-	root := project.New(dir, p.allowed)
+	root := p.root(dir)
 	left := api.MaxSourceBytes
 	return func(name string) (string, error) {
 		dir, err := project.RealPath(dir)
@@ -46,9 +49,53 @@ func (p *projectFiles) reader(fileName string) jobspec.ReadFunc {
 // repository returns the Git repository around a file. Builds and artifacts may read all of it, because task files are
 // often kept beside the code's directory.
 func (p *projectFiles) repository(fileName string) *project.Root {
-	root := project.New(project.Repository(filepath.Dir(fileName)), p.allowed)
+	return p.root(project.Repository(filepath.Dir(fileName)))
+}
+
+func (p *projectFiles) root(dir string) *project.Root {
+	root := project.New(dir, p.allowed)
 	root.MarkSecret(p.secret)
+	root.Limit(p.tracked)
 	return root
+}
+
+// startAt must be called before a project is read for a namespace. It limits a preview to the files that Git tracks.
+func (p *projectFiles) startAt(ctx context.Context, s *session, file sourceFile) {
+	if !api.IsPreview(s.general.namespace) {
+		return
+	}
+	dir := file.path
+	if !isDirectory(dir) {
+		dir = filepath.Dir(dir)
+	}
+	p.tracked = project.NewTracked(dir, jobspec.OwnEnvFile(s.general.namespace), func(dir string) ([]string, error) {
+		out, err := runGit(ctx, s, dir, "ls-files", "-z", "--recurse-submodules")
+		return strings.Split(out, "\x00"), err
+	})
+	if isFile(file.name()) {
+		p.tracked.Add(file.name())
+	}
+}
+
+// checkPreviews refuses a job that makes itself a preview, after its files were read as production's.
+func (p *projectFiles) checkPreviews(jobs []*api.Job) error {
+	for _, j := range jobs {
+		if j.IsPreview() && p.tracked == nil {
+			return fmt.Errorf("job %q is a preview, which only gets the files that Git tracks: add -namespace %s", j.Name, j.Namespace())
+		}
+	}
+	return nil
+}
+
+// noteLeftOut names the files that a preview has had to do without, once each.
+func (p *projectFiles) noteLeftOut(s *session) {
+	if p.tracked == nil {
+		return
+	}
+	if names := p.tracked.TakeLeftOut(); len(names) > 0 {
+		fmt.Fprintf(s.Stderr, "The preview doesn't get what Git doesn't track: %s. Its variables belong in %s. For other files, use 'git add' or -allow-read\n",
+			printable(brief.List(names, 5)), jobspec.OwnEnvFile(s.general.namespace))
+	}
 }
 
 // sourceFile is a file that a command starts from, such as a task file or a Compose file.

@@ -8,12 +8,9 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"cube/api"
-	"cube/api/brief"
-	"cube/jobspec"
 )
 
 // targetFlags say what a submission is part of, and where its code comes from. 'task run' and 'task plan' share them.
@@ -49,9 +46,6 @@ func (t *targetFlags) submission(ctx context.Context, s *session, v *variableFla
 		}
 	}
 	sub, err = v.submission(ctx, s, input)
-	if err == nil && api.IsPreview(sub.Namespace) {
-		warnAboutUntracked(ctx, s, sub, v.project.secret)
-	}
 	sub.Directory = sub.Set
 	mayHaveData := strings.Contains(sub.Source, "volume") || strings.Contains(sub.Source, "host_paths")
 	switch {
@@ -105,44 +99,5 @@ func printPreview(s *session, changes []string) {
 		int(api.PreviewLifetime.Hours()/24))
 	for _, change := range changes {
 		fmt.Fprintln(s.Stderr, "    "+printable(change))
-	}
-}
-
-// warnAboutUntracked names the files that a preview gets although they are not in Git. A pipeline may have written them
-// for it, but in a working copy they tend to be production's.
-func warnAboutUntracked(ctx context.Context, s *session, sub api.Submission, secretFiles []string) {
-	file, err := jobspec.ParseSubmission(sub)
-	if err != nil {
-		return // The servers report it.
-	}
-	dir, own := filepath.Dir(sub.FileName), ".env."+api.RootNamespace(sub.Namespace)
-	paths := slices.Clone(secretFiles)
-	if s.compose != nil {
-		paths = append(paths, ".env")
-	}
-	for _, f := range sub.TaskFiles() {
-		paths = append(paths, sortedKeys(f.Files)...)
-	}
-	for _, j := range file.Jobs {
-		for _, t := range j.Tasks {
-			for _, a := range t.Artifacts {
-				if a.KeepsModes() {
-					paths = append(paths, a.Source)
-				}
-			}
-		}
-	}
-	found := map[string]bool{}
-	for _, path := range paths {
-		out, err := runGit(ctx, s, dir, "--literal-pathspecs", "ls-files", "--others", "--directory", "--", path)
-		if err != nil && isFile(resolvePath(dir, path)) { // There is no repository.
-			out = filepath.Base(path)
-		}
-		for name := range strings.Lines(out) {
-			found[strings.TrimSpace(name)] = true
-		}
-	}
-	if delete(found, own); len(found) > 0 {
-		fmt.Fprintf(s.Stderr, "Warning: the preview gets files that Git doesn't track: %s. If they have production's data or passwords, run it from a fresh clone\n", printable(brief.List(sortedKeys(found), 5)))
 	}
 }

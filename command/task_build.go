@@ -34,7 +34,7 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 	pushTo api.Cluster) (images builtImages, err error) {
 	if !slices.ContainsFunc(sub.TaskFiles(), func(f api.SubmittedFile) bool {
 		return strings.Contains(f.Source, "build") || strings.Contains(f.Source, "artifact") ||
-			strings.Contains(f.Source, "seed")
+			strings.Contains(f.Source, "seed") || len(f.Files) > 0
 	}) {
 		return nil, nil // Skip parsing, which is slow for large files.
 	}
@@ -42,6 +42,10 @@ func buildImages(ctx context.Context, s *session, sub *api.Submission, files *pr
 	if err != nil {
 		return nil, nil // The servers will report this error when the file is submitted.
 	}
+	if err := files.checkPreviews(file.Jobs); err != nil {
+		return nil, err
+	}
+	defer files.noteLeftOut(s)
 	if images, err = packSeeds(ctx, s, sub, files, file.Jobs, pushTo != nil); err != nil {
 		return images, failed(err, "reading %q", sub.FileName)
 	}
@@ -123,7 +127,7 @@ func buildImage(ctx context.Context, s *session, files *projectFiles, j *api.Job
 		s.logStep(false, "leaving %s out of the build (to include a path, use -allow-read)",
 			brief.List(copied.LeftOut, 3))
 	}
-	warnAboutCopiedSecrets(s, root, j, b)
+	warnAboutCopiedSecrets(s, root, j, b, copied)
 	args = slices.Concat(args, secrets, buildOptions(b, copied.Context, copied.Dockerfile))
 	cmd, err := dockerCommand(ctx, s, args...)
 	if err != nil {

@@ -33,7 +33,10 @@ func taskFilesIn(dir string) (paths []string, err error) {
 // directorySubmission reads all task files of a directory. Each gets the variables that it declares.
 func (v *variableFlags) directorySubmission(ctx context.Context, s *session, dir string) (api.Submission, error) {
 	paths, err := taskFilesIn(dir)
-	if paths = slices.DeleteFunc(paths, v.holdsVariables); err == nil && len(paths) == 0 {
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		return v.holdsVariables(path) || (isFile(path) && !v.project.repository(path).Exists(path))
+	})
+	if err == nil && len(paths) == 0 {
 		err = errors.New("the directory has no .hcl file and no Compose file")
 	}
 	if err != nil {

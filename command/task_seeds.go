@@ -120,7 +120,7 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 	if info, err := os.Stat(source); err == nil && !info.IsDir() {
 		p.built.File = cmp.Or(p.built.File, info.Name())
 	}
-	local, err := p.read(ctx, source, base)
+	local, err := p.root.ReadSeed(ctx, source, base)
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), p.unreadable(source, err))
 	}
@@ -139,36 +139,6 @@ func (p *seedPacker) pack(ctx context.Context) (*ociarchive.Archive, error) {
 		return p.skipEdits(ctx, local, base)
 	}
 	return p.replace(ctx, source, local, base)
-}
-
-// read lists the source. A preview only gets what a fresh clone would have, because the rest may be real data.
-func (p *seedPacker) read(ctx context.Context, source string, base seed.Listing) (*project.Seed, error) {
-	if entries, err := os.ReadDir(source); !api.IsPreview(p.job.Namespace()) || errors.Is(err, fs.ErrNotExist) ||
-		(err == nil && len(entries) == 0) {
-		return p.root.ReadSeed(ctx, source, base, nil)
-	}
-	absolute, err := p.root.Resolve(source)
-	if err != nil {
-		return nil, err
-	}
-	leftOut := map[string]bool{}
-	tracked, err := runGit(ctx, p.s, filepath.Dir(p.job.Source.FileName), "--literal-pathspecs", "ls-files", absolute)
-	others := ""
-	if tracked == "" {
-		others = "."
-	} else if isDirectory(source) {
-		others, err = runGit(ctx, p.s, source, "ls-files", "-z", "--others", "--directory")
-	}
-	if err != nil {
-		return nil, errors.New("a preview only gets the files that Git tracks, because others may be real data: run it in a Git repository")
-	}
-	for name := range strings.FieldsFuncSeq(others, func(r rune) bool { return r == 0 }) {
-		leftOut[path.Clean(name)] = true
-	}
-	if len(leftOut) > 0 {
-		p.s.logStep(false, "the preview doesn't get the files in %s that Git doesn't track", p.request.Seed.Source)
-	}
-	return p.root.ReadSeed(ctx, source, base, leftOut)
 }
 
 // replace packs the local files for a volume that is new, or that no program has changed.

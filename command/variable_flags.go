@@ -40,6 +40,8 @@ func (v *variableFlags) declare(f *flag.FlagSet) {
 // submission reads a task file, a directory of them or a Compose project, with the files that it names and its
 // variables.
 func (v *variableFlags) submission(ctx context.Context, s *session, file sourceFile) (sub api.Submission, err error) {
+	v.project.startAt(ctx, s, file)
+	defer v.project.noteLeftOut(s)
 	switch {
 	case file.isCompose():
 		sub, err = v.composeSubmission(ctx, s, file)

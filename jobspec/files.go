@@ -123,8 +123,11 @@ func EnvFileNames(name, namespace string) []string {
 	if path.Base(name) != ".env" || namespace == "" || namespace == api.DefaultNamespace {
 		return []string{name}
 	}
-	return []string{name, name + "." + api.RootNamespace(namespace)}
+	return []string{name, strings.TrimSuffix(name, ".env") + OwnEnvFile(namespace)}
 }
+
+// OwnEnvFile returns the name of a namespace's env file. Previews share that of their parent.
+func OwnEnvFile(namespace string) string { return ".env." + api.RootNamespace(namespace) }
 
 // envFiles returns the files that env_file names.
 func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {

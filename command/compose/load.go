@@ -43,6 +43,8 @@ type Options struct {
 	// ReadCompose and ReadEnv read the two kinds of files, given their absolute paths. They decide what the project may
 	// read. Their errors must not include the path.
 	ReadCompose, ReadEnv func(path string) (string, error)
+	// Exists reports whether the project has a file or directory, readable or not.
+	Exists func(path string) bool
 	// Deployed returns the project's job, or nil if there is none. Without it, only the profiles choose the services.
 	Deployed func(project string) (*api.JobStatus, error)
 }
@@ -64,7 +66,7 @@ type Project struct {
 
 // Find returns the path of the file that Compose would start from in dir, or "".
 func Find(dir string) string {
-	return firstIn(dir, "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
+	return firstIn(exists, dir, "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 }
 
 // NamesFiles reports whether the text of a .env file makes its directory a project.
@@ -72,7 +74,7 @@ func NamesFiles(env string) bool {
 	return regexp.MustCompile(`(?m)^\s*(export\s+)?` + consts.ComposeFilePath + `\s*[=:]`).MatchString(env)
 }
 
-func firstIn(dir string, names ...string) string {
+func firstIn(exists func(string) bool, dir string, names ...string) string {
 	for _, name := range names {
 		if path := filepath.Join(dir, name); exists(path) {
 			return path
@@ -147,9 +149,11 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := l.run(ctx, start)
+	refs := newReferences(l.files, l.variables)
+	defer refs.close()
+	p, err := l.run(ctx, start, refs)
 	if err != nil {
-		return nil, cmp.Or(l.files.refusal, l.files.plainError(err))
+		return nil, refs.explain(err)
 	}
 	kept, err := l.keepDeployed(p)
 	if err != nil {
@@ -166,7 +170,7 @@ func Load(ctx context.Context, o Options) (*Project, error) {
 	p = p.WithoutUnnecessaryResources()
 	return &Project{
 		Project: convert.Project{Project: p, Hidden: &l.variables.hidden, Refused: l.refusedIn(p),
-			HostPaths: l.hostPaths, Exists: exists, Position: l.files.position},
+			HostPaths: l.hostPaths, Exists: o.Exists, Position: l.files.position},
 		Dir:         filepath.Dir(start[0].Filename),
 		MainFile:    filepath.Join(o.Dir, filepath.Base(start[0].Filename)),
 		Files:       slices.Sorted(maps.Keys(l.files.compose)),
@@ -197,9 +201,9 @@ func (l *load) secretFiles(p *types.Project) []string {
 func (l *load) startFiles() (start []types.ConfigFile, err error) {
 	if f := l.File; f != nil {
 		path := filepath.Join(l.dir, filepath.Base(f.Name))
-		return []types.ConfigFile{{Filename: path, Content: []byte(f.Text)}}, l.files.add(path, f.Text)
+		return []types.ConfigFile{{Filename: path}}, l.files.add(path, f.Text)
 	}
-	names := []string{cmp.Or(Find(l.dir), "compose.yaml"), firstIn(l.dir, "compose.override.yml",
+	names := []string{cmp.Or(Find(l.dir), "compose.yaml"), firstIn(l.Exists, l.dir, "compose.override.yml",
 		"compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml")}
 	if list := l.variables.setting(consts.ComposeFilePath); list != "" {
 		separator := cmp.Or(l.variables.setting(consts.ComposePathSeparator), string(os.PathListSeparator))
@@ -207,11 +211,10 @@ func (l *load) startFiles() (start []types.ConfigFile, err error) {
 	}
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == "" }) {
 		path := absolute(l.dir, name)
-		text, err := l.files.readCompose(path)
-		if err != nil {
+		if _, err := l.files.readCompose(path); err != nil {
 			return nil, err
 		}
-		start = append(start, types.ConfigFile{Filename: path, Content: []byte(text)})
+		start = append(start, types.ConfigFile{Filename: path})
 	}
 	if len(start) == 0 {
 		return nil, errors.New("COMPOSE_FILE names no file")
@@ -219,14 +222,19 @@ func (l *load) startFiles() (start []types.ConfigFile, err error) {
 	return start, nil
 }
 
-func (l *load) run(ctx context.Context, start []types.ConfigFile) (_ *types.Project, err error) {
+func (l *load) run(ctx context.Context, start []types.ConfigFile, refs *references) (_ *types.Project, err error) {
 	defer func() { // compose-go uses some values before it has checked their types.
 		if problem := recover(); problem != nil {
 			err = fmt.Errorf("a value has the wrong type (%v)", problem)
 		}
 	}()
 	dir := filepath.Dir(start[0].Filename)
-	l.files.bases[dir] = true
+	for i, f := range start {
+		start[i].Content, err = refs.rewrite(source{path: f.Filename, dir: dir})
+		if err != nil {
+			return nil, err
+		}
+	}
 	var patterns []loader.UnsupportedAttributePattern
 	for key := range convert.RefusedKeys() {
 		patterns = append(patterns, loader.UnsupportedAttributePattern{Path: key})
@@ -242,10 +250,11 @@ func (l *load) run(ctx context.Context, start []types.ConfigFile) (_ *types.Proj
 			}
 			o.SkipResolveEnvironment = true
 			o.SkipResolveLabels = true
+			o.ResourceLoaders = []loader.ResourceLoader{refs}
 			o.Interpolate.Substitute = l.variables.substitute
 			h := hooks(maps.Clone(o.Interpolate.TypeCastMapping))
 			l.variables.addHooks(h)
-			l.files.addHooks(h)
+			h.add(refs.resolve, "include.[] services.*.extends.file jobs.*.extends.file")
 			h.add(l.noteHostPath, "services.*.volumes.[] services.*.volumes.[].source")
 			o.Interpolate.TypeCastMapping = h
 		})

@@ -58,7 +58,7 @@ func confined() Options {
 		text, err := io.ReadAll(f)
 		return string(text), err
 	}
-	return Options{Dir: ".", ReadCompose: read, ReadEnv: read, Namespace: "staging"}
+	return Options{Dir: ".", ReadCompose: read, ReadEnv: read, Exists: root.Exists, Namespace: "staging"}
 }
 
 func translate(t *testing.T) (*convert.ComposeJob, error) {
@@ -136,7 +136,15 @@ func TestBadProjectsGetOneLine(t *testing.T) {
 		{"include: [compose.yaml]", "cycle"},
 		{"services: {web: {extends: {service: web, file: ../private/a.yml}}}", outside},
 		{"jobs: {web: {extends: {service: web, file: ../private/a.yml}}}", outside},
-		{"services: {web: {extends: {service: web, file: 1}}}", "wrong type"},
+		{"services: {web: {extends: {service: web, file: [a]}}}", "wrong type"},
+		{"include: [{path: sub/a.yml, env_file: /none/../proc/self/environ}]", outside},
+		{"include: [{env_file: ../private/.env}]", "path"},
+		{"<<: {include: [../private/a.yml]}", "plain text"},
+		{"!!binary aW5jbHVkZQ==: [../private/a.yml]", "plain text"},
+		{"x-a: &a include\n*a : [../private/a.yml]", "plain text"},
+		{web + "---\ninclude: ['${A:-..}/private/a.yml']", outside},
+		{"include: [sub/b.yml]\n-- sub/b.yml --\nservices: {web: {imag: x}}", "sub/b.yml"},
+		{"x-a: &a {extends: {service: web, file: ../private/a.yml}}\nservices: {web: {<<: *a}}", outside},
 		{"services: {web: {image: x, env_file: ../private/.env}}", outside},
 		{"services: {web: {image: x, label_file: [../private/.env]}}", outside},
 		{"services: {web: {image: x, env_file: missing}}", "compose.yaml:1: services.web.env_file: cannot read"},
@@ -155,6 +163,67 @@ func TestBadProjectsGetOneLine(t *testing.T) {
 		if got := fmt.Sprint(err); !strings.Contains(got, c[1]) || regexp.MustCompile("\n|hush").MatchString(got) {
 			t.Errorf("%s\ngot %q, want one line with %q", c[0], got, c[1])
 		}
+	}
+}
+
+// TestCopiesChangeNothing compares include and extends with a plain load.
+func TestCopiesChangeNothing(t *testing.T) {
+	enter(t, `-- compose.yaml --
+include:
+  - ${DIR:-a}/compose.yaml
+  - {path: [b/compose.yaml, a/more.yaml], project_directory: lib, env_file: b/vars}
+x-base: &base
+  extends: {file: lib/base.yaml, service: base} # shared
+services:
+  short: {extends: one}
+  one:
+    <<: *base
+    environment: {UNSET: , EMPTY: "", NUMBER: "010"}
+    labels:
+      folded: >
+        a
+          b
+
+        c
+  two: {<<: *base, cap_add: !reset [], dns: !override [10.0.0.2]}
+-- lib/base.yaml --
+include: [ignored.yaml]
+services:
+  base: {extends: {file: deep/base.yaml, service: root}, cap_add: [KILL], dns: [10.0.0.1], volumes: [./x:/x]}
+  unused: {extends: {file: missing.yaml, service: root}}
+-- lib/deep/base.yaml --
+services: {root: {build: ., volumes: [./y:/y]}}
+-- a/compose.yaml --
+include: [$INNER/compose.yaml]
+-- a/.env --
+INNER=inner
+-- a/inner/compose.yaml --
+services: {a: {image: $INNER, volumes: [./z:/z]}}
+-- a/more.yaml --
+services: {b: {extends: {file: base.yaml, service: base}}}
+-- b/compose.yaml --
+services: {b: {image: $IMAGE}}
+-- b/vars --
+IMAGE=b
+`)
+	options, err := cli.NewProjectOptions([]string{"compose.yaml"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := options.LoadProject(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", t.TempDir())
+	got, err := Load(t.Context(), confined())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want.Services, got.Services, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+	if left, _ := os.ReadDir(os.TempDir()); len(left) > 0 {
+		t.Errorf("copies are left: %v", left)
 	}
 }
 

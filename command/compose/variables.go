@@ -29,8 +29,9 @@ type variables struct {
 	origins map[string]string // the env files that set the values
 	hidden  convert.HiddenValues
 
-	marked           string          // the text of the last substitution, with markers
-	written          map[string]bool // the values that the hooks have seen, so that they need no further hiding
+	scope            template.Mapping // the variables of the file that compose-go is reading
+	marked           string           // the text of the last substitution, with markers
+	written          map[string]bool  // the values that the hooks have seen, so that they need no further hiding
 	fromShell, unset map[string]bool
 }
 
@@ -77,6 +78,7 @@ func (v *variables) hide(name, value string) string {
 }
 
 func (v *variables) substitute(text string, lookup template.Mapping) (string, error) {
+	v.scope = lookup
 	if v.marked = text; !strings.Contains(text, "$") {
 		return text, nil
 	}
@@ -225,7 +227,7 @@ func (v *variables) readFile(f types.EnvFile, found map[string]convert.HiddenVal
 		return v.hidden.Reveal(value), set
 	}
 	for i, path := range jobspec.EnvFileNames(filepath.ToSlash(f.Path), v.options.Namespace) {
-		if (i > 0 || !bool(f.Required)) && !isFile(path) {
+		if (i > 0 || !bool(f.Required)) && !v.files.isFile(path) {
 			continue
 		}
 		text, err := v.files.readEnv(filepath.FromSlash(path))

@@ -1,6 +1,6 @@
 // Package project opens the files of a project. A project can come from anyone, and what it reads is printed or sent to
 // the cluster. It therefore only gets the files below its own directory, without .git and without the hidden entries of
-// a home directory, unless the user allows more.
+// a home directory, unless the user allows more. A preview gets less: see Tracked.
 //
 // The package guards against hostile names and links, not against a program that changes them during a command.
 package project
@@ -21,6 +21,7 @@ type Root struct {
 	allowed []string
 	homes   homes
 	secret  []string // see MarkSecret
+	tracked *Tracked // see Limit
 }
 
 // New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory.
@@ -52,23 +53,45 @@ func Repository(dir string) string {
 type Refusal struct {
 	Path   string // what the user would have to allow
 	reason string
+	cause  error
 }
 
 func (e *Refusal) Error() string { return e.reason }
+func (e *Refusal) Unwrap() error { return e.cause }
 
-// Resolve follows the links in path. It returns a *Refusal if the project may not read the result.
+// Resolve follows the links in path. It returns a *Refusal if the project may not read the result. A preview's own env
+// file stands in for a .env that the preview lacks.
 func (r *Root) Resolve(path string) (string, error) {
+	target, err := r.confine(path)
+	if err == nil {
+		err = r.checkTracked(target)
+	}
+	if err != nil && r.tracked != nil && filepath.Base(path) == ".env" {
+		if own, err := r.Resolve(filepath.Join(filepath.Dir(path), r.tracked.envFile)); err == nil {
+			return own, nil
+		}
+	}
+	return target, err
+}
+
+// Exists reports whether the project has a file or directory, readable or not.
+func (r *Root) Exists(path string) bool {
+	_, err := r.Resolve(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func (r *Root) confine(path string) (string, error) {
 	target, err := RealPath(path)
 	if err != nil || r.UserAllows(target) {
 		return target, err
 	}
 	if !contains(r.dir, target) {
-		return "", &Refusal{target, "it is outside the project's directory"}
+		return "", &Refusal{Path: target, reason: "it is outside the project's directory"}
 	}
 	// The name counts too, because ~/.ssh may be a link to a directory that isn't hidden.
 	for _, name := range []string{target, path} {
 		if reason := r.whyPrivate(r.dir, name); reason != "" {
-			return "", &Refusal{target, reason}
+			return "", &Refusal{Path: target, reason: reason}
 		}
 	}
 	return target, nil
@@ -107,7 +130,7 @@ func (r *Root) whyPrivateEntry(path string) string {
 
 // hides reports whether a walk through a permitted directory must leave out an entry.
 func (r *Root) hides(entry string) bool {
-	return r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)
+	return (r.whyPrivateEntry(entry) != "" && !r.UserAllows(entry)) || r.checkTracked(entry) != nil
 }
 
 // Open opens a regular file. It refuses pipes and devices, because reading them may never end.
@@ -134,7 +157,7 @@ func CheckNamed(path string, allowed ...string) error {
 		return err
 	}
 	if reason := r.whyPrivate(r.dir, target); reason != "" {
-		return &Refusal{target, reason}
+		return &Refusal{Path: target, reason: reason}
 	}
 	return nil
 }

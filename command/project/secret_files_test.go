@@ -31,7 +31,7 @@ func TestSecretFilesStayOutOfImages(t *testing.T) {
 	root.MarkSecret([]string{filepath.Join(dir, "password.txt")})
 	mount, secrets, err := root.PackMount(t.Context(), dir, nil)
 	check(err)
-	local, err := root.ReadSeed(t.Context(), dir, seed.Listing{}, nil)
+	local, err := root.ReadSeed(t.Context(), dir, seed.Listing{})
 	check(err)
 	packed, err := local.Pack(t.Context(), api.SeedReplaces)
 	check(err)
@@ -53,7 +53,7 @@ func TestSecretFilesStayOutOfImages(t *testing.T) {
 			t.Errorf("the image has %q", strings.ReplaceAll(all.String(), "\x00", ""))
 		}
 	}
-	if _, err := root.ReadSeed(t.Context(), filepath.Dir(dir), seed.Listing{}, nil); err == nil {
+	if _, err := root.ReadSeed(t.Context(), filepath.Dir(dir), seed.Listing{}); err == nil {
 		t.Error("a seed outside of the project was read")
 	}
 }

@@ -41,13 +41,12 @@ func (s *Seed) CheckSize() error {
 }
 
 // ReadSeed lists a directory or a file, which may be missing. The checksums can be compared with those in base. The
-// paths in leftOut count as missing; they are relative to the source, which is ".". The error is a *Refusal or a
-// *TooLarge, or comes from the file system.
-func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing, leftOut map[string]bool) (*Seed, error) {
+// error is a *Refusal or a *TooLarge, or comes from the file system.
+func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing) (*Seed, error) {
 	// Without a directory to take after, the volume is open to every user, like any other new one.
 	s := &Seed{Listing: seed.Listing{Entries: map[string]seed.Entry{".": {Kind: seed.Dir, Mode: 0o777}}}}
 	source, err := r.Resolve(source)
-	if errors.Is(err, fs.ErrNotExist) || leftOut["."] {
+	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -55,7 +54,7 @@ func (r *Root) ReadSeed(ctx context.Context, source string, base seed.Listing, l
 	s.Dir = source
 	s.Origin = r.origin(source)
 	found := map[string]fs.FileInfo{}
-	err = r.walk(ctx, source, leftOut, func(_, name string, info fs.FileInfo) error {
+	err = r.walk(ctx, source, nil, func(_, name string, info fs.FileInfo) error {
 		if name == "." && !info.IsDir() {
 			s.Dir, s.File = filepath.Split(source)
 			name = s.File

@@ -23,6 +23,10 @@ func (s *Service) keepEnvValues(j *api.Job) error {
 		switch {
 		case !f.Missing, at < 0 && f.Optional:
 			continue
+		case at < 0 && j.IsPreview():
+			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{
+				Path: []string{fmt.Sprintf("task %q", f.Task), "env_file"},
+				Err:  fmt.Errorf("cannot read %.200q: a preview only gets the files that Git tracks, and .env.%s in place of .env", f.Path, j.RootNamespace())})
 		case at < 0:
 			return view.ErrorInFile(api.CodeInvalid, j, &api.FieldError{
 				Path: []string{fmt.Sprintf("task %q", f.Task), "env_file"},
