@@ -12,6 +12,9 @@ import (
 // A nil list allows the port's namespace, and an empty list doesn't. Encodings must keep the two apart.
 type AllowList []string
 
+// AllowOwnNamespace is the entry for all jobs in the port's namespace, whichever the file runs in.
+const AllowOwnNamespace = "*/*"
+
 // maxAllowEntries bounds a port's share of the routing updates.
 const maxAllowEntries = 64
 
@@ -22,6 +25,9 @@ func (l AllowList) Allows(owner string, caller SlotName) bool {
 		return true
 	}
 	return slices.ContainsFunc(l, func(entry string) bool {
+		if entry == AllowOwnNamespace {
+			return callers == own
+		}
 		job, task := ResolveAllowEntry(owner, entry)
 		return entry == "*" || job == QualifiedName(callers, "*") ||
 			job == QualifiedName(RootNamespace(callers), "*") ||
@@ -84,8 +90,11 @@ func validAllowEntry(entry string) bool {
 	if namespace, ok := strings.CutSuffix(entry, ":*"); ok {
 		return CheckName(namespace) == nil
 	}
+	if entry == "*" || entry == AllowOwnNamespace {
+		return true
+	}
 	job, task, hasTask := strings.Cut(entry, "/")
-	return entry == "*" || (CheckQualifiedName(job) == nil && (!hasTask || CheckName(task) == nil))
+	return CheckQualifiedName(job) == nil && (!hasTask || CheckName(task) == nil)
 }
 
 // SlotName identifies the caller of a port. A run that another job has launched has the name of that job.

@@ -10,6 +10,7 @@ func TestWhoIsAllowed(t *testing.T) {
 	for want, list := range map[string]AllowList{
 		"yyy---": nil,
 		"y-----": {},
+		"yyyy--": {AllowOwnNamespace, "default:web"},
 		"yy----": {"web/a", "db"},
 		"yyy--y": {"web", "billing:*"},
 		"y--y--": {"default:web"},

@@ -155,7 +155,8 @@ func (j *Job) CheckRestart(r RestartRequest) ([]int, error) {
 	case j.OneOff != nil:
 		return nil, j.CheckNotOneOff()
 	case j.Stopped:
-		return nil, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' instead", j.Name)
+		return nil, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run%s' instead", j.Name,
+			NamespaceFlag(j.Namespace()))
 	case r.Task != "" && t == nil:
 		return nil, Errorf(CodeNotFound, "job %.80q has no task %.80q. Available: %s", j.Name, r.Task,
 			strings.Join(names, ", "))

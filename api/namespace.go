@@ -60,6 +60,14 @@ func ShortName(name string) string {
 // Namespace returns the namespace that the job belongs to.
 func (j *Job) Namespace() string { return NamespaceOf(j.Name) }
 
+// NamespaceFlag returns what keeps a suggested command in a namespace, with a leading space.
+func NamespaceFlag(namespace string) string {
+	if namespace == DefaultNamespace {
+		return ""
+	}
+	return " -namespace " + namespace
+}
+
 // CanonicalName removes the optional prefix from a name in the default namespace. Malformed names such as
 // "default:shop:web" are returned unchanged, so canonicalizing a name never changes its namespace.
 func CanonicalName(name string) string {

@@ -300,7 +300,8 @@ func (j *Job) CheckDispatch(r *DispatchRequest) error {
 	case !j.Launches():
 		return Errorf(CodeInvalid, "job %.80q cannot be dispatched: it is neither parameterized nor periodic", j.Name)
 	case j.Stopped:
-		return Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' first", j.Name)
+		return Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run%s' first", j.Name,
+			NamespaceFlag(j.Namespace()))
 	case j.Type.EveryNode() && (r.Node != "" || r.Wait != 0):
 		return Errorf(CodeInvalid, `job %.80q runs on every node, so a dispatch cannot choose or wait for one: use type = "batch"`, j.Name)
 	case p == nil && len(r.Payload)+len(r.Meta) > 0:

@@ -23,8 +23,11 @@ func (r *Route) Gateway() Gateway {
 
 // Service returns the gateway's name relative to Zone, for a route of j. It is empty if there is no gateway.
 func (g Gateway) Service(j *Job) string {
-	if name, isFull := strings.CutSuffix(g.Host, "."+Zone); isFull || name == "" {
-		return name
+	if g.Host == "" {
+		return ""
+	}
+	if name, isFull := strings.CutSuffix(g.Host, "."+Zone); isFull {
+		return ResolveServiceName(j.Namespace(), name)
 	}
 	if t := j.Task(g.Host); t != nil && len(t.Ports) > 0 {
 		return ServiceName(j.Name, g.Host)

@@ -255,7 +255,8 @@ func (j *Job) CheckScale(task string, count int) (int, error) {
 	case j.OneOff != nil:
 		return 0, j.CheckNotOneOff()
 	case j.Stopped:
-		return 0, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run' first", j.Name)
+		return 0, Errorf(CodeConflict, "job %.80q is stopped: start it with 'cube task run%s' first", j.Name,
+			NamespaceFlag(j.Namespace()))
 	case j.Type.EveryNode():
 		return 0, Errorf(CodeInvalid, "job %.80q cannot be scaled: a %s job runs one instance on every node", j.Name,
 			j.Type)

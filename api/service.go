@@ -29,6 +29,34 @@ func ServiceNamespace(name string) string {
 	return DefaultNamespace
 }
 
+// SplitServiceName takes apart a name that a caller in the namespace own uses, relative to Zone. A name without a
+// namespace is in the caller's own.
+func SplitServiceName(own, name string) (namespace, short string) {
+	rest, ok := strings.CutSuffix(name, ".ns")
+	if i := strings.LastIndexByte(rest, '.'); ok && i >= 0 {
+		return rest[i+1:], rest[:i]
+	}
+	return own, name
+}
+
+// ResolveServiceName turns a name that a caller in the namespace own uses into the form of ServiceName.
+func ResolveServiceName(own, name string) string {
+	if own == DefaultNamespace || strings.HasSuffix(name, ".ns") {
+		return name
+	}
+	return name + "." + own + ".ns"
+}
+
+// ServiceHost returns the host name under which a caller in the namespace own reaches a result of ServiceName. It only
+// mentions another namespace, so that a file which has it stays right for staging and previews.
+func ServiceHost(own, name string) string {
+	namespace, short := SplitServiceName(DefaultNamespace, name)
+	if namespace == own {
+		return short + "." + Zone
+	}
+	return short + "." + namespace + ".ns." + Zone
+}
+
 // ServicePort is a port on which other tasks reach a service.
 type ServicePort struct {
 	Label          string

@@ -32,7 +32,7 @@ share layers, so they may take up less space than the sum of their sizes.`,
 
 func printImages(s *session, f format, all []*api.ImageView) {
 	if len(all) == 0 {
-		s.print("No images. To add one: cube image push <image>\n")
+		s.print("No images. To add one: cube image push" + s.repeatNamespace() + " <image>\n")
 		return
 	}
 	t := newTable("Image", "Digest", "Namespace", "Arch", "Size", "Pushed", "By", "Used By")

@@ -26,11 +26,12 @@ const (
 // addAddresses adds the job's URLs, and the addresses that other tasks use to connect to the job.
 func addAddresses(b *block, status *api.JobStatus) {
 	for _, v := range status.Services {
+		host := api.ServiceHost(status.Job.Namespace(), strings.TrimSuffix(v.Name, "."+api.Zone))
 		for i, p := range v.Ports {
 			same := func(o api.ServicePort) bool { return o.At == p.At && o.UDP == p.UDP }
 			closed := status.Job.AutoVolumes && p.Allow != nil && len(p.Allow) == 0
 			if p.At != 0 && !closed && !slices.ContainsFunc(v.Ports[:i], same) {
-				b.add("Internal", "%s:%s", v.Name, servicePortNumber(p))
+				b.add("Internal", "%s:%s", host, servicePortNumber(p))
 			}
 		}
 	}

@@ -10,7 +10,8 @@ import (
 
 func printJobs(s *session, f format, jobs []*api.JobSummary) {
 	if len(jobs) == 0 {
-		s.print("No jobs. To create and run an example: cube task init && cube task run web.hcl\n")
+		s.print("No jobs. To create and run an example: cube task init && cube task run" + s.repeatNamespace() +
+			" web.hcl\n")
 		return
 	}
 	t := newTable("Name", "Type", "Priority", "Status", "Running", "Submitted")

@@ -119,18 +119,34 @@ func TestRefusalsKeepNamespacesApart(t *testing.T) {
 		refuse("billing:reports", api.RefusedPort, "db.db", 5432)
 		refuse("billing:reports", api.UnresolvedWord, "db", 0)
 		u.types(0, "status", "billing:reports")
-		u.shows(`add allow = ["default:*", "billing:reports"] to port "sql"`, `did you mean "db.cube.internal"?`)
+		u.shows(`add allow = ["*/*", "billing:reports"] to port "sql"`, "no service has this name")
 		caller := user{newTerminal(u.t, c.ViewerOf("billing")), c}
 		callee := user{newTerminal(u.t, c.ViewerOf("default")), c}
 		caller.types(0, "status", "billing:reports")
 		caller.shows(`ask its owners to add "billing:reports"`)
 		caller.neverShows("sql")
-		caller.neverShows("db.cube")
+		caller.neverShows("db.default")
 		callee.types(0, "status", "db")
 		callee.shows("a task in another namespace was refused")
 		callee.neverShows("billing")
 		callee.types(0, "cluster", "status")
 		callee.neverShows("refused")
+	})
+}
+
+func TestHintsStayInTheCallersNamespace(t *testing.T) {
+	withRefusals(t, func(u user, _ *cubetest.Cluster, refuse refuseFunc) {
+		shop := "job \"shop\" {\n" + databaseWith(`allow = ["*/*"]`) + "\n}\n"
+		u.runs(0, shop)
+		u.runs(0, shop, "-namespace", "billing")
+		u.shows("Internal: shop.cube.internal:5432")
+		refuse("billing:reports", api.RefusedPort, "db.shop", 5432)
+		refuse("billing:reports", api.UnresolvedName, "db", 0) // Only the default namespace has that job.
+		u.types(0, "status", "billing:reports")
+		u.shows(`another namespace: use "shop"`, `did you mean "shop"?`)
+		u.neverShows("allow")
+		u.types(0, "service", "-namespace", "billing", "db.shop.cube.internal")
+		u.shows("billing:shop/db")
 	})
 }
 

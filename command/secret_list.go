@@ -31,7 +31,7 @@ func newSecretList(m *Meta) *command {
 
 func printSecrets(s *session, f format, all []*api.Secret) {
 	if len(all) == 0 {
-		s.print("No secrets. To create one: cube secret set <name>\n")
+		s.print("No secrets. To create one: cube secret set" + s.repeatNamespace() + " <name>\n")
 		return
 	}
 	t := newTable("Name", "Version", "Set", "By", "Used By")

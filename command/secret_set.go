@@ -108,7 +108,7 @@ func changeSecret(ctx context.Context, s *session, o *runFlags, action string,
 	}
 	s.printWarnings(c.Warnings)
 	for _, job := range c.Skipped {
-		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. Resubmit the job with 'cube task run', or resume or revert the job and set the secret again\n", job)
+		fmt.Fprintf(s.Stderr, "Warning: job %q keeps the old value because its deployment is paused or has failed. Resubmit the job with 'cube task run%s', or resume or revert the job and set the secret again\n", job, api.NamespaceFlag(api.NamespaceOf(job)))
 	}
 	if o.detach || len(jobs) == 0 {
 		return nil

@@ -54,11 +54,11 @@ func (s *session) parseServiceArg(arg string) (job, task string, err error) {
 	if arg == "" {
 		return "", "", errors.New("the name must not be empty")
 	}
-	name, absolute := strings.CutSuffix(api.CanonicalHost(arg), "."+api.Zone)
+	name := strings.TrimSuffix(api.CanonicalHost(arg), "."+api.Zone)
 	target, ok := fsm.ParseServiceName(name)
 	if !ok {
 		target.Job, target.Task = splitName(arg)
-	} else if absolute {
+	} else if strings.HasSuffix(name, ".ns") {
 		return target.Job, target.Task, s.checkNamespaceFlag(target.Job)
 	}
 	job, err = s.qualify(target.Job)

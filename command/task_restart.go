@@ -47,7 +47,7 @@ $ cube task restart -instance 0 -instance 2 shop/cart`,
 				return err
 			}
 			if t.local {
-				fmt.Fprintln(s.Stderr, "A restart uses the files of the last run. To deploy edits or start what is stopped, use 'cube run'")
+				fmt.Fprintln(s.Stderr, "A restart uses the files of the last run. To deploy edits or start what is stopped, use 'cube run"+s.repeatNamespace()+"'")
 			}
 			job, task := splitName(t.name)
 			request := api.RestartRequest{Task: task, Instances: instances, CheckIndex: o.check.index}

@@ -95,7 +95,7 @@ func (n *serviceNames) run(ctx context.Context) {
 		n.Block.Close()
 	}()
 	server := dns.New(dns.Config{Table: n.Table, Network: n.Block.Network(), IPv6: n.ipv6.Load, Lookups: n.lookups(),
-		JobMember: n.jobMember, Hides: n.hides})
+		JobMember: n.jobMember, Hides: n.hides, Caller: n.Streams.Caller})
 	wg.Go(func() {
 		if err := server.Serve(ctx, n.dns.udp, n.Streams.Limit(n.dns.tcp)); err != nil {
 			n.Logger.Error("DNS server failed", "error", err)

@@ -41,7 +41,7 @@ func TestPreviews(t *testing.T) {
 		}
 	}
 	for host, open := range map[string]bool{"redis.shop.review--a.ns": true, "redis.shop.review--b.ns": false,
-		"redis.shop": false} {
+		"redis.shop": true, "redis.shop.default.ns": false} {
 		_, out := c.cube("exec", "review--a:shop/web", "--", "timeout", "20", "redis-cli",
 			"-h", host+".cube.internal", "ping")
 		if strings.Contains(out, "PONG") != open {

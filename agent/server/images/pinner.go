@@ -72,7 +72,7 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 		case ref.Digest == "" && p.purpose == ForSimulate:
 			return "", nil
 		case ref.Digest == "":
-			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run' with this file on a machine that has the source code", t.Name)
+			return "", fmt.Errorf("the image for task %q must be built first: run 'cube task run%s' with this file on a machine that has the source code", t.Name, api.NamespaceFlag(j.Namespace()))
 		case p.purpose != ForSubmit && architecture != "":
 			*field.Image = ref.String()
 			return architecture, ref.Check()
@@ -84,7 +84,7 @@ func (p pinner) pinField(j *api.Job, t *api.Task, field *api.ImageField) (archit
 		return p.built[coming].Architecture, nil
 	}
 	if image == nil {
-		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push', or check 'cube image list'", ref, j.RootNamespace())
+		return "", fmt.Errorf("image %s not found in namespace %s: upload it with 'cube image push%s', or check 'cube image list'", ref, j.RootNamespace(), api.NamespaceFlag(string(j.RootNamespace())))
 	}
 	ref.Digest = image.Digest()
 	*field.Image = ref.String()

@@ -103,6 +103,7 @@ func (x *Explainer) explain(e entry, incoming bool) *api.RefusalView {
 	}
 	r := &wording.Refusal{RefusedTarget: e.target, Caller: e.caller, Count: e.count}
 	r.Job, r.Task, r.Declared = x.intended(e)
+	ownHost := x.namesakeHost(e.caller.Job, r.Job, r.Task)
 	v := &api.RefusalView{Kind: r.Kind, Task: e.caller.Task, Incoming: incoming, Count: e.count, At: e.at}
 	switch {
 	case r.Task == nil && (r.Kind == api.RefusedPort || r.Kind == api.RefusedNeighbor):
@@ -118,6 +119,8 @@ func (x *Explainer) explain(e entry, incoming bool) *api.RefusalView {
 	}
 	if !x.reader.Sees(e.caller.Job) {
 		r.Caller = api.SlotName{}
+	} else if !r.Hidden || r.Kind == api.RefusedPort { // An address must not reveal the name of its hidden owner.
+		r.OwnHost = ownHost
 	}
 	v.Summary = r.Summary()
 	v.Fix = r.Fix()

@@ -26,7 +26,7 @@ func namesTried(e entry) []string {
 	if word, ok := strings.CutSuffix(e.target.Name, "."+api.JobDomain(e.caller.Job)); ok {
 		return searchList(e.caller.Job, word)
 	}
-	return []string{e.target.Name}
+	return []string{api.ResolveServiceName(api.NamespaceOf(e.caller.Job), e.target.Name)}
 }
 
 // resolve returns the target of the first name that resolves.
@@ -48,19 +48,34 @@ func (x *Explainer) hostName(caller string, job *api.Job, task *api.Task) string
 		}
 	}
 	if got, _ := x.resolve(api.JobDomain(job.Name)); got == want {
-		return api.JobDomain(job.Name) + "." + api.Zone
+		return api.ServiceHost(api.NamespaceOf(caller), api.JobDomain(job.Name))
 	}
-	return api.ServiceName(job.Name, task.Name) + "." + api.Zone
+	return api.ServiceHost(api.NamespaceOf(caller), api.ServiceName(job.Name, task.Name))
 }
 
-// nearest returns the task that a failed lookup was probably meant for, among those that the reader may see.
+// namesakeHost returns the name of the caller's own copy of another namespace's task, or "" if it has none. task may be
+// nil.
+func (x *Explainer) namesakeHost(caller string, job *api.Job, task *api.Task) string {
+	if task == nil || job.Namespace() == api.NamespaceOf(caller) {
+		return ""
+	}
+	own := x.snapshot.Job(api.QualifiedName(api.NamespaceOf(caller), api.ShortName(job.Name)))
+	if own == nil || own.Task(task.Name) == nil {
+		return ""
+	}
+	return x.hostName(caller, own, own.Task(task.Name))
+}
+
+// nearest returns the task that a failed lookup was probably meant for, among those that the reader may see. It stays
+// in the name's namespace, or it would lead staging to production.
 func (x *Explainer) nearest(e entry) (job *api.Job, task *api.Task) {
 	for _, name := range namesTried(e) {
 		if j, t := taskOf(x.snapshot, name); t != nil && !j.Launches() && x.reader.Sees(j.Name) {
 			return j, t
 		}
 	}
-	m := matcher{name: e.target.Name, caller: e.caller.Job}
+	var m matcher
+	m.namespace, m.name = api.SplitServiceName(api.NamespaceOf(e.caller.Job), e.target.Name)
 	m.consider(x.snapshot.Job(e.caller.Job))
 	for j := range x.snapshot.Jobs() {
 		if j.Name != e.caller.Job && x.reader.Sees(j.Name) {
@@ -72,8 +87,8 @@ func (x *Explainer) nearest(e entry) (job *api.Job, task *api.Task) {
 
 // matcher finds the service whose name is most like a given one. Of two equal ones, it keeps the first.
 type matcher struct {
-	name, caller string
-	comparisons  int
+	namespace, name string
+	comparisons     int
 
 	job      *api.Job
 	task     *api.Task
@@ -82,21 +97,17 @@ type matcher struct {
 
 func (m *matcher) consider(j *api.Job) {
 	namespace, short := api.SplitName(j.Name)
-	// Another namespace is only a likely target if the name mentions it, or has the job or the task exactly right.
-	near := namespace == api.NamespaceOf(m.caller) || strings.Contains(m.name, namespace)
+	if namespace != m.namespace {
+		return
+	}
 	for _, t := range j.Tasks {
 		if j.Stopped || j.Launches() || j.Parent != "" || len(t.Ports) == 0 {
 			continue
 		}
 		first, rest, _ := strings.Cut(m.name, ".")
 		d, ok := len(rest), first == t.Name || first == short
-		if ok || near {
-			if similar, found := m.compare(j, t); found {
-				d, ok = similar, true
-			}
-		}
-		if !near {
-			d += 2
+		if similar, found := m.compare(j, t); found {
+			d, ok = similar, true
 		}
 		if ok && (m.task == nil || d < m.distance) {
 			m.job = j
@@ -112,7 +123,7 @@ func (m *matcher) compare(j *api.Job, t *api.Task) (distance int, similar bool) 
 		return 0, false
 	}
 	distance = len(m.name)
-	names := []string{t.Name, api.ShortName(j.Name), api.JobDomain(j.Name), api.ServiceName(j.Name, t.Name)}
+	names := []string{t.Name, api.ShortName(j.Name), api.ServiceName(api.ShortName(j.Name), t.Name)}
 	for _, name := range names {
 		distance = min(distance, levenshtein.Distance(m.name, name, nil))
 	}

@@ -39,6 +39,11 @@ func resolve[T interface{ fullName() string }](name string, matching []T) ([]T, 
 	if exact, ok := byName[api.CanonicalName(name)]; ok {
 		return exact, nil
 	}
+	own := slices.DeleteFunc(slices.Collect(maps.Keys(byName)),
+		func(full string) bool { return api.NamespaceOf(full) != api.NamespaceOf(name) })
+	if name != "" && len(own) == 1 {
+		return byName[own[0]], nil
+	}
 	return nil, api.Errorf(api.CodeAmbiguous, "%.80q matches several volumes: choose from %s", name,
 		brief.List(slices.Sorted(maps.Keys(byName)), 5))
 }

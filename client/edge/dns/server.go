@@ -28,6 +28,8 @@ type Config struct {
 	IPv6       func() bool    // reports whether services are reachable over IPv6
 	ResolvConf string         // replaces the node's own resolver settings
 	Lookups    LookupObserver // optional
+	// Caller returns the instance that has an address. It is optional.
+	Caller func(netip.Addr) (api.SlotName, bool)
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
 	// JobMember returns the container that has an address on a job network, or nil. It is optional.

@@ -140,3 +140,34 @@ func TestRandomNamesAreLimited(t *testing.T) {
 		})
 	}
 }
+
+func TestNameWithoutNamespaceIsTheCallersOwn(t *testing.T) {
+	s := newServer(t, "")
+	s.config.Caller = func(netip.Addr) (api.SlotName, bool) { return api.SlotName{Job: "staging:report"}, true }
+	database := func(name, job, address string) *model.Service {
+		return &model.Service{Name: name, Version: 1, Job: job, Task: "db", Address: netip.MustParseAddr(address),
+			Ports: []api.ServicePort{{Label: "sql", At: 5432}}, Endpoints: []model.Endpoint{{}}}
+	}
+	s.config.Table.Apply(&rpc.RoutingUpdate{Services: []*model.Service{
+		database("db.shop.staging.ns", "staging:shop", "198.19.0.4"),
+		database("db.shop.default.ns", "shop", "198.19.0.2"),
+		{Name: "db.staging.ns", Version: 1, Missing: true},
+	}})
+	for name, want := range map[string]string{
+		"db.shop":                      "NOERROR 198.19.0.4",
+		"db.shop.default.ns":           "NOERROR 198.19.0.2",
+		"db":                           "NXDOMAIN +SOA",
+		"_sql._tcp.db.shop":            "NOERROR 0 1 5432 0.db.shop.cube.internal.",
+		"_sql._tcp.db.shop.default.ns": "NOERROR 0 1 5432 0.db.shop.default.ns.cube.internal.",
+	} {
+		question := new(dns.Msg).SetQuestion(name+"."+zone, dns.TypeA)
+		if name[0] == '_' {
+			question.Question[0].Qtype = dns.TypeSRV
+		}
+		reply := new(dns.Msg).SetReply(question)
+		reply.Rcode = s.searchedAnswer(netip.Addr{}, question, reply)
+		if got := describe(reply); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}

@@ -71,7 +71,7 @@ func (s *Server) answerInZone(client netip.Addr, name string, reply *dns.Msg) in
 	case err != nil:
 		return dns.RcodeServerFailure
 	case port != "":
-		return answerSRV(service.Spec(), port[1:], protocol, reply)
+		return answerSRV(service.Spec(), s.namespaceOf(client), port[1:], protocol, reply)
 	case !service.Spec().Address.IsValid():
 		return dns.RcodeNameError
 	case q.Qtype == dns.TypeA, q.Qtype == dns.TypeAAAA && s.config.IPv6():
@@ -86,7 +86,16 @@ func (s *Server) lookup(client netip.Addr, name string) (*table.Service, error) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
-	return s.config.Table.LookupFor(ctx, client, name)
+	return s.config.Table.LookupFor(ctx, client, api.ResolveServiceName(s.namespaceOf(client), name))
+}
+
+// namespaceOf returns the default namespace for the node's own programs.
+func (s *Server) namespaceOf(client netip.Addr) string {
+	if s.config.Caller == nil {
+		return api.DefaultNamespace
+	}
+	caller, _ := s.config.Caller(client)
+	return api.NamespaceOf(caller.Job)
 }
 
 // wellFormed reports whether name has the form [[SLOT.]TASK.]JOB[.NAMESPACE.ns]. The check avoids a server lookup for
@@ -112,8 +121,8 @@ func answerAddress(addr netip.Addr, reply *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// answerSRV lists the slots that have a healthy instance.
-func answerSRV(service *model.Service, label, protocol string, reply *dns.Msg) int {
+// answerSRV lists the slots that have a healthy instance, as a caller in the namespace own names them.
+func answerSRV(service *model.Service, own, label, protocol string, reply *dns.Msg) int {
 	i := slices.IndexFunc(service.Ports, func(p api.ServicePort) bool {
 		return strings.EqualFold(p.Label, label) && ((p.UDP && protocol == "_udp") || (!p.UDP && protocol == "_tcp"))
 	})
@@ -134,7 +143,7 @@ func answerSRV(service *model.Service, label, protocol string, reply *dns.Msg) i
 	slices.Sort(slots)
 	for _, slot := range slices.Compact(slots) { // A slot can have two instances during an update.
 		reply.Answer = append(reply.Answer, &dns.SRV{Hdr: header(q, srvTTL), Weight: 1, Port: service.Ports[i].At,
-			Target: fmt.Sprintf("%d.%s.%s", slot, api.ServiceName(service.Job, service.Task), zone)})
+			Target: fmt.Sprintf("%d.%s.", slot, api.ServiceHost(own, api.ServiceName(service.Job, service.Task)))})
 	}
 	return dns.RcodeSuccess
 }
@@ -153,7 +162,8 @@ func (s *Server) answerReverse(client, addr netip.Addr, reply *dns.Msg) int {
 		return dns.RcodeServerFailure
 	}
 	if q := reply.Question[0]; q.Qtype == dns.TypePTR {
-		reply.Answer = []dns.RR{&dns.PTR{Hdr: header(q, addressTTL), Ptr: service.Spec().FullName() + "." + zone}}
+		host := api.ServiceHost(s.namespaceOf(client), service.Spec().FullName())
+		reply.Answer = []dns.RR{&dns.PTR{Hdr: header(q, addressTTL), Ptr: host + "."}}
 	}
 	return dns.RcodeSuccess
 }
