@@ -50,6 +50,13 @@ func SplitPin(image string) (tag, digest string) {
 	return tag, digest
 }
 
+// IsPinned reports whether an image name has a digest or a local pin, and no runtime variables. It is false for cluster
+// images. If a job's submitter lacks CapHost, the servers have checked that its namespace may have such an image.
+func IsPinned(image string) bool {
+	tag, pin := SplitPin(image)
+	return tag != "" && (CheckDigest(pin) == nil || IsLocalPin(pin))
+}
+
 // LocalPinPrefix begins a local pin, which takes the place of the digest for an image that comes from a node instead of
 // a registry, as in shop@local:3f2a9c01b7de. The digits are a hash of the image's layers and settings.
 const LocalPinPrefix = "local:"

@@ -102,7 +102,7 @@ type Job struct {
 	DataImages map[string]DataImage `json:",omitempty"`
 	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name. It also limits
-	// the job's registries; see NodeAccess.AllowsImage.
+	// the job's registries and labels, and keeps it from the nodes' own images; see NodeAccess.AllowsImage.
 	NoHostVolumes bool `json:",omitempty"`
 	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`

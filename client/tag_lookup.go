@@ -19,10 +19,13 @@ func (c *Client) LookUpTag(ctx context.Context, q model.TagQuery) (answer *model
 	if resolver == nil {
 		return nil, api.Errorf(api.CodeNotSupported, "driver %s uses no registries", q.Driver)
 	}
+	if q.NoHost && q.RevealsEngine() {
+		return nil, api.Errorf(api.CodeInvalid, "a node's own images need the %s capability", api.CapHost)
+	}
 	ctx, cancel := context.WithTimeout(ctx, model.RegistryTimeout)
 	defer cancel()
 	answer = &model.TagAnswer{}
-	use := &driver.Config{Job: q.Job, Image: q.Image, Access: access}
+	use := &driver.Config{Job: q.Job, Image: q.Image, Access: access, NoHost: q.NoHost}
 	switch {
 	case q.Volumes != "":
 		reader, ok := resolver.(driver.ImageReader)

@@ -183,10 +183,9 @@ func withScaledCounts(target, current *api.Job) *api.Job {
 // keepDatabases leaves the tasks as they are that the target would downgrade. If one doesn't fit into the earlier
 // version, it remains a downgrade, which the guard finds.
 func (j *RevertedJob) keepDatabases() {
-	sameShape := j.Current.Type == j.Target.Type && j.Current.Together == j.Target.Together
 	for _, d := range j.Current.Downgrades(j.Target) {
 		name := d.Earlier.Name
-		if !sameShape || j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
+		if !mayMix(j.Current, j.Target) || j.Current.Task(name) == nil || j.Current.HeldBy(name) != "" {
 			continue
 		}
 		kept := *d.Current
@@ -199,6 +198,20 @@ func (j *RevertedJob) keepDatabases() {
 		j.Target.NoHostVolumes = j.Target.NoHostVolumes || j.Current.NoHostVolumes
 		j.KeptDatabases = append(j.KeptDatabases, name)
 	}
+}
+
+// mayMix reports whether the tasks of two versions would run alike in one. That one gets the lesser rights, and without
+// api.CapHost, the name of a node's own image means a registry's.
+func mayMix(a, b *api.Job) bool {
+	if a.Type != b.Type || a.Together != b.Together {
+		return false
+	}
+	mayBeOfNode := func(t *api.Task) bool {
+		return slices.ContainsFunc(t.ImageNames(), func(image *string) bool {
+			return *image != "" && !api.IsPinned(*image) && !api.IsClusterImage(*image)
+		})
+	}
+	return a.NoHostVolumes == b.NoHostVolumes || !slices.ContainsFunc(slices.Concat(a.Tasks, b.Tasks), mayBeOfNode)
 }
 
 func union(a, b []string) []string {

@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"strings"
 
 	"cube/api"
 	"cube/internal/lib/model"
@@ -19,7 +20,7 @@ func TagUnknown(job, image, kept, cause string) api.Problem {
 // ImageOnlyOnNodes warns about an image that has no digest, in a cluster with several machines.
 func ImageOnlyOnNodes(job, image string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("image %s is not from a registry, so each node runs its own copy", image),
-		"To run the same code everywhere, upload it with 'cube image push'.")
+		"To run the same code everywhere, "+PushImageFix(job, image)+".")
 }
 
 // TagNotPinned warns about a tag that keeps running without a digest.
@@ -58,7 +59,7 @@ func LocalImageNotPulled(job, image, node string) api.Problem {
 func LocalImageOfNode(job, image, node string) api.Problem {
 	return JobWarning(job,
 		fmt.Sprintf("image %s comes from %s, so only nodes with the same image can run job %q", image, node, job),
-		"To run it anywhere, upload it with 'cube image push'.")
+		"To run it anywhere, "+PushImageFix(job, image)+".")
 }
 
 // MixedImagesHint says how to get the same code on every node.
@@ -84,4 +85,16 @@ func MixedImagesProblem(job string, c *[2]model.NodeImage) api.Problem {
 func TagMissing(job, image string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("cannot look up image %s: it doesn't exist, or needs a login", image),
 		"Only nodes that already have it can start it.")
+}
+
+// PushImageFix says how an image gets into the store of a job's namespace.
+func PushImageFix(job, image string) string {
+	name, _, _ := strings.Cut(image, "@")
+	return fmt.Sprintf("upload it with 'cube image push%s %s'",
+		api.NamespaceFlag(string(api.RootNamespaceOf(job))), name)
+}
+
+// ImageUnresolved says why a submitter without api.CapHost can't have an image. It never depends on what nodes have.
+func ImageUnresolved(job, image, cause string) string {
+	return fmt.Sprintf("cannot look up image %s (%s), and a node's own images need the %s capability: check the name and the registry, or %s", api.ShortImage(image), foreignError(cause), api.CapHost, PushImageFix(job, image))
 }

@@ -22,6 +22,8 @@ type Refusal struct {
 	Declared *api.Port
 	// Host is the name under which the caller reaches Task.
 	Host string
+	// OwnHost is set if Task is in another namespace, and the caller's has a task of the same name. It leads there.
+	OwnHost string
 }
 
 // Summary says what happened.
@@ -62,6 +64,8 @@ func (r *Refusal) port() string {
 // Fix says what to change.
 func (r *Refusal) Fix() string {
 	switch {
+	case r.OwnHost != "":
+		return fmt.Sprintf("that is in another namespace: use %q, which means the caller's own", r.OwnHost)
 	case r.Kind == api.UnresolvedWord || r.Kind == api.UnresolvedName:
 		return r.nameFix()
 	case r.Kind == api.RefusedMetadata:
@@ -125,7 +129,7 @@ func (r *Refusal) allowFix() string {
 	case r.Caller.Job == "":
 		return `if you expect this caller, add its "namespace:job" to allow in ` + port
 	case r.Declared.Allow == nil: // A list with only the caller would lock out the port's own namespace.
-		return fmt.Sprintf("add allow = [%q, %q] to %s", r.Job.Namespace()+":*", entry, port)
+		return fmt.Sprintf("add allow = [%q, %q] to %s", api.AllowOwnNamespace, entry, port)
 	}
 	return fmt.Sprintf("add %q to allow in %s", entry, port)
 }

@@ -68,7 +68,7 @@ type Config struct {
 	ImageSource ImageSource
 	// Access determines whether the job may use the node's registry logins and private images.
 	Access api.NodeAccess
-	// NoHost is set if the job was submitted without api.CapHost, which limits the registries that it can use.
+	// NoHost is set if the job was submitted without api.CapHost, which limits its images and labels.
 	NoHost bool
 	// DiscardsVolumes allows VOLUMEs of the image at which nothing is mounted. Their files end with the container.
 	DiscardsVolumes bool

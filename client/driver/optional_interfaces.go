@@ -46,13 +46,13 @@ type TagResolver interface {
 // ImageReader is implemented by a TagResolver whose images can have VOLUMEs. It starts no instance with one that
 // api.UndeclaredVolumes returns.
 type ImageReader interface {
-	// ReadImage returns the api.FactsOfImage of c.Image. Only Job, Image and Access are set in c.
+	// ReadImage returns the api.FactsOfImage of c.Image. Only Job, Image, Access and NoHost are set in c.
 	ReadImage(ctx context.Context, c *Config, from model.ImageOrigin) (*api.ImageFacts, error)
 }
 
 // LocalImageKeeper is implemented by a TagResolver that can run images with a local pin. See api.LocalPinPrefix.
 type LocalImageKeeper interface {
-	// PinLocalImage returns model.TagAnswer.Pin for c.Image. Only Job, Image and Access are set in c.
+	// PinLocalImage returns model.TagAnswer.Pin for c.Image. Only Job, Image, Access and NoHost are set in c.
 	PinLocalImage(ctx context.Context, c *Config, q model.LocalImageQuery) (string, error)
 }
 

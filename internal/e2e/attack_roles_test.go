@@ -49,7 +49,9 @@ func TestAttackBeyondRole(t *testing.T) {
 	web := write(t, "web.hcl", "task \"web\" {\n  image = \"cube/hello:1\"\n}\n")
 	raw := write(t, "raw.hcl", "task \"raw\" {\n  driver  = \"raw_exec\"\n  command = \"/bin/true\"\n}\n")
 	f.does("task", "run", "-detach", "-namespace", "blog", web)
-	eve(0, "shop:web", "task run -namespace shop "+web)
+	eve(1, "'cube image push -namespace shop cube/hello:1'", "task run -namespace shop "+web)
+	eve(0, "cube.internal/cube/hello:1", "image push -namespace shop cube/hello:1")
+	eve(0, "shop:web", "task run -namespace shop "+taskFile(t, "web", "cube.internal/cube/hello:1"))
 	for _, args := range []string{"task status", "node status n1", "events", "deployment list"} {
 		if out := eve(0, "shop:web", args); strings.Contains(out, "blog") {
 			t.Errorf("cube %s shows another namespace:\n%s", args, out)

@@ -37,7 +37,8 @@ const dailyTask = `task "web" {
 func TestDailyTasks(t *testing.T) {
 	t.Parallel()
 	m := newRouter(t).attach(t, "n1", 1).withDocker(t)
-	const footprint = `docker ps -aq; docker network ls -q; docker images -q; ip -4 rule; ip -4 route show table all
+	const footprint = `docker ps -aq; docker network ls -q; docker images -q | uniq; ip -4 rule
+		ip -4 route show table all
 		ip -o link | cut -d: -f2; iptables -S INPUT`
 	m.sh(t, "docker create cube/hello:1; iptables -A INPUT -p tcp --dport 9 -j DROP")
 	before := m.sh(t, footprint)
@@ -166,7 +167,8 @@ func (u dailyUser) runsThePipeline() {
 	for _, step := range regexp.MustCompile(`- run: (.*)`).FindAllStringSubmatch(string(page), -1) {
 		pipeline += "\n" + step[1]
 	}
-	const task = `printf 'task "app" {\n image = "cube/hello:1"\n %s\n}\n' >web.hcl; `
+	u.types(asCI+"cube image push -name app:1 cube/hello:1", "Pushed")
+	const task = `printf 'task "app" {\n image = "cube.internal/app:1"\n %s\n}\n' >web.hcl; `
 	u.types(fmt.Sprintf(task, `update { min_healthy_time = "1s" }`)+pipeline, "1 of 1 instances running")
 	u.types(asCI+"! cube logs app", `"logs" capability`)
 	u.types(asCI+"! cube port-forward web", `"exec" capability`)

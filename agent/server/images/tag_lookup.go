@@ -43,7 +43,7 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 	}
 	defer s.lookups.Release(u.job.RootNamespace(), 1)
 	q := u.query()
-	q.Pinned = slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
+	q.Pinned = q.NoHost || slices.ContainsFunc(uses, func(u *tagUse) bool { return u.pin != "" })
 	q.Local = !slices.ContainsFunc(uses, func(u *tagUse) bool { return !u.prefersLocal })
 	nodes := s.nodesToAsk(snapshot, q)
 	l.machines = countMachines(nodes)
@@ -53,7 +53,9 @@ func (s *Service) lookUp(ctx context.Context, snapshot *fsm.Snapshot, uses []*ta
 			err = api.CheckDigest(answer.Digest)
 		}
 		if err == nil {
-			outdated := func(u *tagUse) bool { return u.runsUnpinned && s.runsOther(ctx, snapshot, u, answer.Digest) }
+			outdated := func(u *tagUse) bool {
+				return u.runsUnpinned && !q.NoHost && s.runsOther(ctx, snapshot, u, answer.Digest)
+			}
 			return lookup{digest: answer.Digest, node: n.Name, machines: l.machines,
 				outdated: answer.Digest != "" && slices.ContainsFunc(uses, outdated)}
 		}

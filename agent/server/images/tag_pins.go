@@ -28,6 +28,11 @@ func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPol
 	}
 	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	if p != ForSimulate { // It runs nothing, asks no node about an image, and works on any server.
+		if err := s.checkWrittenPins(limited, jobs); err != nil {
+			return pins, err
+		}
+	}
 	local, err := s.pinLocalImages(limited, jobs, pull, p)
 	if err != nil {
 		return pins, err
@@ -37,15 +42,9 @@ func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPol
 	for _, u := range slices.Concat(tags...) {
 		u.prefersLocal = u.task.Pull == api.PullMissing && pull != api.PullAll
 	}
-	// The web editor asks for a plan whenever its user pauses, and registries limit requests.
 	lookups, err := s.lookUpAll(limited, tags, func(u *tagUse) bool {
-		if local.outdated[u.image] {
-			return true // The node's image may be the older one, so only the registry knows if -pull would help.
-		}
-		if u.pin == "" && !u.runsUnpinned {
-			return pull != api.PullNone || p == ForSubmit
-		}
-		return pull == api.PullAll || (pull == api.PullDefault && u.task.Pull != api.PullMissing)
+		// The node's image may be the older one, so only the registry knows if -pull would help.
+		return local.outdated[u.image] || u.asksRegistry(pull, p)
 	})
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return pins, err
@@ -59,6 +58,9 @@ func (s *Service) PinTags(ctx context.Context, jobs []*api.Job, pull api.PullPol
 		}
 		for _, u := range uses {
 			digest := u.choose(uses, l, pull)
+			if err := u.checkResolved(digest, l); err != nil {
+				return pins, err
+			}
 			pins.Warnings = append(pins.Warnings, u.warnings(digest, l)...)
 			if digest != "" {
 				*u.image += "@" + digest
@@ -111,13 +113,13 @@ type tagUse struct {
 	unreleased   bool   // the pin has never run, because it waits for the release step of another task
 	hasData      bool
 	prefersLocal bool // see model.TagQuery.Local
-	runsUnpinned bool // the task's current version has the tag without a digest
+	runsUnpinned bool // the task's current version runs whatever its node has under the tag
 	unchanged    bool // only set with runsUnpinned: nothing but a digest would replace the task's instances
 }
 
-// tagsOf groups the uses by namespace and tag. The order only depends on the jobs.
+// tagsOf groups the uses by namespace, driver and tag. The order only depends on the jobs.
 func tagsOf(snapshot *fsm.Snapshot, jobs []*api.Job) (tags [][]*tagUse) {
-	index := map[[2]string]int{}
+	index := map[[3]string]int{}
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			for _, image := range t.ImageNames() {
@@ -125,7 +127,7 @@ func tagsOf(snapshot *fsm.Snapshot, jobs []*api.Job) (tags [][]*tagUse) {
 				if tag == "" || digest != "" {
 					continue
 				}
-				key := [2]string{j.Namespace(), tag}
+				key := [3]string{j.Namespace(), t.Driver, tag}
 				if _, known := index[key]; !known {
 					index[key] = len(tags)
 					tags = append(tags, nil)
@@ -151,7 +153,7 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	}
 	for i, v := range snapshot.Versions(u.job.Name) {
 		var user *api.Task
-		user, u.pin = pinIn(v, u.task.Name, tag)
+		user, u.pin = pinIn(v, u.task, tag)
 		if api.IsLocalPin(u.pin) { // To a registry, the tag is new.
 			u.localPin = u.pin
 			u.pin = ""
@@ -159,7 +161,8 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 		}
 		u.unreleased = slices.ContainsFunc(v.Holds, func(h api.ReleaseHold) bool { return h.Code == u.pin }) &&
 			!v.AwaitsRelease(u.task.Name)
-		if u.runsUnpinned = i == 0 && user != nil && u.pin == ""; u.runsUnpinned {
+		u.runsUnpinned = i == 0 && user != nil && u.pin == "" && !v.NoHostVolumes
+		if u.runsUnpinned {
 			// A batch job would run again.
 			u.unchanged = !v.Stopped && (ran || (v.MayComplete(user) && !v.Launches())) && sameInstance(v, user, u.task)
 		}
@@ -169,15 +172,15 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 	}
 }
 
-// pinIn returns a task of the version that has the tag, and its digest. It prefers the named task.
-func pinIn(v *api.Job, task, tag string) (*api.Task, string) {
+// pinIn returns a task of the version that has the tag and task's driver, and its digest. It prefers task's name.
+func pinIn(v *api.Job, task *api.Task, tag string) (*api.Task, string) {
 	tasks := v.Tasks
-	if own := v.Task(task); own != nil {
+	if own := v.Task(task.Name); own != nil {
 		tasks = append([]*api.Task{own}, tasks...)
 	}
 	for _, t := range tasks {
 		for _, image := range t.ImageNames() {
-			if known, digest := api.SplitPin(*image); known == tag {
+			if known, digest := api.SplitPin(*image); known == tag && t.Driver == task.Driver {
 				return t, digest
 			}
 		}
@@ -207,11 +210,21 @@ func (u *tagUse) query() model.TagQuery {
 		NoHost: u.job.NoHostVolumes}
 }
 
+// asksRegistry spares the registries, which limit requests. The web editor asks for a plan whenever its user pauses.
+func (u *tagUse) asksRegistry(pull api.PullPolicy, p Purpose) bool {
+	if (u.pin == "" && !u.runsUnpinned) || u.losesNodeImage() {
+		return pull != api.PullNone || p == ForSubmit
+	}
+	return pull == api.PullAll || (pull == api.PullDefault && u.task.Pull != api.PullMissing)
+}
+
 // holds reports whether the use keeps what it has, whatever the registry says.
 func (u *tagUse) holds(l lookup, pull api.PullPolicy) bool {
 	switch {
 	case pull == api.PullAll || (u.pin == "" && !u.runsUnpinned):
 		return false
+	case u.losesNodeImage(): // A stranger may own the same name on Docker Hub.
+		return true
 	case pull == api.PullNone || u.task.Pull == api.PullMissing || l.digest == "":
 		return true
 	}

@@ -93,6 +93,8 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
 		}
 		return r.assumed(), nil
+	case r.job.NoHostVolumes && !api.IsPinned(r.image): // What a node has under the name may be another's.
+		return r.assumed(), nil
 	case r.purpose == ForSimulate:
 		return r.assumed(), nil
 	}

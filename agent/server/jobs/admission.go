@@ -87,7 +87,10 @@ func (s *Service) authorizeUse(ctx context.Context, a *admission) error {
 	if err := previews.CheckVolumes(a.jobs); err != nil {
 		return err
 	}
-	return s.authorizeHosts(ctx, a.jobs)
+	if err := s.authorizeHosts(ctx, a.jobs); err != nil {
+		return err
+	}
+	return dropProxyLabels(s.replica.Snapshot(), a)
 }
 
 // addUploads gives submitted jobs their images and files from the cluster's store.

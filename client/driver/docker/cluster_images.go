@@ -14,7 +14,8 @@ import (
 )
 
 // withClusterImages loads any missing images from the cluster's image store into Docker, and keeps those with a local
-// pin. It returns a copy of c that refers to both kinds by their names in the engine.
+// pin. It returns a copy of c that refers to both kinds by their names in the engine. If c.NoHost is set, all its
+// other images have a digest.
 func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 	progress driver.Progress) (*driver.Config, error) {
 	local := *c
@@ -36,6 +37,9 @@ func (d *Driver) withClusterImages(ctx context.Context, c *driver.Config,
 func (d *Driver) provideImage(ctx context.Context, c *driver.Config, use driver.ImageUse,
 	progress driver.Progress) (string, error) {
 	if !api.IsClusterImage(use.Name) {
+		if c.NoHost && !api.IsPinned(use.Written) {
+			return d.pinByRegistry(ctx, c, use.Name)
+		}
 		name, pin := api.CutLocalPin(use.Name)
 		if err := d.checkNotClusterImage(ctx, name); err != nil || pin == "" {
 			return name, err

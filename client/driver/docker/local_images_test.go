@@ -168,3 +168,37 @@ func TestAttackLocalPin(t *testing.T) {
 		t.Error("a local pin hides the image from a registry block")
 	}
 }
+
+// The answer is the same whether the engine has the image or not.
+func TestTenantOnlyRunsCachedImagesThatServersPinned(t *testing.T) {
+	login(t, `{}`)
+	id := strings.Repeat("a", 64)
+	pinned := "ghcr.io/acme/app@sha256:" + id
+	full := taggingDriver(t, taggingEngine{digests: map[string][]string{id: {pinned}},
+		ids: map[string]string{"cube-build/web:1": id, "aaaa:latest": id, id + ":latest": id, pinned: id}}, "n1")
+	empty := taggingDriver(t, taggingEngine{}, "n2")
+	prepare := func(d *Driver, job, name, written string) error {
+		c, err := d.withClusterImages(t.Context(), &driver.Config{Job: job, NoHost: true, Image: name,
+			Images: []driver.ImageUse{{Name: name, Written: written}}}, nil)
+		if err != nil {
+			return err
+		}
+		return d.checkImageAccess(t.Context(), c, nil)
+	}
+	for _, job := range []string{"web", "blog:web"} {
+		for name, written := range map[string]string{"cube-build/web:1": "cube-build/web:1", "aaaa": "aaaa", id: id,
+			pinned: "ghcr.io/acme/app@${CUBE_META_pin}"} {
+			got, want := prepare(full, job, name, written), prepare(empty, job, name, written)
+			if got == nil || got.Error() != want.Error() {
+				t.Errorf("%s with %s: got %v, want %v", job, written, got, want)
+			}
+		}
+		if err := prepare(full, job, pinned, pinned); err != nil {
+			t.Errorf("%s needs the registry: %v", job, err)
+		}
+	}
+	login(t, `{"auths": {"ghcr.io": {"auth": "YW5uOnB3"}}}`)
+	if prepare(full, "blog:web", pinned, pinned) == nil {
+		t.Error("a tenant gets an image that needs the node's login")
+	}
+}

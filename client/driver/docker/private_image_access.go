@@ -20,7 +20,24 @@ func mayLogIn(c *driver.Config, image string) bool {
 }
 
 func mayUseAnyImage(c *driver.Config) bool {
-	return api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0
+	return !c.NoHost && api.NamespaceOf(c.Job) == api.DefaultNamespace && len(c.Access.Registries) == 0
+}
+
+// pinByRegistry adds the registry's digest to a name that the servers have not pinned. The engine thus never resolves a
+// tenant's tag or ID among the images of others, and a tenant's pull moves none of their tags.
+func (d *Driver) pinByRegistry(ctx context.Context, c *driver.Config, name string) (string, error) {
+	if api.ImageRepository(name) == "" {
+		return "", imageFailed(fmt.Errorf("image %s is an ID or an invalid name: use the image's name", name))
+	}
+	c.Turn().Release()
+	ctx, cancel := context.WithTimeout(ctx, d.pull)
+	defer cancel()
+	digest, err := d.registryDigest(ctx, name, mayLogIn(c, name))
+	if err != nil {
+		return "", withLoginHint(c, name, err)
+	}
+	name, _, _ = strings.Cut(name, "@")
+	return name + "@" + digest, nil
 }
 
 // checkImageAccess verifies that the job is authorized to pull its images. This is needed because Docker runs any image
@@ -74,6 +91,11 @@ func (d *Driver) checkCachedImage(ctx context.Context, c *driver.Config, name st
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
+	// The servers have checked a tenant's pin, or pinByRegistry has. But only the node decides who profits from its
+	// login, and the pin may come from a version that an operator has written.
+	if c.NoHost && !hasLogin(ctx, name) {
+		return nil
+	}
 	_, ours := d.pulled.all()[i.ID]
 	if !mayBePrivate(ctx, name, len(i.RepoDigests) > 0, ours) {
 		return nil
@@ -105,8 +127,17 @@ func mayBePrivate(ctx context.Context, name string, hasDigest, pulledByCube bool
 	case !hasDigest || strings.HasPrefix(reference.Path(named), "library/"):
 		return false
 	}
+	return pulledByCube || hasLogin(ctx, name)
+}
+
+// hasLogin reports whether the node may have credentials for an image's registry.
+func hasLogin(ctx context.Context, name string) bool {
+	named, err := reference.ParseNormalizedNamed(name)
+	if err != nil {
+		return true
+	}
 	auth, err := registryAuth(ctx, named)
-	return pulledByCube || auth != "" || err != nil
+	return auth != "" || err != nil
 }
 
 // withLoginHint adds a hint about registry credentials to the error if the registry rejected an anonymous request.

@@ -129,6 +129,10 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	if err != nil {
 		return startResult{err: err}
 	}
+	o, err = d.confineLabels(ctx, c, o)
+	if err != nil {
+		return startResult{err: err}
+	}
 	unlockVolumes, err := d.fillVolumes(ctx, c, progress)
 	if err != nil {
 		return startResult{err: err}
@@ -165,28 +169,34 @@ func (d *Driver) createAndRun(ctx context.Context, c *driver.Config, o *options,
 	defer d.followFromStart(ctx, e, r.id)()
 	if err := d.runAttached(ctx, c, &r); err != nil {
 		d.discard(r.id)
-		if c.Alias != "" && hasText(err, c.Alias+":") {
-			return d.start(ctx, d.withoutAlias(c, err), o, progress)
-		}
-		// A task can provoke this error, so it says nothing about other containers.
-		if o.init == nil && hasText(err, "docker-init") {
-			d.log.Warn("docker-init is not available; the container will run without an init process",
-				"container", d.name(c), "error", err)
-			plain := *o
-			plain.init = new(false)
-			return d.start(ctx, c, &plain, progress)
-		}
-		if o.needsFileLimit() && hasText(err, "rlimit") {
-			d.log.Warn("Docker refused a process limit; retrying with its own limit on open files",
-				"container", d.name(c), "error", err)
-			plain := *o
-			plain.fileLimitRefused = true
-			return d.start(ctx, c, &plain, progress)
-		}
-		return startResult{err: err}
+		return d.startWithLess(ctx, c, o, progress, err)
 	}
 	d.fitAnswers(ctx, e, r.id)
 	return r
+}
+
+// startWithLess starts again without the setting that has caused err, if the container can do without it.
+func (d *Driver) startWithLess(ctx context.Context, c *driver.Config, o *options, progress driver.Progress, err error,
+) startResult {
+	if c.Alias != "" && hasText(err, c.Alias+":") {
+		return d.start(ctx, d.withoutAlias(c, err), o, progress)
+	}
+	// A task can provoke this error, so it says nothing about other containers.
+	if o.init == nil && hasText(err, "docker-init") {
+		d.log.Warn("docker-init is not available; the container will run without an init process",
+			"container", d.name(c), "error", err)
+		plain := *o
+		plain.init = new(false)
+		return d.start(ctx, c, &plain, progress)
+	}
+	if o.needsFileLimit() && hasText(err, "rlimit") {
+		d.log.Warn("Docker refused a process limit; retrying with its own limit on open files",
+			"container", d.name(c), "error", err)
+		plain := *o
+		plain.fileLimitRefused = true
+		return d.start(ctx, c, &plain, progress)
+	}
+	return startResult{err: err}
 }
 
 // run starts the created container and records when it started.

@@ -14,7 +14,7 @@ type TagQuery struct {
 	JobImage
 	Driver string
 	NoHost bool // see Job.NoHostVolumes
-	// Pinned means that the tag is known to be in a registry, so that an image built on the node doesn't count.
+	// Pinned means that the tag must come from a registry, so that an image built on the node doesn't count.
 	Pinned bool
 	// Local prefers the digest of the image that the node has under the tag. See api.PullMissing.
 	Local bool
@@ -24,6 +24,14 @@ type TagQuery struct {
 	Volumes ImageOrigin `json:",omitempty"`
 	// OnNode asks for TagAnswer.Pin instead.
 	OnNode *LocalImageQuery `json:",omitempty"`
+}
+
+// RevealsEngine reports whether the answer can tell of an image that the engine has from anybody else.
+func (q TagQuery) RevealsEngine() bool {
+	if q.Volumes != "" {
+		return !api.IsPinned(q.Image)
+	}
+	return q.OnNode != nil || q.Copies || !q.Pinned
 }
 
 // LocalImageQuery asks for the image that a node itself has under a tag.

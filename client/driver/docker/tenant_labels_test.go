@@ -1,0 +1,68 @@
+package docker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/client"
+
+	"cube/api"
+	"cube/client/driver"
+)
+
+// labelEngine has an image with one label, and a container with one mount.
+type labelEngine struct {
+	engine
+	label, mount string
+}
+
+func (labelEngine) DaemonHost() string { return "unix:///srv/engine.sock" }
+
+func (e labelEngine) ImageInspect(context.Context, string,
+	...client.ImageInspectOption) (image.InspectResponse, error) {
+	var i image.InspectResponse
+	err := json.Unmarshal(fmt.Appendf(nil, `{"Config": {"Labels": {%q: "x"}}}`, e.label), &i)
+	return i, err
+}
+
+func (e labelEngine) ContainerList(context.Context, container.ListOptions) ([]container.Summary, error) {
+	return []container.Summary{{Mounts: []container.MountPoint{{Source: e.mount}}}}, nil
+}
+
+func TestLabelsOfTenants(t *testing.T) {
+	tenant := driver.Config{NoHost: true}
+	beforeProxy := driver.Config{NoHost: true, Access: api.NodeAccess{Host: []string{"ops"}}}
+	for _, c := range []struct {
+		config             driver.Config
+		label, mount, want string
+	}{
+		{driver.Config{}, "caddy", "/run/docker.sock", "map[Traefik.enable:true team:a version:1]"},
+		{tenant, "com.acme", "/run/docker", "map[team:a version:1]"},
+		{tenant, "com.docker.compose.service", "", "map[com.docker.compose.service: team:a version:1]"},
+		{tenant, "traefik.tags", "", "map[team:a traefik.enable:false traefik.tags: version:1]"},
+		{tenant, "maintainer", "/var/run/docker.sock", "map[version:1]"},
+		{tenant, "com.acme", "/srv/engine.sock", "map[com.acme: version:1]"},
+		{tenant, "caddy_1.respond", "/", "could steer a proxy"},
+		{beforeProxy, "com.acme", "", "map[com.acme: version:1]"},
+		{beforeProxy, "traefik.enable", "", "could steer a proxy"},
+	} {
+		d, err := newDriver(Config{DataDir: t.TempDir()}, labelEngine{label: c.label, mount: c.mount})
+		if err != nil {
+			t.Fatal(err)
+		}
+		o, err := d.confineLabels(t.Context(), &c.config,
+			&options{labels: map[string]string{"Traefik.enable": "true", "team": "a", "version": "1"}})
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(o.labels)
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("with label %s and mount %q: got %s, want %s", c.label, c.mount, got, c.want)
+		}
+	}
+}
