@@ -109,7 +109,11 @@ func (a *adapter) replaceHosts(jobs []*api.Job) {
 // editSettings applies edit to the texts that a task's programs, checks and visitors see.
 func editSettings(t *api.Task, edit func(string) string) {
 	lists := [][]string{t.Args}
-	var tables []map[string]string
+	tables := []map[string]string{t.Meta}
+	editConfig(t.Config, edit)
+	for _, n := range t.Networks {
+		lists = append(lists, n.Aliases)
+	}
 	for _, in := range t.AllInputs() {
 		tables = append(tables, in.Env, in.SensitiveValues)
 		for i := range in.Templates {
@@ -118,11 +122,14 @@ func editSettings(t *api.Task, edit func(string) string) {
 	}
 	for _, p := range t.Parts {
 		lists = append(lists, p.Args)
+		editConfig(p.Config, edit)
 	}
 	if t.Release != nil {
 		lists = append(lists, t.Release.Args)
 	}
-	for _, c := range t.Checks {
+	for i, c := range t.Checks {
+		t.Checks[i].Path = edit(c.Path)
+		t.Checks[i].Body = edit(c.Body)
 		lists = append(lists, c.Command)
 		tables = append(tables, c.Headers)
 	}
@@ -138,6 +145,19 @@ func editSettings(t *api.Task, edit func(string) string) {
 	for _, table := range tables {
 		for _, key := range slices.Sorted(maps.Keys(table)) {
 			table[key] = edit(table[key])
+		}
+	}
+}
+
+// editConfig applies edit to the driver's options that hold a command line, or say where a host leads.
+func editConfig(config map[string]any, edit func(string) string) {
+	for _, option := range []string{"entrypoint", "extra_hosts"} {
+		if list, ok := api.OptionStrings(config[option]); ok {
+			edited := make([]any, len(list))
+			for i, text := range list {
+				edited[i] = edit(text)
+			}
+			config[option] = edited
 		}
 	}
 }
