@@ -33,6 +33,7 @@ const (
 
 	CodeUnauthenticated Code = "unauthenticated" // the credentials are missing, invalid or expired
 	CodeRoleEnded       Code = "role_ended"      // a role was revoked mid-request; a retry uses the remaining roles
+	CodeTokenReplaced   Code = "token_replaced"  // a task's token was replaced; its file gets the new one
 	CodeNodeRemoved     Code = "node_removed"    // a removed node has tried to connect; never sent to users
 )
 
@@ -41,7 +42,7 @@ func (c Code) HTTPStatus() int {
 	switch c {
 	case CodeInvalid, CodeAmbiguous, CodeNotSupported:
 		return 400
-	case CodeUnauthenticated:
+	case CodeUnauthenticated, CodeTokenReplaced:
 		return 401
 	case CodeForbidden:
 		return 403
@@ -134,7 +135,7 @@ func NothingWritten(err error) bool {
 func IsTransient(err error) bool {
 	switch CodeOf(err) {
 	case "", CodeNotFound, CodeInvalid, CodeForbidden, CodeAmbiguous, CodeNotSupported,
-		CodeIncompatible, CodeUnauthenticated, CodeDataLoss:
+		CodeIncompatible, CodeUnauthenticated, CodeTokenReplaced, CodeDataLoss:
 		return false
 	}
 	return true

@@ -25,6 +25,9 @@ type Grant struct {
 	// Sponsor is the subject of the person who gave this access, directly or through a chain of service tokens. It is
 	// empty for a server's owner, who can't be removed.
 	Sponsor string `json:",omitempty"`
+	// Suspended means that the settings no longer have the provider that the grant was made for. It is only set in
+	// responses.
+	Suspended bool `json:",omitempty"`
 }
 
 // Expired reports whether the grant has expired at the given time.
@@ -98,7 +101,8 @@ func checkGrantNamespace(namespace string) error {
 
 // RevokeRequest removes the grants of a subject. Role and Namespace, if set, narrow down the selection. A person
 // who is left without a role is removed: their logins end, and so do the invitations and service tokens that they
-// sponsored.
+// sponsored. The tokens of the tasks that they could reach are replaced. Somebody who uses single sign-on can be
+// removed without having a grant of their own.
 type RevokeRequest struct {
 	Who        string     // required; as in Grant.Who
 	Role       AccessRole `json:",omitempty"`
@@ -128,6 +132,7 @@ type Revocation struct {
 	Tokens             []Token          `json:",omitempty"` // revoked along with the roles
 	NodeInvitations    []NodeInvitation `json:",omitempty"` // likewise
 	Kept               Sponsored        `json:",omitzero"`
+	NewTaskTokens      []string         `json:",omitempty"` // the jobs whose instances get new tokens
 }
 
 // Sponsored is the access that a person has given to others.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/url"
 	"slices"
@@ -33,6 +34,8 @@ type SSOAttempt struct {
 	URL      string // the provider's page
 	State    string // the callback has this value in its parameter "state"
 	Verifier string // a secret that shows who has begun the sign-in
+	// Paste means that the browser returns to the UI's host instead of the CLI's Origin. That page shows the callback.
+	Paste bool `json:",omitempty"`
 }
 
 // SSOFinish is a request to complete a sign-in.
@@ -49,6 +52,39 @@ type IDTokenExchange struct {
 // SSOSubjectPrefix starts the Grant.Subject of a ClaimSet.
 const SSOSubjectPrefix = "claims:"
 
+// Provider returns the oidc block with the given name.
+func (s *Settings) Provider(name string) (OIDCProvider, bool) {
+	for _, p := range s.OIDC {
+		if p.Name == name {
+			return p, true
+		}
+	}
+	return OIDCProvider{}, false
+}
+
+// GrantSubject returns the Grant.Subject for a ClaimSet in its canonical form. It has the issuer, so another provider
+// that gets the same name inherits nothing. Nor do pipelines inherit from people, whose claims are checked differently.
+func (p OIDCProvider) GrantSubject(who string) string {
+	subject := SSOSubjectPrefix + who + "#" + p.Issuer
+	if p.Audience != "" {
+		subject += "#pipelines"
+	}
+	return subject
+}
+
+// HolderSubject returns the Caller.Subject of the person or pipeline with the given claim "sub".
+func (p OIDCProvider) HolderSubject(sub string) string {
+	return fmt.Sprintf("sso:%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q", p.Issuer, sub)))
+}
+
+// Suspends reports whether g was made for a provider that the settings no longer have.
+func (s *Settings) Suspends(g Grant) bool {
+	madeFor := func(p OIDCProvider) bool {
+		return strings.HasPrefix(g.Who, p.Name+":") && g.Subject == p.GrantSubject(g.Who)
+	}
+	return strings.HasPrefix(g.Subject, SSOSubjectPrefix) && !slices.ContainsFunc(s.OIDC, madeFor)
+}
+
 // maxClaimSet is enough for a group's full name in a directory.
 const maxClaimSet = 512
 
@@ -56,6 +92,23 @@ const maxClaimSet = 512
 type ClaimSet struct {
 	Provider string
 	Claims   []Claim
+}
+
+// IsPerson reports whether the set is the name of one account.
+func (s ClaimSet) IsPerson() bool {
+	return len(s.Claims) == 1 && (s.Claims[0].Name == "email" || s.Claims[0].Name == "sub")
+}
+
+// CanonicalEmail returns an address in lower case. It only changes ASCII letters, or a stranger's address with a
+// Kelvin sign would become one with a "k".
+func CanonicalEmail(address string) string {
+	lower := []byte(address)
+	for i, c := range lower {
+		if 'A' <= c && c <= 'Z' {
+			lower[i] += 'a' - 'A'
+		}
+	}
+	return string(lower)
 }
 
 // Claim is a statement in an ID token.
@@ -92,6 +145,9 @@ func ParseClaimSet(who string) (set ClaimSet, _ error) {
 		if strings.Contains(escaped, "*") || (name == "email" && value[0] == '@') {
 			return set, Errorf(CodeInvalid, "invalid claim %.80q: values match exactly, so there are no wildcards",
 				part)
+		}
+		if name == "email" {
+			value = CanonicalEmail(value)
 		}
 		set.Claims = append(set.Claims, Claim{name, value})
 	}

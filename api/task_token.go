@@ -9,7 +9,7 @@ const (
 )
 
 // TaskAPI gives the main container of each instance a token for the job's namespace. The token ends when the instance
-// is told to stop.
+// is told to stop. It is replaced when somebody who could have copied it loses their access.
 type TaskAPI struct {
 	Role AccessRole // required; viewer or ci
 	// GrantedBy is set by the servers. The token only has its role while this submitter has it too. A change replaces
@@ -28,6 +28,12 @@ const TaskTokenPrefix = "task:"
 
 // Grant returns the role that the token has in the given job.
 func (a *TaskAPI) Grant(j *Job) Grant { return Grant{Role: a.Role, Namespace: j.Namespace()} }
+
+// ExposesTokensOf reports whether the grant's holder can get at the tokens of a namespace's tasks: by entering or
+// changing them, or through the files of their nodes.
+func (g *Grant) ExposesTokensOf(namespace string) bool {
+	return g.Allows(CapExec, namespace) || g.Allows(CapRun, namespace) || g.Role.Has(CapHost)
+}
 
 // GetsTokens reports whether any of the job's tasks has an api block.
 func (j *Job) GetsTokens() bool {

@@ -45,7 +45,13 @@ func printGrants(s *session, f format, all []api.Grant) {
 		if !g.Expires.IsZero() {
 			expires = g.Expires.In(f.now.Location()).Format(time.DateTime)
 		}
+		if g.Suspended {
+			expires = "suspended"
+		}
 		t.add(g.Who, string(g.Role), cmp.Or(g.Namespace, "(all)"), expires, g.By, f.ago(g.At))
 	}
 	s.printTable(f, t)
+	if slices.ContainsFunc(all, func(g api.Grant) bool { return g.Suspended }) {
+		s.print("\nA suspended grant was made for an issuer that its provider no longer has. Revoke it, and grant the role again\n")
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"cube/api"
+	"cube/api/brief"
 )
 
 func newAccessRevoke(m *Meta) *command {
@@ -17,13 +18,17 @@ func newAccessRevoke(m *Meta) *command {
 		synopsis: "Remove a person, or revoke a role",
 		description: `
 Revokes all roles of a person, token or local user, or only the given role. Their open event streams, log streams and
-exec sessions are closed. Their jobs keep running.
+exec sessions are closed. Their jobs keep running. Tasks with an api block get new tokens, if the role allowed copying
+theirs.
 
 A person who is left without a role is removed. This revokes their logins, the unused invitations and the service tokens
 that they created, and the tokens that those tokens created. People and machines that they admitted are listed, and keep
-their access. To change someone's role, grant the new one first.`,
+their access. To change someone's role, grant the new one first.
+
+To remove somebody who uses single sign-on, first disable their account at the provider.`,
 		example: `
 $ cube access revoke alice
+$ cube access revoke work:alice@example.com
 $ cube access revoke -keep-tokens unix:bob
 $ cube access revoke alice developer -namespace shop`,
 		flags: func(f *flag.FlagSet) {
@@ -73,10 +78,18 @@ func printRevocation(s *session, who string, r *api.Revocation) {
 	for _, i := range r.NodeInvitations {
 		s.print(fmt.Sprintf("Revoked invitation %s for %s\n", f.id(i.ID), countOf(i.Remaining, string(i.Role))))
 	}
+	if len(r.NewTaskTokens) > 0 {
+		s.print("Replaced the task tokens of " + printable(brief.List(r.NewTaskTokens, 10)) + "\n")
+	}
 	for _, g := range r.Remaining {
 		s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")
 	}
-	if api.IsClaimSet(who) {
+	if set, err := api.ParseClaimSet(who); api.IsClaimSet(who) && err == nil && set.IsPerson() {
+		if len(r.Revoked)+len(r.Tokens) == 0 {
+			s.print(notSignedIn)
+		}
+		s.print("A grant for other claims may let them sign in again, unless the provider has disabled their account\n")
+	} else if api.IsClaimSet(who) {
 		s.print("Grants for other claims may still match the same people or pipelines. See 'cube access list'\n")
 	} else if len(r.Remaining) == 0 {
 		s.print(printable(who) + " has no roles left. Jobs keep running\n")

@@ -16,12 +16,12 @@ import (
 // token, a saved login, or the local socket. The client doesn't retry by itself, because commands say that they wait,
 // and fall back to stale reads. See retry and query.
 func (m *Meta) connect(address string) (api.Cluster, error) {
-	token, err := rest.TokenFromEnvironment(m.Getenv, openFile)
+	token, err := rest.CredentialFromEnvironment(m.Getenv, openFile)
 	if err != nil {
 		return nil, err
 	}
-	if token != "" {
-		return rest.NewTokenClient(address, rest.Credential{Secret: token})
+	if token.Secret != "" {
+		return rest.NewTokenClient(address, token)
 	}
 	if m.Getenv("CUBE_ID_TOKEN") != "" || m.Getenv("CUBE_AUDIENCE") != "" {
 		return m.connectAsPipeline(address)

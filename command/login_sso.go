@@ -1,13 +1,19 @@
 package command
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,7 +38,7 @@ func (o *ssoFlags) declare(f *flag.FlagSet) {
 	f.BoolVar(&o.enabled, "sso", false, "Sign in with single sign-on instead of an invitation.")
 	f.StringVar(&o.root, "root", "", "With -sso, the `fingerprint` of the cluster's root certificate. Default: the CUBE_ROOT environment variable, or that of your last login.")
 	f.StringVar(&o.provider, "provider", "", "With -sso, the provider's `name`, if the cluster has several.")
-	f.IntVar(&o.port, "port", 0, "With -sso, the loopback `port` that the browser returns to. Default: 5550.")
+	f.IntVar(&o.port, "port", 0, "With -sso, the loopback `port` that the browser returns to if the UI has no host name. Default: 5550.")
 }
 
 func (s *session) loginWithSSO(ctx context.Context, o ssoFlags, args []string) error {
@@ -69,12 +75,7 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 		}
 	}
 	port := cmp.Or(o.port, defaultSSOPort)
-	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-	if err != nil {
-		return nil, fmt.Errorf("%w. Choose another port with -port", err)
-	}
-	defer l.Close()
-	origin := "http://" + l.Addr().String()
+	origin := fmt.Sprint("http://127.0.0.1:", port)
 	attempt, err := cluster.StartSSO(ctx, api.SSOStart{Provider: o.provider, Origin: origin})
 	if err != nil {
 		return nil, err
@@ -83,19 +84,59 @@ func (s *session) signInWithBrowser(ctx context.Context, cluster api.SSO, o ssoF
 	if !strings.HasPrefix(attempt.URL, "https://") && !strings.HasPrefix(attempt.URL, "http://") {
 		return nil, errors.New("the server did not name a web page to sign in on")
 	}
-	fmt.Fprintf(s.Stderr, "To sign in, open this link:\n%s\n", printable(attempt.URL))
-	if s.hasDisplay() && s.Getenv("SUDO_USER") == "" {
-		go openBrowser(ctx, attempt.URL) // It ends with ctx. If it fails, the user has the link.
+	var callback string
+	if attempt.Paste {
+		s.offerLink(ctx, attempt.URL)
+		callback, err = s.pastedCallback()
 	} else {
-		fmt.Fprintf(s.Stderr, "If your browser is on another machine, first run there: ssh -N -L %[1]d:127.0.0.1:%[1]d THIS-MACHINE\nEnd that command afterward, or other users of this machine could sign in as you\n", port)
+		callback, err = s.loopbackCallback(ctx, attempt, port)
 	}
-	callback, err := awaitCallback(ctx, l, attempt.State)
 	if err != nil {
 		return nil, err
 	}
 	return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
-		return cluster.FinishSSO(ctx, api.SSOFinish{Verifier: attempt.Verifier, Callback: origin + callback}, w)
+		return cluster.FinishSSO(ctx, api.SSOFinish{Verifier: attempt.Verifier, Callback: callback}, w)
 	})
+}
+
+func (s *session) opensBrowser() bool { return s.hasDisplay() && s.Getenv("SUDO_USER") == "" }
+
+func (s *session) offerLink(ctx context.Context, link string) {
+	fmt.Fprintf(s.Stderr, "To sign in, open this link:\n%s\n", printable(link))
+	if s.opensBrowser() {
+		go openBrowser(ctx, link) // It ends with ctx. If it fails, the user has the link.
+	}
+}
+
+func (s *session) pastedCallback() (_ string, err error) {
+	const prompt = "Paste the code that your browser shows, and press Enter: "
+	var line []byte
+	if terminal, ok := terminalOf(s.Stdin); ok {
+		line, err = promptSecret(terminal, s.Stderr, prompt)
+	} else {
+		fmt.Fprintln(s.Stderr, prompt)
+		line, _ = bufio.NewReader(io.LimitReader(s.Stdin, api.MaxSecretSize)).ReadBytes('\n')
+	}
+	callback := strings.TrimSpace(string(line))
+	if err == nil && callback == "" {
+		err = errors.New("no code was entered: start again, and paste what the browser shows after you have signed in")
+	}
+	return callback, err
+}
+
+func (s *session) loopbackCallback(ctx context.Context, attempt *api.SSOAttempt, port int) (string, error) {
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	if err != nil {
+		return "", fmt.Errorf("%w. Choose another port with -port", err)
+	}
+	defer l.Close()
+	s.offerLink(ctx, attempt.URL)
+	if !s.opensBrowser() {
+		fmt.Fprintf(s.Stderr, "If your browser is on another machine, first run there: ssh -N -L %[1]d:127.0.0.1:%[1]d THIS-MACHINE\nEnd that command afterward, or other users of this machine could sign in as you\n", port)
+	}
+	// Root can read the login anyway, and relays the browser's connections in WSL.
+	users := []string{strconv.Itoa(os.Geteuid()), "0", cmp.Or(s.Getenv("SUDO_UID"), "0")}
+	return awaitCallback(ctx, l, attempt.State, users)
 }
 
 func onlyProvider(ctx context.Context, cluster api.SSO) (string, error) {
@@ -115,8 +156,9 @@ func onlyProvider(ctx context.Context, cluster api.SSO) (string, error) {
 	return names[0], nil
 }
 
-// awaitCallback returns the path and query of the first request with the given state. Any web page can send others.
-func awaitCallback(ctx context.Context, l net.Listener, state string) (string, error) {
+// awaitCallback returns the URL of the first request with the given state. Any web page can send others. A link can be
+// seen in a list of processes, so on Linux, the request must also come from one of the given user IDs.
+func awaitCallback(ctx context.Context, l net.Listener, state string, users []string) (string, error) {
 	callbacks := make(chan string, 1)
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -124,12 +166,16 @@ func awaitCallback(ctx context.Context, l net.Listener, state string) (string, e
 			http.Error(w, "To sign in, open the link printed by 'cube login'.", http.StatusForbidden)
 			return
 		}
+		if runtime.GOOS == "linux" && !slices.Contains(users, connectionOwner(r.RemoteAddr, l.Addr().String())) {
+			http.Error(w, "Another user of this computer has started this login.", http.StatusForbidden)
+			return
+		}
 		const page = "You can close this tab. Your terminal shows the result.\n"
 		w.Header().Set("Content-Length", fmt.Sprint(len(page)))
 		fmt.Fprint(w, page)
 		_ = http.NewResponseController(w).Flush() // The sign-in doesn't depend on the page.
 		select {
-		case callbacks <- r.URL.RequestURI():
+		case callbacks <- "http://" + l.Addr().String() + r.URL.RequestURI():
 		default:
 		}
 	})

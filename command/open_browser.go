@@ -62,7 +62,7 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	server := &http.Server{ReadHeaderTimeout: 5 * time.Second}
 	server.SetKeepAlivesEnabled(false)
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != path || !isOwnConnection(r.RemoteAddr, l.Addr().String()) {
+		if r.URL.Path != path || connectionOwner(r.RemoteAddr, l.Addr().String()) != strconv.Itoa(os.Geteuid()) {
 			http.Error(w, "To sign in, open the link printed by 'cube ui'.", http.StatusForbidden)
 			return
 		}
@@ -101,17 +101,17 @@ func openThroughRedirect(ctx context.Context, link string) error {
 	}
 }
 
-// isOwnConnection reports whether the client side of a local IPv4 connection is owned by the current user.
-func isOwnConnection(client, server string) bool {
+// connectionOwner returns the user ID of the client side of a local IPv4 connection, or "" if it is unknown.
+func connectionOwner(client, server string) string {
 	const established = "01"                 // Linux reports root as the owner of connections that have been closed.
 	table, _ := os.ReadFile("/proc/net/tcp") // If the connection table can't be read, no connection is trusted.
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line)
 		if len(f) > 7 && f[1] == procAddress(client) && f[2] == procAddress(server) && f[3] == established {
-			return f[7] == strconv.Itoa(os.Geteuid())
+			return f[7]
 		}
 	}
-	return false
+	return ""
 }
 
 // procAddress formats an address the way it appears in /proc/net/tcp.

@@ -15,7 +15,9 @@ func newTokenRevoke(m *Meta) *command {
 		description: `
 Revokes a token and ends the log streams and exec sessions that use it. If you specify a user name, all of that user's
 logins and invitations are revoked. Users keep their roles until you run 'cube access revoke'. If you revoke an unused
-invitation, its role is never granted.`,
+invitation, its role is never granted.
+
+Tasks with an api block get new tokens, if the holder could have copied theirs. They keep running.`,
 		example: `
 $ cube token revoke deploy
 $ cube token revoke 5e7e850c`,
@@ -27,12 +29,17 @@ $ cube token revoke 5e7e850c`,
 				})
 			},
 			func(s *session, f format, revoked []api.Token) {
+				if len(revoked) == 0 {
+					s.print(notSignedIn)
+				}
 				for _, t := range revoked {
 					fmt.Fprintln(s.Stdout, revokedText(f, t))
 				}
 			}),
 	}
 }
+
+const notSignedIn = "Nobody is signed in under that name: compare it with 'cube token list'. Any task tokens that they could have copied were replaced\n"
 
 func revokedText(f format, t api.Token) string {
 	return fmt.Sprintf("Revoked %s token %s (%s)", t.Kind, f.id(t.ID), printable(t.Name))

@@ -22,6 +22,7 @@ type allocation struct {
 	modifiedAt int64  // FSM clock, in Unix nanoseconds
 	reloadedAt int64  // FSM clock, in Unix nanoseconds; 0 if the allocation was never reloaded
 	progressAt int64  // FSM clock, in Unix nanoseconds; see model.AllocationRow.ProgressAt
+	tokenIndex uint64 // see model.AllocationRow.TokenIndex
 	seq        uint64
 	started    int64 // node's clock, in Unix milliseconds
 	finished   int64 // node's clock, in Unix milliseconds
@@ -158,8 +159,8 @@ func (s *state) insert(j *job, a allocation, ports []api.PortBinding, devices []
 	s.touchAllocation(a)
 }
 
-// change overwrites an allocation's row and updates the indexes and counters. Only the desired state, version and
-// reported status may change. When an allocation becomes terminal, its resources, ports and devices are released.
+// change overwrites an allocation's row and updates the indexes and counters. Only the desired state, version, token
+// and reported status may change. When an allocation becomes terminal, its resources, ports and devices are released.
 func (s *state) change(j *job, old, a allocation) {
 	a.modify, a.modifiedAt, a.health = s.index, s.now, model.HealthOf(a.phase, a.health)
 	a.routing = model.RoutingOf(a.phase, a.routing)
@@ -302,6 +303,7 @@ func (t *tables) persistAllocations(k *snapshotWriter) {
 		k.Uint8(uint8(a.routing))
 		k.Varint(a.progressAt)
 		k.Bool(a.lastResort)
+		k.Uvarint(a.tokenIndex)
 		text := t.messages(a.id)
 		k.String(string(text.message))
 		k.String(string(text.reason))
@@ -331,7 +333,7 @@ func (l *loader) restoreAllocation(r *reader) {
 			skipShutdownDelay: r.Bool()},
 		phase: api.Phase(r.Uint8()), health: api.HealthStatus(r.Uint8()), failure: model.Failure(r.Uint8()),
 		signal: r.Uint8(), reloading: r.Bool(), reloadedAt: r.Varint(), routing: model.RoutingState(r.Uint8()),
-		progressAt: r.Varint(), lastResort: r.Bool()}
+		progressAt: r.Varint(), lastResort: r.Bool(), tokenIndex: r.Uvarint()}
 	text := messages{id: a.id, message: api.Reason(r.String()), reason: api.Reason(r.String())}
 	const boundSize = 5
 	ports := wire.Slice[binding](r.Count(boundSize))

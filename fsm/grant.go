@@ -67,17 +67,23 @@ func (s *state) hasRole(subject string) bool {
 func (s *state) putGrant(g api.Grant) {
 	for _, old := range s.grants.Items() {
 		if old.Expired(s.time()) {
-			s.grants.Delete(old)
+			s.deleteGrant(old)
 		}
 	}
 	s.grants.Set(g)
 	s.touch(WatchKey{Table: TableGrants})
 }
 
+// deleteGrant is the only way for a grant to go. Afterward, nobody could tell which tokens its holders have seen.
+func (s *state) deleteGrant(g api.Grant) {
+	s.grants.Delete(g)
+	s.replaceTaskTokens(g)
+}
+
 // deleteGrants deletes all of a subject's grants.
 func (s *state) deleteGrants(subject string) {
 	for _, g := range s.grantsOf(subject) {
-		s.grants.Delete(g)
+		s.deleteGrant(g)
 	}
 	s.touch(WatchKey{Table: TableGrants})
 }
@@ -88,7 +94,7 @@ func (t *tables) grantsOf(subject string) []api.Grant {
 
 // GrantsOf returns the subject's grants that are valid at the given time.
 func (s *Snapshot) GrantsOf(subject string, now time.Time) []api.Grant {
-	return unexpiredGrants(s.grantsOf(subject), now)
+	return slices.DeleteFunc(unexpiredGrants(s.grantsOf(subject), now), s.Settings().Suspends)
 }
 
 // GrantsOfToken is like GrantsOf for a token's holder, who has the grants of several subjects after single sign-on.
@@ -100,7 +106,7 @@ func (s *Snapshot) GrantsOfToken(t api.Token, now time.Time) []api.Grant {
 	return grants
 }
 
-// Grants returns all grants that are valid at the given time.
+// Grants returns all grants that have not expired at the given time. Some may be suspended.
 func (s *Snapshot) Grants(now time.Time) []api.Grant { return unexpiredGrants(s.grants.Items(), now) }
 
 func unexpiredGrants(grants []api.Grant, now time.Time) []api.Grant {
@@ -117,6 +123,8 @@ func (s *state) restoreGrant(r *reader) {
 // Users who are left without a role are removed; see api.RevokeRequest.
 type RevokeRoles struct {
 	Subjects []string
+	// Held lists further subjects whose grants the person may have had, through single sign-on. Those grants stay.
+	Held []string `json:",omitempty"`
 	api.RevokeRequest
 }
 
@@ -131,13 +139,13 @@ func (b *RevokeRoles) apply(s *state, _ string) Result {
 	// A person whose roles have expired, or whose tokens were kept, can still be removed.
 	removes := b.Role == "" && b.Namespace == "" && slices.ContainsFunc(b.Subjects, func(subject string) bool {
 		tokens, nodeInvitations := s.credentialsOf(subject, b.KeepTokens)
-		return len(tokens) > 0 || len(nodeInvitations) > 0
+		return len(tokens)+len(nodeInvitations)+len(s.grantsOf(subject))+len(b.Held) > 0
 	})
 	if len(selected) == 0 && len(invitations) == 0 && !removes {
 		return refused(s.index, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'", b.Who))
 	}
 	for _, g := range selected {
-		s.grants.Delete(g)
+		s.deleteGrant(g)
 	}
 	for _, t := range invitations {
 		s.deleteToken(t)
@@ -147,11 +155,13 @@ func (b *RevokeRoles) apply(s *state, _ string) Result {
 			s.removePerson(subject, b.KeepTokens)
 		}
 	}
+	s.replaceTaskTokensFor(b.Held)
 	s.touch(WatchKey{Table: TableGrants})
 	return s.done()
 }
 
 func (s *state) removePerson(subject string, keepTokens bool) {
+	s.deleteGrants(subject) // the expired ones
 	tokens, nodeInvitations := s.credentialsOf(subject, keepTokens)
 	for _, t := range tokens {
 		s.deleteToken(t)

@@ -50,6 +50,8 @@ func (b *SetSettings) apply(s *state, _ string) Result {
 	}
 	if !reflect.DeepEqual(old.OIDC, next.OIDC) { // The roles of a removed provider end, also in open streams.
 		s.touch(WatchKey{Table: TableGrants})
+		unaffected := func(g api.Grant) bool { return old.Suspends(g) || !next.Suspends(g) }
+		s.replaceTaskTokens(slices.DeleteFunc(s.grants.Items(), unaffected)...)
 	}
 	if !reflect.DeepEqual(old.Scheduling, next.Scheduling) { // A blocked job may now preempt others.
 		s.resourcesFreed()

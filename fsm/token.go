@@ -27,6 +27,8 @@ func tokenKey(id string) StoredToken { return StoredToken{Token: api.Token{ID: i
 type RevokeTokens struct {
 	Subject string
 	ID      string `json:",omitempty"` // if empty, all of the subject's tokens are revoked
+	// Held lists the subjects whose grants the holder may have used to copy a task's token. A logout has none.
+	Held []string `json:",omitempty"`
 }
 
 func (b *RevokeTokens) apply(s *state, _ string) Result {
@@ -35,6 +37,7 @@ func (b *RevokeTokens) apply(s *state, _ string) Result {
 			s.deleteToken(t)
 		}
 	}
+	s.replaceTaskTokensFor(b.Held)
 	return s.done()
 }
 

@@ -289,7 +289,8 @@ func (r *Reader) reportMissing(ctx context.Context, a *api.Allocation, f *Follow
 		f.notify(NoticeArchived, "%s (%.8s) has been cleaned up, so only a search finds its output", a.Name, a.ID)
 		return
 	}
-	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated {
+	if code := api.CodeOf(err); code == api.CodeForbidden || code == api.CodeUnauthenticated ||
+		code == api.CodeTokenReplaced {
 		r.abort(err) // the other instances would fail in the same way
 		return
 	}

@@ -34,11 +34,12 @@ func Connect(address, token string) (*Client, error) {
 
 // FromEnvironment is like [Connect], with the address in CUBE_ADDR, and the token in CUBE_TOKEN or in the file that
 // CUBE_TOKEN_FILE names. Without a token, it uses the socket of the agent on this machine. It doesn't use the logins of
-// 'cube login'.
+// 'cube login'. When the token of a task is replaced, the client reads the file again.
 //
 // CUBE_NAMESPACE is the default for [api.Submission.Namespace] and for [Client.Name].
 func FromEnvironment() (*Client, error) {
-	token, err := TokenFromEnvironment(os.Getenv, func(path string) (io.ReadCloser, error) { return os.Open(path) })
+	open := func(path string) (io.ReadCloser, error) { return os.Open(path) }
+	credential, err := CredentialFromEnvironment(os.Getenv, open)
 	if err != nil {
 		return nil, err
 	}
@@ -47,10 +48,10 @@ func FromEnvironment() (*Client, error) {
 		return nil, api.Errorf(api.CodeInvalid, "CUBE_NAMESPACE %.80q %w", namespace, err)
 	}
 	var c *Client
-	if address := os.Getenv("CUBE_ADDR"); token == "" {
+	if address := os.Getenv("CUBE_ADDR"); credential.Secret == "" {
 		c, err = NewClient(address)
 	} else {
-		c, err = Connect(address, token)
+		c, err = NewTokenClient(address, credential)
 	}
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "CUBE_ADDR: %w", err)
@@ -60,9 +61,19 @@ func FromEnvironment() (*Client, error) {
 	return c, nil
 }
 
-// TokenFromEnvironment returns the token that CUBE_TOKEN or CUBE_TOKEN_FILE provides, or "" if neither is set. Most
-// programs use [FromEnvironment] instead.
-func TokenFromEnvironment(getenv func(string) string, open func(string) (io.ReadCloser, error)) (string, error) {
+// CredentialFromEnvironment returns the token that CUBE_TOKEN or CUBE_TOKEN_FILE provides. Its Secret is empty if
+// neither is set. Most programs use [FromEnvironment] instead.
+func CredentialFromEnvironment(getenv func(string) string,
+	open func(string) (io.ReadCloser, error)) (c Credential, err error) {
+	read := func() (string, error) { return tokenFromEnvironment(getenv, open) }
+	if getenv("CUBE_TOKEN_FILE") != "" {
+		c.Reread = read
+	}
+	c.Secret, err = read()
+	return c, err
+}
+
+func tokenFromEnvironment(getenv func(string) string, open func(string) (io.ReadCloser, error)) (string, error) {
 	source := "CUBE_TOKEN"
 	token, path := getenv(source), getenv("CUBE_TOKEN_FILE")
 	var err error

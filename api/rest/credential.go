@@ -15,6 +15,8 @@ type Credential struct {
 	Rotated func(newPin string) // optional; called if the cluster has replaced its root certificate
 	// Fallbacks lists other servers (host:port) to try after those in the client's address.
 	Fallbacks []string
+	// Reread, if set, returns the current secret. It is called when a server answers api.CodeTokenReplaced.
+	Reread func() (string, error)
 }
 
 // NewTokenClient is like [Connect], but takes any credential, and makes only one attempt at each request. It always
@@ -42,6 +44,9 @@ func NewTokenClient(address string, credential Credential) (*Client, error) {
 		bearer.next = &failoverTransport{list: list, next: pooled}
 	}
 	c.http.Transport = bearer
+	if credential.Reread != nil {
+		c.http.Transport = newRereadingTransport(bearer, credential.Reread)
+	}
 	return c, nil
 }
 

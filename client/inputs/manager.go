@@ -77,7 +77,8 @@ func (m *Manager) starting(_ *runner.Loop, request *launch.Request) {
 
 // inputState tracks an allocation's secrets and files. Most allocations have neither and don't need an inputState.
 type inputState struct {
-	source *source
+	source     *source
+	tokenIndex uint64 // the latest that the allocation was seen with
 
 	version uint64    // job version of the latest refresh; 0 if a refresh is needed
 	node    *api.Node // node description used by the latest refresh
@@ -89,6 +90,18 @@ type inputState struct {
 // refreshRetry is the delay before a failed refresh is retried.
 const refreshRetry = 10 * time.Second
 
+// tokenDelay keeps a new token from a removed person's open shell, which the servers close within a second.
+const tokenDelay = 2 * time.Second
+
+// noticeToken asks for a refresh if the allocation's token has been replaced.
+func (s *inputState) noticeToken(index uint64, now time.Time) {
+	if s.tokenIndex != index {
+		s.tokenIndex = index
+		s.version = 0
+		s.retryAt = now.Add(tokenDelay)
+	}
+}
+
 // advanceInputs keeps the files of a running allocation up to date and deletes them once it has ended.
 func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *instance.Policy, now time.Time) {
 	s, needed := m.states[a.ID()], p != nil && p.HasInputs
@@ -99,6 +112,7 @@ func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *insta
 		s = &inputState{source: &source{cfg: &m.cfg}}
 		m.states[a.ID()] = s
 	}
+	s.noticeToken(a.TokenIndex(), now)
 	switch {
 	case a.Ended() && s.cancel != nil:
 		s.cancel()

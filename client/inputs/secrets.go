@@ -25,10 +25,10 @@ type source struct {
 	secrets atomic.Pointer[cachedSecrets]
 }
 
-// cachedSecrets is a server's response, together with the job version for which it was requested.
+// cachedSecrets is a server's response, together with the job version and token for which it was requested.
 type cachedSecrets struct {
 	*rpc.SecretAnswer
-	version uint64
+	version, tokenIndex uint64
 	// previous is only used for redaction. A program may still print the old value after a rotation.
 	previous *rpc.SecretAnswer
 }
@@ -38,7 +38,7 @@ type cachedSecrets struct {
 func (s *source) awaitSecrets(ctx context.Context, r *launch.Request) (*rpc.SecretAnswer, error) {
 	var previous *rpc.SecretAnswer
 	if cached := s.secrets.Load(); cached != nil {
-		if cached.version == r.Main.Version {
+		if cached.version == r.Main.Version && cached.tokenIndex == r.Main.TokenIndex {
 			return cached.SecretAnswer, nil
 		}
 		previous = cached.SecretAnswer
@@ -46,7 +46,7 @@ func (s *source) awaitSecrets(ctx context.Context, r *launch.Request) (*rpc.Secr
 	for failures := 0; ; failures++ {
 		answer, err := s.cfg.Fetch(ctx, r.Main.ID)
 		if err == nil {
-			s.secrets.Store(&cachedSecrets{answer, r.Main.Version, previous})
+			s.secrets.Store(&cachedSecrets{answer, r.Main.Version, r.Main.TokenIndex, previous})
 			return answer, nil
 		}
 		switch api.CodeOf(err) {

@@ -88,6 +88,7 @@ func (a *Allocation) Version() uint64                { return a.s.Version }
 func (a *Allocation) Driver() string                 { return a.s.Driver }
 func (a *Allocation) Ports() []api.PortBinding       { return a.s.Ports }
 func (a *Allocation) Devices() []api.DeviceClaim     { return a.s.Devices }
+func (a *Allocation) TokenIndex() uint64             { return a.s.TokenIndex }
 func (a *Allocation) Moved() bool                    { return a.s.Moved }
 func (a *Allocation) Part() string                   { return a.s.Part }
 func (a *Allocation) Of() uint32                     { return a.s.Of }

@@ -15,7 +15,7 @@ const (
 	actionCreate  action = iota // create and run a new allocation
 	actionRefuse                // The allocation was stopped before it could start, so report it as terminal.
 	actionStop                  // stop the allocation
-	actionUpdate                // update the running instance's job version in place
+	actionUpdate                // update the running instance's job version or token in place
 	actionRestart               // start a new run, because the servers have a higher restart count
 	actionReport                // resend the latest status because the servers don't have it
 )
@@ -67,7 +67,7 @@ func changesFor(assigned []model.Assignment, known func(api.ID) *State) []Change
 		case w.Restarts > a.Status.Restarts && a.Stage != StageUnknown && a.Stage != StageCleanup:
 			add(actionRestart, "")
 		default:
-			if w.Version != a.Version || a.Driver == "" {
+			if w.Version != a.Version || w.TokenIndex != a.TokenIndex || a.Driver == "" {
 				add(actionUpdate, "")
 			}
 			if serversMissStatus(w, a) {
@@ -95,7 +95,7 @@ func NewAllocation(w *model.Assignment) *Allocation {
 		ID: w.ID, Stage: StageUnknown,
 		Assigned: Assigned{
 			Job: w.Job, Task: w.Task, Slot: w.Slot, Version: w.Version, Ports: w.Ports, Devices: w.Devices,
-			Moved: w.Moved, HadVolumes: w.HadVolumes, SlotAddress: w.Address,
+			Moved: w.Moved, HadVolumes: w.HadVolumes, SlotAddress: w.Address, TokenIndex: w.TokenIndex,
 		},
 		Status: model.AllocationStatus{ID: w.ID, Seq: w.Seq, Restarts: w.Restarts, Phase: w.Phase},
 	}}
@@ -139,6 +139,7 @@ func newerRun(a State, w *model.Assignment) State {
 	a.Stage = StagePending
 	a.Exit = nil
 	a.Due = time.Time{}
+	a.TokenIndex = w.TokenIndex
 	a.Status.Seq = max(a.Status.Seq, w.Seq)
 	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts, s.Phase = w.Restarts+1, api.PhasePending
@@ -153,6 +154,7 @@ func update(a State, w *model.Assignment) State {
 	a.Task = w.Task
 	a.Slot = w.Slot
 	a.Version = w.Version
+	a.TokenIndex = w.TokenIndex
 	a.Ports, a.Devices = w.Ports, w.Devices
 	return a
 }

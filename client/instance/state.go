@@ -96,6 +96,7 @@ type Assigned struct {
 	// HadVolumes lists the volumes that existed when the allocation was assigned; see model.Assignment.
 	HadVolumes  []string `json:",omitempty"`
 	SlotAddress string   `json:",omitempty"` // the address of the slot, if it has one
+	TokenIndex  uint64   `json:",omitempty"` // see model.AllocationRow.TokenIndex
 
 	HasHooks bool   `json:",omitempty"` // true if the task is known to have hooks
 	Part     string `json:",omitempty"` // name of the hook; "" for the allocation itself

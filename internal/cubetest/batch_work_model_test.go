@@ -31,6 +31,7 @@ type attempt struct {
 	job, task string // a run counts for its parent
 	piece     string // a run's name, or TASK[SLOT]
 	id, token string // of its instance
+	tokenFile string
 	handle    driver.Handle
 	started   time.Time
 
@@ -139,6 +140,7 @@ func (d workDriver) Start(ctx context.Context, c *driver.Config,
 	}
 	token, _ := os.ReadFile(path) // Runs have none.
 	a.token = string(token)
+	a.tokenFile = path
 	if chosen := c.Env["CUBE_META_node"]; chosen != "" && chosen != d.machine {
 		d.log.story.fail("%s starts on %s instead of %s", a.piece, d.machine, chosen)
 	}

@@ -29,7 +29,7 @@ import (
 	"cube/internal/memnet"
 )
 
-const issuerURL = "http://127.0.0.1:9"
+const issuerURL, otherIssuerURL = "http://127.0.0.1:9", "http://127.0.0.1:10"
 
 type idClaims map[string]any
 
@@ -49,7 +49,7 @@ func withIssuer(t *testing.T, test func(*testing.T, *issuer)) {
 		i.servers = i.StartThree(With(func(cfg *server.Config) {
 			dial := cfg.Dial
 			cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-				if "http://"+addr != issuerURL {
+				if "http://"+addr != issuerURL && "http://"+addr != otherIssuerURL {
 					return dial(ctx, addr)
 				}
 				near, far := net.Pipe()
@@ -57,11 +57,14 @@ func withIssuer(t *testing.T, test func(*testing.T, *issuer)) {
 				return near, nil
 			}
 		}))
-		LeaderOf(i.servers...).Configure(api.Settings{OIDC: []api.OIDCProvider{
-			{Name: "work", Issuer: issuerURL, ClientID: "cube"},
-			{Name: "github", Issuer: issuerURL, Audience: "cube.test"}}})
+		LeaderOf(i.servers...).Configure(api.Settings{OIDC: providersAt(issuerURL)})
 		test(t, i)
 	})
+}
+
+func providersAt(url string) []api.OIDCProvider {
+	return []api.OIDCProvider{{Name: "work", Issuer: url, ClientID: "cube"},
+		{Name: "github", Issuer: url, Audience: "cube.test"}}
 }
 
 func (i *issuer) rotate() {
@@ -87,7 +90,7 @@ func (i *issuer) serve(conn net.Conn) {
 	} else {
 		s := &oidctest.Server{Algorithms: []string{oidc.ES256},
 			PublicKeys: []oidctest.PublicKey{{PublicKey: i.key.Load().Public(), KeyID: "k", Algorithm: oidc.ES256}}}
-		s.SetIssuer(issuerURL)
+		s.SetIssuer("http://" + r.Host)
 		s.ServeHTTP(w, r)
 	}
 	w.Result().Write(conn)
@@ -146,11 +149,14 @@ func TestSSORefusesIDTokens(t *testing.T) {
 	withIssuer(t, func(t *testing.T, i *issuer) {
 		leader := LeaderOf(i.servers...)
 		for _, who := range []string{"github:ref=main", "github:repository=acme/*", "github:repository=",
-			"work:email_verified=true", "work:name=alice", "work:@example.com"} {
+			"work:email_verified=true", "work:name=alice", "work:@example.com", "work:realm_access.roles=dev",
+			"work:a@example.com,b@example.com", "work:email=alice", "work:groups=dev,iss=https://other.test",
+			"work:a@example.com,email_verified=false", "work:jti=1", "github:repository_id=42,ref=a,ref=b"} {
 			leader.As("root").Expect(400, "", "POST /v1/access/grants", api.GrantRequest{Who: who, Role: api.RoleCI})
 		}
 		i.grant("github:repository_id=42,ref=main", api.RoleCI)
 		i.grant("work:sub=shop", api.RoleAdmin)
+		i.grant("work:groups=a,groups=b,https://example.com/roles=c", api.RoleViewer)
 		forged := i.sign()
 		i.rotate()
 		none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`))
@@ -318,5 +324,94 @@ func TestNewProviderIsTried(t *testing.T) {
 		if list, err := i.follower().SSO.ListSSOProviders(t.Context()); len(list) != 1 || list[0].Name != "new" {
 			t.Errorf("a follower offers %v, %v", list, err)
 		}
+	})
+}
+
+func TestSSOGrantsBelongToTheirIssuer(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		moveTo := func(url string) {
+			LeaderOf(i.servers...).Configure(api.Settings{OIDC: providersAt(url)})
+			time.Sleep(time.Second)
+		}
+		wantRoles := func(c *rest.Client, want int) {
+			t.Helper()
+			if me, err := c.WhoAmI(t.Context()); err != nil || len(me.Grants) != want {
+				t.Errorf("got %+v, %v", me, err)
+			}
+		}
+		i.grant("work:groups=dev", api.RoleAdmin)
+		old := i.as(i.issued(i.finish(i.visit(idClaims{"groups": "dev"}))))
+		moveTo(otherIssuerURL)
+		stranger := idClaims{"groups": "dev", "iss": otherIssuerURL}
+		_, err := i.finish(i.visit(stranger))
+		WantWords(t, err, "had another issuer")
+		i.grant("work:groups=dev", api.RoleViewer)
+		wantRoles(i.as(i.issued(i.finish(i.visit(stranger)))), 1)
+		wantRoles(old, 0)
+		moveTo(issuerURL)
+		grants, _, err := old.ListGrants(t.Context(), api.Query{})
+		if err != nil || len(grants) != 2 || grants[0].Suspended == grants[1].Suspended {
+			t.Errorf("got %+v, %v", grants, err)
+		}
+		leader := LeaderOf(i.servers...)
+		leader.As("root").Expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: "work:groups=dev"})
+		if left := leader.Snapshot().Grants(time.Now()); len(left) > 0 {
+			t.Errorf("%+v was not revoked", left)
+		}
+	})
+}
+
+func TestSSORemovesAMemberOfAGroup(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		i.grant("work:groups=dev", api.RoleDeveloper)
+		i.grant("work:alice@example.com", api.RoleViewer)
+		signIn := func(name string) *rest.Client {
+			c := idClaims{"sub": name, "email": name + "@Example.com", "email_verified": true, "groups": "dev"}
+			return i.as(i.issued(i.finish(i.visit(c))))
+		}
+		bob := signIn("bob")
+		for _, who := range []string{"work:alice@example.com", "work:email=Alice@example.com", "work:sub=alice"} {
+			alice := signIn("alice")
+			root := LeaderOf(i.servers...).As("root")
+			root.Expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: who})
+			i.wantSignedIn(who, alice, false)
+		}
+		i.wantSignedIn("another member", bob, true)
+	})
+}
+
+func TestSSOSaysWhyItFails(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		i.grant("work:Kim@example.com", api.RoleViewer)
+		i.issued(i.finish(i.visit(idClaims{"email": "kIM@example.com", "email_verified": true})))
+		for why, c := range map[string]idClaims{
+			"lacks email_verified":                   {"email": "kim@example.com"},
+			"no grant matches":                       {"email": "\u212aim@example.com", "email_verified": true},
+			"has no email claim and lists no groups": nil,
+			"too many": {"_claim_names": idClaims{"groups": "a"},
+				"_claim_sources": idClaims{"a": idClaims{}}},
+			"check client_id": {"aud": "other"},
+			"check issuer":    {"iss": otherIssuerURL},
+			"not valid yet":   {"nbf": time.Now().Add(time.Hour).Unix()},
+		} {
+			_, err := i.finish(i.visit(c))
+			WantWords(t, err, why)
+		}
+	})
+}
+
+func TestSSOAvoidsLoopbackOnceTheUIHasAHost(t *testing.T) {
+	withIssuer(t, func(t *testing.T, i *issuer) {
+		LeaderOf(i.servers...).Configure(api.Settings{UI: api.UIHost{Host: "cube.example.com"},
+			OIDC: providersAt(issuerURL)})
+		i.grant("work:sub=shop", api.RoleViewer)
+		r := i.visit(nil)
+		if !strings.HasPrefix(r.Callback, "https://cube.example.com/ui/sso/work?state=cli-") {
+			t.Errorf("the browser returns to %s", r.Callback)
+		}
+		i.wantSignedIn("the CLI", i.as(i.issued(i.finish(r))), true)
+		_, err := i.as("").StartSSO(t.Context(),
+			api.SSOStart{Provider: "work", Origin: "http://127.0.0.1:5550", Browser: true})
+		WantWords(t, err, "open the UI at https://cube.example.com")
 	})
 }

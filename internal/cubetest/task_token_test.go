@@ -3,6 +3,7 @@ package cubetest
 import (
 	"context"
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -52,7 +53,8 @@ func (h *tokenHolders) secretOf(job string) string {
 func (h *tokenHolders) secretOfRunning(job string) string {
 	h.t.Helper()
 	id, _ := h.server.Server().Replica.Snapshot().Text().Parse(h.Runs(job, 1, time.Minute)[0].ID)
-	access, err := h.server.Server().Access.APIAccess(id)
+	row, _ := h.server.Server().Replica.Snapshot().Row(id)
+	access, err := h.server.Server().Access.APIAccess(&row)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -135,6 +137,8 @@ func TestTaskTokenEndsWithItsSubmitter(t *testing.T) {
 		_, err := h.Up().RevokeTokens(t.Context(), "with-ci", api.WriteMeta{})
 		WantCode(t, err, "")
 		h.WithRole(api.RoleCI, "lab") // A new token of the same name changes nothing.
+		WantCode(t, h.reads(h.with(stolen), "lab:boss"), api.CodeTokenReplaced)
+		stolen = h.secretOfRunning("lab:boss") // The leaver's code may pass it on.
 		WantWords(t, h.reads(h.with(stolen), "lab:boss"), "has lost its role")
 		if job, _, _ := stayer.Job(t.Context(), "lab:boss", api.Query{}); job.Summary.WorkProblem == nil {
 			t.Error("the job shows no problem")
@@ -215,11 +219,95 @@ func TestRevokedSubmitterOfBatchWork(t *testing.T) {
 
 		_, err = h.Up().RevokeTokens(ctx, "with-ci", api.WriteMeta{})
 		WantCode(t, err, "")
+		run = h.with(h.secretOfRunning(out.Jobs[0].Name))
 		WantCode(t, h.reads(run, "lab:piece"), api.CodeForbidden)
 		WantCode(t, h.run(h.Up(), "lab:once", once), "")
 		time.Sleep(time.Minute)
 		if job, _, _ := h.Up().Job(ctx, "lab:once", api.Query{}); len(job.Allocations) != 1 {
 			t.Errorf("the work was done %d times", len(job.Allocations))
+		}
+	})
+}
+
+func TestRemovalReplacesTaskTokens(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		ctx, w := t.Context(), api.WriteMeta{}
+		h.Servers[0].Configure(api.Settings{OIDC: providersAt(issuerURL)})
+		WantCode(t, h.run(h.Up(), "lab:boss", ciBlock), "")
+		const alice = "work:alice@example.com"
+		for _, c := range []struct {
+			grant   api.GrantRequest
+			removed string
+			want    api.Code
+		}{
+			{api.GrantRequest{Who: "ada", Role: api.RoleViewer}, "ada", ""},
+			{api.GrantRequest{Who: "ada", Role: api.RoleDeveloper, Namespace: "shop"}, "ada", ""},
+			{api.GrantRequest{Who: "ada", Role: api.RoleDeveloper, Namespace: "lab"}, "ada", api.CodeTokenReplaced},
+			{api.GrantRequest{Who: "ada", Role: api.RoleOperator, Namespace: "shop"}, "ada", api.CodeTokenReplaced},
+			{api.GrantRequest{Who: "ada", Role: api.RoleCI, For: time.Second}, "ada", api.CodeTokenReplaced},
+			{api.GrantRequest{Who: "work:groups=shop", Role: api.RoleDeveloper, Namespace: "shop"}, alice, ""},
+			{api.GrantRequest{Who: "work:bob@example.com", Role: api.RoleAdmin}, alice, ""},
+			{api.GrantRequest{Who: "work:groups=dev", Role: api.RoleDeveloper}, alice, api.CodeTokenReplaced},
+		} {
+			_, err := h.Up().GrantRole(ctx, c.grant, w)
+			WantCode(t, err, "")
+			copied := h.with(h.secretOf("lab:boss"))
+			time.Sleep(2 * time.Second)
+			out, err := h.Up().RevokeRoles(ctx, api.RevokeRequest{Who: c.removed}, w)
+			WantCode(t, err, "")
+			err = h.reads(copied, "lab:boss")
+			if api.CodeOf(err) != c.want || (len(out.NewTaskTokens) == 0) != (err == nil) {
+				t.Errorf("%+v: the copy gets %v, and the answer names %v", c.grant, err, out.NewTaskTokens)
+			}
+		}
+
+		copied := h.with(h.secretOf("lab:boss"))
+		login := h.with(h.issued(h.with(h.userInvitation("eve")).Login(ctx, w)))
+		WantCode(t, login.Logout(ctx, w), "")
+		WantCode(t, h.reads(copied, "lab:boss"), "")
+		h.issued(h.with(h.userInvitation("eve")).Login(ctx, w))
+		for _, remove := range []func(){func() { h.revokeTokens("eve") }, func() { h.revokeTokens(alice) },
+			func() { h.Servers[0].Configure(api.Settings{OIDC: providersAt(otherIssuerURL)}) }} {
+			copied = h.with(h.secretOf("lab:boss"))
+			remove()
+			WantCode(t, h.reads(copied, "lab:boss"), api.CodeTokenReplaced)
+		}
+	})
+}
+
+func TestRunningTaskGetsItsNewToken(t *testing.T) {
+	withBatchOperator(t, 1, func(o *batchOperator) {
+		t, h := o.t, &tokenHolders{Cluster: o.Cluster}
+		o.work.mu.Lock()
+		o.work.limits["boss"] = 1
+		o.work.mu.Unlock()
+		WantCode(t, h.run(o.Up(), "boss", ciBlock), "")
+		o.Runs("boss", 1, time.Minute)
+		starts := func() []attempt { return o.work.find(func(a *attempt) bool { return a.job == "boss" }) }
+		inFile := func() *rest.Client {
+			token, _ := os.ReadFile(starts()[0].tokenFile)
+			return h.with(string(token))
+		}
+		for range 2 {
+			copied, waiting := inFile(), make(chan error, 1)
+			go func() {
+				_, _, err := copied.JobResults(t.Context(), "piece", api.Query{Index: 1})
+				waiting <- err
+			}()
+			o.serviceToken("leaver", time.Hour)
+			time.Sleep(5 * time.Second)
+			o.revokeTokens("leaver")
+			time.Sleep(1500 * time.Millisecond)
+			if len(waiting) == 0 || !rest.Retryable(<-waiting, true) {
+				t.Error("a query outlasts the token, or would not be repeated")
+			}
+			WantCode(t, h.reads(inFile(), "boss"), api.CodeTokenReplaced) // No open shell has seen the new one.
+			time.Sleep(2 * time.Second)
+			WantCode(t, h.reads(inFile(), "boss"), "")
+			WantCode(t, h.reads(copied, "boss"), api.CodeTokenReplaced)
+		}
+		if all := starts(); len(all) != 1 || !all[0].running() {
+			t.Errorf("the task was stopped, and has started %d times", len(all))
 		}
 	})
 }

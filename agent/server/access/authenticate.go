@@ -21,7 +21,7 @@ const (
 )
 
 // Authenticate returns the token or invitation with the given secret. All invalid secrets get the same error,
-// except for the genuine token of an instance that has ended.
+// except for the genuine token of an instance.
 func (s *Service) Authenticate(ctx context.Context, secret string) (api.Token, error) {
 	t, err := s.authenticate(ctx, func() (api.Token, error) {
 		if t, err := s.tokenWithHash(identity.HashToken(secret)); err == nil {
@@ -52,13 +52,10 @@ func (s *Service) tokenWithHash(hash string) (api.Token, error) {
 	return t.Token, nil
 }
 
-// tokenWithID returns CodeUnauthenticated unless the token is valid. The token of a task has no row to return.
+// tokenWithID returns an error unless the token is valid. The token of a task has no row to return.
 func (s *Service) tokenWithID(id string) (fsm.StoredToken, error) {
 	if strings.HasPrefix(id, api.TaskTokenPrefix) {
-		if _, block := tokenHolder(s.replica.Snapshot(), id); block == nil {
-			return fsm.StoredToken{}, errTaskTokenEnded()
-		}
-		return fsm.StoredToken{}, nil
+		return fsm.StoredToken{}, checkTaskToken(s.replica.Snapshot(), id)
 	}
 	t, valid := s.replica.Snapshot().Token(id, s.replica.Time())
 	if !valid {

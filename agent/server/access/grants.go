@@ -37,6 +37,9 @@ func (s *Service) ListGrants(ctx context.Context, q api.Query) ([]api.Grant, api
 		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableGrants}),
 		Get: func(snapshot *fsm.Snapshot) ([]api.Grant, error) {
 			all := snapshot.Grants(s.replica.Time())
+			for i, g := range all {
+				all[i].Suspended = snapshot.Settings().Suspends(g)
+			}
 			slices.SortStableFunc(all, func(a, b api.Grant) int { return cmp.Compare(a.Who, b.Who) })
 			return slices.DeleteFunc(all, func(g api.Grant) bool { return !strings.HasPrefix(g.Who, q.Prefix) }), nil
 		},
@@ -101,6 +104,14 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	if err != nil {
 		return nil, err
 	}
+	var own, held []string
+	if r.Role == "" && r.Namespace == "" {
+		own, held = s.signOnsOf(r.Who)
+	}
+	if len(held) > 0 {
+		w.RequestID = "" // A retry finds other subjects, and does no harm.
+	}
+	subjects = append(subjects, own...)
 	out := &api.Revocation{}
 	before := s.replica.Snapshot()
 	for _, g := range before.Grants(s.replica.Time()) {
@@ -112,10 +123,7 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 			out.Remaining = append(out.Remaining, g)
 		}
 	}
-	if api.IsClaimSet(r.Who) && len(out.Revoked) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "%s has no matching grant. See 'cube access list'. To end the sign-ins of a group's member, use 'cube token revoke'", r.Who)
-	}
-	command := &fsm.RevokeRoles{Subjects: subjects, RevokeRequest: r}
+	command := &fsm.RevokeRoles{Subjects: subjects, Held: held, RevokeRequest: r}
 	if _, err := s.replica.Apply(command, replica.UserOrigin(w)); err != nil {
 		return nil, err
 	}
@@ -125,6 +133,7 @@ func (s *Service) RevokeRoles(ctx context.Context, r api.RevokeRequest, w api.Wr
 	out.NodeInvitations = slices.DeleteFunc(sponsored.NodeInvitations, func(i api.NodeInvitation) bool {
 		return after.NodeInvitation(i.ID) != nil
 	})
+	out.NewTaskTokens = after.JobsWithNewTokens(before.Index())
 	out.Kept = sponsoredBy(after, s.replica.Time(), subjects)
 	return out, nil
 }
@@ -158,7 +167,8 @@ func sponsoredBy(snapshot *fsm.Snapshot, now time.Time, subjects []string) (out 
 }
 
 // subjectsToRevoke returns the subject that the given name currently refers to, plus any subjects whose grants are
-// listed under that name. These can differ if a local account or its server has been renamed, replaced or removed.
+// listed under that name. These can differ if a local account or its server has been renamed, replaced or removed,
+// or if a provider has another issuer.
 func (s *Service) subjectsToRevoke(ctx context.Context, who string) (subjects []string, err error) {
 	names := []string{who}
 	if caller, _ := api.CallerFrom(ctx); caller.Method == api.AuthSocket {
@@ -167,6 +177,9 @@ func (s *Service) subjectsToRevoke(ctx context.Context, who string) (subjects []
 	current, err := s.resolveGrantee(ctx, who)
 	if err == nil {
 		subjects = append(subjects, current.Subject)
+	}
+	if err == nil && api.IsClaimSet(who) {
+		names = append(names, current.Name)
 	}
 	for _, g := range s.replica.Snapshot().Grants(s.replica.Time()) {
 		if slices.Contains(names, g.Who) && !slices.Contains(subjects, g.Subject) {
@@ -211,7 +224,8 @@ func (s *Service) WhoAmI(ctx context.Context) (*api.CallerInfo, error) {
 func (s *Service) resolveGrantee(ctx context.Context, who string) (api.Caller, error) {
 	if api.IsClaimSet(who) {
 		set, err := api.ParseClaimSet(who)
-		return api.Caller{Name: set.String(), Subject: api.SSOSubjectPrefix + set.String()}, err
+		provider, _ := s.replica.Snapshot().Settings().Provider(set.Provider) // GrantRole refuses an unknown one.
+		return api.Caller{Name: set.String(), Subject: provider.GrantSubject(set.String())}, err
 	}
 	kind, name, hasKind := strings.Cut(who, ":")
 	if !hasKind {

@@ -47,12 +47,36 @@ func (s *Service) grantsOf(c api.Caller) []api.Grant {
 		return snapshot.GrantsOf(c.Subject, now)
 	}
 	if t, valid := snapshot.Token(c.TokenID, now); valid {
-		return s.withTrustedProviders(snapshot.GrantsOfToken(t.Token, now))
+		return snapshot.GrantsOfToken(t.Token, now)
 	}
 	return nil
 }
 
-// withTrustedProviders deletes the grants whose provider has been removed, because it can no longer be trusted.
-func (s *Service) withTrustedProviders(grants []api.Grant) []api.Grant {
-	return slices.DeleteFunc(grants, func(g api.Grant) bool { return s.checkClaims(g.Who) != nil })
+// signOnsOf returns the subjects of the tokens of a person who uses single sign-on, and those of the grants that they
+// may have had. Nothing records their earlier sign-ins, so that is each grant of their provider that doesn't name
+// somebody else. Both are empty unless who names such a person.
+func (s *Service) signOnsOf(who string) (own, held []string) {
+	snapshot := s.replica.Snapshot()
+	person, err := api.ParseClaimSet(who)
+	provider, known := snapshot.Settings().Provider(person.Provider)
+	if err != nil || !known || !person.IsPerson() {
+		return nil, nil
+	}
+	claim := person.Claims[0]
+	if claim.Name == "sub" {
+		own = append(own, provider.HolderSubject(claim.Value))
+	}
+	for _, t := range snapshot.Tokens(s.replica.Time()) {
+		if t.Name == person.String() && !slices.Contains(own, t.Subject()) {
+			own = append(own, t.Subject())
+		}
+	}
+	another := func(c api.Claim) bool { return c.Name == claim.Name && c.Value != claim.Value }
+	for _, g := range snapshot.Grants(time.Time{}) {
+		set, err := api.ParseClaimSet(g.Who)
+		if err == nil && set.Provider == person.Provider && !slices.ContainsFunc(set.Claims, another) {
+			held = append(held, g.Subject)
+		}
+	}
+	return own, slices.Compact(held)
 }

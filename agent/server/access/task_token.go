@@ -17,25 +17,27 @@ import (
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
 
 // A task's token is derived from the cluster's keys and the allocation, so it needs no row. Each use looks up whether
-// the instance should still run, and whether its submitter still has the role.
+// the instance should still run, whether the token was replaced, and whether its submitter still has the role. Its ID
+// is "task:ALLOCATION.INDEX"; see model.AllocationRow.TokenIndex.
 
 // taskSecret depends on the root key, so that a removed server can't derive tokens once that has been rotated.
-func taskSecret(keys *keyring.Keys, allocation api.ID) [32]byte {
-	return keys.ClusterKey.TaskToken(uint64(allocation), keys.Trust.RootKey)
+func taskSecret(keys *keyring.Keys, allocation api.ID, index uint64) [32]byte {
+	return keys.ClusterKey.TaskToken(uint64(allocation), index, keys.Trust.RootKey)
 }
 
 // APIAccess returns the credentials of an instance whose task has an api block.
-func (s *Service) APIAccess(allocation api.ID) (*rpc.APIAccess, error) {
+func (s *Service) APIAccess(row *model.AllocationRow) (*rpc.APIAccess, error) {
 	keys, err := s.keyring.Keys()
 	if err != nil {
 		return nil, err
 	}
 	return &rpc.APIAccess{
-		Token:           identity.FormatToken(s.keyring.RootPin(), taskSecret(keys, allocation)),
+		Token:           identity.FormatToken(s.keyring.RootPin(), taskSecret(keys, row.ID, row.TokenIndex)),
 		RootCertificate: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: keys.Trust.Root})),
 		Servers:         append(s.replica.ServerAddresses(), s.replica.PublicAddress()),
 	}, nil
@@ -46,33 +48,51 @@ func (s *Service) taskToken(text string) (api.Token, error) {
 	secret, wellFormed := identity.TokenSecret(text)
 	snapshot := s.replica.Snapshot()
 	allocation := api.ID(binary.BigEndian.Uint64(secret[:]))
+	index := binary.BigEndian.Uint64(secret[8:])
 	keys, err := s.keyring.Keys()
 	if !wellFormed || err != nil {
 		return api.Token{}, api.AuthenticationRequired()
 	}
-	if want := taskSecret(keys, allocation); subtle.ConstantTimeCompare(want[:], secret[:]) != 1 {
+	if want := taskSecret(keys, allocation, index); subtle.ConstantTimeCompare(want[:], secret[:]) != 1 {
 		return api.Token{}, api.AuthenticationRequired()
 	}
-	id := api.TaskTokenPrefix + snapshot.Text().Format(allocation)
-	j, block := tokenHolder(snapshot, id)
-	if block == nil {
-		return api.Token{}, errTaskTokenEnded()
+	id := taskTokenID(snapshot, allocation, index)
+	if err := checkTaskToken(snapshot, id); err != nil {
+		return api.Token{}, err
 	}
+	j, _ := tokenHolder(snapshot, id)
 	return api.Token{ID: id, Kind: api.TokenTask, Name: api.TaskTokenPrefix + cmp.Or(j.Parent, j.Name),
 		ActsAs: api.TaskTokenPrefix + j.RootNamespace()}, nil
 }
 
-func errTaskTokenEnded() error {
-	return api.Errorf(api.CodeUnauthenticated,
-		"this token has ended with its instance or its api block: each instance finds its own in CUBE_TOKEN_FILE")
+func taskTokenID(snapshot *fsm.Snapshot, allocation api.ID, index uint64) string {
+	return fmt.Sprintf("%s%s.%d", api.TaskTokenPrefix, snapshot.Text().Format(allocation), index)
+}
+
+func rowOfToken(snapshot *fsm.Snapshot, tokenID string) (model.AllocationRow, bool) {
+	allocation, _, _ := strings.Cut(strings.TrimPrefix(tokenID, api.TaskTokenPrefix), ".")
+	id, _ := snapshot.Text().Parse(allocation)
+	return snapshot.Row(id)
+}
+
+// checkTaskToken says why a genuine token no longer works.
+func checkTaskToken(snapshot *fsm.Snapshot, tokenID string) error {
+	if _, block := tokenHolder(snapshot, tokenID); block == nil {
+		return api.Errorf(api.CodeUnauthenticated,
+			"this token has ended with its instance or its api block: each instance finds its own in CUBE_TOKEN_FILE")
+	}
+	if row, _ := rowOfToken(snapshot, tokenID); tokenID != taskTokenID(snapshot, row.ID, row.TokenIndex) {
+		return api.Errorf(api.CodeTokenReplaced,
+			"this task's token was replaced when somebody lost their access: read CUBE_TOKEN_FILE again")
+	}
+	return nil
 }
 
 // tokenHolder returns the job version and the api block behind the ID of a task's token. The block is nil unless the
 // instance should be running. Taking the role out of the task file counts at once, because the token could delay
 // the update.
 func tokenHolder(snapshot *fsm.Snapshot, tokenID string) (*api.Job, *api.TaskAPI) {
-	id, _ := snapshot.Text().Parse(strings.TrimPrefix(tokenID, api.TaskTokenPrefix))
-	row, ok := snapshot.Row(id)
+	row, ok := rowOfToken(snapshot, tokenID)
 	if !ok || !row.Wanted() {
 		return nil, nil
 	}
@@ -84,6 +104,8 @@ func tokenHolder(snapshot *fsm.Snapshot, tokenID string) (*api.Job, *api.TaskAPI
 	return j, block
 }
 
+// taskGrants doesn't ask whether the token was replaced. Its requests then lose their connection instead of their role,
+// so that the task's client repeats them.
 func (s *Service) taskGrants(c api.Caller) []api.Grant {
 	snapshot := s.replica.Snapshot()
 	j, block := tokenHolder(snapshot, c.TokenID)
@@ -95,7 +117,6 @@ func (s *Service) taskGrants(c api.Caller) []api.Grant {
 	g.By, g.At = j.SubmittedBy, j.SubmittedAt
 	for _, by := range submittersOf(j, block) {
 		rights := rightsOf(snapshot, by, s.replica.Time())
-		rights.Grants = s.withTrustedProviders(rights.Grants)
 		if !rights.Includes([]api.Grant{block.Grant(j)}) {
 			return nil
 		}
@@ -214,7 +235,6 @@ func (s *Service) unchangedAPI(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) 
 		return nil
 	}
 	submitter := rightsOf(snapshot, old.API.GrantedBy, s.replica.Time())
-	submitter.Grants = s.withTrustedProviders(submitter.Grants)
 	next.API = old.API
 	next.Count, next.Parallel = old.Count, old.Parallel
 	if !api.SameTask(old, &next) || !maps.Equal(current.Meta, j.Meta) || checkTokens(submitter, current, old) != nil {

@@ -120,14 +120,20 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 	if err := s.replica.CheckWrite(w); err != nil {
 		return nil, err
 	}
+	own, held := s.signOnsOf(nameOrID)
 	found := SelectTokens(s.replica.Snapshot(), s.replica.Time(), func(t api.Token) bool {
-		return t.Name == nameOrID || t.Subject() == nameOrID ||
+		return t.Name == nameOrID || t.Subject() == nameOrID || slices.Contains(own, t.Subject()) ||
 			(len(nameOrID) >= minTokenIDPrefix && strings.HasPrefix(t.ID, nameOrID))
 	})
+	command := &fsm.RevokeTokens{Held: held}
 	if len(found) == 0 {
-		return nil, api.Errorf(api.CodeNotFound, "no valid token has that name or ID. See 'cube token list'")
+		if len(held) == 0 {
+			return nil, api.Errorf(api.CodeNotFound, "no valid token has that name or ID. See 'cube token list'")
+		}
+		_, err := s.replica.Apply(command, replica.WithoutRequestID(w)) // A copy of a task's token outlasts a sign-in.
+		return []api.Token{}, err
 	}
-	command := &fsm.RevokeTokens{Subject: found[0].Subject()}
+	command.Subject = found[0].Subject()
 	for _, t := range found {
 		if t.Subject() != command.Subject {
 			return nil, api.Errorf(api.CodeAmbiguous, "the name is ambiguous: use %s or %s", command.Subject,
@@ -138,9 +144,20 @@ func (s *Service) RevokeTokens(_ context.Context, nameOrID string, w api.WriteMe
 		command.ID = found[0].ID
 		found = found[:1]
 	}
+	command.Held = slices.Compact(slices.Sorted(slices.Values(append(held, heldWith(found)...))))
 	if _, err := s.replica.Apply(command,
 		replica.UserOrigin(auditlog.About(w, found[0].Holder(), auditlog.Fields("id", command.ID)))); err != nil {
 		return nil, err
 	}
 	return found, nil
+}
+
+// heldWith returns the subjects whose grants could be used with the tokens.
+func heldWith(tokens []api.Token) (subjects []string) {
+	for _, t := range tokens {
+		if t.Kind != api.TokenInvitation && t.Kind != api.TokenCode {
+			subjects = append(append(subjects, t.Subject()), t.Matched...)
+		}
+	}
+	return subjects
 }

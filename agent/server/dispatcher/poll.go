@@ -179,7 +179,7 @@ func (s *Service) withAssignments(snapshot *fsm.Snapshot, r *rpc.PollRequest, cu
 			SkipShutdownDelay: row.SkipShutdownDelay,
 			Ports:             snapshot.Ports(row.ID), Devices: snapshot.Claims(row.ID), Restarts: row.Restarts,
 			Phase: row.Phase,
-			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row),
+			Seq:   row.Seq, SkipDrain: snapshot.SkipsDrain(row), TokenIndex: row.TokenIndex,
 		}
 		slot := fsm.ServiceTarget{Job: row.Job, Task: row.Task, Slot: int(row.Slot)}
 		if address := snapshot.ServiceAddress(slot); address.IsValid() {

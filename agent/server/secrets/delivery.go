@@ -62,7 +62,7 @@ func (s *Service) AllocationSecrets(ctx context.Context, q *rpc.SecretQuery) (*r
 		answer.Substituted = answer.Substituted || substituted
 	}
 	if task.API != nil {
-		answer.API, err = s.access.APIAccess(row.ID)
+		answer.API, err = s.access.APIAccess(row)
 	}
 	return answer, err
 }

@@ -36,6 +36,7 @@ type received struct {
 	version           uint64
 	desired           api.Desired
 	skipShutdownDelay bool
+	tokenIndex        uint64
 }
 
 // NewCursors returns an empty set of cursors.
@@ -96,7 +97,7 @@ func (n *Cursor) load(snapshot *fsm.Snapshot, r *rpc.PollRequest) {
 	}
 	for row := range snapshot.NodeRows(r.Node, 0) {
 		if row.ModifyIndex < r.Index || (row.ModifyIndex == r.Index && (r.Next == 0 || row.ID < r.Next)) {
-			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
+			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay, row.TokenIndex}
 		}
 	}
 }
@@ -121,7 +122,7 @@ func (n *Cursor) changed(row *model.AllocationRow) bool {
 		return false
 	}
 	known, ok := n.received[row.ID]
-	return !ok || known != received{row.Version, row.Desired, row.SkipShutdownDelay}
+	return !ok || known != received{row.Version, row.Desired, row.SkipShutdownDelay, row.TokenIndex}
 }
 
 // Advance returns the changed allocations and records that the node has received them. If the caller stops at a
@@ -137,7 +138,7 @@ func (n *Cursor) Advance(snapshot *fsm.Snapshot, r *rpc.PollRequest) iter.Seq[*m
 				n.moveTo(row.ModifyIndex, row.ID)
 				return
 			}
-			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay}
+			n.received[row.ID] = received{row.Version, row.Desired, row.SkipShutdownDelay, row.TokenIndex}
 		}
 		n.moveTo(snapshot.Index(), 0)
 	}

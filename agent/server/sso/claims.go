@@ -13,6 +13,9 @@ import (
 // claims is the content of an ID token.
 type claims map[string]any
 
+// unverifiedEmail takes the place of an address that the provider doesn't vouch for. It matches nothing.
+type unverifiedEmail string
+
 // readClaims does not verify the token. The result is empty if the token is malformed.
 func readClaims(idToken string) (c claims) {
 	parts := strings.SplitN(idToken, ".", 4)
@@ -24,8 +27,13 @@ func readClaims(idToken string) (c claims) {
 	if d.Decode(&c) != nil {
 		return nil
 	}
-	if !c.has("email_verified", "true") { // Many providers let people enter any address.
+	switch email := c.text("email"); {
+	case email == "":
 		delete(c, "email")
+	case c.has("email_verified", "true"):
+		c["email"] = api.CanonicalEmail(email)
+	default: // Many providers let people enter any address.
+		c["email"] = unverifiedEmail(email)
 	}
 	return c
 }
@@ -86,7 +94,8 @@ func (p Provider) noGrant(c claims) error {
 			groups = fmt.Sprintf(", or to grant a role to one of your groups: %.200s", strings.Join(own, ", "))
 		}
 		return api.Errorf(api.CodeForbidden,
-			"no grant matches %[1]s. Ask an administrator to run 'cube access grant %[1]s viewer'%[2]s", name, groups)
+			"no grant matches %[1]s%[3]s. Ask an administrator to run 'cube access grant %[1]s viewer'%[2]s", name,
+			groups, c.gaps())
 	}
 	who := name
 	for _, names := range [][]string{{"repository_id", "ref", "event_name"}, {"project_id", "ref_path"}} {
@@ -102,7 +111,34 @@ func (p Provider) noGrant(c claims) error {
 		"no grant matches %s. Ask an administrator to run 'cube access grant %s ci -namespace <namespace>'", name, who)
 }
 
+// gaps says what a person's ID token lacks for the usual grants, as the end of a sentence.
+func (c claims) gaps() string {
+	var gaps []string
+	switch email := c["email"].(type) {
+	case nil:
+		gaps = append(gaps, "has no email claim")
+	case unverifiedEmail:
+		gaps = append(gaps, fmt.Sprintf("lacks email_verified for %.100q", email))
+	}
+	if elsewhere, _ := c["_claim_names"].(map[string]any); elsewhere["groups"] != nil {
+		gaps = append(gaps, "only links to your groups, probably because there are too many")
+	} else if len(c.values("groups")) == 0 {
+		gaps = append(gaps, "lists no groups")
+	}
+	if len(gaps) == 0 {
+		return ""
+	}
+	return ": the provider's ID token " + strings.Join(gaps, " and ")
+}
+
 const (
+	// singleClaims are known never to be lists. Neither are the ownerClaims.
+	singleClaims = `iss azp email email_verified hd tid oid ref ref_type ref_path ref_protected event_name environment
+		workflow workflow_ref job_workflow_ref actor pipeline_source`
+	// passingClaims have a new value in each token.
+	passingClaims = `nonce jti exp iat nbf at_hash c_hash`
+	// objectClaims hold other claims.
+	objectClaims = `address realm_access resource_access`
 	// ownerClaims name a repository or its owner at GitHub, GitLab, Buildkite and CircleCI.
 	ownerClaims = `sub repository repository_id repository_owner repository_owner_id project_id project_path
 		namespace_id namespace_path organization_id organization_slug oidc.circleci.com/project-id`
@@ -111,6 +147,38 @@ const (
 		phone_number_verified name given_name family_name middle_name nickname preferred_username profile picture
 		website gender birthdate zoneinfo locale updated_at ver idp scope client_id token_use`
 )
+
+// checkPossible refuses a set that no ID token of the provider can match.
+func (p Provider) checkPossible(set api.ClaimSet) error {
+	for _, c := range set.Claims {
+		if why := p.whyImpossible(c, set.Claims); why != "" {
+			return api.Errorf(api.CodeInvalid, "%s can never match, because %s", set, why)
+		}
+	}
+	return nil
+}
+
+func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
+	among := func(names string) bool { return slices.Contains(strings.Fields(names), c.Name) }
+	contradicts := func(o api.Claim) bool { return o.Name == c.Name && o.Value != c.Value }
+	unverifies := func(o api.Claim) bool { return o.Name == "email_verified" && o.Value != "true" }
+	nested := strings.Contains(c.Name, ".") && !strings.ContainsAny(c.Name, ":/") // Some names are URLs.
+	switch {
+	case nested || among(objectClaims):
+		return "Cube doesn't read nested claims: have the provider put the value into a plain claim, such as groups"
+	case among(passingClaims):
+		return c.Name + " is different in each ID token: leave it out"
+	case among(singleClaims+" "+ownerClaims) && slices.ContainsFunc(all, contradicts):
+		return "an ID token has only one " + c.Name + ": make a grant for each"
+	case c.Name == "iss" && c.Value != p.Issuer:
+		return "the provider's issuer is " + p.Issuer + ": leave out iss"
+	case c.Name == "email" && !strings.Contains(strings.Trim(c.Value, "@"), "@"):
+		return "email is compared as a whole: use a full address"
+	case c.Name == "email" && slices.ContainsFunc(all, unverifies):
+		return "only verified addresses count: use sub"
+	}
+	return ""
+}
 
 // checkNarrow refuses a set that a stranger could match. Anybody can get a valid ID token from GitHub or Google.
 func (p Provider) checkNarrow(set api.ClaimSet) error {

@@ -19,6 +19,7 @@ import (
 
 const (
 	attemptLabel    = "sso attempt"
+	pastePrefix     = "cli-"           // of a state; the web UI then shows the callback instead of using it
 	attemptLifetime = 15 * time.Minute // enough to find a phone for the second factor
 	codeLifetime    = time.Minute      // the web UI uses its code at once
 )
@@ -40,13 +41,22 @@ func (s *Service) StartSSO(ctx context.Context, r api.SSOStart) (*api.SSOAttempt
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkOrigin(r); err != nil {
+	// Any user of a computer can listen on its loopback ports, and so finish a sign-in that returns there.
+	ui := s.uiURL()
+	paste := ui != "" && !r.Browser
+	if paste {
+		r.Origin = ui
+	}
+	if err := s.checkOrigin(r.Origin, ui); err != nil {
 		return nil, err
 	}
 	a := attempt{Provider: r.Provider, Redirect: r.Origin + "/sso/" + r.Provider, State: rand.Text(),
 		Nonce: rand.Text(), PKCE: oauth2.GenerateVerifier(), Browser: r.Browser,
 		Expires: s.replica.Time().Add(attemptLifetime)}
-	if r.Browser {
+	if paste {
+		a.State = pastePrefix + a.State
+	}
+	if r.Browser || paste {
 		a.Redirect = r.Origin + "/ui/sso/" + r.Provider
 	}
 	_, client, err := s.clientFor(ctx, a)
@@ -57,25 +67,35 @@ func (s *Service) StartSSO(ctx context.Context, r api.SSOStart) (*api.SSOAttempt
 	if err != nil {
 		return nil, err
 	}
-	return &api.SSOAttempt{State: a.State,
+	return &api.SSOAttempt{State: a.State, Paste: paste,
 		URL:      client.AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.PKCE)),
 		Verifier: base64.RawURLEncoding.EncodeToString(key.Seal(attemptLabel, encoded))}, nil
 }
 
-// checkOrigin keeps a stranger from having somebody's code sent to them, even if the provider would allow it.
-func (s *Service) checkOrigin(r api.SSOStart) error {
-	u, err := url.Parse(r.Origin)
-	if err == nil && r.Origin == u.Scheme+"://"+u.Host && api.IsLoopbackURL(u) {
-		return nil
-	}
-	// Other ports of the UI's host may belong to tasks. A load balancer has the default port.
+// uiURL returns "" only if the UI has no host, so that an outage of the edges doesn't allow loopback addresses.
+func (s *Service) uiURL() string {
 	snapshot := s.replica.Snapshot()
-	if host := snapshot.UIHost().Host; r.Browser && host != "" && r.Origin != "" &&
-		(r.Origin == "https://"+host || r.Origin == s.ingress.UIURL(snapshot)) {
+	if host := snapshot.UIHost().Host; host != "" {
+		return cmp.Or(s.ingress.UIURL(snapshot), "https://"+host)
+	}
+	return ""
+}
+
+// checkOrigin keeps a stranger from having somebody's code sent to them, even if the provider would allow it.
+// A loopback address only serves a cluster whose UI has no host.
+func (s *Service) checkOrigin(origin, ui string) error {
+	if ui != "" {
+		// Other ports of the UI's host may belong to tasks. A load balancer has the default port.
+		if origin == ui || origin == "https://"+s.replica.Snapshot().UIHost().Host {
+			return nil
+		}
+		return api.Errorf(api.CodeInvalid, "single sign-on cannot return to %.80q: open the UI at %s", origin, ui)
+	}
+	if u, err := url.Parse(origin); err == nil && origin == u.Scheme+"://"+u.Host && api.IsLoopbackURL(u) {
 		return nil
 	}
 	return api.Errorf(api.CodeInvalid,
-		"single sign-on cannot return to %.80q: open the UI at the host in the ui block of the settings", r.Origin)
+		"single sign-on cannot return to %.80q: give the UI a host in the ui block of the settings", origin)
 }
 
 func (s *Service) clientFor(ctx context.Context, a attempt) (*remote, *oauth2.Config, error) {

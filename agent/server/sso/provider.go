@@ -3,6 +3,7 @@ package sso
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -128,9 +129,27 @@ func (r *remote) verify(ctx context.Context, idToken string) (claims, error) {
 		if strings.Contains(err.Error(), "signature: fetching keys") { // The library doesn't wrap this error.
 			return nil, r.unavailable()
 		}
-		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token could not be verified. The leader's log says why")
+		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token of provider %q %s", r.Name,
+			r.flawOf(readClaims(idToken)))
 	}
 	return readClaims(idToken), nil
+}
+
+// flawOf explains why the library has refused a token, whose errors have no types.
+func (r *remote) flawOf(c claims) string {
+	number, _ := c["nbf"].(json.Number)
+	notBefore, _ := number.Int64()
+	switch {
+	case c == nil:
+		return "is missing or is no signed JWT: turn on OpenID Connect for the client, without encryption"
+	case c.text("iss") != r.Issuer:
+		return fmt.Sprintf("has the issuer %.100q: check issuer in the settings", c.text("iss"))
+	case !c.has("aud", r.ClientID+r.Audience):
+		return fmt.Sprintf("is meant for %.100q: check client_id in the settings", strings.Join(c.values("aud"), " "))
+	case notBefore > r.now().Unix():
+		return "is not valid yet: check the clocks"
+	}
+	return "is not signed with a key that the provider publishes, or is malformed. The leader's log has details"
 }
 
 // warn logs the details of a failure, which are not for strangers.

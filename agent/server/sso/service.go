@@ -7,8 +7,6 @@ package sso
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -92,7 +90,7 @@ func (s *Service) provider(name string) (*remote, error) {
 		"provider %.40q not found: check the name, or add an oidc block with 'cube settings apply'", name)
 }
 
-// CheckGrantee refuses a set of claims that names an unknown provider, or that strangers could match.
+// CheckGrantee refuses a set of claims that names an unknown provider, that nobody can match, or that strangers could.
 func (s *Service) CheckGrantee(who string) error {
 	if !api.IsClaimSet(who) {
 		return nil
@@ -103,6 +101,9 @@ func (s *Service) CheckGrantee(who string) error {
 	}
 	p, err := s.provider(set.Provider)
 	if err != nil {
+		return err
+	}
+	if err := p.checkPossible(set); err != nil {
 		return err
 	}
 	return p.checkNarrow(set)
@@ -146,9 +147,13 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 	if c.text("sub") == "" {
 		return nil, api.Errorf(api.CodeUnauthenticated, "the ID token has no subject")
 	}
-	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: s.matchingSubjects(p, c),
-		Subject: fmt.Sprintf("sso:%.16x", sha256.Sum256(fmt.Appendf(nil, "%q %q", p.Issuer, c.text("sub"))))}
-	if len(id.Matched) == 0 {
+	matched, suspended := s.matchingSubjects(p, c)
+	id := access.Identity{Name: brief.Text(p.nameOf(c), maxName), Matched: matched,
+		Subject: api.OIDCProvider(p).HolderSubject(c.text("sub"))}
+	if len(matched) == 0 && suspended != "" {
+		return nil, api.Errorf(api.CodeForbidden, "the grant for %s was made when provider %q had another issuer or purpose. Ask an administrator to grant the role again", suspended, p.Name)
+	}
+	if len(matched) == 0 {
 		return nil, p.noGrant(c)
 	}
 	if s.issued.Add(id.Subject, time.Now()) > tokensPerMinute {
@@ -157,15 +162,16 @@ func (s *Service) issue(ctx context.Context, p Provider, c claims, kind api.Toke
 	return s.access.IssueTo(ctx, id, kind, lifetime, w)
 }
 
-func (s *Service) matchingSubjects(p Provider, c claims) (subjects []string) {
+// matchingSubjects returns the subjects of the grants that the claims match, and the grantee of a suspended one.
+func (s *Service) matchingSubjects(p Provider, c claims) (subjects []string, suspended string) {
 	for _, g := range s.replica.Snapshot().Grants(s.replica.Time()) {
-		if !strings.HasPrefix(g.Subject, api.SSOSubjectPrefix+p.Name+":") {
-			continue
-		}
-		// The provider's settings may have changed since the grant was checked.
-		if set, err := api.ParseClaimSet(g.Who); err == nil && c.match(set) && p.checkNarrow(set) == nil {
+		switch set, err := api.ParseClaimSet(g.Who); {
+		case err != nil || set.Provider != p.Name || !c.match(set):
+		case g.Subject == api.OIDCProvider(p).GrantSubject(g.Who):
 			subjects = append(subjects, g.Subject)
+		default:
+			suspended = g.Who
 		}
 	}
-	return slices.Compact(subjects)
+	return slices.Compact(subjects), suspended
 }

@@ -93,19 +93,21 @@ type AllocationRow struct {
 	SkipShutdownDelay bool // stop without waiting for the task's ShutdownDelay
 	Disconnected      bool // the node is disconnected; Phase and Health are the last known values
 	LastResort        bool // it was serving when it was lost; see fsm.Snapshot.IsLastResort
-	Reloading         bool // the instance is not yet known to be healthy after a reload
-	Phase             api.Phase
-	Health            api.HealthStatus
-	Routing           RoutingState
-	Failure           Failure
-	Restarts          uint32
-	Seq               uint64
-	Held              api.Resources // resources reserved on the node until the allocation is terminal
-	CreatedAt         int64         // Unix nanoseconds (leader's clock)
-	ReloadedAt        int64         // start of the latest reload, in Unix nanoseconds; 0 if there was none
-	ProgressAt        int64         // when its first start last advanced, or it was told to stop; 0 if neither
-	CreateIndex       uint64
-	ModifyIndex       uint64
+
+	TokenIndex  uint64 // of the entry that has last replaced its token (see api.TaskAPI), or 0
+	Reloading   bool   // the instance is not yet known to be healthy after a reload
+	Phase       api.Phase
+	Health      api.HealthStatus
+	Routing     RoutingState
+	Failure     Failure
+	Restarts    uint32
+	Seq         uint64
+	Held        api.Resources // resources reserved on the node until the allocation is terminal
+	CreatedAt   int64         // Unix nanoseconds (leader's clock)
+	ReloadedAt  int64         // start of the latest reload, in Unix nanoseconds; 0 if there was none
+	ProgressAt  int64         // when its first start last advanced, or it was told to stop; 0 if neither
+	CreateIndex uint64
+	ModifyIndex uint64
 }
 
 // Live reports whether the allocation is non-terminal and therefore still holds resources on its node.

@@ -24,6 +24,7 @@ type Assignment struct {
 	// HadVolumes lists the task's volumes that the node has reported before. It must not create them again.
 	HadVolumes []string
 	Address    string // the address of the slot; empty if it has none
+	TokenIndex uint64 // see AllocationRow.TokenIndex
 }
 
 // Directive tells a node what to do with an instance in its inventory.

@@ -83,6 +83,7 @@ func (w *layoutWriter) assignments(list []model.Assignment) {
 		w.Bool(a.Moved)
 		w.Bool(a.SkipDrain)
 		w.String(a.Address)
+		w.Uvarint(a.TokenIndex)
 		w.Uvarint(uint64(a.Restarts))
 		w.Uint8(uint8(a.Phase))
 		w.Uvarint(a.Seq)
@@ -123,6 +124,7 @@ func (r *layoutReader) assignments() []model.Assignment {
 		a.SkipShutdownDelay, a.Moved = r.Bool(), r.Bool()
 		a.SkipDrain = r.Bool()
 		a.Address = r.String()
+		a.TokenIndex = r.Uvarint()
 		a.Restarts, a.Phase, a.Seq = r.Uvarint32(), api.Phase(r.Uint8()), r.Uvarint()
 		a.Ports = wire.Slice[api.PortBinding](r.Count(4))
 		for k := range a.Ports {

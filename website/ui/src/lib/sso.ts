@@ -4,6 +4,12 @@ import type { IssuedToken, SSOAttempt, SSOProvider } from './schema';
 const storageKey = 'cube.sso';
 const timeoutMs = 60_000;
 
+const isCallback = () => location.pathname.startsWith('/ui/sso/');
+
+/** The provider's callback, if 'cube login' has begun the sign-in. The person pastes it into their terminal. */
+export const callbackForCLI =
+  isCallback() && new URLSearchParams(location.search).get('state')?.startsWith('cli-') ? location.href : '';
+
 export const listProviders = () => call<SSOProvider[]>('');
 
 /** Leaves for the provider's page. */
@@ -16,7 +22,7 @@ export async function startSSO(provider: string) {
 
 /** If the tab has just come back from a provider, this restores the page that it had left, and returns the code. */
 export function finishSSO(): Promise<string> | undefined {
-  if (!location.pathname.startsWith('/ui/sso/')) return;
+  if (!isCallback() || callbackForCLI) return;
   const callback = location.href;
   const { verifier = '', page = '/ui/' } = JSON.parse(sessionStorage.getItem(storageKey) ?? '{}');
   sessionStorage.removeItem(storageKey);

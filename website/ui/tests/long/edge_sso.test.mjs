@@ -4,7 +4,7 @@ import fs from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 import { newContext } from '../harness/browser.mjs';
 import { eventually, startCluster } from '../harness/cluster.mjs';
-import { exec, repository } from '../harness/programs.mjs';
+import { exec, program, repository } from '../harness/programs.mjs';
 import { clientSecret, logIn, startProvider } from '../harness/provider.mjs';
 
 const site = 'http://wiki.localhost:18187';
@@ -98,4 +98,18 @@ test("single sign-on works on the UI's host", async (t) => {
   await page.getByRole('button', { name: 'Sign in with work' }).click();
   await logIn(page, 'alice');
   await page.getByRole('banner').getByText('live').waitFor();
+});
+
+test("the CLI's sign-in returns to the UI's host", async (t) => {
+  const root = (await cluster.cube('operator', 'trust', 'status', '-t', '{{.RootPin}}')).trim();
+  const env = { XDG_CONFIG_HOME: `${cluster.dir}/alice` };
+  const login = exec(await program('.'), ['login', '-sso', '-root', root, cluster.server.address], { env });
+  t.after(() => login.child.kill());
+  let printed = '';
+  login.child.stderr.on('data', (more) => (printed += more));
+  const page = await (await newContext(t, { ignoreHTTPSErrors: true })).newPage();
+  await page.goto(await eventually('the command prints a link', () => printed.match(/http\S+\n/)?.[0]));
+  await logIn(page, 'alice');
+  login.child.stdin.end(await page.getByText(`${ui}/ui/sso/work?`).textContent());
+  assert.match((await login).stdout, /as work:alice@example.com/);
 });
