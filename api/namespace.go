@@ -25,6 +25,9 @@ type Namespace struct {
 	StoredBytes int64 `json:",omitempty"`
 	QuotaStatus
 	Blocked []string `json:",omitempty"` // jobs that are waiting for quota
+	// HostJobs lists the jobs of which a retained version has host access. While there is one, changing or entering
+	// anything in the namespace needs the host capability.
+	HostJobs []string `json:",omitempty"`
 	// Preview is set for a preview's namespace. Its jobs also count toward its parent's quota.
 	Preview *PreviewStatus `json:",omitempty"`
 }

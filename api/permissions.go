@@ -17,6 +17,8 @@ type Permissions struct {
 	Owner  bool   // see Caller.Owner
 	Task   bool   // see Caller.Task
 	Grants []Grant
+	// HostNamespaces lists the namespaces with host access. There, a caller without CapHost can only look.
+	HostNamespaces []string
 }
 
 type permissionsKey struct{}
@@ -38,23 +40,31 @@ func PermissionsFrom(ctx context.Context) *Permissions {
 
 // Allows reports whether the caller has capability c in the given namespace, which may be AllNamespaces.
 func (p *Permissions) Allows(c Capability, namespace string) bool {
+	return p.granted(c, namespace) && p.blockedBy(c, namespace) == ""
+}
+
+// granted is like Allows, but ignores host access.
+func (p *Permissions) granted(c Capability, namespace string) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, namespace) })
 }
 
-// AllowsAnywhere reports whether the caller has capability c in at least one namespace.
+// AllowsAnywhere reports whether the caller was granted capability c in at least one namespace.
 func (p *Permissions) AllowsAnywhere(c Capability) bool {
 	return p.Owner || slices.ContainsFunc(p.Grants, func(g Grant) bool { return g.Allows(c, g.Namespace) })
 }
 
-// ByNamespace returns the caller's capabilities, keyed by namespace. It has an entry for AllNamespaces and for each
-// namespace in which the caller has a grant.
+// ByNamespace returns the caller's capabilities, keyed by namespace. It has an entry for each namespace in which the
+// caller has a grant or is locked out. The entry for AllNamespaces applies to the others.
 func (p *Permissions) ByNamespace() map[string][]Capability {
 	held := map[string][]Capability{AllNamespaces: nil}
 	for _, g := range p.Grants {
 		held[g.Namespace] = nil
 	}
 	for namespace := range held {
-		held[namespace] = slices.DeleteFunc(Capabilities(), func(c Capability) bool { return !p.Allows(c, namespace) })
+		held[namespace] = slices.DeleteFunc(Capabilities(), func(c Capability) bool { return !p.granted(c, namespace) })
+	}
+	for _, marked := range p.LockedOutOf() {
+		held[marked] = slices.DeleteFunc(Capabilities(), func(c Capability) bool { return !p.Allows(c, marked) })
 	}
 	return held
 }
@@ -77,6 +87,14 @@ func (p *Permissions) Require(c Capability, namespace string) error {
 	if p.Allows(c, namespace) {
 		return nil
 	}
+	// Only those who can see the namespace learn that it has host access.
+	if marked := p.blockedBy(c, namespace); marked != "" && p.granted(CapRead, namespace) && RoleDeveloper.Has(c) {
+		return Errorf(CodeForbidden, "namespace %s has host access, so %w", marked, p.refusal(CapHost, marked))
+	}
+	return p.refusal(c, namespace)
+}
+
+func (p *Permissions) refusal(c Capability, namespace string) error {
 	if p.Task {
 		return p.taskRefusal(c, namespace)
 	}
@@ -150,11 +168,11 @@ func (p *Permissions) roles() string {
 	return "only the roles " + brief.List(held, 3)
 }
 
-// Includes reports whether p allows everything that the given grants allow.
+// Includes reports whether p was granted everything that the given grants allow.
 func (p *Permissions) Includes(grants []Grant) bool {
 	for _, g := range grants {
 		for _, c := range Capabilities() {
-			if g.Allows(c, g.Namespace) && !p.Allows(c, g.Namespace) {
+			if g.Allows(c, g.Namespace) && !p.granted(c, g.Namespace) {
 				return false
 			}
 		}
@@ -182,5 +200,6 @@ func (p *Permissions) Key() string {
 	for _, g := range p.Grants {
 		key.WriteString(string(g.Role) + " " + g.Namespace + "\n")
 	}
+	key.WriteString(strings.Join(p.HostNamespaces, " "))
 	return key.String()
 }

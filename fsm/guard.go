@@ -196,6 +196,8 @@ func (c *comparison) row(k WatchKey) {
 		c.releases()
 		c.hostReleases()
 		c.restores()
+	case k.Table == TableGrants && c.first(k): // The callers of the commands behind this one may be locked out.
+		c.concernsData = c.concernsData || !slices.Equal(c.before.HostNamespaces(), c.after.HostNamespaces())
 	case k.Table == TableSecrets && c.first(k):
 		c.concernsData = true
 		c.passwords()

@@ -123,6 +123,18 @@ func (c *checker) quotas() {
 	}
 }
 
+// hostJobs checks that exactly the jobs with host access mark their namespaces.
+func (c *checker) hostJobs() {
+	want := newHostJobs()
+	for _, j := range c.s.jobs.all() {
+		if j.reachesHost() {
+			want.Set(hostJobNamed(j.name))
+		}
+	}
+	got := c.s.hostJobs.Items()
+	c.that(slices.Equal(got, want.Items()), "the jobs with host access are %v, want %v", got, want.Items())
+}
+
 // storedBytes checks each namespace's running total against its rows.
 func (c *checker) storedBytes() {
 	got, want := c.s.stored.Items(), c.s.countStored().Items()
@@ -160,6 +172,7 @@ func Check(s *Snapshot) []error {
 	c.runs()
 	c.quotas()
 	c.storedBytes()
+	c.hostJobs()
 	c.routes()
 	c.evaluations()
 	c.requests()

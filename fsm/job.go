@@ -106,6 +106,9 @@ func (s *state) putJob(j *job) {
 	if s.indexRoutes(j) {
 		s.touch(WatchKey{Table: TableRoutes})
 	}
+	if s.indexHostAccess(j) {
+		s.touch(WatchKey{Table: TableGrants})
+	}
 	if s.jobs.launches.Update(j.name, old, j.current()) {
 		s.touch(LaunchesKey())
 	}
@@ -164,6 +167,7 @@ func (s *state) restoreJob(r *reader) {
 	s.jobs.rows.Set(j)
 	s.updateSystemJobs(j)
 	s.indexRoutes(j)
+	s.indexHostAccess(j)
 	s.jobs.launches.Update(j.name, nil, j.current())
 	if len(j.versions) > 0 {
 		s.jobs.counters.Set(t)

@@ -15,6 +15,8 @@ type version struct {
 	bytes    int64    // see rowBytes
 	handles  []uint32 // task name handles, in the same order as job.Tasks
 	lineages []uint64 // for each task, the version in which it last changed; see newVersion
+
+	reachesHost bool // see api.Job.ReachesHost
 }
 
 // version returns the version with the given number, or nil if it is no longer retained.
@@ -53,6 +55,7 @@ func (v *version) task(handle uint32) int {
 func (s *state) newVersion(j *api.Job, before *job) version {
 	v := version{job: j, handles: make([]uint32, len(j.Tasks)), lineages: make([]uint64, len(j.Tasks))}
 	v.bytes = rowBytes(j)
+	v.reachesHost = j.ReachesHost()
 	old := before.current()
 	for i, t := range j.Tasks {
 		v.handles[i], v.lineages[i] = s.intern(t.Name), j.Version
@@ -180,6 +183,7 @@ func (s *state) restoreVersion(r *reader, name string) version {
 		return v
 	}
 	v.bytes = rowBytes(v.job)
+	v.reachesHost = v.job.ReachesHost()
 	for _, t := range v.job.Tasks {
 		h, ok := s.handles[t.Name]
 		if !ok {
@@ -205,7 +209,7 @@ func (s *state) dropVersions(j *job) {
 		used[v.Version] = true
 	}
 	s.eachOfJob(j.handle, func(a allocation) bool {
-		if a.live() {
+		if a.live() || s.mayStillReachHost(j, &a) {
 			used[uint64(a.version)] = true
 		}
 		return true

@@ -31,7 +31,7 @@ func (s *Snapshot) Namespaces() []string {
 func (s *Snapshot) Namespace(name string) *api.Namespace { return s.namespace(name) }
 
 func (t *tables) namespace(name string) *api.Namespace {
-	n := &api.Namespace{Name: name}
+	n := &api.Namespace{Name: name, HostJobs: t.hostJobsIn(name)}
 	n.StoredBytes = t.stored.of(name)
 	if row, ok := t.quotas.get(name); ok {
 		n.Quota = row.Quota

@@ -38,6 +38,7 @@ type tables struct {
 	previews    previewTable
 	stored      storedTable
 	routes      rowtree.Tree[routeRow]
+	hostJobs    rowtree.Tree[hostJob]
 	secrets     rowtree.Dense[*Secret]
 	images      rowtree.Dense[*api.Image]
 	evaluations evaluationTables
@@ -103,6 +104,10 @@ var schema = []tableSchema{
 		section: 5,
 		persist: (*tables).persistJobs,
 		restore: (*loader).restoreJob,
+	},
+	{ // The namespaces' host access is derived from the jobs.
+		create:  func(t *tables) { t.hostJobs = newHostJobs() },
+		isolate: func(c, t *tables) { c.hostJobs = t.hostJobs.Copy() },
 	},
 	{ // The stored bytes are derived from the jobs, secrets and images.
 		create:  func(t *tables) { t.stored = newStoredTable() },

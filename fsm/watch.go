@@ -24,7 +24,7 @@ const (
 	TableRebalance                    // the latest rebalance
 	TableVolumes                      // volume moves and releases
 	TableTrust                        // the root CA, member keys and invitations
-	TableGrants                       // all grants
+	TableGrants                       // all grants, and which namespaces have host access
 	TableAudit                        // the audit log
 	TableQuotas                       // all namespace quotas
 	TableSecrets                      // all secrets
