@@ -80,6 +80,9 @@ type Submission struct {
 	Pull PullPolicy `json:",omitempty"`
 	// AcceptPublic lists the well-known database ports, such as "5432", that the jobs may newly open to other machines.
 	AcceptPublic []string `json:",omitempty"`
+	// AcceptHostAccess lists the Compose projects that may get new host access, and the namespaces that may get it
+	// although that locks somebody out. Only an administrator can accept the latter.
+	AcceptHostAccess []string `json:",omitempty"`
 	// Commit is recorded in the new versions. It is ignored without Source.
 	Commit *Commit `json:",omitempty"`
 	// CheckIndex, if set, must equal the highest modify index among the submitted jobs, or 0 if none of them exists
@@ -235,6 +238,8 @@ type WriteMeta struct {
 
 	Who   string      // the caller's name, recorded with the change
 	Audit *AuditEntry // describes the request for the audit log
+	// Permissions are those with which the request was authorized. They are nil for an owner.
+	Permissions *Permissions
 }
 
 // SubmittedFile is a further task file of a submission. See Submission for the fields.

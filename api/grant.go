@@ -172,7 +172,7 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 			Reason: p.Who + " is root or started the agent on this server, and is therefore an administrator"}
 	}
 	for _, g := range p.Grants {
-		if g.Allows(c, namespace) {
+		if g.Allows(c, namespace) && p.Allows(c, namespace) {
 			return &AccessDecision{Allowed: true, Grants: []Grant{g}, Reason: fmt.Sprintf(
 				"%s has the role %s (granted by %s on %s)", p.Who, g.Summary(), g.By, g.At.Format(time.DateOnly))}
 		}
@@ -184,9 +184,11 @@ func (p *Permissions) Explain(c Capability, namespace string) *AccessDecision {
 type CallerInfo struct {
 	Caller
 	Grants []Grant
-	// Capabilities lists what the caller may do in each namespace. The entry for AllNamespaces applies to the whole
-	// cluster.
+	// Capabilities lists what the caller may do in each namespace. The entry for AllNamespaces applies to the
+	// cluster, and to each namespace that has no entry.
 	Capabilities map[string][]Capability
+	// LockedOutOf lists the namespaces whose host access takes capabilities from the caller.
+	LockedOutOf []string `json:",omitempty"`
 }
 
 // Access is the API for managing grants.

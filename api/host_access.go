@@ -1,6 +1,7 @@
 package api
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -36,11 +37,19 @@ func HostSettings(config map[string]any) (settings []string) {
 	for _, option := range sortedKeys(config) {
 		for _, value := range optionEntries(config[option]) {
 			if !harmless(option, value) {
-				settings = append(settings, strings.TrimSuffix(option+" "+brief.Text(value, maxKey), " true"))
+				settings = append(settings, strings.TrimSuffix(option+" "+shortSetting(value), " true"))
 			}
 		}
 	}
 	return settings
+}
+
+// shortSetting shortens a long value. Values that differ stay different, because consent to one doesn't cover another.
+func shortSetting(value string) string {
+	if len(value) <= maxKey {
+		return value
+	}
+	return fmt.Sprintf("%s%.16x", brief.Text(value, maxKey-32), sha256.Sum256([]byte(value)))
 }
 
 // optionEntries returns the elements of a list, the keys of a map, or a single value as text.

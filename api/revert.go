@@ -10,8 +10,9 @@ type RevertRequest struct {
 	Alone bool `json:",omitempty"`
 	// KeepDatabases leaves the tasks as they are that would otherwise need consent to a LossDowngrade.
 	KeepDatabases bool `json:",omitempty"`
-	// AcceptPublic is as in a Submission.
-	AcceptPublic []string `json:",omitempty"`
+	// AcceptPublic and AcceptHostAccess are as in a Submission.
+	AcceptPublic     []string `json:",omitempty"`
+	AcceptHostAccess []string `json:",omitempty"`
 	// CheckIndex, if set, must match the job's modify index. Otherwise, the request fails with CodeConflict and nothing
 	// is written.
 	CheckIndex *uint64 `json:",omitempty"`

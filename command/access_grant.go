@@ -26,7 +26,7 @@ the role when they next sign in.
 
 A viewer can see jobs and their logs. The ci role can see and run jobs. A developer can do both, and can also run
 commands in instances and set secrets. An operator can also use raw_exec and host volumes, manage nodes and read the
-audit log. An admin can do everything.
+audit log. An admin can do everything. In a namespace with host access, only these two can change or enter anything.
 
 Granting the same role again replaces its expiry time.`,
 		example: `
@@ -57,6 +57,7 @@ $ cube access grant work:groups=dev developer -namespace shop`,
 			if err != nil {
 				return failed(err, "granting the role")
 			}
+			s.noteLockOut(ctx, cluster, r.Role, r.Namespace)
 			if done, err := read.emit(s, g); done {
 				return err
 			}

@@ -37,9 +37,13 @@ With -browser, prints a code for the web UI's sign-in page instead, so that the 
 				if request.Role != "" {
 					request.Namespace = s.roleNamespace(request.Namespace)
 				}
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+				t, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.InviteUser(ctx, request, w)
 				})
+				if err == nil {
+					s.noteLockOut(ctx, c, request.Role, request.Namespace)
+				}
+				return t, err
 			},
 			func(s *session, f format, t *api.IssuedToken) {
 				printEarlierTokens(s, f, t)

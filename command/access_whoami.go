@@ -36,4 +36,7 @@ func printCaller(s *session, _ format, c *api.CallerInfo) {
 	for _, g := range c.Grants {
 		s.print("Role: " + printable(grantText(s, g)) + "\n")
 	}
+	for _, namespace := range c.LockedOutOf {
+		s.print("Namespace " + printable(namespace) + " has host access, so you can only look there\n")
+	}
 }

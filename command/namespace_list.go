@@ -25,17 +25,27 @@ func newNamespaceList(m *Meta) *command {
 
 func printNamespaces(s *session, f format, all []*api.Namespace) {
 	columns := []string{"Name", "Jobs", "Instances", "CPU", "Memory"}
-	if slices.ContainsFunc(all, func(n *api.Namespace) bool { return n.Preview != nil }) {
+	hasPreviews := slices.ContainsFunc(all, func(n *api.Namespace) bool { return n.Preview != nil })
+	if hasPreviews {
 		columns = append(columns, "Preview")
+	}
+	if slices.ContainsFunc(all, func(n *api.Namespace) bool { return len(n.HostJobs) > 0 }) {
+		columns = append(columns, "Host access")
 	}
 	t := newTable(columns...)
 	for _, n := range all {
 		instances, cpu, memory := quotaUsage(n, "")
-		preview := "no"
+		row := []string{n.Name, strconv.Itoa(n.Jobs), instances, cpu, memory}
 		if n.Preview != nil {
-			preview = describePreview(s, n.Preview)
+			row = append(row, describePreview(s, n.Preview))
+		} else if hasPreviews {
+			row = append(row, "no")
 		}
-		t.add([]string{n.Name, strconv.Itoa(n.Jobs), instances, cpu, memory, preview}[:len(columns)]...)
+		hostAccess := "no"
+		if len(n.HostJobs) > 0 {
+			hostAccess = "yes"
+		}
+		t.add(append(row, hostAccess)[:len(columns)]...)
 	}
 	s.printTable(f, t)
 }

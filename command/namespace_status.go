@@ -54,7 +54,13 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 	if len(n.Blocked) > 0 {
 		b.add("Waiting", "%s", someNames(n.Blocked))
 	}
+	if len(n.HostJobs) > 0 {
+		b.add("Host access", "%s", someNames(n.HostJobs))
+	}
 	s.print(b.render(s.style))
+	if len(n.HostJobs) > 0 {
+		s.print("\nOnly operators and admins can change or enter anything here, until the jobs with host access are purged.\n")
+	}
 	if n.Exceeded() {
 		s.print("\nThe namespace is over its quota. Existing instances keep running, but new ones have to wait.\n")
 	}

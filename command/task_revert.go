@@ -36,6 +36,7 @@ $ cube task revert -alone web`,
 			f.BoolVar(&request.KeepDatabases, "keep-databases", false, "Leave the databases as they are that have worked with a newer image, and revert the rest.")
 			f.BoolVar(&dryRun, "dry-run", false, "Only print what would change.")
 			acceptPublicVar(f, &request.AcceptPublic)
+			acceptHostAccessVar(f, &request.AcceptHostAccess)
 			o.declareFollow(f)
 		},
 		run: func(ctx context.Context, s *session, args []string) error {

@@ -14,7 +14,7 @@ func newTaskRun(m *Meta) *command {
 	var pull bool
 	var target targetFlags
 	var prunes bool
-	var acceptPublic []string
+	var acceptPublic, acceptHostAccess []string
 	return &command{
 		meta: m, name: "task run", args: "[file]", max: 1, predict: predictTaskFiles, readsInput: true,
 		mayLoseData: true,
@@ -47,6 +47,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			o.variables.declare(f)
 			pullVar(f, &pull)
 			acceptPublicVar(f, &acceptPublic)
+			acceptHostAccessVar(f, &acceptHostAccess)
 			target.declare(f)
 			f.BoolVar(&prunes, "prune", false, "Stop the jobs that the directory no longer has, once the rest is healthy. Their data stays.")
 			o.declareFollow(f)
@@ -80,6 +81,7 @@ $ cube task run -var version=1.28 web.hcl`,
 			}
 			submission.CheckIndex = o.check.index
 			submission.AcceptPublic = acceptPublic
+			submission.AcceptHostAccess = acceptHostAccess
 			if err := s.compose.checkKept(ctx, cluster, submission); err != nil {
 				return failed(err, "running %q", input.name())
 			}

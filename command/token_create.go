@@ -35,9 +35,13 @@ $ cube token create prometheus -role viewer -for 365d > prometheus.token`,
 				}
 				request.Name = args[0]
 				request.Namespace = s.roleNamespace(request.Namespace)
-				return write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
+				t, err := write(ctx, s, func(ctx context.Context, w api.WriteMeta) (*api.IssuedToken, error) {
 					return c.CreateToken(ctx, request, w)
 				})
+				if err == nil {
+					s.noteLockOut(ctx, c, request.Role, request.Namespace)
+				}
+				return t, err
 			},
 			func(s *session, _ format, t *api.IssuedToken) {
 				fmt.Fprintf(s.Stderr, "Created token %s (%s). It expires in %s and won't be shown again.\n"+

@@ -19,7 +19,7 @@ import (
 type Authority interface {
 	// Permissions returns the caller's current permissions.
 	Permissions(api.Caller) *api.Permissions
-	// GrantsChanged returns a channel that is closed when any grant changes.
+	// GrantsChanged returns a channel that is closed when any grant changes, or a namespace's host access.
 	GrantsChanged() <-chan struct{}
 	recorder
 }
@@ -89,7 +89,11 @@ func serveRestricted(a Authority, route Route, caller api.Caller, next http.Hand
 	}
 	ctx, cancel := context.WithCancelCause(api.WithPermissions(r.Context(), p))
 	defer cancel(nil)
-	watch := time.AfterFunc(watchAfter, func() { cancelWhenRoleEnds(ctx, cancel, a, caller, p) })
+	delay := watchAfter
+	if route.Capability == api.CapExec { // An instance with host access can start sooner than that.
+		delay = 0
+	}
+	watch := time.AfterFunc(delay, func() { cancelWhenRoleEnds(ctx, cancel, a, route, caller, p) })
 	defer watch.Stop()
 	r = r.WithContext(api.WithAuditObject(ctx, &object))
 	r.Body = revocableBody{r.Body, ctx}
@@ -116,6 +120,8 @@ func (r Route) authorize(p *api.Permissions, req *http.Request) error {
 	return p.Require(r.Capability, api.AllNamespaces)
 }
 
+func (r Route) onlyLooks() bool { return r.Scope == ScopeCaller || r.Capability.OnlyLooks() }
+
 func (r Route) auditEntry(req *http.Request) api.AuditEntry {
 	caller, _ := api.CallerFrom(req.Context())
 	return api.NewAuditEntry(caller, r.Action, httpio.Param(req, r.parameter()))
@@ -127,12 +133,16 @@ const watchAfter = 250 * time.Millisecond
 
 // cancelWhenRoleEnds cancels a request if the caller loses any of the permissions in p, which holds the permissions it
 // had when the request started. The function returns early if ctx is done.
-func cancelWhenRoleEnds(ctx context.Context, cancel context.CancelCauseFunc, a Authority, caller api.Caller,
-	p *api.Permissions) {
+func cancelWhenRoleEnds(ctx context.Context, cancel context.CancelCauseFunc, a Authority, route Route,
+	caller api.Caller, p *api.Permissions) {
 	defer cancel(api.Errorf(api.CodeRoleEnded, "a role granted to %s was revoked or has expired", p.Who))
 	for {
 		changed := a.GrantsChanged()
 		current := a.Permissions(caller)
+		if marked := p.NewlyLockedOutOf(current.HostNamespaces); marked != "" && !route.onlyLooks() {
+			cancel(api.Errorf(api.CodeRoleEnded, "namespace %s now has host access, which locks %s out", marked, p.Who))
+			return
+		}
 		if !current.Includes(p.Grants) || !signal.Wait(ctx, changed, current.NextExpiry()) {
 			return
 		}

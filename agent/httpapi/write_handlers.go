@@ -46,6 +46,9 @@ func writeMeta(r *http.Request) (api.WriteMeta, error) {
 	m := api.WriteMeta{RequestID: r.Header.Get(rest.HeaderRequestID), Who: caller.Name,
 		Audit: api.AuditFrom(r.Context())}
 	m.Consent = api.Consent{Loss: headerList(r, rest.HeaderAcceptLoss), Off: headerList(r, rest.HeaderMachineIsOff)}
+	if !caller.Owner {
+		m.Permissions = api.PermissionsFrom(r.Context())
+	}
 	if len(m.RequestID) > maxRequestID {
 		return m, api.Errorf(api.CodeInvalid, "%s must not exceed %d bytes", rest.HeaderRequestID, maxRequestID)
 	}

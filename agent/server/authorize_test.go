@@ -213,29 +213,26 @@ func TestAttackNamespacePrefix(t *testing.T) {
 	})
 }
 
-func TestAttackHostAccess(t *testing.T) {
+func TestAttackHostVolume(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		developer, operator := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("bob", api.RoleOperator, "shop")
 		const needsHost = "cube access grant eve operator -namespace shop"
-		raw := cubetest.TenantJob("shop:raw", 1)
-		raw.Tasks[0].Driver, raw.Tasks[0].Image, raw.Tasks[0].Command = "raw_exec", "", "sh"
-		for _, j := range []*api.Job{raw, cubetest.TenantJob("shop:etc", 1, "etc")} {
-			developer.Expect(403, needsHost, "POST /v1/jobs", api.Submission{Job: j})
-			w.Deploy(j)
-			exec, path := "POST /v1/allocations/"+w.InstanceOf(j.Name).ID+"/exec", "POST /v1/jobs/"+j.Name
-			developer.Expect(403, needsHost, exec, execBody)
-			developer.Expect(403, needsHost, path+"/dispatch", "{}")
-			operator.Expect(409, "fake node", exec, execBody)
+		j := cubetest.TenantJob("shop:etc", 1, "etc")
+		developer.Expect(403, needsHost, "POST /v1/jobs", api.Submission{Job: j})
+		w.Deploy(j)
+		exec, path := "POST /v1/allocations/"+w.InstanceOf(j.Name).ID+"/exec", "POST /v1/jobs/"+j.Name
+		developer.Expect(403, needsHost, exec, execBody)
+		developer.Expect(403, needsHost, path+"/dispatch", "{}")
+		operator.Expect(409, "fake node", exec, execBody)
 
-			harmless := api.Submission{Job: cubetest.TenantJob(j.Name, 1)}
-			developer.Expect(403, needsHost, "POST /v1/jobs", harmless)
-			operator.Expect(200, "", "POST /v1/jobs", harmless)
-			developer.Expect(403, needsHost, exec, execBody) // the old instance is still running
-			developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "1"})
-			developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "previous"})
-			developer.Expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
-			operator.Expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
-		}
+		harmless := api.Submission{Job: cubetest.TenantJob(j.Name, 1)}
+		developer.Expect(403, needsHost, "POST /v1/jobs", harmless)
+		operator.Expect(200, "", "POST /v1/jobs", harmless)
+		developer.Expect(403, needsHost, exec, execBody) // the old instance is still running
+		developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "1"})
+		developer.Expect(403, needsHost, path+"/revert", api.RevertRequest{To: "previous"})
+		developer.Expect(200, "", path+"/revert", api.RevertRequest{To: "2"})
+		operator.Expect(200, "", path+"/revert", api.RevertRequest{To: "1"})
 		for volume, status := range map[string]int{"shop-data_web": 200, "hidden-data": 403, "not-yet": 403} {
 			reader := cubetest.TenantJob("shop:db", 1, "data")
 			reader.Tasks[0].Volumes[0].Source = volume

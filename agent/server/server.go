@@ -150,7 +150,7 @@ func (s *Server) buildAfterRaft(blobs *imagestore.Store) {
 	c := &s.cfg
 	s.Audit = audit.New(s.Replica, s.Peers, c.DataDir, c.Dev || c.Faults.NoSync, c.Logger)
 	s.Images = images.New(s.Replica, s.Peers, s.Dispatcher, s.Roster, blobs, c.Logger)
-	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress)
+	s.Access = access.New(s.Replica, s.Peers, s.Keyring, s.Audit, s.Ingress, c.Dev)
 	s.SSO = sso.New(s.Replica, s.Keyring, s.Audit, s.Ingress, s.Access, c.Dial, c.Logger)
 	s.Access.CheckClaimsWith(s.SSO.CheckGrantee)
 	s.Volumes = volumes.New(s.Replica, s.Roster, s.Audit, s.Dispatcher, c.Dial)

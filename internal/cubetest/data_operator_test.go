@@ -117,7 +117,7 @@ func (o *operator) edit(a *app, change func(*taskFile)) string {
 	}
 	o.Servers[0].check(os.MkdirAll(filepath.Dir(file), 0o700))
 	o.Servers[0].check(os.WriteFile(file, []byte(text), 0o600))
-	return "run " + file
+	return "run " + when(a.compose && f.inner == "host", "-accept-host-access "+o.qualified(f.job)+" ") + file
 }
 
 func (o *operator) unchanged(a *app) string { return o.edit(a, func(*taskFile) {}) }

@@ -31,7 +31,9 @@ func (m *composeMachine) run(project, lines string, want ...string) string {
 	if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(text), 0o644); err != nil {
 		m.t.Fatal(err)
 	}
-	out := m.host.sh(m.t, "cd %s; CUBE_ADDR=http://%s:5555 %s run 2>&1 && echo succeeded || true", dir, m.bind, binary)
+	out := m.host.sh(m.t,
+		"cd %s; CUBE_ADDR=http://%s:5555 %s run -accept-host-access %s 2>&1 && echo succeeded || true",
+		dir, m.bind, binary, project)
 	for _, part := range want {
 		if !strings.Contains(out, part) {
 			m.t.Fatalf("the run of %s lacks %q:\n%s", project, part, out)

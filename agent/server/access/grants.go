@@ -23,10 +23,11 @@ func (s *Service) Permissions(c api.Caller) *api.Permissions {
 	if c.Owner {
 		return &api.Permissions{Who: c.Grantee(), Owner: true}
 	}
-	return &api.Permissions{Who: c.Grantee(), Task: c.Task, Grants: s.grantsOf(c)}
+	return &api.Permissions{Who: c.Grantee(), Task: c.Task, Grants: s.grantsOf(c),
+		HostNamespaces: s.replica.Snapshot().HostNamespaces()}
 }
 
-// GrantsChanged returns a channel that is closed when any grant changes.
+// GrantsChanged returns a channel that is closed when any grant changes, or a namespace's host access.
 func (s *Service) GrantsChanged() <-chan struct{} {
 	return s.replica.Watch(fsm.WatchKey{Table: fsm.TableGrants})
 }
@@ -217,7 +218,8 @@ func (s *Service) ExplainAccess(ctx context.Context, q api.AccessQuery) (d *api.
 func (s *Service) WhoAmI(ctx context.Context) (*api.CallerInfo, error) {
 	caller, _ := api.CallerFrom(ctx)
 	p := api.PermissionsFrom(ctx)
-	return &api.CallerInfo{Caller: caller, Grants: p.Grants, Capabilities: p.ByNamespace()}, nil
+	return &api.CallerInfo{Caller: caller, Grants: p.Grants, Capabilities: p.ByNamespace(),
+		LockedOutOf: p.LockedOutOf()}, nil
 }
 
 // resolveGrantee returns the caller that a name such as alice, token:ci, unix:bob or unix:bob@s1 refers to.

@@ -11,8 +11,9 @@ import (
 	"cube/internal/lib/model"
 )
 
-// HostCheck enforces api.CapHost for one request. Callers need this capability to control code that runs with access to
-// a node's own files or processes. It also applies checkTokens, which every caller with CapHost would pass.
+// HostCheck enforces api.CapHost for what belongs to a single job: host volumes, ports and routes. It also applies
+// checkTokens, which every caller with CapHost would pass. Host access belongs to the namespace, so only NewVersion
+// looks at it. From then on, api.Permissions locks the caller out.
 type HostCheck struct {
 	Permissions *api.Permissions
 	snapshot    func() *fsm.Snapshot
@@ -105,6 +106,9 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 	}
 	namespace := api.NamespaceOf(j.Name)
 	for _, t := range j.Tasks {
+		if use := t.HostUse(); use != "" {
+			return c.refusal(j.Name, use)
+		}
 		for _, v := range t.Volumes {
 			switch {
 			case c.isCreated(j, v.Source):
@@ -197,9 +201,6 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 		return view.JobNotFound(row.Job)
 	}
 	t, n := j.Task(row.Task).ForSlot(row.Slot), c.snapshot().Node(row.Node)
-	if use := t.HostUse(); use != "" {
-		return c.refusal(j.Name, use)
-	}
 	for _, v := range t.Volumes {
 		// A directory stays mounted after it has been removed from the node's configuration.
 		if n == nil || n.Volume(v.Source) == nil || n.Volume(v.Source).Made == nil {
@@ -222,17 +223,14 @@ func (c *HostCheck) ForbiddenVersions(name string) (versions []uint64) {
 	return versions
 }
 
-// Tasks returns CodeForbidden if one of the given tasks of j can reach a node's own files or credentials. The
-// caller must not be Exempt.
+// Tasks returns CodeForbidden if one of the given tasks of j mounts a directory of its node, or fails
+// checkTokens. The caller must not be Exempt.
 func (c *HostCheck) Tasks(j *api.Job, tasks ...*api.Task) error {
 	return c.tasks(j, tasks, func(volume string) bool { return c.volumesOf(j.Namespace())[volume].host })
 }
 
 func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume string) bool) error {
 	for _, t := range tasks {
-		if use := t.HostUse(); use != "" {
-			return c.refusal(j.Name, use)
-		}
 		if len(t.SharedMounts) > 0 {
 			return c.refusal(j.Name, "the shared directory "+t.SharedMounts[0].Source)
 		}

@@ -17,12 +17,13 @@ type Service struct {
 	keyring *keyring.Service
 	audit   *audit.Service
 	ingress *ingress.Service
+	dev     bool // a throwaway cluster needs no consent to host access
 
 	checkClaims func(who string) error // see CheckClaimsWith
 }
 
 // New returns the service.
 func New(r *replica.Replica, peers *peers.Service, keyring *keyring.Service, audit *audit.Service,
-	ingress *ingress.Service) *Service {
-	return &Service{replica: r, peers: peers, keyring: keyring, audit: audit, ingress: ingress}
+	ingress *ingress.Service, dev bool) *Service {
+	return &Service{replica: r, peers: peers, keyring: keyring, audit: audit, ingress: ingress, dev: dev}
 }

@@ -163,8 +163,7 @@ func TestAttackSecretsAsDeveloper(t *testing.T) {
 			t.Fatal(err)
 		}
 		onHost := confidentialJob("x")
-		task := onHost.Tasks[0]
-		task.Driver, task.Image, task.Command = "raw_exec", "", "/bin/sh"
+		onHost.Tasks[0].SharedMounts = []api.VolumeRequest{{Name: "nfs", Destination: "/nfs"}}
 		m.Register(onHost)
 		_, err := m.Secrets.SetSecret(ctx, "default:db", []byte("z"), api.WriteMeta{})
 		cubetest.WantCode(t, err, api.CodeForbidden)

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,8 +20,9 @@ type admission struct {
 	// sub is where the jobs come from. It is nil for a revert, whose tasks belong to the state and must not change.
 	sub *api.Submission
 	// purpose is images.ForSubmit unless this is a dry run, in which missing consent is only a warning.
-	purpose      images.Purpose
-	acceptPublic []string
+	purpose images.Purpose
+	// The user's consent; see api.Submission.
+	acceptPublic, acceptHostAccess []string
 	// whatIf leaves out whether the cluster could take the jobs, for a question that assumes another cluster.
 	whatIf bool
 	// onlySeeds ends the admission once the volumes are known, because nothing has been built or packed yet.
@@ -129,14 +131,20 @@ func (s *Service) checkCluster(ctx context.Context, a *admission) error {
 }
 
 // checkConsent refuses to open a door unasked. Consent to a loss of data is the guard's business.
-func (s *Service) checkConsent(_ context.Context, a *admission) error {
+func (s *Service) checkConsent(ctx context.Context, a *admission) error {
 	snapshot := s.replica.Snapshot()
-	err := checkPublicDatabases(snapshot, a.jobs, a.acceptPublic)
-	if err == nil || a.purpose == images.ForSubmit {
-		return err
+	public := checkPublicDatabases(snapshot, a.jobs, a.acceptPublic)
+	host := s.access.CheckHostConsent(ctx, a.jobs, a.acceptHostAccess)
+	if a.purpose == images.ForSubmit {
+		return cmp.Or(public, host)
 	}
-	opened := newPublicDatabases(snapshot, a.jobs...)
-	a.warnings = append(a.warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
+	if public != nil {
+		opened := newPublicDatabases(snapshot, a.jobs...)
+		a.warnings = append(a.warnings, publicDatabaseWarnings(opened, consentHint(opened)+".")...)
+	}
+	if host != nil {
+		a.warnings = append(a.warnings, s.access.HostConsentWarnings(ctx, a.jobs)...)
+	}
 	return nil
 }
 

@@ -45,7 +45,8 @@ func (s *Service) register(ctx context.Context, sub api.Submission, w api.WriteM
 		return nil, err
 	}
 	w = auditlog.About(w, auditlog.DescribeJobs(a.jobs),
-		auditlog.Fields("digests-from", strings.Join(a.pins.Nodes, ","), "promoted-from", sub.From))
+		auditlog.Fields("digests-from", strings.Join(a.pins.Nodes, ","), "promoted-from", sub.From,
+			"accept-host-access", strings.Join(sub.AcceptHostAccess, ",")))
 	for _, j := range a.jobs {
 		j.SubmittedBy = w.Who
 	}

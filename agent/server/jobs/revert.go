@@ -77,7 +77,8 @@ func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequ
 	if err != nil {
 		return nil, nil, err
 	}
-	a := &admission{jobs: plan.Targets(), purpose: p, acceptPublic: r.AcceptPublic}
+	a := &admission{jobs: plan.Targets(), purpose: p, acceptPublic: r.AcceptPublic,
+		acceptHostAccess: r.AcceptHostAccess}
 	if err := s.admit(ctx, a); err != nil {
 		return nil, nil, err
 	}

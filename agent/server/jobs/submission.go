@@ -71,7 +71,7 @@ func (s *Service) ValidateJobs(ctx context.Context, sub api.Submission) (*api.Va
 		return nil, err
 	}
 	v := &api.Validation{Warnings: wording.FileWarnings(jobs)}
-	a := &admission{sub: &sub, purpose: images.ForSimulate, acceptPublic: sub.AcceptPublic}
+	a := &admission{sub: &sub, purpose: images.ForSimulate}
 	for _, j := range jobs {
 		v.Jobs = append(v.Jobs, j.Redacted())
 		// The result reveals which hosts are taken or allowed, so only check the jobs that the caller could submit.
@@ -118,6 +118,7 @@ func checkNodeAccess(snapshot *fsm.Snapshot, jobs ...*api.Job) error {
 // admitSubmission parses a.sub, and admits its jobs.
 func (s *Service) admitSubmission(ctx context.Context, a *admission) (err error) {
 	a.acceptPublic = a.sub.AcceptPublic
+	a.acceptHostAccess = a.sub.AcceptHostAccess
 	a.jobs, err = s.parseSubmission(ctx, *a.sub)
 	if err != nil {
 		return err

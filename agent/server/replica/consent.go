@@ -32,7 +32,7 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 	alone, overtaken := false, false
 	for range maxAttempts {
 		c := r.command(body, o)
-		proposal, refusal := r.judge(c, clearance, alone)
+		proposal, refusal := r.judge(c, o.Permissions, clearance, alone)
 		if suspected := api.LossesOf(refusal); len(suspected) > 0 {
 			refusal = r.disprove(suspected, o.Consent)
 			if refusal == nil {
@@ -56,7 +56,8 @@ func (r *Replica) Apply(body fsm.Body, o Origin) (fsm.Result, error) {
 
 // judge enqueues a command with its verdict, or returns why it is refused. With alone, no other entry can come between
 // the verdict and the command. That holds up all writers for one commit.
-func (r *Replica) judge(c *fsm.Command, clearance fsm.Clearance, alone bool) (_ Proposal, refusal error) {
+func (r *Replica) judge(c *fsm.Command, p *api.Permissions, clearance fsm.Clearance,
+	alone bool) (_ Proposal, refusal error) {
 	defer r.takeTurn(alone)()
 	if alone {
 		if err := r.awaitApplied(); err != nil {
@@ -67,7 +68,22 @@ func (r *Replica) judge(c *fsm.Command, clearance fsm.Clearance, alone bool) (_ 
 	if refusal != nil {
 		return Proposal{}, refusal
 	}
+	if err := r.checkLockOut(p); err != nil {
+		return Proposal{err: err}, nil
+	}
 	return r.enqueue(c), nil
+}
+
+// checkLockOut sends a write back to be authorized again if a namespace has got host access in the meantime. Call it
+// after the verdict: host access that comes later makes that stale.
+func (r *Replica) checkLockOut(p *api.Permissions) error {
+	if p == nil {
+		return nil
+	}
+	if marked := p.NewlyLockedOutOf(r.Snapshot().HostNamespaces()); marked != "" {
+		return api.Errorf(api.CodeBusy, "namespace %s has just got host access: nothing was written, try again", marked)
+	}
+	return nil
 }
 
 // disprove returns nil if none of the losses is real.

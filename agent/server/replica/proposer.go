@@ -41,11 +41,13 @@ type Origin struct {
 	Who       string          // user name, leader/<loop> or node/<ID>
 	Audit     *api.AuditEntry // nil unless a user requested the write
 	Consent   api.Consent
+	// Permissions are those with which the write was authorized, or nil if it needs none.
+	Permissions *api.Permissions
 }
 
 // UserOrigin returns the origin of a write that a user has requested.
 func UserOrigin(w api.WriteMeta) Origin {
-	return Origin{w.RequestID, w.Who, w.Audit, w.Consent}
+	return Origin{w.RequestID, w.Who, w.Audit, w.Consent, w.Permissions}
 }
 
 // LoopOrigin returns the origin of a write by one of the leader's loops.

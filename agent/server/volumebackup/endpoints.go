@@ -74,7 +74,7 @@ func (s *Service) selectSources(p *api.Permissions, name, instance string) (sele
 	}
 	slices.SortFunc(selected, func(a, b *source) int { return cmp.Compare(a.instance(), b.instance()) })
 	for _, v := range selected {
-		if err := authorizeJob(p, api.CapRun, v.job.Name, v.onHost()); err != nil {
+		if err := authorizeJob(p, api.CapRun, v.job.Name, v.host); err != nil {
 			return nil, err
 		}
 	}

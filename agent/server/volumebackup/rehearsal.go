@@ -95,8 +95,7 @@ func (r *rehearsal) plan(ctx context.Context, stores []store, name string) error
 		return api.Errorf(api.CodeNotFound, "job %q no longer has a task with volume %s, so there is no image to start",
 			m.Job, m.Volume)
 	}
-	err = authorizeJob(api.PermissionsFrom(ctx), api.CapExec, j.Name, t.ReachesHost())
-	if err != nil {
+	if err := api.PermissionsFrom(ctx).RequireFor(api.CapExec, j.Name); err != nil {
 		return err
 	}
 	if err := r.addBackup(m); err != nil {

@@ -200,25 +200,18 @@ func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node
 
 // authorizeRestore checks that the caller may change the volumes on both nodes, and the jobs that have data in them.
 func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVolume) error {
-	reachesHost := func(job string) bool {
-		j := state.Job(job)
-		return j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost)
-	}
-	err, name := authorizeJob(p, api.CapRun, c.Backup.Job, reachesHost(c.Backup.Job)), c.Volume.Name
+	name := c.Volume.Name
 	for _, id := range []string{c.From, c.To} {
 		n := state.Node(id)
 		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
 		for _, b := range state.VolumeBindingsOn(id, name) {
 			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
-			if err == nil && !foreign && reachesHost(b.Job) {
-				err = authorizeJob(p, api.CapRun, b.Job, true)
-			}
 		}
 		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {
 			return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", name, denied)
 		}
 	}
-	return err
+	return p.RequireFor(api.CapRun, c.Backup.Job)
 }
 
 // dumpAdvice returns the refusal to restore a dump, with the commands that load it.

@@ -28,36 +28,37 @@ func volumeJobs(v *api.VolumeView) (jobs []string) {
 // authorizeVolume checks that the caller has a capability for changing v. A volume that was created for a namespace
 // is managed by the users of that namespace. All other volumes are treated as part of their node.
 func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) error {
+	namespaces := volumeNamespaces(v)
 	switch {
 	case p.Allows(api.CapNode, api.AllNamespaces):
 		return nil
 	case !v.Gone && v.Made == nil,
-		slices.ContainsFunc(volumeJobs(v), func(job string) bool { return !p.Sees(job) }):
+		slices.ContainsFunc(namespaces, func(namespace string) bool { return !p.Allows(api.CapRead, namespace) }):
 		return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", v.Name,
 			p.Require(api.CapNode, api.AllNamespaces))
 	}
-	for _, job := range volumeJobs(v) {
-		if err := p.RequireFor(c, job); err != nil {
+	for _, namespace := range namespaces {
+		if err := p.Require(c, namespace); err != nil {
 			return err
 		}
 	}
-	if v.Gone {
-		return nil
-	}
-	for _, g := range p.Grants {
-		if g.Namespace != api.AllNamespaces && v.Namespaces.Reaches(g.Namespace) {
-			return p.Require(c, g.Namespace)
-		}
-	}
-	return p.Require(c, api.AllNamespaces)
+	return nil
 }
 
-// authorizeFilesFor checks that the caller has host access if the job has, because it may run the files that it gets.
-func authorizeFilesFor(p *api.Permissions, j *api.Job) error {
-	if j != nil && slices.ContainsFunc(j.Tasks, (*api.Task).ReachesHost) {
-		return p.RequireFor(api.CapHost, j.Name)
+// volumeNamespaces returns the namespaces that use v or could mount it. One may be api.AllNamespaces.
+func volumeNamespaces(v *api.VolumeView) (namespaces []string) {
+	for _, job := range volumeJobs(v) {
+		namespaces = append(namespaces, api.NamespaceOf(job))
 	}
-	return nil
+	switch {
+	case v.Gone:
+		return namespaces
+	case len(v.Namespaces) == 0:
+		return append(namespaces, api.DefaultNamespace)
+	case slices.Contains(v.Namespaces, "*"):
+		return append(namespaces, api.AllNamespaces)
+	}
+	return append(namespaces, v.Namespaces...)
 }
 
 func filterVolumes(p *api.Permissions, volumes []*api.VolumeView) []*api.VolumeView {

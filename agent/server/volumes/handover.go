@@ -80,5 +80,5 @@ func authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, c *fsm.HandOv
 			return err
 		}
 	}
-	return authorizeFilesFor(p, snapshot.Job(c.To))
+	return nil
 }

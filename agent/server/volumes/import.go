@@ -32,7 +32,7 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	copies := currentCopies(p, snapshot, name)
-	if err := authorizeImport(p, snapshot, asked.Namespaces[0], asked, copies); err != nil {
+	if err := authorizeImport(p, asked.Namespaces[0], copies); err != nil {
 		return nil, err
 	}
 	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
@@ -55,24 +55,14 @@ func currentCopies(p *api.Permissions, s *fsm.Snapshot, name string) []*api.Volu
 	return slices.DeleteFunc(viewsNamed(p, s, name), (*api.VolumeView).Deleted)
 }
 
-// authorizeImport checks that the caller may give files to every job that has the volume or waits for it.
-func authorizeImport(p *api.Permissions, s *fsm.Snapshot, namespace string, v api.NodeVolume,
-	copies []*api.VolumeView) error {
+// authorizeImport checks that the caller may replace the copies of a volume, or else create one in the namespace.
+func authorizeImport(p *api.Permissions, namespace string, copies []*api.VolumeView) error {
 	if len(copies) == 0 {
-		if err := p.Require(api.CapExec, namespace); err != nil {
-			return err
-		}
+		return p.Require(api.CapExec, namespace)
 	}
 	for _, v := range copies {
-		if err := authorizeSwap(p, s, v); err != nil {
+		if err := authorizeVolume(p, api.CapExec, v); err != nil {
 			return err
-		}
-	}
-	for j := range s.Jobs() {
-		if j.Namespace() == namespace && j.ForSlot(v.Label.Slot).Uses(v.Name) {
-			if err := authorizeFilesFor(p, j); err != nil {
-				return err
-			}
 		}
 	}
 	return nil
@@ -181,7 +171,7 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}
 	copies := currentCopies(p, snapshot, m.Volume.Name)
-	if err := authorizeImport(p, snapshot, api.NamespaceOf(m.Backup.Job), m.Volume, copies); err != nil {
+	if err := authorizeImport(p, api.NamespaceOf(m.Backup.Job), copies); err != nil {
 		return err
 	}
 	return s.uploads.offer(m.ID, archive)

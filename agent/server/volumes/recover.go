@@ -148,7 +148,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err := authorizeSpare(p, spare); err != nil {
 		return nil, err
 	}
-	if err := authorizeSwap(p, snapshot, cmp.Or(from, spare.in)); err != nil {
+	if err := authorizeVolume(p, api.CapExec, cmp.Or(from, spare.in)); err != nil {
 		return nil, err
 	}
 	isThis := func(m *api.VolumeMove) bool { return m.Backup != nil && m.Backup.ID == spare.id }
@@ -205,19 +205,6 @@ func authorizeSpare(p *api.Permissions, c spareCopy) error {
 		return err
 	}
 	return authorizeVolume(p, api.CapExec, c.in)
-}
-
-// authorizeSwap checks that the caller may give the jobs of a volume other files, which they may run.
-func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error {
-	if err := authorizeVolume(p, api.CapExec, v); err != nil {
-		return err
-	}
-	for _, name := range volumeJobs(v) {
-		if err := authorizeFilesFor(p, s.Job(name)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // erase deletes a copy from a node's trash.

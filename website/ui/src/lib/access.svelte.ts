@@ -11,7 +11,10 @@ export function denial(capability: Capability, job?: string): string {
   if (!access.caller) return 'Waiting for the cluster';
   const held = access.caller.Capabilities ?? {};
   const namespace = job === undefined ? '' : namespaceOf(job).split('--')[0]!; // A preview has its parent's grants.
-  if (held['']?.includes(capability) || held[namespace]?.includes(capability)) return '';
+  if ((Object.hasOwn(held, namespace) ? held[namespace] : held[''])?.includes(capability)) return '';
+  if (access.caller.LockedOutOf?.includes(namespace)) {
+    return `Namespace ${namespace} has host access, so you need the role operator or admin there`;
+  }
   return `You need the "${capability}" capability in ${namespace ? `namespace ${namespace}` : 'all namespaces'}`;
 }
 

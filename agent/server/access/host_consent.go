@@ -1,0 +1,182 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cube/api"
+	"cube/api/brief"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// hostQuestion is new host access that needs consent.
+type hostQuestion struct {
+	job      string
+	name     string // what the user has to accept: the job, or its namespace if locksOut is set
+	text     string
+	locksOut bool
+}
+
+// CheckHostConsent refuses to give the jobs new host access without consent; see api.Submission.AcceptHostAccess. The
+// jobs must have passed HostCheck.NewVersion, because the refusal names people.
+func (s *Service) CheckHostConsent(ctx context.Context, jobs []*api.Job, accepted []string) error {
+	if s.dev {
+		return nil
+	}
+	all := s.hostQuestions(jobs)
+	code := api.CodeConflict
+	var refused []string
+	for _, q := range all {
+		if q.locksOut && !isAdministrator(ctx) {
+			code = api.CodeForbidden
+		} else if slices.Contains(accepted, q.name) {
+			continue
+		}
+		refused = append(refused, q.text)
+	}
+	if len(refused) == 0 {
+		return nil
+	}
+	return api.Errorf(code, "%s. %s", strings.Join(refused, "; "), hostConsentHint(ctx, all))
+}
+
+// HostConsentWarnings says in a plan what CheckHostConsent would refuse.
+func (s *Service) HostConsentWarnings(ctx context.Context, jobs []*api.Job) (found []api.Problem) {
+	if s.dev {
+		return nil
+	}
+	all := s.hostQuestions(jobs)
+	for _, q := range all {
+		found = append(found, wording.JobWarning(q.job, q.text, hostConsentHint(ctx, all)+"."))
+	}
+	return found
+}
+
+func isAdministrator(ctx context.Context) bool {
+	return api.PermissionsFrom(ctx).Allows(api.CapAccess, api.AllNamespaces)
+}
+
+// hostConsentHint answers all questions, so that the second attempt succeeds.
+func hostConsentHint(ctx context.Context, all []hostQuestion) string {
+	var names []string
+	for _, q := range all {
+		names = append(names, q.name)
+	}
+	run := "run with -accept-host-access " + strings.Join(names, ",")
+	if !slices.ContainsFunc(all, func(q hostQuestion) bool { return q.locksOut }) {
+		return "If you trust it with the whole machine, " + run
+	}
+	if !isAdministrator(ctx) {
+		run = "ask an administrator to " + run
+	}
+	return "Give the job a namespace of its own with -namespace, or " + run
+}
+
+func (s *Service) hostQuestions(jobs []*api.Job) (all []hostQuestion) {
+	snapshot := s.replica.Snapshot()
+	seen := map[string]bool{}
+	for _, j := range jobs {
+		if !j.ReachesHost() {
+			continue
+		}
+		// People write their own task files, but they download Compose projects.
+		if added := addedHostAccess(snapshot.Job(j.Name), j); j.AutoVolumes && len(added) > 0 {
+			all = append(all, hostQuestion{job: j.Name, name: j.Name,
+				text: fmt.Sprintf("project %q wants new host access: %s", j.Name, strings.Join(added, ", "))})
+		}
+		if namespace := j.Namespace(); !seen[namespace] && !snapshot.HasHostAccess(namespace) {
+			seen[namespace] = true
+			all = append(all, s.lockOutQuestion(snapshot, j, jobs)...)
+		}
+	}
+	return all
+}
+
+// addedHostAccess names all settings that a task has in next, but not in current, which may be nil.
+func addedHostAccess(current, next *api.Job) (added []string) {
+	current = cmp.Or(current, &api.Job{})
+	for _, t := range next.Tasks {
+		had := cmp.Or(current.Task(t.Name), &api.Task{}).HostAccess()
+		for _, setting := range t.HostAccess() {
+			writable := strings.TrimSuffix(setting, ":ro")
+			if !slices.Contains(had, setting) && !slices.Contains(had, writable) {
+				added = append(added, setting+" for "+t.Name)
+			}
+		}
+	}
+	return added
+}
+
+// lockOutQuestion returns the question about a namespace's first job with host access, unless nobody loses by it.
+func (s *Service) lockOutQuestion(snapshot *fsm.Snapshot, first *api.Job, submitted []*api.Job) []hostQuestion {
+	namespace := first.Namespace()
+	losers := s.granteesWithoutHost(snapshot, namespace)
+	var theirs []string
+	for _, j := range jobsAfter(snapshot, namespace, submitted) {
+		if tokenLoses(j) {
+			losers = append(losers, api.TaskTokenPrefix+j.Name)
+		}
+		if j.NoHostVolumes {
+			theirs = append(theirs, j.Name)
+		}
+	}
+	if len(losers) == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("job %q gives namespace %s host access, so %s could no longer change or enter anything there",
+		first.Name, namespace, brief.List(losers, 20))
+	if len(theirs) > 0 {
+		text += fmt.Sprintf(" (their jobs would keep running beside it: %s)", brief.List(theirs, 20))
+	}
+	return []hostQuestion{{job: first.Name, name: namespace, text: text, locksOut: true}}
+}
+
+// granteesWithoutHost returns those who would be locked out of the namespace, including people who are only invited.
+func (s *Service) granteesWithoutHost(snapshot *fsm.Snapshot, namespace string) (names []string) {
+	grants := slices.DeleteFunc(snapshot.Grants(s.replica.Time()), snapshot.Settings().Suspends)
+	for _, t := range snapshot.Tokens(s.replica.Time()) {
+		if t.Offer != nil {
+			grants = append(grants, *t.Offer)
+		}
+	}
+	bySubject := map[string][]api.Grant{}
+	for _, g := range grants {
+		bySubject[g.Subject] = append(bySubject[g.Subject], g)
+	}
+	for _, held := range bySubject {
+		if p := (api.Permissions{Grants: held}); p.LosesToHostAccess(namespace) {
+			names = append(names, held[0].Who)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// jobsAfter returns the jobs that the namespace would run after a submission, without those that they launch.
+func jobsAfter(snapshot *fsm.Snapshot, namespace string, submitted []*api.Job) []*api.Job {
+	jobs := slices.DeleteFunc(slices.Clone(submitted), func(j *api.Job) bool { return j.Namespace() != namespace })
+	for j := range snapshot.Jobs() {
+		if j.Namespace() != namespace || j.Stopped || j.Parent != "" {
+			continue
+		}
+		if !slices.ContainsFunc(submitted, func(next *api.Job) bool { return next.Name == j.Name }) {
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs
+}
+
+// tokenLoses reports whether host access in the job's namespace would lock out the token of one of its tasks.
+func tokenLoses(j *api.Job) bool {
+	var p api.Permissions
+	for _, t := range j.Tasks {
+		if t.API != nil {
+			p.Grants = append(p.Grants, t.API.Grant(j))
+		}
+	}
+	return p.LosesToHostAccess(j.Namespace())
+}

@@ -1,0 +1,27 @@
+package command
+
+import (
+	"context"
+	"flag"
+	"fmt"
+
+	"cube/api"
+)
+
+func acceptHostAccessVar(f *flag.FlagSet, names *[]string) {
+	f.Func("accept-host-access", "`Name` of a Compose project that may get new host access, or of a namespace that may get it although that locks others out. Only needed for the run that adds it. Can be repeated.", appendNames(names))
+}
+
+// noteLockOut names the namespaces in which a role that was just given can only look.
+func (s *session) noteLockOut(ctx context.Context, c api.Cluster, role api.AccessRole, namespace string) {
+	p := api.Permissions{Grants: []api.Grant{{Role: role, Namespace: namespace}}}
+	if !p.LosesToHostAccess(namespace) {
+		return
+	}
+	all, _, _ := c.ListNamespaces(ctx, api.Query{Prefix: namespace}) // A failed read only costs the note.
+	for _, n := range all {
+		if len(n.HostJobs) > 0 && p.LosesToHostAccess(n.Name) {
+			fmt.Fprintf(s.Stderr, "Note: namespace %s has host access, so the role %s cannot change or enter anything there. That needs the role operator\n", printable(n.Name), role)
+		}
+	}
+}
