@@ -30,7 +30,7 @@ func (l AllowList) Allows(owner string, caller SlotName) bool {
 		}
 		job, task := ResolveAllowEntry(owner, entry)
 		return entry == "*" || job == QualifiedName(callers, "*") ||
-			job == QualifiedName(RootNamespace(callers), "*") ||
+			job == RootNamespace(callers).Qualify("*") ||
 			(job == caller.Job && (task == "" || task == caller.Task))
 	})
 }

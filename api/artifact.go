@@ -48,10 +48,10 @@ func (a Artifact) KeepsModes() bool { return a.Destination != "" && a.IsLocal() 
 
 // CacheKey identifies the content of a stored job's artifact. It has the form NAMESPACE/FILE. Namespaces share nothing,
 // or else knowing a checksum would be enough to read another team's file.
-func (a Artifact) CacheKey(namespace string) string {
-	key := namespace + "/url-" + a.SHA256
+func (a Artifact) CacheKey(namespace Root) string {
+	key := string(namespace) + "/url-" + a.SHA256
 	if a.IsLocal() {
-		key = namespace + "/image-" + strings.TrimPrefix(a.Digest, "sha256:")
+		key = string(namespace) + "/image-" + strings.TrimPrefix(a.Digest, "sha256:")
 	}
 	if a.Extract {
 		key += "-extracted"

@@ -35,7 +35,8 @@ func (g *Grant) Expired(now time.Time) bool { return !g.Expires.IsZero() && !now
 
 // Allows reports whether the grant includes capability c in the given namespace, which may be AllNamespaces.
 func (g *Grant) Allows(c Capability, namespace string) bool {
-	within := g.Namespace == RootNamespace(namespace) || g.Namespace == namespace // A task can be limited to a preview.
+	// A task can be limited to a preview.
+	within := g.Namespace == string(RootNamespace(namespace)) || g.Namespace == namespace
 	return g.Role.Has(c) && (g.Namespace == AllNamespaces || (within && !c.ClusterWide()))
 }
 

@@ -30,7 +30,7 @@ func (p *Permissions) blockedBy(c Capability, namespace string) string {
 		return ""
 	}
 	for _, marked := range p.HostNamespaces {
-		concerned := namespace == AllNamespaces || RootNamespace(namespace) == marked
+		concerned := namespace == AllNamespaces || string(RootNamespace(namespace)) == marked
 		if concerned && !p.granted(CapHost, marked) {
 			return marked
 		}

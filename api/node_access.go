@@ -23,9 +23,14 @@ func (l NamespaceList) Allows(namespace string) bool {
 	return slices.Contains(l, namespace) || slices.Contains(l, "*")
 }
 
+// SameRoots reports whether two lists count toward the same share.
+func (l NamespaceList) SameRoots(other NamespaceList) bool {
+	return slices.EqualFunc(l, other, func(a, b string) bool { return RootNamespace(a) == RootNamespace(b) })
+}
+
 // Reaches reports whether the list includes the namespace or one of its previews.
 func (l NamespaceList) Reaches(root string) bool {
-	return l.Allows(root) || slices.ContainsFunc(l, func(n string) bool { return RootNamespace(n) == root })
+	return l.Allows(root) || slices.ContainsFunc(l, func(n string) bool { return string(RootNamespace(n)) == root })
 }
 
 func (l NamespaceList) String() string { return cmp.Or(strings.Join(l, ", "), DefaultNamespace) }
@@ -102,7 +107,7 @@ func (a *NodeAccess) Equal(o *NodeAccess) bool {
 // AllowsDriver reports whether the namespace may use the driver.
 func (a *NodeAccess) AllowsDriver(namespace, driver string) bool {
 	if TraitsOf(driver).Sandboxed {
-		return a.Sandbox.Allows(RootNamespace(namespace))
+		return a.Sandbox.Allows(string(RootNamespace(namespace)))
 	}
 	return !TraitsOf(driver).HostFiles || a.RawExec.Allows(namespace)
 }
@@ -151,7 +156,7 @@ type RegistryAccess struct {
 // answers. Tenants therefore only pull from the well-known registries, and from those that the node lists for them.
 func (a *NodeAccess) AllowsImage(namespace string, noHost bool, image string) bool {
 	r := a.registryOf(image)
-	if r.Prefix != "" && !r.Namespaces.Allows(RootNamespace(namespace)) {
+	if r.Prefix != "" && !r.Namespaces.Allows(string(RootNamespace(namespace))) {
 		return false
 	}
 	if !noHost || IsClusterImage(image) {
@@ -178,7 +183,7 @@ func isPublicRegistry(host string) bool {
 
 // AllowsLogin reports whether the namespace may use the node's registry credentials for the image.
 func (a *NodeAccess) AllowsLogin(namespace, image string) bool {
-	return a.registryOf(image).Namespaces.Allows(RootNamespace(namespace))
+	return a.registryOf(image).Namespaces.Allows(string(RootNamespace(namespace)))
 }
 
 // registryOf returns the most specific entry for an image, or the zero value if there is none.

@@ -98,7 +98,7 @@ func (p *Permissions) refusal(c Capability, namespace string) error {
 	if p.Task {
 		return p.taskRefusal(c, namespace)
 	}
-	namespace = RootNamespace(namespace)
+	namespace = string(RootNamespace(namespace))
 	flag := " -namespace " + namespace
 	if namespace == AllNamespaces || c.ClusterWide() {
 		namespace = AllNamespaces

@@ -47,18 +47,25 @@ func SplitPreview(namespace string) (parent, name string) {
 // IsPreview reports whether the namespace has the name of a preview.
 func IsPreview(namespace string) bool { return strings.Contains(namespace, previewSeparator) }
 
+// Root is a namespace that is not a preview. Only a root has secrets, images, a quota and a share of each pool, so what
+// keeps those takes this type. Get one from RootNamespace, not by conversion.
+type Root string
+
+// Qualify returns the full name of something that the root owns, such as a secret.
+func (r Root) Qualify(name string) string { return QualifiedName(string(r), name) }
+
 // RootNamespace returns the namespace whose grants, secrets, images, quota and shares apply to the given one: the
 // parent of a preview, or else the namespace itself.
-func RootNamespace(namespace string) string {
+func RootNamespace(namespace string) Root {
 	parent, _ := SplitPreview(namespace)
-	return parent
+	return Root(parent)
 }
 
 // RootNamespaceOf returns the RootNamespace of a name such as "review--42:web".
-func RootNamespaceOf(name string) string { return RootNamespace(NamespaceOf(name)) }
+func RootNamespaceOf(name string) Root { return RootNamespace(NamespaceOf(name)) }
 
 // RootNamespace returns the RootNamespace of the job's namespace.
-func (j *Job) RootNamespace() string { return RootNamespaceOf(j.Name) }
+func (j *Job) RootNamespace() Root { return RootNamespaceOf(j.Name) }
 
 // CheckRootNamespace is like CheckNamespace, for the things that a preview can't have of its own.
 func CheckRootNamespace(namespace string) error {
@@ -85,4 +92,4 @@ func (q Quota) checkPreviews() error {
 }
 
 // IsPreview reports whether the job belongs to a preview.
-func (j *Job) IsPreview() bool { return j.RootNamespace() != j.Namespace() }
+func (j *Job) IsPreview() bool { return IsPreview(j.Namespace()) }

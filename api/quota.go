@@ -67,7 +67,7 @@ func (q Quota) With(change Quota) Quota {
 }
 
 // StoredLimit returns how many bytes the namespace with this quota may store.
-func (q Quota) StoredLimit(namespace string) int64 {
+func (q Quota) StoredLimit(namespace Root) int64 {
 	switch {
 	case q.Stored != nil:
 		return min(*q.Stored, maxResource) << 20

@@ -67,9 +67,9 @@ func (c RouteClaim) ConflictWithStopped(held RouteClaim) *RouteError {
 }
 
 // ConflictWithAssigned returns the error for a host that an administrator has assigned to another namespace.
-func (c RouteClaim) ConflictWithAssigned(host, namespace string) *RouteError {
+func (c RouteClaim) ConflictWithAssigned(host string, namespace Root) *RouteError {
 	err := c.Errorf("%s is reserved for namespace %s: choose another host, or ask an admin to change that namespace's -hosts or -preview-domain", host, namespace)
-	err.Owner = QualifiedName(namespace, "*")
+	err.Owner = namespace.Qualify("*")
 	return err
 }
 

@@ -77,7 +77,7 @@ func unpinnedSecrets(texts ...string) (out SecretVersions) {
 
 // SecretName returns the full name of a secret that the job refers to.
 func (j *Job) SecretName(name string) string {
-	return QualifiedName(j.RootNamespace(), name)
+	return j.RootNamespace().Qualify(name)
 }
 
 // SecretVersions returns the secrets that the job uses, by full name. All of its tasks use the same versions.

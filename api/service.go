@@ -22,7 +22,7 @@ func JobDomain(job string) string {
 }
 
 // ServiceNamespace returns the RootNamespace of a name that ServiceName has returned.
-func ServiceNamespace(name string) string {
+func ServiceNamespace(name string) Root {
 	if rest, ok := strings.CutSuffix(name, ".ns"); ok {
 		return RootNamespace(rest[strings.LastIndexByte(rest, '.')+1:])
 	}

@@ -24,7 +24,7 @@ share layers, so they may take up less space than the sum of their sizes.`,
 			func(ctx context.Context, s *session, c api.Cluster, _ []string) ([]*api.ImageView, error) {
 				all, err := queryList(ctx, s, &read, c, api.CapRead, c.ListImages)
 				return slices.DeleteFunc(all, func(i *api.ImageView) bool {
-					return s.general.namespace != "" && i.Namespace != api.RootNamespace(s.general.namespace)
+					return s.general.namespace != "" && i.Namespace != string(api.RootNamespace(s.general.namespace))
 				}), err
 			}, printImages),
 	}

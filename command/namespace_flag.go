@@ -50,7 +50,7 @@ func (s *session) jobsInNamespace(jobs []*api.JobSummary) []*api.JobSummary {
 
 // lists reports whether a job is in the selected namespace, or in one of its previews.
 func (s *session) lists(job string) bool {
-	return s.inNamespace(job) || api.RootNamespaceOf(job) == s.general.namespace
+	return s.inNamespace(job) || string(api.RootNamespaceOf(job)) == s.general.namespace
 }
 
 // hintName returns the name to use for a job in a suggested command. If CUBE_NAMESPACE selects another namespace, even

@@ -30,7 +30,7 @@ func newNamespaceStatus(m *Meta) *command {
 func printNamespace(s *session, _ format, n *api.Namespace) {
 	unlimited := " (no limit)"
 	if n.Preview != nil {
-		unlimited = " (counts in " + api.RootNamespace(n.Name) + ")"
+		unlimited = " (counts in " + string(api.RootNamespace(n.Name)) + ")"
 	}
 	instances, cpu, memory := quotaUsage(n, unlimited)
 	var b block
@@ -43,7 +43,7 @@ func printNamespace(s *session, _ format, n *api.Namespace) {
 		b.add("Preview", "%s", describePreview(s, n.Preview))
 	} else {
 		b.add("Stored", "%s of %s", api.FormatMiB((n.StoredBytes+1<<20-1)>>20),
-			api.FormatMiB(n.Quota.StoredLimit(n.Name)>>20))
+			api.FormatMiB(n.Quota.StoredLimit(api.RootNamespace(n.Name))>>20))
 	}
 	if limit := n.Quota.Previews; limit != nil {
 		b.add("Previews", "up to %d, at *.%s", *limit, n.Quota.PreviewDomain)

@@ -23,7 +23,7 @@ func newSecretList(m *Meta) *command {
 				all, err := queryList(ctx, s, &read, c, api.CapSecretUse, c.ListSecrets)
 				return slices.DeleteFunc(all, func(c *api.Secret) bool {
 					return s.general.namespace != "" &&
-						api.NamespaceOf(c.Name) != api.RootNamespace(s.general.namespace)
+						api.NamespaceOf(c.Name) != string(api.RootNamespace(s.general.namespace))
 				}), err
 			}, printSecrets),
 	}

@@ -17,12 +17,13 @@ import (
 
 // builtImage is the result of a task's build block, or a packed artifact or seed.
 type builtImage struct {
-	namespace, task string
-	artifact        string              // "" for a build block
-	seed            string              // the volume, for a seed
-	localID         string              // of a built image, in Docker
-	archive         *ociarchive.Archive // shared by the images with the same localID
-	stored          []api.Blob          // layers that the servers already have, and that the archive may lack
+	namespace api.Root
+	task      string
+	artifact  string              // "" for a build block
+	seed      string              // the volume, for a seed
+	localID   string              // of a built image, in Docker
+	archive   *ociarchive.Archive // shared by the images with the same localID
+	stored    []api.Blob          // layers that the servers already have, and that the archive may lack
 }
 
 type builtImages []builtImage
@@ -163,7 +164,7 @@ func (i *builtImage) export(ctx context.Context, s *session, tag string, pushTo 
 	}
 	needed := func(string) bool { return false }
 	if pushTo != nil {
-		i.stored = storedLayers(ctx, pushTo, i.namespace)
+		i.stored = storedLayers(ctx, pushTo, string(i.namespace))
 		needed = notAmong(i.stored)
 	}
 	i.archive, err = exportImage(ctx, s, tag, needed)
@@ -234,7 +235,7 @@ func (images builtImages) push(ctx context.Context, s *session, cluster api.Clus
 		if err != nil {
 			return err
 		}
-		push := api.ImagePush{Namespace: i.namespace, Name: name, ImageManifest: manifest}
+		push := api.ImagePush{Namespace: string(i.namespace), Name: name, ImageManifest: manifest}
 		quiet := s.compose != nil && i.localID == "" && push.Size() < api.MaxBlobChunk // A project has many small ones.
 		if !quiet {
 			s.logStep(true, "Pushing %s (%s)", title, api.ShortDigest(i.archive.Digest()))

@@ -99,7 +99,7 @@ type ACMEAccount struct {
 // RecentOrder is an order that counts toward the hourly limit.
 type RecentOrder struct {
 	At        time.Time
-	Namespace string
+	Namespace api.Root
 }
 
 type certificateTables struct {
@@ -331,7 +331,7 @@ func (t *tables) CheckRoomForCustom(c *CustomCertificate) error {
 
 // CheckRoomForAutomatic returns a CodeConflict error if a size limit prevents the namespace from ordering a certificate
 // for another host.
-func (s *Snapshot) CheckRoomForAutomatic(namespace string) error {
+func (s *Snapshot) CheckRoomForAutomatic(namespace api.Root) error {
 	total, own := 0, 0
 	for h := range s.ACMEHosts() {
 		total += h.Current.size()

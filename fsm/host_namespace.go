@@ -18,7 +18,7 @@ func newHostJobs() rowtree.Tree[hostJob] {
 	})
 }
 
-func hostJobNamed(name string) hostJob { return hostJob{api.RootNamespaceOf(name), name} }
+func hostJobNamed(name string) hostJob { return hostJob{string(api.RootNamespaceOf(name)), name} }
 
 func (j *job) reachesHost() bool {
 	return slices.ContainsFunc(j.versions, func(v version) bool { return v.reachesHost })

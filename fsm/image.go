@@ -13,13 +13,17 @@ import (
 
 // ImageKey identifies a row in the image table. The table only holds metadata. The blobs are stored on the servers'
 // disks.
-type ImageKey struct{ Namespace, Digest string }
+type ImageKey struct {
+	Namespace api.Root
+	Digest    string
+}
 
 // KeyOf returns an image's key.
-func KeyOf(i *api.Image) ImageKey { return ImageKey{i.Namespace, i.Digest()} }
+func KeyOf(i *api.Image) ImageKey { return ImageKey{api.RootNamespace(i.Namespace), i.Digest()} }
 
 func (k ImageKey) row() *api.Image {
-	return &api.Image{Namespace: k.Namespace, ImageManifest: api.ImageManifest{Config: api.Blob{Digest: k.Digest}}}
+	return &api.Image{Namespace: string(k.Namespace),
+		ImageManifest: api.ImageManifest{Config: api.Blob{Digest: k.Digest}}}
 }
 
 func newImages() rowtree.Dense[*api.Image] {
@@ -38,7 +42,7 @@ func (t *tables) Image(k ImageKey) *api.Image {
 func (s *Snapshot) Images() iter.Seq[*api.Image] { return s.images.Scan }
 
 func (t *tables) imagesIn(namespace string) (images []*api.Image) {
-	t.images.Ascend(ImageKey{Namespace: namespace}.row(), func(i *api.Image) bool {
+	t.images.Ascend(ImageKey{Namespace: api.RootNamespace(namespace)}.row(), func(i *api.Image) bool {
 		if i.Namespace == namespace {
 			images = append(images, i)
 		}
@@ -48,12 +52,12 @@ func (t *tables) imagesIn(namespace string) (images []*api.Image) {
 }
 
 // ResolveImage resolves an image reference within a namespace. It returns nil if there is no match.
-func (t *tables) ResolveImage(namespace string, r api.ImageRef) *api.Image {
+func (t *tables) ResolveImage(namespace api.Root, r api.ImageRef) *api.Image {
 	if r.Digest != "" {
 		return t.Image(ImageKey{namespace, r.Digest})
 	}
 	tag := r.NameAndTag()
-	for _, i := range t.imagesIn(namespace) {
+	for _, i := range t.imagesIn(string(namespace)) {
 		if slices.Contains(i.Tags, tag) {
 			return i
 		}
@@ -64,7 +68,7 @@ func (t *tables) ResolveImage(namespace string, r api.ImageRef) *api.Image {
 // findImage looks up a tag or a digest prefix. The returned tag is "" if the image was found by its digest.
 func (t *tables) findImage(r api.ImageRemoval) (image *api.Image, tag string, err error) {
 	if ref, err := api.ParseImageRef(r.Image); err == nil {
-		if i := t.ResolveImage(r.Namespace, ref); i != nil && ref.Digest == "" {
+		if i := t.ResolveImage(api.RootNamespace(r.Namespace), ref); i != nil && ref.Digest == "" {
 			return i, ref.NameAndTag(), nil
 		} else if i != nil {
 			return i, "", nil
@@ -161,7 +165,7 @@ func (b *PutImage) apply(s *state, who string) Result {
 			b.Namespace, maxNamespaceImages))
 	}
 	more := imageBytes(row) + int64(len(b.Name)+len(b.Tag)) - imageBytes(s.Image(KeyOf(row)))
-	if err := s.checkStored(b.Namespace, more); err != nil {
+	if err := s.checkStored(api.RootNamespace(b.Namespace), more); err != nil {
 		return refused(s.index, err)
 	}
 	ref := api.ImageRef{Name: b.Name, Tag: b.Tag}
@@ -170,7 +174,7 @@ func (b *PutImage) apply(s *state, who string) Result {
 			return refused(s.index, api.Errorf(api.CodeTooLarge,
 				"the image has reached the limit of %d tags. Run 'cube image delete' to remove a tag", maxImageTags))
 		}
-		if previous := s.ResolveImage(b.Namespace, ref); previous != nil {
+		if previous := s.ResolveImage(api.RootNamespace(b.Namespace), ref); previous != nil {
 			s.untagImage(previous, tag)
 		}
 		row.Tags = slices.Concat(row.Tags, []string{tag})
@@ -220,13 +224,13 @@ func (s *state) untagImage(i *api.Image, tag string) {
 
 func (s *state) putImage(i *api.Image) {
 	old, _ := s.images.Set(i)
-	s.stored.add(i.Namespace, imageBytes(i)-imageBytes(old))
+	s.stored.add(api.RootNamespace(i.Namespace), imageBytes(i)-imageBytes(old))
 	s.touch(WatchKey{Table: TableImages})
 }
 
 func (s *state) dropImage(i *api.Image) {
 	s.images.Delete(i)
-	s.stored.add(i.Namespace, -imageBytes(i))
+	s.stored.add(api.RootNamespace(i.Namespace), -imageBytes(i))
 	s.deleted[TableImages] = s.index
 	s.touch(WatchKey{Table: TableImages})
 }

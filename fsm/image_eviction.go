@@ -47,7 +47,7 @@ func (t *tables) SpareImages(now time.Time) []*api.Image {
 			for _, key := range imagesOf(v.job) {
 				essential[key] = essential[key] || keep[v.job.Version]
 				used[key] = api.Latest(used[key], v.job.SubmittedAt)
-				submitted[key.Namespace] = api.Latest(submitted[key.Namespace], v.job.SubmittedAt)
+				submitted[string(key.Namespace)] = api.Latest(submitted[string(key.Namespace)], v.job.SubmittedAt)
 			}
 		}
 	}

@@ -106,7 +106,7 @@ func (c *checker) quotas() {
 	c.s.allocations.rows.Scan(func(a allocation) bool {
 		if name := api.NamespaceOf(c.s.names[a.job]); a.live() {
 			want[name] = want[name].AddInstances(1, a.held)
-			if parent := api.RootNamespace(name); parent != name {
+			if parent := string(api.RootNamespace(name)); parent != name {
 				want[parent] = want[parent].AddInstances(1, a.held)
 				c.that(c.s.Preview(name) != nil, "namespace %s has instances, but is no preview", name)
 			}
@@ -116,7 +116,7 @@ func (c *checker) quotas() {
 	for _, name := range c.s.Namespaces() {
 		used := c.s.namespace(name).Used
 		c.that(used == want[name], "job counters in namespace %s add up to %v, want %v", name, used, want[name])
-		if row, ok := c.s.quotas.get(name); ok {
+		if row, ok := c.s.quotas.get(api.RootNamespace(name)); ok && !api.IsPreview(name) {
 			c.that(row.Quota != api.Quota{}, "namespace %s has a quota with no limits", name)
 			c.that(row.Used == want[name], "quota usage of namespace %s is %v, want %v", name, row.Used, want[name])
 		}

@@ -18,7 +18,7 @@ func (s *Snapshot) Namespaces() []string {
 		}
 	}
 	for _, row := range s.quotas.all() {
-		names = append(names, row.Namespace)
+		names = append(names, string(row.Namespace))
 	}
 	for _, p := range s.Previews() {
 		names = append(names, p.Namespace)
@@ -32,8 +32,9 @@ func (s *Snapshot) Namespace(name string) *api.Namespace { return s.namespace(na
 
 func (t *tables) namespace(name string) *api.Namespace {
 	n := &api.Namespace{Name: name, HostJobs: t.hostJobsIn(name)}
-	n.StoredBytes = t.stored.of(name)
-	if row, ok := t.quotas.get(name); ok {
+	if root := api.RootNamespace(name); !api.IsPreview(name) {
+		row, _ := t.quotas.get(root)
+		n.StoredBytes = t.stored.of(root)
 		n.Quota = row.Quota
 	}
 	if p := t.Preview(name); p != nil {
@@ -43,7 +44,7 @@ func (t *tables) namespace(name string) *api.Namespace {
 	}
 	prefix := jobPrefix(name)
 	t.jobs.rows.Ascend(prefix, func(j *job) bool {
-		if j.current() == nil || (api.NamespaceOf(j.name) != name && api.RootNamespaceOf(j.name) != name) {
+		if j.current() == nil || (api.NamespaceOf(j.name) != name && string(api.RootNamespaceOf(j.name)) != name) {
 			return strings.HasPrefix(j.name, prefix)
 		}
 		sum := t.counters(j.handle)
@@ -64,9 +65,9 @@ func jobPrefix(namespace string) string {
 }
 
 // Reserved returns what a root namespace's instances hold. It only scans the allocations of jobs that use devices.
-func (s *Snapshot) Reserved(namespace string) model.Reserved {
+func (s *Snapshot) Reserved(namespace api.Root) model.Reserved {
 	r := model.Reserved{Devices: map[string]int64{}}
-	prefix := jobPrefix(namespace)
+	prefix := jobPrefix(string(namespace))
 	s.jobs.rows.Ascend(prefix, func(j *job) bool {
 		if api.RootNamespaceOf(j.name) != namespace {
 			return strings.HasPrefix(j.name, prefix)

@@ -158,7 +158,7 @@ func (q *notificationQueue) worth(n *model.Notification) int {
 func (q *notificationQueue) evict() {
 	least := q.worth(slices.MinFunc(q.Pending, func(a, b *model.Notification) int { return q.worth(a) - q.worth(b) }))
 	expendable := func(n *model.Notification) bool { return q.worth(n) == least }
-	counts := map[string]int{}
+	counts := map[api.Root]int{}
 	most := 0
 	for _, n := range q.Pending {
 		if namespace := api.RootNamespace(n.Namespace()); expendable(n) {

@@ -49,7 +49,7 @@ func (s *state) dropPreview(namespace string) {
 }
 
 // previewsOf returns the namespaces of a parent's previews, those that expire first in front.
-func (t *tables) previewsOf(parent string) (live, deleting []string) {
+func (t *tables) previewsOf(parent api.Root) (live, deleting []string) {
 	byExpiry := func(a, b api.Preview) int { return a.Expires.Compare(b.Expires) }
 	for _, p := range slices.SortedStableFunc(slices.Values(t.previews.Rows), byExpiry) {
 		switch {
@@ -76,7 +76,7 @@ func (t *tables) rowsIn(namespace string) (rows []*job) {
 }
 
 // checkParent returns an error unless the namespace may have the preview settings in q.
-func (t *tables) checkParent(namespace string, q api.Quota) error {
+func (t *tables) checkParent(namespace api.Root, q api.Quota) error {
 	if (q.Previews == nil) != (q.PreviewDomain == "") {
 		return api.Errorf(api.CodeInvalid, "previews need a number and a domain, as in 'cube namespace set %s -previews 10 -preview-domain pr.example.com'", namespace)
 	}
@@ -87,7 +87,7 @@ func (t *tables) checkParent(namespace string, q api.Quota) error {
 		return nil
 	}
 	exists := func(j *job) bool { return j.current() != nil }
-	if namespace == api.DefaultNamespace || slices.ContainsFunc(t.rowsIn(namespace), exists) {
+	if namespace == api.DefaultNamespace || slices.ContainsFunc(t.rowsIn(string(namespace)), exists) {
 		return api.Errorf(api.CodeConflict, "every branch could read the secrets of the jobs in namespace %s: give the previews a namespace of their own, such as review", namespace)
 	}
 	for _, other := range t.quotas.all() {
@@ -100,13 +100,13 @@ func (t *tables) checkParent(namespace string, q api.Quota) error {
 
 // CheckPreviews returns an error unless the rules for previews let jobs be submitted to the namespace.
 func (t *tables) CheckPreviews(namespace string) error {
-	parent, name := api.SplitPreview(namespace)
+	parent := api.RootNamespace(namespace)
 	row, _ := t.quotas.get(parent)
 	limit, p := row.Quota.Previews, t.Preview(namespace)
 	switch {
-	case name == "" && limit != nil:
+	case !api.IsPreview(namespace) && limit != nil:
 		return api.Errorf(api.CodeConflict, "namespace %s is for previews: add -preview NAME, or choose another namespace", parent)
-	case name == "":
+	case !api.IsPreview(namespace):
 		return nil
 	case limit == nil:
 		return api.Errorf(api.CodeConflict, "namespace %[1]s allows no previews. If it has no jobs, an admin can run 'cube namespace set %[1]s -previews 10 -preview-domain pr.example.com'", parent)

@@ -8,7 +8,7 @@ import (
 
 // quotaRow holds a namespace's limits and a running total of its usage. Namespaces without limits have no row.
 type quotaRow struct {
-	Namespace string
+	Namespace api.Root
 	api.QuotaStatus
 }
 
@@ -22,7 +22,7 @@ func (t quotaTable) copy() quotaTable {
 	return quotaTable{t.rows.Copy()}
 }
 
-func (t quotaTable) get(namespace string) (quotaRow, bool) {
+func (t quotaTable) get(namespace api.Root) (quotaRow, bool) {
 	if t.rows == nil {
 		return quotaRow{}, false
 	}
@@ -62,10 +62,11 @@ func (b *SetQuota) apply(s *state, _ string) Result {
 	}
 	status := s.namespace(b.Namespace).QuotaStatus
 	status.Quota = status.Quota.With(b.Change)
-	if err := s.checkParent(b.Namespace, status.Quota); err != nil {
+	root := api.RootNamespace(b.Namespace)
+	if err := s.checkParent(root, status.Quota); err != nil {
 		return refused(s.index, err)
 	}
-	s.quotas.put(quotaRow{b.Namespace, status})
+	s.quotas.put(quotaRow{root, status})
 	s.touch(WatchKey{Table: TableQuotas})
 	s.resourcesFreed()
 	return s.done()
@@ -95,21 +96,21 @@ func (s *state) checkQuota(j *job, p *model.Placement) api.Reason {
 }
 
 // Quota returns the limits and usage that apply to a namespace, or the zero value if there are no limits.
-func (s *Snapshot) Quota(namespace string) api.QuotaStatus {
-	row, _ := s.quotas.get(api.RootNamespace(namespace))
+func (s *Snapshot) Quota(namespace api.Root) api.QuotaStatus {
+	row, _ := s.quotas.get(namespace)
 	return row.QuotaStatus
 }
 
 func (t quotaTable) persist(k *snapshotWriter) {
 	for _, row := range t.all() {
-		k.String(row.Namespace)
+		k.String(string(row.Namespace))
 		k.json(row.Quota)
 		k.row()
 	}
 }
 
 func (s *state) restoreQuota(r *reader) {
-	row := quotaRow{Namespace: r.String()}
+	row := quotaRow{Namespace: api.RootNamespace(r.String())}
 	if r.json(&row.Quota); r.Err == nil {
 		s.quotas.put(row)
 	}
@@ -118,7 +119,7 @@ func (s *state) restoreQuota(r *reader) {
 // recountQuotas rebuilds the usage totals from the jobs' counters.
 func (s *state) recountQuotas() {
 	for _, row := range s.quotas.all() {
-		row.Used = s.namespace(row.Namespace).Used
+		row.Used = s.namespace(string(row.Namespace)).Used
 		s.quotas.put(row)
 	}
 }

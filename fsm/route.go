@@ -219,7 +219,7 @@ func routeBytes(j *api.Job) (n int) {
 
 func (t *tables) checkRouteSize(jobs []*api.Job) error {
 	var grown []*api.Job
-	total, byNamespace := 0, map[string]int{}
+	total, byNamespace := 0, map[api.Root]int{}
 	add := func(job string, bytes int) {
 		total += bytes
 		byNamespace[api.RootNamespaceOf(job)] += bytes

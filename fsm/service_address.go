@@ -34,7 +34,7 @@ type addressRow struct {
 
 // addressUsage counts the rows of a namespace.
 type addressUsage struct {
-	namespace   string
+	namespace   api.Root
 	live, freed int
 }
 
@@ -98,7 +98,7 @@ func (t *addressTables) count(row addressRow, by int) {
 	}
 }
 
-func (t *addressTables) usageOf(namespace string) addressUsage {
+func (t *addressTables) usageOf(namespace api.Root) addressUsage {
 	u, _ := t.usage.Get(addressUsage{namespace: namespace})
 	u.namespace = namespace
 	return u
@@ -134,8 +134,8 @@ func (t *addressTables) liveRows(job string) iter.Seq[addressRow] {
 	}
 }
 
-func (t *addressTables) oldestFreed(namespace string) (oldest addressRow, ok bool) {
-	first := addressRow{ServiceTarget: ServiceTarget{Job: api.QualifiedName(namespace, "any")}}
+func (t *addressTables) oldestFreed(namespace api.Root) (oldest addressRow, ok bool) {
+	first := addressRow{ServiceTarget: ServiceTarget{Job: namespace.Qualify("any")}}
 	t.freed.Ascend(first, func(row addressRow) bool {
 		oldest, ok = row, api.RootNamespaceOf(row.Job) == namespace
 		return false
@@ -184,7 +184,7 @@ func (t *tables) CheckAddresses(jobs ...*api.Job) error {
 
 // checkAddresses is like CheckAddresses, but takes the counts of autoscaled tasks as they are.
 func (t *tables) checkAddresses(jobs ...*api.Job) error {
-	total, needed := 0, map[string]int{}
+	total, needed := 0, map[api.Root]int{}
 	for _, j := range jobs {
 		n := t.missingAddresses(j)
 		needed[j.RootNamespace()] += n

@@ -33,7 +33,7 @@ func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	for r := range s.Routes() {
 		_ = claim(r) // They were checked when they were submitted.
 	}
-	total, byNamespace := 0, map[string]int{}
+	total, byNamespace := 0, map[api.Root]int{}
 	for _, row := range stopped {
 		size, namespace := routeBytes(s.Job(row.job))-row.bytes, api.RootNamespaceOf(row.job)
 		if total+size > maxStoppedRouteBytes || byNamespace[namespace]+size > maxNamespaceStoppedRouteBytes {

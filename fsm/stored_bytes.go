@@ -24,7 +24,7 @@ const (
 type storedTable struct{ rowtree.Tree[storedRow] }
 
 type storedRow struct {
-	namespace string
+	namespace api.Root
 	bytes     int64
 }
 
@@ -32,13 +32,13 @@ func newStoredTable() storedTable {
 	return storedTable{rowtree.New(func(a, b *storedRow) bool { return a.namespace < b.namespace })}
 }
 
-func (t storedTable) of(namespace string) int64 {
+func (t storedTable) of(namespace api.Root) int64 {
 	row, _ := t.Get(storedRow{namespace: namespace})
 	return row.bytes
 }
 
 // add adds n, which may be negative, to a namespace's bytes.
-func (t storedTable) add(namespace string, n int64) {
+func (t storedTable) add(namespace api.Root, n int64) {
 	if row := (storedRow{namespace, t.of(namespace) + n}); row.bytes == 0 {
 		t.Delete(row)
 	} else {
@@ -76,7 +76,7 @@ func imageBytes(i *api.Image) int64 {
 }
 
 // checkStored returns an error unless the namespace may store n more bytes.
-func (t *tables) checkStored(namespace string, n int64) error {
+func (t *tables) checkStored(namespace api.Root, n int64) error {
 	return t.checkStoredWithin(namespace, n, t.storedLimit(namespace))
 }
 
@@ -107,12 +107,12 @@ func (t *tables) checkRoomForResults(parent *api.Job) error {
 	return nil
 }
 
-func (t *tables) storedLimit(namespace string) int64 {
+func (t *tables) storedLimit(namespace api.Root) int64 {
 	row, _ := t.quotas.get(namespace)
 	return row.Quota.StoredLimit(namespace)
 }
 
-func (t *tables) checkStoredWithin(namespace string, n, limit int64) error {
+func (t *tables) checkStoredWithin(namespace api.Root, n, limit int64) error {
 	used := t.stored.of(namespace)
 	if n <= 0 || used+n <= limit {
 		return nil
@@ -124,7 +124,7 @@ func (t *tables) checkStoredWithin(namespace string, n, limit int64) error {
 // CheckStoredJobs returns a CodeTooLarge error if the jobs' namespaces have no room for the versions that a submission
 // would add. The jobs' secrets must be pinned.
 func (t *tables) CheckStoredJobs(jobs ...*api.Job) error {
-	added := map[string]int64{}
+	added := map[api.Root]int64{}
 	for _, j := range jobs {
 		old := t.currentJob(j.Name)
 		if old != nil && !old.Stopped && api.SpecEqual(old, j) && !t.retries(old, j, api.CauseRegister) {
@@ -147,7 +147,7 @@ func (t *tables) checkStoredSecrets(old, next []*Secret, users []*job) error {
 			created += c.bytes() - old[i].bytes()
 		}
 	}
-	if err := t.checkStored(api.NamespaceOf(next[0].Name), created); err != nil {
+	if err := t.checkStored(api.RootNamespaceOf(next[0].Name), created); err != nil {
 		return err
 	}
 	for _, row := range users {
@@ -162,7 +162,7 @@ func (t *tables) checkStoredSecrets(old, next []*Secret, users []*job) error {
 func (s *Snapshot) AlmostFullNamespaces() (found []*api.Namespace) {
 	for _, row := range s.stored.Items() {
 		if row.bytes > s.storedLimit(row.namespace)/5*4 {
-			found = append(found, s.namespace(row.namespace))
+			found = append(found, s.namespace(string(row.namespace)))
 		}
 	}
 	return found
@@ -171,7 +171,7 @@ func (s *Snapshot) AlmostFullNamespaces() (found []*api.Namespace) {
 // countStored computes the table from scratch.
 func (t *tables) countStored() storedTable {
 	stored := newStoredTable()
-	add := func(namespace string, n int64) bool {
+	add := func(namespace api.Root, n int64) bool {
 		stored.add(namespace, n)
 		return true
 	}
@@ -179,6 +179,6 @@ func (t *tables) countStored() storedTable {
 	t.allocations.rows.Scan(func(a allocation) bool { records[a.job] += allocationBytes; return true })
 	t.jobs.rows.Scan(func(j *job) bool { return add(api.RootNamespaceOf(j.name), j.bytes()+records[j.handle]) })
 	t.secrets.Scan(func(c *Secret) bool { return add(api.RootNamespaceOf(c.Name), c.bytes()) })
-	t.images.Scan(func(i *api.Image) bool { return add(i.Namespace, imageBytes(i)) })
+	t.images.Scan(func(i *api.Image) bool { return add(api.RootNamespace(i.Namespace), imageBytes(i)) })
 	return stored
 }

@@ -127,7 +127,7 @@ func EnvFileNames(name, namespace string) []string {
 }
 
 // OwnEnvFile returns the name of a namespace's env file. Previews share that of their parent.
-func OwnEnvFile(namespace string) string { return ".env." + api.RootNamespace(namespace) }
+func OwnEnvFile(namespace string) string { return ".env." + string(api.RootNamespace(namespace)) }
 
 // envFiles returns the files that env_file names.
 func (b *body) envFiles() (files []api.EnvFile, rng hcl.Range) {

@@ -53,7 +53,7 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 	demote(d.Nodes, int(r.soleNode()))
 	d.Nearest = r.nearest(d.Nodes)
 	d.RawAdvice = advice
-	r.diagnoseQuota(&d, s.Quota(job.Namespace()))
+	r.diagnoseQuota(&d, s.Quota(job.RootNamespace()))
 	return d
 }
 

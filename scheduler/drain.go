@@ -98,7 +98,7 @@ func (c *reconciler) moveOut(r *request, s *slot, nodes *placer) bool {
 		as = r.before
 	}
 	if !c.quotaAllowsMove(as, s, r.migrate().Order) {
-		c.cannotLeave(r, s, row, reason.OverQuota.New(c.job.RootNamespace()), false)
+		c.cannotLeave(r, s, row, reason.OverQuota.New(string(c.job.RootNamespace())), false)
 		return false
 	}
 	if r.migrate().Order == api.OrderStartFirst && c.awaitsSecondNode(as, s) {

@@ -79,13 +79,13 @@ func cappedSum(sizes []int64) (sum int64) {
 // The zero value never ends a turn.
 type fairShares struct {
 	capacity amounts
-	used     map[string]amounts // by namespace, including this plan's placements
-	ceilings map[string]float64 // by job: the share of its namespace at which its turn ends
-	ahead    map[string]int     // by job: the instances that it may still place out of turn
+	used     map[api.Root]amounts // by namespace, including this plan's placements
+	ceilings map[string]float64   // by job: the share of its namespace at which its turn ends
+	ahead    map[string]int       // by job: the instances that it may still place out of turn
 }
 
 // takeTurns reorders the evaluations within each priority by their namespaces' shares.
-func takeTurns(s State, ordered []*api.Evaluation, usage func(string) model.Reserved) (f fairShares) {
+func takeTurns(s State, ordered []*api.Evaluation, usage func(api.Root) model.Reserved) (f fairShares) {
 	if usage == nil || !slices.ContainsFunc(ordered, func(e *api.Evaluation) bool {
 		return api.RootNamespaceOf(e.Job) != api.RootNamespaceOf(ordered[0].Job)
 	}) {
@@ -146,7 +146,7 @@ func roomMade(s State, e *api.Evaluation) int {
 }
 
 // share returns the namespace's dominant share: the largest fraction that it has of any resource.
-func (f *fairShares) share(namespace string) (dominant float64) {
+func (f *fairShares) share(namespace api.Root) (dominant float64) {
 	for r, n := range f.used[namespace] {
 		dominant = max(dominant, float64(n)*inverse(f.capacity[r]))
 	}

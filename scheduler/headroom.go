@@ -94,7 +94,7 @@ func (r *Headroom) Suffices(wants []Demand, without int) bool {
 			// the same nodes.
 			return false
 		}
-		if q := r.view.state.Quota(w.Job.Namespace()); q.Exceeded() {
+		if q := r.view.state.Quota(w.Job.RootNamespace()); q.Exceeded() {
 			return false
 		}
 		t := r.task(w)

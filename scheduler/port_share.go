@@ -19,7 +19,7 @@ type nodePorts struct {
 
 type portHolder struct {
 	node      int
-	namespace string
+	namespace api.Root
 }
 
 func (p *portShares) on(s State, node int) nodePorts {

@@ -9,7 +9,7 @@ import (
 )
 
 // quotaOf returns a namespace's quota. The usage accounts for the jobs already processed in this batch.
-func (b *batch) quotaOf(namespace string) api.QuotaStatus {
+func (b *batch) quotaOf(namespace api.Root) api.QuotaStatus {
 	if q, ok := b.quotas[namespace]; ok {
 		return q
 	}
@@ -57,7 +57,7 @@ func quotaWithout(q api.QuotaStatus, old *model.AllocationRow) api.QuotaStatus {
 
 // quotaFailure describes why q does not allow another instance.
 func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
-	return api.FilterResult{Filter: api.Filter{Kind: api.FilterQuota, Name: r.job.RootNamespace()},
+	return api.FilterResult{Filter: api.Filter{Kind: api.FilterQuota, Name: string(r.job.RootNamespace())},
 		Seen: q.Shortfall(r.task.Reserved())}
 }
 
@@ -65,7 +65,7 @@ func (r *request) quotaFailure(q api.QuotaStatus) api.FilterResult {
 func (r *request) explainQuota(e *api.Explanation, q api.QuotaStatus) {
 	e.Nodes = len(r.view.nodes)
 	e.Filters = []api.FilterCount{{FilterResult: r.quotaFailure(q), Nodes: e.Nodes}}
-	e.Note = reason.Join(e.Note, reason.RaiseQuota.New(r.job.RootNamespace()))
+	e.Note = reason.Join(e.Note, reason.RaiseQuota.New(string(r.job.RootNamespace())))
 }
 
 // diagnoseQuota adds the quota to d as a filter, if the namespace has one.
@@ -83,7 +83,7 @@ func (r *request) diagnoseQuota(d *api.TaskDiagnosis, q api.QuotaStatus) {
 			n.Failures, n.Score = append(n.Failures, failure), nil
 		}
 	}
-	d.RawAdvice = reason.Join(d.RawAdvice, reason.RaiseQuota.New(r.job.RootNamespace()))
+	d.RawAdvice = reason.Join(d.RawAdvice, reason.RaiseQuota.New(string(r.job.RootNamespace())))
 }
 
 // reclaimQuota is like reclaimRoom, but frees quota instead of resources on a node.

@@ -85,7 +85,7 @@ type State interface {
 	// if the index is 0. It is only called for a few nodes: to preempt, or if a node is short of ports.
 	NodeRows(node string, since uint64) iter.Seq[model.AllocationRow]
 	// Quota returns a namespace's limits and usage. The usage only matters if a limit is set.
-	Quota(namespace string) api.QuotaStatus
+	Quota(namespace api.Root) api.QuotaStatus
 	// Previews returns all previews. Their instances give way to those of other jobs.
 	Previews() []api.Preview
 	// Rebalancing returns the current rebalance, or nil.
@@ -119,7 +119,7 @@ type Options struct {
 	MaxPlacements int
 	// Usage returns what a namespace's instances have reserved. If it is set, namespaces take turns, and a plan may end
 	// early, as if it had reached MaxPlacements.
-	Usage func(namespace string) model.Reserved
+	Usage func(namespace api.Root) model.Reserved
 	// Preempt lists the job types that may preempt lower-priority jobs if there is no room.
 	Preempt []api.JobType
 	// ReloadAtOnce plans all reloads immediately, ignoring max_parallel. Forecasts use it to compute the final state.
@@ -176,7 +176,7 @@ type batch struct {
 	awaited map[int]api.Resources
 	budget  int // number of changes left before the plan is full
 
-	quotas map[string]api.QuotaStatus // by namespace; see quotaOf
+	quotas map[api.Root]api.QuotaStatus // by namespace; see quotaOf
 	shares fairShares
 }
 

@@ -134,7 +134,7 @@ func StuckDrainProblem(n *api.Node, stuck *api.DrainingInstance) api.Problem {
 
 // StoredDataProblem returns the problem of a namespace that is near or above its limit of stored data.
 func StoredDataProblem(n *api.Namespace) api.Problem {
-	limit := n.Quota.StoredLimit(n.Name)
+	limit := n.Quota.StoredLimit(api.RootNamespace(n.Name))
 	p := api.Problem{Kind: "stored-data",
 		Object: api.ProblemNamespace, Name: n.Name, Severity: api.SeverityWarning,
 		Summary: "Stored data is near its limit",

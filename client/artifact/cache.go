@@ -162,10 +162,10 @@ func (c *Cache) fetchWithRetries(ctx context.Context, r Request) error {
 }
 
 // evict removes the entries that a namespace only keeps for rollbacks, and returns their number.
-func (c *Cache) evict(ctx context.Context, namespace string) (removed int) {
+func (c *Cache) evict(ctx context.Context, namespace api.Root) (removed int) {
 	unused, _ := c.UnusedImages(ctx) // The caller reports the full disk.
 	for _, i := range unused {
-		if strings.HasPrefix(i.ID, namespace+"/") && c.RemoveImage(ctx, i.ID) == nil {
+		if strings.HasPrefix(i.ID, string(namespace)+"/") && c.RemoveImage(ctx, i.ID) == nil {
 			removed++
 		}
 	}

@@ -26,7 +26,7 @@ type Config struct {
 // Service serves the node's exec sessions.
 type Service struct {
 	cfg     Config
-	execs   share.Pool     // by namespace
+	execs   share.ByRoot
 	running sync.WaitGroup // tracks the sessions' goroutines
 
 	consoles map[api.ID]*console // only used by methods that take the runner.Loop
@@ -95,7 +95,7 @@ func (s *Service) Exec(ctx context.Context, allocation api.ID, r api.ExecRequest
 }
 
 // serveExec starts a session in which run executes the command, and returns the user's end of it.
-func (s *Service) serveExec(ctx context.Context, namespace string, r *api.ExecRequest,
+func (s *Service) serveExec(ctx context.Context, namespace api.Root, r *api.ExecRequest,
 	run func(context.Context, *driver.ExecRequest) (int, error)) (io.ReadWriteCloser, error) {
 	if !s.execs.Take(namespace, 1, share.Soft(maxExecs)) {
 		return nil, api.Errorf(api.CodeBusy,

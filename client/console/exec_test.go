@@ -15,7 +15,7 @@ func TestExecSessionsAreShared(t *testing.T) {
 			t.Error("closed sessions still count")
 		}
 	})
-	open := func(namespace string) (opened int) {
+	open := func(namespace api.Root) (opened int) {
 		for range maxExecs + 1 {
 			session, err := s.serveExec(t.Context(), namespace, &api.ExecRequest{},
 				func(ctx context.Context, _ *driver.ExecRequest) (int, error) {

@@ -17,7 +17,7 @@ import (
 // diskArea is a place that instances write to: a volume, an ephemeral disk, or the writable layers of an
 // allocation's containers.
 type diskArea struct {
-	namespace string
+	namespace api.Root
 	path      string   // "" for writable layers
 	scratch   bool     // no later allocation needs the files
 	writers   []api.ID // the allocations that use it and have not ended

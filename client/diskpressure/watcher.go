@@ -41,7 +41,7 @@ type Config struct {
 // Watcher evicts the instances that fill a disk, and blocks their namespace.
 type Watcher struct {
 	cfg     Config
-	blocked atomic.Pointer[map[string]api.Reason] // by namespace; written by Run
+	blocked atomic.Pointer[map[api.Root]api.Reason] // by namespace; written by Run
 	ballast ballast
 
 	// These belong to Run.
@@ -65,16 +65,16 @@ func almostFull(d diskspace.Space) bool { return d.Free < d.Size/10 }
 
 // overShare reports whether a namespace has too much of the disk, while all namespaces together have total. A twentieth
 // is always allowed, or else everyone would have too much of a full disk.
-func overShare(d diskspace.Space, namespace string, own, total int64) bool {
+func overShare(d diskspace.Space, namespace api.Root, own, total int64) bool {
 	return own > d.Size/20 && !share.Hard(total+d.Free).UnlessSingleTeam(namespace)(own, total, 0)
 }
 
 // diskPressure keeps one namespace from filling a file system that is almost full. See the client's DESIGN.md.
 type diskPressure struct {
 	measuredAt time.Time
-	free       int64                 // at measuredAt
-	baseline   map[string]int64      // by path: the size from which an area's growth is counted
-	blocked    map[string]api.Reason // the namespaces that may not start anything
+	free       int64                   // at measuredAt
+	baseline   map[string]int64        // by path: the size from which an area's growth is counted
+	blocked    map[api.Root]api.Reason // the namespaces that may not start anything
 }
 
 func (p *diskPressure) due(d diskspace.Space, now time.Time) bool {
@@ -93,7 +93,7 @@ func (p *diskPressure) excess(a diskArea) int64 {
 func (p *diskPressure) update(d diskspace.Space, areas []diskArea) []diskArea {
 	before := p.baseline
 	p.baseline = map[string]int64{}
-	own, excess, total := map[string]int64{}, map[string]int64{}, int64(0)
+	own, excess, total := map[api.Root]int64{}, map[api.Root]int64{}, int64(0)
 	for _, a := range areas {
 		p.baseline[a.path] = a.bytes
 		if n, ok := before[a.path]; ok {
@@ -103,16 +103,16 @@ func (p *diskPressure) update(d diskspace.Space, areas []diskArea) []diskArea {
 		own[a.namespace] += a.bytes + 1 // A namespace without files still shares the node.
 		total += a.bytes + 1
 	}
-	worst, most := "", d.Size/100 // Stopping instances for less would not help.
+	worst, most := api.Root(""), d.Size/100 // Stopping instances for less would not help.
 	for namespace, n := range excess {
 		if n > most && overShare(d, namespace, own[namespace], total) {
 			worst, most = namespace, n
 		}
 	}
-	blocked := map[string]api.Reason{}
+	blocked := map[api.Root]api.Reason{}
 	for namespace, n := range own {
 		if namespace == worst || (p.blocked[namespace] != "" && overShare(d, namespace, n, total)) {
-			blocked[namespace] = reason.DiskShare.New(namespace, n>>20)
+			blocked[namespace] = reason.DiskShare.New(string(namespace), n>>20)
 		}
 	}
 	p.blocked = blocked
@@ -124,7 +124,7 @@ func (p *diskPressure) update(d diskspace.Space, areas []diskArea) []diskArea {
 }
 
 // worstAreas returns the fewest areas that make up three quarters of a namespace's excess.
-func (p *diskPressure) worstAreas(areas []diskArea, namespace string, excess int64) (worst []diskArea) {
+func (p *diskPressure) worstAreas(areas []diskArea, namespace api.Root, excess int64) (worst []diskArea) {
 	left := excess / 4 * 3
 	byExcess := func(a, b diskArea) int { return cmp.Compare(p.excess(b), p.excess(a)) }
 	for _, a := range slices.SortedFunc(slices.Values(areas), byExcess) {
@@ -155,7 +155,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			spaces[i] = w.measure(&w.disks[i])
 		}
 		w.cfg.Node.SetLowDisks(w.lowDisks())
-		next, blocked := map[uint64]*diskPressure{}, map[string]api.Reason{}
+		next, blocked := map[uint64]*diskPressure{}, map[api.Root]api.Reason{}
 		for i, d := range w.disks {
 			if d.data && !d.low.Level.Exceeds(api.DiskLow) {
 				if err := w.ballast.take(ballastDir(w.cfg.Dir.Path()), spaces[i]); err != nil {
@@ -221,7 +221,7 @@ func (w *Watcher) relieveDisk(ctx context.Context, p *diskPressure, d diskspace.
 }
 
 // CheckShare returns an error if the namespace was caught filling a disk, and still has too much of it.
-func (w *Watcher) CheckShare(namespace string) error {
+func (w *Watcher) CheckShare(namespace api.Root) error {
 	if blocked := w.blocked.Load(); blocked != nil && (*blocked)[namespace] != "" {
 		return errors.New(wording.Reason((*blocked)[namespace]))
 	}

@@ -1,6 +1,7 @@
 package diskpressure
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -39,14 +40,14 @@ func TestDiskPressure(t *testing.T) {
 		for i, s := range steps {
 			var areas []diskArea
 			for path, n := range s.sizes {
-				areas = append(areas, diskArea{namespace: api.NamespaceOf(path), path: path, bytes: n << 20,
+				areas = append(areas, diskArea{namespace: api.RootNamespaceOf(path), path: path, bytes: n << 20,
 					scratch: api.ShortName(path) == "tmp"})
 			}
 			stop := ""
 			for _, a := range p.update(diskspace.Space{Size: 1000 << 20, Free: s.free << 20}, areas) {
 				stop += a.path
 			}
-			blocked := strings.Join(slices.Sorted(maps.Keys(p.blocked)), " ")
+			blocked := strings.Trim(fmt.Sprint(slices.Sorted(maps.Keys(p.blocked))), "[]")
 			if stop != s.stop || blocked != s.blocked {
 				t.Errorf("%s, step %d: stopped %q and blocked %q, want %+v", name, i, stop, blocked, s)
 			}

@@ -41,11 +41,11 @@ var errCopyingLogs = errors.New("the instance's logs are still being copied")
 type History struct {
 	cfg               Config
 	store             *logstore.Store
-	copiers, searches share.Pool
+	copiers, searches share.ByRoot
 	copies            map[driver.Handle]chan struct{} // closed when done; only the runner's goroutine uses the map
 	writing           driver.Locks                    // held during a copy
 
-	appenders share.Pool
+	appenders share.ByRoot
 	watched   map[driver.Handle]*watchedLog // only the runner's goroutine uses the map
 	freedAt   atomic.Pointer[time.Time]     // see Free
 }

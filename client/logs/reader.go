@@ -28,7 +28,7 @@ type Config struct {
 // Reader serves users' requests for logs. It is safe for concurrent use.
 type Reader struct {
 	cfg      Config
-	logBytes share.Pool // see transcript.WithBudget
+	logBytes share.ByRoot // see transcript.WithBudget
 }
 
 // NewReader returns a Reader.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"cube/api"
 	"cube/internal/lib/share"
 )
 
@@ -22,6 +23,8 @@ const (
 
 // jobKey identifies a job.
 type jobKey struct{ namespace, name string }
+
+func (k jobKey) root() api.Root { return api.RootNamespace(k.namespace) }
 
 // rateLimited means that the receiver has answered with status 429.
 type rateLimited struct{ throttled }
@@ -50,7 +53,7 @@ func (s *Shipper) waitForJob(ctx context.Context, job jobKey) error {
 
 // waitForBacklogs blocks while a namespace has half of maxBacklogBytes. The entries that are already on their way don't
 // fill the other half.
-func (s *Shipper) waitForBacklogs(ctx context.Context, namespace string) error {
+func (s *Shipper) waitForBacklogs(ctx context.Context, namespace api.Root) error {
 	err := s.backlogBytes.Wait(ctx, namespace, share.Each(maxBacklogBytes/2))
 	if err == nil {
 		s.backlogBytes.Release(namespace, 1)
@@ -68,7 +71,7 @@ func (s *sender) addToBacklog(e entry) {
 		s.mu.Unlock()
 	}
 	s.backlogs[job].entries = append(s.backlogs[job].entries, e)
-	s.backlogBytes.Take(job.namespace, int64(e.size()), share.Each(math.MaxInt64)) // waitForBacklogs is the limit.
+	s.backlogBytes.Take(job.root(), int64(e.size()), share.Each(math.MaxInt64)) // waitForBacklogs is the limit.
 }
 
 // retryBacklogs sends the backlogs that are due, and sets the timer for the next attempt.
@@ -95,7 +98,7 @@ func (s *sender) retryBacklog(ctx context.Context, job jobKey, b *backlog) {
 		batch := firstEntries(b.entries, batchBytes>>min(b.failures, maxBatchHalvings))
 		done, limited := s.deliver(ctx, batch)
 		for _, e := range batch[:done] {
-			s.backlogBytes.Release(job.namespace, int64(e.size()))
+			s.backlogBytes.Release(job.root(), int64(e.size()))
 		}
 		clear(batch[:done]) // frees the lines
 		b.entries = b.entries[done:]

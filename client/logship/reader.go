@@ -293,7 +293,7 @@ func (r *reader) enqueue(ctx context.Context, l line) error {
 		return err
 	}
 	// Only one reader of each namespace waits for the queue, so namespaces take turns however many readers they have.
-	namespace := r.source.job.namespace
+	namespace := r.source.job.root()
 	if err := r.turns.Wait(ctx, namespace, share.Each(1)); err != nil {
 		return err
 	}

@@ -57,8 +57,8 @@ type Shipper struct {
 	target        atomic.Pointer[Target]
 	targetChanged signal.Broadcast
 	queue         chan entry
-	turns         share.Pool      // the reader that is next in line for the queue, by namespace
-	backlogBytes  share.Pool      // by namespace
+	turns         share.ByRoot // the reader that is next in line for the queue, by namespace
+	backlogBytes  share.ByRoot
 	ctx           context.Context // canceled by Stop
 	cancel        context.CancelFunc
 	running       sync.WaitGroup

@@ -253,7 +253,7 @@ func (s *Store) shrink(limit int64, why cause) (err error) {
 
 // largest returns the largest job of the largest namespace, and the size of all jobs.
 func (s *Store) largest() (job string, total int64) {
-	namespaces := map[string]int64{}
+	namespaces := map[api.Root]int64{}
 	for name, j := range s.jobs {
 		namespaces[api.RootNamespaceOf(name)] += j.bytes
 		total += j.bytes

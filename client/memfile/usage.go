@@ -19,13 +19,13 @@ var ErrTooLarge = errors.New("templates and secret files can use at most half of
 // Owner is who a directory's files are charged to.
 type Owner struct {
 	Allocation api.ID
-	Namespace  string
+	Namespace  api.Root
 	Memory     int64 // the MiB that the allocation has reserved
 }
 
 // usage is the memory that one allocation's files take.
 type usage struct {
-	namespace string
+	namespace api.Root
 	bytes     int64
 }
 

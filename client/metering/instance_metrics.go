@@ -111,7 +111,7 @@ func (t *slotTotals) update(instances []meteredInstance, usage map[driver.Key]dr
 	cpu, restarts := map[driver.Key]time.Duration{}, map[api.ID]uint32{}
 	// Sort oldest first, so that new instances don't displace existing ones of their namespace at the limit.
 	slices.SortStableFunc(instances, func(a, b meteredInstance) int { return cmp.Compare(a.id, b.id) })
-	instances = share.Interleave(instances, func(in meteredInstance) (string, int) {
+	instances = share.Interleave(instances, func(in meteredInstance) (api.Root, int) {
 		return api.RootNamespaceOf(in.name.Job), 1
 	})
 	for _, in := range instances {

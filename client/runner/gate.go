@@ -22,7 +22,7 @@ type Gate[T any] struct {
 
 // gateShare tracks one namespace's use of a gate.
 type gateShare[T any] struct {
-	namespace string
+	namespace api.Root
 	inFlight  int
 	queue     []T
 }

@@ -44,7 +44,7 @@ func (r *Loop) retain(a *instance.Allocation) {
 // leastNeeded returns the position of the oldest terminal allocation of the job that has the most, in the namespace
 // that has the most. This way, a busy job doesn't push out the logs of the others.
 func (r *Loop) leastNeeded() int {
-	namespaces, jobs := map[string]int{}, map[string]int{}
+	namespaces, jobs := map[api.Root]int{}, map[string]int{}
 	owners := make([]string, len(r.ended)) // Runs count toward the job that has launched them.
 	for i, id := range r.ended {
 		a := r.allocs[id]

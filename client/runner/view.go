@@ -13,7 +13,7 @@ import (
 // View is a copy of an allocation's or hook's state for use outside the runner's goroutine.
 type View struct {
 	ID        string // user-facing allocation ID
-	Namespace string
+	Namespace api.Root
 	Driver    driver.Driver // nil if the driver is not enabled
 	Instance  driver.Handle // zero if no instance is running
 	NextRun   uint64        // NextRun identifies the next run to start; see driver.Key.Run.
@@ -64,9 +64,9 @@ func (r *Handle) View(ctx context.Context, id api.ID, hook string) (v View, err 
 
 // HolderOf returns whose share an allocation's streams count toward. That is its namespace, except for a console whose
 // session arrives before its assignment. Such a console gets a share of its own.
-func (r *Handle) HolderOf(ctx context.Context, id api.ID) string {
+func (r *Handle) HolderOf(ctx context.Context, id api.ID) api.Root {
 	v, _ := r.View(ctx, id, "")
-	return cmp.Or(v.Namespace, v.ID)
+	return cmp.Or(v.Namespace, api.Root(v.ID))
 }
 
 // latestHook returns the latest run of the named hook, or an empty state if the hook has not run yet. The second

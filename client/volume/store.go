@@ -321,7 +321,7 @@ func (s *Store) checkLimits(c model.VolumeChange) error {
 	}
 	own := 0
 	for _, r := range s.made {
-		if slices.Equal(r.Namespaces, c.Namespaces) {
+		if r.Namespaces.SameRoots(c.Namespaces) {
 			own++
 		}
 	}

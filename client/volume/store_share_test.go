@@ -16,6 +16,9 @@ func TestNamespaceCannotTakeAllVolumes(t *testing.T) {
 	if _, err := s.create(model.VolumeChange{Name: "more", Namespaces: api.NamespaceList{"blog"}}); err == nil {
 		t.Error("blog has exceeded its share")
 	}
+	if _, err := s.create(model.VolumeChange{Name: "copy", Namespaces: api.NamespaceList{"blog--1"}}); err == nil {
+		t.Error("a preview of blog has a share of its own")
+	}
 	if _, err := s.create(model.VolumeChange{Name: "db", Namespaces: api.NamespaceList{"shop"}}); err != nil {
 		t.Error(err)
 	}

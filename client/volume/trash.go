@@ -83,7 +83,7 @@ func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 	t.History = append([]string{s.record(name).ID}, s.record(name).Replaces...)
 	all, own := s.trash(), int64(0)
 	for _, o := range all {
-		if slices.Equal(o.Namespaces, t.Namespaces) {
+		if o.Namespaces.SameRoots(t.Namespaces) {
 			own++
 		}
 	}

@@ -73,7 +73,7 @@ func (t *Table) Launch(o *Request, parent *api.Job, jobs Jobs, now time.Time) (u
 	case jobs.Unplaced != "":
 		note = reason.RunNotPlaced.New(jobs.Unplaced)
 	case jobs.NoRoom != nil:
-		note = reason.NamespaceFull.New(parent.RootNamespace())
+		note = reason.NamespaceFull.New(string(parent.RootNamespace()))
 	}
 	after := *parent
 	after.Launched = &api.Launched{Time: due, Note: note}

@@ -497,7 +497,7 @@ func (w *World) ServesRoutes(except ...string) bool {
 func (w *World) PortHolder(int, int) api.Reason { return "" }
 
 // Quota implements scheduler.State. A World has no quotas.
-func (w *World) Quota(string) api.QuotaStatus { return api.QuotaStatus{} }
+func (w *World) Quota(api.Root) api.QuotaStatus { return api.QuotaStatus{} }
 
 // OneOffs implements scheduler.State. Only the state machine launches one-off jobs.
 func (w *World) OneOffs(string) []model.OneOffRun { return nil }

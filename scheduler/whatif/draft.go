@@ -36,7 +36,7 @@ type draft struct {
 	jobs          map[string]*api.Job
 	rows          map[api.ID]model.AllocationRow // rows that differ from the underlying state
 	ports         map[nodePort]bool              // overrides the port usage in the underlying state
-	usage         map[string]api.QuotaUsage      // difference from the underlying state, by namespace
+	usage         map[api.Root]api.QuotaUsage    // difference from the underlying state, by namespace
 	freedCapacity bool                           // true if resources were freed on a ready node
 }
 
@@ -119,15 +119,15 @@ func (d *draft) chargeQuota(job string, held api.Resources, by int64) {
 		return
 	}
 	if d.usage == nil {
-		d.usage = map[string]api.QuotaUsage{}
+		d.usage = map[api.Root]api.QuotaUsage{}
 	}
 	d.usage[namespace] = d.usage[namespace].AddInstances(by, held)
 }
 
 // Quota implements scheduler.State.
-func (d *draft) Quota(namespace string) api.QuotaStatus {
+func (d *draft) Quota(namespace api.Root) api.QuotaStatus {
 	q := d.State.Quota(namespace)
-	q.Used = q.Used.Add(d.usage[api.RootNamespace(namespace)])
+	q.Used = q.Used.Add(d.usage[namespace])
 	return q
 }
 

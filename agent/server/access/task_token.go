@@ -62,7 +62,7 @@ func (s *Service) taskToken(text string) (api.Token, error) {
 	}
 	j, _ := tokenHolder(snapshot, id)
 	return api.Token{ID: id, Kind: api.TokenTask, Name: api.TaskTokenPrefix + cmp.Or(j.Parent, j.Name),
-		ActsAs: api.TaskTokenPrefix + j.RootNamespace()}, nil
+		ActsAs: api.TaskTokenPrefix + string(j.RootNamespace())}, nil
 }
 
 func taskTokenID(snapshot *fsm.Snapshot, allocation api.ID, index uint64) string {

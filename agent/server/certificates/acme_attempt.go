@@ -41,8 +41,8 @@ type postponed struct {
 
 func (p *postponed) Error() string { return wording.Reason(p.why) }
 
-func (a *attempt) namespace() string { return api.RootNamespaceOf(a.job) }
-func (a *attempt) now() time.Time    { return a.loop.Now().UTC() }
+func (a *attempt) namespace() api.Root { return api.RootNamespaceOf(a.job) }
+func (a *attempt) now() time.Time      { return a.loop.Now().UTC() }
 
 // save writes the host's row together with the given changes.
 func (a *attempt) save(update fsm.UpdateACME) error {

@@ -35,16 +35,16 @@ type ACMELoop struct {
 	AwaitEdges func(context.Context)
 
 	transport *http.Transport
-	accountMu sync.Mutex        // held while reading, changing and writing back the account
-	running   map[string]string // maps host to namespace; only used by the loop's own goroutine
-	finished  chan string       // hosts
+	accountMu sync.Mutex          // held while reading, changing and writing back the account
+	running   map[string]api.Root // maps host to namespace; only used by the loop's own goroutine
+	finished  chan string         // hosts
 }
 
 // Run runs the loop until ctx is canceled or a write fails. It waits for the attempts that it has started.
 func (l *ACMELoop) Run(ctx context.Context) error {
 	l.transport = newTransport(l.Authority.Roots.Pool())
 	defer l.transport.CloseIdleConnections()
-	l.running = map[string]string{}
+	l.running = map[string]api.Root{}
 	l.finished = make(chan string, maxAttempts)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -87,7 +87,7 @@ func (l *ACMELoop) pass(ctx context.Context, g *errgroup.Group) (next time.Time,
 		next = now.Add(2 * time.Second) // polling is cheaper than watching every node in a large cluster
 	}
 	cleanups, nextCleanup := l.dueCleanups(snapshot, hosts, now)
-	busy := map[string]int{}
+	busy := map[api.Root]int{}
 	for _, namespace := range l.running {
 		busy[namespace]++
 	}

@@ -26,7 +26,7 @@ func (a *Authority) allowedProvider(snapshot *fsm.Snapshot, h fsm.TLSHost) *dnsz
 	if provider == nil || h.Job == "" || api.IsPreview(namespace) { // An operator has chosen the host or its domain.
 		return provider
 	}
-	quota := snapshot.Quota(namespace).Quota
+	quota := snapshot.Quota(api.RootNamespace(namespace)).Quota
 	if (quota.Hosts == nil && namespace != api.DefaultNamespace) ||
 		quota.CheckClaim(api.RouteClaim{Job: h.Job, Host: h.Host}) != nil {
 		return nil

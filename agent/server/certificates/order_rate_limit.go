@@ -24,7 +24,7 @@ func recentOrders(orders []fsm.RecentOrder, now time.Time) []fsm.RecentOrder {
 	return slices.DeleteFunc(slices.Clone(orders), func(o fsm.RecentOrder) bool { return now.Sub(o.At) >= time.Hour })
 }
 
-func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
+func ordersBy(orders []fsm.RecentOrder, namespace api.Root) (n int) {
 	for _, o := range orders {
 		if o.Namespace == namespace {
 			n++
@@ -34,7 +34,7 @@ func ordersBy(orders []fsm.RecentOrder, namespace string) (n int) {
 }
 
 // orderAllowedAt returns the earliest time, not before now, at which the hourly limit lets a namespace place an order.
-func orderAllowedAt(orders []fsm.RecentOrder, namespace string, now time.Time) time.Time {
+func orderAllowedAt(orders []fsm.RecentOrder, namespace api.Root, now time.Time) time.Time {
 	orders = recentOrders(orders, now)
 	for len(orders) >= 2*ordersPerHour ||
 		(len(orders) >= ordersPerHour && ordersBy(orders, namespace) >= reservedOrders) {

@@ -72,8 +72,8 @@ func TestBackoff(t *testing.T) {
 func TestOrderLimit(t *testing.T) {
 	var orders []fsm.RecentOrder
 	place := func(namespace string, now time.Time) (n int) {
-		for ; n < 100 && orderAllowedAt(orders, namespace, now) == now; n++ {
-			orders = append(orders, fsm.RecentOrder{At: now, Namespace: namespace})
+		for ; n < 100 && orderAllowedAt(orders, api.RootNamespace(namespace), now) == now; n++ {
+			orders = append(orders, fsm.RecentOrder{At: now, Namespace: api.RootNamespace(namespace)})
 		}
 		return n
 	}

@@ -32,7 +32,7 @@ const (
 // Service checks submissions. It is safe for concurrent use.
 type Service struct {
 	dispatcher *dispatcher.Service
-	questions  share.Pool // the questions in flight, by namespace
+	questions  share.ByRoot // the questions in flight, by namespace
 }
 
 // New returns the service.

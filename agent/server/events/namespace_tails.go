@@ -13,7 +13,7 @@ const keptPerNamespace = 256
 
 // namespaceTails has the latest events of each namespace's jobs, oldest first. The journal itself can't evict by
 // namespace, because a stream that resumes must have no gaps.
-type namespaceTails map[string][]model.Event
+type namespaceTails map[api.Root][]model.Event
 
 func (t namespaceTails) add(events []model.Event) {
 	for len(events) > 0 {

@@ -39,7 +39,7 @@ func (p pinner) artifactDigest(job, task string, a *api.Artifact) string {
 	return a.Digest
 }
 
-func (p pinner) checkArtifact(namespace string, a *api.Artifact) error {
+func (p pinner) checkArtifact(namespace api.Root, a *api.Artifact) error {
 	switch image := p.snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: a.Digest}); {
 	case a.Digest == "" && p.purpose != ForSimulate:
 		return fmt.Errorf("%.80q is a local path: run 'cube task run' on the computer that has it, or use a URL with sha256", a.Source)

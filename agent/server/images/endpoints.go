@@ -179,7 +179,8 @@ func (s *Service) commit(ctx context.Context, p api.ImagePush, w api.WriteMeta) 
 	if _, err := s.replica.Apply(put, replica.WithoutRequestID(w)); err != nil {
 		return nil, err
 	}
-	if i := s.replica.Snapshot().Image(fsm.ImageKey{Namespace: p.Namespace, Digest: p.Digest()}); i != nil {
+	key := fsm.ImageKey{Namespace: api.RootNamespace(p.Namespace), Digest: p.Digest()}
+	if i := s.replica.Snapshot().Image(key); i != nil {
 		return i, nil
 	}
 	return nil, api.Errorf(api.CodeConflict, "the image was deleted immediately after it was pushed")

@@ -51,7 +51,7 @@ func (p pinner) pinnedSeed(j *api.Job, r *api.VolumeRequest) (*api.Seed, error) 
 }
 
 // seedImage returns nil unless the image exists, and has the form of a seed.
-func seedImage(snapshot *fsm.Snapshot, namespace, digest string) *api.Image {
+func seedImage(snapshot *fsm.Snapshot, namespace api.Root, digest string) *api.Image {
 	image := snapshot.Image(fsm.ImageKey{Namespace: namespace, Digest: digest})
 	if image == nil || image.Architecture != api.ArtifactArchitecture || len(image.Layers) != 2 ||
 		image.Layers[0].Size > seed.MaxListingBytes {
@@ -61,12 +61,12 @@ func seedImage(snapshot *fsm.Snapshot, namespace, digest string) *api.Image {
 }
 
 // SeedListing returns the encoded seed.Listing of a seed, or nil if the store doesn't have that seed.
-func (s *Service) SeedListing(ctx context.Context, namespace, digest string) ([]byte, error) {
+func (s *Service) SeedListing(ctx context.Context, namespace api.Root, digest string) ([]byte, error) {
 	image := seedImage(s.replica.Snapshot(), namespace, digest)
 	if image == nil {
 		return nil, nil
 	}
-	content, err := s.OpenLayer(ctx, Layer{namespace, image.Layers[0]})
+	content, err := s.OpenLayer(ctx, Layer{string(namespace), image.Layers[0]})
 	if api.CodeOf(err) == api.CodeNotFound {
 		return nil, nil
 	} else if err != nil {

@@ -27,7 +27,7 @@ type Service struct {
 	transfers imagestore.Transfers // transfers to and from nodes and users
 	copiers   share.Pool           // the number of copies, by namespace
 	copies    share.Pool           // the blobs that are being copied from other servers
-	lookups   share.Pool           // the tags that nodes are being asked about, by namespace
+	lookups   share.ByRoot         // the tags that nodes are being asked about, by namespace
 	copied    signal.Broadcast
 	index     *imageIndex
 	fallback  LayerSource

@@ -109,7 +109,7 @@ func (s *Service) nodesToAsk(snapshot *fsm.Snapshot, q model.TagQuery) (nodes []
 
 func (s *Service) mayAsk(n *api.Node, q model.TagQuery) bool {
 	return s.dispatcher.Reaches(n) && n.Drivers[q.Driver].Healthy &&
-		n.Access.AllowsImage(api.RootNamespaceOf(q.Job), q.NoHost, q.Image)
+		n.Access.AllowsImage(api.NamespaceOf(q.Job), q.NoHost, q.Image)
 }
 
 // lacksSession reports whether no node can be asked about a tag, although one might be able to answer.

@@ -59,7 +59,8 @@ func (s *Store) CheckShare(namespace string, missing []api.BlobUpload) error {
 func (s *Store) checkShare(namespace string, needed int64) error {
 	own := s.usedBy(namespace)
 	capacity, err := s.capacity()
-	if err != nil || needed == 0 || share.Hard(capacity).UnlessSingleTeam(namespace)(own, s.used, needed) {
+	fits := share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(namespace))
+	if err != nil || needed == 0 || fits(own, s.used, needed) {
 		return err
 	}
 	return api.Errorf(api.CodeTooLarge, "the image store is full for namespace %s: it uses %s and needs %s more, which leaves too little for other namespaces", namespace, api.FormatBytes(own), api.FormatBytes(needed))
@@ -99,7 +100,7 @@ func (s *Store) roomAfter(e rpc.Eviction) (inStore, inShare bool) {
 	}
 	capacity, err := s.capacity()
 	return err == nil && used+needed <= capacity,
-		share.Hard(capacity).UnlessSingleTeam(e.Push.Namespace)(own, used, needed)
+		share.Hard(capacity).UnlessSingleTeam(api.RootNamespace(e.Push.Namespace))(own, used, needed)
 }
 
 // usedBy returns the charges of a namespace. The caller must hold s.mu.

@@ -56,7 +56,7 @@ func (s *Service) resolveChoices(snapshot *fsm.Snapshot, name string, r *api.Dis
 
 // checkChoices refuses a node or a size with which the run would wait in vain, even in an empty cluster.
 func checkChoices(snapshot *fsm.Snapshot, j *api.Job, r *api.DispatchRequest) error {
-	quota, n := snapshot.Quota(j.Namespace()).Quota, snapshot.Node(r.Node)
+	quota, n := snapshot.Quota(j.RootNamespace()).Quota, snapshot.Node(r.Node)
 	for _, t := range j.Tasks {
 		size := r.Resources.Of(t).Reserved()
 		allowed := api.Resources{CPU: *cmp.Or(quota.CPU, &size.CPU), Memory: *cmp.Or(quota.Memory, &size.Memory),
@@ -109,7 +109,7 @@ func offers(snapshot *fsm.Snapshot, j *api.Job, o scheduler.Options) *api.Offers
 		out.Runs = 1
 	}
 	// A dispatch returns before its run is placed. The caller must not be offered the same room again meanwhile.
-	quota, awaited := snapshot.Quota(j.Namespace()), map[string]api.Resources{}
+	quota, awaited := snapshot.Quota(j.RootNamespace()), map[string]api.Resources{}
 	for _, stage := range []launch.Stage{launch.Queued, launch.Active} {
 		for name := range snapshot.Launches().In(j.Name, stage) {
 			out.Runs = max(0, out.Runs-1)

@@ -15,7 +15,7 @@ import (
 // it has changed. It changes the jobs themselves, so that a version shows what runs.
 func limitMemory(snapshot *fsm.Snapshot, jobs []*api.Job) (warnings []api.Problem) {
 	for _, j := range jobs {
-		if snapshot.Quota(j.Namespace()).Quota.Memory == nil {
+		if snapshot.Quota(j.RootNamespace()).Quota.Memory == nil {
 			continue
 		}
 		changed := map[string][]string{} // names by outcome, because most tasks get the same

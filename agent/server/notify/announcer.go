@@ -259,7 +259,7 @@ func (n *news) source() string {
 	if n.record.Ended {
 		return stateResolved
 	}
-	return string(n.record.Severity) + "/" + api.RootNamespace(n.record.Namespace)
+	return string(n.record.Severity) + "/" + string(api.RootNamespace(n.record.Namespace))
 }
 
 // send adds messages about problems that have all opened, or all ended. Those that have to wait come up again.

@@ -36,7 +36,7 @@ func (w Webhook) wants(n *model.Notification) bool {
 }
 
 func (w Webhook) covers(namespace string) bool {
-	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, api.RootNamespace(namespace))
+	return len(w.Namespaces) == 0 || slices.Contains(w.Namespaces, string(api.RootNamespace(namespace)))
 }
 
 // rateLimit is the number of messages in a window about one class of events, from one job or namespace.
@@ -49,7 +49,7 @@ func (l rateLimit) key() string { return l.class + " of " + l.source }
 
 // limitsOf returns the limits that a job's event counts toward. One job can't use up the limit of its namespace.
 func limitsOf(n *model.Notification) []rateLimit {
-	job, namespace := "job "+n.Entry.Job, "namespace "+api.RootNamespace(n.Namespace())
+	job, namespace := "job "+n.Entry.Job, "namespace "+string(api.RootNamespace(n.Namespace()))
 	if n.Event.Routine() {
 		return []rateLimit{{"routine", job, 20}, {"routine", namespace, 60}}
 	}

@@ -43,7 +43,7 @@ func Adapt(snapshot *fsm.Snapshot, namespace string, jobs []*api.Job) (Report, e
 	if !api.IsPreview(namespace) {
 		return Report{}, nil
 	}
-	a := &adapter{snapshot: snapshot, domain: snapshot.Quota(namespace).Quota.PreviewDomain}
+	a := &adapter{snapshot: snapshot, domain: snapshot.Quota(api.RootNamespace(namespace)).Quota.PreviewDomain}
 	_, a.name = api.SplitPreview(namespace)
 	a.chooseHosts(jobs)
 	for _, j := range jobs {

@@ -79,7 +79,7 @@ func (s *store) add(key listKey, e entry, now time.Time) {
 func leastNeeded(list []entry) (index int) {
 	counts, most := map[[2]string]int{}, 0
 	for i, e := range list {
-		group := [2]string{api.RootNamespaceOf(e.caller.Job), string(e.target.Kind)}
+		group := [2]string{string(api.RootNamespaceOf(e.caller.Job)), string(e.target.Kind)}
 		if counts[group]++; counts[group] >= most {
 			most, index = counts[group], i
 		}

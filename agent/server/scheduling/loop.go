@@ -71,7 +71,7 @@ func nextBatch(snapshot *fsm.Snapshot, now time.Time, size int) []*api.Evaluatio
 	if len(first) < size || len(snapshot.Namespaces()) == 1 {
 		return first
 	}
-	batch, counts := first, map[string]int{}
+	batch, counts := first, map[api.Root]int{}
 	for _, e := range first {
 		counts[api.RootNamespaceOf(e.Job)]++
 	}

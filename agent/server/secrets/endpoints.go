@@ -226,7 +226,7 @@ func (s *Service) writeSecret(ctx context.Context, body fsm.Body, w api.WriteMet
 	}
 	for r := range snapshot.Routes() {
 		if r.Password != "" &&
-			slices.Contains(names, api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret())) {
+			slices.Contains(names, api.RootNamespaceOf(r.Job).Qualify(r.PasswordSecret())) {
 			change.Routes = append(change.Routes, r.Pattern())
 		}
 	}

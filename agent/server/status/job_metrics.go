@@ -139,7 +139,7 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summed int) {
 	var other JobMetrics
 	tasks := 0
-	jobs = share.Interleave(jobs, func(j *JobMetrics) (string, int) {
+	jobs = share.Interleave(jobs, func(j *JobMetrics) (api.Root, int) {
 		return api.RootNamespaceOf(j.Name), max(len(j.Tasks), maxMetricTasks/maxMetricJobs)
 	})
 	for _, j := range jobs {

@@ -98,7 +98,7 @@ func mostVaried(all []api.Problem, limit int) []api.Problem {
 		return all
 	}
 	kept := map[string]bool{}
-	holder := func(p api.Problem) (string, int) { return p.Kind + "/" + api.RootNamespace(p.Namespace()), 1 }
+	holder := func(p api.Problem) (string, int) { return p.Kind + "/" + string(api.RootNamespace(p.Namespace())), 1 }
 	for _, p := range share.Interleave(all, holder)[:limit] {
 		kept[p.ID] = true
 	}

@@ -20,7 +20,7 @@ type VolumeMetrics struct {
 func volumeMetrics(all []api.VolumeData) (out []*VolumeMetrics) {
 	type key struct{ namespace, name string }
 	byKey := map[key]*VolumeMetrics{}
-	holder := func(d api.VolumeData) (string, int) { return api.RootNamespaceOf(d.Job), 1 }
+	holder := func(d api.VolumeData) (api.Root, int) { return api.RootNamespaceOf(d.Job), 1 }
 	for _, d := range share.Interleave(all, holder) {
 		k := key{api.NamespaceOf(d.Job), d.Volume}
 		if byKey[k] == nil && len(out) >= maxMetricVolumes {

@@ -239,7 +239,7 @@ func (s *Service) ReadVolumeBackup(ctx context.Context, name string, of api.Volu
 }
 
 func (s *Service) dump(ctx context.Context, m *manifest, path string, to *io.PipeWriter) error {
-	err := inPool(ctx, &s.downloads, m.namespace(), func() error {
+	err := inPool(ctx, &s.downloads, api.RootNamespaceOf(m.Job), func() error {
 		return s.read(ctx, m, func() error {
 			return m.dump(ctx, path, func(ctx context.Context) io.Writer { return interruptibleWriter{ctx, to} })
 		})

@@ -51,9 +51,9 @@ func (s store) slotFor(address string) string {
 }
 
 // logPool is separate for each store, so that one that hangs doesn't hold up the others.
-func (s *Service) logPool(to string) *share.Pool {
-	pool, _ := s.logPools.LoadOrStore(to, &share.Pool{})
-	return pool.(*share.Pool)
+func (s *Service) logPool(to string) *share.ByRoot {
+	pool, _ := s.logPools.LoadOrStore(to, &share.ByRoot{})
+	return pool.(*share.ByRoot)
 }
 
 // logPosition returns where a database's log is now. It has some patience with a database that is starting.

@@ -216,10 +216,10 @@ func (f *follower) copy(ctx context.Context, r *round) error {
 		return f.lost(err)
 	}
 	pool := f.service.logPool(to.to)
-	if err := pool.Wait(ctx, from.job.Namespace(), share.Soft(maxLogCopies)); err != nil {
+	if err := pool.Wait(ctx, from.job.RootNamespace(), share.Soft(maxLogCopies)); err != nil {
 		return failure("the store is busy with the logs of other databases")
 	}
-	defer pool.Release(from.job.Namespace(), 1)
+	defer pool.Release(from.job.RootNamespace(), 1)
 	return f.store(ctx, to, to.archivePrefix(from.job.Namespace(), v), r)
 }
 

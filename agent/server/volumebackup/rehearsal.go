@@ -367,7 +367,7 @@ func (r *rehearsal) restore(ctx context.Context) error {
 }
 
 // poolFor keeps a rehearsal, whose moves have no stage, from holding up a real restore.
-func (s *Service) poolFor(move *api.VolumeMove) *share.Pool {
+func (s *Service) poolFor(move *api.VolumeMove) *share.ByRoot {
 	if move.Stage == "" {
 		return &s.downloads
 	}

@@ -309,7 +309,7 @@ func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
 	}
 	defer end()
 	namespace := api.NamespaceOf(move.Backup.Job)
-	err = inPool(ctx, s.poolFor(move), namespace, func() error {
+	err = inPool(ctx, s.poolFor(move), api.RootNamespace(namespace), func() error {
 		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
 		if err != nil {
 			return err

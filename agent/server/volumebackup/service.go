@@ -57,10 +57,11 @@ type Service struct {
 	readers  readers
 	suspects chan *manifest // backups that a reader has found damaged
 	// These are shared among namespaces. They are separate so that a restore never waits for anything else.
-	transfers, restores, downloads, listings share.Pool
+	transfers, restores, downloads share.ByRoot
+	listings                       share.Pool // by caller
 
 	followers sync.Map // *follower by logKey; only on the leader
-	logPools  sync.Map // *share.Pool by store
+	logPools  sync.Map // *share.ByRoot by store
 }
 
 // New returns the service.
@@ -159,7 +160,8 @@ func (s *Service) noStore() error {
 }
 
 // holding runs work once the holder has a unit of the pool.
-func holding(ctx context.Context, pool *share.Pool, holder string, rule share.Rule, work func() error) error {
+func holding[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, rule share.Rule,
+	work func() error) error {
 	if pool.Wait(ctx, holder, rule) != nil {
 		return context.Cause(ctx)
 	}
@@ -168,13 +170,13 @@ func holding(ctx context.Context, pool *share.Pool, holder string, rule share.Ru
 }
 
 // inPool runs work as one of a pool's maxTransfers.
-func inPool(ctx context.Context, pool *share.Pool, holder string, work func() error) error {
+func inPool[H comparable](ctx context.Context, pool *share.PoolOf[H], holder H, work func() error) error {
 	return holding(ctx, pool, holder, share.Soft(maxTransfers), work)
 }
 
 // exclusively runs work as a transfer, while nothing else writes to the lineage's repositories or checks them.
 func (s *Service) exclusively(ctx context.Context, namespace, volume, lineage string, work func() error) error {
 	return holding(ctx, &s.volumes, volume+" "+lineage, share.Each(1), func() error {
-		return inPool(ctx, &s.transfers, namespace, work)
+		return inPool(ctx, &s.transfers, api.RootNamespace(namespace), work)
 	})
 }

@@ -20,7 +20,7 @@ const seedTimeout = time.Minute
 // SeedStore has the seeds of the retained job versions.
 type SeedStore interface {
 	// SeedListing returns nil if the store doesn't have the seed.
-	SeedListing(ctx context.Context, namespace, digest string) ([]byte, error)
+	SeedListing(ctx context.Context, namespace api.Root, digest string) ([]byte, error)
 }
 
 // seededCopy is a volume on its node.

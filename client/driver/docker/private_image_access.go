@@ -145,7 +145,7 @@ func withLoginHint(c *driver.Config, name string, err error) error {
 	var failed *driver.StartError
 	if errors.As(err, &failed) && !mayLogIn(c, name) {
 		failed.Err = fmt.Errorf("%w (for a private image, add namespace %s to a registry block on the node)",
-			failed.Err, api.NamespaceOf(c.Job))
+			failed.Err, api.RootNamespaceOf(c.Job))
 	}
 	return err
 }

@@ -13,15 +13,15 @@ const maxBuffered = 128 << 20
 
 // budget tracks one response's part of the memory. The zero value has no limit.
 type budget struct {
-	pool      *share.Pool
-	namespace string
+	pool      *share.ByRoot
+	namespace api.Root
 	taken     int64
 }
 
 type budgetKey struct{}
 
 // WithBudget returns a context for a driver's Logs method that charges buffered lines to the namespace.
-func WithBudget(ctx context.Context, pool *share.Pool, namespace string) context.Context {
+func WithBudget(ctx context.Context, pool *share.ByRoot, namespace api.Root) context.Context {
 	return context.WithValue(ctx, budgetKey{}, budget{pool: pool, namespace: namespace})
 }
 

@@ -9,9 +9,9 @@ import (
 )
 
 func TestBufferedLinesAreChargedToTheNamespace(t *testing.T) {
-	var pool share.Pool
+	var pool share.ByRoot
 	pool.Take("blog", maxBuffered-1, share.Each(maxBuffered))
-	read := func(namespace string) (*Response, error) {
+	read := func(namespace api.Root) (*Response, error) {
 		r := NewResponse(io.Discard, api.LogRequest{Tail: 10})
 		t.Cleanup(r.UseBudget(WithBudget(t.Context(), &pool, namespace)))
 		return r, r.Add(Record{Stream: Stdout, Text: []byte("line\n")})

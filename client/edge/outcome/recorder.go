@@ -115,7 +115,7 @@ func (r *Recorder) failing(now time.Time) []rpc.FailingRoute {
 	all := slices.SortedFunc(maps.Values(found), func(a, b rpc.FailingRoute) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Pattern+a.Exposed, b.Pattern+b.Exposed))
 	})
-	all = share.Interleave(all, func(f rpc.FailingRoute) (string, int) { return api.ServiceNamespace(f.Service), 1 })
+	all = share.Interleave(all, func(f rpc.FailingRoute) (api.Root, int) { return api.ServiceNamespace(f.Service), 1 })
 	return all[:min(len(all), rpc.MaxFailingRoutes)]
 }
 

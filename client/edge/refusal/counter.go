@@ -111,7 +111,7 @@ func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 		return nil, next
 	}
 	slices.SortFunc(pending, func(a, b *tally) int { return a.due.Compare(b.due) })
-	pending = share.Interleave(pending, func(t *tally) (string, int) { return api.RootNamespaceOf(t.Caller.Job), 1 })
+	pending = share.Interleave(pending, func(t *tally) (api.Root, int) { return api.RootNamespaceOf(t.Caller.Job), 1 })
 	for _, t := range pending[:min(len(pending), rpc.MaxReportRefusals)] {
 		t.Age = now.Sub(t.last)
 		taken = append(taken, t.Refusal)

@@ -36,7 +36,7 @@ type limit struct {
 	config  Config
 	logging rate.Sometimes
 
-	byNamespace share.Pool // only for exposed ports
+	byNamespace share.ByRoot // only for exposed ports
 
 	mu       sync.Mutex // guards the fields below
 	total    int

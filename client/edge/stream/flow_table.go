@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"cube/api"
 	"cube/client/edge/shortage"
 	"cube/internal/lib/share"
 )
@@ -35,7 +36,7 @@ func flowLimit() int {
 
 // flowOwner is whose share a flow counts toward. Without a client, it stands for the whole namespace.
 type flowOwner struct {
-	namespace string
+	namespace api.Root
 	client    netip.Addr
 }
 

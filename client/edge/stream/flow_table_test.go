@@ -7,13 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cube/api"
 	"cube/client/edge/shortage"
 )
 
 func TestAFloodOnlyEvictsItsOwnFlows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		flows := newFlowTable(1000, newFixture(t).config)
-		add := func(namespace string, client, datagrams int) {
+		add := func(namespace api.Root, client, datagrams int) {
 			t.Helper()
 			evicted, err := flows.add(&flow{datagrams: datagrams, usedAt: time.Now(),
 				owner: flowOwner{namespace, netip.AddrFrom4([4]byte{10, 0, 0, byte(client)})}})

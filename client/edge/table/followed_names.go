@@ -85,7 +85,7 @@ func (t *Table) follow(name string, now time.Time) *Service {
 // evict drops the least recently used name of the namespace that has the most. Names that don't resolve are evicted
 // first, so that a container that looks up random names can't evict valid ones.
 func (t *Table) evict() bool {
-	counts := map[string]int{}
+	counts := map[api.Root]int{}
 	for name, s := range t.services {
 		if spec := s.Spec(); !t.routed[name] && spec.Version != 0 && !spec.Missing {
 			counts[s.namespace()]++
@@ -112,7 +112,7 @@ func (t *Table) evict() bool {
 	return victim != nil
 }
 
-func (s *Service) namespace() string {
+func (s *Service) namespace() api.Root {
 	spec := s.Spec()
 	if spec.Job != "" {
 		return api.RootNamespaceOf(spec.Job) // The name may be an address.

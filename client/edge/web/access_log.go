@@ -27,7 +27,7 @@ type accessLog struct {
 
 // attachLogs gives the routes their logs, and takes over the earlier ones. Each namespace gets the same room.
 func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog) {
-	sites := map[string]int{} // by namespace
+	sites := map[api.Root]int{} // by namespace
 	for _, r := range routes {
 		if !r.AccessLog {
 			continue

@@ -31,7 +31,7 @@ type admission struct {
 }
 
 func newAdmission(r *model.IngressRoute) *admission {
-	a := &admission{secret: api.QualifiedName(api.RootNamespaceOf(r.Job), r.PasswordSecret())}
+	a := &admission{secret: api.RootNamespaceOf(r.Job).Qualify(r.PasswordSecret())}
 	a.limit.subject = r.Pattern()
 	a.limit.requests, a.limit.per = r.Rate()
 	for _, text := range r.From {

@@ -15,7 +15,7 @@ const maxCountedPaths = 20_000
 // attachPaths gives the routes their jobs' tables, and takes over the earlier ones. Each namespace gets the same room.
 func (index *routeIndex) attachPaths(routes []*route, earlier map[string]*pathstats.Table) {
 	index.paths = map[string]*pathstats.Table{}
-	jobs := map[string]int{} // by namespace
+	jobs := map[api.Root]int{} // by namespace
 	for _, r := range routes {
 		if index.paths[r.Job] == nil {
 			index.paths[r.Job] = cmp.Or(earlier[r.Job], &pathstats.Table{})

@@ -40,8 +40,8 @@ type Proxy struct {
 	fallback     certificate
 	clients      *clientConns
 	inFlight     requestCounts
-	byNamespace  share.Pool // requests in flight
-	pools        sync.Map   // maps *table.Backend to *pool
+	byNamespace  share.ByRoot // requests in flight
+	pools        sync.Map     // maps *table.Backend to *pool
 	buffers      bufferPool
 	traffic      traffic
 	routes       atomic.Pointer[routeIndex]
@@ -51,8 +51,8 @@ type Proxy struct {
 
 	indexing    sync.Mutex // held while routes is rebuilt
 	rates       rateBuckets
-	compressing share.Pool // responses that are being compressed
-	compressors sync.Pool  // idle *gzip.Writer
+	compressing share.ByRoot // responses that are being compressed
+	compressors sync.Pool    // idle *gzip.Writer
 
 	mu        sync.Mutex      // synchronizes Serve with Shutdown
 	stopping  context.Context // canceled by Shutdown

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"cube/api"
 	"cube/internal/lib/share"
 
 	"github.com/hashicorp/go-hclog"
@@ -15,7 +16,7 @@ func requestLimit(connections int) int64 { return int64(connections * 4 / 5) }
 
 // withinLimit calls send, or responds itself if the client's address has too many requests in flight. Trusted proxies
 // are exempt from that, but not from the share of the route's namespace, whose instances decide how long requests take.
-func (x *exchange) withinLimit(namespace string, send func()) {
+func (x *exchange) withinLimit(namespace api.Root, send func()) {
 	if !x.origin.trusted {
 		defer x.proxy.inFlight.add(x.origin.peer, -1)
 		if int64(x.proxy.inFlight.add(x.origin.peer, 1)) > x.proxy.clients.perClient.Load() {

@@ -94,8 +94,8 @@ func (all *points) add(p rpc.Point) {
 
 // expire also drops points from the future, which a clock leaves behind when it is set back. It returns the number of
 // series that each namespace still has.
-func (s *Store) expire(now int64) map[string]int64 {
-	held := map[string]int64{}
+func (s *Store) expire(now int64) map[api.Root]int64 {
+	held := map[api.Root]int64{}
 	for key, all := range s.series {
 		for i, t := range tiers {
 			all[i] = all[i][search(all[i], now-seconds(t.length)):search(all[i], now+1)]

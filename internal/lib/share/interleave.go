@@ -7,10 +7,10 @@ import (
 
 // Interleave returns the items in an order in which their holders take turns, by cost. Cutting the result short only
 // affects the holders that have the most. The items of each holder keep their order.
-func Interleave[T any](items []T, of func(T) (holder string, cost int)) []T {
+func Interleave[T any, H comparable](items []T, of func(T) (holder H, cost int)) []T {
 	type turn struct{ total, index int }
 	turns := make([]turn, len(items))
-	totals := map[string]int{}
+	totals := map[H]int{}
 	for i, item := range items {
 		holder, cost := of(item)
 		totals[holder] += cost

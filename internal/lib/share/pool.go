@@ -4,15 +4,23 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"cube/api"
 )
 
-// Pool counts the units that each holder has taken. The zero value is ready to use, and is safe for concurrent use.
-type Pool struct {
+// Pool is shared among holders such as callers or volumes.
+type Pool = PoolOf[string]
+
+// ByRoot is shared among namespaces. Previews use their parent's share, or a branch could multiply it.
+type ByRoot = PoolOf[api.Root]
+
+// PoolOf counts the units that each holder has taken. The zero value is ready to use, and is safe for concurrent use.
+type PoolOf[H comparable] struct {
 	mu      sync.Mutex // guards the fields below
 	total   int64
-	held    map[string]int64
-	waiting map[string][]*waiter // oldest first; no list is empty
-	turns   uint64               // the number of turns given out
+	held    map[H]int64
+	waiting map[H][]*waiter // oldest first; no list is empty
+	turns   uint64          // the number of turns given out
 }
 
 type waiter struct {
@@ -22,7 +30,7 @@ type waiter struct {
 }
 
 // Take takes n units if the rule allows it, in which case the caller must release them. It never blocks.
-func (p *Pool) Take(holder string, n int64, rule Rule) bool {
+func (p *PoolOf[H]) Take(holder H, n int64, rule Rule) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !rule(p.held[holder], p.total, n) {
@@ -34,7 +42,7 @@ func (p *Pool) Take(holder string, n int64, rule Rule) bool {
 
 // Wait blocks until it has taken one unit, or returns ctx.Err(). A free unit goes to the waiting holder that has the
 // fewest. Holders that have the same number take turns.
-func (p *Pool) Wait(ctx context.Context, holder string, rule Rule) error {
+func (p *PoolOf[H]) Wait(ctx context.Context, holder H, rule Rule) error {
 	if p.Take(holder, 1, rule) {
 		return nil
 	}
@@ -55,7 +63,7 @@ func (p *Pool) Wait(ctx context.Context, holder string, rule Rule) error {
 }
 
 // Release returns n units.
-func (p *Pool) Release(holder string, n int64) {
+func (p *PoolOf[H]) Release(holder H, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.add(holder, -n)
@@ -63,15 +71,15 @@ func (p *Pool) Release(holder string, n int64) {
 }
 
 // Total returns the units that all holders have together.
-func (p *Pool) Total() int64 {
+func (p *PoolOf[H]) Total() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.total
 }
 
-func (p *Pool) add(holder string, n int64) {
+func (p *PoolOf[H]) add(holder H, n int64) {
 	if p.held == nil {
-		p.held = map[string]int64{}
+		p.held = map[H]int64{}
 	}
 	p.total += n
 	if p.held[holder] += n; p.held[holder] == 0 {
@@ -79,11 +87,11 @@ func (p *Pool) add(holder string, n int64) {
 	}
 }
 
-func (p *Pool) enqueue(holder string, rule Rule) *waiter {
+func (p *PoolOf[H]) enqueue(holder H, rule Rule) *waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.waiting == nil {
-		p.waiting = map[string][]*waiter{}
+		p.waiting = map[H][]*waiter{}
 	}
 	p.turns++
 	w := &waiter{rule: rule, turn: p.turns, granted: make(chan struct{})}
@@ -92,14 +100,14 @@ func (p *Pool) enqueue(holder string, rule Rule) *waiter {
 	return w
 }
 
-func (p *Pool) dequeue(holder string, i int) {
+func (p *PoolOf[H]) dequeue(holder H, i int) {
 	if p.waiting[holder] = slices.Delete(p.waiting[holder], i, i+1); len(p.waiting[holder]) == 0 {
 		delete(p.waiting, holder)
 	}
 }
 
 // grant gives a unit to every waiter that may have one.
-func (p *Pool) grant() {
+func (p *PoolOf[H]) grant() {
 	for holder, w := p.next(); w != nil; holder, w = p.next() {
 		p.add(holder, 1)
 		p.dequeue(holder, 0)
@@ -112,7 +120,7 @@ func (p *Pool) grant() {
 }
 
 // next returns the waiter to serve, or nil if none may have a unit.
-func (p *Pool) next() (holder string, best *waiter) {
+func (p *PoolOf[H]) next() (holder H, best *waiter) {
 	var fewest int64
 	for name, queue := range p.waiting {
 		own, w := p.held[name], queue[0]

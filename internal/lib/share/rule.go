@@ -34,7 +34,7 @@ func Each(limit int64) Rule {
 
 // UnlessSingleTeam waives the rule for the default namespace while no other namespace holds anything. A cluster that
 // doesn't use namespaces can then use the whole resource, whose total the caller has to limit.
-func (r Rule) UnlessSingleTeam(namespace string) Rule {
+func (r Rule) UnlessSingleTeam(namespace api.Root) Rule {
 	return func(own, total, n int64) bool {
 		return (namespace == api.DefaultNamespace && own == total) || r(own, total, n)
 	}
