@@ -100,10 +100,10 @@ type Job struct {
 	Databases []string `json:",omitempty"`
 	// DataImages has an entry for each task with data that has been healthy. Only the current version's is up to date.
 	DataImages map[string]DataImage `json:",omitempty"`
-	// NoHostVolumes is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
+	// NoHost is set if this version's submitter lacked CapHost. In that case, the job can only use volumes
 	// created through the API, even if a node later configures a host volume with the same name. It also limits
 	// the job's registries and labels, and keeps it from the nodes' own images; see NodeAccess.AllowsImage.
-	NoHostVolumes bool `json:",omitempty"`
+	NoHost bool `json:",omitempty"`
 	// Stable is true if this version was deployed successfully, which allows auto_revert to roll back to it.
 	Stable      bool     `json:",omitempty"`
 	Tags        []string `json:",omitempty"` // Tags is sorted. Tagged versions are never garbage collected.

@@ -133,7 +133,7 @@ func (n *Node) LacksVolume(j *Job, r *VolumeRequest) Reason {
 		return reason.VolumeMissing.New(r.Source)
 	case !v.Namespaces.Allows(j.Namespace()):
 		return reason.VolumeDenied.New(r.Source, j.Namespace())
-	case v.Made == nil && j.NoHostVolumes:
+	case v.Made == nil && j.NoHost:
 		return reason.VolumeOnHost.New(r.Source)
 	case v.Emptied:
 		return reason.VolumeEmptied.New(r.Source)
@@ -149,7 +149,7 @@ type RegistryAccess struct {
 	Namespaces NamespaceList `json:",omitempty"`
 }
 
-// AllowsImage reports whether a job of the namespace may run the image. noHost is the job's NoHostVolumes. It returns
+// AllowsImage reports whether a job of the namespace may run the image. noHost is the job's NoHost. It returns
 // true for image names that still contain runtime variables.
 //
 // A registry can make the container engine send requests to any address that the node reaches, and gets parts of the
@@ -245,7 +245,7 @@ func (t *Task) checkNodeAccess(j *Job, nodes iter.Seq2[*Node, Resources]) error 
 		}
 	}
 	checkImage := func(image string) error {
-		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHostVolumes, image) }) {
+		if denied(hasDriver, func(n *Node) bool { return n.Access.AllowsImage(namespace, j.NoHost, image) }) {
 			return errorAt("image", "namespace %s may not use image %s: add the namespace to a registry block in a node's configuration", j.RootNamespace(), image)
 		}
 		return nil

@@ -113,7 +113,7 @@ const ConsoleKillTimeout = 5 * time.Second
 
 func (j *Job) oneOffJob(t *Task, origin Reason) *Job {
 	return &Job{Type: JobBatch, Datacenters: j.Datacenters, Priority: j.Priority, Meta: j.Meta, Scheduler: j.Scheduler,
-		Tasks: []*Task{t}, Parent: j.Name, Origin: origin, NoHostVolumes: j.NoHostVolumes,
+		Tasks: []*Task{t}, Parent: j.Name, Origin: origin, NoHost: j.NoHost,
 		Together: j.Together, AutoVolumes: j.AutoVolumes,
 		OneOff: &OneOff{Version: j.Version, Claimed: j.NetworkNames()}}
 }

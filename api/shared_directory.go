@@ -47,7 +47,7 @@ func (n *Node) LacksSharedDirectory(j *Job, r *VolumeRequest) Reason {
 	switch d := n.SharedDirectory(r.Source); {
 	case d == nil:
 		return reason.SharedMissing.New(r.Source)
-	case !d.Namespaces.Allows(j.Namespace()) || j.NoHostVolumes:
+	case !d.Namespaces.Allows(j.Namespace()) || j.NoHost:
 		return reason.SharedDenied.New(r.Source)
 	case d.Unavailable:
 		return reason.SharedUnmounted.New(r.Source)

@@ -195,7 +195,7 @@ func (j *RevertedJob) keepDatabases() {
 		j.Target.Source = sourceWithTask(j.Target.Source, j.Current.Source, name)
 		j.Target.Databases = union(j.Target.Databases, []string{name})
 		j.Target.DataPasswords = union(j.Target.DataPasswords, j.Current.DataPasswords)
-		j.Target.NoHostVolumes = j.Target.NoHostVolumes || j.Current.NoHostVolumes
+		j.Target.NoHost = j.Target.NoHost || j.Current.NoHost
 		j.KeptDatabases = append(j.KeptDatabases, name)
 	}
 }
@@ -211,7 +211,7 @@ func mayMix(a, b *api.Job) bool {
 			return *image != "" && !api.IsPinned(*image) && !api.IsClusterImage(*image)
 		})
 	}
-	return a.NoHostVolumes == b.NoHostVolumes || !slices.ContainsFunc(slices.Concat(a.Tasks, b.Tasks), mayBeOfNode)
+	return a.NoHost == b.NoHost || !slices.ContainsFunc(slices.Concat(a.Tasks, b.Tasks), mayBeOfNode)
 }
 
 func union(a, b []string) []string {

@@ -92,7 +92,7 @@ func (r *request) requireImages() {
 	for i := range r.task.Parts {
 		images = append(images, r.task.Parts[i].ImageIn(r.task))
 	}
-	noHost := r.job.NoHostVolumes
+	noHost := r.job.NoHost
 	for _, image := range images {
 		if repository := api.ImageRepository(image); repository != "" {
 			name := brief.Text(api.ShortImage(image), maxFilterName)

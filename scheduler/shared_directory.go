@@ -11,7 +11,7 @@ import (
 
 func (r *request) requireSharedDirectory(m api.VolumeRequest) {
 	job := r.job
-	r.addFixed(fmt.Sprintf("shared %s %t %s %s", job.Namespace(), job.NoHostVolumes, m.Source, m.Access),
+	r.addFixed(fmt.Sprintf("shared %s %t %s %s", job.Namespace(), job.NoHost, m.Source, m.Access),
 		filter{Filter: api.Filter{Kind: api.FilterShared, Name: m.Source}},
 		func(n *api.Node) bool { return n.LacksSharedDirectory(job, &m) == "" },
 		func(n *api.Node) api.Reason { return n.LacksSharedDirectory(job, &m) })

@@ -14,7 +14,7 @@ import (
 func (r *request) requireVolume(wanted api.VolumeRequest) {
 	job := r.job
 	r.addFixed(
-		fmt.Sprintf("volume %s %t %s %s %t", job.Namespace(), job.NoHostVolumes, wanted.Source, wanted.Access,
+		fmt.Sprintf("volume %s %t %s %s %t", job.Namespace(), job.NoHost, wanted.Source, wanted.Access,
 			wanted.Creates()),
 		filter{Filter: api.Filter{Kind: api.FilterVolume, Name: wanted.Source}},
 		func(n *api.Node) bool { return n.LacksVolume(job, &wanted) == "" },

@@ -235,8 +235,8 @@ func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume stri
 			return c.refusal(j.Name, "the shared directory "+t.SharedMounts[0].Source)
 		}
 		for _, v := range t.Volumes {
-			// The scheduler and the nodes enforce NoHostVolumes, so it doesn't matter what a node claims to have.
-			if !j.NoHostVolumes && onHost(v.Source) {
+			// The scheduler and the nodes enforce NoHost, so it doesn't matter what a node claims to have.
+			if !j.NoHost && onHost(v.Source) {
 				return c.refusal(j.Name, "the host volume "+v.Source)
 			}
 		}

@@ -120,7 +120,7 @@ func (s *Service) lockOutQuestion(snapshot *fsm.Snapshot, first *api.Job, submit
 		if tokenLoses(j) {
 			losers = append(losers, api.TaskTokenPrefix+j.Name)
 		}
-		if j.NoHostVolumes {
+		if j.NoHost {
 			theirs = append(theirs, j.Name)
 		}
 	}

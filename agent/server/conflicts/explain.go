@@ -37,7 +37,7 @@ func (c claims) holderOf(ctx context.Context, found model.Conflict) holder {
 	case found.Kind == model.ConflictContainerName:
 		return holder{"a container outside Cube",
 			fmt.Sprintf("run 'docker rename %[1]s %[1]s-old' there, and the task gets the name", found.Holder)}
-	case found.Holder == "" || c.job.NoHostVolumes:
+	case found.Holder == "" || c.job.NoHost:
 		return holder{who: "a program outside Cube"}
 	case found.Kind == model.ConflictSubnet && found.Project != "":
 		return holder{"Docker network " + found.Holder, "run 'docker compose -p " + found.Project + " down' there"}

@@ -45,7 +45,7 @@ func (u *tagUse) wantsPull(pull api.PullPolicy) bool {
 // asksNode is false for most edits in the web UI, which keep their images. Without api.CapHost, a job can only keep the
 // local pin that it has.
 func (u *tagUse) asksNode(pull api.PullPolicy, p Purpose) bool {
-	if u.job.NoHostVolumes {
+	if u.job.NoHost {
 		return false
 	}
 	if pull != api.PullNone {
@@ -75,7 +75,7 @@ func (s *Service) pinLocalImages(ctx context.Context, jobs []*api.Job, pull api.
 	all.Wait()
 	for i, u := range uses {
 		l := lookups[i]
-		if u.task.Pull == api.PullNever && u.job.NoHostVolumes && u.localPin == "" {
+		if u.task.Pull == api.PullNever && u.job.NoHost && u.localPin == "" {
 			return pins, u.refuseNodeImage(`, or remove the pull policy "never"`)
 		}
 		if u.task.Pull == api.PullNever && u.asksNode(pull, p) {
@@ -212,7 +212,7 @@ func (u *tagUse) chooseLocal(l localLookup, pull api.PullPolicy) string {
 
 func (u *tagUse) localWarnings(l localLookup, pull api.PullPolicy) (found []api.Problem) {
 	job, image := u.job.Name, *u.image
-	if u.job.NoHostVolumes && pull != api.PullNone && u.chooseLocal(l, pull) != "" {
+	if u.job.NoHost && pull != api.PullNone && u.chooseLocal(l, pull) != "" {
 		return []api.Problem{wording.LocalImageUnknown(job, image, "that needs the host capability")}
 	}
 	if l.err != nil && u.localPin != "" {

@@ -75,7 +75,7 @@ func (m *mixedImages) pass(ctx context.Context, now time.Time) loop.Wakeup {
 	wake.Changes[0] = r.Watch(fsm.WatchKey{Table: fsm.TableAllocations})
 	snapshot, next := r.Snapshot(), map[string]comparison{}
 	for j := range snapshot.Jobs() {
-		if j.Stopped || j.NoHostVolumes || j.Type.Completes() || !slices.ContainsFunc(j.Tasks, hasUnpinned) {
+		if j.Stopped || j.NoHost || j.Type.Completes() || !slices.ContainsFunc(j.Tasks, hasUnpinned) {
 			continue
 		}
 		c := (*m.byJob.Load())[j.Name]

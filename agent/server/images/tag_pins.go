@@ -161,7 +161,7 @@ func (u *tagUse) readHistory(snapshot *fsm.Snapshot, tag string) {
 		}
 		u.unreleased = slices.ContainsFunc(v.Holds, func(h api.ReleaseHold) bool { return h.Code == u.pin }) &&
 			!v.AwaitsRelease(u.task.Name)
-		u.runsUnpinned = i == 0 && user != nil && u.pin == "" && !v.NoHostVolumes
+		u.runsUnpinned = i == 0 && user != nil && u.pin == "" && !v.NoHost
 		if u.runsUnpinned {
 			// A batch job would run again.
 			u.unchanged = !v.Stopped && (ran || (v.MayComplete(user) && !v.Launches())) && sameInstance(v, user, u.task)
@@ -207,7 +207,7 @@ func sameInstance(v *api.Job, stored, submitted *api.Task) bool {
 
 func (u *tagUse) query() model.TagQuery {
 	return model.TagQuery{JobImage: model.JobImage{Image: *u.image, Job: u.job.Name}, Driver: u.task.Driver,
-		NoHost: u.job.NoHostVolumes}
+		NoHost: u.job.NoHost}
 }
 
 // asksRegistry spares the registries, which limit requests. The web editor asks for a plan whenever its user pauses.

@@ -20,7 +20,7 @@ func (s *Service) checkWrittenPins(ctx context.Context, jobs []*api.Job) error {
 		for _, t := range j.Tasks {
 			for _, image := range t.ImageNames() {
 				u := &tagUse{job: j, task: t, image: image}
-				if !j.NoHostVolumes || !api.IsPinned(*image) || u.isResolved(ctx, s.replica.Snapshot()) {
+				if !j.NoHost || !api.IsPinned(*image) || u.isResolved(ctx, s.replica.Snapshot()) {
 					continue
 				}
 				if _, pin := api.CutLocalPin(*image); pin != "" {
@@ -79,13 +79,13 @@ func (l lookup) triedRegistry() bool {
 }
 
 // losesNodeImage reports whether the task runs what its node has under the tag, which its new version may not.
-func (u *tagUse) losesNodeImage() bool { return u.job.NoHostVolumes && u.runsUnpinned }
+func (u *tagUse) losesNodeImage() bool { return u.job.NoHost && u.runsUnpinned }
 
 // checkResolved refuses a tag that has got no digest, if the submitter lacks api.CapHost. The node would refuse it too,
 // but perhaps only at the next restart.
 func (u *tagUse) checkResolved(digest string, l lookup) error {
 	switch {
-	case !u.job.NoHostVolumes || digest != "" || !l.triedRegistry():
+	case !u.job.NoHost || digest != "" || !l.triedRegistry():
 		return nil
 	case l.digest != "":
 		return u.refuseNodeImage(", or add -pull to take the registry's")

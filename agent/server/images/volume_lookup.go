@@ -93,7 +93,7 @@ func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.Ima
 			return &api.ImageFacts{Volumes: cleanPaths(built[i].Volumes)}, nil
 		}
 		return r.assumed(), nil
-	case r.job.NoHostVolumes && !api.IsPinned(r.image): // What a node has under the name may be another's.
+	case r.job.NoHost && !api.IsPinned(r.image): // What a node has under the name may be another's.
 		return r.assumed(), nil
 	case r.purpose == ForSimulate:
 		return r.assumed(), nil
@@ -184,7 +184,7 @@ func (r imageReader) nodes() (nodes []*api.Node, running *api.Node) {
 
 func (r imageReader) query(from model.ImageOrigin) model.TagQuery {
 	return model.TagQuery{JobImage: model.JobImage{Image: r.image, Job: r.job.Name}, Driver: r.task.Driver,
-		NoHost: r.job.NoHostVolumes, Volumes: from}
+		NoHost: r.job.NoHost, Volumes: from}
 }
 
 var errPulling = errors.New("the pull has not finished")

@@ -15,7 +15,7 @@ import (
 func dropProxyLabels(snapshot *fsm.Snapshot, a *admission) error {
 	for _, j := range a.jobs {
 		label := firstProxyLabel(j)
-		if !j.NoHostVolumes || label == "" {
+		if !j.NoHost || label == "" {
 			continue
 		}
 		if a.sub == nil {

@@ -131,7 +131,7 @@ func (s *Service) admitSubmission(ctx context.Context, a *admission) (err error)
 func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
 	check := s.access.NewHostCheck(ctx)
 	for _, j := range jobs {
-		j.NoHostVolumes = !check.Exempt(j.Name)
+		j.NoHost = !check.Exempt(j.Name)
 		if err := check.NewVersion(j); err != nil {
 			return err
 		}

@@ -189,7 +189,7 @@ func (v *source) check(s *fsm.Snapshot) error {
 	case n.Volume(v.Volume) == nil:
 		return failure("the volume is missing from node %s", n.Name)
 	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
-		n.Volume(v.Volume).Made == nil && v.job.NoHostVolumes:
+		n.Volume(v.Volume).Made == nil && v.job.NoHost:
 		return failure("the job may not use the volume on node %s", n.Name)
 	case slices.Contains(n.SpareCopies, v.Volume):
 		return failure("the volume on node %s is not the current copy", n.Name)

@@ -13,7 +13,7 @@ const RegistryTimeout = 8 * time.Second
 type TagQuery struct {
 	JobImage
 	Driver string
-	NoHost bool // see Job.NoHostVolumes
+	NoHost bool // see Job.NoHost
 	// Pinned means that the tag must come from a registry, so that an image built on the node doesn't count.
 	Pinned bool
 	// Local prefers the digest of the image that the node has under the tag. See api.PullMissing.
