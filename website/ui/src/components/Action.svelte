@@ -30,7 +30,19 @@
     run: () => Promise<string>;
     children?: Snippet;
   }
-  let { label, needs, job, disabled = '', look = '', title, confirm, ready = true, onopen, run, children }: Props = $props();
+  let {
+    label,
+    needs,
+    job,
+    disabled = '',
+    look = '',
+    title,
+    confirm,
+    ready = true,
+    onopen,
+    run,
+    children,
+  }: Props = $props();
 
   const id = $props.id();
   let dialog = $state<HTMLDialogElement>();

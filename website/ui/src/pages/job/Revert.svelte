@@ -44,7 +44,13 @@
   }
 
   const run = () =>
-    changeJob(name, 'revert', { ...request, CheckIndex: plan!.CheckIndex }, `Reverting to version ${request.To}`, plan!.Warnings);
+    changeJob(
+      name,
+      'revert',
+      { ...request, CheckIndex: plan!.CheckIndex },
+      `Reverting to version ${request.To}`,
+      plan!.Warnings,
+    );
 </script>
 
 {#snippet choice(key: 'Alone' | 'KeepDatabases', text: string)}
