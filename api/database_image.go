@@ -29,17 +29,46 @@ func serverVariables() []string {
 	}
 }
 
-// DeclaresDatabase reports whether the settings of one of the job's tasks say that it is a database.
-func (j *Job) DeclaresDatabase(t *Task) bool {
-	continuous := func(r VolumeRequest) bool { return r.Backup != nil && r.Backup.Continuous != "" }
-	sets := func(name string) bool { return t.Env[name] != "" || t.Env[name+"_FILE"] != "" }
-	if slices.ContainsFunc(t.Volumes, continuous) {
-		return true
+// MarkDatabases sets Job.Databases in the jobs of one submission. byImage has the tasks with ImageFacts.Database.
+//
+// An app with uploads often has its database's variables too, and is what people mean to revert. So a variable in the
+// file doesn't count for an image with a route or a release step, or if a task that is a database for sure has it too.
+func MarkDatabases(jobs []*Job, byImage map[*Task]bool) {
+	certain := func(t *Task) bool { return byImage[t] || t.hasContinuousBackups() }
+	apps := map[string]bool{}
+	servers := map[string]string{} // their images, by variable
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			if len(t.Routes) > 0 || t.Release != nil {
+				apps[imageCode(t.Image)] = true
+			}
+			if certain(t) && t.KeepsData() {
+				for _, name := range t.databaseVariables() {
+					servers[name] = t.Image
+				}
+			}
+		}
 	}
-	// An app with uploads often has its database's variables too, and is what people mean to revert.
-	isApp := func(o *Task) bool { return o.Image == t.Image && (len(o.Routes) > 0 || o.Release != nil) }
-	hasVariable := slices.ContainsFunc(serverVariables(), sets) || slices.ContainsFunc(passwordVariables(), sets)
-	return hasVariable && !slices.ContainsFunc(j.Tasks, isApp)
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			own := func(variable string) bool { return servers[variable] == "" || servers[variable] == t.Image }
+			if certain(t) || (slices.ContainsFunc(t.databaseVariables(), own) && !apps[imageCode(t.Image)]) {
+				j.Databases = append(j.Databases, t.Name)
+			}
+		}
+	}
+}
+
+func (t *Task) hasContinuousBackups() bool {
+	continuous := func(r VolumeRequest) bool { return r.Backup != nil && r.Backup.Continuous != "" }
+	return slices.ContainsFunc(t.Volumes, continuous)
+}
+
+// databaseVariables returns those of the official database images that the task sets.
+func (t *Task) databaseVariables() []string {
+	return slices.DeleteFunc(slices.Concat(serverVariables(), passwordVariables()), func(name string) bool {
+		return t.Env[name] == "" && t.Env[name+"_FILE"] == ""
+	})
 }
 
 // DataImage is the image that has last worked on a task's data.

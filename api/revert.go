@@ -29,6 +29,7 @@ type RevertPlan struct {
 type JobRevert struct {
 	Name     string
 	From, To uint64  // the current version, and the one that comes back
+	Starts   bool    `json:",omitempty"` // the job is stopped now
 	Commit   *Commit `json:",omitempty"` // of version To
 	Diff     *Diff   // never nil
 	Losses   []Loss  `json:",omitempty"` // what the revert would need consent for

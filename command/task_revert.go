@@ -66,7 +66,7 @@ $ cube task revert -alone web`,
 	}
 }
 
-// revert prints a plan, and carries it out unless the job has changed since.
+// revert prints a plan, and carries it out.
 func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequest, plan *api.RevertPlan) error {
 	stdout := s.Stdout
 	if o.detach { // Scripts read the evaluations from standard output.
@@ -75,7 +75,9 @@ func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequ
 	printRevertPlan(s, plan)
 	s.Stdout = stdout
 	name := plan.Jobs[0].Name
-	request.CheckIndex = &plan.CheckIndex
+	if request.To == "" { // A CheckIndex would fail whenever the autoscaler acts.
+		request.To = fmt.Sprint(plan.Jobs[0].To)
+	}
 	printed := func(w api.Problem) bool {
 		return slices.ContainsFunc(plan.Warnings, func(o api.Problem) bool { return o.Summary == w.Summary })
 	}
@@ -92,11 +94,14 @@ func revert(ctx context.Context, s *session, o *runFlags, request api.RevertRequ
 func printRevertPlan(s *session, plan *api.RevertPlan) {
 	for _, j := range plan.Jobs {
 		note := fmt.Sprintf("from version %d back to %d", j.From, j.To)
-		if j.Diff.Kind == api.DiffNone {
-			note = fmt.Sprintf("stays as in version %d", j.To)
-		}
 		if j.Commit != nil {
 			note += fmt.Sprintf(", commit %.7s %s", j.Commit.Hash, j.Commit.Subject)
+		}
+		if j.Diff.Kind == api.DiffNone {
+			note = fmt.Sprintf("no changes to version %d", j.From)
+		}
+		if j.Starts {
+			note += "; starts the stopped job"
 		}
 		printDiff(s, j.Diff, 0, " ("+printable(note)+")")
 	}

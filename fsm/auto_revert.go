@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -36,16 +37,14 @@ func (s *state) revertFailed(d *model.Deployment) {
 		return
 	}
 	plan, obstacle := s.planAutoRevert(row, d)
-	if obstacle != "" {
-		d.Reason = reason.Join(d.Reason, obstacle)
-		return
+	d.Reason = reason.Join(d.Reason, obstacle, plan.notes(d.Job))
+	if obstacle == "" {
+		s.noteRolledBackSecrets(current, plan.Jobs[0].Target)
+		d.Status = api.DeploymentReverted
+		d.RevertedTo = row.next
+		// Store the deployment first. If it were still active, registering the new version would cancel it.
+		s.putDeployment(d)
 	}
-	s.noteRolledBackSecrets(current, plan.Jobs[0].Target)
-	d.Status = api.DeploymentReverted
-	d.RevertedTo = row.next
-	d.Reason = reason.Join(d.Reason, plan.notes())
-	// Store the deployment first. If it were still active, registering the new version would cancel it.
-	s.putDeployment(d)
 	for _, j := range plan.Jobs {
 		why := d.Reason
 		if j.Current != current {
@@ -57,35 +56,34 @@ func (s *state) revertFailed(d *model.Deployment) {
 	}
 }
 
-// planAutoRevert returns what can go back without asking anybody, or else why the failed job can't.
+// planAutoRevert returns what can go back without asking anybody. If that lacks the failed job, it also says why.
 func (s *state) planAutoRevert(row *job, d *model.Deployment) (*RevertPlan, api.Reason) {
 	pos := row.lastStable()
+	obstacles := map[string]api.Reason{}
 	switch {
 	case d.Automatic: // The job could otherwise alternate between two versions forever.
-		return nil, reason.RevertedOnce.New()
+		return &RevertPlan{}, reason.RevertedOnce.New()
 	case row.current().IsRestart():
-		return nil, reason.SameAsBefore.New()
-	case pos < 0:
-		return nil, reason.NoStableVersion.New()
+		return &RevertPlan{}, reason.SameAsBefore.New()
+	case pos < 0: // Only its latest run is undone.
+		pos = 1
+		obstacles[row.name] = reason.NoStableVersion.New()
 	}
 	plan := s.undoRuns(row, pos, false)
-	obstacles := map[string]api.Reason{}
 	for i := range plan.Jobs {
-		obstacles[plan.Jobs[i].Current.Name] = s.makeSafe(&plan.Jobs[i], plan)
+		if name := plan.Jobs[i].Current.Name; obstacles[name] == "" {
+			obstacles[name] = s.makeSafe(&plan.Jobs[i], plan)
+		}
 	}
-	for obstacles[row.name] == "" { // Each further round drops a job, which then keeps its routes.
-		plan.drop(obstacles)
+	for { // Each further round drops a job, which then keeps its routes.
+		plan.drop(obstacles, row.current())
 		refusal, refused := errors.AsType[*api.RouteError](s.CheckRoutes(plan.Targets()...))
-		if !refused {
-			return plan, ""
+		if !refused || len(plan.Jobs) == 0 {
+			return plan, obstacles[row.name]
 		}
-		job := refusal.Claim.Job
-		if !slices.ContainsFunc(plan.Jobs, func(j RevertedJob) bool { return j.Current.Name == job }) {
-			job = row.name
-		}
-		obstacles[job] = reason.RevertRouteLost.New(refusal.Claim.Name)
+		i := slices.IndexFunc(plan.Jobs, func(j RevertedJob) bool { return j.Current.Name == refusal.Claim.Job })
+		obstacles[plan.Jobs[max(i, 0)].Current.Name] = reason.RevertRouteLost.New(refusal.Claim.Name)
 	}
-	return nil, obstacles[row.name]
 }
 
 // makeSafe gives the target what an automatic revert must keep: databases, their passwords, restrictions and backups.
@@ -97,8 +95,6 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 		return reason.RevertForbidden.New()
 	case s.LacksImage(j.Target):
 		return reason.RevertNoImage.New()
-	case s.neverWorked(j.Target):
-		return reason.StaysUnproven.New(name, j.Target.Version)
 	}
 	if !api.SameExceptSecrets(j.Current, j.Target) { // Otherwise, the new password is what has failed.
 		j.Target, j.KeptSecrets = s.WithDataPasswords(j.Target)
@@ -125,14 +121,6 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 	return ""
 }
 
-// neverWorked reports whether a version has failed its deployment, or still waits for a release step.
-func (s *state) neverWorked(v *api.Job) bool {
-	failed := func(d *model.Deployment) bool {
-		return d.Version == v.Version && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
-	}
-	return !v.Stable && (v.Held() || slices.ContainsFunc(s.deployments.OfJob(v.Name), failed))
-}
-
 // takenPrivateRoute returns a route that target takes back from another job, which restricts it now.
 func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 	claims := target.RouteClaims()
@@ -149,33 +137,40 @@ func (p *RevertPlan) takenPrivateRoute(target *api.Job) string {
 	return ""
 }
 
-// drop lets the jobs stay that have an obstacle.
-func (p *RevertPlan) drop(obstacles map[string]api.Reason) {
+// drop lets the jobs stay that have an obstacle. If the failed job has to keep its new code, so do all others.
+func (p *RevertPlan) drop(obstacles map[string]api.Reason, failed *api.Job) {
+	own := obstacles[failed.Name]
+	othersGo := own == "" || failed.Replaces == 0 || reason.Has(own, reason.OnlyDatabase, reason.OnlyRestricted)
 	var going []RevertedJob
 	for _, j := range p.Jobs {
-		if why := obstacles[j.Current.Name]; why != "" {
-			p.Staying = append(p.Staying, StayingJob{Name: j.Current.Name, Why: why})
-		} else {
+		switch why := obstacles[j.Current.Name]; {
+		case why == "" && othersGo:
 			going = append(going, j)
+		case j.Current != failed:
+			p.Staying = append(p.Staying, StayingJob{Name: j.Current.Name, Why: cmp.Or(why, reason.StaysToo.New())})
 		}
 	}
 	p.Jobs = going
 }
 
 // notes says what else goes back, and what stays. Its readers may only know the namespace of the failed job.
-func (p *RevertPlan) notes() api.Reason {
+func (p *RevertPlan) notes(failed string) api.Reason {
 	const maxNames, maxExplained = 10, 3
 	var notes []api.Reason
 	var going, unexplained []string
 	for _, j := range p.Jobs {
-		going = append(going, j.Current.Name)
+		if j.Current.Name != failed {
+			going = append(going, j.Current.Name)
+		}
 		for _, task := range j.KeptDatabases {
 			notes = append(notes, reason.DatabaseStays.New(j.Current.Name+"/"+task))
 		}
 	}
+	elsewhere := false
 	for _, j := range p.Staying {
 		switch {
-		case api.NamespaceOf(j.Name) != p.Jobs[0].Current.Namespace():
+		case api.NamespaceOf(j.Name) != api.NamespaceOf(failed):
+			elsewhere = true
 		case len(notes) < maxExplained:
 			notes = append(notes, reason.JobStays.New(j.Name, j.Why))
 		default:
@@ -185,8 +180,11 @@ func (p *RevertPlan) notes() api.Reason {
 	if len(unexplained) > 0 {
 		notes = append(notes, reason.JobsStay.New(brief.List(unexplained, maxNames)))
 	}
-	if len(going) > 1 {
-		notes = slices.Insert(notes, 0, reason.AlsoReverted.New(brief.List(going[1:], maxNames)))
+	if elsewhere {
+		notes = append(notes, reason.NamespacesStay.New())
+	}
+	if len(going) > 0 {
+		notes = slices.Insert(notes, 0, reason.AlsoReverted.New(brief.List(going, maxNames)))
 	}
 	return reason.Join(notes...)
 }

@@ -105,8 +105,16 @@ func (j *job) revertTarget(to string) (int, error) {
 }
 
 // lastStable returns the position of the latest stable version whose content differs from the current version, or -1.
+// A version that was rolled back with its run doesn't count.
 func (j *job) lastStable() int {
-	return slices.IndexFunc(j.versions, func(v version) bool {
-		return j.current().CanRevertTo(v.job)
-	})
+	var rejected uint64
+	for pos, v := range j.versions {
+		if v.job.SubmittedVersion() != rejected && j.current().CanRevertTo(v.job) {
+			return pos
+		}
+		if reason.Has(v.job.Origin, reason.RolledBack) {
+			rejected = v.job.Replaces
+		}
+	}
+	return -1
 }

@@ -1,16 +1,21 @@
 package fsm
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"cube/api"
 	"cube/api/reason"
+	"cube/internal/lib/model"
 )
 
 // RevertPlan says which jobs a revert takes back, and to what. RevertJob and auto_revert both begin with it.
 type RevertPlan struct {
 	Jobs    []RevertedJob // the named job comes first
 	Staying []StayingJob  // in any namespace
+	// Incomplete means that some of the undone versions were dropped, so their runs may have changed further jobs.
+	Incomplete bool
 }
 
 // RevertedJob is a job that goes back.
@@ -64,10 +69,13 @@ func (t *tables) PlanRevert(b *RevertJob) (*RevertPlan, error) {
 	return plan, nil
 }
 
-// undoRuns takes a job back to the version at pos, and with it the jobs that its later runs have changed.
+// undoRuns takes a job back to the version at pos, and with it the jobs that its later runs have changed. If pos
+// is past the oldest version, the run that created the job counts too.
 func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
-	plan := &RevertPlan{Jobs: []RevertedJob{{Current: row.current(), Target: new(*row.versions[pos].job)}}}
 	undone := row.changesSince(pos)
+	plan := &RevertPlan{Jobs: []RevertedJob{{Current: row.current(), Target: new(*undone.target)}},
+		Incomplete: !undone.complete}
+	retriesFailure := pos < len(row.versions) && t.neverWorked(undone.target)
 	if len(undone.runs) == 0 {
 		return plan
 	}
@@ -81,6 +89,8 @@ func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
 			why = reason.StaysOnRequest.New()
 		case target != nil && t.LacksImage(target):
 			why = reason.RevertNoImage.New()
+		case target != nil && t.neverWorked(target) && !retriesFailure:
+			why = reason.StaysUnproven.New(other.name, target.Version)
 		}
 		if why != "" {
 			plan.Staying = append(plan.Staying, StayingJob{Name: other.name, Why: why})
@@ -91,24 +101,47 @@ func (t *tables) undoRuns(row *job, pos int, alone bool) *RevertPlan {
 	return plan
 }
 
+// neverWorked reports whether a version has failed its deployment, or still waits for a release step.
+func (t *tables) neverWorked(v *api.Job) bool {
+	failed := func(d *model.Deployment) bool {
+		return d.Version == v.Version && (d.Status == api.DeploymentFailed || d.Status == api.DeploymentReverted)
+	}
+	return !v.Stable && (v.Held() || slices.ContainsFunc(t.deployments.OfJob(v.Name), failed))
+}
+
+// changeID is equal for the versions that were made together.
+type changeID struct {
+	index  uint64
+	failed string // One entry can roll back the runs of several failed jobs.
+}
+
+func changeOf(v *api.Job) changeID {
+	_, _, why, automatic := reason.RolledBack.Parse(v.Origin)
+	if !automatic {
+		return changeID{index: v.SubmitIndex}
+	}
+	failed, _ := reason.RunFailed.Parse(why)
+	return changeID{v.SubmitIndex, cmp.Or(failed, v.Name)}
+}
+
 // undoneChanges is what a revert takes back of the job that it names. A restart is no change.
 type undoneChanges struct {
 	current, target *api.Job
-	// Both hold values of Job.SubmitIndex, newest first. A new secret doesn't tie its users together, so it is no run.
-	all, runs []uint64
+	// Both have the newest first. A new secret doesn't tie its users together, so it is no run.
+	all, runs []changeID
 	complete  bool // no version between the two has been dropped
 }
 
 func (j *job) changesSince(pos int) undoneChanges {
-	u := undoneChanges{current: j.current(), target: j.versions[pos].job, complete: true}
+	u := undoneChanges{current: j.current(), target: j.versions[min(pos, len(j.versions)-1)].job, complete: true}
 	for i, v := range j.versions[:pos] {
 		if v.job.IsRestart() {
 			continue
 		}
 		u.complete = u.complete && j.replacedBy(i) != nil
-		u.all = append(u.all, v.job.SubmitIndex)
+		u.all = append(u.all, changeOf(v.job))
 		if !reason.Has(v.job.Origin, reason.SecretChanged, reason.SecretsChanged) {
-			u.runs = append(u.runs, v.job.SubmitIndex)
+			u.runs = append(u.runs, changeOf(v.job))
 		}
 	}
 	return u
@@ -125,14 +158,14 @@ func (j *job) replacedBy(pos int) *api.Job {
 // firstRunOf returns the position of the oldest version that the runs have given another job, or -1.
 func (u undoneChanges) firstRunOf(other *job) int {
 	for pos, v := range slices.Backward(other.versions) {
-		if !v.job.IsRestart() && slices.Contains(u.runs, v.job.SubmitIndex) {
+		if !v.job.IsRestart() && slices.Contains(u.runs, changeOf(v.job)) {
 			return pos
 		}
 	}
 	return -1
 }
 
-// targetOf returns the version to which another job goes back, or why it stays. Both are zero if it has nothing to undo.
+// targetOf returns the version to which another job goes back, or why it stays, or neither.
 func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
 	current := other.current()
 	first := u.firstRunOf(other)
@@ -143,41 +176,68 @@ func (u undoneChanges) targetOf(other *job) (*api.Job, api.Reason) {
 		return nil, ""
 	}
 	target := other.replacedBy(first)
-	isOwnChange := func(v version) bool { return !v.job.IsRestart() && !slices.Contains(u.all, v.job.SubmitIndex) }
 	switch {
 	case other.versions[first].job.Replaces == 0:
 		return nil, reason.StaysCreated.New()
 	case target == nil, !u.complete && target.SubmitIndex > u.target.SubmitIndex:
 		return nil, reason.StaysUnknown.New()
+	}
+	target, changed := u.withUpkeep(target, other, first)
+	switch {
 	case api.SpecEqual(current, target):
 		return nil, ""
-	case current.Stopped, slices.ContainsFunc(other.versions[:first], isOwnChange):
+	case current.Stopped, changed:
 		return nil, reason.StaysChanged.New(other.name, target.Version)
 	case current.Namespace() != u.current.Namespace():
 		return nil, reason.StaysElsewhere.New(other.name, target.Version)
 	case target.Type.Completes() && !target.Launches():
 		return nil, reason.StaysBatch.New(other.name, target.Version)
 	}
-	return withScaledCounts(target, current), ""
+	return target, ""
 }
 
 // mayHavePruned reports whether a job of the same directory was stopped after the first of the runs.
 func (u undoneChanges) mayHavePruned(j *api.Job) bool {
 	sameSet := j.Set != "" && j.Set == u.current.Set && j.Namespace() == u.current.Namespace()
-	return sameSet && j.Stopped && j.ModifyIndex > u.runs[len(u.runs)-1]
+	return sameSet && j.Stopped && j.ModifyIndex > u.runs[len(u.runs)-1].index
 }
 
-// withScaledCounts returns a copy of target. If somebody has scaled the job since its run, it keeps that size.
-func withScaledCounts(target, current *api.Job) *api.Job {
-	next := new(*target)
-	next.Tasks = slices.Clone(target.Tasks)
-	for i, t := range target.Tasks {
-		if now := current.Task(t.Name); current.Scaled != nil && now != nil && t.Scale == nil {
+// withUpkeep returns a copy of another job's target with the counts and secrets that the job has got since the version
+// at first, apart from the undone changes. It also reports whether anything else has changed.
+func (u undoneChanges) withUpkeep(target *api.Job, other *job, first int) (_ *api.Job, changed bool) {
+	secrets := target.SecretVersions()
+	scaled := false
+	for i, v := range slices.Backward(other.versions[:first+1]) {
+		scaled = scaled || scaledByHand(v.job)
+		if v.job.IsRestart() || slices.Contains(u.all, changeOf(v.job)) {
+			continue
+		}
+		before := other.versions[i+1].job
+		changed = changed || !api.SameExceptSecrets(before, v.job)
+		had, has := before.SecretVersions(), v.job.SecretVersions()
+		for _, name := range slices.Sorted(maps.Keys(secrets)) {
+			if has[name] != had[name] {
+				secrets[name] = has[name]
+			}
+		}
+	}
+	next := new(*target.WithSecretVersions(secrets))
+	next.Tasks = slices.Clone(next.Tasks)
+	for i, t := range next.Tasks {
+		if now := other.current().Task(t.Name); scaled && now != nil && t.Scale == nil {
 			next.Tasks[i] = new(*t)
 			next.Tasks[i].Count = now.Count
 		}
 	}
-	return next
+	return next, changed
+}
+
+func scaledByHand(v *api.Job) bool {
+	if v.Scaled == nil {
+		return false
+	}
+	_, _, _, measured, _ := reason.Scaled.Parse(v.Scaled.What)
+	return measured == ""
 }
 
 // keepDatabases leaves the tasks as they are that the target would downgrade. If one doesn't fit into the earlier

@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/api/wording"
+	"cube/fsm/deployment"
 	"cube/internal/lib/model"
 )
 
@@ -106,5 +107,38 @@ func TestAutoRevertUndoesARun(t *testing.T) {
 	equals(t, "images", []string{c.imageOf("web"), c.imageOf("worker"), c.imageOf("blog:web"), c.imageOf("new")},
 		[]string{"v1", "v1", "v2", "v2"})
 	equal(t, "a count that was set since", c.m.Snapshot().Job("worker").Tasks[0].Count, 7)
-	equal(t, "the reason", said, `crashed; also rolled back: worker; job "new" is not rolled back: the run created it`)
+	equal(t, "the reason", said, `crashed; rolled back from the same run: worker; job "new" is not rolled back: the run created it; the jobs of the run in other namespaces are not rolled back`)
+}
+
+func TestFailedNewJobTakesItsRunBack(t *testing.T) {
+	c := newCluster(t)
+	c.runFile("v1", "worker")
+	c.runFile("v2", "web", "worker")
+	equal(t, "the new job", c.judge(model.StepFail, "crashed").Status, api.DeploymentFailed)
+	equal(t, "the other job", c.imageOf("worker"), "v1")
+}
+
+func TestRevertBringsBackNoFailureOfAnotherJob(t *testing.T) {
+	c := newCluster(t)
+	c.runFile("v1", "web", "worker")
+	c.judge(model.StepFail, "crashed")
+	c.runFile("v2", "web", "worker")
+	c.ok(&RevertJob{Name: "worker", To: "1"})
+	equal(t, "the job that had failed", c.imageOf("web"), "v2")
+}
+
+func TestRollbacksInOneEntryAreNoRun(t *testing.T) {
+	c := newCluster(t)
+	for _, outcome := range []string{model.StepSucceed, model.StepFail} {
+		both := &AdvanceDeployments{}
+		for _, name := range []string{"a", "b"} {
+			j := imageJob(name, outcome, 1)
+			j.Tasks[0].Update.AutoRevert = true
+			c.register(j)
+			d := c.m.Snapshot().Deployment(name)
+			both.Moves = append(both.Moves, deployment.Step{ID: d.ID, Seen: d.ModifyIndex, To: outcome, Healthy: 1})
+		}
+		c.ok(both)
+	}
+	equal(t, "reverted jobs", len(c.ok(&RevertJob{Name: "a", To: "2"}).Registered), 1)
 }

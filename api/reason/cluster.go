@@ -131,6 +131,8 @@ const (
 	JobsStay      = Args1[string]("jobs-stay")             // the names of further ones
 
 	StaysOnRequest = Plain("stays-on-request")
+	NamespacesStay = Plain("namespaces-stay")
+	StaysToo       = Plain("stays-too") // because the failed job does
 	StaysCreated   = Plain("stays-created")
 	StaysUnknown   = Plain("stays-unknown")
 	StaysStopped   = Args1[string]("stays-stopped") // the job

@@ -362,9 +362,10 @@ func DuringUpdate(p api.Problem, s *api.JobSummary) api.Problem {
 	return p
 }
 
-// WithRevertHint adds the way back to the problem of a job that has a stable version.
-func WithRevertHint(p api.Problem) api.Problem {
-	hint := "To go back to the last stable version, run 'cube task revert " + p.Name + "'."
+// WithRevertHint adds the way back to the problem of a job that has a stable version. It names that version,
+// because the same hint for another job of the run would otherwise go back a second time.
+func WithRevertHint(p api.Problem, version uint64) api.Problem {
+	hint := fmt.Sprintf("To go back to the last stable version, run 'cube task revert %s %d'.", p.Name, version)
 	p.Hint = strings.TrimSpace(p.Hint + " " + hint)
 	return p
 }

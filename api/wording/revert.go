@@ -13,6 +13,11 @@ func JobStays(job string, why api.Reason) api.Problem {
 	return JobWarning(job, Reason(reason.JobStays.New(job, why)), "")
 }
 
+// RunsForgotten warns that a revert goes back further than a job's history.
+func RunsForgotten(job string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q no longer has all versions since then, so Cube can't tell which other jobs their runs have changed", job), "")
+}
+
 // DatabaseStays names a task that doesn't go back with its job.
 func DatabaseStays(j *api.Job, task string) api.Problem {
 	return JobWarning(j.Name, Reason(reason.DatabaseStays.New(j.Name+"/"+task)), "")
@@ -37,8 +42,8 @@ func DataUnderEarlierCode(current, target *api.Job) (found []api.Problem) {
 func downgrade(l *api.Loss) string {
 	advice := "To go back with the rest only, revert with -keep-databases"
 	if !l.CanStay {
-		advice = "To go back with the rest only, run the earlier file with the newer image"
+		advice = "To go back with the rest only, run the earlier file with the current image"
 	}
-	return fmt.Sprintf("the database %s has worked on its data with image %s, and would go back to %s, which may refuse that data or start on older files. %s",
+	return fmt.Sprintf("the database %s has worked on its data with image %s, and would get %s, which may refuse that data or start on other files. %s",
 		l.Data.Instance, api.ShortImage(l.Image), api.ShortImage(l.EarlierImage), advice)
 }

@@ -114,7 +114,7 @@ func TestJobProblems(t *testing.T) {
 		c.hasProblem(s, "error job broken | 1 of 1 instance cannot start", "no such file")
 		c.hasProblem(s, "warning job slow | 1 of 1 instance slow to start")
 		c.hasProblem(s, "warning route shop.test", "cube node edge")
-		c.hasProblem(s, "error job updated | Update to version 2 is stuck", "'cube task revert updated'")
+		c.hasProblem(s, "error job updated | Update to version 2 is stuck", "'cube task revert updated 1'")
 		c.hasProblem(s, "warning job canary | Update to version 2 is waiting for promotion")
 		for range 40 {
 			got := c.problemsOf(s.API())

@@ -139,6 +139,7 @@ func TestAutoRevertLeavesAnUpgradedDatabase(t *testing.T) {
 		o.pause(30)
 		o.says("deployment fail shop", 0)
 		o.runs("postgres:15 app:1 app:1")
+		o.says("task revert invoices", 1, "no other stable version")
 		o.pause(120)
 
 		o.database = ""
@@ -146,7 +147,7 @@ func TestAutoRevertLeavesAnUpgradedDatabase(t *testing.T) {
 		o.pause(30)
 		o.says("deployment fail shop", 0)
 		o.runs("postgres:17 app:1 app:1")
-		o.says("task timeline shop", 0, "also rolled back: invoices", "the database shop/db is not rolled back")
+		o.says("task timeline shop", 0, "rolled back from the same run: invoices", "the database shop/db is not rolled back")
 	})
 }
 
@@ -187,5 +188,21 @@ func TestStoppedArrayStartsOver(t *testing.T) {
 			o.says("task stop a", 0)
 			o.says(again, 0, "starts over: all 4 instances")
 		}
+	})
+}
+
+func TestRevertKeepsANewerSecretOfAnotherJob(t *testing.T) {
+	withReverter(t, func(o *reverter) {
+		o.stdin = "old"
+		o.says("secret set key", 0)
+		for _, image := range []string{`image = "app:1"`, `image = "app:2"`} {
+			file := fakeTask("shop", image) + fakeTask("invoices", image, `env = { KEY = secret("key") }`)
+			o.says("run "+o.write("shop.hcl", file), 0)
+		}
+		o.stdin = "new"
+		o.says("secret set key", 0)
+		o.says("task revert shop", 0)
+		o.runs("app:1 app:1")
+		o.says("task inspect -json invoices", 0, `"key": 2`)
 	})
 }

@@ -60,24 +60,20 @@ func (s *Service) readVolumes(ctx context.Context, jobs []*api.Job, built []api.
 		all.Go(func() { facts[i], failures[i] = r.read(ctx, built) })
 	}
 	all.Wait()
+	databases := map[*api.Task]bool{}
 	for i, r := range readers {
-		if failures[i] != nil {
+		switch {
+		case failures[i] != nil:
 			return failures[i]
+		case r.part != "":
+			r.task.Part(r.part).ImageVolumes = facts[i].Volumes
+		default:
+			r.task.ImageVolumes = facts[i].Volumes
+			databases[r.task] = facts[i].Database
 		}
-		r.record(facts[i])
 	}
+	api.MarkDatabases(jobs, databases)
 	return nil
-}
-
-func (r imageReader) record(facts *api.ImageFacts) {
-	if r.part != "" {
-		r.task.Part(r.part).ImageVolumes = facts.Volumes
-		return
-	}
-	r.task.ImageVolumes = facts.Volumes
-	if facts.Database || r.job.DeclaresDatabase(r.task) {
-		r.job.Databases = append(r.job.Databases, r.task.Name)
-	}
 }
 
 func (r imageReader) read(ctx context.Context, built []api.BuiltImage) (*api.ImageFacts, error) {

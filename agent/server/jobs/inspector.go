@@ -158,8 +158,11 @@ func (in *inspector) awaitsScheduler(j *api.Job) bool {
 
 // withWayBack suggests a revert if an update has gone wrong, and there is a version to go back to.
 func (in *inspector) withWayBack(p api.Problem, s *api.JobSummary) api.Problem {
-	if (s.Status == api.JobUpdateFailed || s.Status == api.JobUpdateStuck) && in.RevertTarget(s.Name, "") != nil {
-		return wording.WithRevertHint(p)
+	if s.Status != api.JobUpdateFailed && s.Status != api.JobUpdateStuck {
+		return p
+	}
+	if target := in.RevertTarget(s.Name, ""); target != nil {
+		return wording.WithRevertHint(p, target.Version)
 	}
 	return p
 }

@@ -26,6 +26,7 @@ func (s *Service) PlanRevert(ctx context.Context, name string, r api.RevertReque
 	out := &api.RevertPlan{CheckIndex: plan.Jobs[0].Current.ModifyIndex, Warnings: warnings}
 	for _, j := range plan.Jobs {
 		one := api.JobRevert{Name: j.Current.Name, From: j.Current.Version, To: j.Target.Version,
+			Starts: j.Current.Stopped,
 			Diff:   api.DiffJobs(j.Current, j.Target.KeepCounts(j.Current)),
 			Losses: s.volumes.Inspect(ctx, s.replica.Snapshot().RevertLosses(j), api.Consent{})}
 		if j.Target.Source != nil {
@@ -87,6 +88,9 @@ func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequ
 
 // revertWarnings names what doesn't go back, and what goes back although the user may not expect it.
 func (s *Service) revertWarnings(ctx context.Context, plan *fsm.RevertPlan) (found []api.Problem) {
+	if plan.Incomplete {
+		found = append(found, wording.RunsForgotten(plan.Jobs[0].Current.Name))
+	}
 	for _, j := range plan.Staying {
 		if api.PermissionsFrom(ctx).Sees(j.Name) {
 			found = append(found, wording.JobStays(j.Name, j.Why))

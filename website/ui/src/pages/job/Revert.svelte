@@ -77,9 +77,14 @@
   {/if}
   {#each plan?.Jobs ?? [] as job (job.Name)}
     <div class="stack tight">
+      {#if job.Diff.Kind === 'none'}
+        <p><strong>{job.Name}</strong> keeps the specification of version {job.From}.</p>
+      {:else}
       <p><strong>{job.Name}</strong> goes from version {job.From} back to {job.To}.</p>
       {#if job.Commit}<p class="muted small"><code>{job.Commit.Hash.slice(0, 7)}</code> {job.Commit.Subject}</p>{/if}
-      {#if job.Diff.Kind === 'none'}<p class="muted">Nothing changes.</p>{:else}<SpecDiff diff={job.Diff} />{/if}
+      <SpecDiff diff={job.Diff} />
+      {/if}
+      {#if job.Starts}<p>It is stopped now, and starts again.</p>{/if}
     </div>
     {#each new Set(job.Losses?.map((loss) => loss.Message)) as message}
       <Notice tone="error"><Prose text={sentence(message)} /></Notice>
