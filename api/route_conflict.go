@@ -66,6 +66,13 @@ func (c RouteClaim) ConflictWithStopped(held RouteClaim) *RouteError {
 	return err
 }
 
+// ConflictWithRollback returns the error for a host that a job of another namespace may still go back to.
+func (c RouteClaim) ConflictWithRollback(held RouteClaim) *RouteError {
+	err := c.Errorf("%s belongs to job %q of another namespace until a deployment without the route has succeeded: wait for that, or choose another host", held.Host, held.Job)
+	err.Owner = held.Job
+	return err
+}
+
 // ConflictWithAssigned returns the error for a host that an administrator has assigned to another namespace.
 func (c RouteClaim) ConflictWithAssigned(host string, namespace Root) *RouteError {
 	err := c.Errorf("%s is reserved for namespace %s: choose another host, or ask an admin to change that namespace's -hosts or -preview-domain", host, namespace)

@@ -6,8 +6,8 @@ import (
 	"cube/api"
 )
 
-// checkHostOwners refuses a host that a stopped job of another namespace has, or that an administrator has assigned to
-// another namespace. wanted has the claims of the jobs, which give up all others.
+// checkHostOwners refuses a host that another namespace keeps for a stopped job or a rollback, or that an administrator
+// has assigned to it. wanted has the claims of the jobs, which give up all others.
 func (t *tables) checkHostOwners(jobs []*api.Job, wanted *api.RouteClaimSet) error {
 	type use struct{ namespace, host string }
 	used := map[use]bool{}
@@ -23,7 +23,11 @@ func (t *tables) checkHostOwners(jobs []*api.Job, wanted *api.RouteClaimSet) err
 			}
 		}
 	}
+	var added api.RouteClaimSet
 	for _, j := range jobs {
+		for _, c := range t.claimsForRollback(t.jobs.get(j.Name)) {
+			used[use{j.Namespace(), c.Host}] = true
+		}
 		for _, c := range j.RouteClaims() {
 			// An assignment ends no route, so it must not block an update or a rollback either.
 			if c.Host == "" || used[use{j.Namespace(), c.Host}] {
@@ -32,9 +36,38 @@ func (t *tables) checkHostOwners(jobs []*api.Job, wanted *api.RouteClaimSet) err
 			if err := t.checkAssigned(c); err != nil {
 				return err
 			}
+			_ = added.Add(c) // It is part of wanted, which has no conflicts.
+		}
+	}
+	return t.checkRollbacks(jobs, &added)
+}
+
+// checkRollbacks refuses a host that a job of another namespace, other than the given ones, needs for a rollback.
+func (t *tables) checkRollbacks(jobs []*api.Job, added *api.RouteClaimSet) error {
+	for _, row := range t.jobs.all() {
+		for _, held := range t.claimsForRollback(row) {
+			c, found := added.SharedHost(held)
+			if found && !slices.ContainsFunc(jobs, func(j *api.Job) bool { return j.Name == row.name }) {
+				return c.ConflictWithRollback(held)
+			}
 		}
 	}
 	return nil
+}
+
+// claimsForRollback returns the claims of a job's last stable version, until a later deployment has succeeded.
+func (t *tables) claimsForRollback(j *job) []api.RouteClaim {
+	if j.current() == nil {
+		return nil
+	}
+	stable := slices.IndexFunc(j.versions, func(v version) bool { return v.job.Stable })
+	if stable <= 0 {
+		return nil
+	}
+	if d := t.deployments.Newest(j.name); d == nil || d.Status == api.DeploymentSuccessful {
+		return nil
+	}
+	return j.versions[stable].job.RouteClaims()
 }
 
 // checkAssigned refuses a claim that matches a host which is more narrowly assigned to another namespace.

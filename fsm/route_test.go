@@ -136,6 +136,22 @@ func TestRouteTakenBeforeAutoRevert(t *testing.T) {
 	equal(t, "explained", reason.Has(d.Reason, reason.RevertRouteLost), true)
 }
 
+func TestHostIsKeptUntilADeploymentSucceeds(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	c.judge(model.StepSucceed, "")
+	c.deploy("v2", autoRevert)
+	c.ok(&SetQuota{"blog", api.Quota{Hosts: &[]string{"a.test"}}})
+	c.refusedSaying(api.CodeConflict, "until a deployment", submitRouted("blog:web", "a.test"))
+	equal(t, "status", c.judge(model.StepFail, "web[0] failed").Status, api.DeploymentReverted)
+	c.deploy("v3", func(u *api.Update) { u.AutoRevert = false })
+	c.judge(model.StepFail, "web[0] failed")
+	c.refusedSaying(api.CodeConflict, "until a deployment", submitRouted("blog:web", "a.test"))
+	c.deploy("v4")
+	c.judge(model.StepSucceed, "")
+	c.ok(submitRouted("blog:web", "a.test"))
+}
+
 func TestRouteHostLimit(t *testing.T) {
 	c := newCluster(t)
 	limit := func(hosts ...string) Body {
