@@ -25,7 +25,7 @@ func runGit(ctx context.Context, s *session, dir string, args ...string) (string
 	cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
 	cmd.Env = append(s.Environ(), "GIT_ALLOW_PROTOCOL=none") // Git may try to fetch a missing object.
 	out, err := cmd.Output()
-	return strings.TrimSpace(string(out)), err
+	return strings.TrimSuffix(string(out), "\n"), err // A file's name can start with a space.
 }
 
 // currentCommit returns the commit that is checked out where the task file is, or nil if Git doesn't know one.

@@ -26,14 +26,24 @@ const (
 	runnerTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
 )
 
-// signsInWith reports whether an environment variable is Cube's own, or has the value of one of its credentials, as
-// after CUBE_TOKEN=$DEPLOY_TOKEN.
+// signsInWith reports whether an environment variable is Cube's own, or contains one of its credentials, as after
+// CUBE_TOKEN=$DEPLOY_TOKEN.
 func (m *Meta) signsInWith(name, value string) bool {
 	if strings.HasPrefix(name, "CUBE_") || name == runnerURLVariable {
 		return true
 	}
-	same := func(credential string) bool { return m.Getenv(credential) == value }
-	return value != "" && slices.ContainsFunc([]string{"CUBE_TOKEN", "CUBE_ID_TOKEN", runnerTokenVariable}, same)
+	credentials := []string{m.Getenv("CUBE_TOKEN"), m.Getenv("CUBE_ID_TOKEN"), m.Getenv(runnerTokenVariable)}
+	if path := m.Getenv("CUBE_TOKEN_FILE"); path != "" && identity.ContainsToken(value) {
+		if !isFile(path) {
+			return true // A pipe can only be read once, so any token may be the one.
+		}
+		inFile, _ := rest.CredentialFromEnvironment(m.Getenv, openFile) // If this fails, so does signing in.
+		credentials = append(credentials, inFile.Secret)
+	}
+	return slices.ContainsFunc(credentials, func(credential string) bool {
+		credential = strings.TrimSpace(credential)
+		return credential != "" && strings.Contains(value, credential)
+	})
 }
 
 // connectAsPipeline exchanges the pipeline's ID token for a token, which is never written to disk.

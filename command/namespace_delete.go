@@ -82,16 +82,19 @@ func choosePreview(ctx context.Context, s *session, cluster api.Cluster, args []
 // findPreview accepts a namespace, the name that made a preview, or that name behind its parent. selected may be "".
 func findPreview(all []*api.Namespace, selected, name string) (string, error) {
 	var found []string
+	exists := false
 	for _, n := range all {
-		if n.Name == name {
-			return name, nil
-		}
+		exists = exists || n.Name == name
 		parent, _ := api.SplitPreview(n.Name)
 		if made, _ := previewNamespace(parent, name); made == n.Name && (selected == "" || selected == parent) {
 			found = append(found, made)
 		}
 	}
 	switch parent, branch := api.SplitPreview(name); {
+	case exists && (branch != "" || len(found) == 0):
+		return name, nil
+	case exists && selected == "":
+		return "", fmt.Errorf("namespace %s is not a preview: if you mean the preview, name it %s", name, found[0])
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:

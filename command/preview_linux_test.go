@@ -147,7 +147,8 @@ func TestPreviewReadsNoUntrackedSettings(t *testing.T) {
 		project.write("compose.yaml", `{name: app, include: [{path: db.yaml}],
   services: {web: {image: "web:${TAG:-none}", env_file: .env}}}`)
 		project.write("db.yaml", `services: {db: {image: "db:${TAG:-none}-$OWN"}}`)
-		project.sh("git init -q; git add .; echo TAG=real >.env; echo OWN=own >.env.review; echo real >key")
+		project.sh("git init -q; touch ' .env'; git add .")
+		project.sh("echo TAG=real >.env; echo OWN=own >.env.review; echo real >key")
 		project.write("compose.override.yaml", "services: {web: {image: real}}")
 		u.types(0, "run", "-detach", "-namespace", "review", "-preview", "1", project.dir)
 		u.complains("Git doesn't track: .env, compose.override.yaml.")
@@ -183,7 +184,28 @@ func TestPreviewIsDeletedByTheNameThatMadeIt(t *testing.T) {
 			ci.types(0, strings.Fields("namespace delete "+name)...)
 			ci.shows("Deleted preview review--feature-coupons-")
 		}
+		u.runs(0, `task "staging:web" { driver = "fake" }`)
+		u.previews(0, "staging", `task "web" { driver = "fake" }`)
+		u.types(1, "namespace", "delete", "staging")
+		u.complains("name it review--staging")
+		u.types(0, "namespace", "delete", "-namespace", "review", "staging")
+		u.shows("Deleted preview review--staging")
 	})
+}
+
+func TestPreviewsOfTwoBranchesDiffer(t *testing.T) {
+	madeBy := map[string]string{}
+	for _, branch := range []string{"feature/x", "ü", "dependabot/npm_and_yarn/lib-421",
+		"dependabot/npm_and_yarn/lib-800"} {
+		for range 2 { // The second branch is named after the preview of the first.
+			namespace, err := previewNamespace("review", branch)
+			if err != nil || madeBy[namespace] != "" {
+				t.Errorf("%q and %q get %s, %v", branch, madeBy[namespace], namespace, err)
+			}
+			madeBy[namespace] = branch
+			_, branch = api.SplitPreview(namespace)
+		}
+	}
 }
 
 func TestPreviewsNeverShareAHost(t *testing.T) {

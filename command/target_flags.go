@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"cube/api"
@@ -83,8 +84,9 @@ func previewNamespace(parent, branch string) (string, error) {
 	name := strings.Join(strings.FieldsFunc(strings.ToLower(branch), func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9')
 	}), "-")
-	if name != branch || len(name) > maxName { // Two branches must never share a database.
-		name = strings.TrimPrefix(fmt.Sprintf("%.*s-%.3x", maxName-7, name, sha256.Sum256([]byte(branch))), "-")
+	looksHashed := regexp.MustCompile(`-[0-9a-f]{12}$`).MatchString(name)
+	if name != branch || len(name) > maxName || looksHashed { // Two branches must never share a database.
+		name = fmt.Sprintf("%.*s-%.6x", maxName-13, cmp.Or(name, "branch"), sha256.Sum256([]byte(branch)))
 	}
 	namespace := api.PreviewNamespace(parent, name)
 	return namespace, api.CheckNamespace(namespace)
