@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -34,6 +35,9 @@ func FileWarnings(jobs []*api.Job) (warnings []api.Problem) {
 			}
 			warnAboutTraffic(t, warn)
 			warnAboutHooks(t, warn)
+			if j.Namespace() != api.DefaultNamespace {
+				warnAboutServiceNames(t, warn)
+			}
 			if api.TraitsOf(t.Driver).Guest {
 				warnAboutGuest(t, j.Type, warn)
 			}
@@ -57,6 +61,24 @@ func warnAboutTraffic(t *api.Task, warn func(summary, hint string)) {
 			warn(fmt.Sprintf("static port %d is private to the cluster", p.Static), fmt.Sprintf(
 				"To open it, add public = true to port %q. To hide this warning, add public = false.", p.Label))
 		}
+	}
+}
+
+// warnAboutServiceNames finds a name without a namespace in a task that the DNS server can't tell from the node itself.
+func warnAboutServiceNames(t *api.Task, warn func(summary, hint string)) {
+	if !api.TraitsOf(t.Driver).HostNetwork() && api.NetworkModeOf(t.Config) != api.ModeHost {
+		return
+	}
+	texts := slices.Clone(t.Args)
+	for _, in := range t.AllInputs() {
+		texts = slices.AppendSeq(texts, maps.Values(in.Env))
+		for _, tmpl := range in.Templates {
+			texts = append(texts, tmpl.Data)
+		}
+	}
+	if all := strings.Join(texts, " "); strings.Count(all, "."+api.Zone) > strings.Count(all, ".ns."+api.Zone) {
+		warn("on the node's network, a service name without a namespace leads to the default namespace",
+			"Write it as in db.shop.${CUBE_NAMESPACE}.ns."+api.Zone+".")
 	}
 }
 

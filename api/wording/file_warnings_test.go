@@ -82,3 +82,17 @@ func TestAnExactHostThatHidesARestrictionGetsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningAboutNamesOnTheNodesNetwork(t *testing.T) {
+	for c, want := range map[[3]string]int{
+		{"staging:web", "raw_exec", "db.cube.internal"}:            1,
+		{"staging:web", "raw_exec", "db.staging.ns.cube.internal"}: 0,
+		{"staging:web", "docker", "db.cube.internal"}:              0,
+		{"web", "raw_exec", "db.cube.internal"}:                    0,
+	} {
+		j := &api.Job{Name: c[0], Tasks: []*api.Task{{Driver: c[1], Env: map[string]string{"DB": c[2]}}}}
+		if got := wording.FileWarnings([]*api.Job{j}); len(got) != want {
+			t.Errorf("%q: got %v", c, got)
+		}
+	}
+}
