@@ -151,7 +151,8 @@ func TestSSORefusesIDTokens(t *testing.T) {
 		for _, who := range []string{"github:ref=main", "github:repository=acme/*", "github:repository=",
 			"work:email_verified=true", "work:name=alice", "work:@example.com", "work:realm_access.roles=dev",
 			"work:a@example.com,b@example.com", "work:email=alice", "work:groups=dev,iss=https://other.test",
-			"work:a@example.com,email_verified=false", "work:jti=1", "github:repository_id=42,ref=a,ref=b"} {
+			"work:a@example.com,email_verified=false", "work:jti=1", "github:repository_id=42,ref=a,ref=b",
+			"work:a@example.com "} {
 			leader.As("root").Expect(400, "", "POST /v1/access/grants", api.GrantRequest{Who: who, Role: api.RoleCI})
 		}
 		i.grant("github:repository_id=42,ref=main", api.RoleCI)
@@ -376,6 +377,14 @@ func TestSSORemovesAMemberOfAGroup(t *testing.T) {
 			root.Expect(200, "", "POST /v1/access/grants/revoke", api.RevokeRequest{Who: who})
 			i.wantSignedIn(who, alice, false)
 		}
+		alice, leader := signIn("alice"), LeaderOf(i.servers...)
+		_, err := leader.API().ApplySettings(t.Context(), api.SettingsRequest{},
+			api.WriteMeta{Consent: api.Consent{Loss: []string{"oidc/work", "oidc/github"}}})
+		WantCode(t, err, "")
+		leader.As("root").Expect(200, "", "POST /v1/access/grants/revoke",
+			api.RevokeRequest{Who: "work:alice@example.com"})
+		leader.Configure(api.Settings{OIDC: providersAt(issuerURL)})
+		i.wantSignedIn("removed while the provider was", alice, false)
 		i.wantSignedIn("another member", bob, true)
 	})
 }

@@ -58,8 +58,8 @@ func (s *Service) grantsOf(c api.Caller) []api.Grant {
 func (s *Service) signOnsOf(who string) (own, held []string) {
 	snapshot := s.replica.Snapshot()
 	person, err := api.ParseClaimSet(who)
-	provider, known := snapshot.Settings().Provider(person.Provider)
-	if err != nil || !known || !person.IsPerson() {
+	provider, _ := snapshot.Settings().Provider(person.Provider) // A removed one may come back, with its sign-ins.
+	if err != nil || !person.IsPerson() {
 		return nil, nil
 	}
 	claim := person.Claims[0]

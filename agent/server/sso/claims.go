@@ -174,6 +174,8 @@ func (p Provider) whyImpossible(c api.Claim, all []api.Claim) string {
 		return "the provider's issuer is " + p.Issuer + ": leave out iss"
 	case c.Name == "email" && !strings.Contains(strings.Trim(c.Value, "@"), "@"):
 		return "email is compared as a whole: use a full address"
+	case c.Name == "email" && c.Value != strings.TrimSpace(c.Value):
+		return "there is a space around the address: remove it"
 	case c.Name == "email" && slices.ContainsFunc(all, unverifies):
 		return "only verified addresses count: use sub"
 	}
