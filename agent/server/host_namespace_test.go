@@ -203,3 +203,58 @@ func TestProjectAsksForEachNewHostAccess(t *testing.T) {
 		}
 	})
 }
+
+func TestOwnVolumesOfAJobWithAHostVolumeNeedHost(t *testing.T) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		eve, bob := w.Granted("eve", api.RoleDeveloper, "shop"), w.Granted("bob", api.RoleOperator, "shop")
+		writer := api.Submission{Job: usingVolume("scripts_cron")}
+		writer.Job.Tasks[0].Count = 0
+		cron := api.Submission{Job: cubetest.TenantJob("shop:cron", 0, "scripts", "etc", "copied")}
+		cron.Job.Tasks[0].Volumes[2].Source = "shop-data_web"
+		bob.Expect(200, "", "POST /v1/jobs", api.Submission{Job: cubetest.TenantJob("shop:cron", 0, "scripts")})
+		eve.Expect(200, "", "POST /v1/jobs", writer)
+		bob.Expect(409, "can write to its volume scripts_cron_shop", "POST /v1/jobs", cron)
+		bob.Expect(200, "", "POST /v1/jobs/shop:db/stop", "")
+		bob.Expect(200, "", "POST /v1/jobs/shop:db/purge", "")
+		bob.Expect(200, "", "POST /v1/jobs", cron)
+
+		const refusal = "uses the host volume etc"
+		eve.Expect(403, refusal, "POST /v1/jobs", writer)
+		eve.Expect(403, refusal, "POST /v1/volumes/scripts_cron_shop/import", "{}")
+		eve.Expect(403, refusal, "POST /v1/volumes/shop-data/handover", api.VolumeHandover{To: "cron"})
+		eve.Expect(200, "", "POST /v1/jobs", api.Submission{Job: usingVolume("shop-data_web")})
+	})
+}
+
+func TestJobsFromBeforeHostAccess(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		m := cubetest.LeaderOf(cubetest.Empty(t).StartServer(1, "s1"))
+		root := m.As("root")
+		left := api.Submission{Job: cubetest.TenantJob("shop:left", 0, "data")}
+		m.Granted("eve", api.RoleCI, "shop").Expect(200, "", "POST /v1/jobs", left)
+		m.Granted("eve", api.RoleOperator, "shop") // Nobody would be locked out now.
+		root.Expect(409, "capability: shop:left", "POST /v1/jobs", api.Submission{Job: rawExecJob("shop:raw", 0)})
+
+		sub := api.Submission{Job: usingVolume("data_left"), AcceptHostAccess: []string{"shop"}}
+		sub.Job.Tasks[0].Config = map[string]any{"privileged": true}
+		root.Expect(409, "can write to its volume data_left_shop", "POST /v1/jobs", sub)
+		root.Expect(200, "", "POST /v1/jobs/shop:left/stop", "")
+		root.Expect(200, "", "POST /v1/jobs", left)
+		root.Expect(200, "", "POST /v1/jobs", sub)
+	})
+}
+
+func TestRevertToAHostVolumeWithACreatedNamesake(t *testing.T) {
+	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
+		w.Register(cubetest.TenantJob("shop:etc", 0, "etc"))
+		w.Register(cubetest.TenantJob("shop:etc", 0))
+		n := w.Cluster.FakeNode(2)
+		n.Row.Volumes = []api.NodeVolume{
+			{Name: "etc", Path: "/c", Made: &api.VolumeOrigin{}, Namespaces: api.NamespaceList{"shop"}},
+		}
+		n.Connect(w.Server)
+		n.Register(w.Server)
+		w.Granted("eve", api.RoleCI, "shop").Expect(403, "uses the host volume etc", "POST /v1/jobs/shop:etc/revert",
+			api.RevertRequest{To: "1"})
+	})
+}

@@ -62,7 +62,12 @@ func (c *HostCheck) ReplacedVersion(name string) error {
 	if err := CheckJobTokens(c.Permissions, c.snapshot(), name); err != nil {
 		return err
 	}
-	return c.tasks(j, j.Tasks, func(volume string) bool {
+	return c.filesFor(j)
+}
+
+// nodeDirectory names a host volume or shared directory that j mounts, or returns "". See ReplacedVersion.
+func (c *HostCheck) nodeDirectory(j *api.Job) string {
+	return mountedDirectory(j, j.Tasks, func(volume string) bool {
 		return c.volumesOf(j.Namespace())[volume].host && (!c.isCreated(j, volume) || c.placedOnHostVolume(j, volume))
 	})
 }
@@ -121,6 +126,9 @@ func (c *HostCheck) NewVersion(j *api.Job) error {
 		}
 	}
 	if err := c.Tasks(j, j.Tasks...); err != nil {
+		return err
+	}
+	if err := c.writtenVolumes(j); err != nil {
 		return err
 	}
 	if err := c.routes(j); err != nil {
@@ -226,22 +234,26 @@ func (c *HostCheck) ForbiddenVersions(name string) (versions []uint64) {
 // Tasks returns CodeForbidden if one of the given tasks of j mounts a directory of its node, or fails
 // checkTokens. The caller must not be Exempt.
 func (c *HostCheck) Tasks(j *api.Job, tasks ...*api.Task) error {
-	return c.tasks(j, tasks, func(volume string) bool { return c.volumesOf(j.Namespace())[volume].host })
+	onHost := func(volume string) bool { return c.volumesOf(j.Namespace())[volume].host }
+	if directory := mountedDirectory(j, tasks, onHost); directory != "" {
+		return c.refusal(j.Name, directory)
+	}
+	return checkTokens(c.Permissions, j, tasks...)
 }
 
-func (c *HostCheck) tasks(j *api.Job, tasks []*api.Task, onHost func(volume string) bool) error {
+func mountedDirectory(j *api.Job, tasks []*api.Task, onHost func(volume string) bool) string {
 	for _, t := range tasks {
 		if len(t.SharedMounts) > 0 {
-			return c.refusal(j.Name, "the shared directory "+t.SharedMounts[0].Source)
+			return "the shared directory " + t.SharedMounts[0].Source
 		}
 		for _, v := range t.Volumes {
 			// The scheduler and the nodes enforce NoHost, so it doesn't matter what a node claims to have.
 			if !j.NoHost && onHost(v.Source) {
-				return c.refusal(j.Name, "the host volume "+v.Source)
+				return "the host volume " + v.Source
 			}
 		}
 	}
-	return checkTokens(c.Permissions, j, tasks...)
+	return ""
 }
 
 func (c *HostCheck) refusal(job, what string) error {

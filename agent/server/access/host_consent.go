@@ -111,7 +111,8 @@ func addedHostAccess(current, next *api.Job) (added []string) {
 	return added
 }
 
-// lockOutQuestion returns the question about a namespace's first job with host access, unless nobody loses by it.
+// lockOutQuestion returns the question about a namespace's first job with host access, unless nobody without
+// api.CapHost has a role or a job there.
 func (s *Service) lockOutQuestion(snapshot *fsm.Snapshot, first *api.Job, submitted []*api.Job) []hostQuestion {
 	namespace := first.Namespace()
 	losers := s.granteesWithoutHost(snapshot, namespace)
@@ -124,12 +125,14 @@ func (s *Service) lockOutQuestion(snapshot *fsm.Snapshot, first *api.Job, submit
 			theirs = append(theirs, j.Name)
 		}
 	}
-	if len(losers) == 0 {
+	if len(losers)+len(theirs) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("job %q gives namespace %s host access, so %s could no longer change or enter anything there",
 		first.Name, namespace, brief.List(losers, 20))
-	if len(theirs) > 0 {
+	if len(losers) == 0 {
+		text = fmt.Sprintf("job %q gives namespace %s host access, beside jobs whose submitters lacked the %s capability: %s", first.Name, namespace, api.CapHost, brief.List(theirs, 20))
+	} else if len(theirs) > 0 {
 		text += fmt.Sprintf(" (their jobs would keep running beside it: %s)", brief.List(theirs, 20))
 	}
 	return []hostQuestion{{job: first.Name, name: namespace, text: text, locksOut: true}}

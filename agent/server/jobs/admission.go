@@ -89,9 +89,10 @@ func (s *Service) authorizeUse(ctx context.Context, a *admission) error {
 	if err := previews.CheckVolumes(a.jobs); err != nil {
 		return err
 	}
-	if err := s.authorizeHosts(ctx, a.jobs); err != nil {
+	if err := s.authorizeHosts(ctx, a); err != nil {
 		return err
 	}
+	a.warnings = append(a.warnings, proxyVariableWarnings(a.jobs)...)
 	return dropProxyLabels(s.replica.Snapshot(), a)
 }
 

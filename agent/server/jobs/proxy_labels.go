@@ -10,6 +10,8 @@ import (
 	"cube/fsm"
 )
 
+const routesHint = "Add routes under x-cube in a Compose file, or a route block in a task file."
+
 // dropProxyLabels takes a proxy's labels out of the jobs whose submitter lacks api.CapHost. Nodes withhold them anyway,
 // but this way the version shows what runs, and an administrator's run of the same file is a change.
 func dropProxyLabels(snapshot *fsm.Snapshot, a *admission) error {
@@ -34,7 +36,7 @@ func dropProxyLabels(snapshot *fsm.Snapshot, a *admission) error {
 		}
 		a.warnings = append(a.warnings, wording.JobWarning(j.Name,
 			fmt.Sprintf("job %q: labels for a proxy, such as %.80q, are left out, because they need the %s capability", j.Name, label, api.CapHost),
-			"Add routes under x-cube in a Compose file, or a route block in a task file."))
+			routesHint))
 	}
 	return nil
 }
@@ -75,4 +77,18 @@ func withoutProxyLabels(config map[string]any, values api.SensitiveValues) (map[
 	}
 	config["labels"] = kept
 	return config, values
+}
+
+func proxyVariableWarnings(jobs []*api.Job) (found []api.Problem) {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			names := slices.Sorted(maps.Keys(t.Env))
+			if i := slices.IndexFunc(names, api.IsProxyVariable); j.NoHost && i >= 0 {
+				found = append(found, wording.JobWarning(j.Name,
+					fmt.Sprintf("task %q: without the %s capability, %s is empty on nodes where a proxy could read it", t.Name, api.CapHost, names[i]),
+					routesHint))
+			}
+		}
+	}
+	return found
 }

@@ -128,13 +128,19 @@ func (s *Service) admitSubmission(ctx context.Context, a *admission) (err error)
 }
 
 // authorizeHosts checks what the jobs may do on their nodes.
-func (s *Service) authorizeHosts(ctx context.Context, jobs []*api.Job) error {
+func (s *Service) authorizeHosts(ctx context.Context, a *admission) error {
 	check := s.access.NewHostCheck(ctx)
-	for _, j := range jobs {
-		j.NoHost = !check.Exempt(j.Name)
+	for _, j := range a.jobs {
+		if a.sub != nil { // A revert stores the version with the rights that it had, so those must be checked.
+			j.NoHost = !check.Exempt(j.Name)
+		}
 		if err := check.NewVersion(j); err != nil {
 			return err
 		}
+		if err := check.EarlierWriters(j, a.jobs); err != nil {
+			return err
+		}
+		j.NoHost = j.NoHost || !check.Exempt(j.Name) // The later steps refuse what the caller couldn't submit.
 		// Also authorize the current version, because the job can later be reverted to it.
 		if err := check.ReplacedVersion(j.Name); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"cube/agent/server/access"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/backup"
 	"cube/agent/server/replica"
@@ -211,7 +212,10 @@ func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVol
 			return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", name, denied)
 		}
 	}
-	return p.RequireFor(api.CapRun, c.Backup.Job)
+	if err := p.RequireFor(api.CapRun, c.Backup.Job); err != nil {
+		return err
+	}
+	return access.CheckFilesIn(p, state, api.NamespaceOf(c.Backup.Job), name)
 }
 
 // dumpAdvice returns the refusal to restore a dump, with the commands that load it.

@@ -362,7 +362,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 			AfterStop: !from.active && !r.status.Stopped.IsZero()},
 		Source: api.NodeVolume{Name: v.Name, Namespaces: api.NamespaceList{from.job.Namespace()}},
 		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,
-		Host: from.host, Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
+		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
 		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
 	}
 	m.Source.Label = from.label

@@ -88,7 +88,7 @@ func atRest(every time.Duration, keep int) api.VolumeBackupPolicy {
 }
 
 func (v *source) writer() fsm.VolumeWriter {
-	return fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.host, Keep: v.policy.Keep}
+	return fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.onHost(), Keep: v.policy.Keep}
 }
 
 // stopped reports whether the job has made its last write.
@@ -209,3 +209,6 @@ func (v *source) ready(s *fsm.Snapshot) bool {
 		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy ||
 			s.Completed(v.job.Name, v.task.Name, v.job.Version, v.slot))
 }
+
+// onHost reports whether the backups are reserved for users with api.CapHost. They outlive a namespace's host access.
+func (v *source) onHost() bool { return v.host || v.task.ReachesHost() }

@@ -54,7 +54,7 @@ type manifest struct {
 	api.VolumeBackup
 	Job, Task string
 	Slot      uint32
-	// Host means that the volume is a host volume, which takes api.CapHost.
+	// Host means that the volume or its task has access to the node's own files, which takes api.CapHost.
 	Host             bool           `json:",omitempty"`
 	Source           api.NodeVolume // how to create the volume again
 	Loader           string         `json:",omitempty"` // the command that loads a dump

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"cube/agent/server/access"
 	"cube/agent/server/view"
 	"cube/api"
+	"cube/fsm"
 )
 
 // seesVolumeView is like SeesVolume. If the volume no longer exists, ownership is inferred from the jobs that used it.
@@ -39,6 +41,24 @@ func authorizeVolume(p *api.Permissions, c api.Capability, v *api.VolumeView) er
 	}
 	for _, namespace := range namespaces {
 		if err := p.Require(c, namespace); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// authorizeSwap checks that the caller may give the jobs of a volume other files, which they may run.
+func authorizeSwap(p *api.Permissions, s *fsm.Snapshot, v *api.VolumeView) error {
+	if err := authorizeVolume(p, api.CapExec, v); err != nil {
+		return err
+	}
+	namespaces := volumeNamespaces(v)
+	for _, t := range v.Trash {
+		namespaces = append(namespaces, t.Namespaces...)
+	}
+	slices.Sort(namespaces)
+	for _, namespace := range slices.Compact(namespaces) {
+		if err := access.CheckFilesIn(p, s, namespace, v.Name); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"cube/agent/server/access"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/replica"
 	"cube/api"
@@ -77,6 +78,9 @@ func authorizeHandover(p *api.Permissions, snapshot *fsm.Snapshot, c *fsm.HandOv
 	}
 	for _, name := range []string{c.From, c.To} {
 		if err := p.RequireFor(api.CapRun, name); err != nil {
+			return err
+		}
+		if err := access.CheckFilesFor(p, snapshot, name); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"cube/agent/server/access"
 	"cube/agent/server/auditlog"
 	"cube/agent/server/view"
 	"cube/api"
@@ -32,7 +33,7 @@ func (s *Service) ImportVolume(ctx context.Context, name string, to api.VolumeLo
 	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
 	p, snapshot := api.PermissionsFrom(ctx), s.replica.Snapshot()
 	copies := currentCopies(p, snapshot, name)
-	if err := authorizeImport(p, asked.Namespaces[0], copies); err != nil {
+	if err := authorizeImport(p, snapshot, asked.Namespaces[0], name, copies); err != nil {
 		return nil, err
 	}
 	id := fmt.Sprintf("%.8x", sha256.Sum256([]byte(name+" "+w.Who+" "+cmp.Or(w.RequestID, rand.Text()))))
@@ -56,12 +57,15 @@ func currentCopies(p *api.Permissions, s *fsm.Snapshot, name string) []*api.Volu
 }
 
 // authorizeImport checks that the caller may replace the copies of a volume, or else create one in the namespace.
-func authorizeImport(p *api.Permissions, namespace string, copies []*api.VolumeView) error {
+func authorizeImport(p *api.Permissions, s *fsm.Snapshot, namespace, name string, copies []*api.VolumeView) error {
 	if len(copies) == 0 {
-		return p.Require(api.CapExec, namespace)
+		if err := p.Require(api.CapExec, namespace); err != nil {
+			return err
+		}
+		return access.CheckFilesIn(p, s, namespace, name)
 	}
 	for _, v := range copies {
-		if err := authorizeVolume(p, api.CapExec, v); err != nil {
+		if err := authorizeSwap(p, s, v); err != nil {
 			return err
 		}
 	}
@@ -171,7 +175,7 @@ func (s *Service) UploadVolume(ctx context.Context, move string, archive io.Read
 		return api.Errorf(api.CodeNotFound, "you have no import %.40q that waits for its files", move)
 	}
 	copies := currentCopies(p, snapshot, m.Volume.Name)
-	if err := authorizeImport(p, api.NamespaceOf(m.Backup.Job), copies); err != nil {
+	if err := authorizeImport(p, snapshot, api.NamespaceOf(m.Backup.Job), m.Volume.Name, copies); err != nil {
 		return err
 	}
 	return s.uploads.offer(m.ID, archive)

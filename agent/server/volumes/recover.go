@@ -148,7 +148,7 @@ func (s *Service) RecoverVolume(ctx context.Context, name string, r api.VolumeRe
 	if err := authorizeSpare(p, spare); err != nil {
 		return nil, err
 	}
-	if err := authorizeVolume(p, api.CapExec, cmp.Or(from, spare.in)); err != nil {
+	if err := authorizeSwap(p, snapshot, cmp.Or(from, spare.in)); err != nil {
 		return nil, err
 	}
 	isThis := func(m *api.VolumeMove) bool { return m.Backup != nil && m.Backup.ID == spare.id }

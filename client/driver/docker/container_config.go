@@ -14,7 +14,11 @@ import (
 // containerConfig builds the Docker container configuration for an instance.
 func (d *Driver) containerConfig(c *driver.Config, o *options) *container.Config {
 	var env []string
-	set := environment(c)
+	set := map[string]string{}
+	maps.Copy(set, environment(c))
+	for _, name := range o.emptyEnv {
+		set[name] = ""
+	}
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		env = append(env, k+"="+set[k])
 	}

@@ -17,7 +17,8 @@ type options struct {
 	hostname    string
 	init        *bool // nil if the task does not set it; see needsInit
 	labels      map[string]string
-	logMaxSize  int64 // bytes
+	emptyEnv    []string // see confineLabels
+	logMaxSize  int64    // bytes
 	logMaxFiles int64
 	runtime     string
 	readOnly    bool

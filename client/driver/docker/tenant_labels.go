@@ -14,8 +14,8 @@ import (
 )
 
 // confineLabels returns o with the labels that the container may have. A program with Docker's socket obeys the labels
-// of all containers, so a job without api.CapHost could otherwise configure another namespace's proxy. The engine
-// must have the image.
+// of all containers, so a job without api.CapHost could otherwise configure another namespace's proxy. The same goes
+// for a few variables. The engine must have the image.
 func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options) (*options, error) {
 	if !c.NoHost {
 		return o, nil
@@ -24,16 +24,18 @@ func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options
 	if err != nil {
 		return nil, startFailed(false, fmt.Errorf("failed to inspect image %s: %s", c.Image, d.errorText(err))).err
 	}
-	var inherited []string
+	var inherited, imageEnv []string
 	if i.Config != nil {
+		imageEnv = i.Config.Env
 		inherited = slices.DeleteFunc(slices.Sorted(maps.Keys(i.Config.Labels)), onlyDescribes)
 	}
-	if len(inherited)+len(o.labels) == 0 {
-		return o, nil
-	}
-	shared, err := d.sharesSocket(ctx, c.Access)
-	if err != nil {
-		return nil, startFailed(false, err).err
+	variables := proxyVariables(c.Env, imageEnv)
+	shared := false
+	if len(inherited)+len(o.labels)+len(variables) > 0 { // Most starts need no list of all containers.
+		shared, err = d.sharesSocket(ctx, c.Access)
+		if err != nil {
+			return nil, startFailed(false, err).err
+		}
 	}
 	withheld := func(name string) bool { return steersProxy(name) || (shared && !onlyDescribes(name)) }
 	confined := *o
@@ -48,13 +50,26 @@ func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options
 			confined.labels[name] = "" // Docker can override an image's label, but not remove it.
 		}
 	}
-	if n := slices.IndexFunc(inherited, api.IsProxyLabel); n >= 0 {
-		if shared {
-			return nil, imageFailed(fmt.Errorf("the image's label %.80q could steer a proxy on this node, which needs the %s capability: build the image without it", inherited[n], api.CapHost))
-		}
-		confined.labels["traefik.enable"] = "false"
+	// By default, Traefik also serves a container without labels, as part of the service that its name resembles.
+	confined.labels["traefik.enable"] = "false"
+	if !shared {
+		return &confined, nil
 	}
+	if n := slices.IndexFunc(inherited, api.IsProxyLabel); n >= 0 {
+		return nil, imageFailed(fmt.Errorf("the image's label %.80q could steer a proxy on this node, which needs the %s capability: build the image without it", inherited[n], api.CapHost))
+	}
+	confined.emptyEnv = variables
 	return &confined, nil
+}
+
+// proxyVariables returns the names of a container's variables that a proxy would obey.
+func proxyVariables(own map[string]string, ofImage []string) (names []string) {
+	for _, entry := range slices.AppendSeq(slices.Clone(ofImage), maps.Keys(own)) {
+		if name, _, _ := strings.Cut(entry, "="); api.IsProxyVariable(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // onlyDescribes reports whether a label is known to give no orders.

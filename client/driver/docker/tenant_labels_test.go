@@ -26,7 +26,7 @@ func (labelEngine) DaemonHost() string { return "unix:///srv/engine.sock" }
 func (e labelEngine) ImageInspect(context.Context, string,
 	...client.ImageInspectOption) (image.InspectResponse, error) {
 	var i image.InspectResponse
-	err := json.Unmarshal(fmt.Appendf(nil, `{"Config": {"Labels": {%q: "x"}}}`, e.label), &i)
+	err := json.Unmarshal(fmt.Appendf(nil, `{"Config": {"Env": ["ACME_HOST=a"], "Labels": {%q: "x"}}}`, e.label), &i)
 	return i, err
 }
 
@@ -42,13 +42,14 @@ func TestLabelsOfTenants(t *testing.T) {
 		label, mount, want string
 	}{
 		{driver.Config{}, "caddy", "/run/docker.sock", "map[Traefik.enable:true team:a version:1]"},
-		{tenant, "com.acme", "/run/docker", "map[team:a version:1]"},
-		{tenant, "com.docker.compose.service", "", "map[com.docker.compose.service: team:a version:1]"},
+		{tenant, "com.acme", "/run/docker", "map[team:a traefik.enable:false version:1]"},
+		{tenant, "com.docker.compose.service", "",
+			"map[com.docker.compose.service: team:a traefik.enable:false version:1]"},
 		{tenant, "traefik.tags", "", "map[team:a traefik.enable:false traefik.tags: version:1]"},
-		{tenant, "maintainer", "/var/run/docker.sock", "map[version:1]"},
-		{tenant, "com.acme", "/srv/engine.sock", "map[com.acme: version:1]"},
+		{tenant, "maintainer", "/var/run/docker.sock", "map[traefik.enable:false version:1]"},
+		{tenant, "com.acme", "/srv/engine.sock", "map[com.acme: traefik.enable:false version:1]"},
 		{tenant, "caddy_1.respond", "/", "could steer a proxy"},
-		{beforeProxy, "com.acme", "", "map[com.acme: version:1]"},
+		{beforeProxy, "com.acme", "", "map[com.acme: traefik.enable:false version:1]"},
 		{beforeProxy, "traefik.enable", "", "could steer a proxy"},
 	} {
 		d, err := newDriver(Config{DataDir: t.TempDir()}, labelEngine{label: c.label, mount: c.mount})
@@ -63,6 +64,26 @@ func TestLabelsOfTenants(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) {
 			t.Errorf("with label %s and mount %q: got %s, want %s", c.label, c.mount, got, c.want)
+		}
+	}
+}
+
+func TestProxyVariablesOfTenants(t *testing.T) {
+	for mount, want := range map[string]string{
+		"/srv/data":        "[HOST=a VIRTUAL_HOST=a]",
+		"/run/docker.sock": "[ACME_HOST= HOST=a VIRTUAL_HOST=]",
+	} {
+		d, err := newDriver(Config{DataDir: t.TempDir()}, labelEngine{label: "version", mount: mount})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &driver.Config{NoHost: true, Env: map[string]string{"HOST": "a", "VIRTUAL_HOST": "a"}}
+		o, err := d.confineLabels(t.Context(), c, &options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(d.containerConfig(c, o).Env); got != want {
+			t.Errorf("beside a mount of %s: got %s, want %s", mount, got, want)
 		}
 	}
 }
