@@ -57,6 +57,19 @@ func IsPinned(image string) bool {
 	return tag != "" && (CheckDigest(pin) == nil || IsLocalPin(pin))
 }
 
+// NodeImages returns the task's images that nothing pins. With CapHost, each is whatever its node has under the name.
+func (t *Task) NodeImages() (images []string) {
+	if !TraitsOf(t.Driver).NeedsImage {
+		return nil
+	}
+	for _, image := range t.ImageNames() {
+		if *image != "" && !IsPinned(*image) && !IsClusterImage(*image) {
+			images = append(images, *image)
+		}
+	}
+	return images
+}
+
 // LocalPinPrefix begins a local pin, which takes the place of the digest for an image that comes from a node instead of
 // a registry, as in shop@local:3f2a9c01b7de. The digits are a hash of the image's layers and settings.
 const LocalPinPrefix = "local:"

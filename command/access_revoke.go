@@ -80,6 +80,7 @@ func printRevocation(s *session, who string, r *api.Revocation) {
 	}
 	if len(r.NewTaskTokens) > 0 {
 		s.print("Replaced the task tokens of " + printable(brief.List(r.NewTaskTokens, 10)) + "\n")
+		s.print("Their programs get the new tokens, so stop any whose code you no longer trust\n")
 	}
 	for _, g := range r.Remaining {
 		s.print(printable(fmt.Sprintf("%s still has the role %s", g.Who, grantText(s, g))) + "\n")

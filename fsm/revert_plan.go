@@ -266,11 +266,7 @@ func mayMix(a, b *api.Job) bool {
 	if a.Type != b.Type || a.Together != b.Together {
 		return false
 	}
-	mayBeOfNode := func(t *api.Task) bool {
-		return slices.ContainsFunc(t.ImageNames(), func(image *string) bool {
-			return *image != "" && !api.IsPinned(*image) && !api.IsClusterImage(*image)
-		})
-	}
+	mayBeOfNode := func(t *api.Task) bool { return len(t.NodeImages()) > 0 }
 	return a.NoHost == b.NoHost || !slices.ContainsFunc(slices.Concat(a.Tasks, b.Tasks), mayBeOfNode)
 }
 

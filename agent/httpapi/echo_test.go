@@ -152,10 +152,6 @@ func (e *echo) TagVersion(_ context.Context, name string, r api.TagRequest, w ap
 	e.sent, e.write = r, w
 	return &api.Job{Name: name}, e.err
 }
-func (e *echo) PlanRevert(_ context.Context, name string, r api.RevertRequest) (*api.RevertPlan, error) {
-	e.sent = r
-	return &api.RevertPlan{Jobs: []api.JobRevert{{Name: name}}}, e.err
-}
 func (e *echo) RevertJob(_ context.Context, name string, r api.RevertRequest,
 	w api.WriteMeta) (*api.Registered, error) {
 	e.sent, e.write = r, w

@@ -146,9 +146,6 @@ func TestEchoThroughClient(t *testing.T) {
 		"TagVersion": func(c api.Cluster) (any, error) {
 			return c.TagVersion(ctx, "web", api.TagRequest{Version: "previous", Tag: "good"}, w)
 		},
-		"PlanRevert": func(c api.Cluster) (any, error) {
-			return c.PlanRevert(ctx, "a/b", api.RevertRequest{To: "good", Alone: true})
-		},
 		"RevertJob": func(c api.Cluster) (any, error) {
 			return c.RevertJob(ctx, "a/b", api.RevertRequest{To: "good", CheckIndex: &nine}, w)
 		},

@@ -36,6 +36,9 @@ func requestFor(w cubetest.Tenants, r httpapi.Route, namespace string) (request 
 	body = "{}"
 	switch r.Action {
 	case "job.submit", "job.plan":
+		if r.Scope == httpapi.ScopeName { // the plan of a revert
+			break
+		}
 		return request, api.Submission{Job: cubetest.TenantJob(namespace+":new", 0)}, true
 	case "secret.set.batch":
 		return request, api.SecretBatch{Values: map[string][]byte{namespace + ":new": {1}}}, true
@@ -323,7 +326,9 @@ func TestAttackOldHostVersion(t *testing.T) {
 		}
 		submit(developer, "v3")
 		fail("the submitter is not allowed")
-		developer.Expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
+		developer.Expect(403, "image v2 from its node", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "2"})
+		submit(developer, "v4")
+		developer.Expect(200, "", "POST /v1/jobs/shop:app/revert", api.RevertRequest{To: "3"})
 		fail("the submitter is not allowed")
 		submit(operator, "v5")
 		fail(`"Status":"reverted"`)

@@ -106,10 +106,16 @@ func TestDeadMachineIsOneProblem(t *testing.T) {
 			}
 		}
 		const dead = "node-down m3 (server-down m3, not-placed shop, route-failing shop, data-unreachable data_shop)"
-		p := c.listsProblems(time.Minute, dead)[0]
-		if p.Impact != "web.example.com is down." || p.Since.IsZero() {
-			t.Errorf("got %+v", p)
-		}
+		var p api.Problem
+		// The first count may include requests from before the outage.
+		c.Eventually("the impact", 2*time.Minute, func(context.Context) error {
+			p = c.listsProblems(time.Minute, dead)[0]
+			if p.Impact != "web.example.com is down." || p.Since.IsZero() {
+				time.Sleep(time.Second)
+				return fmt.Errorf("got %+v", p)
+			}
+			return nil
+		})
 
 		// The worker is in the same job, but doesn't depend on the database.
 		for range 2 {

@@ -101,3 +101,20 @@ func (u *tagUse) refuseNodeImage(alternative string) error {
 func (u *tagUse) refuseUnresolved(l lookup) error {
 	return refuseTask(u.job, u.task, wording.ImageUnresolved(u.job.Name, *u.image, fmt.Sprint(l.err)))
 }
+
+// CheckNodeImages refuses a revert by a caller without api.CapHost that would bring back whatever a node has under a
+// name. current and earlier are stored versions. A name that the job uses anyway gives the caller nothing new.
+func CheckNodeImages(current, earlier *api.Job) error {
+	if earlier.NoHost {
+		return nil
+	}
+	for _, t := range earlier.Tasks {
+		for _, image := range t.NodeImages() {
+			used := func(now *api.Task) bool { return slices.Contains(now.NodeImages(), image) }
+			if current.NoHost || !slices.ContainsFunc(current.Tasks, used) {
+				return api.Errorf(api.CodeForbidden, "version %d of job %q takes image %s from its node, which needs the %s capability: have an operator revert it", earlier.Version, earlier.Name, image, api.CapHost)
+			}
+		}
+	}
+	return nil
+}

@@ -140,6 +140,11 @@ func (s *Service) authorizeHosts(ctx context.Context, a *admission) error {
 		if err := check.EarlierWriters(j, a.jobs); err != nil {
 			return err
 		}
+		if !check.Exempt(j.Name) {
+			if err := images.CheckNodeImages(cmp.Or(s.replica.Snapshot().Job(j.Name), &api.Job{}), j); err != nil {
+				return err
+			}
+		}
 		j.NoHost = j.NoHost || !check.Exempt(j.Name) // The later steps refuse what the caller couldn't submit.
 		// Also authorize the current version, because the job can later be reverted to it.
 		if err := check.ReplacedVersion(j.Name); err != nil {

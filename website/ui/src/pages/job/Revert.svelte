@@ -80,9 +80,9 @@
       {#if job.Diff.Kind === 'none'}
         <p><strong>{job.Name}</strong> keeps the specification of version {job.From}.</p>
       {:else}
-      <p><strong>{job.Name}</strong> goes from version {job.From} back to {job.To}.</p>
-      {#if job.Commit}<p class="muted small"><code>{job.Commit.Hash.slice(0, 7)}</code> {job.Commit.Subject}</p>{/if}
-      <SpecDiff diff={job.Diff} />
+        <p><strong>{job.Name}</strong> goes from version {job.From} back to {job.To}.</p>
+        {#if job.Commit}<p class="muted small"><code>{job.Commit.Hash.slice(0, 7)}</code> {job.Commit.Subject}</p>{/if}
+        <SpecDiff diff={job.Diff} />
       {/if}
       {#if job.Starts}<p>It is stopped now, and starts again.</p>{/if}
     </div>
