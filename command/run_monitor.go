@@ -18,6 +18,7 @@ type runMonitor struct {
 	crashes   []crash           // see noteCrashes
 
 	notedSlowStart bool // noteSlowStart has printed its note
+	sawRollback    bool // see rereadOthers
 }
 
 func newRunMonitor(s *session, cluster api.Cluster, o *runFlags) *runMonitor {
@@ -41,6 +42,18 @@ func (m *runMonitor) run(ctx context.Context) error {
 	}
 	detached := fmt.Sprintf("Detached. To check the job, run 'cube task status %s'", m.hintName(sortedKeys(m.jobs)[0]))
 	return m.report(m.wait(ctx, conditions, func(job string) { m.onUpdate(ctx, job) }), detached)
+}
+
+// rereadOthers follows a rollback, which may have taken the other jobs along. The wait could otherwise end with their
+// last status, which says that they are fine.
+func (m *runMonitor) rereadOthers(ctx context.Context) {
+	m.sawRollback = true
+	for name, c := range m.jobs {
+		if c.status != nil && c.status.Job.Version == c.version {
+			status, _, err := m.cluster.Job(ctx, name, api.Query{})
+			c.observe(status, err)
+		}
+	}
 }
 
 // waitForRun blocks until the submitted jobs are running.
@@ -90,6 +103,9 @@ func waitForRun(ctx context.Context, s *session, cluster api.Cluster, o *runFlag
 // onUpdate prints new placement failures for the job.
 func (m *runMonitor) onUpdate(ctx context.Context, job string) {
 	c := m.jobs[job]
+	if c.status != nil && c.status.Job.Version > c.version && !m.sawRollback {
+		m.rereadOthers(ctx)
+	}
 	m.adviseOnSecret(c)
 	m.noteSlowStart(c)
 	m.noteReleases(c)

@@ -91,7 +91,9 @@
     {/each}
   {/each}
   {#each plan?.Warnings ?? [] as warning}
-    <Notice tone="warning"><Prose text="{sentence(warning.Summary)} {warning.Hint ?? ''}" /></Notice>
+    <Notice tone="warning">
+      <Prose text={[sentence(warning.Summary), warning.Hint].filter(Boolean).join('. ')} />
+    </Notice>
   {/each}
   {#if request.Alone || error || (plan?.Jobs.length ?? 0) > 1}{@render choice('Alone', `Revert ${name} alone`)}{/if}
   {#if request.KeepDatabases || downgrades}{@render choice('KeepDatabases', 'Keep the databases as they are')}{/if}
