@@ -164,15 +164,10 @@ func (o *releaser) actions() []action {
 		{2, func(*app) { o.copyVersion("task restart -detach shop", o.versions()[0]) }},
 		{2, func(*app) {
 			target := pick(o.r, o.versions()...)
-			together := o.jobsWithShopsCode()
 			line := fmt.Sprintf("task revert -detach %s shop %d", pick(o.r, "", "", "-alone"), target.Version)
-			said := o.copyVersion(line, target)
-			for _, job := range together {
-				if !slices.Contains(o.jobsWithShopsCode(), job) && said.code == 0 && !strings.Contains(said.err, job) {
-					o.fail("%s is left on other code, and is not named: %s", job, said.err)
-				}
-			}
+			o.copyVersion(line, target)
 		}},
+		{2, func(*app) { o.runAndUndo() }},
 		{2, func(*app) {
 			if len(o.faults) < 2 {
 				o.strike(o.workingMachine(), pick(o.r, poweredOff, poweredOff, crashed, cutOff))
@@ -211,16 +206,26 @@ func (o *releaser) versions() []*api.Job {
 	return versions
 }
 
-// jobsWithShopsCode returns the other jobs whose current versions have the app's image.
-func (o *releaser) jobsWithShopsCode() (jobs []string) {
-	for _, name := range []string{"mailer", "invoices"} {
-		status, _, err := o.Up().Job(o.t.Context(), name, api.Query{})
+// runAndUndo ships new code, and reverts one job. The others must then have the code that they had, or be named.
+func (o *releaser) runAndUndo() {
+	imageOf := func(job string) string {
+		status, _, err := o.Up().Job(o.t.Context(), job, api.Query{})
 		o.Servers[0].check(err)
-		if status.Job.Tasks[0].Image == o.versions()[0].Task("web").Image {
-			jobs = append(jobs, name)
+		return status.Job.Tasks[0].Image
+	}
+	before := o.versions()[0]
+	had := map[string]string{"mailer": imageOf("mailer"), "invoices": imageOf("invoices")}
+	o.push("app:latest", flawless)
+	o.run(pick(o.r, "", "-detach"))
+	if now := o.versions()[0]; now.Version != before.Version+1 || now.Origin != "" {
+		return // The run has changed nothing, or auto_revert has come between.
+	}
+	said := o.copyVersion(fmt.Sprint("task revert -detach shop ", before.Version), before)
+	for job, image := range had {
+		if said.code == 0 && imageOf(job) != image && !strings.Contains(said.err, job+`" is not rolled back`) {
+			o.fail("%s is left on other code, and is not named: %s", job, said.err)
 		}
 	}
-	return jobs
 }
 
 // copyVersion runs a command whose new version must have the code of an earlier one.
