@@ -16,7 +16,7 @@ import (
 // token, a saved login, or the local socket. The client doesn't retry by itself, because commands say that they wait,
 // and fall back to stale reads. See retry and query.
 func (m *Meta) connect(address string) (api.Cluster, error) {
-	token, err := rest.CredentialFromEnvironment(m.Getenv, openFile)
+	token, err := m.environmentToken()
 	if err != nil {
 		return nil, err
 	}
@@ -75,4 +75,9 @@ func (m *Meta) loginClient(login savedLogin, address string) (*rest.Client, erro
 		credential.Fallbacks = login.Servers
 	}
 	return rest.NewTokenClient(address, credential)
+}
+
+// environmentToken returns the token of CUBE_TOKEN or CUBE_TOKEN_FILE. Only the user sets those, and no project.
+func (m *Meta) environmentToken() (rest.Credential, error) {
+	return rest.CredentialFromEnvironment(m.Getenv, openFile)
 }

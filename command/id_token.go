@@ -37,7 +37,7 @@ func (m *Meta) signsInWith(name, value string) bool {
 		if !isFile(path) {
 			return true // A pipe can only be read once, so any token may be the one.
 		}
-		inFile, _ := rest.CredentialFromEnvironment(m.Getenv, openFile) // If this fails, so does signing in.
+		inFile, _ := m.environmentToken() // If this fails, so does signing in.
 		credentials = append(credentials, inFile.Secret)
 	}
 	return slices.ContainsFunc(credentials, func(credential string) bool {
