@@ -329,7 +329,6 @@ task "shop" {
   driver = "fake"
   image  = %[1]q
   release { args = ["migrate"] }
-  update { auto_revert = true }
 }
 task "mailer" {
   driver = "fake"
@@ -396,23 +395,38 @@ func TestReleaseStepGuardsTheOtherJobsOfItsFile(t *testing.T) {
 		othersRun("shop:1", 1)
 
 		c.Submit(fmt.Sprintf(shopWithOtherJobs, "shop:3"))
-		c.exit(c.step(4), driver.Exit{})
+		c.exit(c.step(3), driver.Exit{})
 		othersRun("shop:3", 3)
 
 		// Retrying the step also retries what it has held up.
-		file := strings.Replace(fmt.Sprintf(shopWithOtherJobs, "shop:4"), "auto_revert = true", "", 1)
+		file := fmt.Sprintf(shopWithOtherJobs, "shop:4")
 		plan, err := c.Up().PlanJobs(t.Context(), api.Submission{Source: file})
 		if !strings.Contains(fmt.Sprint(plan), "only runs after the release step of shop") {
 			t.Errorf("the plan doesn't say that the periodic job waits: %+v, %v", plan, err)
 		}
 		c.Submit(file)
-		c.exit(c.step(5), driver.Exit{Code: 1})
+		c.exit(c.step(4), driver.Exit{Code: 1})
 		mailer.deployment(api.DeploymentFailed, "")
 		c.must(c.Up().ChangeDeployment(t.Context(), c.deployment(api.DeploymentFailed, "").Deployment.ID,
 			api.DeploymentAction{Action: api.DeploymentResume}, api.WriteMeta{}))
-		c.exit(c.step(5), driver.Exit{})
+		c.exit(c.step(4), driver.Exit{})
 		othersRun("shop:4", 4)
 		mailer.deployment(api.DeploymentSuccessful, "")
+		c.deployment(api.DeploymentSuccessful, "")
+
+		// With auto_revert, the others go back too. The batch job stays, and is still held.
+		file = fmt.Sprintf(shopWithOtherJobs, "shop:5")
+		c.Submit(strings.Replace(file, "release {", "update { auto_revert = true }\nrelease {", 1))
+		c.exit(c.step(5), driver.Exit{Code: 1})
+		for _, job := range []string{"mailer", "agent", "invoices"} {
+			oneOffs{c.Cluster, job}.await(job+" is back", func(s *api.JobStatus) bool {
+				return s.Job.Tasks[0].Image == "shop:4" && s.Readiness.State == api.ReadinessReady
+			})
+		}
+		oneOffs{c.Cluster, "import"}.await("import shows the failure", func(s *api.JobStatus) bool {
+			return s.Summary.Status == api.JobUpdateFailed
+		})
+		oneOffs{c.Cluster, "import"}.runs("import", 4)
 	})
 }
 
