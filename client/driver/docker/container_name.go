@@ -6,6 +6,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
+
+	"cube/client/driver"
 )
 
 // takeName renames a container to the name that its task asks for; see driver.Config.ContainerName. If another
@@ -21,17 +23,28 @@ func (d *Driver) takeName(ctx context.Context, id, job, name string) {
 		if !valid || d.ownJob(holder.Labels) != job || !ended {
 			return
 		}
-		err = d.engine().ContainerRename(ctx, holder.ID, d.nameOf(job, holder.Labels[labelTask], h.Key))
+		err = d.rename(ctx, holder.ID, d.nameOf(job, holder.Labels[labelTask], h.Key))
 		if err != nil { // It is probably being removed, which also frees the name.
 			err = d.await(ctx, holder.ID, container.WaitConditionRemoved)
 		}
 	}
 	if err == nil {
-		err = d.engine().ContainerRename(ctx, id, name)
+		err = d.rename(ctx, id, name)
 	}
 	if err != nil {
 		d.log.Warn("failed to rename container, retrying", "container", id, "name", name, "error", d.errorText(err))
 	}
+}
+
+// rename waits for the container's removal, if that has begun. When the two overlap, the engine can keep a name
+// reserved that no container shows.
+func (d *Driver) rename(ctx context.Context, id, name string) error {
+	unlock, err := d.renames.Lock(ctx, driver.Key{Part: id})
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return d.engine().ContainerRename(ctx, id, name)
 }
 
 // takeFreedNames renames the running containers whose names were in use when they started.

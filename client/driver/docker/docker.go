@@ -58,6 +58,7 @@ type Driver struct {
 	locks   driver.Locks
 	loads   driver.Locks       // by image name
 	fills   driver.Locks       // by volume path
+	renames driver.Locks       // by container ID; see rename
 	pulls   singleflight.Group // see pullAhead
 	links   imageLinks
 	pulled  *pulledImages

@@ -332,7 +332,12 @@ func (d *Driver) discard(id string) {
 func (d *Driver) removeContainer(ctx context.Context, id string, force bool) error {
 	callCtx, cancel := d.withTimeout(patiently(ctx))
 	defer cancel()
-	err := d.engine().ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
+	unlock, err := d.renames.Lock(callCtx, driver.Key{Part: id})
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	err = d.engine().ContainerRemove(callCtx, id, container.RemoveOptions{RemoveVolumes: true, Force: force})
 	switch {
 	case err == nil, isNotFound(err):
 		return nil
