@@ -3,7 +3,7 @@ import { after, before, test } from 'node:test';
 import { checkPage, open } from './harness/browser.mjs';
 import { eventually, startCluster } from './harness/cluster.mjs';
 import { activate, checkFocus, tabTo } from './harness/keyboard.mjs';
-import { helloImage } from './harness/programs.mjs';
+import { helloImage, pushHello } from './harness/programs.mjs';
 
 let cluster, image;
 before(async () => {
@@ -103,8 +103,16 @@ test('a typo is marked in place and can be fixed with the keyboard alone', async
 });
 
 test('a change by somebody else is named, and merged into the draft', async (t) => {
+  const pushed = await pushHello(cluster, 'shop');
   const file = (count, memory, level) =>
-    taskFile('shop:api', `count = ${count}`, '', `resources { memory = ${memory} }`, '', `env { LOG = "${level}" }`);
+    taskFile(
+      'shop:api',
+      `count = ${count}`,
+      '',
+      `resources { memory = ${memory} }`,
+      '',
+      `env { LOG = "${level}" }`,
+    ).replace(image, pushed);
   await cluster.submit(file(0, 64, 'info'));
   const page = await open(t, cluster, '/ui/jobs/shop:api/file', { token: await cluster.token('developer', 'shop') });
   await planSays(page, 'no changes to version 1');

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { checkPage, newContext } from './harness/browser.mjs';
 import { eventually, patience, startCluster } from './harness/cluster.mjs';
-import { exec, program } from './harness/programs.mjs';
+import { exec, program, pushHello } from './harness/programs.mjs';
 import { clientSecret, logIn, startProvider } from './harness/provider.mjs';
 
 const loginPort = '18186';
@@ -111,7 +111,7 @@ test('a callback only works in the browser that has asked for it', async (t) => 
 
 test('a pipeline deploys from main without a stored key', async () => {
   await cluster.cube('access', 'grant', 'github:repository_id=42,ref=refs/heads/main', 'ci', '-namespace', 'shop');
-  await cluster.write('web.hcl', 'task "web" {\n image = "cube/hello:1"\n count = 0\n}\n');
+  await cluster.write('web.hcl', `task "web" {\n image = "${await pushHello(cluster, 'shop')}"\n count = 0\n}\n`);
   const deploy = (env) => cube(['run', '-detach', '-namespace', 'shop', 'web.hcl'], { CUBE_ROOT: root, ...env });
   const main = { sub: 'repo:acme/shop', repository_id: '42', ref: 'refs/heads/main' };
   await deploy({

@@ -32,3 +32,9 @@ export async function helloImage(tag = 'cube/hello:1') {
   await exec(await program('./internal/hello/image'), ['-tag', tag], { cwd: repository });
   return tag;
 }
+
+/** Uploads the hello image for users without the host capability, and returns its name in the namespace. */
+export async function pushHello(cluster, namespace) {
+  const said = await cluster.cube('image', 'push', '-namespace', namespace, await helloImage());
+  return said.match(/cube\.internal\/[^\s"]+/)[0];
+}
