@@ -80,6 +80,7 @@ func buildPrograms(dir string) error {
 func onOwnMachine(t *testing.T) bool {
 	t.Helper()
 	if isCopy() {
+		t.TempDir() // As in bootMachine, the directories must outlast the processes.
 		return false
 	}
 	t.Parallel()
