@@ -145,5 +145,5 @@ func StartsOver(current, next *api.Job) []api.Problem {
 	if instances < 2 {
 		return nil
 	}
-	return []api.Problem{JobWarning(next.Name, fmt.Sprintf("job %q was stopped, so it starts over: all %d instances run, also those that had completed", next.Name, instances), "")}
+	return []api.Problem{JobWarning(next.Name, fmt.Sprintf("job %q was stopped, so it starts over: all %d instances run, including those that had completed", next.Name, instances), "")}
 }

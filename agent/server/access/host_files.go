@@ -8,7 +8,7 @@ import (
 	"cube/fsm"
 )
 
-// A job may run the files in its volumes. If it also mounts a directory of its node, whoever can change those files
+// A job may run the files in its volumes. If it also mounts a directory of its node, anyone who can change those files
 // reaches that directory. A volume that the job borrows stays its owner's, or a job that copies it to a file server
 // would end the owner's deployments.
 

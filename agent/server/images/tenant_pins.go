@@ -13,7 +13,7 @@ import (
 )
 
 // checkWrittenPins refuses a pin that a submitter without api.CapHost has written, unless the namespace already has it
-// or the registry confirms it. Nodes rely on this: they run what they have under a pin, whoever has put it there.
+// or the registry confirms it. Nodes rely on this: they run what they have under a pin, no matter who put it there.
 func (s *Service) checkWrittenPins(ctx context.Context, jobs []*api.Job) error {
 	var written [][]*tagUse
 	for _, j := range jobs {
