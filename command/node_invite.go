@@ -18,7 +18,7 @@ func newInvite(m *Meta, role api.Role) *command {
 	return &command{
 		meta: m, name: name, synopsis: fmt.Sprintf("Create an invitation for new %ss", role),
 		description: fmt.Sprintf(`
-Creates an invitation that lets %ss join without being accepted one by one, and prints the command to run on them.
+Creates an invitation that lets %ss join without being accepted one by one, and prints what to run on them.
 Keep the invitation secret until it is used up or expires.
 
 To list invitations, run 'cube operator trust status'. To revoke one, run 'cube operator trust revoke-invite'.`, role),
@@ -44,19 +44,32 @@ $ cube %[1]s -count 2 -for 24h -t '{{.Invitation}}' > invitation`, name),
 				})
 			},
 			func(s *session, f format, i *api.NewNodeInvitation) {
-				line := fmt.Sprintf("cube agent -%s -join %s", i.Role, strings.TrimSuffix(i.Join, ":5557"))
-				if i.Edge {
-					line += " -edge"
-				}
-				if i.Remaining > 1 {
-					line = "CUBE_INVITE=" + i.Invitation + " " + line
-				} else {
-					line += " -invite " + i.Invitation
-				}
-				fmt.Fprintf(s.Stdout, "Created invitation %s for %s, valid for %s. To join, run:\n\n    %s\n",
-					f.id(i.ID), countOf(i.Remaining, roleText(i.Role, i.Edge)), duration(request.For),
-					printable(line))
+				fmt.Fprintf(s.Stdout, "Created invitation %s for %s, valid for %s.\n\n",
+					f.id(i.ID), countOf(i.Remaining, roleText(i.Role, i.Edge)), duration(request.For))
+				fmt.Fprintf(s.Stdout, "On a machine with Cube's package, run this as root before Cube first starts:\n\n%s\n",
+					joinWithPackage(i))
+				fmt.Fprintf(s.Stdout, "Without the package, run:\n\n%s\n", joinByHand(i))
 				s.noteIfPrivate(i.Join)
 			}),
 	}
+}
+
+// joinWithPackage returns shell commands. Their file overrides the package's cube.hcl, which turns all roles on.
+func joinWithPackage(i *api.NewNodeInvitation) string {
+	file := fmt.Sprintf("join   = [%q]\ninvite = %q\n", strings.TrimSuffix(i.Join, ":5557"), i.Invitation)
+	if i.Role == api.RoleClient {
+		file += fmt.Sprintf("server { enabled = false }\nedge { enabled = %t }\n", i.Edge)
+	}
+	return "install -m 600 /dev/stdin /etc/cube/join.hcl <<'EOF'\n" + file + "EOF\nsystemctl enable --now cube\n"
+}
+
+func joinByHand(i *api.NewNodeInvitation) string {
+	line := fmt.Sprintf("cube agent -%s -join %s", i.Role, strings.TrimSuffix(i.Join, ":5557"))
+	if i.Edge {
+		line += " -edge"
+	}
+	if i.Remaining > 1 {
+		return printable("CUBE_INVITE=" + i.Invitation + " " + line)
+	}
+	return printable(line + " -invite " + i.Invitation)
 }
