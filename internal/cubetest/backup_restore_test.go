@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -225,4 +226,44 @@ func (c *Cluster) rebuildFrom(saved savedSnapshot) {
 func (c *Cluster) resume() {
 	c.t.Helper()
 	c.Eventually("resume", time.Minute, func(ctx context.Context) error { return c.Up().Resume(ctx, api.WriteMeta{}) })
+}
+
+func TestStateIsBackedUpForNewVolumesAndPasswords(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		o.must("operator backup now")
+		backups := func() []string {
+			time.Sleep(2 * time.Minute)
+			names, err := filepath.Glob(o.store() + "/*.snap")
+			o.Servers[0].check(err)
+			return names
+		}
+		regular := backups()
+		o.stdin = "first"
+		o.must("secret set password")
+		if got := backups(); !slices.Equal(got, regular) {
+			o.t.Fatalf("a secret that no database uses has changed the backups from %q to %q", regular, got)
+		}
+		interim := ""
+		wantNewInterim := func() {
+			o.t.Helper()
+			got := backups()
+			if last := len(got) - 1; !slices.Equal(got[:last], regular) || got[last] == interim {
+				o.t.Fatalf("got the backups %q, want %q and one after %q", got, regular, interim)
+			}
+			interim = got[len(got)-1]
+		}
+		o.Submit(fakeTask("orders", `env = { POSTGRES_PASSWORD = secret("password") }`,
+			"volume \"data\" {\ndestination = \"/data\"\nbackup {}\n}"))
+		wantNewInterim()
+		for range 3 { // as many as the store keeps
+			o.stdin += "+"
+			o.must("secret set -accept-loss orders/password password")
+			wantNewInterim()
+		}
+		o.must("operator backup now")
+		if got := backups(); slices.Contains(got, interim) {
+			o.t.Errorf("the interim backup is still among %q", got)
+		}
+	})
 }

@@ -28,22 +28,25 @@ type Source func(context.Context) (*fsm.Snapshot, *seal.Key, error)
 type Loop struct {
 	target  Target
 	source  Source
+	state   func() *fsm.Snapshot // unlike source, it costs nothing
 	images  *images.Service
 	logger  hclog.Logger
 	busy    chan struct{}        // semaphore held while a backup is running
 	checked map[string]time.Time // when each layer was last read back, by ID; guarded by busy
+	interim string               // the name of the latest interim backup; guarded by busy
 
 	mu     sync.Mutex
 	status api.BackupTarget // guarded by mu
 	due    time.Time        // guarded by mu
+	needs  dataNeeds        // as in the latest backup, or at the loop's start; guarded by mu
 	// onlyLayers is set if the last attempt backed up the state, but not all layers. It is guarded by mu.
 	onlyLayers bool
 }
 
 // NewLoop returns a loop for a new leader.
-func NewLoop(t Target, source Source, images *images.Service, logger hclog.Logger) *Loop {
-	return &Loop{target: t, source: source, images: images, logger: logger.With("to", t.To),
-		busy: make(chan struct{}, 1), checked: map[string]time.Time{},
+func NewLoop(t Target, source Source, state func() *fsm.Snapshot, images *images.Service, logger hclog.Logger) *Loop {
+	return &Loop{target: t, source: source, state: state, images: images, logger: logger.With("to", t.To),
+		busy: make(chan struct{}, 1), checked: map[string]time.Time{}, needs: dataNeedsOf(state()),
 		status: api.BackupTarget{To: t.To, Every: t.Every, Unknown: true}}
 }
 
@@ -53,8 +56,10 @@ func (l *Loop) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if !time.Now().Before(l.nextAttempt()) {
 			_, _ = l.attempt(ctx, l.nextReason()) // Errors are logged and recorded in the status.
+		} else if l.needsInterim() {
+			_, _ = l.attempt(ctx, interim)
 		}
-		// Wake up periodically, because a failed call to BackUp can move the next attempt earlier.
+		// Wake up periodically, for interim backups, and because a failed call to BackUp can bring the next one forward.
 		signal.Pause(ctx, min(time.Until(l.nextAttempt()), retryDelay))
 	}
 	return nil
@@ -84,6 +89,7 @@ const (
 	scheduled reason = iota
 	requested        // by a user, who expects everything to be read back
 	resumed          // by a new leader or after a layer has failed; the state is only backed up if that is due
+	interim          // see dataNeeds
 )
 
 func (l *Loop) nextReason() reason {
@@ -106,7 +112,7 @@ func (l *Loop) attempt(ctx context.Context, why reason) (*api.Backup, error) {
 	if why == requested {
 		clear(l.checked)
 	}
-	b, err := l.backUp(ctx, why == resumed)
+	b, err := l.backUp(ctx, why)
 	if ctx.Err() == nil { // Don't count a canceled attempt as a store failure.
 		l.recordOutcome(err, b != nil)
 	}
@@ -114,7 +120,7 @@ func (l *Loop) attempt(ctx context.Context, why reason) (*api.Backup, error) {
 }
 
 // backUp stores the state before the layers, so that no layer can delay it or make it fail.
-func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
+func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	limited, cancel := untilStalled(ctx, transferTimeout) // Layers have a timeout for each part.
 	defer cancel()
 	store := l.target.Store
@@ -131,7 +137,7 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 	existing = authenticate(limited, store, existing, state, key)
 	folder := newLayerFolder(store, s.cluster, key)
 	layers := layersToBackUp(state)
-	if resume {
+	if why == resumed {
 		if last := lastVerified(limited, store, existing, s); !last.IsZero() {
 			if started.Sub(last) < l.target.Every {
 				return nil, l.complete(ctx, folder, layers, last, last)
@@ -146,10 +152,15 @@ func (l *Loop) backUp(ctx context.Context, resume bool) (*api.Backup, error) {
 	}
 	b.To = l.target.To
 	l.logger.Info("verified a backup", "name", b.Name, "bytes", b.Size, "jobs", b.Jobs)
+	l.setNeeds(dataNeedsOf(state))
+	obsolete := l.replaceInterim(existing, s, b.Name, why)
+	if why == interim { // It doesn't shift the schedule.
+		started = l.nextAttempt().Add(-l.target.Every)
+	}
 	if err := l.complete(ctx, folder, layers, started, b.Verified); err != nil {
 		return &b, err
 	}
-	if err := deleteFiles(ctx, store, expired(existing, s, l.target.Keep)); err != nil {
+	if err := deleteFiles(ctx, store, obsolete); err != nil {
 		return &b, err
 	}
 	return &b, deleteUnusedLayers(ctx, folder, s.cluster, ids)

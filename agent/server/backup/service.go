@@ -144,7 +144,7 @@ func (s *Service) backupLoops(l *replica.Leadership, targets []Target) (loops []
 		return snapshot, key, err
 	}
 	for _, target := range targets {
-		loops = append(loops, NewLoop(target, source, s.images, s.logger.Named("backup")))
+		loops = append(loops, NewLoop(target, source, s.replica.Snapshot, s.images, s.logger.Named("backup")))
 	}
 	return loops
 }
