@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -274,6 +275,13 @@ func (h *hour) usage() cost.Counts {
 		used["rows: "+table] = float64(len(rows))
 	}
 	used.AddDisk(h.t, "store", h.store, 0)
+	// restic spreads its packs over 256 directories, which come one by one and then stay.
+	h.check(filepath.WalkDir(h.store, func(path string, _ fs.DirEntry, _ error) error {
+		if filepath.Base(filepath.Dir(path)) == "data" && len(filepath.Base(path)) == 2 {
+			used["files: store"]--
+		}
+		return nil
+	}))
 	for _, p := range h.servers {
 		used.AddDisk(h.t, p.name, p.dir, 2)
 	}
