@@ -37,6 +37,12 @@ func NodeDownProblem(n *api.Node, sharesName, hasVolumes bool) api.Problem {
 	return p
 }
 
+// Hints for a machine that is away.
+const (
+	AwaitReboot = "Wait for the machine to come back from its reboot."
+	LeaveDNS    = "While the machine is down, take its address out of the DNS records that you keep by hand."
+)
+
 // faultEffect is what follows from a fault that is no outage.
 const faultEffect = "The node gets no new containers. Running instances stay, and those without data that can't start again move to other nodes."
 

@@ -55,9 +55,16 @@ func ProblemsOpened(all []api.Problem) string {
 	return text + byKind(all)
 }
 
-// ProblemEnded is the message about the end of a problem. returns is how often it came back, if it was flapping.
+// NodeRemoved keeps the end of a node's problem from sounding like the node's return.
+const NodeRemoved = "This has ended because the node was removed from the cluster."
+
+// ProblemEnded is the message about the end of a problem. p.Reason may say why it has ended. returns is how often it
+// came back, if it was flapping.
 func ProblemEnded(p *api.Problem, end time.Time, returns int) string {
 	text := "Resolved after " + lasting(end.Sub(p.Since)) + ": " + p.Headline()
+	if p.Reason != "" {
+		text += "\n" + p.Reason
+	}
 	if p.Object == api.ProblemToken {
 		text += "\nThe token has been revoked, or has now expired."
 	}

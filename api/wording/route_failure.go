@@ -55,6 +55,9 @@ func RouteFailureProblem(job string, failures []api.RouteFailure) api.Problem {
 	case api.OutcomeNoEdge:
 		hint = "Bring " + worst.Edge + " back, or run 'cube node edge NODE' and point your DNS records to that node."
 	}
+	if worst.Percent < 100 { // The edges watch for a while before they believe a recovery.
+		hint += " After a fix, this problem stays for up to a minute."
+	}
 	return jobProblem(api.KindRouteFailing, job, api.SeverityError, "Requests to "+brief.List(names, 2)+" are failing",
 		"At "+worst.Route+", "+RouteFailure(worst), hint)
 }

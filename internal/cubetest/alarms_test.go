@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/edge/table"
 	"cube/internal/lib/model"
@@ -368,5 +369,27 @@ func TestRebootThatOverrunsIsAnAlarm(t *testing.T) {
 			t.Errorf("got %+v", p)
 		}
 		chat.accepts("ops", 2*time.Minute, "Error: n1: Node is down")
+	})
+}
+
+func TestCrashAfterARebootIsANewOutage(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		c := runOnFirst(t, 2, map[string]string{"db": writesToVolume})
+		n1 := c.Clients[0]
+		c.drainForReboot(n1)
+		n1.powerOff()
+		const down = "node-down n1 (not-placed db, data-unreachable data_db)"
+		if p := c.listsProblems(time.Minute, down)[0]; p.Hint != wording.AwaitReboot {
+			t.Errorf("during the reboot, the advice is %q", p.Hint)
+		}
+		n1.powerOn()
+		c.listsProblems(time.Minute)
+
+		crashed := time.Now()
+		n1.powerOff()
+		time.Sleep(time.Minute)
+		if p := c.listsProblems(0, down)[0]; p.Planned || p.Since.Before(crashed) {
+			t.Errorf("after a crash at %s, got %+v", crashed, p)
+		}
 	})
 }

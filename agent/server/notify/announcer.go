@@ -160,6 +160,9 @@ func (a *announcer) withoutRecovering(list []api.Problem, now time.Time) (rest [
 		fails := p.Kind == api.KindCrashing || p.Kind == api.KindOutOfMemory || p.Kind == api.KindCannotStart
 		if e, ok := a.causes[p.ID]; ok && (e.kind == p.Kind || !fails) {
 			causes[e.cause] = true
+			for _, c := range p.Consequences { // An edge may only now have seen enough failed requests.
+				a.causes[c.ID] = explanation{e.cause, c.Kind, e.at}
+			}
 			continue
 		}
 		rest = append(rest, p)
@@ -248,6 +251,9 @@ func (a *announcer) ended(s *fsm.Snapshot, change *fsm.RecordProblems, lasts fun
 			r.Told = nil
 			r.ToldAt = now.UTC()
 			p := api.Problem{Kind: r.Kind, Object: r.Object, Name: r.Name, Summary: r.Summary, Since: r.Since}
+			if isOfNode := r.Object == api.ProblemNode && r.NodeID != ""; isOfNode && s.Node(r.NodeID) == nil {
+				p.Reason = wording.NodeRemoved
+			}
 			ended = append(ended, news{p, r})
 		}
 	}

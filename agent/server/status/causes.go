@@ -50,6 +50,9 @@ func groupByCause(reader *api.Permissions, s *fsm.Snapshot, all []api.Problem) (
 	c.addSites(reader, all)
 	for i, root := range roots {
 		if p := all[i]; root != &all[i] {
+			if p.Kind == api.KindStaleRecord && isPlannedReboot(c.Snapshot, root) && !c.isStillUp(root) {
+				continue // The machine is back before a change to DNS would take effect.
+			}
 			if p.Severity == api.SeverityError && !p.Planned {
 				root.Severity = p.Severity
 			}

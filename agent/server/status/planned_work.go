@@ -75,6 +75,15 @@ func isPlannedAbsence(n *api.Node, age time.Duration, now time.Time) bool {
 	return expectsReboot(n, now)
 }
 
+// isPlannedReboot reports whether a problem is that of a machine in an announced reboot that has not overrun.
+func isPlannedReboot(s *fsm.Snapshot, p *api.Problem) bool {
+	n := s.Node(p.NodeID)
+	if n == nil || p.Object != api.ProblemNode || !p.Planned {
+		return false
+	}
+	return n.Drain == nil || n.Drain.Reboot
+}
+
 // expectsReboot is false for a drain that was forgotten, which must not excuse a crash days later.
 func expectsReboot(n *api.Node, at time.Time) bool {
 	return n.AwaitsReboot() && !at.Before(n.Drain.StartedAt) && at.Sub(n.Drain.StartedAt) < manualWork

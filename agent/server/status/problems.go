@@ -69,6 +69,10 @@ func (s *Service) arrange(ctx context.Context, snapshot *fsm.Snapshot, all []api
 			p.Since = r.Since
 		}
 		p.Planned = isPlanned(snapshot, p, now)
+		isAway := p.Kind == api.KindNodeDown || p.Kind == api.KindNodeDisconnected
+		if isAway && p.Planned && snapshot.Node(p.NodeID).AwaitsReboot() {
+			p.Hint = wording.AwaitReboot
+		}
 	}
 	list := groupByCause(api.PermissionsFrom(ctx), snapshot, all)
 	objects := []api.ProblemObject{api.ProblemServer, api.ProblemNode, api.ProblemVolume, api.ProblemJob,
@@ -150,15 +154,22 @@ func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) strin
 
 func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Time) (found []api.Problem) {
 	down := map[string]int{} // by name
+	hasEdge := false
 	for n := range s.Nodes() {
 		if n.Status == api.NodeDown {
 			down[n.Name]++
+		} else if n.PublicEdge() {
+			hasEdge = true
 		}
 	}
 	for n := range s.Nodes() {
 		switch unhealthy, hasFault := faultOf(n); {
 		case n.Status == api.NodeDown:
-			found = append(found, wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID)))
+			p := wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID))
+			if hasEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.
+				p.Hint += " " + wording.LeaveDNS
+			}
+			found = append(found, p)
 		case hasFault:
 			found = append(found, unhealthy)
 		case n.Status == api.NodeReady && !connected(n.ID):

@@ -150,11 +150,13 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 	for _, p := range found {
 		present[p.ID] = true
 		p.Since = now.UTC()
-		if known := t.open[p.ID]; known != nil {
+		if known := t.open[p.ID]; known != nil && !isNewOutage(snapshot, &p, known.Since) {
 			p.Since = known.Since
 		}
 		t.open[p.ID] = &openProblem{ProblemRecord: model.RecordOf(&p)}
-		if now.Sub(p.Since) >= storeAfter && snapshot.ProblemRecord("", p.ID) == nil && len(change.Put) < maxStored {
+		stored := snapshot.ProblemRecord("", p.ID)
+		isStored := stored != nil && !isNewOutage(snapshot, &p, stored.Since)
+		if now.Sub(p.Since) >= storeAfter && !isStored && len(change.Put) < maxStored {
 			change.Put = append(change.Put, model.RecordOf(&p))
 		}
 	}
@@ -175,6 +177,11 @@ func (t *tracker) update(snapshot *fsm.Snapshot, found []api.Problem, now time.T
 		}
 	}
 	return change
+}
+
+// isNewOutage reports whether a machine is down again after the reboot during which its problem began.
+func isNewOutage(s *fsm.Snapshot, p *api.Problem, began time.Time) bool {
+	return p.Kind == api.KindNodeDown && began.Before(s.Node(p.NodeID).RebootedAt)
 }
 
 // since returns when a problem began, or the zero time if it isn't open.
