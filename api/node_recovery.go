@@ -29,6 +29,7 @@ type RecoveryStep struct {
 	Volume   string
 	Job      string `json:",omitempty"`
 	Instance string `json:",omitempty"`
+	Unused   bool   `json:",omitempty"` // no job mounts the volume anymore
 	BackupOf string `json:",omitempty"` // the instance that selects the backup, which may be an earlier owner
 	Size     int64  `json:",omitempty"` // bytes
 	Seed     string `json:",omitempty"` // see VolumeData

@@ -12,6 +12,7 @@ type VolumeData struct {
 	NodeID, NodeName string
 	Job              string `json:",omitempty"` // "" if no slot is bound to the volume
 	Instance         string `json:",omitempty"`
+	Unused           bool   `json:",omitempty"` // no job mounts it anymore
 	// Several is set if the namespace has volumes with this name on other nodes too.
 	Several bool                 `json:",omitempty"`
 	Lost    bool                 `json:",omitempty"` // the node is down or removed, or no longer has the volume

@@ -9,8 +9,8 @@ import (
 	"cube/api/wording"
 )
 
-// firstRun returns a message that tells the user when or how a periodic or parameterized job will first run.
-func firstRun(status *api.JobStatus, hintName string, now time.Time) string {
+// nextRun returns a message that tells the user when or how a periodic or parameterized job will run.
+func nextRun(status *api.JobStatus, hintName string, now time.Time) string {
 	l := status.Launches
 	if status.Job.Parameterized != nil {
 		return fmt.Sprintf("To run it: cube task dispatch %s%s", hintName, requiredFlags(status.Job.Parameterized))
@@ -18,7 +18,7 @@ func firstRun(status *api.JobStatus, hintName string, now time.Time) string {
 	if l == nil || len(l.Next) == 0 {
 		return "No future runs are scheduled"
 	}
-	return fmt.Sprintf("First run at %s, in %s", status.Job.Periodic.Local(l.Next[0]), duration(l.Next[0].Sub(now)))
+	return fmt.Sprintf("Next run at %s, in %s", status.Job.Periodic.Local(l.Next[0]), duration(l.Next[0].Sub(now)))
 }
 
 // requiredFlags returns the flags needed to dispatch the job.

@@ -35,7 +35,7 @@ func someCluster() *api.ClusterStatus {
 		NodeLossCheck: &api.NodeLossCheck{
 			Tolerated: api.ToleratedNo,
 			Summary: "no. Without n2, 2 instances would not fit (web[3]: not enough memory); " +
-				"1 of 4 nodes are critical",
+				"that goes for 1 of 4 nodes in use",
 			Nodes:   4,
 			Checked: 4,
 			Failing: 1,

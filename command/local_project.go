@@ -42,6 +42,9 @@ const (
 // its services.
 func (s *session) findTarget(ctx context.Context, cluster api.Cluster, typed string,
 	prefer preference) (target, error) {
+	if strings.HasSuffix(typed, "]") {
+		return target{}, fmt.Errorf("%.80q is an instance, but this command takes a job or a task. With exec, logs, cp, port-forward and restart, choose the instance with -instance", typed)
+	}
 	name, err := s.qualify(typed)
 	if job, task := splitName(name); err == nil && task != "" {
 		return target{name: job + "/" + taskName(task)}, nil

@@ -165,7 +165,11 @@ func (r *machineRecovery) printPlan() {
 			size = wording.Size(step.Size)
 		}
 		action, lost := recoveryTexts(&step)
-		t.add(step.Volume, step.Instance, size, action, lost)
+		instance := step.Instance
+		if step.Unused {
+			instance = "none (unused)"
+		}
+		t.add(step.Volume, instance, size, action, lost)
 	}
 	if len(t.rows) == 0 {
 		r.s.print(printable("No data is left to recover from "+r.plan.NodeName) + "\n")
@@ -398,6 +402,9 @@ func (r *machineRecovery) remove(ctx context.Context) (err error) {
 	}
 	if r.plan.Removed = true; !r.read.printsData() {
 		removal.print(r.s, format{}, r.machine)
+		if r.machine.Server != nil {
+			r.s.print("The cluster now has one server fewer. To replace it, run 'cube server invite'. If a pipeline's CUBE_ADDR names it, change that.\n")
+		}
 	}
 	return nil
 }

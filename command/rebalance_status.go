@@ -145,6 +145,9 @@ func rebalanceText(status *api.RebalanceStatus, now time.Time) string {
 	case status.Stage == api.RebalanceCancelled:
 		text += "; cancelled"
 	}
-	return text + ", in " + duration(status.EndedAt.Sub(status.StartedAt)) + ", " +
-		(format{now: now}).ago(status.EndedAt)
+	text += ", in " + duration(status.EndedAt.Sub(status.StartedAt))
+	if now.Sub(status.EndedAt).Abs() < time.Second {
+		return text
+	}
+	return text + ", " + (format{now: now}).ago(status.EndedAt)
 }

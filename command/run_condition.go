@@ -140,7 +140,7 @@ func (c *runCondition) ready(now time.Time) outcome {
 	case c.dispatched:
 		return metOutcome("job %q is complete", c.name)
 	case c.status.Job.Launches():
-		return metOutcome("%s. %s", summary, firstRun(c.status, c.hintName, now))
+		return metOutcome("%s. %s", summary, nextRun(c.status, c.hintName, now))
 	case c.unchanged && c.completeAtFirst:
 		return metOutcome("%s, so nothing was run. %s", summary, rerunHint(c.hintName))
 	}

@@ -38,7 +38,7 @@ func (m *runMonitor) troubleshoot(ctx context.Context) {
 	}
 	for _, job := range sortedKeys(m.jobs) {
 		if c := m.jobs[job]; c.status != nil && len(c.status.Job.Unreleased) > 0 && !c.deploying() {
-			m.print("    To try the release step again, run the same task file again\n")
+			m.print("    The release step is still to be done. Once the cause is fixed, run the task file again\n")
 		}
 	}
 	m.suggestRevert(ctx)

@@ -13,7 +13,7 @@ import (
 func TestPeriodicJob(t *testing.T) {
 	withCluster(t, 0, func(u user) {
 		u.runs(0, fakeTask("web", batchType, nightly))
-		u.shows(`Job "web" version 1 is registered. First run at 2000-01-01 02:30 UTC, in 2h`)
+		u.shows(`Job "web" version 1 is registered. Next run at 2000-01-01 02:30 UTC, in 2h`)
 
 		u = u.through(editJobs(u.c.Up(), func(s *api.JobStatus) {
 			s.Job.Launched = &api.Launched{Time: time.Now().UTC(), Note: "missed: there was no leader"}

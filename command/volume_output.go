@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"cube/api"
 	"cube/api/wording"
@@ -142,6 +143,9 @@ func usedBy(v *api.VolumeView) string {
 	case v.Move != nil:
 		return "move to " + v.Move.ToName
 	case len(names) == 0 && len(v.Bindings) > 0:
+		if !slices.ContainsFunc(v.Bindings, func(b api.VolumeBinding) bool { return !b.Use.Unused }) {
+			return "nobody (kept for " + boundTo(v) + ")"
+		}
 		return boundTo(v) + " (not running)"
 	}
 	return someNames(names)

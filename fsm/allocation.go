@@ -192,7 +192,7 @@ func (s *state) change(j *job, old, a allocation) {
 	if ended {
 		t.ended = s.index
 	}
-	stuck := a.failure != old.failure && (a.failure == model.FailureImage || a.failure == model.FailureEngine)
+	stuck := a.failure != old.failure && (a.failure.OfImage() || a.failure == model.FailureEngine)
 	if ended || stuck || (old.countsHealthy() && !a.countsHealthy()) {
 		t.degraded = s.index
 	}

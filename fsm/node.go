@@ -189,13 +189,18 @@ func (s *Snapshot) Node(id string) *api.Node {
 	return n.node
 }
 
-// NodeName returns the name of the node with the given ID, or its short ID if the node does not exist.
+// NodeName returns the name of the node with the given ID. A removed node also gets its short ID, because another
+// may have the name now.
 func (s *Snapshot) NodeName(id string) string {
 	if n, ok := s.nodes.get(id); ok {
 		return n.node.Name
 	}
 	const shortID = 8
-	return id[:min(len(id), shortID)]
+	short := id[:min(len(id), shortID)]
+	if key := s.MemberKey(id); key != nil && key.Name != "" {
+		return key.Name + " (" + short + ")"
+	}
+	return short
 }
 
 // NodeHeld returns the resources allocated on the given node, along with its live and running allocation counts.

@@ -39,6 +39,7 @@ func (t *tables) VolumeData(node, volume string) api.VolumeData {
 		b = t.mainBinding(bound)
 		d.NodeName = b.NodeName
 		d.Source = b.Label.Source
+		d.Unused = !slices.ContainsFunc(bound, func(b api.VolumeBinding) bool { return !b.Use.Unused })
 		d.Job, d.Instance = b.Job, b.Instance()
 		if seed := t.currentJob(b.Job).ForSlot(b.Label.Slot).SeedOf(volume); seed.HasContent() {
 			d.Seed = seed.Source

@@ -194,7 +194,7 @@ func (r *Reader) showOnce(ctx context.Context, status *api.JobStatus) {
 
 func (r *Reader) notifyIfEmpty() {
 	if len(r.attached) == 0 {
-		r.out.Notify(Notice{Kind: NoticeNoInstances, Message: "No instances have started yet"})
+		r.out.Notify(Notice{Kind: NoticeNoInstances, Message: "No instance has logs: none has started yet, or its node was removed"})
 	}
 }
 

@@ -221,7 +221,7 @@ func causeText(m *model.TimelineEntry) string {
 	case api.CauseUpdate:
 		return fmt.Sprintf("update to version %d", m.Version)
 	}
-	if m.Cause == api.CauseAllocEnded {
+	if m.Cause == api.CauseAllocEnded || m.Cause == api.CauseNodeDown {
 		return Cause(m.Cause)
 	}
 	return Cause(m.Cause) + by(m)

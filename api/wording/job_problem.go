@@ -197,6 +197,9 @@ func FailureProblem(f *FailingInstances, t *api.Task) api.Problem {
 		return f.cannotStart("cannot pull the image", "cannot start", cmp.Or(message, retrying),
 			"Check the name and tag of the image "+t.Image+
 				". If it is private, the node needs credentials for the registry.")
+	case model.FailureImageRefused:
+		return f.cannotStart("cannot start", "is not running", cmp.Or(message, retrying),
+			"Correct the task or its image, and run the file again.")
 	case model.FailureStart, model.FailurePortTaken:
 		return f.cannotStart("cannot start", "is not running", cmp.Or(message, retrying), startHint(f))
 	case model.FailureOOM:
@@ -274,7 +277,7 @@ func checkHint(f *FailingInstances) string {
 	if model.ListensElsewhere(f.Status.Message) {
 		return "Make the program listen on 0.0.0.0, and on the port that its port block or its route names."
 	}
-	return "Make sure that the check uses the right port and path. To see the program's output, run 'cube task logs " + f.Row.Job + "'."
+	return "To see the program's output, run 'cube task logs " + f.Row.Job + "'. If the check has never passed, make sure that it uses the right port and path."
 }
 
 // DeploymentProblem describes a deployment that has failed, is paused, or is waiting for promotion.

@@ -39,7 +39,7 @@ func NodeLossCheck(s *api.NodeLossCheck) string {
 			line += fmt.Sprintf(
 				"; checked %d of %d nodes, and %d of them are critical", s.Checked, s.Nodes, s.Failing)
 		case s.Nodes > 1:
-			line += fmt.Sprintf("; %d of %d nodes are critical", s.Failing, s.Nodes)
+			line += fmt.Sprintf("; that goes for %d of %d nodes in use", s.Failing, s.Nodes)
 		}
 		return line
 	case s.Tolerated == api.ToleratedUnknown:

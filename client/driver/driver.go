@@ -191,7 +191,7 @@ type Progress func(message string)
 
 // StartError tells the client why an instance failed to start.
 type StartError struct {
-	Failure model.Failure // FailureStart, FailurePortTaken, FailureImage, or FailureEngine if the machine is at fault
+	Failure model.Failure // FailureStart, FailurePortTaken, one of the image, or FailureEngine for the machine's fault
 	Port    int           // the host port; only set with FailurePortTaken
 	Holder  api.Reason    // Holder is set if one of Cube's containers or the edge is using the port.
 	// Permanent indicates that Start will keep failing until the task or the node changes. The client still retries,

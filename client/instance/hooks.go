@@ -297,13 +297,11 @@ func (a *State) reportMissingImage() {
 	if a.Stage != StageRunning {
 		return
 	}
-	missing := slices.ContainsFunc(a.Hooks, func(h State) bool {
-		return a.currentHook(&h) && h.Status.Failure == model.FailureImage
-	})
+	i := slices.IndexFunc(a.Hooks, func(h State) bool { return a.currentHook(&h) && h.Status.Failure.OfImage() })
 	a.setStatus(func(s *model.AllocationStatus) {
-		if missing {
-			s.Failure = model.FailureImage
-		} else if s.Failure == model.FailureImage {
+		if i >= 0 {
+			s.Failure = a.Hooks[i].Status.Failure
+		} else if s.Failure.OfImage() {
 			s.Failure = model.FailureNone
 		}
 	})

@@ -113,7 +113,7 @@ func (a *State) started(e Started, p *Policy, now time.Time) {
 		s.Message = ""
 		s.StartedAt, s.Port = e.At.UnixMilli(), 0
 		switch s.Failure {
-		case model.FailureStart, model.FailurePortTaken, model.FailureImage:
+		case model.FailureStart, model.FailurePortTaken, model.FailureImage, model.FailureImageRefused:
 			s.Failure = model.FailureNone
 		}
 	})

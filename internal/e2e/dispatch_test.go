@@ -142,7 +142,7 @@ func TestDispatchPeriodicJob(t *testing.T) {
 		return
 	}
 	f := newAlone(t, "127.0.9.92")
-	f.says(0, "First run at "+leapDay(0)+" 02:30 UTC", "task", "run", write(t, "backup.hcl", fmt.Sprintf(`
+	f.says(0, "Next run at "+leapDay(0)+" 02:30 UTC", "task", "run", write(t, "backup.hcl", fmt.Sprintf(`
 task "backup" {
   type  = "batch"
   image = %q

@@ -122,7 +122,7 @@ func TestClusterStatus(t *testing.T) {
 		return s.NodeLossCheck.Tolerated == api.ToleratedNo && s.NodeLossCheck.Failing == 3
 	})
 	if !strings.Contains(text, ": constraint distinct_hosts)") ||
-		!strings.Contains(text, "3 of 3 nodes are critical") {
+		!strings.Contains(text, "that goes for 3 of 3 nodes in use") {
 		t.Errorf("cluster status with a task on distinct hosts:\n%s", text)
 	}
 	leader := f.leader().name

@@ -239,9 +239,9 @@ func (j *assessment) checkStarting(c *count, row *model.AllocationRow) {
 		j.workedAt = max(j.workedAt, due.UnixNano())
 	}
 	switch {
-	case row.Failure == model.FailureImage && j.isNew(row):
+	case row.Failure.OfImage() && j.isNew(row):
 		c.Unhealthy++
-		j.blame(row, fetchFailure(c.task).New)
+		j.blame(row, imageFailure(row.Failure, c.task).New)
 	case !due.After(j.now):
 		c.Unhealthy++
 		j.blame(row, func(instance string) api.Reason {
@@ -276,9 +276,11 @@ func (j *assessment) awaitProgress(v *Outcome, deadline time.Duration, failure a
 	}
 }
 
-// fetchFailure says what model.FailureImage means for a task.
-func fetchFailure(t *api.Task) reason.Args1[string] {
+// imageFailure says what a failure of the image means for a task.
+func imageFailure(f model.Failure, t *api.Task) reason.Args1[string] {
 	switch {
+	case f == model.FailureImageRefused:
+		return reason.InstanceFailed
 	case len(t.Artifacts) == 0:
 		return reason.NoImage
 	case t.Image == "":

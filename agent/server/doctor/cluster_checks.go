@@ -158,7 +158,7 @@ func checkDataLoss(f *Facts, found *findings) {
 		i := warning("Volume has no good backup", "If the node's disk fails, the data is lost.",
 			"Add backup {} to the volume block in the task file, or backups under x-cube in a Compose file, and run the job again.")
 		switch _, current := api.RestorePoint(d.Backups); {
-		case d.Job == "":
+		case d.Job == "", d.Unused && api.LastGoodBackup(d.Backups) != nil:
 			continue
 		case current:
 			i = boundInstance("For automatic failover, have the database replicate its data.")

@@ -85,8 +85,11 @@ func localVolumes(s *fsm.Snapshot, row *model.AllocationRow) string {
 	return strings.Join(job.BoundVolumes(job.Task(row.Task).ForSlot(row.Slot)), " ")
 }
 
-// ReplacementProgress describes the progress of a replacement that is not healthy yet.
+// ReplacementProgress describes the progress of a replacement.
 func ReplacementProgress(successor *model.AllocationRow, node string) string {
+	if successor.Phase == api.PhaseRunning && successor.Health == api.HealthHealthy {
+		return "healthy on " + node
+	}
 	if successor.Phase == api.PhaseRunning {
 		return "running on " + node + ", but not healthy yet"
 	}
@@ -106,7 +109,7 @@ func unplacedReason(s *fsm.Snapshot, row *model.AllocationRow) (text string, stu
 		}
 	}
 	if e.Message == "" || reason.Has(e.Message, reason.Draining) {
-		return "waiting for other instances of " + row.Job + " to move first", false
+		return "waiting for its turn among the instances of " + row.Job, false
 	}
 	return wording.Reason(e.Message), false
 }

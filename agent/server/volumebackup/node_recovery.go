@@ -153,7 +153,8 @@ func checkStillLost(c *fsm.RestoreVolume, node string) error {
 
 func (r *nodeRecovery) stepFor(ctx context.Context, b api.VolumeBinding) api.RecoveryStep {
 	d := r.state.VolumeData(b.NodeID, b.Volume)
-	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed}
+	step := api.RecoveryStep{Volume: b.Volume, Job: d.Job, Instance: d.Instance, Size: d.Size, Seed: d.Seed,
+		Unused: d.Unused}
 	name := api.QualifiedName(api.NamespaceOf(d.Job), b.Volume)
 	if n := r.spareCopy(b); n != nil {
 		return blocked(step, "node %s has a copy that may be newer than any backup: see 'cube volume status %s'",

@@ -97,6 +97,10 @@ func (d *Driver) checkNotClusterImage(ctx context.Context, name string) error {
 	return nil
 }
 
+func imageRefused(err error) error {
+	return &driver.StartError{Failure: model.FailureImageRefused, Permanent: true, Err: err}
+}
+
 func imageFailed(err error) error {
 	return &driver.StartError{Failure: model.FailureImage, Permanent: true, Err: err}
 }

@@ -55,7 +55,7 @@ func (d *Driver) confineLabels(ctx context.Context, c *driver.Config, o *options
 		return &confined, nil
 	}
 	if n := slices.IndexFunc(inherited, api.IsProxyLabel); n >= 0 {
-		return nil, imageFailed(fmt.Errorf("the image's label %.80q could steer a proxy on this node, which needs the %s capability: build the image without it", inherited[n], api.CapHost))
+		return nil, imageRefused(fmt.Errorf("the image's label %.80q could steer a proxy on this node, which needs the %s capability: build the image without it", inherited[n], api.CapHost))
 	}
 	confined.emptyEnv = variables
 	return &confined, nil

@@ -22,7 +22,11 @@ const (
 	// The container engine doesn't respond. Unlike the others, this failure is only reported while it lasts. An
 	// instance only fails with it if its node can't start it, and it should be placed on another one.
 	FailureEngine
+	FailureImageRefused // The node has the image, but won't run it as the task asks. The client keeps retrying.
 )
+
+// OfImage reports whether the image or an artifact is at fault. A deployment doesn't wait for that to pass.
+func (f Failure) OfImage() bool { return f == FailureImage || f == FailureImageRefused }
 
 // External reports whether the failure was caused by the environment rather than the instance. In that case, the
 // instance is replaced immediately without using up a reschedule attempt.
