@@ -59,7 +59,7 @@ func (l *Loop) Run(ctx context.Context) error {
 		} else if l.needsInterim() {
 			_, _ = l.attempt(ctx, interim)
 		}
-		// Wake up periodically, for interim backups, and because a failed call to BackUp can bring the next one forward.
+		// Wake up for interim backups, and because a failed call to BackUp can move the next attempt earlier.
 		signal.Pause(ctx, min(time.Until(l.nextAttempt()), retryDelay))
 	}
 	return nil
