@@ -194,7 +194,8 @@ func (o *operator) wasWiped(a alarm) bool {
 func (o *operator) hasSpareCopy(a alarm) bool {
 	return a.kind == api.KindSpareCopy && slices.ContainsFunc(o.Clients, func(m *Agent) bool {
 		writers := o.programs.find(func(p *program) bool { return p.place.name == a.name && p.place.machine == m.Name })
-		return len(writers) == 0 && len(rowsIn(m.DataDir(), []string{"/client/volumes/" + a.name, "-srv"})) > 0
+		_, missing := os.Stat(m.DataDir() + "/client/volumes/" + a.name) // An empty copy needs a decision too.
+		return len(writers) == 0 && (missing == nil || len(rowsIn(m.DataDir(), []string{"-srv"})) > 0)
 	})
 }
 

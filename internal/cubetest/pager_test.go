@@ -106,9 +106,11 @@ func aboutMachine(m *Agent, prefix string) func(alarm) bool {
 	return func(a alarm) bool { return a.name == m.Name && strings.HasPrefix(a.kind, prefix) }
 }
 
-// aboutJob matches a job's own alarms, and those that list it as a consequence.
+// aboutJob matches a job's own alarms, and those that list it as a consequence or name its data.
 func aboutJob(job string) func(alarm) bool {
-	return func(a alarm) bool { return a.name == job || strings.Contains(a.text, " "+job+": ") }
+	return func(a alarm) bool {
+		return a.name == job || strings.Contains(a.text, " "+job+": ") || strings.Contains(a.text, "Data of job "+job+" ")
+	}
 }
 
 // withPager gives an operator's cluster a webhook when it starts.

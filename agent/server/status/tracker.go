@@ -56,8 +56,13 @@ type openProblem struct {
 
 // isOutOfSight reports whether the problem is on a machine that is down, and may well return with it.
 func (p *openProblem) isOutOfSight(s *fsm.Snapshot) bool {
-	n := s.Node(p.NodeID)
-	return n != nil && n.Status == api.NodeDown && (p.Object == api.ProblemNode || p.Object == api.ProblemVolume)
+	if n := s.Node(p.NodeID); n == nil || n.Status != api.NodeDown {
+		return false
+	}
+	if p.Object == api.ProblemVolume { // One that was restored elsewhere has left its problems behind.
+		return p.Kind == api.KindSpareCopy || len(s.VolumeBindingsOn(p.NodeID, p.Name)) > 0
+	}
+	return p.Object == api.ProblemNode
 }
 
 // Lead tracks the problems, and runs the doctor's checks.
