@@ -293,6 +293,26 @@ func (c *reconciler) previous(r *request) *request {
 	return c.request(before, before.Task(r.task.Name))
 }
 
+// hasMovedOn reports whether a slot has run the current version, so that r.before would hide what it has written. Its
+// allocations may have gone with their node, but its binding to a new volume stays.
+func (c *reconciler) hasMovedOn(r *request, s *slot) bool {
+	if s.last != nil && !c.outdated(r, s.last) {
+		return true
+	}
+	if c.heldByRelease(r.task) { // A binding would be that of the release step.
+		return false
+	}
+	before := r.before.task.ForSlot(s.number)
+	for _, volume := range c.job.BoundVolumes(r.task.ForSlot(s.number)) {
+		for b := range c.state.VolumeBindings(c.job.VolumeOwner(), volume) {
+			if b.Task == r.task.Name && b.Slot == s.number && !before.Uses(volume) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // fillInPrevious marks a vacant slot to be filled with the previous version. If that version has already failed in the
 // slot, the reschedule policy applies. Once the reschedule attempts are exhausted, the current version is used instead.
 func (c *reconciler) fillInPrevious(before *request, s *slot) {

@@ -539,3 +539,21 @@ func TestNoAdviceReleasesACopyThatCubeHasMade(t *testing.T) {
 		}
 	}, func(o *operator) { o.hosts = []string{"n1"} })
 }
+
+func TestFailedUpdateDoesNotReturnToTheOldVolume(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		first := o.machineOf("db")
+		programs := func() []*program { return o.programs.find(func(p *program) bool { return p.dataset.app == "db" }) }
+		o.eligible(first, false)
+		o.insist(o.edit(db, func(f *taskFile) { f.source = "db-data2" }) + " -detach")
+		o.pause(3)
+		o.must("deployment fail db")
+		second := programs()[0].place.machine
+		o.eligible(first, true)
+		o.lose(o.named(second))
+		o.must("node remove -force " + second)
+		if running := programs(); len(running) > 0 {
+			o.fail("the database runs in %v", running[0].place)
+		}
+	})
+}
