@@ -165,7 +165,13 @@ func (o *operator) history() {
 		o.step(o.bringBack, a)
 		o.step(o.checkBackups, a)
 	}
-	o.checkClosed(o.hasSpareCopy, o.wasWiped)
+	o.checkClosed(o.hasSpareCopy, o.wasWiped, isStrandedPreview)
+}
+
+// isStrandedPreview reports whether an alarm is about a preview that waits for its node. Nobody brings those back.
+func isStrandedPreview(a alarm) bool {
+	waits := a.kind == api.KindDataDrained || a.kind == api.KindDataUnreachable
+	return waits && strings.Contains(a.name, "_review--")
 }
 
 // idleJobs returns the services that should run, but have no program.

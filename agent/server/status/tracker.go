@@ -59,8 +59,9 @@ func (p *openProblem) isOutOfSight(s *fsm.Snapshot) bool {
 	if n := s.Node(p.NodeID); n == nil || n.Status != api.NodeDown {
 		return false
 	}
-	if p.Object == api.ProblemVolume { // One that was restored elsewhere has left its problems behind.
-		return p.Kind == api.KindSpareCopy || len(s.VolumeBindingsOn(p.NodeID, p.Name)) > 0
+	if p.Object == api.ProblemVolume { // One that was given up, or restored elsewhere, has left its problems behind.
+		inUse := func(b api.VolumeBinding) bool { return !b.Use.Unused }
+		return p.Kind == api.KindSpareCopy || slices.ContainsFunc(s.VolumeBindingsOn(p.NodeID, p.Name), inUse)
 	}
 	return p.Object == api.ProblemNode
 }

@@ -31,6 +31,9 @@ func BackedUpData(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBind
 func BackupProblems(p *api.Permissions, s *fsm.Snapshot, bindings []api.VolumeBinding,
 	now time.Time) (out []api.Problem) {
 	for _, d := range BackedUpData(p, s, bindings) {
+		if d.Unused && d.Lost { // Its job has given it up, and no backup could ever end the problem.
+			continue
+		}
 		if problem, ok := wording.VolumeBackupProblem(&d, now); ok {
 			out = append(out, problem)
 		}
