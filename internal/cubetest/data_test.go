@@ -165,7 +165,18 @@ func (o *operator) history() {
 		o.step(o.bringBack, a)
 		o.step(o.checkBackups, a)
 	}
-	o.checkClosed(o.hasSpareCopy, o.wasWiped, isStrandedPreview)
+	o.checkClosed(o.hasSpareCopy, o.wasWiped, o.getsNoWrites, isStrandedPreview, wasFailedByHand)
+}
+
+// wasFailedByHand reports whether an alarm is about an update that the operator has stopped. Its app may run anyway.
+func wasFailedByHand(a alarm) bool {
+	return a.kind == api.KindUpdateFailed && strings.Contains(a.text, "marked as failed")
+}
+
+// getsNoWrites reports whether an alarm is about the backup of an empty volume, beside which its program writes.
+func (o *operator) getsNoWrites(a alarm) bool {
+	writers := o.programs.find(func(p *program) bool { return p.place.name == a.name })
+	return len(writers) == 0 && strings.Contains(a.text, "failed: the volume is empty")
 }
 
 // isStrandedPreview reports whether an alarm is about a preview that waits for its node. Nobody brings those back.
@@ -200,8 +211,11 @@ func (o *operator) wasWiped(a alarm) bool {
 func (o *operator) hasSpareCopy(a alarm) bool {
 	return a.kind == api.KindSpareCopy && slices.ContainsFunc(o.Clients, func(m *Agent) bool {
 		writers := o.programs.find(func(p *program) bool { return p.place.name == a.name && p.place.machine == m.Name })
-		_, missing := os.Stat(m.DataDir() + "/client/volumes/" + a.name) // An empty copy needs a decision too.
-		return len(writers) == 0 && (missing == nil || len(rowsIn(m.DataDir(), []string{"-srv"})) > 0)
+		exists := func(dir string) bool { // An empty copy needs a decision too.
+			_, err := os.Stat(m.DataDir() + dir)
+			return err == nil
+		}
+		return len(writers) == 0 && (exists("/client/volumes/"+a.name) || exists("-srv"))
 	})
 }
 

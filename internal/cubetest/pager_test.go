@@ -122,7 +122,9 @@ func (o *operator) lostNodes() breakage {
 	o.Servers[0].check(err)
 	lost := breakage{}
 	for _, n := range nodes {
-		if m := o.named(n.Name); o.faults[m] != "" || m.nodeID() != n.ID {
+		m := o.named(n.Name)
+		hasFault := o.faults[m] != "" && o.faults[m] != removed // If it is listed, a restore has undone its removal.
+		if hasFault || m.nodeID() != n.ID {
 			lost["node "+n.Name+" "+n.ID] = func(a alarm) bool { return a.id == "machine/"+n.ID }
 		}
 	}
