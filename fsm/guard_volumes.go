@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cube/api"
+	"cube/internal/lib/model"
 )
 
 // This part of the guard protects the data in volumes.
@@ -77,9 +78,10 @@ func (t *tables) mayHoldData(b api.VolumeBinding) bool {
 	case v != nil && !v.Empty:
 		return true
 	}
-	// The node takes a few seconds to notice the first file.
+	// The node takes a few seconds to notice the first file, and a starting instance may write it at any moment.
 	return slices.ContainsFunc(t.liveAllocations(n.handle), func(a allocation) bool {
-		return a.phase == api.PhaseRunning && a.health == api.HealthHealthy && t.taskOf(&a).Uses(b.Volume)
+		starting := a.wanted() && a.health == api.HealthUnknown && a.failure == model.FailureNone && a.restarts == 0
+		return (starting || a.health == api.HealthHealthy) && t.taskOf(&a).Uses(b.Volume)
 	})
 }
 
