@@ -24,9 +24,27 @@ func (c *comparison) hostPaths(old, next *api.Job) {
 			continue
 		}
 		task := c.before.writerOfHostPath(next, b)
+		if task == nil && old != nil && next.Task(b.Task) == nil {
+			task = c.before.writerUnderOtherName(old, next, b)
+		}
 		c.imageVolume(b.AsVolume(), old, task)
 		c.paths(b.AsVolume(), mountOfHostPath(next, task, b.Source))
 	}
+}
+
+// writerUnderOtherName is like writerOfHostPath after a restore of the cluster has undone the renaming of a task. The
+// directory is then bound under both names, and the job has only one of them.
+func (t *tables) writerUnderOtherName(old, next *api.Job, b api.HostBinding) *api.Task {
+	for _, o := range t.hostBindingsOfJob(b.Job) {
+		same := o.Slot == b.Slot && o.NodeID == b.NodeID && o.Source == b.Source
+		if !same || (old.Task(o.Task) != nil && old.Task(b.Task) != nil) {
+			continue
+		}
+		if task := t.writerOfHostPath(next, o); task != nil {
+			return task
+		}
+	}
+	return nil
 }
 
 // hostSplits finds the paths to which several instances of a task would write for the first time.

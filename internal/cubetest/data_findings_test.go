@@ -557,3 +557,25 @@ func TestFailedUpdateDoesNotReturnToTheOldVolume(t *testing.T) {
 		}
 	})
 }
+
+func TestVolumeOfAStartingInstanceIsGuarded(t *testing.T) {
+	replay(t, func(o *operator, db *app) {
+		o.must("stop db")
+		o.insist(o.edit(db, func(f *taskFile) { f.source = "db-data2" }) + " -detach")
+		o.refuses(o.edit(db, func(f *taskFile) { f.source = "db-data3" })+" -detach", "-accept-loss db-data2")
+	})
+}
+
+func TestRestoreThatUndoesARenameKeepsTheHostPath(t *testing.T) {
+	for _, name := range []string{"db", "db2"} {
+		withOperator(t, 1, func(o *operator) {
+			db := o.apps[0]
+			o.must(o.edit(db, func(f *taskFile) { f.task = "db2" }))
+			o.rebuildServers()
+			o.refuses(o.edit(db, func(f *taskFile) { f.task, f.inner = name, "" }), "-accept-loss /srv/db")
+			if s := o.enter(o.edit(db, func(f *taskFile) { f.task, f.edit = name, "again" })); s.code != 0 {
+				o.fail("a harmless edit has failed: %s%s", s.out, s.err)
+			}
+		}, variety{nested: true, onHost: true}.apply)
+	}
+}
