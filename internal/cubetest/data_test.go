@@ -173,10 +173,11 @@ func wasFailedByHand(a alarm) bool {
 	return a.kind == api.KindUpdateFailed && strings.Contains(a.text, "marked as failed")
 }
 
-// getsNoWrites reports whether an alarm is about the backup of an empty volume, beside which its program writes.
+// getsNoWrites reports whether an alarm is about the backup of a volume beside which its program writes.
 func (o *operator) getsNoWrites(a alarm) bool {
 	writers := o.programs.find(func(p *program) bool { return p.place.name == a.name })
-	return len(writers) == 0 && strings.Contains(a.text, "failed: the volume is empty")
+	return len(writers) == 0 && (strings.Contains(a.text, "failed: the volume is empty") ||
+		strings.Contains(a.text, `the volume doesn't hold all of "/data"`))
 }
 
 // isStrandedPreview reports whether an alarm is about a preview that waits for its node. Nobody brings those back.
