@@ -97,6 +97,11 @@ func (n *Node) watchLeaderSilence(ctx context.Context) error {
 		}
 		wait = timeout / 5
 		_, leader := n.LeaderWithID()
+		if leader != "" && n.State() == raft.Candidate {
+			// A late message has given this candidate a leader. Raft never times that one out, and refuses all
+			// pre-votes because of it. Starting over is the only way to make it forget.
+			n.startElection()
+		}
 		rank := n.electionRank(leader)
 		// Even the first server waits a moment. If it was paused itself, it has yet to read the leader's heartbeats.
 		if rank < 0 || !signal.Pause(ctx, campaignSpacing/2+time.Duration(rank)*campaignSpacing) {

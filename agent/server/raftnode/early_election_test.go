@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -136,4 +137,39 @@ func TestProbesOfALivingServerAreSpaced(t *testing.T) {
 			t.Errorf("the probe returned %v after %s", refused, time.Since(start))
 		}
 	})
+}
+
+// If the candidate's log is behind, the other server needs its pre-vote.
+func TestCandidateForgetsASilentLeader(t *testing.T) {
+	n, err := Open(config(t.TempDir(), "s1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	if err := n.Bootstrap([]raft.Server{{ID: "s1", Address: "s1"}, {ID: "s2", Address: "s2"}}); err != nil {
+		t.Fatal(err)
+	}
+	await := func(what string, holds func() bool) {
+		t.Helper()
+		for start := time.Now(); !holds(); time.Sleep(time.Millisecond) {
+			if time.Since(start) > time.Minute {
+				t.Fatalf("timed out waiting until %s", what)
+			}
+		}
+	}
+	header := raft.RPCHeader{ProtocolVersion: n.config.ProtocolVersion, ID: []byte("s2"), Addr: []byte("s2")}
+	await("the candidate has a leader", func() bool {
+		answer := make(chan raft.RPCResponse, 1)
+		n.startElection()
+		n.transport.enqueue(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: n.CurrentTerm()},
+			RespChan: answer})
+		<-answer
+		return n.State() == raft.Candidate && n.Leader() != ""
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { n.Run(ctx, func(time.Duration) {}) })
+	await("it has forgotten the leader", func() bool { return n.Leader() == "" })
 }
