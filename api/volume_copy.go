@@ -13,6 +13,8 @@ type CopyRecord struct {
 	Label VolumeLabel `json:",omitzero"`
 	// Replaces lists the copies whose place this one has taken through moves and restores, the latest first.
 	Replaces []string `json:",omitempty"`
+	// Chosen is when the move or restore began that made it take their place, by the cluster's clock.
+	Chosen time.Time `json:",omitzero"`
 	// Restore is the ID of the latest restore, import or recovery of the data. It goes along when the volume is moved.
 	Restore string `json:",omitempty"`
 	// Replaced means that the volume's instances have gone on without this copy. No task may use it.
@@ -36,7 +38,7 @@ const MaxReplaces = 16
 
 func (r CopyRecord) equal(o CopyRecord) bool {
 	return r.ID == o.ID && r.Label == o.Label && slices.Equal(r.Replaces, o.Replaces) && r.Replaced == o.Replaced &&
-		r.Emptied == o.Emptied && r.StartedEmpty.Equal(o.StartedEmpty)
+		r.Emptied == o.Emptied && r.StartedEmpty.Equal(o.StartedEmpty) && r.Chosen.Equal(o.Chosen)
 }
 
 // TrashRetention is how long a node keeps data that was deleted or replaced. It covers a long weekend.

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"cube/api/reason"
 )
@@ -53,7 +54,8 @@ type Copy struct {
 	NodeID   string
 	NodeName string // can still be shown after the node is removed
 	State    CopyState
-	Replaces []string `json:",omitempty"` // see CopyRecord
+	Replaces []string  `json:",omitempty"` // see CopyRecord
+	Chosen   time.Time `json:",omitzero"`  // likewise
 }
 
 // CopyState is the state of a Copy.

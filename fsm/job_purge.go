@@ -106,6 +106,7 @@ func (s *state) deleteJob(j *job) {
 	s.pruneDeployments(j.name, 0)
 	s.noteDeletedResult(j.current())
 	s.notePurge(j.current())
+	s.wakeSharers(j.name)
 	purged := &job{name: j.name, handle: j.handle, next: j.next}
 	s.dropCompleted(purged)
 	s.timeline.Delete(j.name)

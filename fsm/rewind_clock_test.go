@@ -49,6 +49,8 @@ var keptTimes = []string{
 	"model.Deployment.Since",
 	// Backups identify their cluster by these.
 	"fsm.tables.ancestry",
+	// Nodes keep these on their disks.
+	"api.CopyRecord.Chosen", "api.Copy.Chosen",
 	// The scheduler computes these again.
 	"api.Evaluation.WakeAt", "api.Retry.At",
 	// These come from the clock of a node or a certificate authority.

@@ -75,6 +75,14 @@ func (s *state) noteMounts(j *api.Job) {
 			s.volumes.put(bindingOf(b))
 		}
 	}
+	s.wakeSharers(j.Name)
+}
+
+// wakeSharers is for a job that changes or ends. Others may wait for it to agree to share a volume.
+func (s *state) wakeSharers(job string) {
+	if len(s.volumes.ofJob(job, "")) > 0 {
+		s.resourcesFreed()
+	}
 }
 
 // notePurge does for a job's per-node volumes what bindings do for the others.

@@ -73,18 +73,26 @@ func (r *request) ownerAdvice() api.Reason {
 		case f.left && (f.elsewhere || len(r.bound.taken) > 0): // A handover is for all of a job's instances.
 			return r.leftAdvice(n, f.volume, f.owner)
 		case f.left:
-			return reason.StoppedJobData.New(f.volume, n.Name, f.owner, r.job.VolumeOwner())
+			return reason.StoppedJobData.New(f.volume, r.view.nameOrID(n), f.owner, r.job.VolumeOwner())
 		}
 	}
 	return ""
 }
 
+// nameOrID returns what selects a node in a command. A reinstalled machine has the name of its old node.
+func (v *view) nameOrID(n *api.Node) string {
+	if slices.ContainsFunc(v.nodes, func(o *api.Node) bool { return o != n && o.Name == n.Name }) {
+		return fmt.Sprintf("%.8s", n.ID)
+	}
+	return n.Name
+}
+
 // leftAdvice is for data that no handover can give to the slot. Only a node's own directory can be released.
 func (r *request) leftAdvice(n *api.Node, volume, owner string) api.Reason {
 	if v := n.Volume(volume); v == nil || v.Made == nil {
-		return reason.LeftData.New(volume, n.Name, owner)
+		return reason.LeftData.New(volume, r.view.nameOrID(n), owner)
 	}
-	return reason.Join(reason.LeftCopy.New(volume, n.Name, owner), r.perInstanceAdvice())
+	return reason.Join(reason.LeftCopy.New(volume, r.view.nameOrID(n), owner), r.perInstanceAdvice())
 }
 
 // refusalAdvice explains what to do about api.Volume.Refuses.

@@ -153,7 +153,7 @@ func (s *Store) continueHistory(c model.VolumeChange) error {
 			}
 		}
 		r.CopyRecord = api.CopyRecord{ID: id, Replaces: history[:min(len(history), api.MaxReplaces)],
-			Filled: r.Filled}
+			Chosen: c.Chosen, Filled: r.Filled}
 	}
 	r.Label = c.Label
 	r.Restore = c.Restore

@@ -74,7 +74,7 @@ type Seen struct {
 
 func (e Seen) apply(r *row) {
 	c := e.Node.copy(e.Record.ID, api.CopyCurrent)
-	c.Replaces = e.Record.Replaces
+	c.Replaces, c.Chosen = e.Record.Replaces, e.Record.Chosen
 	if e.Record.Emptied || e.Record.Replaced {
 		c.State = api.CopyMissing
 	}
@@ -125,18 +125,28 @@ func (e Seen) isReplaced(r *row) bool {
 func (r *row) followSuccessors() {
 	for home := r.Home(); home != nil && home.ID != ""; home = r.Home() {
 		i := slices.IndexFunc(r.Copies, func(c api.Copy) bool {
-			return c.State == api.CopyConflicting && slices.Contains(c.Replaces, home.ID)
+			return c.State == api.CopyConflicting && (slices.Contains(c.Replaces, home.ID) || isLaterBranch(c, *home))
 		})
 		if i < 0 {
 			return
 		}
 		r.Copies[i].State = api.CopyCurrent
-		if home.State == api.CopyMissing { // Its successor recognizes it if it returns.
+		switch {
+		case home.State == api.CopyMissing: // It is recognized by its history if it returns.
 			r.drop(home.NodeID, api.CopyMissing)
-		} else {
+		case slices.Contains(r.Copies[i].Replaces, home.ID):
 			home.State = api.CopyReplaced
+		default:
+			home.State = api.CopyConflicting
 		}
 	}
+}
+
+// isLaterBranch reports whether two copies have replaced the same one, and c did so last. That happens if a restored
+// cluster goes on without the other's machine.
+func isLaterBranch(c, other api.Copy) bool {
+	return c.Chosen.After(other.Chosen) && !slices.Contains(other.Replaces, c.ID) &&
+		slices.ContainsFunc(c.Replaces, func(id string) bool { return slices.Contains(other.Replaces, id) })
 }
 
 // Unseen means that a node has no copy under the volume's name.

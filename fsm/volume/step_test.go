@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"cube/api"
 )
@@ -76,5 +77,21 @@ func TestOrderOfReportsDecidesNothing(t *testing.T) {
 	}
 	if v := found(older, seen("n2", "x")); v.Undecided() == nil {
 		t.Errorf("one of two unrelated copies was chosen: %s", describe(*v))
+	}
+}
+
+func TestBranchThatWasChosenLastIsCurrent(t *testing.T) {
+	earlier := trusted(seen("n3", "b", "a"))
+	earlier.Record.Chosen = time.Unix(1, 0)
+	for _, node := range []string{"n1", "n2"} {
+		later := trusted(seen(node, "c", "a"))
+		later.Record.Chosen = time.Unix(2, 0)
+		for _, reports := range [][]Seen{{earlier, later}, {later, earlier}} {
+			v := Step(Step(api.Volume{}, Placed{on("n1")}), seen("n1", "a"))
+			got := describe(Step(Step(v, reports[0]), reports[1]))
+			if want := "c@" + node + " current, b@n3 conflicting"; !strings.HasSuffix(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
 	}
 }

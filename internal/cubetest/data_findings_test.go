@@ -412,8 +412,9 @@ func TestAdviceIfARemovedInstanceHasTheOnlyHostVolume(t *testing.T) {
 		o.pause(30)
 		o.must("volume release -node " + lost + " db-data")
 		o.must("task scale -detach db 1")
-		o.shows("status db", "cube volume release -node n1 db-data")
-		o.must("volume release -node n1 db-data")
+		release := "volume release -node " + m.nodeID()[:8] + " db-data" // The old node has the same name.
+		o.shows("status db", "cube "+release)
+		o.must(release)
 		if !o.apps[0].settled {
 			o.fail("db is not back:\n%s", o.cube("status db").out)
 		}
@@ -578,4 +579,26 @@ func TestRestoreThatUndoesARenameKeepsTheHostPath(t *testing.T) {
 			}
 		}, variety{nested: true, onHost: true}.apply)
 	}
+}
+
+func TestSecondRestoreKeepsTheCopyThatWasChosenLast(t *testing.T) {
+	withOperator(t, 1, func(o *operator) {
+		o.consents = true
+		first := o.machineOf("db")
+		absent := o.named(machineAfter(first.Name))
+		o.must("volume move db-data_db -to " + absent.Name)
+		o.strike(absent, poweredOff)
+		o.rebuildServers()
+		o.must("volume restore db-data_db latest -to " + first.Name)
+		o.repair(absent)
+		for range 3 { // The nodes report in a random order.
+			o.pause(30)
+			o.observe()
+			o.rebuildServers()
+			o.pause(30)
+			if now := o.machineOf("db"); now != first {
+				o.fail("db has gone back to the copy on %s", now.Name)
+			}
+		}
+	}, variety{postgres: true}.apply)
 }

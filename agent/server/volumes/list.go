@@ -3,6 +3,7 @@ package volumes
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -160,6 +161,14 @@ func onlyView(found []*api.VolumeView, name, flag string) (*api.VolumeView, erro
 		return nil, api.Errorf(api.CodeNotFound, "volume %.80q not found", name)
 	case 1:
 		return found[0], nil
+	}
+	if !slices.ContainsFunc(found, func(v *api.VolumeView) bool { return v.NodeName != found[0].NodeName }) {
+		var ids []string
+		for _, v := range found {
+			ids = append(ids, fmt.Sprintf("%.8s", v.NodeID))
+		}
+		return nil, api.Errorf(api.CodeAmbiguous, "%d nodes named %s have a volume %s: use %s with the ID %s. See 'cube node status'",
+			len(found), found[0].NodeName, name, flag, strings.Join(ids, " or "))
 	}
 	return nil, api.Errorf(api.CodeAmbiguous, "%d nodes have a volume %s: use %s to select one. See 'cube volume status %[2]s'", len(found), name, flag)
 }

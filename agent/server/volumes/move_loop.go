@@ -155,7 +155,8 @@ func lostNode(s *fsm.Snapshot, m *api.VolumeMove) api.Reason {
 func changeFor(m *api.VolumeMove, step model.VolumeStep) model.VolumeChange {
 	v := &m.Volume
 	c := model.VolumeChange{Step: step, Name: v.Name, ReadOnly: v.ReadOnly, By: m.By, Request: m.ID,
-		Namespaces: v.Namespaces, Replaces: m.Replaces, Restore: v.Restore, Label: v.Label, Filled: v.Filled}
+		Namespaces: v.Namespaces, Replaces: m.Replaces, Chosen: m.StartedAt, Restore: v.Restore, Label: v.Label,
+		Filled: v.Filled}
 	if len(m.Replaces) > 0 {
 		c.Copy = m.Replaces[0]
 	}

@@ -1,6 +1,8 @@
 package model
 
 import (
+	"time"
+
 	"cube/api"
 )
 
@@ -58,9 +60,10 @@ type VolumeChange struct {
 	ReadOnly bool            `json:",omitempty"` // for the new volume
 	Filled   bool            `json:",omitempty"` // for the new volume
 	Label    api.VolumeLabel `json:",omitzero"`  // for the new volume, VolumeRelabel and VolumeRenew
-	// Replaces and Restore are for VolumeInstall and VolumeContinue. See CopyRecord.
-	Replaces []string `json:",omitempty"`
-	Restore  string   `json:",omitempty"`
+	// Replaces, Chosen and Restore are for VolumeInstall and VolumeContinue. See CopyRecord.
+	Replaces []string  `json:",omitempty"`
+	Chosen   time.Time `json:",omitzero"`
+	Restore  string    `json:",omitempty"`
 	// Import means that the received data is a user's archive, which the node treats like a backup.
 	Import bool `json:",omitempty"`
 	// Overwrite allows a restore or an import into a volume that has files.
