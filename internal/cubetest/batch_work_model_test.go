@@ -103,6 +103,11 @@ func (w *workLog) allowRepeats(taskOrRun string) {
 	w.each(func(a *attempt) { a.repeatable = a.repeatable || a.task == taskOrRun || a.piece == taskOrRun })
 }
 
+// allowRaces is for a command that stops pieces. One that ends at that moment counts as stopped, so it runs again.
+func (w *workLog) allowRaces() {
+	w.each(func(a *attempt) { a.repeatable = a.repeatable || (time.Since(a.started)-pieceTime).Abs() < time.Second })
+}
+
 func (w *workLog) interrupt(machine string, h driver.Handle) {
 	w.each(func(a *attempt) {
 		a.interrupted = a.interrupted || (a.machine == machine && a.handle == h && a.running())

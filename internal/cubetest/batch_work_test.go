@@ -109,8 +109,8 @@ func (o *batchOperator) actions() []action {
 	return []action{
 		{8, o.dispatch},
 		{3, func(*app) { o.submit(job(), 1+o.r.IntN(3)) }},
-		{2, func(*app) { o.enter("task revert -detach " + job() + " previous") }},
-		{1, func(*app) { o.enter("task scale -detach frames 0") }},
+		{2, func(*app) { o.interrupt("task revert -detach " + job() + " previous") }},
+		{1, func(*app) { o.interrupt("task scale -detach frames 0") }},
 		{2, func(*app) { o.enter("stop -detach " + pick(o.r, job(), run())) }},
 		{1, func(*app) { o.restart("frames", o.array().Tasks[0].Name) }},
 		{2, func(*app) {
@@ -125,7 +125,9 @@ func (o *batchOperator) actions() []action {
 			o.task = renamed(o.task)
 			o.submit("frames", 2)
 		}},
-		{2, func(*app) { o.enter("node drain -detach " + pick(o.r, "-force ", "") + o.workingMachine().nodeID()) }},
+		{2, func(*app) {
+			o.interrupt("node drain -detach " + pick(o.r, "-force ", "") + o.workingMachine().nodeID())
+		}},
 		{3, o.checkTokens},
 	}
 }
@@ -160,6 +162,12 @@ func (o *batchOperator) array() *api.Job {
 	status, _, err := o.Up().Job(o.t.Context(), "frames", api.Query{})
 	o.Servers[0].check(err)
 	return status.Job
+}
+
+// interrupt enters a command that may stop pieces.
+func (o *batchOperator) interrupt(line string) {
+	o.work.allowRaces()
+	o.enter(line)
 }
 
 func (o *batchOperator) restart(job, taskOrRun string) {

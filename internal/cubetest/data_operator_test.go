@@ -25,6 +25,7 @@ type operator struct {
 	machines map[string]*Agent // by the IDs that they have had as nodes
 	saved    snapshotFacts
 	wiped    []string // the volumes that a fault has emptied
+	heir     string   // the job that has got a volume in the latest handover
 	pager    *pager   // optional
 	setting
 	variety

@@ -1,6 +1,8 @@
 package cubetest
 
 import (
+	"archive/tar"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -27,6 +29,7 @@ type resticTwin struct{}
 type twinSnapshot struct {
 	Salt  string
 	Files fstest.MapFS
+	Zeros map[string]int // how many are left out at the end of each file, so that a log segment fits
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
@@ -68,7 +71,11 @@ func (r resticTwin) Run(ctx context.Context, send restic.Request, dir string, ar
 		if err != nil {
 			return err
 		}
-		content, err := files.ReadFile(cmp.Or(strings.TrimPrefix(args[last], "/"), rowsFile)) // It makes no archives.
+		if args[last] == "/" {
+			archive := tar.NewWriter(out)
+			return cmp.Or(archive.AddFS(files), archive.Close())
+		}
+		content, err := files.ReadFile(strings.TrimPrefix(args[last], "/"))
 		if err != nil {
 			return err
 		}
@@ -88,22 +95,25 @@ func (resticTwin) backUp(ctx context.Context, send restic.Request, dir string, o
 	if _, err := send(ctx, http.MethodGet, "index/", nil); err != nil {
 		return err
 	}
-	files, size := fstest.MapFS{}, 0
+	files, zeros, size := fstest.MapFS{}, map[string]int{}, 0
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == "." {
 			return err
 		}
 		files[name] = &fstest.MapFile{Mode: entry.Type()}
-		if !entry.IsDir() {
-			files[name].Data, err = os.ReadFile(filepath.Join(dir, name))
-			size += len(files[name].Data)
+		if entry.IsDir() {
+			return nil
 		}
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		files[name].Data = bytes.TrimRight(data, "\x00")
+		zeros[name] = len(data) - len(files[name].Data)
+		size += len(data)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	snapshot, _ := json.Marshal(twinSnapshot{rand.Text(), files}) // Files always encode.
+	snapshot, _ := json.Marshal(twinSnapshot{rand.Text(), files, zeros}) // Files always encode.
 	id := fmt.Sprintf("%x", sha256.Sum256(snapshot))
 	if _, err := send(ctx, http.MethodPost, "snapshots/"+id, snapshot); err != nil {
 		return err
@@ -119,5 +129,8 @@ func (resticTwin) read(ctx context.Context, send restic.Request, id string) (fst
 		return nil, err
 	}
 	err = json.Unmarshal(text, &s)
+	for name, n := range s.Zeros {
+		s.Files[name].Data = append(s.Files[name].Data, make([]byte, n)...)
+	}
 	return s.Files, err
 }

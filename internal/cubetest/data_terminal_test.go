@@ -188,6 +188,9 @@ func (o *operator) enter(line string) screen {
 	if m := releaseLine.FindStringSubmatch(line); m != nil && s.code == 0 {
 		o.noteRelease(place{name: "db-data", machine: o.named(m[1]).Name})
 	}
+	if words := strings.Fields(line); strings.HasPrefix(line, "volume handover ") && s.code == 0 {
+		o.heir = api.ShortName(words[len(words)-1])
+	}
 	if *verbose {
 		o.tell("    exit code %d\n%s%s", s.code, s.out, s.err)
 	} else if s.refused() {
@@ -271,6 +274,13 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 	if len(s.losses) == 1 && s.losses[0].Kind == api.LossRemounted && o.hiddenByRestore(s.losses[0].HostPath) {
 		o.count("asked about a host path that a cluster restore has hidden")
 		return o.try(format, args...)
+	}
+	handedAway := func(l api.Loss) bool { // The job that got the volume has never run.
+		return l.Kind == api.LossRenamed && o.heir != a.job && o.heir == api.ShortName(l.Data.Job)
+	}
+	if slices.ContainsFunc(s.losses, handedAway) {
+		o.count("asked about a volume that was handed to another job")
+		return s
 	}
 	if s.wantsConsent() != nil || (s.refused() && a.settled && o.allIsWell(false)) {
 		o.fail("a harmless command was refused: %s", s.err)

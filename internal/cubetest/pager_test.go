@@ -113,6 +113,12 @@ func aboutJob(job string) func(alarm) bool {
 	}
 }
 
+// isAboutEmptiedVolume is for a job that has only come to a halt after the message about its volume.
+func (o *operator) isAboutEmptiedVolume(a alarm, job string) bool {
+	return a.kind == api.KindVolumeEmptied &&
+		slices.ContainsFunc(o.apps, func(of *app) bool { return o.qualified(of.job) == job && of.volume == a.name })
+}
+
 // withPager gives an operator's cluster a webhook when it starts.
 func withPager(o *operator) { o.pager = &pager{chat: o.startChat()} }
 
@@ -141,7 +147,7 @@ func (o *operator) checkAnnounced(brokenJobs func() []string) {
 		broken := o.lostNodes()
 		if len(broken) == 0 && brokenJobs != nil {
 			for _, job := range brokenJobs() {
-				broken["job "+job] = aboutJob(job)
+				broken["job "+job] = func(a alarm) bool { return aboutJob(job)(a) || o.isAboutEmptiedVolume(a, job) }
 			}
 		}
 		return broken
