@@ -98,9 +98,7 @@ func (n *Node) watchLeaderSilence(ctx context.Context) error {
 		wait = timeout / 5
 		_, leader := n.LeaderWithID()
 		if leader != "" && n.State() == raft.Candidate {
-			// A late message has given this candidate a leader. Raft never times that one out, and refuses all
-			// pre-votes because of it. Starting over is the only way to make it forget.
-			n.startElection()
+			n.forgetLeader()
 		}
 		rank := n.electionRank(leader)
 		// Even the first server waits a moment. If it was paused itself, it has yet to read the leader's heartbeats.
@@ -114,6 +112,16 @@ func (n *Node) watchLeaderSilence(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// forgetLeader is for a candidate that has got a leader from a late message. Raft never times that one out, and refuses
+// all pre-votes because of it. A request to campaign clears it. That must not wait while Raft is busy: the server may
+// be a follower by then, and would depose its leader.
+func (n *Node) forgetLeader() {
+	select {
+	case n.transport.rpcs <- n.campaignRequest():
+	default:
+	}
 }
 
 // checkHeartbeat makes a follower check its heartbeat timeout now. Raft does that whenever the timeout gets shorter.

@@ -121,10 +121,14 @@ func (n *Node) isOnlyVoter() (yes bool) {
 }
 
 // startElection makes this server a candidate without waiting for the election timeout.
-func (n *Node) startElection() {
+func (n *Node) startElection() { n.transport.enqueue(n.campaignRequest()) }
+
+// campaignRequest returns what a leader sends to hand over to this server.
+func (n *Node) campaignRequest() raft.RPC {
 	id := n.config.LocalID
-	n.transport.campaign(raft.RPCHeader{ProtocolVersion: n.config.ProtocolVersion, ID: []byte(id),
-		Addr: n.transport.EncodePeer(id, n.transport.LocalAddr())})
+	header := raft.RPCHeader{ProtocolVersion: n.config.ProtocolVersion, ID: []byte(id),
+		Addr: n.transport.EncodePeer(id, n.transport.LocalAddr())}
+	return raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)}
 }
 
 // start starts Raft, converting panics caused by a corrupt log into errors.

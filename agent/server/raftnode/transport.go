@@ -196,11 +196,6 @@ func (t *guardedTransport) sameTerm(rpc raft.RPC) bool {
 	return ok && term != nil && req.Term == (*term)()
 }
 
-// campaign triggers an election by sending a TimeoutNow request to the local Raft instance.
-func (t *guardedTransport) campaign(header raft.RPCHeader) {
-	t.enqueue(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)})
-}
-
 // setTerm sets the function that returns the current term.
 func (t *guardedTransport) setTerm(current func() uint64) { t.term.Store(&current) }
 
