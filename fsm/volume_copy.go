@@ -50,7 +50,7 @@ func (s *state) noteCopies(node string, restored bool) {
 
 func (s *state) noteCopy(n *api.Node, found *api.NodeVolume, restored bool) api.Volume {
 	v := s.volumeOf(n, found)
-	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord,
+	v = s.stepVolume(v, volume.Seen{Node: placeOf(n), Record: found.CopyRecord, Restored: s.hold.Copies,
 		Trusted: s.Held() || (restored && !s.mayBeInUse(v.Home()))})
 	if home := v.Home(); home != nil && home.State == api.CopyCurrent { // A successor may have been emptied since.
 		at, _ := s.nodes.get(home.NodeID)

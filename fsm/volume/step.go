@@ -70,6 +70,8 @@ type Seen struct {
 	Record api.CopyRecord
 	// Trusted means that the servers may have missed a switch, so they believe what the copy says it has replaced.
 	Trusted bool
+	// Restored has the IDs of the copies that were homes in the snapshot, while a restored cluster is on hold.
+	Restored []string
 }
 
 func (e Seen) apply(r *row) {
@@ -99,7 +101,7 @@ func (e Seen) apply(r *row) {
 	}
 	r.add(c)
 	if e.Trusted || r.Found {
-		r.followSuccessors()
+		e.followSuccessors(r)
 	}
 }
 
@@ -122,17 +124,17 @@ func (e Seen) isReplaced(r *row) bool {
 }
 
 // followSuccessors catches up on the switches that the servers have missed. The nodes may connect in any order.
-func (r *row) followSuccessors() {
+func (e Seen) followSuccessors(r *row) {
 	for home := r.Home(); home != nil && home.ID != ""; home = r.Home() {
 		i := slices.IndexFunc(r.Copies, func(c api.Copy) bool {
-			return c.State == api.CopyConflicting && (slices.Contains(c.Replaces, home.ID) || isLaterBranch(c, *home))
+			return c.State == api.CopyConflicting && (slices.Contains(c.Replaces, home.ID) || e.isLaterBranch(c, *home))
 		})
 		if i < 0 {
 			return
 		}
 		r.Copies[i].State = api.CopyCurrent
 		switch {
-		case home.State == api.CopyMissing: // It is recognized by its history if it returns.
+		case home.State == api.CopyMissing: // If it returns, it is replaced or conflicting.
 			r.drop(home.NodeID, api.CopyMissing)
 		case slices.Contains(r.Copies[i].Replaces, home.ID):
 			home.State = api.CopyReplaced
@@ -142,11 +144,12 @@ func (r *row) followSuccessors() {
 	}
 }
 
-// isLaterBranch reports whether two copies have replaced the same one, and c did so last. That happens if a restored
-// cluster goes on without the other's machine.
-func isLaterBranch(c, other api.Copy) bool {
+// isLaterBranch reports whether two copies have replaced the snapshot's home, and c did so last. That happens if the
+// cluster was restored before, and went on without the other's machine.
+func (e Seen) isLaterBranch(c, other api.Copy) bool {
+	isFork := func(id string) bool { return slices.Contains(other.Replaces, id) && slices.Contains(e.Restored, id) }
 	return c.Chosen.After(other.Chosen) && !slices.Contains(other.Replaces, c.ID) &&
-		slices.ContainsFunc(c.Replaces, func(id string) bool { return slices.Contains(other.Replaces, id) })
+		slices.ContainsFunc(c.Replaces, isFork)
 }
 
 // Unseen means that a node has no copy under the volume's name.

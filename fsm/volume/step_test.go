@@ -16,7 +16,7 @@ func seen(node, id string, replaces ...string) Seen {
 }
 
 func trusted(e Seen) Seen {
-	e.Trusted = true
+	e.Trusted, e.Restored = true, []string{"a"}
 	return e
 }
 
@@ -93,5 +93,14 @@ func TestBranchThatWasChosenLastIsCurrent(t *testing.T) {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}
+	}
+}
+
+func TestBranchFromBeforeTheSnapshotStaysConflicting(t *testing.T) {
+	v := Step(Step(api.Volume{}, Placed{on("n1")}), seen("n1", "a", "first"))
+	other := trusted(seen("n2", "b", "first"))
+	other.Record.Chosen = time.Unix(1, 0)
+	if got := describe(Step(v, other)); got != "a@n1 current, b@n2 conflicting" {
+		t.Errorf("got %s", got)
 	}
 }
