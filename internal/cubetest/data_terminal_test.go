@@ -271,11 +271,12 @@ func (o *operator) harmless(a *app, format string, args ...any) screen {
 		o.count("asked again about a split that never happened")
 		return s
 	}
-	if len(s.losses) == 1 && s.losses[0].Kind == api.LossRemounted && o.hiddenByRestore(s.losses[0].HostPath) {
+	notHidden := func(l api.Loss) bool { return l.Kind != api.LossRemounted || !o.hiddenByRestore(l.HostPath) }
+	if len(s.losses) > 0 && !slices.ContainsFunc(s.losses, notHidden) { // Each instance has a loss of its own.
 		o.count("asked about a host path that a cluster restore has hidden")
 		return o.try(format, args...)
 	}
-	handedAway := func(l api.Loss) bool { // The job that got the volume has never run.
+	handedAway := func(l api.Loss) bool {
 		return l.Kind == api.LossRenamed && o.heir != a.job && o.heir == api.ShortName(l.Data.Job)
 	}
 	if slices.ContainsFunc(s.losses, handedAway) {
