@@ -171,6 +171,7 @@ func (*Resume) apply(s *state, _ string) Result {
 		if n.node.Restored {
 			absent.Nodes = append(absent.Nodes, n.id)
 		} else if s.HasOrphansToStop(n.id) {
+			n.node = new(*n.node)
 			s.putNode(n) // This wakes its poll.
 		}
 	}
