@@ -18,7 +18,8 @@ SLOWEST := ./internal/cubetest ./command ./api/rest
 # The tests of the benchmark programs link and start Cube several more times, so they are part of test-all.
 PKGS ?= $(SLOWEST) $$($(GO) list ./... | grep -v ^cube/internal/bench)
 # Many tests wait for timers or processes, so run two packages on each core. 'make check' runs vet.
-TEST := $(FAST_GO) test -vet=off -timeout 60m -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
+TEST_TIMEOUT := 60m
+TEST := $(FAST_GO) test -vet=off -timeout $(TEST_TIMEOUT) -p $(shell expr 2 \* $$(nproc 2>/dev/null || echo 2))
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 HAS_COMPOSE := .ci/compose version >/dev/null 2>&1
 UI_PACKAGES := website/ui/node_modules/.package-lock.json

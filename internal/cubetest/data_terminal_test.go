@@ -102,6 +102,8 @@ func (o *operator) cube(line string) screen {
 		},
 	}
 	code := meta.Run(strings.Fields(line))
+	mu.Lock() // A request that the command has abandoned may still be ending.
+	defer mu.Unlock()
 	s.code, s.out, s.err = code, out.String(), err.String()
 	return s
 }
