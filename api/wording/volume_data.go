@@ -148,6 +148,8 @@ func EmptiedProblem(d *api.VolumeData, empty bool) api.Problem {
 	hint := "If its disk isn't mounted, mount it. "
 	if restore := d.RestoreCommand(); restore != "" {
 		hint += "To get the data back, run '" + strings.Replace(restore, "<node>", d.NodeName, 1) + "'. "
+	} else {
+		hint += otherBackups(d)
 	}
 	what, finding, start := "emptied", "had data and is now empty", "empty"
 	if !empty {
@@ -222,12 +224,18 @@ func UnreachableDataProblem(d *api.VolumeData) api.Problem {
 	if d.Seed != "" {
 		start = "start over from the project's " + d.Seed
 	}
-	p.Hint = fmt.Sprintf("If the machine is lost, %s with 'cube volume release -node %.8s %s'.", start, d.NodeID,
-		d.Volume)
-	if len(d.Backups) > 0 {
-		p.Hint = "An incomplete backup may help: see 'cube volume backup list " + d.Volume + "'. " + p.Hint
-	}
+	p.Hint = otherBackups(d) + fmt.Sprintf("If the machine is lost, %s with 'cube volume release -node %.8s %s'.",
+		start, d.NodeID, d.Volume)
 	return p
+}
+
+// otherBackups goes before the advice to give up a volume that has no good backup. Its stores may still have one that
+// is incomplete, or from before the volume was restored.
+func otherBackups(d *api.VolumeData) string {
+	if len(d.Backups) == 0 {
+		return ""
+	}
+	return "An older or incomplete backup may help: see 'cube volume backup list " + d.Volume + "'. "
 }
 
 // DrainedDataProblem describes an instance that a drain has stopped, because it can't leave its volume.

@@ -56,3 +56,16 @@ func TestUnreachableDataNamesItsBackup(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 }
+
+func TestAdviceLooksInStoresBeforeGivingUp(t *testing.T) {
+	for _, stores := range [][]api.VolumeBackupStatus{nil, {{To: "/backups"}}} {
+		d := &api.VolumeData{Volume: "data", NodeName: "n1", Backups: stores}
+		for _, p := range []api.Problem{EmptiedProblem(d, true), UnreachableDataProblem(d)} {
+			before, _, _ := strings.Cut(p.Hint, "cube volume release")
+			if got, want := strings.Contains(before, "'cube volume backup list data'"), stores != nil; got != want {
+				t.Errorf("%s with %d stores: lists backups first = %t, want %t: %s", p.Kind, len(stores), got, want,
+					p.Hint)
+			}
+		}
+	}
+}
