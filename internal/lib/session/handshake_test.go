@@ -239,9 +239,13 @@ func FuzzPreamble(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := h.encode()
-		if err != nil || !bytes.HasPrefix(body, again) {
-			t.Errorf("%x became %+v and then %x, %v", body, h, again, err)
+		// The bytes may differ, because the last fields are optional and later ones are ignored.
+		encoded, err := h.encode()
+		if err != nil {
+			t.Fatalf("%x became %+v, which can't be encoded: %v", body, h, err)
+		}
+		if again, err := decodeHello(kind, encoded); err != nil || again != h {
+			t.Errorf("%x became %+v and then %+v, %v", body, h, again, err)
 		}
 	})
 }
