@@ -181,7 +181,7 @@ func (c *reconciler) emptySlot(r *request, number uint32, in occupants) slot {
 	case in.ended != nil:
 		s = c.endedSlot(r.task, number, in.ended)
 	}
-	if s.state == slotVacant && r.before != nil && !c.hasMovedOn(r, &s) {
+	if s.state == slotVacant && r.before != nil && !c.hasMovedOn(r, number, s.last) {
 		c.fillInPrevious(r.before, &s)
 	}
 	if s.state == slotVacant && r.waits && (c.isFirstStart(r, s.last) || c.job.HeldBy(r.task.Name) != "") {

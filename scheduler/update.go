@@ -295,17 +295,17 @@ func (c *reconciler) previous(r *request) *request {
 
 // hasMovedOn reports whether a slot has run the current version, so that r.before would hide what it has written. Its
 // allocations may have gone with their node, but its binding to a new volume stays.
-func (c *reconciler) hasMovedOn(r *request, s *slot) bool {
-	if s.last != nil && !c.outdated(r, s.last) {
+func (c *reconciler) hasMovedOn(r *request, number uint32, last *model.AllocationRow) bool {
+	if last != nil && !c.outdated(r, last) {
 		return true
 	}
 	if c.heldByRelease(r.task) { // A binding would be that of the release step.
 		return false
 	}
-	before := r.before.task.ForSlot(s.number)
-	for _, volume := range c.job.BoundVolumes(r.task.ForSlot(s.number)) {
+	before := r.before.task.ForSlot(number)
+	for _, volume := range c.job.BoundVolumes(r.task.ForSlot(number)) {
 		for b := range c.state.VolumeBindings(c.job.VolumeOwner(), volume) {
-			if b.Task == r.task.Name && b.Slot == s.number && !before.Uses(volume) {
+			if b.Task == r.task.Name && b.Slot == number && !before.Uses(volume) {
 				return true
 			}
 		}
