@@ -308,7 +308,10 @@ func (o *operator) follow(suggestions []string) screen {
 	if !s.deadEnd() {
 		return s
 	}
-	if line != suggested || !well {
+	meetsWipe := func(volume string) bool {
+		return strings.Contains(s.err, "volume "+volume+" on node ") && strings.Contains(s.err, "was emptied")
+	}
+	if line != suggested || !well || slices.ContainsFunc(o.wiped, meetsWipe) {
 		o.count("advice failed: a fault, or a random node")
 		return s
 	}
