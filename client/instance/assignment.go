@@ -133,13 +133,13 @@ func (c Change) record(a *State, p *Policy, now time.Time) {
 }
 
 // newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
-// the servers.
+// the servers. It also updates the allocation: the node may have no other job version than the one in w.
 func newerRun(a State, w *model.Assignment) State {
+	a = update(a, w)
 	a.retire()
 	a.Stage = StagePending
 	a.Exit = nil
 	a.Due = time.Time{}
-	a.TokenIndex = w.TokenIndex
 	a.Status.Seq = max(a.Status.Seq, w.Seq)
 	a.setStatus(func(s *model.AllocationStatus) {
 		s.Restarts, s.Phase = w.Restarts+1, api.PhasePending

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -54,6 +55,20 @@ func TestDiff(t *testing.T) {
 		if !cmp.Equal(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
+	}
+}
+
+// A node that has lost its state takes the version from an instance's labels. The servers only send the assigned one.
+func TestLaterRunUsesAssignedVersion(t *testing.T) {
+	a := run(0)
+	w := model.Assignment{ID: a.ID, Job: a.Job, Task: a.Task, Version: a.Version + 1, Slot: 4,
+		Phase: api.PhaseRunning, Restarts: 4, Seq: 9}
+	for _, c := range changesFor([]model.Assignment{w}, func(api.ID) *State { return &a }) {
+		c.record(&a, nil, time.Time{})
+	}
+	if a.Stage != StagePending || a.Version != w.Version || a.Slot != w.Slot {
+		t.Errorf("stage %v, version %d, slot %d; want a start of version %d in slot %d",
+			a.Stage, a.Version, a.Slot, w.Version, w.Slot)
 	}
 }
 
