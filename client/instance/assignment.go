@@ -133,7 +133,7 @@ func (c Change) record(a *State, p *Policy, now time.Time) {
 }
 
 // newerRun retires the current instance and schedules a new one, bumping the restart count past the value recorded by
-// the servers. It also updates the allocation: the node may have no other job version than the one in w.
+// the servers. The new instance uses the assigned job version, because the node may not have the spec of its old one.
 func newerRun(a State, w *model.Assignment) State {
 	a = update(a, w)
 	a.retire()
