@@ -57,15 +57,16 @@ func (c *reconciler) place(r *request, slots []slot) *api.Explanation {
 }
 
 // makeRoom records in e why slots are still vacant, and stops other instances if that would free enough capacity.
+// For a slot that needs the previous version, it goes by what that version asks for.
 func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
-	left := vacantSlots(slots)
-	first, as := &slots[left[0]], r
+	i := slices.IndexFunc(slots, func(s slot) bool { return s.state == slotVacant || s.state == slotPrevious })
+	first, as := &slots[i], r
 	if first.state == slotPrevious {
 		as = r.before
 	}
 	if !c.withinQuota(as, first) {
 		as.explainQuota(e, c.quota)
-		c.reclaimQuota(r)
+		c.reclaimQuota(as)
 		return
 	}
 	if l := as.awaitedLock(); l != nil {
@@ -74,23 +75,27 @@ func (c *reconciler) makeRoom(r *request, slots []slot, e *api.Explanation) {
 		e.Note = reason.Join(e.Note, advice)
 		return
 	}
-	r.explainSlot(e, left[0])
+	as.explainSlot(e, first.number)
 	if w := c.whole; w != nil && w.placesOn() < 0 {
 		e.Note = reason.Join(e.Note, w.displacePreviews())
 	} else {
-		c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+		c.preemptForSlots(r, slots, slotVacant, e)
+		c.preemptForSlots(r.before, slots, slotPrevious, e)
 	}
-	c.unplaced = append(c.unplaced, r.forSlot(left[0]))
+	c.unplaced = append(c.unplaced, as.forSlot(first.number))
 }
 
-// vacantSlots returns the numbers of the slots that still have to be filled.
-func vacantSlots(slots []slot) (numbers []uint32) {
+// preemptForSlots makes room for r in the slots that fill has left in the given state. r may be nil if there are none.
+func (c *reconciler) preemptForSlots(r *request, slots []slot, vacant slotState, e *api.Explanation) {
+	var left []uint32
 	for i := range slots {
-		if s := &slots[i]; s.state == slotVacant || s.state == slotPrevious {
-			numbers = append(numbers, s.number)
+		if slots[i].state == vacant {
+			left = append(left, slots[i].number)
 		}
 	}
-	return numbers
+	if len(left) > 0 && r.awaitedLock() == nil {
+		c.preempt(r, len(left), func(i int) iter.Seq[int] { return r.forSlot(left[i]).feasibleNodes() }, e)
+	}
 }
 
 // placer selects nodes for a sequence of slots. It reuses its ranking as long as consecutive slots share the same

@@ -230,7 +230,8 @@ func (c *reconciler) optionalHolders(r *request) (holders map[int][]*model.Alloc
 		}
 	}
 	for _, t := range c.job.Tasks {
-		if t == r.task || t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" || d.OnHold(t.Name) {
+		if t.Name == r.task.Name || t.Update.Order != api.OrderAuto || t.StopsFirst(c.job.Type) != "" ||
+			d.OnHold(t.Name) {
 			continue
 		}
 		for _, rows := range c.heldSlots(t) {

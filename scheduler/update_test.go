@@ -1,6 +1,7 @@
 package scheduler_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -173,6 +174,53 @@ func TestCanaryNeedsOldInstance(t *testing.T) {
 	w.Report(2, api.PhaseRunning, model.FailureNone)
 	if p = schedule(); len(p.Placements) != 1 || p.Placements[0].Version != 2 || !p.Placements[0].Beside {
 		t.Fatalf("with the old instance back: %+v", p)
+	}
+}
+
+// TestRoomForPreviousVersion loses an instance while a canary is due. Its replacement runs the previous version, which
+// is larger than the new one. Only that size may decide what the job reserves, preempts and says.
+func TestRoomForPreviousVersion(t *testing.T) {
+	for _, preempts := range []bool{false, true} {
+		w := &schedtest.World{}
+		w.PutNode(&api.Node{ID: "n1", Name: "n1", Status: api.NodeReady,
+			Resources: api.Resources{CPU: 1000, Memory: 4000},
+			Drivers:   map[string]api.DriverInfo{"docker": {Detected: true, Healthy: true}}})
+		put := func(name string, priority int, version uint64, cpu int64) {
+			task := api.DefaultTask(name)
+			task.Image, task.Update.Canary, task.Resources.CPU = fmt.Sprint("v", version), 1, cpu
+			w.PutJob(&api.Job{Name: name, Type: api.JobService, Priority: priority, Version: version,
+				ModifyIndex: w.Index() + 1, Tasks: []*api.Task{task}})
+		}
+		schedule := func(job string) model.JobPlan {
+			plan := scheduler.Schedule(w, []*api.Evaluation{{ID: 1, Job: job, Priority: w.Job(job).Priority}},
+				scheduler.Options{Preempt: []api.JobType{api.JobService}})
+			w.Apply(plan)
+			return plan.Jobs[0]
+		}
+		put("web", 50, 1, 600)
+		schedule("web")
+		w.Report(1, api.PhaseLost, model.FailureNone)
+		if preempts {
+			put("other", 10, 1, 500)
+		} else {
+			put("other", 50, 1, 500)
+		}
+		schedule("other")
+		put("web", 50, 2, 100)
+		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
+			Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 1}}})
+
+		p := schedule("web")
+		if len(p.Placements) > 0 || len(p.Explanations) == 0 || len(p.Explanations[0].Filters) != 1 ||
+			p.Explanations[0].Filters[0].Need != 600 {
+			t.Errorf("preempts=%v: the explanation doesn't name the 600m that are missing: %+v", preempts, p)
+		}
+		if !preempts && len(p.Reservations) > 0 {
+			t.Errorf("nothing will stop, but the plan reserves room and says %q", wording.Reason(p.Message))
+		}
+		if preempts && (len(p.Preemptions) != 1 || len(p.Reservations) != 1 || p.Reservations[0].Resources.CPU != 600) {
+			t.Errorf("want a preemption for 600m, got %+v and %+v", p.Preemptions, p.Reservations)
+		}
 	}
 }
 
