@@ -17,9 +17,9 @@ func Diagnose(s State, job *api.Job, task string, o Options) api.TaskDiagnosis {
 		c.rows = append(c.rows, row)
 	}
 	t := job.Task(task)
-	slot := c.slotToDiagnose(t)
 	c.whole = c.findWholeJob()
-	r := c.request(job, t).forSlot(slot)
+	r, slot := c.slotToDiagnose(c.request(job, t))
+	r = r.forSlot(slot)
 	advice := r.dataAdvice(slot)
 	if l := r.awaitedLock(); l != nil {
 		r, advice = r.behind(l)
@@ -77,14 +77,18 @@ func demote(nodes []api.NodeDiagnosis, sole int) {
 }
 
 // slotToDiagnose returns the first slot that is vacant or whose node is down or draining, falling back to slot 0. The
-// choice only matters if slots are bound to volumes.
-func (c *reconciler) slotToDiagnose(t *api.Task) uint32 {
-	for n, rows := range c.bySlot(t) {
-		if holder := c.occupants(rows).holder; holder == nil || c.down(holder) || c.evicting(holder) != nil {
-			return uint32(n)
+// request is r, or that of the previous version if the slot is vacant and would get that.
+func (c *reconciler) slotToDiagnose(r *request) (*request, uint32) {
+	r.before = c.previous(r)
+	for n, rows := range c.bySlot(r.task) {
+		switch in := c.occupants(rows); {
+		case in.holder == nil && !c.job.Type.EveryNode() && c.emptySlot(r, uint32(n), in).state == slotPrevious:
+			return r.before, uint32(n)
+		case in.holder == nil || c.down(in.holder) || c.evicting(in.holder) != nil:
+			return r, uint32(n)
 		}
 	}
-	return 0
+	return r, 0
 }
 
 // nearest returns the index of the node that fails the fewest filters. Ties go to the node with fewer non-numeric

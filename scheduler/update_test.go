@@ -210,6 +210,9 @@ func TestRoomForPreviousVersion(t *testing.T) {
 		w.PutDeployment(&model.Deployment{Job: "web", Version: 2, Status: api.DeploymentRunning,
 			Tasks: []api.DeploymentTask{{Task: "web", Canaries: 1, Desired: 1}}})
 
+		if n := scheduler.Diagnose(w, w.Job("web"), "web", scheduler.Options{}).Nodes[0]; len(n.Failures) != 1 {
+			t.Errorf("the diagnosis doesn't say that the node is too full: %+v", n)
+		}
 		p := schedule("web")
 		if len(p.Placements) > 0 || len(p.Explanations) == 0 || len(p.Explanations[0].Filters) != 1 ||
 			p.Explanations[0].Filters[0].Need != 600 {
