@@ -100,6 +100,12 @@ func StartsBeside(job, own string, v *api.Volume) api.Problem {
 		fmt.Sprintf("If it is that job under a new name, stop both, delete the new volume %s if it exists, and run 'cube volume handover %s %s'.", own, v.Name, job))
 }
 
+// RestoredUnused says that a job goes on with another volume than the one that is restored.
+func RestoredUnused(job, restored, used string) api.Problem {
+	return JobWarning(job, fmt.Sprintf("job %q now has the volume %s in place of %s, so it won't see the restored data", job, used, restored),
+		fmt.Sprintf("To switch back, run 'cube task stop %s' and 'cube volume delete %s', and then run the job's file again.", job, used))
+}
+
 // SeedNotApplied says that a revert leaves a volume as it is.
 func SeedNotApplied(job, volume, source string) api.Problem {
 	return JobWarning(job, fmt.Sprintf("volume %s has data of its own, so it doesn't go back to that version's %s", volume, source),

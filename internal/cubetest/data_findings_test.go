@@ -74,6 +74,27 @@ func TestRecoveredCopyReturnsToItsInstance(t *testing.T) {
 	})
 }
 
+func TestRestoreSaysThatTheJobHasAnotherVolumeNow(t *testing.T) {
+	for name, line := range map[string]string{"trash": "volume recover old", "backup": "volume restore -to n1 old latest"} {
+		t.Run(name, func(t *testing.T) {
+			replay(t, func(o *operator, db *app) {
+				o.must("volume create -node n1 old")
+				o.must(o.edit(db, func(f *taskFile) { f.source, f.backup = "old", true }))
+				before := o.dataOf(db)
+				o.must("volume backup now old")
+				o.must("stop db")
+				o.must("volume delete old")
+				o.must(o.unchanged(db)) // The job gets the volume old_db.
+				o.switchBack(o.insist(line))
+				o.must(o.unchanged(db))
+				if got := o.dataOf(db); got.name != "old" || !continues(got.rows, before.rows) {
+					o.fail("db[0] has other rows, in %s", got.name)
+				}
+			})
+		})
+	}
+}
+
 func TestHandoverSurvivesARejoin(t *testing.T) {
 	replay(t, func(o *operator, db *app) {
 		o.consents = false

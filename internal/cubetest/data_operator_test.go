@@ -342,11 +342,21 @@ func (o *operator) destroyAndUndo(a *app) {
 	if o.r.IntN(2) == 0 {
 		o.insist(o.unchanged(a))
 	}
-	o.follow(slices.DeleteFunc(s.suggestions(), func(line string) bool { return !strings.Contains(line, "recover") }))
+	undo := slices.DeleteFunc(s.suggestions(), func(line string) bool { return !strings.Contains(line, "recover") })
+	o.switchBack(o.follow(undo))
 	o.insist(o.edit(a, func(f *taskFile) { f.edit += when(a.array, "-again") }))
 	o.pause(10)
 	if o.observe(); a.settled && !continues(o.find(inVolume)[0].rows, before[0].rows) {
 		o.fail("no undo: the rows of %s are not back\n%s", before[0].place, s.out)
+	}
+}
+
+// switchBack does what a restore advises if the job has gone on with another volume.
+func (o *operator) switchBack(restore screen) {
+	_, advice, _ := strings.Cut(restore.err, "To switch back")
+	advice, _, _ = strings.Cut(advice, "\n")
+	for _, line := range (screen{err: advice}).suggestions() {
+		o.insist(line)
 	}
 }
 

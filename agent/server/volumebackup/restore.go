@@ -120,6 +120,7 @@ func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
 			(m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)) {
 			answer := *move
 			answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
+			answer.Warnings = append(answer.Warnings, view.RestoredUnused(state, move)...)
 			return &answer
 		}
 	}

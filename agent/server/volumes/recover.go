@@ -46,6 +46,7 @@ func (c spareCopy) answer(p *api.Permissions, s *fsm.Snapshot, m *api.VolumeMove
 	m = view.FilterMove(p, m)
 	if p.Sees(m.Backup.Job) {
 		m.Warnings = view.RestoredPasswords(s, api.NamespaceOf(m.Backup.Job), m.Volume.Name, lastUsed)
+		m.Warnings = append(m.Warnings, view.RestoredUnused(s, m)...)
 	}
 	return m
 }
