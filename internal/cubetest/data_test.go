@@ -165,7 +165,7 @@ func (o *operator) history() {
 		o.step(o.bringBack, a)
 		o.step(o.checkBackups, a)
 	}
-	o.checkClosed(o.hasSpareCopy, o.wasWiped, o.getsNoWrites, isStrandedPreview, wasFailedByHand)
+	o.checkClosed(o.hasSpareCopy, o.isOnLostNode, o.wasWiped, o.getsNoWrites, isStrandedPreview, wasFailedByHand)
 }
 
 // wasFailedByHand reports whether an alarm is about an update that the operator has stopped. Its app may run anyway.
@@ -173,10 +173,15 @@ func wasFailedByHand(a alarm) bool {
 	return a.kind == api.KindUpdateFailed && strings.Contains(a.text, "marked as failed")
 }
 
-// getsNoWrites reports whether an alarm is about the backup of a volume beside which its program writes.
+// getsNoWrites reports whether an alarm is about the backup of a volume beside which its program writes. The message
+// may give an earlier reason, because a new one is no news while the backups keep failing.
 func (o *operator) getsNoWrites(a alarm) bool {
 	writers := o.programs.find(func(p *program) bool { return p.place.name == a.name })
-	return len(writers) == 0 && (strings.Contains(a.text, "failed: the volume is empty") ||
+	isEmpty := a.kind == api.KindBackupFailed && slices.ContainsFunc(o.Clients, func(m *Agent) bool {
+		files, err := os.ReadDir(m.DataDir() + "/client/volumes/" + a.name)
+		return err == nil && len(files) == 0
+	})
+	return len(writers) == 0 && (isEmpty || strings.Contains(a.text, "failed: the volume is empty") ||
 		strings.Contains(a.text, `the volume doesn't hold all of "/data"`))
 }
 
@@ -218,6 +223,17 @@ func (o *operator) hasSpareCopy(a alarm) bool {
 		}
 		return len(writers) == 0 && (exists("/client/volumes/"+a.name) || exists("-srv"))
 	})
+}
+
+// isOnLostNode reports whether an alarm is about a spare copy on a node that is down. The model may know that its disk
+// is gone, but Cube can't.
+func (o *operator) isOnLostNode(a alarm) bool {
+	for lost := range o.lostNodes() {
+		if name := strings.Fields(lost)[1]; a.id == "spare/"+name+"/"+a.name {
+			return true
+		}
+	}
+	return false
 }
 
 // step gives each action its own random numbers, so that a difference in one doesn't change the rest of the history.
