@@ -84,7 +84,7 @@ integration:
 	@$(HAS_COMPOSE) || echo "Left out: the comparison with Docker Compose. It needs Compose 2 or later."
 	$(GO) test -vet=off -tags integration$(shell .ci/has-rclone && echo ,rclone)$(shell $(HAS_COMPOSE) && echo ,compose) \
 		-count=1 -timeout 60m ./internal/e2e \
-		$(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (integration|rclone)' .)))
+		$(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin '^//go:build (integration|rclone)' .)))
 
 BROWSER_TESTS ?= tests
 
