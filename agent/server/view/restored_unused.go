@@ -6,8 +6,8 @@ import (
 	"cube/fsm"
 )
 
-// RestoredUnused warns if a restore fills a volume whose job has since got another for the same source. That happens if
-// the job's file is run while a volume is gone that Cube hadn't named after the job.
+// RestoredUnused warns if the job now mounts a different volume for the same source. For example, a user deletes the
+// volume "data" and runs the job again, which creates "data_db". Restoring "data" then has no effect on the job.
 func RestoredUnused(s *fsm.Snapshot, m *api.VolumeMove) []api.Problem {
 	j, label := s.Job(m.Backup.Job), m.Volume.Label
 	further := label.Kind == api.VolumeOwn && label.Slot > 0 // The job only names the volumes of its first instance.
