@@ -17,6 +17,7 @@ import (
 	"cube/client/runner"
 	"cube/internal/lib/priority"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/sysmem"
 )
 
 // interval is the time between measurements. Most cost one small read for each container.
@@ -116,7 +117,7 @@ func (c *container) find(ctx context.Context, h driver.Handle) {
 	}
 }
 
-// update sets the container's score. capacities caches cgroup.Capacity for one round.
+// update sets the container's score. capacities caches sysmem.CgroupLimit for one round.
 func (c *container) update(capacities map[string]int64) {
 	g := c.group.Load()
 	if g == nil {
@@ -124,7 +125,7 @@ func (c *container) update(capacities map[string]int64) {
 	}
 	parent := filepath.Dir(g.Memory)
 	if capacities[parent] == 0 {
-		capacities[parent] = cgroup.Capacity(parent)
+		capacities[parent] = sysmem.CgroupLimit(parent)
 	}
 	// The highest score is set again each time, because commands enter a container with the score of its start.
 	if score := g.Score(c.resources, capacities[parent]); score != c.score || score == priority.Expendable {

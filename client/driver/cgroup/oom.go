@@ -14,29 +14,13 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/priority"
+	"cube/internal/lib/sysmem"
 )
 
 // StartScore returns the out-of-memory score with which a task's program starts.
-func StartScore(r api.Resources) int { return priority.TaskScore(r, 0, machineMemory()) }
+func StartScore(r api.Resources) int { return priority.TaskScore(r, 0, sysmem.Total()) }
 
-func machineMemory() int64 {
-	var info unix.Sysinfo_t
-	_ = unix.Sysinfo(&info) // only fails for a bad pointer
-	return int64(info.Totalram) * int64(info.Unit)
-}
-
-// Capacity returns the bytes that the cgroups in dir share: the machine's memory, or a lower limit on dir or above it.
-func Capacity(dir string) int64 {
-	total := machineMemory()
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if limit, ok := readEither(dir, "memory.max", "memory.limit_in_bytes"); ok {
-			total = min(total, limit)
-		}
-	}
-	return total
-}
-
-// Score returns the out-of-memory score that the group's usage calls for. total is its parent's Capacity.
+// Score returns the out-of-memory score that the group's usage calls for. total is its parent's limit.
 func (g Group) Score(r api.Resources, total int64) int {
 	used, _ := readEither(g.Memory, "memory.current", "memory.usage_in_bytes")
 	if used > r.Memory<<20 { // Only now is it worth finding out how much of that is page cache.
