@@ -11,11 +11,13 @@ import (
 	"cube/client/edge/shortage"
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 )
 
 func TestAShortageIsAProblemOfTheNodeUntilItIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &process{table: table.New(false), streams: stream.New(stream.Config{}), stopped: t.Context()}
+		streams := stream.New(stream.Config{Budget: budget.New(budget.Config{Limit: 1 << 30})})
+		p := &process{table: table.New(false), streams: streams, stopped: t.Context()}
 		r, w := io.Pipe()
 		defer r.Close()
 		go p.streamStatus(json.NewEncoder(w))

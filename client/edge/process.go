@@ -25,9 +25,11 @@ import (
 	"cube/client/edge/web"
 	"cube/internal/lib/address"
 	"cube/internal/lib/background"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/sysmem"
 	"cube/internal/lib/version"
 )
 
@@ -45,6 +47,7 @@ type process struct {
 	log     hclog.Logger
 	table   *table.Table
 	sockets *sockets
+	budget  *budget.Budget
 	streams *stream.Proxy
 	web     *web.Proxy    // nil unless this is an edge node
 	names   *serviceNames // nil if service names are not available
@@ -71,7 +74,10 @@ func Serve() int {
 	}
 	ossignal.Ignore(unix.SIGPIPE, unix.SIGHUP)
 	_ = os.WriteFile("/proc/self/comm", []byte("cube-edge"), 0) // otherwise, top shows "exe"
-	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)            // keep private keys out of core dumps
+	memory := sysmem.Limit()
+	guard := newMemoryGuard(memory)
+	go guard.run(context.Background())
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // keep private keys out of core dumps
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
@@ -83,6 +89,7 @@ func Serve() int {
 		table: table.New(in.Settings.Ingress.Enabled), sockets: inheritSockets(in.Sockets),
 		fixed: status{Settings: in.Settings, Build: in.Build},
 	}
+	p.budget = p.newBudget(memory, guard)
 	p.table.IPOptions = vip.RecipientOption
 	stopped, stop := stopContext(in.Settings.Dev)
 	defer stop()
@@ -110,11 +117,11 @@ func (p *process) start(ctx context.Context, in *startup) error {
 		return err
 	}
 	ingress := in.Settings.Ingress
-	p.streams = stream.New(stream.Config{Table: p.table, Logger: p.log,
+	p.streams = stream.New(stream.Config{Table: p.table, Budget: p.budget, Logger: p.log,
 		Hides:     func(caller netip.Addr, s *model.Service) bool { return p.network.Load().hides(caller, s) },
 		CallsFrom: p.callsFrom})
 	if ingress.Enabled {
-		p.web = web.New(web.Config{Table: p.table, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
+		p.web = web.New(web.Config{Table: p.table, Budget: p.budget, Logger: p.log, HTTPSPort: ingress.HTTPSPort,
 			TrustedProxies: ingress.TrustedProxies, Apparent: p.streams.Apparent})
 	}
 	_ = p.setNetwork(in.Table.network()) // There are no rules to update yet.

@@ -28,6 +28,7 @@ import (
 	"cube/client/edge/stream"
 	"cube/client/edge/table"
 	"cube/client/edge/vip"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 	"cube/internal/netnstest"
@@ -153,7 +154,8 @@ func (c *namesClient) start() {
 	block, err := vip.Claim(c.claim)
 	c.check(err)
 	logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug})
-	streams := stream.New(stream.Config{Table: c.table, Logger: logger})
+	streams := stream.New(stream.Config{Table: c.table, Logger: logger,
+		Budget: budget.New(budget.Config{Limit: 1 << 30})})
 	container := block.DNS().Next()
 	streams.SetCallers(map[netip.Addr]string{container: "0.app.app", vip.IPv6(container): "0.app.app"})
 	state := &networkState{}

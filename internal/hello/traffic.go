@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -24,6 +25,8 @@ const journalVariable = "HELLO_JOURNAL"
 func handleTraffic(mux *http.ServeMux) {
 	mux.Handle("/work", work())
 	mux.Handle("/relay", relay())
+	mux.HandleFunc("/hang", hang)
+	mux.HandleFunc("GET /large", large)
 	mux.HandleFunc("GET /lookup", lookup)
 	mux.HandleFunc("POST /stream", stream)
 	mux.Handle("GET /websocket", websocket.Handler(func(c *websocket.Conn) { _, _ = io.Copy(c, c) }))
@@ -55,6 +58,24 @@ func work() http.HandlerFunc {
 			Instance, ID, Body string
 			Header             http.Header
 		}{instanceID(), query.Get("id"), string(body), r.Header})
+	}
+}
+
+// hang waits until the client leaves.
+func hang(_ http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	<-r.Context().Done()
+}
+
+// large responds with 16 MiB of text that doesn't compress well.
+func large(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain")
+	for range 16 << 10 {
+		var line [512]byte
+		rand.Read(line[:])
+		if _, err := fmt.Fprintf(w, "%x", line); err != nil {
+			return
+		}
 	}
 }
 

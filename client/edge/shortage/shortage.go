@@ -17,6 +17,7 @@ type Kind string
 const (
 	Connections Kind = "connections"
 	Flows       Kind = "flows"
+	Memory      Kind = "memory"
 	Ports       Kind = "ports"
 )
 
@@ -25,6 +26,8 @@ func (k Kind) Problem() string {
 	switch k {
 	case Flows:
 		return "the edge's table of UDP flows was full, so it dropped the idlest. Have callers reuse their sockets, or raise net.ipv4.ip_local_port_range and the open file limit"
+	case Memory:
+		return "the edge was overloaded, and closed the connections that held the most memory. Look for their address in edge.log. If they were real visitors, add memory or another edge"
 	case Ports:
 		return "the edge ran out of local ports. Have callers reuse their connections, add instances, or widen net.ipv4.ip_local_port_range"
 	}

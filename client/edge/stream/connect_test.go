@@ -10,6 +10,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
@@ -22,7 +23,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	return &fixture{t: t, Proxy: New(Config{Table: table.New(true), Logger: hclog.NewNullLogger()})}
+	return &fixture{t: t, Proxy: New(Config{Table: table.New(true), Logger: hclog.NewNullLogger(),
+		Budget: budget.New(budget.Config{Limit: 1 << 30})})}
 }
 
 func (f *fixture) setEndpoints(endpoints ...model.Endpoint) {

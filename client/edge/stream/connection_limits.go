@@ -7,45 +7,35 @@ import (
 	"sync"
 	"time"
 
-	"cube/api"
-	"cube/internal/lib/share"
-
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
 	"cube/client/edge/shortage"
 )
 
-// maxConnections caps memory usage at about 750 MB per traffic type.
+// maxConnections caps the memory for connections between tasks at about 750 MB.
 const maxConnections = 1 << 16
 
 var errTooManyConnections = errors.New("too many connections")
 
-// connectionLimit returns the maximum number of connections. The limit leaves more than a third of the process's file
-// descriptors for HTTP and DNS. A TCP connection needs two, and a UDP flow needs one.
+// connectionLimit returns the maximum number of connections from this node's containers. The limit leaves most of the
+// process's file descriptors for visitors. A TCP connection needs two, and a UDP flow needs one.
 func connectionLimit() int {
 	files := unix.Rlimit{Cur: 1024}
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
 	return int(min(files.Cur/8, maxConnections))
 }
 
-// limit caps the number of open connections. A single client may use at most a quarter of the limit.
+// limit caps the number of connections from containers. A single client may use at most a quarter of the limit.
 type limit struct {
 	max     int
 	sure    int // how many a client gets even if others have used up max
 	config  Config
 	logging rate.Sometimes
 
-	byNamespace share.ByRoot // only for exposed ports
-
 	mu       sync.Mutex // guards the fields below
 	total    int
 	byClient map[netip.Addr]int
-}
-
-func newLimit(n int, c Config) *limit {
-	return &limit{max: n, config: c, logging: rate.Sometimes{Interval: time.Minute},
-		byClient: map[netip.Addr]int{}}
 }
 
 // maxContainers is the number of ports of a Linux bridge.
@@ -54,26 +44,8 @@ const maxContainers = 1024
 // newInternalLimit returns a limit for this node's containers. The edge doesn't know their namespaces, so each
 // container gets a small share. These add up to at most half of the limit.
 func newInternalLimit(n int, c Config) *limit {
-	l := newLimit(n, c)
-	l.sure = n / 2 / maxContainers
-	return l
-}
-
-// acquireExposed is like acquire, but also counts the connection toward the share of the service's namespace.
-func (l *limit) acquireExposed(client netip.Addr, service string) (release func(), err error) {
-	namespace := api.ServiceNamespace(service)
-	releaseClient, err := l.acquire(subscriber(client))
-	if err != nil {
-		return nil, err
-	}
-	if !l.byNamespace.Take(namespace, 1, share.Hard(int64(l.max)).UnlessSingleTeam(namespace)) {
-		releaseClient()
-		return nil, l.refuse("namespace", namespace)
-	}
-	return func() {
-		l.byNamespace.Release(namespace, 1)
-		releaseClient()
-	}, nil
+	return &limit{max: n, sure: n / 2 / maxContainers, config: c, logging: rate.Sometimes{Interval: time.Minute},
+		byClient: map[netip.Addr]int{}}
 }
 
 // acquire counts a connection toward the limit until release is called.
@@ -101,15 +73,6 @@ func (l *limit) refuse(details ...any) error {
 	l.config.Table.Shortages.Record(shortage.Connections)
 	l.logging.Do(func() { l.config.Logger.Warn("too many connections, refusing new ones", details...) })
 	return errTooManyConnections
-}
-
-// subscriber returns the address that identifies an external client for connection limits. IPv6 addresses are grouped
-// by /64 prefix, since each client has at least a /64.
-func subscriber(client netip.Addr) netip.Addr {
-	if client.Is4() {
-		return client
-	}
-	return netip.PrefixFrom(client, 64).Masked().Addr()
 }
 
 // Limit wraps l so that its connections count toward the limit for traffic from this node's containers.

@@ -159,9 +159,7 @@ func (e *exposer) open(c *connection, rule *portRule) error {
 	if err := rule.check(client); err != nil {
 		return err
 	}
-	if err := c.hold(e.exposedTCP.acquireExposed(ipOf(o.source), rule.service)); err != nil {
-		return err
-	}
+	c.openAccount(ipOf(o.source))
 	err := c.dial(rule.target)
 	if err == nil && rule.proxyProtocol {
 		err = o.writeHeader(c.instance)

@@ -22,6 +22,8 @@ const (
 	// long as the others, and at least for minSessionIdle, so that a flood mostly evicts its own flows.
 	sessionWeight  = 30
 	minSessionIdle = time.Second
+	// flowBytes is what a flow holds. Flows are not shed by their senders' weight, because anybody can forge a sender.
+	flowBytes = 8 << 10
 )
 
 // flowLimit returns the maximum number of UDP flows, which is a third of the machine's ephemeral ports. The limit

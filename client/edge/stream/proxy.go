@@ -15,6 +15,7 @@ import (
 
 	"cube/client/edge/refusal"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
 )
@@ -34,6 +35,7 @@ type Sockets interface {
 // Config configures a Proxy.
 type Config struct {
 	Table  *table.Table
+	Budget *budget.Budget // for the memory that the clients of exposed ports make the proxy hold
 	Logger hclog.Logger
 	// Hides reports whether a service doesn't exist for a container. It is optional.
 	Hides func(netip.Addr, *model.Service) bool
@@ -48,7 +50,7 @@ type Proxy struct {
 	buffers sync.Pool                             // pool of *buffer
 	callers atomic.Pointer[map[netip.Addr]string] // see SetCallers
 	// The limits are separate so that a flood of external traffic or spoofed datagrams can't block other traffic.
-	internalTCP, exposedTCP *limit
+	internalTCP             *limit
 	internalUDP, exposedUDP *flowTable
 
 	refusals  refusal.Counter
@@ -75,8 +77,7 @@ func New(c Config) *Proxy {
 		buffers:     sync.Pool{New: func() any { return new(buffer) }},
 		internalTCP: newInternalLimit(n, c),
 		internalUDP: newFlowTable(flows, c),
-		exposedTCP:  newLimit(n, c),
-		exposedUDP:  newFlowTable(flows, c),
+		exposedUDP:  newFlowTable(min(flows, int(c.Budget.Limit()/6/flowBytes)), c),
 	}
 	p.aborted, p.abort = context.WithCancel(context.Background())
 	return p
@@ -112,7 +113,7 @@ func (p *Proxy) accept(l net.Listener, open func(*connection) error) {
 		conn, err := l.Accept()
 		switch {
 		case err == nil:
-			c := &connection{proxy: p, client: conn.(*net.TCPConn)}
+			c := &connection{proxy: p, aborted: p.aborted, client: conn.(*net.TCPConn)}
 			p.running.Go(func() { c.start(open) })
 		case errors.Is(err, net.ErrClosed):
 			return

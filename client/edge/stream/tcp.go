@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"cube/api"
 	"cube/client/edge/outcome"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/rpc"
 )
 
@@ -21,9 +23,11 @@ import (
 type connection struct {
 	proxy            *Proxy
 	client, instance *net.TCPConn
-	untrusted        bool        // the client must not send a PROXY header
-	cleanups         []func()    // run when the connection has ended
-	halfClosed       atomic.Bool // one direction has been closed
+	aborted          context.Context // done when the connection must be reset
+	account          *budget.Account // nil unless the port is exposed
+	untrusted        bool            // the client must not send a PROXY header
+	cleanups         []func()        // run when the connection has ended
+	halfClosed       atomic.Bool     // one direction has been closed
 }
 
 // start runs the open callback and then begins to relay data. The callback must call c.dial.
@@ -37,7 +41,7 @@ func (c *connection) start(open func(*connection) error) {
 		c.cleanUp()
 		return
 	}
-	c.when(c.proxy.aborted, c.reset)
+	c.when(c.aborted, c.reset)
 	// Relay on fresh goroutines to save memory, since dialing has grown this goroutine's stack.
 	c.proxy.running.Go(func() { c.relay(c.instance, c.client) })
 	c.proxy.running.Go(func() { c.relay(c.client, c.instance) })
@@ -51,15 +55,36 @@ func (c *connection) hold(release func(), err error) error {
 	return err
 }
 
+// connectionBytes is what an idle connection holds, mostly in the stacks of its goroutines.
+const connectionBytes = 14 << 10
+
+// openAccount charges the connection to the budget until it is closed.
+func (c *connection) openAccount(sender netip.Addr) {
+	var shed context.CancelFunc
+	c.aborted, shed = context.WithCancel(c.aborted)
+	c.account = c.proxy.config.Budget.Open(sender, shed)
+	c.cleanups = append(c.cleanups, c.account.Close, shed)
+	c.account.SetKind(budget.Exposed)
+	c.account.AddSockets(1)
+	c.account.Add(connectionBytes)
+}
+
+// charge is like budget.Account.Add, for the data that waits for a slow reader.
+func (c *connection) charge(n int) {
+	if c.account != nil {
+		c.account.Add(int64(n))
+	}
+}
+
 func (c *connection) dial(t target) error {
-	revoked, release, err := c.proxy.authorize(c.proxy.aborted, t)
+	revoked, release, err := c.proxy.authorize(c.aborted, t)
 	if err := c.hold(release, err); err != nil {
 		return err
 	}
 	result := api.OutcomeNoInstance
-	backend, err := c.proxy.connect(c.proxy.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
+	backend, err := c.proxy.connect(c.aborted, t, func(b *table.Backend, port api.ServicePort) (err error) {
 		result = api.OutcomeUnreachable
-		if c.instance, err = b.Dial(c.proxy.aborted); err == nil && port.CloseUnhealthy {
+		if c.instance, err = b.Dial(c.aborted); err == nil && port.CloseUnhealthy {
 			c.when(b.Unhealthy(), c.reset)
 		}
 		return err
@@ -67,7 +92,7 @@ func (c *connection) dial(t target) error {
 	if err == nil {
 		result = api.OutcomeServed
 	}
-	if t.label != "" {
+	if t.label != "" && c.aborted.Err() == nil {
 		key := rpc.RouteKey{Service: t.service, Exposed: t.label}
 		c.proxy.config.Table.Outcomes.Record(outcome.Request{Route: key, Outcome: result}, time.Now())
 	}
@@ -136,13 +161,14 @@ func (c *connection) copy(dst, src *net.TCPConn) error {
 		if inspect && isProxyHeader(data) {
 			return errForgedHeader
 		}
-		if _, err := dst.Write(data); err != nil {
-			return err
+		c.charge(len(buffer{}))
+		_, err = dst.Write(data)
+		if err == nil && len(data) == len(buffer{}) {
+			err = spliceQueued(dst, src, r.conn)
 		}
-		if len(data) == len(buffer{}) {
-			if err := spliceQueued(dst, src, r.conn); err != nil {
-				return err
-			}
+		c.charge(-len(buffer{}))
+		if err != nil {
+			return err
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/netnstest"
 )
@@ -128,21 +129,22 @@ func TestOneClientCannotTakeAllConnections(t *testing.T) {
 		return
 	}
 	f := newFixture(t)
-	f.exposedTCP.max = 4
+	f.config.Budget = budget.New(budget.Config{Limit: 1 << 20})
 	l := f.start(api.Expose{}).instance("127.0.0.1:1")
-	var open []net.Conn
-	for _, ip := range []string{"127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"} {
-		open = append(open, dialFrom(t, ip), accept(t, l))
-		expectRefusal(t, ip)
+	visitor, instance := dialFrom(t, "127.0.0.2"), accept(t, l)
+	open := []net.Conn{visitor, instance}
+	for range 100 {
+		open = append(open, dialFrom(t, "127.0.0.3"), accept(t, l))
 	}
-	expectRefusal(t, "127.0.0.6")
+	expectReset(t, open[2])
+	transfer(t, visitor, instance)
 	for _, conn := range open {
 		conn.Close()
 	}
 	f.stopAccepting()
 	check(t, f.Shutdown(t.Context()))
-	if f.exposedTCP.total != 0 || len(f.exposedTCP.byClient) != 0 {
-		t.Errorf("closed connections are still counted: %v", f.exposedTCP.byClient)
+	if held := f.config.Budget.Held(); held != 0 {
+		t.Errorf("closed connections still hold %d bytes", held)
 	}
 }
 
@@ -171,7 +173,6 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 	const n = 500
 	f := newFixture(t)
-	f.exposedTCP.max = 8 * n
 	l := f.start(api.Expose{}).instance("127.0.0.1:1")
 	usage := func() (heap, stacks, files int) {
 		runtime.GC()

@@ -15,6 +15,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 )
 
 const (
@@ -123,7 +124,7 @@ func (u *udpProxy) flowFor(ctx context.Context, key flowKey) *flow {
 // ownerOf charges a flow to its caller's namespace, or for an exposed port, to the service's.
 func (u *udpProxy) ownerOf(key flowKey, t target) flowOwner {
 	if !t.caller.IsValid() {
-		return flowOwner{api.ServiceNamespace(t.service), subscriber(plain(key.client.Addr()))}
+		return flowOwner{api.ServiceNamespace(t.service), budget.Network(plain(key.client.Addr()))}
 	}
 	owner := flowOwner{client: t.caller} // The node's own programs have no namespace.
 	if callers := u.callers.Load(); callers != nil && (*callers)[t.caller] != "" {

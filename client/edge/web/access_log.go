@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxLoggedRequests = 100_000 // in all logs; about 35 MB, or twice that if all texts have their full length
-	statusClientLeft  = 499     // as in nginx
+	maxLoggedRequests  = 100_000 // in all logs
+	loggedRequestBytes = 350     // or twice that if all texts have their full length
+	statusClientLeft   = 499     // as in nginx
 )
 
 // accessLog holds the latest requests to a site. It is kept in memory, because traffic must not wait for a disk.
@@ -26,7 +27,7 @@ type accessLog struct {
 }
 
 // attachLogs gives the routes their logs, and takes over the earlier ones. Each namespace gets the same room.
-func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog) {
+func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog, room int) {
 	sites := map[api.Root]int{} // by namespace
 	for _, r := range routes {
 		if !r.AccessLog {
@@ -40,7 +41,7 @@ func (index *routeIndex) attachLogs(routes []*route, earlier map[site]*accessLog
 		r.log = index.logs[key]
 	}
 	for key, log := range index.logs {
-		log.resize(min(api.MaxAccessLog, maxLoggedRequests/len(sites)/sites[api.RootNamespaceOf(key.job)]))
+		log.resize(min(api.MaxAccessLog, room/len(sites)/sites[api.RootNamespaceOf(key.job)]))
 	}
 }
 

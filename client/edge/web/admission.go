@@ -15,12 +15,14 @@ import (
 	"golang.org/x/time/rate"
 
 	"cube/api"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 )
 
 const (
-	maxRateBuckets   = 100_000 // about 30 MB; the clients that were quiet for the longest time are forgotten
-	guessesPerMinute = 20      // wrong passwords from one address
+	maxRateBuckets   = 100_000 // the clients that were quiet for the longest time are forgotten
+	rateBucketBytes  = 300
+	guessesPerMinute = 20 // wrong passwords from one address
 )
 
 // admission holds a route's restrictions in parsed form.
@@ -121,8 +123,10 @@ type rateKey struct {
 	client netip.Addr
 }
 
-// rateBuckets has a token bucket for each limit and client. The zero value is ready to use.
+// rateBuckets has a token bucket for each limit and client.
 type rateBuckets struct {
+	limit int // of buckets
+
 	mu      sync.Mutex
 	buckets *simplelru.LRU[rateKey, *rate.Limiter]
 }
@@ -132,9 +136,9 @@ func (b *rateBuckets) take(limit rateLimit, client netip.Addr, n int) time.Durat
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.buckets == nil {
-		b.buckets, _ = simplelru.NewLRU[rateKey, *rate.Limiter](maxRateBuckets, nil) // The size is positive.
+		b.buckets, _ = simplelru.NewLRU[rateKey, *rate.Limiter](b.limit, nil) // The size is positive.
 	}
-	key, interval := rateKey{limit, clientNetwork(client)}, limit.per/time.Duration(limit.requests)
+	key, interval := rateKey{limit, budget.Network(client)}, limit.per/time.Duration(limit.requests)
 	bucket, ok := b.buckets.Get(key)
 	if !ok {
 		bucket = rate.NewLimiter(rate.Every(interval), limit.requests)

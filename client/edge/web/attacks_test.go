@@ -2,11 +2,9 @@ package web
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -169,35 +167,6 @@ func TestLoop(t *testing.T) {
 	i := e.serve(back.ServeHTTP)
 	equal(t, "status", e.get("http://web.test").status, 508)
 	equal(t, "rounds", i.requests.Load(), 10)
-}
-
-func TestSilentConnectionsMakeRoomAtTheLimit(t *testing.T) {
-	e := newEdge(t, trustLoopback, func(p *Proxy) {
-		p.clients.limit = func() int { return 3 }
-		p.server.ReadHeaderTimeout = 0 // Only the limit may close connections.
-	})
-	e.serve(echoesUpgraded)
-	busy := e.upgrade()
-	first, second := e.dial().send(getHead), e.dial().send(getHead)
-	e.upgrade()
-	equal(t, "oldest silent connection closed", first.ended(), true)
-	e.upgrade()
-	equal(t, "next one closed", second.ended(), true)
-	equal(t, "refused while all are busy", e.dial().ended(), true)
-	equal(t, "busy connection", busy.send("ping\n").line(), "ping\n")
-}
-
-func TestOneAddressCannotOccupyAllConnections(t *testing.T) {
-	e := newEdge(t, func(p *Proxy) { p.clients.limit = func() int { return 3 } })
-	e.serve(echoesUpgraded)
-	e.upgrade()
-	e.upgrade()
-	equal(t, "third request", e.dial().send(getHead+"\r\n").reply().status, 429)
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 173, 2)}}
-	e.transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
-		return dialer.Dial("tcp", e.plain.Addr().String())
-	}
-	e.upgrade()
 }
 
 func TestUpgradeWithStreamedBody(t *testing.T) {

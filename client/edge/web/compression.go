@@ -10,15 +10,9 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"golang.org/x/net/http/httpguts"
-
-	"cube/api"
-	"cube/internal/lib/share"
 )
 
-const (
-	minCompressed  = 1024 // smaller bodies fit into a packet anyway
-	maxCompressors = 256  // each takes about 1 MB; further responses are sent as they are
-)
+const minCompressed = 1024 // smaller bodies fit into a packet anyway
 
 // compress makes the response use gzip if that is allowed and worthwhile. The library's own middleware doesn't serve,
 // because it holds back the headers of a stream, and has no limit on its memory.
@@ -36,11 +30,13 @@ func (x *exchange) compress(res *http.Response) {
 	if !httpguts.HeaderValuesContainsToken(h["Vary"], "Accept-Encoding") {
 		h.Add("Vary", "Accept-Encoding")
 	}
-	namespace := api.RootNamespaceOf(x.route.Job)
-	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) ||
-		!x.proxy.compressing.Take(namespace, 1, share.Hard(maxCompressors).UnlessSingleTeam(namespace)) {
+	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) {
 		return
 	}
+	if b := x.proxy.config.Budget; b.Held() > b.Limit()/2 { // Nobody should lose a connection for this.
+		return
+	}
+	x.charge.add(compressBytes)
 	h.Set("Content-Encoding", "gzip")
 	h.Del("Content-Length")
 	h.Del("Accept-Ranges")
@@ -51,10 +47,8 @@ func (x *exchange) compress(res *http.Response) {
 	if !ok {
 		writer = gzip.NewWriter(nil)
 	}
-	body := &gzipBody{source: res.Body, writer: writer, release: sync.OnceFunc(func() {
-		x.proxy.compressors.Put(writer)
-		x.proxy.compressing.Release(namespace, 1)
-	})}
+	body := &gzipBody{source: res.Body, writer: writer,
+		release: sync.OnceFunc(func() { x.proxy.compressors.Put(writer) })}
 	writer.Reset(&body.output)
 	res.Body = body
 }

@@ -12,6 +12,9 @@ import (
 )
 
 func (x *exchange) fail(_ http.ResponseWriter, _ *http.Request, err error) {
+	if err == errSwitched {
+		return
+	}
 	x.failure = err
 	status := http.StatusBadGateway
 	switch bodyErr := x.body.failure(); {
@@ -47,9 +50,7 @@ func (x *exchange) respondWith(status int, media, text string) {
 	if x.in.ProtoMajor == 2 && x.in.Context().Err() != nil && !x.origin.trusted {
 		x.proxy.clients.countReset(clientOf(x.in))
 	}
-	if x.in.ProtoMajor == 1 {
-		x.proxy.clients.markWaiting(clientOf(x.in))
-	} else {
+	if x.in.ProtoMajor == 2 {
 		_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(headerTimeout))
 	}
 	x.countResponse(status)

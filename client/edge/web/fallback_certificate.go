@@ -35,6 +35,8 @@ func (p *Proxy) needsFallback(hello *tls.ClientHelloInfo, index *certificateInde
 // misdirected reports whether a request came over a connection that was opened for another certificate. Proxies use
 // one connection for all hosts.
 func (x *exchange) misdirected(host string, index *certificateIndex) bool {
-	state := x.in.TLS
-	return state != nil && state.ServerName != "" && !x.origin.trusted && !index.covers(state.ServerName, host)
+	if x.client.serverName == "" || x.origin.trusted {
+		return false
+	}
+	return !index.covers(x.client.serverName, host)
 }

@@ -6,6 +6,8 @@ import (
 	"net/http/httputil"
 	"strings"
 	"sync"
+
+	"cube/api"
 )
 
 // forward sends the request to an instance and copies the response to the client.
@@ -14,6 +16,9 @@ func (x *exchange) forward() {
 	if err := x.readBody(); err != nil {
 		x.fail(x.w, x.in, err)
 		return
+	}
+	if x.route.Protocol == api.RouteHTTPS || x.route.ui {
+		x.charge.add(upstreamTLS)
 	}
 	reverse := httputil.ReverseProxy{
 		Rewrite:        x.rewriteRequest,
@@ -34,7 +39,7 @@ func (x *exchange) finish() {
 	}
 	_ = x.response.Close()
 	x.writers.Wait()
-	if x.in.Header["Upgrade"] != nil {
+	if x.in.Header["Upgrade"] != nil && x.tunnel == nil {
 		x.proxy.clients.endUpgrade(clientOf(x.in))
 	}
 }
@@ -76,8 +81,13 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 	}
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.stopCounting() // WebSockets are usually idle and can't be moved to new instances.
+		if body, ok := res.Body.(*switchedBody); ok {
+			return x.startTunnel(res, body)
+		}
+		x.charge.add(3 * copyBufferSize) // ReverseProxy relays the web UI's few.
 		return nil
 	}
+	x.charge.add(copyBufferSize)
 	if res.Header["Content-Type"] == nil {
 		x.w.Header()["Content-Type"] = nil // Otherwise the server guesses the content type.
 	}
@@ -90,6 +100,9 @@ func (x *exchange) rewriteResponse(res *http.Response) error {
 		res.Body = grpcBody{res.Body, res}
 	} else if !small {
 		x.response.client = x.w
+	}
+	if x.route.Protocol == api.RouteH2C && !small {
+		x.response.readAhead = &x.charge
 	}
 	if x.origin.trusted && x.route.Private() {
 		res.Header.Add("Cache-Control", "private") // A CDN would serve its copy to everybody.

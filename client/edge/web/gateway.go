@@ -31,6 +31,7 @@ const (
 // passGateway asks the route's gateway. Unless that admits the request, it responds.
 func (x *exchange) passGateway() (admitted bool) {
 	res, body, err := x.askGateway()
+	x.charge.add(2 * int64(len(body)))
 	switch {
 	case err != nil:
 		if x.in.Context().Err() == nil {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ type exchange struct {
 	in     *http.Request
 	origin origin
 	client *clientConn
+	charge requestCharge
 
 	route       *route
 	rest        string // the path after the route's prefix
@@ -27,18 +29,25 @@ type exchange struct {
 	response responseBody
 	counted  *table.Backend // the backend whose service counts this request as in flight, if any
 	writers  sync.WaitGroup // goroutines that write the request to an instance
+	tunnel   *tunnel        // that the connection has become, if any
 
-	version     uint64 // of the instance that was tried last
-	unreachable bool   // the edge could not connect to that instance
-	failure     error  // why no instance has answered
+	version     uint64          // of the instance that was tried last
+	unreachable bool            // the edge could not connect to that instance
+	unhealthy   context.Context // of that instance, if its port ends connections then
+	failure     error           // why no instance has answered
 }
 
 func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	x := &exchange{proxy: p, w: w, in: r, client: clientOf(r)}
 	x.findOrigin()
-	if r.ProtoMajor == 2 {
-		x.client.http2.Store(true)
-	} else if r.ContentLength != 0 {
+	x.charge.account = x.client.account
+	defer x.charge.release()
+	if x.client.frames.Load() == nil {
+		x.client.beginHTTP1(r)
+	} else {
+		defer clear(r.Header) // net/http keeps the request in a pool.
+	}
+	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		// Set a deadline, because net/http reads the body even if the request is rejected.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(idleTimeout))
 	}

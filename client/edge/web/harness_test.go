@@ -20,6 +20,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/table"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
 )
@@ -42,9 +43,9 @@ func newEdge(t *testing.T, options ...func(*Proxy)) *edge {
 }
 
 func newEdgeOn(t *testing.T, plain, secure net.Listener, options ...func(*Proxy)) *edge {
-	e := &edge{Proxy: New(Config{Table: table.New(true), HTTPSPort: 8443}), t: t, plain: plain, secure: secure}
+	config := Config{Table: table.New(true), Budget: budget.New(budget.Config{Limit: 1 << 30}), HTTPSPort: 8443}
+	e := &edge{Proxy: New(config), t: t, plain: plain, secure: secure}
 	e.setRoutes(to("web", api.Route{Host: "web.test"}))
-	e.clients.limit = func() int { return 10_000 } // independent of the machine's file limit
 	for _, option := range options {
 		option(e.Proxy)
 	}

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"syscall"
 	"time"
 
 	"cube/api"
@@ -27,29 +26,13 @@ const (
 	maxHops                = 10        // maximum number of entries in the Via header
 	maxStreams             = 250       // per HTTP/2 connection
 	maxFrameBytes          = 16 << 10  // each HTTP/2 connection keeps a buffer of this size
+	maxUnreadBody          = 1 << 20   // per HTTP/2 connection; allows uploads of 10 MB/s at a distance of 100 ms
+	maxUnreadResponse      = 128 << 10 // per request to an instance that speaks h2c
 
 	// A client that cancels more requests than this is running a rapid reset attack (CVE-2023-44487).
 	maxResets   = 4 * maxStreams
 	resetWindow = 10 * time.Second
 )
 
-func (p *Proxy) setKeepAlive() {
-	p.server.IdleTimeout = keepAlive
-	if len(p.config.TrustedProxies) > 0 {
-		p.server.IdleTimeout = trustedKeepAlive
-		p.clients.trusts = p.trusts
-	}
-}
-
 // timeout returns how long to wait for the response's headers after sending the request.
 func (r *route) timeout() time.Duration { return cmp.Or(r.Timeout, api.DefaultRouteTimeout) }
-
-// connectionLimit limits client connections to a third of the file descriptors. Upstream connections need another
-// third, and the rest is for DNS and TCP traffic.
-func connectionLimit() int { return fileLimit() / 3 }
-
-func fileLimit() int {
-	limit := syscall.Rlimit{Cur: 1024}
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit)
-	return int(min(limit.Cur, 1<<20))
-}

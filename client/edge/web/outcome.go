@@ -7,6 +7,7 @@ import (
 
 	"cube/api"
 	"cube/client/edge/outcome"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/rpc"
 )
 
@@ -18,7 +19,7 @@ const abandonedAfter = 1900 * time.Millisecond
 func (x *exchange) recordOutcome(pattern string, status int, now time.Time) {
 	q := outcome.Request{Route: rpc.RouteKey{Service: x.route.Service, Pattern: pattern}, Version: x.version}
 	if q.Outcome = x.outcome(status, now); q.Outcome != "" {
-		q.Fingerprint = outcome.FingerprintOf(clientNetwork(x.clientAddress()), x.in.Method, pattern, x.rest,
+		q.Fingerprint = outcome.FingerprintOf(budget.Network(x.clientAddress()), x.in.Method, pattern, x.rest,
 			x.in.URL.RawQuery)
 		x.proxy.config.Table.Outcomes.Record(q, now)
 	}

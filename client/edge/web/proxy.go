@@ -17,12 +17,13 @@ import (
 	"github.com/mholt/acmez/v3"
 
 	"cube/client/edge/table"
-	"cube/internal/lib/share"
+	"cube/internal/lib/budget"
 )
 
-// Config configures a Proxy. Only Table is required.
+// Config configures a Proxy. Only Table and Budget are required.
 type Config struct {
 	Table     *table.Table
+	Budget    *budget.Budget // for the memory that visitors make the proxy hold
 	Logger    hclog.Logger
 	HTTPSPort int // the port that HTTP requests are redirected to; if 0, they are not redirected
 	// TrustedProxies are the load balancers whose X-Forwarded headers are trusted.
@@ -39,9 +40,7 @@ type Proxy struct {
 	tls          *tls.Config
 	fallback     certificate
 	clients      *clientConns
-	inFlight     requestCounts
-	byNamespace  share.ByRoot // requests in flight
-	pools        sync.Map     // maps *table.Backend to *pool
+	pools        sync.Map // maps *table.Backend to *pool
 	buffers      bufferPool
 	traffic      traffic
 	routes       atomic.Pointer[routeIndex]
@@ -51,8 +50,7 @@ type Proxy struct {
 
 	indexing    sync.Mutex // held while routes is rebuilt
 	rates       rateBuckets
-	compressing share.ByRoot // responses that are being compressed
-	compressors sync.Pool    // idle *gzip.Writer
+	compressors sync.Pool // idle *gzip.Writer
 
 	mu        sync.Mutex      // synchronizes Serve with Shutdown
 	stopping  context.Context // canceled by Shutdown
@@ -67,8 +65,8 @@ func New(config Config) *Proxy {
 	}
 	p := &Proxy{config: config, log: &limitedLog{logger: config.Logger}}
 	p.stopping, p.stop = context.WithCancel(context.Background())
-	p.clients = &clientConns{limit: connectionLimit, log: p.log, all: map[net.Conn]*clientConn{},
-		shortages: &config.Table.Shortages}
+	p.clients = &clientConns{budget: config.Budget, log: p.log, trusts: p.trusts, all: map[*clientConn]bool{}}
+	p.rates.limit = p.affordable(maxRateBuckets, rateBucketBytes)
 	p.fallback.load = sync.OnceValues(newFallbackCertificate)
 	p.traffic.reset()
 	p.tls = &tls.Config{
@@ -84,19 +82,27 @@ func New(config Config) *Proxy {
 		ErrorLog:          log.New(p.log, "", 0),
 		Protocols:         new(http.Protocols),
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes,
-			WriteByteTimeout: idleTimeout},
+			MaxReceiveBufferPerConnection: maxUnreadBody, WriteByteTimeout: idleTimeout},
 
 		DisableGeneralOptionsHandler: true, // The built-in handler would read a request body without a timeout.
 	}
-	p.setKeepAlive()
 	p.server.Protocols.SetHTTP1(true)
-	p.server.Protocols.SetHTTP2(true)
-	p.server.Protocols.SetUnencryptedHTTP2(true)
+	p.server.Protocols.SetUnencryptedHTTP2(true) // A clientConn has already decrypted it.
 	return p
 }
 
+// affordable returns how many entries a table that visitors fill may have, given the most that it needs.
+func (p *Proxy) affordable(entries int, entryBytes int64) int {
+	return min(entries, int(p.config.Budget.Limit()/16/entryBytes))
+}
+
 // Serve serves HTTP/1 and h2c on l, and closes l before it returns. It returns nil as soon as Shutdown is called.
-func (p *Proxy) Serve(l net.Listener) error {
+func (p *Proxy) Serve(l net.Listener) error { return p.serve(clientListener{Listener: l}) }
+
+// ServeTLS is like Serve, but serves HTTPS. The listener must return unencrypted connections.
+func (p *Proxy) ServeTLS(l net.Listener) error { return p.serve(clientListener{l, p.tls}) }
+
+func (p *Proxy) serve(l clientListener) error {
 	p.mu.Lock()
 	if p.stopping.Err() != nil {
 		p.mu.Unlock()
@@ -112,9 +118,6 @@ func (p *Proxy) Serve(l net.Listener) error {
 	}
 	return nil
 }
-
-// ServeTLS is like Serve, but serves HTTPS. The listener must return unencrypted connections.
-func (p *Proxy) ServeTLS(l net.Listener) error { return p.Serve(tls.NewListener(l, p.tls)) }
 
 // Shutdown closes the listeners and waits for all connections to end, including websockets. The next response on each
 // connection asks the client to reconnect, and idle clients get five seconds to send another request. If ctx is done

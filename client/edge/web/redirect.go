@@ -50,7 +50,7 @@ func (x *exchange) serveRoute() {
 		x.respond(status)
 	case x.route.Auth != "" && !x.route.Stopped:
 		admitted := false
-		x.withinLimit(api.RootNamespaceOf(x.route.Job), func() { admitted = x.passGateway() })
+		x.whileServing(func() { admitted = x.passGateway() })
 		if admitted {
 			x.serveAdmitted()
 		}
@@ -70,7 +70,10 @@ func (x *exchange) serveAdmitted() {
 		applyHeaderRules(x.w.Header(), x.route.Headers)
 		x.redirect(x.route.Redirect, x.escapedRest)
 	default:
-		x.withinLimit(api.ServiceNamespace(x.route.Service), x.forward)
+		x.whileServing(x.forward)
+		if x.tunnel != nil {
+			x.tunnel.start()
+		}
 	}
 }
 

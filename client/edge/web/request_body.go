@@ -21,11 +21,12 @@ func (x *exchange) readBody() (err error) {
 		return nil
 	}
 	s := &bodyStream{source: x.in.Body, control: http.NewResponseController(x.w), untimed: x.isGRPC(),
-		http2: x.in.ProtoMajor == 2}
+		frames: x.client.frames.Load(), charge: &x.charge}
 	x.body.stream = s
 	if length < 0 || length > maxBufferedBody {
 		return s.control.EnableFullDuplex() // The instance may respond before the body ends.
 	}
+	x.charge.add(length)
 	x.body.buffered, err = io.ReadAll(s)
 	return err
 }
@@ -67,12 +68,14 @@ type bodyStream struct {
 	source  io.Reader
 	control *http.ResponseController // must not be used once err is set, since the handler may have returned
 	untimed bool
-	http2   bool
+	frames  *frameMeter // nil in HTTP/1
+	charge  *requestCharge
 	reading sync.WaitGroup
 
 	mu      sync.Mutex
 	started bool
 	err     error
+	buffer  int // the largest that a reader has brought; a transport's can have 512 KiB
 }
 
 func (s *bodyStream) Read(p []byte) (int, error) {
@@ -82,11 +85,18 @@ func (s *bodyStream) Read(p []byte) (int, error) {
 		return 0, s.err
 	}
 	s.started = true
+	if len(p) > s.buffer {
+		s.charge.add(int64(len(p) - s.buffer))
+		s.buffer = len(p)
+	}
 	s.setDeadline(time.Now().Add(idleTimeout))
 	s.reading.Add(1)
 	s.mu.Unlock()
 	n, err := s.source.Read(p)
 	s.reading.Done()
+	if s.frames != nil {
+		s.frames.readBody(n)
+	}
 	s.mu.Lock()
 	if s.err == nil {
 		s.err = err
@@ -115,7 +125,7 @@ func (s *bodyStream) Close() error {
 	s.mu.Lock()
 	started := s.started
 	s.mu.Unlock()
-	if started && s.http2 {
+	if started && s.frames != nil {
 		s.detach()
 	}
 	return nil

@@ -15,9 +15,17 @@ type responseBody struct {
 	backend *table.Backend      // nil if the response comes from a server
 	cancel  func()              // nil once the body is closed
 	client  http.ResponseWriter // if set, each write to the client must complete within idleTimeout
+	// readAhead is set if the transport keeps receiving during a write to the client. It pays for that meanwhile.
+	readAhead *requestCharge
+	paid      int64
 }
 
 func (b *responseBody) Read(p []byte) (int, error) {
+	if b.readAhead != nil {
+		b.readAhead.add(-b.paid)
+		b.paid = maxUnreadResponse
+		defer b.readAhead.add(b.paid)
+	}
 	if b.client == nil {
 		return b.source.Read(p)
 	}

@@ -108,9 +108,11 @@ func (x *exchange) lookup(ctx context.Context) (*table.Service, error) {
 // attempt sends the request to one instance. On success, x.response is responsible for releasing the backend.
 func (x *exchange) attempt(out *http.Request, p *pool, service *model.Service) (res *http.Response, err error) {
 	cancel := func() {}
+	x.unhealthy = nil
 	for _, port := range service.Ports {
 		if port.CloseUnhealthy && port.Label == x.route.Port {
-			out, cancel = cancelWith(out, p.backend.Unhealthy())
+			x.unhealthy = p.backend.Unhealthy()
+			out, cancel = cancelWith(out, x.unhealthy)
 		}
 	}
 	if p.replayDebt.Load() > 0 {

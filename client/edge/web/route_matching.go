@@ -47,13 +47,13 @@ func (p *Proxy) currentRoutes() *routeIndex {
 	defer p.indexing.Unlock()
 	index := cmp.Or(p.routes.Load(), &routeIndex{})
 	if ingress := p.config.Table.Ingress(); index.source != ingress {
-		index = newRouteIndex(ingress, index)
+		index = newRouteIndex(ingress, index, p.affordable(maxLoggedRequests, loggedRequestBytes))
 		p.routes.Store(index)
 	}
 	return index
 }
 
-func newRouteIndex(ingress *model.Ingress, earlier *routeIndex) *routeIndex {
+func newRouteIndex(ingress *model.Ingress, earlier *routeIndex, loggedRequests int) *routeIndex {
 	index := &routeIndex{source: ingress, byHost: map[string][]*route{}, stopped: map[string][]*route{},
 		restricted: map[string][]*route{}, logs: map[site]*accessLog{}}
 	pages := map[site]*string{}
@@ -84,7 +84,7 @@ func newRouteIndex(ingress *model.Ingress, earlier *routeIndex) *routeIndex {
 	if host := ingress.UIHost; host != "" {
 		index.byHost[host] = []*route{uiRoute(host)}
 	}
-	index.attachLogs(routes, earlier.logs)
+	index.attachLogs(routes, earlier.logs, loggedRequests)
 	index.attachPaths(routes, earlier.paths)
 	return index
 }

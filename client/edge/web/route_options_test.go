@@ -194,7 +194,9 @@ func TestCompression(t *testing.T) {
 	for media, accept := range map[string]string{"image/png": "gzip", "text/css": "gzip;q=0", "text/html": "br"} {
 		equal(t, media, e.get("http://web.test/"+media, "Accept-Encoding: "+accept).body, "first\n"+text)
 	}
-	waittest.Until(t, "the compressor is released", patience, func() bool { return e.compressing.Total() == 0 })
+	waittest.Until(t, "the compressor is released", patience, func() bool {
+		return e.config.Budget.Held() < compressBytes
+	})
 }
 
 func TestAccessLog(t *testing.T) {

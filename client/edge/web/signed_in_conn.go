@@ -56,7 +56,7 @@ func (c *clientConn) keep(conn *instanceConn) {
 	if old := c.signedIn.Swap(conn); old != nil {
 		old.close()
 	}
-	if conn != nil && c.ended.Load() {
+	if conn != nil && c.closed.Err() != nil {
 		c.keep(nil)
 	}
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -80,8 +79,6 @@ func (s *socket) quiet() bool { return s.raw.Control(s.read) == nil && s.empty }
 // write until a third of them is gone, which takes a slow reader longer than idleTimeout.
 func limitUnsent(conn net.Conn) {
 	switch conn := conn.(type) {
-	case *tls.Conn:
-		limitUnsent(conn.NetConn())
 	case interface{ Raw() net.Conn }: // begins with a PROXY header
 		limitUnsent(conn.Raw())
 	case *net.TCPConn:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/net/http2"
 
 	"cube/internal/memnet"
 )
@@ -119,6 +120,17 @@ func TestShutdownWaitsForQuietClients(t *testing.T) {
 	})
 }
 
+func TestIdleHTTP2ClientIsToldToLeave(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, e *edge) {
+		c, began := e.dial(), time.Now()
+		f := c.startHTTP2()
+		check(t, writeRequest(f, 7, "GET", ReadyPath))
+		equal(t, "last stream", awaitFrame[*http2.GoAwayFrame](t, f).LastStreamID, 7)
+		equal(t, "closed", c.ended(), true)
+		equal(t, "seconds", secondsSince(began), 75)
+	})
+}
+
 func TestTrustedProxyKeepsItsIdleConnection(t *testing.T) {
 	for network, want := range map[string]int{"10.0.0.2/32": 4200, "10.0.0.9/32": 75} {
 		inVirtualTime(t, func(t *testing.T, e *edge) {
@@ -131,7 +143,6 @@ func TestTrustedProxyKeepsItsIdleConnection(t *testing.T) {
 			equal(t, network, secondsSince(began), want)
 		}, func(p *Proxy) {
 			p.config.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(network)}
-			p.setKeepAlive()
 		})
 	}
 }

@@ -15,7 +15,7 @@ type origin struct {
 
 func (x *exchange) findOrigin() {
 	peer, _ := netip.ParseAddrPort(x.in.RemoteAddr)
-	x.origin = origin{peer: peer.Addr().Unmap().WithZone(""), https: x.in.TLS != nil}
+	x.origin = origin{peer: peer.Addr().Unmap().WithZone(""), https: x.client.encrypted != nil}
 	x.origin.trusted = x.proxy.trusts(x.origin.peer)
 	if x.origin.trusted && !x.origin.https {
 		scheme := x.forwardedScheme()

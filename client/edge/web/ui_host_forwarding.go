@@ -57,6 +57,7 @@ func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err err
 	}
 	out.URL.Scheme = "http" // The connection still uses TLS, which the transport adds.
 	out.URL.Host = "cube"
+	out.Header.Del("Cookie") // The UI has none, and those of a parent domain could exceed a server's limit.
 	out.Header.Set(rest.HeaderEdgeKey, t.source.Key)
 	if res, err = t.RoundTrip(out); err != nil {
 		return nil, fmt.Errorf("failed to reach a server: %w", err)

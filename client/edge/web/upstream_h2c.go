@@ -25,6 +25,7 @@ func (p *pool) newH2CTransport() *http.Transport {
 		DisableCompression:     true,
 		IdleConnTimeout:        reuseFor,
 		MaxResponseHeaderBytes: maxResponseHeaderBytes,
+		HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: maxUnreadResponse},
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			conn, err := p.dial(ctx)
 			if err != nil {

@@ -19,8 +19,8 @@ import (
 // a failed request was sent, retries on its own, and passes each request through two more goroutines.
 type instanceConn struct {
 	tcp         *net.TCPConn
-	stream      halfCloser // tcp, or TLS on top of it
-	serverName  string     // "" without TLS
+	stream      net.Conn // tcp, or TLS on top of it
+	serverName  string   // "" without TLS
 	socket      *socket
 	pool        *pool
 	limit       io.LimitedReader // wraps stream and feeds reader
@@ -34,11 +34,6 @@ type instanceConn struct {
 	sent     atomic.Bool  // at least one byte was written
 	wroteAll atomic.Bool  // the whole request was written
 	waited   atomic.Int64 // number of liveness intervals without progress
-}
-
-type halfCloser interface {
-	io.Writer
-	CloseWrite() error
 }
 
 func newInstanceConn(tcp *net.TCPConn, p *pool) *instanceConn {
@@ -72,7 +67,7 @@ func (p *pool) sendHTTP1(out *http.Request, x *exchange) (*http.Response, error)
 		return nil, err
 	}
 	if res.StatusCode == http.StatusSwitchingProtocols {
-		res.Body = tunnel{c}
+		res.Body = &switchedBody{conn: c, stop: stop}
 	} else {
 		res.Body = &http1Body{source: res.Body, conn: c, stop: stop, keepAlive: !res.Close}
 	}
@@ -181,11 +176,3 @@ func (b *http1Body) Close() error {
 	}
 	return nil
 }
-
-// tunnel is a connection that has switched protocols.
-type tunnel struct{ conn *instanceConn }
-
-func (t tunnel) Read(p []byte) (int, error)  { return t.conn.reader.Read(p) }
-func (t tunnel) Write(p []byte) (int, error) { return t.conn.stream.Write(p) }
-func (t tunnel) CloseWrite() error           { return t.conn.stream.CloseWrite() }
-func (t tunnel) Close() error                { return t.conn.tcp.Close() }

@@ -139,11 +139,9 @@ func TestLittleIsQueuedForASlowReader(t *testing.T) {
 	client, err := net.Dial("tcp", l.Addr().String())
 	check(t, err)
 	defer client.Close()
-	conn, err := l.Accept()
+	conn, err := clientListener{Listener: l}.Accept()
 	check(t, err)
-	clients := New(Config{Table: table.New(true)}).clients
-	clients.add(t.Context(), conn)
-	defer clients.closeAll()
+	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(200 * time.Millisecond))
 	if n, _ := conn.Write(make([]byte, 8<<20)); n > 1<<20 {
 		t.Errorf("%d bytes are queued", n)

@@ -1,0 +1,122 @@
+package edge
+
+import (
+	"context"
+	"net/netip"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"cube/client/edge/shortage"
+	"cube/internal/lib/budget"
+	"cube/internal/lib/priority"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// budgetDivisor gives visitors 51 MiB of each GiB: 2,500 idle WebSockets with TLS, or 800 requests in flight.
+	budgetDivisor = 20
+	// allowedDivisor gives the whole process twice that, for garbage, its tables and the Go runtime.
+	allowedDivisor = 10
+	minAllowed     = 64 << 20
+	// floodMemory is how long after shedding the process takes its size for a flood's doing.
+	floodMemory = 10 * time.Second
+	// memoryInterval is the time between measurements.
+	memoryInterval = time.Second
+)
+
+// newBudget returns the budget for connections from outside.
+func (p *process) newBudget(machineMemory int64, guard *memoryGuard) *budget.Budget {
+	logging := rate.Sometimes{Interval: 10 * time.Second}
+	limit := machineMemory / budgetDivisor
+	return budget.New(budget.Config{
+		Limit:     limit,
+		FileShare: 2.0 / 3, // The rest is for DNS and the connections between tasks.
+		Trusted:   p.isTrusted,
+		OnShed: func(r budget.Report) {
+			guard.shedAt.Store(new(time.Now()))
+			if r.Served > 0 { // Nobody misses the others, and any stranger can open them.
+				p.table.Shortages.Record(shortage.Memory)
+			}
+			logging.Do(func() {
+				p.log.Warn("closed the connections that held the most memory", "connections", r.Closed,
+					"heaviest", r.Heaviest, "budget_mib", limit>>20)
+			})
+		},
+	})
+}
+
+// isTrusted reports whether an address is that of a trusted proxy, of this machine, or of the cluster's network.
+func (p *process) isTrusted(addr netip.Addr) bool {
+	network := p.network.Load()
+	if addr.IsLoopback() || addr == network.Machine || network.Prefix().Contains(addr) {
+		return true
+	}
+	if _, container := p.streams.Caller(addr); container {
+		return true
+	}
+	return slices.ContainsFunc(p.fixed.Settings.Ingress.TrustedProxies,
+		func(proxies netip.Prefix) bool { return proxies.Contains(addr) })
+}
+
+// memoryGuard keeps garbage from multiplying what the budget allows. If the process grows far beyond that anyway, the
+// guard has the kernel kill it first when the machine runs out: it is back in a second, and a database isn't.
+type memoryGuard struct {
+	allowed   int64    // bytes, including garbage
+	scoreFile *os.File // nil if it can't be written
+	ownScore  int      // which the process has inherited
+	tuneGC    bool     // the user has not set GOMEMLIMIT
+	shedAt    atomic.Pointer[time.Time]
+
+	gcLimit  int64
+	outgrown bool
+}
+
+// newMemoryGuard must be called while the process is dumpable. After that, its files in /proc belong to root.
+func newMemoryGuard(machineMemory int64) *memoryGuard {
+	file, _ := os.OpenFile("/proc/self/oom_score_adj", os.O_WRONLY, 0)
+	return &memoryGuard{allowed: max(minAllowed, machineMemory/allowedDivisor), scoreFile: file,
+		ownScore: priority.Score(os.Getpid()), tuneGC: os.Getenv("GOMEMLIMIT") == ""}
+}
+
+// run measures until ctx is done.
+func (g *memoryGuard) run(ctx context.Context) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	for g.adjust(0); signal.Pause(ctx, memoryInterval); {
+		metrics.Read(samples)
+		g.adjust(int64(samples[0].Value.Uint64() + samples[1].Value.Uint64()))
+	}
+}
+
+// limitGarbage leaves the collector some room, or it would never rest: connections between tasks are not in the budget.
+// During a flood, much of what seems needed is garbage that came while the collector ran, and would grow with the room.
+func (g *memoryGuard) limitGarbage(needed int64) {
+	if at := g.shedAt.Load(); at != nil && time.Since(*at) < floodMemory {
+		return
+	}
+	if limit := max(g.allowed, needed+needed/4); g.tuneGC && limit != g.gcLimit {
+		g.gcLimit = limit
+		debug.SetMemoryLimit(limit)
+	}
+}
+
+// adjust takes the bytes that the process needs, without garbage.
+func (g *memoryGuard) adjust(needed int64) {
+	g.limitGarbage(needed)
+	outgrown := needed > g.allowed+g.allowed/2
+	if outgrown == g.outgrown {
+		return
+	}
+	g.outgrown = outgrown
+	score := g.ownScore // The kernel lets a process return to that without any privilege.
+	if outgrown {
+		score = priority.Expendable
+	}
+	_, _ = g.scoreFile.WriteString(strconv.Itoa(score))
+}
