@@ -37,9 +37,10 @@ type Agent struct {
 	cfg    config.Config
 	logger hclog.Logger
 
-	http   net.Listener
-	rpc    net.Listener // nil on client-only agents
-	gossip string       // host:port that other agents use to join
+	http    net.Listener
+	rpc     net.Listener // nil on client-only agents
+	gossip  string       // host:port that other agents use to join
+	budgets *budgets
 
 	addresses       *address.Book
 	detectedAddress bool        // the user has not chosen the advertised address
@@ -99,6 +100,7 @@ func New(cfg config.Config, w io.Writer) (_ *Agent, err error) {
 	}
 	diskpressure.MakeRoomForAgent(filepath.Join(cfg.DataDir, string(api.RoleClient)))
 	a := &Agent{cfg: cfg, logger: newLogger(cfg, w)}
+	a.budgets = newBudgets(a.logger)
 	a.detectedAddress = written.Advertise == "" && (written.Bind == "" || net.ParseIP(written.Bind).IsUnspecified())
 	a.reloader = config.NewReloader(written, cfg)
 	if cfg.Announce == nil {
@@ -164,17 +166,18 @@ func (a *Agent) open() error {
 	a.pool, err = gossip.New(gossip.Config{
 		Self: self, Bind: a.gossipBind(), Advertise: a.gossip, Transport: transport, SaveServers: a.knownServers.save,
 		Keys: a.gossipKeys, KeysChanged: a.credentials().Changed.Wait, Joined: a.credentials().Joined,
-		Addresses: a.addresses, Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
+		Addresses: a.addresses, Budget: a.budgets.strangers, Quiet: a.cfg.Dev, Logger: a.logger.Named("gossip"),
 	})
 	if err != nil {
 		return err
 	}
+	a.budgets.pool.Store(a.pool)
 	if !a.cfg.Server.Enabled {
 		return nil
 	}
 	cfg := server.Config{
 		Credentials: a.serverCredentials, Name: a.cfg.Name, Version: version.Number, DataDir: serverDir,
-		Listener: a.rpc, Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
+		Listener: a.budgets.strangers.Listener(a.rpc), Dial: a.cfg.Network.Dial, Advertise: self.RPCAddr,
 		Joining: len(a.cfg.Join) > 0, BootstrapExpect: a.cfg.Server.BootstrapExpect, Dev: a.cfg.Dev,
 		MeasureHost:    a.hostMeasurer(),
 		Membership:     a.pool,

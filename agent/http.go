@@ -9,8 +9,9 @@ import (
 )
 
 func (a *Agent) httpConfig() httpserver.Config {
-	cfg := httpserver.Config{Name: a.cfg.Name, Listener: a.http, Sockets: a.sockets, DisableUI: a.cfg.DisableUI,
-		Debug: a.cfg.Debug, Metrics: a.metrics, Reload: a.reload, Logger: a.logger.Named("http")}
+	cfg := httpserver.Config{Name: a.cfg.Name, Listener: a.budgets.strangers.Listener(a.http), Sockets: a.sockets,
+		SignedIn: a.budgets.signedIn, DisableUI: a.cfg.DisableUI, Debug: a.cfg.Debug,
+		Metrics: a.metrics, Reload: a.reload, Logger: a.logger.Named("http")}
 	if a.client != nil {
 		cfg.NodeID = a.client.NodeID()
 	}

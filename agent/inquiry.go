@@ -9,10 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"cube/agent/config"
 	"cube/agent/gossip"
 	"cube/api"
 	"cube/internal/lib/address"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/signal"
@@ -124,6 +127,7 @@ func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
 	if err != nil {
 		return nil, err
 	}
+	listener = newBudgets(hclog.NewNullLogger()).strangers.Listener(listener)
 	ctx, cancel := context.WithCancel(ctx)
 	table := generation.OpenTable(filepath.Join(cfg.DataDir, string(api.RoleServer)), cfg.NoSync)
 	acceptor := identity.NewAcceptor(credentials)
@@ -136,7 +140,7 @@ func (q *inquiry) answerOthers(ctx context.Context, cfg config.Config,
 				continue
 			}
 			serving.Go(func() {
-				if conn, err := acceptor.Accept(ctx, raw); err == nil {
+				if conn, err := acceptor.Accept(budget.Of(raw).Context(ctx), raw); err == nil {
 					q.answer(ctx, conn, credentials, table)
 				}
 			})

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 
+	"cube/internal/lib/budget"
 	"cube/internal/lib/seal"
 )
 
@@ -139,6 +140,9 @@ func (c *encryptedConn) readRecord() (err error) {
 	}
 	c.unread, err = c.keys.open(c.label(!c.dialed, c.received), sealed)
 	c.received++
+	if err == nil {
+		budget.Of(c.Conn).Exempt()
+	}
 	return err
 }
 

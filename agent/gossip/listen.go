@@ -1,12 +1,11 @@
 package gossip
 
 import (
+	"cmp"
 	"fmt"
-	"log"
 	"net"
+	"net/netip"
 	"strconv"
-	"strings"
-	"syscall"
 
 	"github.com/hashicorp/memberlist"
 
@@ -32,33 +31,25 @@ func advertise(cfg *memberlist.Config, addr string) error {
 }
 
 // listen opens the gossip port for TCP and UDP.
-func listen(bind string, logger *log.Logger) (*memberlist.NetTransport, error) {
+func listen(bind string) (*netTransport, error) {
 	host, port, err := net.SplitHostPort(bind)
 	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "gossip address %q: %w", bind, err)
 	}
-	if host == "" {
-		host = "0.0.0.0"
-	}
-	n, err := strconv.Atoi(port)
-	if err != nil || net.ParseIP(host) == nil {
+	addr, err := netip.ParseAddrPort(net.JoinHostPort(cmp.Or(host, "0.0.0.0"), port))
+	if err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "gossip address %q must be an IP address with a port", bind)
 	}
 	tries := 1
-	if n == 0 {
+	if addr.Port() == 0 {
 		tries = 10 // The kernel picks a free TCP port, but that port may be in use for UDP. Allow several attempts.
 	}
-	var t *memberlist.NetTransport
+	var t *netTransport
 	for range tries {
-		t, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{host}, BindPort: n,
-			Logger: logger})
+		t, err = newNetTransport(addr)
 		if err == nil {
 			return t, nil
 		}
-	}
-	if strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
-		// Match on the message because memberlist doesn't wrap the underlying error.
-		return nil, fmt.Errorf("failed to listen for gossip on %s: %w", bind, syscall.EADDRINUSE)
 	}
 	return nil, fmt.Errorf("failed to listen for gossip on %s: %w", bind, err)
 }

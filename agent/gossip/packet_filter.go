@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cube/api"
+	"cube/internal/lib/budget"
 )
 
 // filteredTransport validates incoming data before it reaches memberlist. As of v0.6, memberlist is vulnerable to
@@ -20,6 +21,7 @@ import (
 type filteredTransport struct {
 	memberlist.NodeAwareTransport
 	keys    keyring
+	budget  *budget.Budget // may be nil
 	table   *memberTable
 	paths   *paths
 	servers func() []string // answers discovery requests
@@ -49,11 +51,11 @@ const (
 	msgError        = 13
 )
 
-func newFilteredTransport(inner memberlist.NodeAwareTransport, keys keyring, table *memberTable, paths *paths,
+func newFilteredTransport(inner memberlist.NodeAwareTransport, c Config, table *memberTable, paths *paths,
 	servers func() []string) *filteredTransport {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &filteredTransport{NodeAwareTransport: inner, ctx: ctx, cancel: cancel, closed: make(chan struct{}),
-		keys: keys, table: table, paths: paths, servers: servers}
+		keys: c.Keys, budget: c.Budget, table: table, paths: paths, servers: servers}
 	g.streams, g.packets = make(chan net.Conn), make(chan *memberlist.Packet)
 	g.done.Add(2)
 	go g.forward()
@@ -68,6 +70,9 @@ func (g *filteredTransport) forward() {
 	for {
 		select {
 		case conn := <-g.NodeAwareTransport.StreamCh():
+			if g.budget != nil {
+				conn = g.budget.Admit(conn)
+			}
 			select {
 			case g.streams <- &checkedConn{Conn: &encryptedConn{Conn: conn, keys: g.keys, servers: g.servers}}:
 			case <-g.ctx.Done():
@@ -192,7 +197,7 @@ func (g *filteredTransport) DialAddressTimeout(a memberlist.Address, timeout tim
 }
 
 func (g *filteredTransport) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	if _, real := g.NodeAwareTransport.(*memberlist.NetTransport); real {
+	if _, real := g.NodeAwareTransport.(*netTransport); real {
 		d := net.Dialer{Timeout: timeout}
 		return d.DialContext(g.ctx, "tcp", a.Addr)
 	}

@@ -27,6 +27,7 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/address"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/seal"
 )
@@ -40,6 +41,8 @@ type Config struct {
 	Bind      string        // host:port for TCP and UDP; port 0 picks a free port
 	Advertise string        // host:port advertised to other members; defaults to the bound address and port
 	Addresses *address.Book // optional
+	// Budget bounds the streams that have not shown a key yet. It is optional.
+	Budget *budget.Budget
 	// Keys returns the gossip keys, starting with the one to encrypt with. Without a key, the pool sends no messages.
 	Keys        func() []*seal.Key
 	KeysChanged func() <-chan struct{} // returns a channel that is closed when the keys change
@@ -127,16 +130,16 @@ func New(c Config) (*Pool, error) {
 	}
 	inner := c.Transport
 	if inner == nil {
-		t, err := listen(c.Bind, cfg.Logger)
+		t, err := listen(c.Bind)
 		if err != nil {
 			return nil, err
 		}
 		inner = t
 		if cfg.AdvertisePort == 0 {
-			cfg.AdvertisePort = t.GetAutoBindPort()
+			cfg.AdvertisePort = int(t.bound().Port())
 		}
 	}
-	p.transport = newFilteredTransport(inner, c.Keys, p.table, p.paths, func() []string {
+	p.transport = newFilteredTransport(inner, c, p.table, p.paths, func() []string {
 		if !c.Joined() {
 			return nil
 		}

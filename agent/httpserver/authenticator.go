@@ -14,6 +14,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/local"
@@ -32,6 +33,7 @@ type authenticator struct {
 	self     rest.LocalAgent
 	server   replica.LeaderSource
 	tokens   tokenVerifier
+	signedIn *budget.Budget
 	next     http.Handler
 	failures identity.Attempts
 
@@ -188,6 +190,7 @@ func (a *authenticator) serveWithToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Del("Connection") // see restrictAccess
+	defer chargeSignedIn(r, a.signedIn)()
 	ctx, cancel := context.WithCancel(api.WithCaller(r.Context(), token.Caller(a.source(r))))
 	defer cancel()
 	if !httpapi.IsLogin(r) && !httpapi.IsSignIn(r) && !httpapi.IsLogout(r) { // These requests revoke their own token.

@@ -12,6 +12,7 @@ import (
 	"cube/agent/server/replica"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/local"
 	"cube/internal/lib/signal"
@@ -109,6 +110,9 @@ func (c *clientAPI) withWaiting(ctx context.Context, err error) error {
 	return api.Errorf(api.CodeUnavailable, "this client has not reached a server since it started. Check that one is running and that -join points to it. Waiting for a server: %s", strings.Join(waiting, ", "))
 }
 
+// tunnelBytes is what a tunnel holds, until much data has passed. This agent never learns who is at its end.
+const tunnelBytes = 80 << 10
+
 // tunnel proxies conn to the client's current server until either side closes the connection. It always returns nil
 // because it takes ownership of conn.
 func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
@@ -117,6 +121,7 @@ func (c *clientAPI) tunnel(ctx context.Context, conn net.Conn) net.Conn {
 		return nil
 	}
 	if upstream, err := c.upstream.Dial(ctx, addr); err == nil {
+		budget.Of(conn).Hold(tunnelBytes, 0)
 		httpio.Splice(ctx, conn, upstream)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 
+	"cube/internal/lib/budget"
 	"cube/internal/lib/local"
 )
 
@@ -21,7 +22,9 @@ type (
 
 // withConnection adds conn and its local user, if any, to ctx. It is used as http.Server.ConnContext.
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
-	ctx = context.WithValue(ctx, connKey{}, conn)
+	charged := budget.Of(conn)
+	charged.Expand(headerExpansion)
+	ctx = context.WithValue(charged.Context(ctx), connKey{}, conn)
 	uid, ok := local.PeerUID(conn)
 	if !ok {
 		return ctx

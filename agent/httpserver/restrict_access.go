@@ -20,6 +20,7 @@ func restrictAccess(next http.Handler, name string) http.Handler {
 		// Disable keep-alive for unauthenticated clients. The header is removed once a token has been validated.
 		if _, isLocal := localPeerFrom(r.Context()); !isLocal {
 			w.Header().Set("Connection", "close")
+			defer skipRefusedBody(w)
 		}
 		// Work on a copy: net/http needs the original body to close the connection without losing the response.
 		r = r.WithContext(r.Context())

@@ -17,6 +17,7 @@ import (
 	"cube/agent/metrics"
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/httpio"
 	"cube/website"
 )
@@ -24,7 +25,7 @@ import (
 const (
 	headerTimeout  = 5 * time.Second // timeout for reading request headers
 	idleTimeout    = 2 * time.Minute
-	maxHeaderBytes = 64 << 10
+	maxHeaderBytes = 16 << 10 // as in Node.js; tiny fields can expand to twenty times that
 )
 
 // Config holds what servers and client-only agents both need to serve HTTP.
@@ -33,6 +34,7 @@ type Config struct {
 	NodeID    string         // "" if the agent doesn't run a client
 	Listener  net.Listener   // the HTTP address
 	Sockets   []net.Listener // Unix sockets
+	SignedIn  *budget.Budget // takes over a connection from its listener's budget once it has shown a token
 	DisableUI bool
 	Debug     bool // serve Go profiles
 	Metrics   *metrics.Exporter

@@ -50,7 +50,7 @@ func (s *Server) newAuthenticator() *authenticator {
 		self.UI = s.cfg.Listener.Addr().String()
 	}
 	return &authenticator{serverID: s.serverID, self: self, server: s.backend.Replica, tokens: s.tokens(),
-		next: s.withWatch(httpapi.WithExecWebSocket(s.authority, s.routes()))}
+		signedIn: s.cfg.SignedIn, next: s.withWatch(httpapi.WithExecWebSocket(s.authority, s.routes()))}
 }
 
 // withWatch serves /v1/watch on top of routes.

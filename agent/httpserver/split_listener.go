@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"cube/internal/lib/budget"
 )
 
 const tlsHandshakeRecord = 0x16 // first byte of every TLS connection
@@ -56,7 +58,7 @@ func (l *splitListener) classify(raw net.Conn) {
 	_ = raw.SetReadDeadline(time.Time{})
 	var conn net.Conn = &peekedConn{raw, io.MultiReader(bytes.NewReader(first), raw)}
 	if first[0] == tlsHandshakeRecord {
-		conn = l.onTLS(l.ctx, conn)
+		conn = l.onTLS(budget.Of(raw).Context(l.ctx), conn)
 	}
 	if conn == nil || !l.deliver(acceptResult{conn: conn}) {
 		raw.Close()
@@ -92,5 +94,8 @@ type peekedConn struct {
 	net.Conn
 	in io.Reader
 }
+
+// NetConn returns the underlying connection.
+func (c *peekedConn) NetConn() net.Conn { return c.Conn }
 
 func (c *peekedConn) Read(p []byte) (int, error) { return c.in.Read(p) }

@@ -13,6 +13,7 @@ import (
 	"cube/agent/server/dispatcher"
 	"cube/api"
 	"cube/internal/lib/address"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/generation"
 	"cube/internal/lib/identity"
 	"cube/internal/lib/session"
@@ -52,7 +53,8 @@ func (s *Service) AcceptConnections(ctx context.Context, handler session.Handler
 
 // serve performs the TLS handshake and passes the connection to the handler for its protocol.
 func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handler) {
-	conn, err := s.acceptor.Accept(ctx, raw)
+	untilClosed := budget.Of(raw).Context(ctx)
+	conn, err := s.acceptor.Accept(untilClosed, raw)
 	switch {
 	case err != nil:
 		s.logger.Debug("TLS handshake failed", "from", raw.RemoteAddr(), "error", err)
@@ -62,7 +64,7 @@ func (s *Service) serve(ctx context.Context, raw net.Conn, handler session.Handl
 				Detail: "TLS handshake failed"})
 		}
 	case conn.Protocol == identity.ProtocolJoin:
-		s.serveJoin(ctx, conn)
+		s.serveJoin(untilClosed, conn)
 	case conn.Protocol == identity.ProtocolGeneration:
 		generation.Serve(ctx, conn, func(q generation.Query) generation.Answer { return s.answerQuery(conn.Peer, q) })
 	case conn.Protocol == identity.ProtocolHTTP:
@@ -92,6 +94,7 @@ func (s *Service) serveMember(ctx context.Context, conn *identity.Conn, handler 
 		s.logger.Debug("rejected a connection", "from", conn.RemoteAddr(), "error", err)
 		return
 	}
+	budget.Of(conn).Exempt()
 	if in.Hello.Role == api.RoleServer { // CheckHello has refused addresses that this server doesn't announce.
 		s.replica.Addresses().ReachedAt(address.Of(in.Hello.TargetAddress))
 	}

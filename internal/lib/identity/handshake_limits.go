@@ -1,31 +1,22 @@
 package identity
 
 import (
-	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
 	"runtime"
-	"sync"
 	"time"
 )
-
-// maxPending is the maximum number of pending handshakes. It allows every node in the largest supported cluster to
-// connect at once.
-const maxPending = 6000
 
 // Acceptor performs the server side of TLS handshakes. It is safe for concurrent use.
 //
 // When a server fails, thousands of nodes connect to the others at once. These handshakes must not starve Raft, so the
 // handshakes for each protocol can use at most half of the CPUs. The limits are separate so that servers never queue
-// behind clients.
+// behind clients. It doesn't limit the number of handshakes; package budget does.
 type Acceptor struct {
 	configs map[string]*tls.Config     // by protocol
 	cpus    map[string]*handshakeQueue // by protocol
-
-	mu      sync.Mutex
-	pending list.List // list of net.Conn values, oldest first
 }
 
 // NewAcceptor returns an Acceptor that presents the given credentials.
@@ -40,7 +31,6 @@ func NewAcceptor(c *Credentials) *Acceptor {
 
 // Accept performs the handshake, or closes conn if that fails. The caller is responsible for verifying the peer.
 func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
-	defer a.track(conn)()
 	limited := &throttledConn{Conn: conn}
 	defer limited.unthrottle()
 	ctx, cancel := context.WithCancel(ctx)
@@ -64,22 +54,6 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 		return nil, errors.New("the peer did not request a supported protocol (ALPN)")
 	}
 	return handshake(ctx, tls.Server(limited, config), nodeHandshakeTimeout)
-}
-
-// track counts conn as pending until the returned function is called. At the limit, it closes the oldest connection
-// rather than the newest, so that idle connections can't lock members out.
-func (a *Acceptor) track(conn net.Conn) (done func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.pending.Len() >= maxPending {
-		a.pending.Remove(a.pending.Front()).(net.Conn).Close()
-	}
-	entry := a.pending.PushBack(conn)
-	return func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.pending.Remove(entry)
-	}
 }
 
 // throttledConn holds a semaphore during a handshake, except while it is waiting for the network. A slow peer therefore

@@ -1,0 +1,59 @@
+package agent
+
+import (
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
+
+	"cube/agent/gossip"
+	"cube/internal/lib/address"
+	"cube/internal/lib/budget"
+	"cube/internal/lib/sysmem"
+)
+
+// The parts of the machine's memory that connections may hold. Garbage can triple them; see tuneGC in package command.
+const (
+	strangersDivisor = 96 // about 200 handshakes for each GiB
+	signedInDivisor  = 32 // about 700 open requests for each GiB
+)
+
+// budgets bound what the connections to an agent's ports make it hold. Those of members that have proven who they are
+// don't count.
+type budgets struct {
+	strangers *budget.Budget // until a connection has shown a certificate, a gossip key or a token
+	signedIn  *budget.Budget // after a token
+	pool      atomic.Pointer[gossip.Pool]
+}
+
+func newBudgets(logger hclog.Logger) *budgets {
+	b, memory := &budgets{}, sysmem.Limit()
+	b.strangers = budget.New(budget.Config{Limit: memory / strangersDivisor, FileShare: 0.5, Members: b.members,
+		OnShed: logShedding(logger, "closed connections without credentials, because they held too much memory")})
+	b.signedIn = budget.New(budget.Config{Limit: memory / signedInDivisor,
+		OnShed: logShedding(logger, "closed connections of signed-in callers, because they held too much memory")})
+	return b
+}
+
+func (b *budgets) members() (addresses []netip.Addr) {
+	pool := b.pool.Load()
+	if pool == nil {
+		return nil
+	}
+	for _, m := range pool.Members() {
+		addresses = append(addresses, address.Of(m.GossipAddr))
+		if m.ExternalAddress != "" {
+			addresses = append(addresses, address.Of(m.ExternalAddress))
+		}
+	}
+	return addresses
+}
+
+func logShedding(logger hclog.Logger, message string) func(budget.Report) {
+	logging := rate.Sometimes{Interval: time.Minute}
+	return func(r budget.Report) {
+		logging.Do(func() { logger.Warn(message, "connections", r.Closed, "heaviest", r.Heaviest) })
+	}
+}
