@@ -1,6 +1,6 @@
 module cube
 
-go 1.26.0
+go 1.26.6
 
 // Some Debian and npm packages contain Go files.
 ignore (

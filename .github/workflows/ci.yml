@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "~1.26.6"
           cache: false # .ci/run has caches of its own
       - uses: actions/setup-node@v5
         with:
@@ -32,7 +32,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "~1.26.6"
           check-latest: true
       - name: Fail if Cube calls vulnerable code
         env:
