@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	osuser "os/user"
 	"sync"
 	"syscall"
 
@@ -53,6 +54,7 @@ $ cube agent -client -join 10.0.0.1
 $ cube agent -check -config /etc/cube`,
 		flags: f.declare,
 		run: func(ctx context.Context, s *session, _ []string) error {
+			ensureHome()
 			cfg, err := f.config(s.Getenv)
 			if err != nil {
 				return failed(err, "reading the configuration")
@@ -98,6 +100,17 @@ $ cube agent -check -config /etc/cube`,
 			defer trimHeap(ctx)()
 			return s.runAgent(ctx, a, cfg, log, hangups)
 		},
+	}
+}
+
+// ensureHome gives a service the HOME that its user has in a shell. systemd sets none for root, and simpler init
+// systems pass on the kernel's "/". Docker's login, its credential helpers and the AWS profile all depend on it.
+func ensureHome() {
+	if home := os.Getenv("HOME"); home != "" && home != "/" {
+		return
+	}
+	if u, err := osuser.Current(); err == nil { // A user without an entry has no home.
+		_ = os.Setenv("HOME", u.HomeDir) // It only fails for a NUL.
 	}
 }
 

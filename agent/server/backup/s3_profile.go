@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -104,13 +103,7 @@ func sharedProfileKeys(cc *credentials.CredContext) (keys, error) {
 
 // sharedFiles returns the paths of the AWS configuration file and of the credentials file, which overrides it.
 func sharedFiles() [2]string {
-	home := os.Getenv("HOME")
-	if home == "" { // systemd doesn't set HOME for a service that runs as root.
-		home = "/"
-		if u, err := user.Current(); err == nil {
-			home = u.HomeDir
-		}
-	}
+	home := cmp.Or(os.Getenv("HOME"), "/")
 	return [2]string{
 		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")),
