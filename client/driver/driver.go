@@ -136,6 +136,11 @@ type Volume struct {
 	Scratch bool // an ephemeral disk; at a VOLUME, it gets the image's files despite NoCopy
 }
 
+// VolumeGroup is the ID of the only group that may pass through the client's data directory. A process on the host
+// needs it to reach a volume as another user than the agent's. No distribution hands out this ID, and it also exists in
+// a container that only has 65,536. See https://systemd.io/UIDS-GIDS.
+const VolumeGroup = 65527
+
 // File is a secret file or template that needs an owner. Drivers that run containers set the owner before the program
 // starts, because only the image knows its users.
 type File struct {

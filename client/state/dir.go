@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
+	"cube/client/driver"
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/dirtree"
 )
@@ -48,6 +49,24 @@ func openDataDir(path string) (*Dir, error) {
 		return nil, fmt.Errorf("failed to lock %s: %w", lock.Name(), err)
 	}
 	return &Dir{path: path, lock: lock}, nil
+}
+
+// closeToOthers keeps the machine's other accounts out. Containers run as any user, so volumes are open to everybody
+// who gets that far, and may have setuid programs. The volumes may be on a disk that can be reached by another path.
+func (d *Dir) closeToOthers() error {
+	return errors.Join(closeDir(d.path), closeDir(filepath.Join(d.path, "volumes")))
+}
+
+// closeDir leaves a directory to its owner, and lets driver.VolumeGroup pass. A missing one is not an error.
+func closeDir(dir string) error {
+	mode := fs.FileMode(0o710)
+	if err := os.Chown(dir, -1, driver.VolumeGroup); err != nil {
+		mode = 0o700 // An agent without root runs nothing as another user.
+	}
+	if err := os.Chmod(dir, mode); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // Path returns the directory's path.

@@ -32,6 +32,9 @@ func Open(path string, options Options) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
+	if err := dir.closeToOthers(); err != nil {
+		options.Log.Warn("other accounts on this machine may be able to reach the volumes", "error", err)
+	}
 	o := Opened{Dir: dir, options: options}
 	if err := o.load(dir); err != nil {
 		_ = dir.Close()

@@ -5,8 +5,12 @@ package e2e
 import (
 	"encoding/base64"
 	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -97,5 +101,100 @@ func TestAttackPrivateImages(t *testing.T) {
 	}
 	if all := f.containers(); len(all) != 3 {
 		t.Errorf("got containers %+v, want only the three that are allowed", all)
+	}
+}
+
+// TestAttackVolumesAsLocalUser tries to reach the node's data from an account without any role.
+func TestAttackVolumesAsLocalUser(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	f := newAlone(t, "127.0.140.4", "-config", write(t, "client.hcl", "client { raw_exec = true }"))
+	node := f.servers[0]
+	volumes := filepath.Join(node.dir, "client", "volumes")
+	f.does("run", taskFile(t, "db", "cube/hello:1", `volume "data" { destination = "/data" }`,
+		`ephemeral_disk { destination = "/scratch" }`))
+	asUser := func(command ...string) error {
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 4321, Gid: 4321}}
+		return cmd.Run()
+	}
+	for _, dir := range []string{filepath.Dir(filepath.Dir(node.dir)), filepath.Dir(node.dir), node.dir,
+		filepath.Dir(volumes), volumes} {
+		if err := os.Chmod(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := asUser("touch", volumes+"/data_db/control"); err != nil {
+		t.Fatalf("the account can't even write while the directories are open: %v", err)
+	}
+	node.end(t, syscall.SIGTERM)
+	node.start(t)
+
+	hostTask := func(name, volume string) string {
+		return write(t, "task.hcl", fmt.Sprintf(`task %q {
+  driver  = "raw_exec"
+  user    = "4321"
+  command = "/bin/sh"
+  args    = ["-c", "touch $CUBE_VOLUME_DATA/started; exec sleep 3600"]
+  %s
+  update { min_healthy_time = "0s" }
+}`, name, volume))
+	}
+	f.comesToSay(generous, "", "run", hostTask("own", `volume "data" {}`))
+	f.comesToSay(generous, "", "task", "exec", "own", "--", "sh", "-c", "rm $CUBE_VOLUME_DATA/started")
+	f.does("run", hostTask("other", ""))
+	f.says(1, "Permission denied", "task", "exec", "other", "--", "touch", volumes+"/data_db/planted")
+
+	elsewhere := filepath.Join(node.dir, "disk") // as if the volumes had a disk of their own
+	if err := os.Mkdir(elsewhere, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount(volumes, elsewhere, "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(elsewhere, syscall.MNT_DETACH)
+	for _, path := range append(filesIn(t, filepath.Dir(volumes)), filesIn(t, elsewhere)...) {
+		if asUser("stat", path) == nil {
+			t.Errorf("the account reaches %s", path)
+		}
+	}
+}
+
+// TestDockerLoginWithoutHome starts the agent as init systems do. The credential helper needs the variable too.
+func TestDockerLoginWithoutHome(t *testing.T) {
+	if onOwnMachine(t) {
+		return
+	}
+	registry := newRegistry(t)
+	login := base64.StdEncoding.EncodeToString([]byte("node:password"))
+	registry.login.Store(&login)
+	root, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	home := t.TempDir()
+	for name, content := range map[string]string{
+		"config.json":            `{"credsStore": "home"}`,
+		"credentials":            `{"Username": "node", "Secret": "password"}`,
+		"docker-credential-home": "#!/bin/sh\nexec cat \"$HOME/credentials\"\n",
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(content), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink(".", filepath.Join(home, ".docker")); err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Mount(home, root.HomeDir, "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Unmount(root.HomeDir, syscall.MNT_DETACH)
+	t.Setenv("PATH", home+":"+os.Getenv("PATH"))
+	t.Setenv("DOCKER_CONFIG", "")
+	for i, value := range []string{"", "/"} {
+		t.Setenv("HOME", value)
+		f := newAlone(t, fmt.Sprint("127.0.140.", 5+i))
+		f.does("run", "-timeout", "2m", taskFile(t, "web", registry.push(fmt.Sprint(i))))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"cube/client/driver"
@@ -63,6 +64,9 @@ func prepareOnHost(c *driver.Config, s *Spec) error {
 	s.Command, s.Args = c.Command, c.Args
 	s.Env = env
 	s.User = c.User
+	if slices.ContainsFunc(c.Volumes, func(v driver.Volume) bool { return v.Source != "" && !v.Configured }) {
+		s.Groups = []uint32{driver.VolumeGroup}
+	}
 	s.WorkDir = dir
 	return nil
 }

@@ -40,8 +40,8 @@ func (d *Driver) Exec(ctx context.Context, h driver.Handle, r *driver.ExecReques
 		return -1, err
 	}
 	target := &ExecSpec{
-		Program: run.Program, Cgroups: run.Cgroups, User: run.User, Command: r.Command, TTY: r.TTY,
-		Env: merge(env, r.Env), WorkDir: run.WorkDir,
+		Program: run.Program, Cgroups: run.Cgroups, User: run.User, Groups: run.Groups,
+		Command: r.Command, TTY: r.TTY, Env: merge(env, r.Env), WorkDir: run.WorkDir,
 	}
 	if r.WorkDir != "" {
 		target.WorkDir = r.WorkDir
@@ -287,6 +287,7 @@ type ExecSpec struct {
 	Program identity
 	Cgroups []string
 	User    string
+	Groups  []uint32
 	WorkDir string
 	Env     map[string]string
 	Command []string
@@ -313,7 +314,7 @@ func execCommand(in io.Reader) *ExecError {
 	}
 	SetFileLimit()
 	_ = priority.SetScore(os.Getpid(), priority.Score(e.Program.PID)) // Giving up protection needs no privilege.
-	credential, err := credentialOf(e.User)
+	credential, err := credentialOf(e.User, e.Groups...)
 	if err != nil {
 		return fail(-1, err)
 	}

@@ -45,6 +45,7 @@ type Spec struct {
 	Args      []string
 	Env       map[string]string
 	User      string
+	Groups    []uint32 // in addition to the user's own
 	WorkDir   string
 	Resources api.Resources   // limits for the cgroup
 	LogSize   int             // maximum size of each output file in bytes
@@ -60,6 +61,7 @@ type Run struct {
 	Program    identity
 	Cgroups    []string
 	User       string
+	Groups     []uint32
 	WorkDir    string
 	StartedAt  time.Time
 	Dir        string          `json:"-"` // the run's directory

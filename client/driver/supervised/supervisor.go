@@ -145,7 +145,8 @@ func (s *supervisor) start(signals <-chan os.Signal) error {
 	}
 	s.state = Run{
 		Labels: s.spec.Labels, Boot: boot, Supervisor: self, Program: program, Sandbox: s.spec.Sandbox, EnvFD: envFD,
-		Cgroups: s.group.dirs, User: s.spec.User, WorkDir: s.spec.WorkDir, StartedAt: time.Now().Round(0),
+		Cgroups: s.group.dirs, User: s.spec.User, Groups: s.spec.Groups, WorkDir: s.spec.WorkDir,
+		StartedAt: time.Now().Round(0),
 	}
 	if err == nil {
 		err = writeJSON(s.dir, stateFile, &s.state)
@@ -237,7 +238,7 @@ func (s *supervisor) command() (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	credential, err := credentialOf(s.spec.User)
+	credential, err := credentialOf(s.spec.User, s.spec.Groups...)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -11,7 +12,7 @@ import (
 
 // credentialOf parses a task's user: a name or UID, optionally followed by :GID. It returns nil if the program runs
 // as the agent's user. Only root can run programs as another user.
-func credentialOf(name string) (*syscall.Credential, error) {
+func credentialOf(name string, moreGroups ...uint32) (*syscall.Credential, error) {
 	if name == "" {
 		return nil, nil
 	}
@@ -37,7 +38,7 @@ func credentialOf(name string) (*syscall.Credential, error) {
 	if os.Getuid() != 0 {
 		return nil, fmt.Errorf("failed to run as %s: the agent must run as root", name)
 	}
-	c := &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+	c := &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid), Groups: slices.Clone(moreGroups)}
 	if ids, err := u.GroupIds(); err == nil && !grouped {
 		for _, id := range ids {
 			if n, err := strconv.ParseUint(id, 10, 32); err == nil {
