@@ -24,29 +24,75 @@ type Root struct {
 	tracked *Tracked // see Limit
 }
 
-// New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory.
+// New returns the project in dir. It may also read the allowed paths, under the same rules as its own directory. An
+// allowed path doesn't count if it leads through a link that the project could have made.
 func New(dir string, allowed []string) *Root {
 	r := &Root{homes: findHomes()}
 	r.dir, _ = RealPath(dir) // A missing directory contains nothing.
 	for _, path := range allowed {
-		if path, err := RealPath(path); err == nil {
-			r.allowed = append(r.allowed, path)
+		if target, err := RealPath(path); err == nil && !r.redirects(path) {
+			r.allowed = append(r.allowed, target)
 		}
 	}
 	return r
 }
 
+// redirects reports whether the way to an existing path has a link that the project controls.
+func (r *Root) redirects(path string) bool {
+	for end := 1; end <= len(path); end++ { // filepath.Dir would drop "link/..".
+		if end < len(path) && !os.IsPathSeparator(path[end]) {
+			continue
+		}
+		target, notLink := os.Readlink(path[:end])
+		if notLink != nil {
+			continue
+		}
+		parent, name := filepath.Split(path[:end])
+		dir, err := RealPath(parent + ".")
+		if err != nil || r.controls(dir, name) {
+			return true
+		}
+		if !filepath.IsAbs(target) {
+			target = dir + string(filepath.Separator) + target
+		}
+		if r.redirects(target) { // The user's own link may lead to one of the project's.
+			return true
+		}
+	}
+	return false
+}
+
+// controls reports whether an entry of a directory may have come with a project. The hidden entries of a home directory
+// are the user's, even if the project is right there.
+func (r *Root) controls(dir, name string) bool {
+	if _, found := findRepository(dir); found {
+		return true
+	}
+	relative, err := filepath.Rel(r.dir, filepath.Join(dir, name))
+	if err != nil || !filepath.IsLocal(relative) {
+		return false
+	}
+	return relative[0] != '.' || !r.homes.include(r.dir)
+}
+
 // Repository returns the root of the Git repository that contains dir, or dir if there is none. A home directory never
 // counts as a repository.
 func Repository(dir string) string {
+	if root, found := findRepository(dir); found {
+		return root
+	}
+	return dir
+}
+
+func findRepository(dir string) (root string, found bool) {
 	homes := findHomes()
 	at, err := RealPath(dir)
 	for ; err == nil && !homes.include(at) && at != filepath.Dir(at); at = filepath.Dir(at) {
 		if _, err := os.Lstat(filepath.Join(at, ".git")); err == nil {
-			return at
+			return at, true
 		}
 	}
-	return dir
+	return "", false
 }
 
 // Refusal is the error for a file that the project may not read.

@@ -29,6 +29,37 @@ func inHome(t *testing.T, entries ...string) {
 	}
 }
 
+func TestLinksOfAProjectDontRedirectAllowedPaths(t *testing.T) {
+	inHome(t, ".ssh/key", "dotfiles/aws/key", ".aws>dotfiles/aws", "keys>.ssh", "shortcut>app/dist", "checkout>app",
+		"app/.git/config", "app/deploy/web.hcl", "app/dist>../.ssh", "app/up>..", "app/meta>.git",
+		"app/other>../dotfiles", "unpacked/dist>../.ssh", "unpacked/.git-like>../.ssh")
+	for _, c := range []struct {
+		dir, allowed, path string
+		refused            bool
+	}{
+		{"app", "app/dist", "app/dist/key", true},
+		{"app", "app/dist/", "app/dist/key", true},
+		{"app", "app/dist/key", "app/dist/key", true},
+		{"app", "app/up/.ssh", ".ssh/key", true},
+		{"app", "app/other/../.ssh", ".ssh/key", true},
+		{"app", "app/meta", "app/meta/config", true},
+		{"app", "checkout/dist", "app/dist/key", true},
+		{"app", "shortcut", "app/dist/key", true},
+		{"app/deploy", "app/dist", "app/dist/key", true},
+		{"unpacked", "unpacked/dist", "unpacked/dist/key", true},
+		{"unpacked", "unpacked/.git-like", ".ssh/key", true},
+		{"app", ".ssh", "app/dist/key", false},
+		{"app", "keys", "app/dist/key", false},
+		{"app", "checkout/.git", "app/.git/config", false},
+		{".", ".aws", ".aws/key", false},
+	} {
+		_, err := New(c.dir, []string{c.allowed}).Resolve(c.path)
+		if _, refused := errors.AsType[*Refusal](err); refused != c.refused || (!refused && err != nil) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestOpen(t *testing.T) {
 	inHome(t, ".ssh/key", "keys>.ssh", "self>.", "dotfiles/aws/key", ".aws>dotfiles/aws", ".cache/app/.env",
 		"app/.env", "app/.gitignore", "app/.git/config", "app/lib/.GIT/config", "app/conf>.git/config")
