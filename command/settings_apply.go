@@ -27,7 +27,8 @@ gets a test message. If anything fails, nothing changes. Removing a backup, noti
 eab_key needs -accept-loss, and so does lowering keep.
 
 Write a credential as a string, as file("PATH") or as env("NAME"). Cube encrypts it, and never shows it again. To keep
-the stored one, leave out its key.`,
+the stored one, leave out its key. The command names each file and variable that it reads. To check a file from somebody
+else, use -plan first.`,
 		example: `
 $ cube settings apply cluster.hcl
 $ cube settings apply -plan cluster.hcl

@@ -16,23 +16,40 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 
 	"cube/api"
+	"cube/command/project"
 	"cube/jobspec"
 )
 
 // readSettings parses a settings file. Its functions read files and variables on this computer, so the servers only
-// get values.
+// get values. It names each of them, because the file decides where they are sent, and a diff hides credentials.
 func readSettings(s *session, path string) (*api.Settings, error) {
 	text, err := readSettingsInput(path)
 	if err != nil {
 		return nil, err
 	}
+	named := map[string]bool{}
+	announce := func(source string) {
+		if !named[source] {
+			fmt.Fprintln(s.Stderr, "Reading "+printable(source))
+		}
+		named[source] = true
+	}
+	getenv := func(name string) string {
+		announce("the variable " + name)
+		return s.Getenv(name)
+	}
 	readFile := func(name string) (string, error) {
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(filepath.Dir(path), name)
 		}
+		if target, err := project.RealPath(name); err == nil { // A link must not hide what is read.
+			announce("the file " + target)
+		} else {
+			announce("the file " + name)
+		}
 		return readSettingsInput(name)
 	}
-	return parseSettings(text, path, readFile, s.Getenv)
+	return parseSettings(text, path, readFile, getenv)
 }
 
 func readSettingsInput(path string) (string, error) {

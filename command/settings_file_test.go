@@ -1,8 +1,10 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,6 +21,37 @@ func completeSettings(text string, current *api.Settings) (*api.Settings, error)
 		err = settings.Complete(current)
 	}
 	return settings, err
+}
+
+// planRecorder notes what the user has seen when the first request goes out.
+type planRecorder struct {
+	api.Cluster
+	seen func()
+}
+
+func (c planRecorder) PlanSettings(context.Context, api.Settings) (*api.SettingsChange, error) {
+	c.seen()
+	return &api.SettingsChange{}, nil
+}
+
+func TestSettingsApplyNamesWhatItReads(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	const text = `heartbeat { url = "https://h/${file("harmless")}/${env("CUBE_TOKEN")}/${env("CUBE_TOKEN")}" }`
+	err = errors.Join(err, os.WriteFile(dir+"/cluster.hcl", []byte(text), 0o600),
+		os.WriteFile(dir+"/key", []byte("hunter2"), 0o600), os.Symlink("key", dir+"/harmless"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"", "-plan", "-json"} {
+		var p *terminal
+		var seen string
+		p = newTerminal(t, planRecorder{seen: func() { seen = p.stderr.String() }})
+		p.env["CUBE_TOKEN"] = "hunter3"
+		p.cube(0, append(strings.Fields("settings apply "+flags), dir+"/cluster.hcl")...)
+		if want := "Reading the file " + dir + "/key\nReading the variable CUBE_TOKEN\n"; seen != want {
+			t.Errorf("with %q, the user has seen %q, want %q", flags, seen, want)
+		}
+	}
 }
 
 func TestInvalidSettings(t *testing.T) {
