@@ -22,6 +22,9 @@ type Grant struct {
 	Expires   time.Time `json:",omitzero"` // zero if the grant is permanent
 	By        string
 	At        time.Time
+	// Since is the Raft index from which the subject has had some role without a break. A name can be revoked and given
+	// out again, and this tells its holders apart.
+	Since uint64 `json:",omitempty"`
 	// Sponsor is the subject of the person who gave this access, directly or through a chain of service tokens. It is
 	// empty for a server's owner, who can't be removed.
 	Sponsor string `json:",omitempty"`

@@ -20,7 +20,7 @@ type TaskAPI struct {
 // Submitter says where the rights of a job's submitter came from. It is zero for a server's owner.
 type Submitter struct {
 	Subjects []string `json:",omitempty"` // of their grants, sorted
-	TokenID  string   `json:",omitempty"` // set for a service token, because another may get its name
+	Since    uint64   `json:",omitempty"` // the highest of their grants; a later grant is somebody else's
 }
 
 // TaskTokenPrefix begins the ID, the name and the subject of a task's token.

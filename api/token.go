@@ -43,13 +43,16 @@ type Token struct {
 	Matched []string `json:",omitempty"`
 }
 
+// ServiceTokenPrefix begins the subject of a service token.
+const ServiceTokenPrefix = "token:"
+
 // Subject returns the Caller.Subject of the token's holder.
 func (t *Token) Subject() string {
 	switch {
 	case t.ActsAs != "":
 		return t.ActsAs
 	case t.Kind == TokenService:
-		return "token:" + t.Name
+		return ServiceTokenPrefix + t.Name
 	}
 	return "user:" + t.Name
 }

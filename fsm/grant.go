@@ -70,6 +70,10 @@ func (s *state) putGrant(g api.Grant) {
 			s.deleteGrant(old)
 		}
 	}
+	g.Since = s.index
+	if held := s.grantsOf(g.Subject); len(held) > 0 {
+		g.Since = held[0].Since
+	}
 	s.grants.Set(g)
 	s.touch(WatchKey{Table: TableGrants})
 }

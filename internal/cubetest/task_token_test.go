@@ -150,6 +150,69 @@ func TestTaskTokenEndsWithItsSubmitter(t *testing.T) {
 	})
 }
 
+func TestTaskTokenNeverReturnsWithItsSubmittersName(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		ctx, w := t.Context(), api.WriteMeta{}
+		holder := func(issued *api.IssuedToken, err error) *rest.Client {
+			t.Helper()
+			WantCode(t, err, "")
+			return h.with(issued.Secret)
+		}
+		inBrowser := func(c *rest.Client) *rest.Client {
+			return holder(holder(c.CreateCode(ctx, api.CodeRequest{}, w)).SignIn(ctx, w))
+		}
+		service := func() *rest.Client { return h.WithRole(api.RoleCI, "lab") }
+		revoke := func() {
+			_, err := h.Up().RevokeTokens(ctx, "with-ci", w)
+			WantCode(t, err, "")
+		}
+		person := func() *rest.Client {
+			r := api.TokenRequest{Name: "ada", Role: api.RoleDeveloper, Namespace: "lab"}
+			return holder(holder(h.Up().InviteUser(ctx, r, w)).Login(ctx, w))
+		}
+		remove := func() {
+			_, err := h.Up().RevokeRoles(ctx, api.RevokeRequest{Who: "ada"}, w)
+			WantCode(t, err, "")
+		}
+		for job, c := range map[string]struct {
+			issue func() *rest.Client
+			end   func()
+		}{
+			"lab:service":         {service, revoke},
+			"lab:service-browser": {func() *rest.Client { return inBrowser(service()) }, revoke},
+			"lab:person":          {person, remove},
+			"lab:person-browser":  {func() *rest.Client { return inBrowser(person()) }, remove},
+		} {
+			t.Log(job)
+			WantCode(t, h.run(c.issue(), job, ciBlock), "")
+			WantCode(t, h.reads(h.with(h.secretOf(job)), job), "")
+			c.end()
+			successor := c.issue()
+			WantWords(t, h.reads(h.with(h.secretOfRunning(job)), job), "has lost its role")
+			WantCode(t, h.run(successor, job, ciBlock), "")
+			WantCode(t, h.reads(h.with(h.secretOf(job)), job), "")
+			c.end()
+		}
+	})
+}
+
+func TestTaskTokenFollowsItsSubmittersRoles(t *testing.T) {
+	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
+		ctx, w := t.Context(), api.WriteMeta{}
+		token, err := h.Up().CreateToken(ctx, api.TokenRequest{Name: "ci", Role: api.RoleCI, For: time.Hour}, w)
+		WantCode(t, err, "")
+		WantCode(t, h.run(h.with(token.Secret), "lab:boss", ciBlock), "")
+		_, err = h.Up().GrantRole(ctx, api.GrantRequest{Who: "token:ci", Role: api.RoleDeveloper}, w)
+		WantCode(t, err, "")
+		_, err = h.Up().RevokeRoles(ctx, api.RevokeRequest{Who: "token:ci", Role: api.RoleCI}, w)
+		WantCode(t, err, "")
+		WantCode(t, h.reads(h.with(h.secretOf("lab:boss")), "lab:boss"), "")
+
+		time.Sleep(time.Hour) // The token expires, but its second role doesn't.
+		WantWords(t, h.reads(h.with(h.secretOfRunning("lab:boss")), "lab:boss"), "has lost its role")
+	})
+}
+
 func TestTaskTokenStaysInItsPreview(t *testing.T) {
 	withTokenHolders(t, func(t *testing.T, h *tokenHolders) {
 		_, err := h.Up().SetQuota(t.Context(), "review",

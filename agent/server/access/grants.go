@@ -76,7 +76,7 @@ func (s *Service) GrantRole(ctx context.Context, r api.GrantRequest, w api.Write
 	if err := s.checkClaims(g.Who); err != nil {
 		return nil, err
 	}
-	name, isToken := strings.CutPrefix(g.Subject, "token:")
+	name, isToken := strings.CutPrefix(g.Subject, api.ServiceTokenPrefix)
 	if isToken && len(s.tokensOf(s.replica.Snapshot(), g.Subject)) == 0 {
 		return nil, api.Errorf(api.CodeNotFound, "token %q not found. See 'cube token list'", name)
 	}

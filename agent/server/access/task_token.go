@@ -135,15 +135,28 @@ func submittersOf(j *api.Job, block *api.TaskAPI) []api.Submitter {
 	return []api.Submitter{block.GrantedBy}
 }
 
-// rightsOf returns what a submitter may do now.
+// rightsOf returns what a submitter may do now. One who has lost all access never gets it back, whoever gets the name.
 func rightsOf(snapshot *fsm.Snapshot, by api.Submitter, now time.Time) *api.Permissions {
 	p := &api.Permissions{Owner: len(by.Subjects) == 0}
-	if _, valid := snapshot.Token(by.TokenID, now); valid || by.TokenID == "" {
-		for _, subject := range by.Subjects {
-			p.Grants = append(p.Grants, snapshot.GrantsOf(subject, now)...)
+	for _, subject := range by.Subjects {
+		if isEndedToken(snapshot, subject, now) {
+			continue
+		}
+		for _, g := range snapshot.GrantsOf(subject, now) {
+			if g.Since <= by.Since {
+				p.Grants = append(p.Grants, g)
+			}
 		}
 	}
 	return p
+}
+
+// isEndedToken reports whether the subject is a service token that is no longer valid. Its grants may expire later.
+func isEndedToken(snapshot *fsm.Snapshot, subject string, now time.Time) bool {
+	if !strings.HasPrefix(subject, api.ServiceTokenPrefix) {
+		return false
+	}
+	return !slices.ContainsFunc(snapshot.Tokens(now), func(t fsm.StoredToken) bool { return t.Subject() == subject })
 }
 
 // TokenProblem says why the token of one of j's tasks no longer works. It is nil if they all do.
@@ -197,23 +210,20 @@ func checkTokens(p *api.Permissions, j *api.Job, tasks ...*api.Task) error {
 }
 
 // Submitter describes the caller in ctx.
-func (s *Service) Submitter(ctx context.Context) (by api.Submitter) {
+func Submitter(ctx context.Context) (by api.Submitter) {
 	for _, g := range api.PermissionsFrom(ctx).Grants {
 		by.Subjects = append(by.Subjects, g.Subject)
+		by.Since = max(by.Since, g.Since)
 	}
 	slices.Sort(by.Subjects)
 	by.Subjects = slices.Compact(by.Subjects)
-	c, _ := api.CallerFrom(ctx)
-	if t, _ := s.replica.Snapshot().Token(c.TokenID, s.replica.Time()); t.Kind == api.TokenService {
-		by.TokenID = t.ID
-	}
 	return by
 }
 
 // SetGrantors sets api.TaskAPI.GrantedBy in submitted jobs, whose sensitive values must be sealed. A task that has not
 // changed keeps its submitter, so that it isn't replaced whenever somebody else runs its file.
 func (s *Service) SetGrantors(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) {
-	by := s.Submitter(ctx)
+	by := Submitter(ctx)
 	for _, j := range jobs {
 		for _, t := range j.Tasks {
 			if t.API != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cube/agent/server/access"
 	"cube/agent/server/replica"
 	"cube/agent/server/scheduling"
 	"cube/agent/server/view"
@@ -33,7 +34,7 @@ func (s *Service) DispatchJob(ctx context.Context, name string, r api.DispatchRe
 	if err := s.resolveChoices(snapshot, name, &r); err != nil && !snapshot.Launches().Knows(name, r.ID) {
 		return nil, err
 	}
-	request := launch.Request{Name: name, Dispatch: &r, By: s.access.Submitter(ctx)}
+	request := launch.Request{Name: name, Dispatch: &r, By: access.Submitter(ctx)}
 	return s.scheduling.AddWork(ctx, w, func() (*api.Registered, error) {
 		return s.replica.WriteJobs(&fsm.LaunchJob{Request: request}, w)
 	})
