@@ -10,6 +10,9 @@ type RevertRequest struct {
 	Alone bool `json:",omitempty"`
 	// KeepDatabases leaves the tasks as they are that would otherwise need consent to a LossDowngrade.
 	KeepDatabases bool `json:",omitempty"`
+	// DropRestrictions brings the routes back as they were. Otherwise, they keep the password, auth, from and
+	// rate_limit that they have now.
+	DropRestrictions bool `json:",omitempty"`
 	// AcceptPublic and AcceptHostAccess are as in a Submission.
 	AcceptPublic     []string `json:",omitempty"`
 	AcceptHostAccess []string `json:",omitempty"`

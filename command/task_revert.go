@@ -25,6 +25,7 @@ that has changed again since, or that the run created, stays and is named. The c
 The default is the latest stable version that differs from the current one. A version is stable if its deployment
 succeeded. To choose another, give its number, a tag or 'previous'. 'cube task history' lists all versions. Reverting
 a stopped job also starts it. Data never goes back, so a database only gets an earlier image with your consent.
+Routes keep their password and other restrictions.
 
 Like 'cube task run', this command waits for the result and uses the same exit codes.`,
 		example: `
@@ -34,6 +35,7 @@ $ cube task revert -alone web`,
 		flags: func(f *flag.FlagSet) {
 			f.BoolVar(&request.Alone, "alone", false, "Leave the other jobs of the run as they are.")
 			f.BoolVar(&request.KeepDatabases, "keep-databases", false, "Leave the databases as they are that have worked with a newer image, and revert the rest.")
+			f.BoolVar(&request.DropRestrictions, "drop-restrictions", false, "Also take back the password, auth, from and rate_limit of the routes, even if that opens them.")
 			f.BoolVar(&dryRun, "dry-run", false, "Only print what would change.")
 			acceptPublicVar(f, &request.AcceptPublic)
 			acceptHostAccessVar(f, &request.AcceptHostAccess)

@@ -100,14 +100,10 @@ func (s *state) makeSafe(j *RevertedJob, plan *RevertPlan) api.Reason {
 		j.Target, j.KeptSecrets = s.WithDataPasswords(j.Target)
 	}
 	j.keepDatabases()
-	tasks, lost := s.withRestrictionsOf(j.Target, j.Current)
-	if lost == "" {
-		lost = plan.takenPrivateRoute(j.Target)
-	}
+	lost := s.keepRestrictions(j, plan)
 	if lost != "" {
 		return reason.RevertOpensPath.New(lost, name)
 	}
-	j.Target.Tasks = tasks
 	if api.SpecEqual(j.Current, j.Target) {
 		if len(j.KeptDatabases) > 0 {
 			return reason.OnlyDatabase.New(j.KeptDatabases[0], name)

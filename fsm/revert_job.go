@@ -12,11 +12,12 @@ import (
 // holds a version number, a tag, api.VersionCurrent or api.VersionPrevious, and defaults to the latest stable version.
 // It is not resolved until the entry is applied, so a retried request is identical to the original.
 type RevertJob struct {
-	Name          string
-	To            string
-	Alone         bool    `json:",omitempty"`
-	KeepDatabases bool    `json:",omitempty"`
-	CheckIndex    *uint64 `json:",omitempty"`
+	Name             string
+	To               string
+	Alone            bool    `json:",omitempty"`
+	KeepDatabases    bool    `json:",omitempty"`
+	DropRestrictions bool    `json:",omitempty"`
+	CheckIndex       *uint64 `json:",omitempty"`
 	// Admitted, unless it is nil, has the versions that the leader has checked. The command fails if it finds others.
 	Admitted []AdmittedVersion `json:",omitzero"`
 }

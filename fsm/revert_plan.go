@@ -22,9 +22,10 @@ type RevertPlan struct {
 type RevertedJob struct {
 	Current *api.Job
 	// Target is a shallow copy of the earlier version, with its number, and with what is kept of Current.
-	Target        *api.Job
-	KeptDatabases []string // tasks
-	KeptSecrets   []string // see Job.DataPasswords
+	Target           *api.Job
+	KeptDatabases    []string // tasks
+	KeptSecrets      []string // see Job.DataPasswords
+	KeptRestrictions bool     // of some routes
 }
 
 // StayingJob is a job that an undone run has changed, but that doesn't go back.
@@ -64,6 +65,14 @@ func (t *tables) PlanRevert(b *RevertJob) (*RevertPlan, error) {
 		j.Target, j.KeptSecrets = t.WithDataPasswords(j.Target)
 		if b.KeepDatabases {
 			j.keepDatabases()
+		}
+		if b.DropRestrictions {
+			continue
+		}
+		lost := t.keepRestrictions(j, plan)
+		if lost != "" {
+			return nil, api.Errorf(api.CodeConflict, "version %d of job %q cannot keep the restrictions of %s, so the revert would open it to more visitors. To go back anyway, revert with -drop-restrictions",
+				j.Target.Version, j.Target.Name, lost)
 		}
 	}
 	return plan, nil

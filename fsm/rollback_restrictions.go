@@ -8,6 +8,20 @@ import (
 	"cube/api"
 )
 
+// keepRestrictions gives the target the restrictions of the current version's routes. If that is impossible, it returns
+// the pattern of a route that would be opened.
+func (t *tables) keepRestrictions(j *RevertedJob, plan *RevertPlan) (lost string) {
+	tasks, lost := t.withRestrictionsOf(j.Target, j.Current)
+	lost = cmp.Or(lost, plan.takenPrivateRoute(j.Target))
+	if lost != "" {
+		return lost
+	}
+	earlier := *j.Target
+	j.Target.Tasks = tasks
+	j.KeptRestrictions = !api.SpecEqual(&earlier, j.Target)
+	return ""
+}
+
 // withRestrictionsOf returns the tasks of the stable version, with the restrictions of the failed version's routes.
 // Nobody has asked to lift those. If a route can't be kept and another one would get its visitors, lost is its pattern.
 func (t *tables) withRestrictionsOf(stable, failed *api.Job) (tasks []*api.Task, lost string) {

@@ -276,6 +276,34 @@ func TestRollbackKeepsRestrictions(t *testing.T) {
 	}
 }
 
+func TestRevertKeepsTheRestrictionsOfItsWholeRun(t *testing.T) {
+	c := newCluster(t)
+	run := func(image string, blog *RegisterJobs) {
+		web := submitRouted("web", "a.test")
+		web.Jobs[0].Tasks[0].Image = image
+		blog.Jobs[0].Tasks[0].Image = image
+		c.ok(together(web, blog))
+	}
+	run("old", submitRouted("blog", "b.test"))
+	run("new", restricted(submitRouted("blog", "b.test"), "b.test"))
+	c.ok(&RevertJob{Name: "web", To: "1"})
+	equal(t, "the other job's image", c.m.Snapshot().Job("blog").Tasks[0].Image, "old")
+	equal(t, "after the revert", c.restrictions(), "b.test")
+	c.ok(&RevertJob{Name: "blog", To: "1", DropRestrictions: true})
+	equal(t, "on request", c.restrictions(), "")
+}
+
+func TestRevertThatWouldOpenAPathIsRefused(t *testing.T) {
+	c := newCluster(t)
+	c.ok(submitRouted("web", "a.test"))
+	update := restricted(submitRouted("web", "a.test", "a.test/x"), "a.test/x")
+	update.Jobs[0].Tasks[0].Name = "new"
+	c.ok(update)
+	c.refusedSaying(api.CodeConflict, "restrictions of a.test/x", &RevertJob{Name: "web", To: "1"})
+	c.ok(&RevertJob{Name: "web", To: "1", DropRestrictions: true})
+	equal(t, "on request", c.restrictions(), "")
+}
+
 func TestRollbackRestrictsAPathThatComesBack(t *testing.T) {
 	c := newCluster(t)
 	c.ok(submitRouted("web", "a.test", "a.test/api"))

@@ -82,6 +82,12 @@ func LostRestrictions(before, next *api.Job) (warnings []api.Problem) {
 	return warnings
 }
 
+// RestrictionsKept says that a revert leaves the restrictions of a job's routes as they are.
+func RestrictionsKept(job string) api.Problem {
+	return JobWarning(job, "the routes of job "+job+" keep their 'password', 'auth', 'from' and 'rate_limit' settings",
+		"To take those back too, revert with -drop-restrictions.")
+}
+
 // UnusableGateway is the problem of a route whose gateway can't be asked. It doesn't say which of the causes applies,
 // because the gateway may be in another namespace.
 func UnusableGateway(g api.Gateway) string {

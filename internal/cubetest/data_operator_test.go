@@ -161,7 +161,8 @@ func (o *operator) jobCommands() []action {
 		{weightIf(o.nested, 10), mountInside},
 		{weightIf(!o.compose, 1), risky(func(f *taskFile) { f.count = 3 - f.count })},
 		{3, func(a *app) {
-			o.try("task revert %s %s", a.job, pick(o.r, "", "previous", "1", "2", "1 -keep-databases"))
+			o.try("task revert %s %s", a.job,
+				pick(o.r, "", "previous", "1", "2 -drop-restrictions", "1 -keep-databases"))
 		}},
 		{weightIf(!o.compose, 2), func(a *app) { o.try("task scale %s/%s %d", a.job, a.task, 3-a.count) }},
 		{1, func(a *app) { o.harmless(a, "task scale %s/%s 0", a.job, a.task) }},

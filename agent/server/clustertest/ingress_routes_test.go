@@ -88,15 +88,16 @@ func TestServiceStatusExplainsTraffic(t *testing.T) {
 	})
 }
 
-func TestRevertWarnsAboutLostRestrictions(t *testing.T) {
+func TestRevertKeepsRestrictionsUnlessTold(t *testing.T) {
 	cubetest.WithTenants(t, func(t *testing.T, w cubetest.Tenants) {
 		const revert = "POST /v1/jobs/shop:site/revert"
 		root, file := w.As("root"), routedFile("shop:site", `route "a.test"`)
 		root.Expect(200, "", "POST /v1/jobs", file)
 		file.Source = strings.Replace(file.Source, "{}", `{ from = ["10.0.0.0/8"] }`, 1)
 		root.Expect(200, "", "POST /v1/jobs", file)
-		root.Expect(200, "a.test loses", revert, api.RevertRequest{To: "1"})
-		if seen := root.Expect(200, "", revert, api.RevertRequest{To: "2"}); strings.Contains(seen, "loses") {
+		root.Expect(200, "-drop-restrictions", revert, api.RevertRequest{To: "1"})
+		root.Expect(200, "a.test loses", revert, api.RevertRequest{To: "1", DropRestrictions: true})
+		if seen := root.Expect(200, "", revert, api.RevertRequest{To: "2"}); strings.Contains(seen, "Warnings") {
 			t.Errorf("restoring the restriction warns: %s", seen)
 		}
 	})

@@ -66,7 +66,7 @@ func (s *Service) RevertJob(ctx context.Context, name string, r api.RevertReques
 // revertCommand returns the command for a request, with nothing admitted yet.
 func revertCommand(name string, r api.RevertRequest) *fsm.RevertJob {
 	return &fsm.RevertJob{Name: name, To: r.To, Alone: r.Alone, KeepDatabases: r.KeepDatabases,
-		CheckIndex: r.CheckIndex, Admitted: []fsm.AdmittedVersion{}}
+		DropRestrictions: r.DropRestrictions, CheckIndex: r.CheckIndex, Admitted: []fsm.AdmittedVersion{}}
 }
 
 func (s *Service) admitRevert(ctx context.Context, name string, r api.RevertRequest,
@@ -102,6 +102,9 @@ func (s *Service) revertWarnings(ctx context.Context, plan *fsm.RevertPlan) (fou
 		}
 		for _, secret := range j.KeptSecrets {
 			found = append(found, wording.PasswordKept(j.Current.Name, secret))
+		}
+		if j.KeptRestrictions {
+			found = append(found, wording.RestrictionsKept(j.Current.Name))
 		}
 		found = slices.Concat(found,
 			wording.LostRestrictions(j.Current, j.Target),
