@@ -10,7 +10,7 @@ import (
 // Backups is the API for the cluster's backups. Its methods return CodeInvalid if they have no store.
 type Backups interface {
 	ListBackups(ctx context.Context) (*BackupList, error)
-	FindBackups(ctx context.Context, in GivenStores) (*BackupList, error)
+	FindBackups(ctx context.Context, in BackupSearch) (*BackupList, error)
 	BackUp(ctx context.Context, w WriteMeta) (*BackupList, error)
 	RestoreBackup(ctx context.Context, name string, o RestoreOptions, w WriteMeta) error
 }
@@ -18,6 +18,12 @@ type Backups interface {
 // GivenStores names the stores of a lost cluster to new servers. Cube only reads them.
 type GivenStores struct {
 	Stores []BackupStore `json:",omitempty"` // if empty, those in the cluster's settings
+}
+
+// BackupSearch says where to look for backups, and for which cluster's.
+type BackupSearch struct {
+	GivenStores
+	RecoveryKey string `json:",omitempty"` // if empty, that of the responding cluster
 }
 
 // Backup describes a snapshot that was written to a store, read back and restored successfully.
@@ -28,7 +34,6 @@ type Backup struct {
 	Ancestry Ancestry `json:",omitempty"`
 	Index    uint64   // Raft index of the snapshot
 	Size     int64    // bytes
-	SHA256   string
 	Verified time.Time
 	// Foreign is set in a list if the backup is not from the responding cluster's past.
 	Foreign bool `json:",omitempty"`
@@ -41,6 +46,8 @@ type BackupList struct {
 	Cluster string        // ID of the responding cluster
 	Backups []Backup      // newest first; never nil
 	Errors  []BackupError // never nil
+	// Locked is the number of backups that are left out because they are encrypted with another key.
+	Locked int `json:",omitempty"`
 }
 
 // BackupError describes why a store, or a file in it, could not be used.
@@ -61,24 +68,13 @@ type BackupTarget struct {
 
 // Latest returns the backup that "latest" refers to. It returns an error instead of guessing if a store can't be read
 // or if several clusters qualify.
-//
-// After a cluster is lost, a replacement server bootstraps a new cluster and writes its own backups. These must not
-// shadow the lost cluster's backups, so Latest prefers clusters that have run jobs, then other clusters, and finally
-// this cluster.
 func (l *BackupList) Latest() (Backup, error) {
 	if len(l.Errors) > 0 {
 		return Backup{}, Errorf(CodeUnavailable, "failed to find the latest backup: %s: %s. Fix the error, or specify a backup from 'cube operator backup list'", l.Errors[0].To, l.Errors[0].Message)
 	}
-	hadJobs := map[string]bool{}
-	for _, b := range l.Backups {
-		hadJobs[b.Cluster] = hadJobs[b.Cluster] || b.Jobs > 0
-	}
-	found := l.newestOfEach(func(cluster string) bool { return hadJobs[cluster] })
-	if len(found) == 0 {
-		found = l.newestOfEach(func(cluster string) bool { return cluster != l.Cluster })
-	}
-	if len(found) == 0 {
-		found = l.newestOfEach(func(string) bool { return true })
+	found := l.newestOfEach()
+	if len(found) == 0 && l.Locked > 0 {
+		return Backup{}, Errorf(CodeNotFound, "the backups are encrypted with another key: use -recovery-key with the key of the cluster that wrote them")
 	}
 	switch len(found) {
 	case 0:
@@ -94,13 +90,13 @@ func (l *BackupList) Latest() (Backup, error) {
 		len(found), strings.Join(names, " or "))
 }
 
-// newestOfEach returns the newest backup of each selected cluster. If a cluster was restored elsewhere, it returns one
-// for each copy that may be the real one. The responding cluster knows that about itself.
-func (l *BackupList) newestOfEach(selected func(cluster string) bool) (found []Backup) {
+// newestOfEach returns the newest backup of each cluster. If a cluster was restored elsewhere, it returns one for each
+// copy that may be the real one. The responding cluster knows that about itself.
+func (l *BackupList) newestOfEach() (found []Backup) {
 	var seen []Backup
 	for _, b := range l.Backups {
 		own := b.Cluster == l.Cluster
-		if !selected(b.Cluster) || (own && b.Foreign) {
+		if own && b.Foreign {
 			continue
 		}
 		same := func(f Backup) bool { return f.Cluster == b.Cluster && (own || f.Ancestry.Equal(b.Ancestry)) }

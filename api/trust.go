@@ -61,7 +61,7 @@ type RecoveryKey struct{ Key string }
 // RestoreOptions controls how a snapshot from another cluster is restored.
 type RestoreOptions struct {
 	RecoveryKey string
-	WithoutKey  bool // restore the snapshot even though its encrypted contents will be lost
+	WithoutKey  bool // restore an uploaded snapshot even though its encrypted contents will be lost
 	GivenStores      // where a named backup is; the restored cluster keeps their keys
 }
 

@@ -12,24 +12,29 @@ import (
 
 func newBackupList(m *Meta) *command {
 	var stores storesFlag
+	var key recoveryKeyFlag
 	var read readFlags
 	return &command{
 		meta: m, name: "operator backup list", synopsis: "List the verified backups",
 		description: `
-Lists the verified backups in all stores, newest first, including those of other clusters. For directory stores, the
-backups on the current leader are listed. Exits with code 1 if a store can't be read.`,
-		example: "$ cube operator backup list",
+Lists the verified backups in all stores, newest first. Backups are encrypted, so those of another cluster need its
+recovery key. For directory stores, the backups on the current leader are listed. Exits with code 1 if a store can't be
+read.`,
+		example: `
+$ cube operator backup list
+$ cube operator backup list -settings s.hcl -recovery-key key`,
 		flags: func(f *flag.FlagSet) {
 			stores.declare(f)
+			key.declare(f)
 			read.declareData(f)
 		},
 		run: showBackups(&read, "listing backups", printBackups,
 			func(ctx context.Context, s *session, c api.Cluster) (*api.BackupList, error) {
-				given, err := stores.read(s)
+				search, err := readBackupSearch(s, stores, key)
 				if err != nil {
 					return nil, err
 				}
-				return listBackups(ctx, c, given)
+				return listBackups(ctx, c, search)
 			}),
 	}
 }
@@ -79,9 +84,10 @@ func showBackups(r *readFlags, action string, show func(*session, format, *api.B
 
 func printBackups(s *session, f format, list *api.BackupList) {
 	if len(list.Backups) == 0 {
-		if len(list.Errors) == 0 {
+		if len(list.Errors) == 0 && list.Locked == 0 {
 			s.print("No backups. To create one, run 'cube operator backup now'\n")
 		}
+		printLockedBackups(s, list)
 		return
 	}
 	t := newTable("Name", "Verified", "Cluster", "Jobs", "Nodes", "Size", "Store")
@@ -94,6 +100,13 @@ func printBackups(s *session, f format, list *api.BackupList) {
 		t.add(b.Name, f.ago(b.Verified), cluster, strconv.Itoa(b.Jobs), strconv.Itoa(b.Nodes), backupSize(b.Size), b.To)
 	}
 	s.printTable(f, t)
+	printLockedBackups(s, list)
+}
+
+func printLockedBackups(s *session, list *api.BackupList) {
+	if list.Locked > 0 {
+		s.print("Left out " + countOf(list.Locked, "backup") + " with another key. Use -recovery-key to give that key.\n")
+	}
 }
 
 func printNewBackups(s *session, _ format, list *api.BackupList) {
@@ -113,8 +126,23 @@ func backupSize(bytes int64) string {
 	return api.FormatMiB(bytes >> 20)
 }
 
-func listBackups(ctx context.Context, c api.Cluster, in api.GivenStores) (*api.BackupList, error) {
-	if len(in.Stores) == 0 {
+func readBackupSearch(s *session, stores storesFlag, keyFlag recoveryKeyFlag) (in api.BackupSearch, _ error) {
+	key, err := keyFlag.read(s)
+	if err != nil {
+		return in, failed(err, "reading the recovery key")
+	}
+	if key != nil {
+		in.RecoveryKey = key.RecoveryKey()
+	}
+	in.GivenStores, err = stores.read(s)
+	if err != nil {
+		return in, failed(err, "reading the settings")
+	}
+	return in, nil
+}
+
+func listBackups(ctx context.Context, c api.Cluster, in api.BackupSearch) (*api.BackupList, error) {
+	if len(in.Stores) == 0 && in.RecoveryKey == "" {
 		return c.ListBackups(ctx)
 	}
 	return c.FindBackups(ctx, in)

@@ -2,10 +2,13 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
+	"strings"
 
 	"cube/api"
 )
@@ -42,6 +45,9 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 				return err
 			}
 			name := args[0]
+			if stored, ok := strings.CutSuffix(filepath.Base(name), ".state"); ok && isStoredBackup(stored) {
+				return fmt.Errorf("%s is a part of a store, and is encrypted. Restore it by its name, %s, with -settings and -recovery-key", name, stored)
+			}
 			if !isStoredBackup(name) {
 				if r.stores.file != "" {
 					return fmt.Errorf("-settings only applies to a backup in a store, but %s would be a file. Use latest, or a name from 'cube operator backup list'", name)
@@ -51,8 +57,13 @@ $ cube operator backup restore -recovery-key key.txt -hold cube.snap`,
 			if info, err := os.Stat(name); err == nil && !info.IsDir() {
 				return fmt.Errorf("%s could be a stored backup or the file with that name. For the file, use ./%[1]s. For the stored backup, run this command in another directory", name)
 			}
+			if r.options.WithoutKey {
+				return errors.New("a backup in a store is encrypted, so it needs its recovery key. -without-recovery-key only applies to a file from 'cube operator backup save'")
+			}
 			if name == "latest" {
-				if name, err = findLatestBackup(ctx, s, cluster, r.options.GivenStores); err != nil {
+				in := api.BackupSearch{GivenStores: r.options.GivenStores, RecoveryKey: r.options.RecoveryKey}
+				name, err = findLatestBackup(ctx, s, cluster, in)
+				if err != nil {
 					return failed(err, "finding the latest backup")
 				}
 			}
@@ -68,7 +79,7 @@ func isStoredBackup(name string) bool {
 }
 
 // findLatestBackup returns the name of the latest backup. It also prints the backup's details for the user to confirm.
-func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.GivenStores) (string, error) {
+func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.BackupSearch) (string, error) {
 	list, err := listBackups(ctx, c, in)
 	if err != nil {
 		return "", err
@@ -79,6 +90,9 @@ func findLatestBackup(ctx context.Context, s *session, c api.Cluster, in api.Giv
 	}
 	s.print(printable(fmt.Sprintf("The latest backup is %s (%s, verified %s)", b.Name, backupContents(b),
 		format{now: s.Now()}.ago(b.Verified))) + "\n")
+	if in.RecoveryKey == "" { // A new server may have written backups of its own, beside those that the user wants.
+		printLockedBackups(s, list)
+	}
 	return b.Name, nil
 }
 

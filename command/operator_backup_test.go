@@ -37,6 +37,9 @@ func TestBackupSaveAndRestore(t *testing.T) {
 			restore + "-yes .":      "is a directory",
 			restore + "-yes latest": "For the file, use ./latest",
 
+			restore + "-yes store/cube-20270104-130000-5e7e850c-0.state":           "Restore it by its name",
+			restore + "-yes -without-recovery-key cube-20270104-130000-5e7e850c-0": "needs its recovery key",
+
 			// Neither source stands in for the other.
 			restore + "-yes cube-20270104-130000-5e7e850c-0":      "backup block",
 			restore + "-yes cube-20270104-130000-5e7e850c-0.snap": "no such file",

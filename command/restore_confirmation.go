@@ -32,7 +32,7 @@ func (r *restoreFlags) declare(f *flag.FlagSet) {
 	r.key.declare(f)
 	r.stores.declare(f)
 	f.BoolVar(&r.options.WithoutKey, "without-recovery-key", false,
-		"Restore another cluster's backup without its secrets and certificates.")
+		"Restore a file from another cluster without its secrets and certificates.")
 }
 
 // prepare reads the recovery key and returns the cluster to restore.
@@ -41,17 +41,12 @@ func (r *restoreFlags) prepare(s *session) (api.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := r.key.read(s)
+	given, err := readBackupSearch(s, r.stores, r.key)
 	if err != nil {
-		return nil, failed(err, "reading the recovery key")
+		return nil, err
 	}
-	if key != nil {
-		r.options.RecoveryKey = key.RecoveryKey()
-	}
-	r.options.GivenStores, err = r.stores.read(s)
-	if err != nil {
-		return nil, failed(err, "reading the settings")
-	}
+	r.options.RecoveryKey = given.RecoveryKey
+	r.options.GivenStores = given.GivenStores
 	return cluster, nil
 }
 
@@ -97,7 +92,7 @@ func (r *restoreFlags) restore(s *session, from restoreSource, confirm func() er
 		}
 		fmt.Fprintf(s.Stdout, "Warning: %s. If you have the key, use -recovery-key.\n", printable(noKey.Message))
 		err = from.restore(func() error { return s.confirm(r.yes, "Restore the backup without the key?") },
-			api.RestoreOptions{WithoutKey: true, GivenStores: r.options.GivenStores})
+			api.RestoreOptions{WithoutKey: true})
 		withoutKey = true
 	}
 	if err == nil {

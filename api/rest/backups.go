@@ -9,14 +9,14 @@ import (
 	"cube/api"
 )
 
-// ListBackups reads the verified backups of all clusters from all stores.
+// ListBackups reads the verified backups that the cluster's key opens from all stores.
 func (c *Client) ListBackups(ctx context.Context) (*api.BackupList, error) {
 	v, _, err := get[*api.BackupList](ctx, c, "/v1/operator/backups", api.Query{})
 	return v, err
 }
 
-// FindBackups is like [Client.ListBackups], but for stores that the cluster's settings needn't have.
-func (c *Client) FindBackups(ctx context.Context, in api.GivenStores) (*api.BackupList, error) {
+// FindBackups is like [Client.ListBackups], but can use other stores, and another cluster's key.
+func (c *Client) FindBackups(ctx context.Context, in api.BackupSearch) (*api.BackupList, error) {
 	return post[*api.BackupList](ctx, c, "/v1/operator/backups/find", in, api.WriteMeta{})
 }
 
@@ -26,7 +26,7 @@ func (c *Client) BackUp(ctx context.Context, w api.WriteMeta) (*api.BackupList, 
 }
 
 // RestoreBackup is like [Client.RestoreSnapshot], but reads the named backup from the first store that has an intact
-// copy.
+// copy. A backup can't be restored without its key.
 func (c *Client) RestoreBackup(ctx context.Context, name string, o api.RestoreOptions, w api.WriteMeta) error {
 	body, err := json.Marshal(o.GivenStores)
 	if err != nil {

@@ -55,7 +55,7 @@ func TestRestoreAfterLosingAllServers(t *testing.T) {
 		client := c.Leader().API()
 		time.Sleep(time.Minute)
 		given := api.GivenStores{Stores: []api.BackupStore{{To: store}}}
-		list, err := client.FindBackups(t.Context(), given)
+		list, err := client.FindBackups(t.Context(), api.BackupSearch{GivenStores: given, RecoveryKey: key.Key})
 		fresh.check(err)
 		latest, err := list.Latest()
 		fresh.check(err)
@@ -234,7 +234,7 @@ func TestStateIsBackedUpForNewVolumesAndPasswords(t *testing.T) {
 		o.must("operator backup now")
 		backups := func() []string {
 			time.Sleep(2 * time.Minute)
-			names, err := filepath.Glob(o.store() + "/*.snap")
+			names, err := filepath.Glob(o.store() + "/*.state")
 			o.Servers[0].check(err)
 			return names
 		}

@@ -157,7 +157,9 @@ func TestRestoredClusterIsSilentDuringTheHold(t *testing.T) {
 		before, store := a.storedFiles(), a.save("store.hcl", a.backupBlock())
 
 		a.types(1, "operator backup restore -yes latest", "use -settings")
-		a.types(0, "operator backup list -settings "+store, "other")
+		a.types(0, "operator backup list -settings "+store, "with another key")
+		a.types(0, "operator backup list -recovery-key "+key+" -settings "+store, "other")
+		a.types(1, "operator backup restore -yes -settings "+store+" latest", "use -recovery-key")
 		a.types(0, "operator backup restore -hold -recovery-key "+key+" -settings "+store+" latest", "on hold")
 		a.Submit(fakeTask("web", "count = 0"))
 		a.types(1, "operator backup now", "on hold")

@@ -244,7 +244,7 @@ func (y *year) observe() {
 	} else {
 		y.saw("days without trash", y.day)
 	}
-	backups, err := filepath.Glob(y.store + "/*.snap")
+	backups, err := filepath.Glob(y.store + "/*.state")
 	y.main.check(err)
 	for _, name := range backups {
 		y.saw("backups of the cluster", name)

@@ -48,15 +48,15 @@ func TestRestoreLatestBackupFromS3(t *testing.T) {
 		`cube_backup_verified_timestamp_seconds{to="`+to+`"} 1.`)
 
 	server.reinstall(t)
-	f.comesToSay(generous, "other 1\n", "operator", "backup", "list", "-settings", settings, "-t",
-		`{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
+	f.comesToSay(generous, "other 1\n", "operator", "backup", "list", "-settings", settings, "-recovery-key", key,
+		"-t", `{{range .Backups}}{{if eq .Cluster $.Cluster}}this{{else}}other{{end}} {{.Jobs}}{{"\n"}}{{end}}`)
 	refuses := func(want string, args ...string) {
 		t.Helper()
 		identity := []string{"operator", "backup", "list", "-settings", settings, "-t", "{{.Cluster}}"}
 		cluster := f.does(identity...)
 		out := f.says(1, want, args...)
-		if _, refusal, _ := strings.Cut(out, "\nError"); strings.Count(refusal, "\n") != 1 {
-			t.Errorf("want the name of the latest backup, and an error of one line:\n%s", out)
+		if _, refusal, _ := strings.Cut("\n"+out, "\nError"); strings.Count(refusal, "\n") != 1 {
+			t.Errorf("want an error of one line:\n%s", out)
 		}
 		f.says(0, cluster, identity...)
 		f.says(1, "not found", "task", "status", "web")
@@ -64,11 +64,11 @@ func TestRestoreLatestBackupFromS3(t *testing.T) {
 			t.Errorf("a refused restore has left the files %q", left)
 		}
 	}
-	refuses("encrypted by a different cluster", "operator", "backup", "restore", "-yes", "-settings", settings,
+	refuses("encrypted with another key", "operator", "backup", "restore", "-yes", "-settings", settings,
 		"latest")
 
 	restore := []string{"operator", "backup", "restore", "-yes", "-recovery-key", key, "-settings", settings, "latest"}
-	file := filepath.Join(store.Dir, "prod", name+".snap")
+	file := filepath.Join(store.Dir, "prod", name+".state")
 	content, err := os.ReadFile(file)
 	if err == nil {
 		err = os.WriteFile(file, content[:len(content)/2], 0o600)

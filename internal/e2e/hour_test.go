@@ -259,7 +259,7 @@ func (h *hour) observe() {
 			h.cronRuns[run.Name] = true
 		}
 	}
-	backups, err := filepath.Glob(h.store + "/*.snap")
+	backups, err := filepath.Glob(h.store + "/*.state")
 	h.check(err)
 	for _, name := range backups {
 		h.clusterBackups[name] = true

@@ -138,7 +138,7 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 	folder := newLayerFolder(store, s.cluster, key)
 	layers := layersToBackUp(state)
 	if why == resumed {
-		if last := lastVerified(limited, store, existing, s); !last.IsZero() {
+		if last := lastVerified(limited, store, existing, s, key); !last.IsZero() {
 			if started.Sub(last) < l.target.Every {
 				return nil, l.complete(ctx, folder, layers, last, last)
 			}
@@ -168,12 +168,12 @@ func (l *Loop) backUp(ctx context.Context, why reason) (*api.Backup, error) {
 
 // lastVerified returns when the newest backup of the series was verified. It returns the zero time if this can't be
 // determined, because an extra backup is harmless.
-func lastVerified(ctx context.Context, store Store, existing []entry, s series) time.Time {
-	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.signed && !e.foreign })
+func lastVerified(ctx context.Context, store Store, existing []entry, s series, key *seal.Key) time.Time {
+	i := slices.IndexFunc(existing, func(e entry) bool { return e.series == s && e.authentic && !e.foreign })
 	if i < 0 {
 		return time.Time{}
 	}
-	b, err := readManifest(ctx, store, existing[i].name)
+	b, err := readManifest(ctx, store, existing[i].name, key)
 	if err != nil || b.Verified.After(time.Now().Add(retryDelay)) { // The previous leader's clock may be far ahead.
 		return time.Time{}
 	}

@@ -8,23 +8,26 @@ import (
 	"sync"
 
 	"cube/agent/server/replica"
-	"cube/agent/server/snapshots"
 	"cube/api"
 	"cube/internal/lib/seal"
 )
 
 // ListBackups implements api.Backups.
 func (s *Service) ListBackups(ctx context.Context) (*api.BackupList, error) {
-	return s.FindBackups(ctx, api.GivenStores{})
+	return s.FindBackups(ctx, api.BackupSearch{})
 }
 
 // FindBackups implements api.Backups.
-func (s *Service) FindBackups(ctx context.Context, in api.GivenStores) (*api.BackupList, error) {
-	targets, err := s.targetsToRead(&in)
+func (s *Service) FindBackups(ctx context.Context, in api.BackupSearch) (*api.BackupList, error) {
+	targets, err := s.targetsToRead(&in.GivenStores)
 	if err != nil {
 		return nil, err
 	}
-	list := List(ctx, targets)
+	key, err := s.keyToRead(in.RecoveryKey)
+	if err != nil {
+		return nil, err
+	}
+	list := listBackups(ctx, targets, key)
 	list.Cluster = s.replica.ClusterID()
 	ancestry := s.replica.Snapshot().Ancestry()
 	for i, b := range list.Backups {
@@ -83,7 +86,7 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err != nil {
 		return err
 	}
-	own, err := s.keyring.ClusterKey()
+	key, err := s.keyToRead(o.RecoveryKey)
 	if err != nil {
 		return err
 	}
@@ -93,23 +96,18 @@ func (s *Service) RestoreBackup(ctx context.Context, name string, o api.RestoreO
 	if err := s.snapshots.CheckEmpty(""); err != nil { // before the long download
 		return err
 	}
-	keys := []*seal.Key{own}
-	if key, err := seal.ParseRecoveryKey(o.RecoveryKey); err == nil { // malformed keys are reported by restore
-		keys = append(keys, key)
-	}
 	download, cancel := l.Bind(ctx) // Nothing has changed yet, so the next leader can take the request.
 	defer cancel()
-	snapshot, key, err := Fetch(download, targets, name, keys)
+	snapshot, err := fetch(download, targets, name, key)
 	// The layers come first, so that the restored jobs can start right away.
 	var missing error
-	if err == nil && key != nil {
+	if err == nil {
 		missing = s.restoreLayers(download, targets, snapshot, key)
 	}
 	if err = cmp.Or(context.Cause(download), err); err != nil {
 		return err
 	}
-	from := snapshots.Origin{Backup: name, Unsigned: key == nil}
-	if err := s.snapshots.Restore(ctx, from, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {
+	if err := s.snapshots.Restore(ctx, name, bytes.NewReader(snapshot), o, w); err != nil || missing == nil {
 		return err
 	}
 	return api.Errorf(api.CodeInvalid, "the state is restored, but not %v. To go on, run 'cube operator resume'",
@@ -126,6 +124,18 @@ func (s *Service) leaderBackups() (*backupSet, error) {
 		return set, nil
 	}
 	return nil, errNoStore()
+}
+
+// keyToRead returns the given recovery key. If there is none, it returns the cluster's.
+func (s *Service) keyToRead(given string) (*seal.Key, error) {
+	if given == "" {
+		return s.keyring.ClusterKey()
+	}
+	key, err := seal.ParseRecoveryKey(given)
+	if err != nil {
+		return nil, api.Errorf(api.CodeInvalid, "%w", err)
+	}
+	return key, nil
 }
 
 // targetsToRead completes the given stores and opens them. If there are none, it returns the cluster's.

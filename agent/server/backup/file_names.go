@@ -10,14 +10,17 @@ import (
 	"cube/fsm"
 )
 
-// A backup consists of two files, such as cube-20270104-130000-5e7e850c-0.snap and .json. The name contains the time in
-// UTC, a prefix of the cluster ID, and the epoch. The second file is the manifest. It is only written once the
-// snapshot has been verified, so a snapshot without a manifest is considered incomplete.
+// A backup consists of two files, such as cube-20270104-130000-5e7e850c-0.state and .manifest. The name contains the
+// time in UTC, a prefix of the cluster ID, and the epoch. The manifest is only written once the snapshot has been
+// verified, so a snapshot without a manifest is considered incomplete.
+//
+// Both files are sealed with the cluster key, which is also the recovery key and is never rotated. Somebody who has
+// access to the store can therefore neither read a backup, nor forge one that makes them an administrator.
 const (
 	filePrefix     = "cube-"
 	timeLayout     = "20060102-150405"
-	snapshotSuffix = ".snap"
-	manifestSuffix = ".json"
+	snapshotSuffix = ".state"
+	manifestSuffix = ".manifest"
 )
 
 // series identifies the backups that one cluster writes between two restores. A cluster only ever deletes backups of
@@ -34,8 +37,8 @@ type entry struct {
 	name  string
 	at    time.Time
 	files []string // includes partially written files
-	// signed is set by authenticate if the backup is complete and this cluster has signed its manifest.
-	signed bool
+	// authentic is set by authenticate if the backup is complete and this cluster's key opens its manifest.
+	authentic bool
 	// foreign is set by authenticate if a copy of this cluster has written the backup. It may have the same epoch.
 	foreign bool
 }
@@ -46,7 +49,7 @@ func (e entry) verified() bool {
 
 // parseFileList groups files into backups, newest first. It ignores files that don't match the naming scheme.
 func parseFileList(files []string) (entries []entry) {
-	pattern := regexp.MustCompile(`^(` + filePrefix + `(\d{8}-\d{6})-([0-9a-f]{8})-(\d+))\.(snap|json)(\.new)?$`)
+	pattern := regexp.MustCompile(`^(` + filePrefix + `(\d{8}-\d{6})-([0-9a-f]{8})-(\d+))\.(state|manifest)(\.new)?$`)
 	for _, file := range slices.Sorted(slices.Values(files)) {
 		m := pattern.FindStringSubmatch(file)
 		if m == nil {
@@ -66,12 +69,12 @@ func parseFileList(files []string) (entries []entry) {
 	return entries
 }
 
-// nextName returns a name that sorts after all signed backups of the cluster, even if the clock has gone backward or
-// the previous backup was written in the same second. The dates of other files can't be trusted, so those files are
+// nextName returns a name that sorts after all authentic backups of the cluster, even if the clock has gone backward
+// or the previous backup was written in the same second. The dates of other files can't be trusted, so those files are
 // only checked for name collisions.
 func nextName(existing []entry, s series, now time.Time) string {
 	for _, e := range existing {
-		if next := e.at.Add(time.Second); e.signed && next.After(now) {
+		if next := e.at.Add(time.Second); e.authentic && next.After(now) {
 			now = next
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"cube/api"
 	"cube/api/brief"
+	"cube/internal/lib/seal"
 	"cube/internal/lib/stall"
 )
 
@@ -34,17 +35,18 @@ func listEntries(ctx context.Context, store Store) ([]entry, error) {
 	return parseFileList(files), err
 }
 
-// List returns the verified backups of all clusters in the given stores. The result's Cluster field is left unset.
-// Signatures are not checked, because that would require each cluster's key.
-func List(ctx context.Context, targets []Target) *api.BackupList {
+// listBackups returns the verified backups in the given stores that the key opens. The result's Cluster field is left
+// unset.
+func listBackups(ctx context.Context, targets []Target, key *seal.Key) *api.BackupList {
 	out := &api.BackupList{Backups: []api.Backup{}, Errors: []api.BackupError{}}
 	var stores [][]api.Backup
 	for _, t := range targets {
-		backups, errs := readManifests(ctx, t.Store)
+		backups, locked, errs := readManifests(ctx, t.Store, key)
 		for i := range backups {
 			backups[i].To = t.To
 		}
 		stores = append(stores, backups)
+		out.Locked += locked
 		for _, err := range errs {
 			out.Errors = append(out.Errors, api.BackupError{To: t.To, Message: err.Error()})
 		}
@@ -53,34 +55,46 @@ func List(ctx context.Context, targets []Target) *api.BackupList {
 	return out
 }
 
-func readManifests(ctx context.Context, store Store) (found []api.Backup, failed []error) {
+// readManifests also counts the backups that need another key.
+func readManifests(ctx context.Context, store Store, key *seal.Key) (found []api.Backup, locked int, failed []error) {
 	ctx, cancel := untilStalled(ctx, listTimeout)
 	defer cancel()
 	entries, err := listEntries(ctx, store)
 	if err != nil {
-		return nil, []error{err}
+		return nil, 0, []error{err}
 	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return !e.verified() })
 	backups, errs := make([]api.Backup, len(entries)), make([]error, len(entries))
-	forEachManifest(ctx, store, entries, func(i int, m manifest, err error) { backups[i], errs[i] = m.Backup, err })
+	forEachManifest(ctx, store, entries, key, func(i int, m manifest, err error) {
+		backups[i], errs[i] = m.Backup, err
+	})
+	opened := map[series]bool{}
 	for i, err := range errs {
 		if err == nil {
 			found = append(found, backups[i])
-		} else if !errors.Is(err, fs.ErrNotExist) { // The backup may have just expired and been deleted.
+			opened[entries[i].series] = true
+		}
+	}
+	for i, err := range errs {
+		// A series has one key. If a file in it seems to have another, it is damaged, and "latest" must not skip it.
+		if errors.Is(err, seal.ErrWrongKey) && !opened[entries[i].series] {
+			locked++
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // The backup may have just expired and been deleted.
 			failed = append(failed, err)
 		}
 	}
-	return found, failed
+	return found, locked, failed
 }
 
 // forEachManifest reads the manifests of the complete entries, and calls found concurrently with each entry's position.
-func forEachManifest(ctx context.Context, store Store, entries []entry, found func(int, manifest, error)) {
+func forEachManifest(ctx context.Context, store Store, entries []entry, key *seal.Key,
+	found func(int, manifest, error)) {
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, e := range entries {
 		if e.verified() {
 			g.Go(func() error {
-				m, err := readManifest(ctx, store, e.name)
+				m, err := readManifest(ctx, store, e.name, key)
 				found(i, m, err)
 				return nil
 			})

@@ -107,8 +107,8 @@ func (l *Loop) backUpLayer(ctx context.Context, folder layerFolder, layer images
 	return folder.verify(ctx, layer)
 }
 
-// deleteUnusedLayers deletes the layers that no backup of the cluster lists, whatever its epoch. Signatures don't
-// matter, because anyone who can change a manifest can also delete the layers. latest are those of the new backup.
+// deleteUnusedLayers deletes the layers that no backup of the cluster lists, whatever its epoch. latest are those of
+// the new backup.
 func deleteUnusedLayers(ctx context.Context, folder layerFolder, cluster string, latest []string) error {
 	unused, err := unusedLayerFiles(ctx, folder, cluster, latest)
 	if err != nil {
@@ -136,7 +136,10 @@ func unusedLayerFiles(ctx context.Context, folder layerFolder, cluster string, l
 	entries, err := listEntries(ctx, folder.store)
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return e.cluster != cluster })
 	var mu sync.Mutex
-	forEachManifest(ctx, folder.store, entries, func(_ int, m manifest, unreadable error) {
+	forEachManifest(ctx, folder.store, entries, folder.key, func(_ int, m manifest, unreadable error) {
+		if errors.Is(unreadable, seal.ErrWrongKey) { // Each key has its own folder of layers.
+			return
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		err = cmp.Or(err, unreadable)

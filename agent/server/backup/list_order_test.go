@@ -18,16 +18,18 @@ func TestLatestAcrossStores(t *testing.T) {
 		"an abandoned restore": {{at("2028", "500", 5), at("2027", "3000", 9)}, {at("2028", "500", 4)}},
 	} {
 		var targets []Target
+		key := seal.NewKey()
 		for _, backups := range stores {
 			store := NewDirectory(t.TempDir())
 			for _, b := range backups {
 				check(t, store.Put(t.Context(), b.Name+snapshotSuffix, []byte("x")))
-				check(t, writeManifest(t.Context(), store, sign(b, seal.NewKey())))
+				check(t, writeManifest(t.Context(), store, manifest{Backup: b}, key))
 			}
 			targets = append(targets, Target{Store: store})
 		}
 		for _, order := range [][]Target{targets, {targets[1], targets[0]}} {
-			if got, err := List(t.Context(), order).Latest(); err != nil || got.Name != stores[0][0].Name {
+			got, err := listBackups(t.Context(), order, key).Latest()
+			if err != nil || got.Name != stores[0][0].Name {
 				t.Errorf("%s: got %+v, %v, want %+v", name, got, err, stores[0][0])
 			}
 		}

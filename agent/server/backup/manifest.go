@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -10,43 +11,51 @@ import (
 	"cube/internal/lib/seal"
 )
 
-// manifest is the metadata file stored next to a snapshot. A checksum alone is not enough: anyone with write access to
-// the store could forge a snapshot that grants them administrator access. The manifest is therefore signed with the
-// cluster key, which is also the recovery key and is never rotated.
+const maxManifest = 4 << 20 // bytes; enough for maxLayers
+
+// manifest is the metadata file stored next to a snapshot.
 type manifest struct {
 	api.Backup
-	Signature []byte // an empty message, sealed using the fields above as the label
 	// Layers are the IDs of the image layers to keep for this backup. A restore relies on the snapshot instead.
 	Layers []string `json:",omitempty"`
 }
 
-func sign(b api.Backup, key *seal.Key) manifest {
-	return manifest{Backup: b, Signature: key.Seal(signedText(b), nil)}
-}
+// fileLabel ties a file's encrypted content to its name, so that nobody can pass off one file as another.
+func fileLabel(name string) string { return "backup file " + name }
 
-// signedText lists the fields one by one, so that a new field in api.Backup doesn't invalidate existing backups.
-func signedText(b api.Backup) string {
-	text := fmt.Sprintf("backup manifest %q %q %q %d %d %d %d %d %d", b.Name, b.Cluster, b.SHA256, b.Index, b.Size,
-		b.Verified.UnixNano(), b.Jobs, b.Nodes, b.Instances)
-	for _, at := range b.Ancestry {
-		text += fmt.Sprint(" ", at.UnixNano())
+func writeManifest(ctx context.Context, store Store, m manifest, key *seal.Key) error {
+	text, _ := json.Marshal(m) // never fails
+	file := m.Name + manifestSuffix
+	if err := store.Put(ctx, file, key.Seal(fileLabel(file), text)); err != nil {
+		return fmt.Errorf("failed to write the manifest: %w", err)
 	}
-	return text
+	_, err := readManifest(ctx, store, m.Name, key) // A restore needs both files.
+	return err
 }
 
-func (m manifest) signedWith(key *seal.Key) bool {
-	_, err := key.Open(signedText(m.Backup), m.Signature)
-	return err == nil
+// readManifest returns an error that wraps seal.ErrWrongKey if the backup was written with another key.
+func readManifest(ctx context.Context, store Store, name string, key *seal.Key) (m manifest, _ error) {
+	file := name + manifestSuffix
+	content, err := store.Get(ctx, file, maxManifest)
+	if err == nil {
+		content, err = key.Open(fileLabel(file), content)
+	}
+	if err == nil {
+		err = json.Unmarshal(content, &m)
+	}
+	if err != nil {
+		return m, fmt.Errorf("cannot read %s: %w", file, err)
+	}
+	return m, nil
 }
 
-// authenticate returns the entries that belong to the given cluster, with signed and foreign populated. If a manifest
-// can't be read, its entry is treated as unsigned.
+// authenticate returns the entries that belong to the given cluster, with authentic and foreign populated.
 func authenticate(ctx context.Context, store Store, all []entry, state *fsm.Snapshot, key *seal.Key) []entry {
 	cluster := seriesOf(state).cluster
 	own := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return e.cluster != cluster })
-	forEachManifest(ctx, store, own, func(i int, m manifest, err error) {
-		own[i].signed = err == nil && m.signedWith(key)
-		own[i].foreign = own[i].signed && !m.Ancestry.Equal(state.Ancestry())
+	forEachManifest(ctx, store, own, key, func(i int, m manifest, err error) {
+		own[i].authentic = err == nil
+		own[i].foreign = own[i].authentic && !m.Ancestry.Equal(state.Ancestry())
 	})
 	return own
 }

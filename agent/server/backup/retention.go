@@ -6,13 +6,13 @@ import (
 )
 
 // expired returns the files to delete once a new backup has been verified, given the backups that existed before it.
-// These are the oldest backups of the series and any files left over from failed attempts. Unsigned backups don't count
-// toward the keep limit and are never deleted, because their manifests may only be temporarily unreadable.
+// These are the oldest backups of the series and any files left over from failed attempts. Backups that aren't
+// authentic don't count toward the keep limit and are never deleted, because they may only be temporarily unreadable.
 func expired(before []entry, s series, keep int) (files []string) {
 	kept := 1 // the new backup
 	for _, e := range before {
 		switch {
-		case e.series != s, e.foreign, e.verified() && !e.signed:
+		case e.series != s, e.foreign, e.verified() && !e.authentic:
 		case e.verified() && kept < keep:
 			kept++
 		default:

@@ -3,6 +3,8 @@
 //
 // The store is the only record of which backups exist and when the next one is due. This is necessary because only the
 // store is available during a restore.
+//
+// Whoever writes to a Store must encrypt the content first. Only names, sizes and times may be visible there.
 package backup
 
 import (

@@ -3,8 +3,6 @@ package clustertest
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -25,6 +23,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"
+	"cube/internal/lib/seal"
 	"cube/internal/memnet"
 )
 
@@ -211,7 +210,7 @@ type faultyStore struct {
 
 func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
 	content, err := s.Store.Get(ctx, name, limit)
-	if fault := s.fault.Load(); err == nil && fault != nil && strings.HasSuffix(name, ".snap") {
+	if fault := s.fault.Load(); err == nil && fault != nil && strings.HasSuffix(name, ".state") {
 		content = (*fault)(content)
 	}
 	return content, err
@@ -219,7 +218,7 @@ func (s *faultyStore) Get(ctx context.Context, name string, limit int64) ([]byte
 
 func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 	memnet.Bubble(t, func(t *testing.T) {
-		foreign, dir := startWithBackups(t, nil).SaveSnapshot(), t.TempDir()
+		dir := t.TempDir()
 		store := &faultyStore{}
 		m := startWithStores(t, func(cfg *server.Config) {
 			cfg.Faults.WrapStore = func(s backup.Store) backup.Store {
@@ -228,10 +227,9 @@ func TestBadBackupsAreNeitherVerifiedNorRestored(t *testing.T) {
 			}
 		}, directoryTarget(dir, time.Minute, 1))
 		for want, fault := range map[string]func([]byte) []byte{
-			"the file is incomplete":              func(b []byte) []byte { return b[:len(b)/2] },
-			"the file is empty":                   func([]byte) []byte { return nil },
-			"the file belongs to another cluster": func([]byte) []byte { return foreign },
-			"the file has changed":                func(b []byte) []byte { b[len(b)/2]++; return b },
+			"the file is incomplete":       func(b []byte) []byte { return b[:len(b)/2] },
+			"the file is incomplete (0 of": func([]byte) []byte { return nil },
+			"the file has changed":         func(b []byte) []byte { b[len(b)/2]++; return b },
 		} {
 			good, epoch := backUp(m), m.Snapshot().Epoch()
 			store.fault.Store(&fault)
@@ -287,11 +285,18 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 		m := startWithBackups(t, nil, directoryTarget(dir, time.Minute, 1))
 		time.Sleep(3 * time.Minute)
 		list := backups(m)
-		if latest, err := list.Latest(); err != nil || latest.Name != last.Name ||
-			list.Backups[0].Cluster != m.Replica.ClusterID() {
+		if list.Locked != 1 || len(list.Backups) != 1 || list.Backups[0].Cluster != m.Replica.ClusterID() {
+			t.Fatalf("without the old key, the list is %+v", list)
+		}
+		list, err = m.Backups.FindBackups(cubetest.AsOwner(), api.BackupSearch{RecoveryKey: key.RecoveryKey()})
+		cubetest.WantCode(t, err, "")
+		if latest, err := list.Latest(); err != nil || latest.Name != last.Name {
 			t.Fatalf("the latest of %+v is %+v, %v", list, latest, err)
 		}
-		m.As("root").Expect(409, "recovery key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
+		m.As("root").Expect(400, "another key", "POST /v1/operator/backups/"+last.Name+"/restore", "")
+		err = m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, api.RestoreOptions{WithoutKey: true},
+			api.WriteMeta{})
+		cubetest.WantWords(t, err, "another key")
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		err = m.Backups.RestoreBackup(cubetest.AsOwner(), last.Name, withKey, api.WriteMeta{})
 		if err != nil || m.Snapshot().Job("web") == nil {
@@ -315,23 +320,17 @@ func TestNewClusterNeitherHidesNorDeletesOldBackups(t *testing.T) {
 	})
 }
 
-// plant writes a backup like someone who has access to the store but not to the key. The manifest is a copy of a real
-// one, including the signature, with the new name and a correct checksum.
-func plant(t *testing.T, dir, original, name string, snapshot []byte) {
+// plant writes a file like someone who has access to the store but not to the key.
+func plant(t *testing.T, dir, name string, content []byte) {
 	t.Helper()
-	var manifest map[string]any
-	text, err := os.ReadFile(filepath.Join(dir, original+".json"))
-	if err = errors.Join(err, json.Unmarshal(text, &manifest)); err != nil {
-		t.Fatal(err)
-	}
-	manifest["Name"], manifest["Size"] = name, len(snapshot)
-	manifest["SHA256"] = fmt.Sprintf("%x", sha256.Sum256(snapshot))
-	text, err = json.Marshal(manifest)
-	path := filepath.Join(dir, name)
-	err = errors.Join(err, os.WriteFile(path+".json", text, 0o600), os.WriteFile(path+".snap", snapshot, 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cubetest.WantCode(t, os.WriteFile(filepath.Join(dir, name), content, 0o600), "")
+}
+
+func storedFile(t *testing.T, dir, name string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(dir, name))
+	cubetest.WantCode(t, err, "")
+	return content
 }
 
 func TestForgedBackupIsNotRestored(t *testing.T) {
@@ -343,17 +342,15 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// The forgery has the cluster's encrypted keys, another cluster ID so that its grants apply, and a new grant.
 		m.Granted("mallory", api.RoleAdmin, api.AllNamespaces)
-		forged := bytes.ReplaceAll(m.SaveSnapshot(), []byte(b.Cluster), bytes.Repeat([]byte("f"), len(b.Cluster)))
-		sum := sha256.Sum256(forged[:len(forged)-sha256.Size])
-		copy(forged[len(forged)-sha256.Size:], sum[:])
-		plant(t, dir, b.Name, b.Name, forged)
-
 		withKey := api.RestoreOptions{RecoveryKey: key.RecoveryKey()}
 		fresh := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5))
-		cubetest.WantWords(t, fresh.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{}), "has an invalid signature")
-		fresh.As("mallory").Expect(403, "", "GET /v1/operator/backups", "")
+		for _, forged := range [][]byte{m.SaveSnapshot(), storedFile(t, dir, backUp(m).Name+".state")} {
+			plant(t, dir, b.Name+".state", forged)
+			err := fresh.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, withKey, api.WriteMeta{})
+			cubetest.WantWords(t, err, "the file has changed")
+			fresh.As("mallory").Expect(403, "", "GET /v1/operator/backups", "")
+		}
 
 		m.Crash()
 		m = startWithBackups(t, nil, directoryTarget(dir, time.Hour, 5), directoryTarget(second, time.Hour, 5))
@@ -361,19 +358,17 @@ func TestForgedBackupIsNotRestored(t *testing.T) {
 		if err != nil || m.Replica.ClusterID() != b.Cluster {
 			t.Fatalf("the copy in the second store was not restored: %v", err)
 		}
-		time.Sleep(time.Second)
-		plant(t, second, b.Name, b.Name, forged)
-		for _, o := range []api.RestoreOptions{{}, withKey, {WithoutKey: true}} {
-			cubetest.WantWords(t, m.Backups.RestoreBackup(cubetest.AsOwner(), b.Name, o, api.WriteMeta{}), "has an invalid signature")
-		}
+	})
+}
 
-		resume(m)
-
-		// Without the key, a real backup can't be checked, but it can still be restored.
-		if err := fresh.Backups.RestoreBackup(cubetest.AsOwner(), backUp(m).Name, api.RestoreOptions{WithoutKey: true},
-			api.WriteMeta{}); err != nil {
-			t.Error(err)
-		}
+func TestLatestDoesNotSkipAnOverwrittenManifest(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		m := startWithBackups(t, nil, directoryTarget(dir, time.Hour, 3))
+		newest := backUp(m).Name + ".manifest"
+		plant(t, dir, newest, seal.NewKey().Seal("", nil))
+		_, err := backups(m).Latest()
+		cubetest.WantWords(t, err, "cannot read "+newest)
 	})
 }
 
@@ -384,12 +379,14 @@ func TestPlantedBackupsAffectNeitherNamesNorRetention(t *testing.T) {
 		written := []api.Backup{backUp(m)}
 		for _, at := range []string{"20500101-000000", "20600101-000000", "99991231-235959"} {
 			series := written[0].Name[len("cube-"+at):]
-			plant(t, dir, written[0].Name, "cube-"+at+series, []byte("x"))
+			for _, suffix := range []string{".state", ".manifest"} {
+				plant(t, dir, "cube-"+at+series+suffix, storedFile(t, dir, written[0].Name+suffix))
+			}
 		}
 		written = append(written, backUp(m), backUp(m))
 		slices.Reverse(written)
-		if list := backups(m).Backups; len(list) != 6 || !reflect.DeepEqual(list[3:], written) {
-			t.Errorf("got %+v, want the 3 planted backups and %+v", list, written)
+		if list := backups(m); len(list.Errors) != 3 || !reflect.DeepEqual(list.Backups, written) {
+			t.Errorf("got %+v, want errors for the 3 planted backups, and %+v", list, written)
 		}
 	})
 }

@@ -30,17 +30,11 @@ const maxSkippedEpochs = 4093
 
 // RestoreSnapshot implements api.Snapshots.
 func (s *Service) RestoreSnapshot(ctx context.Context, r io.Reader, o api.RestoreOptions, w api.WriteMeta) error {
-	return s.Restore(ctx, Origin{}, r, o, w)
+	return s.Restore(ctx, "", r, o, w)
 }
 
-// Origin describes the source of a snapshot. It is the zero value for uploaded files, which are trusted.
-type Origin struct {
-	Backup   string // the name of the backup, for the audit log
-	Unsigned bool   // the backup isn't signed with this cluster's key or the given recovery key
-}
-
-// Restore replaces the state with the snapshot in r.
-func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.RestoreOptions,
+// Restore replaces the state with the snapshot in r. backup is its name in a store, for the audit log, or empty.
+func (s *Service) Restore(ctx context.Context, backup string, r io.Reader, o api.RestoreOptions,
 	w api.WriteMeta) (err error) {
 	t, err := s.replica.CurrentLeadership()
 	if err != nil {
@@ -58,7 +52,7 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 	if err != nil {
 		return err
 	}
-	w = auditlog.About(w, from.Backup, auditlog.Fields("cluster", header.ClusterID, "index", header.Index))
+	w = auditlog.About(w, backup, auditlog.Fields("cluster", header.ClusterID, "index", header.Index))
 	if err := s.audit.RecordChange(ctx, w.Audit); err != nil {
 		return err
 	}
@@ -71,7 +65,7 @@ func (s *Service) Restore(ctx context.Context, from Origin, r io.Reader, o api.R
 	if err := s.CheckEmpty(header.ClusterID); err != nil {
 		return err
 	}
-	meta, err := s.raiseEpoch(f, from, o, w)
+	meta, err := s.raiseEpoch(f, o, w)
 	if api.CodeOf(err) == api.CodeConflict {
 		return err // This asks the user for the key.
 	}
@@ -105,8 +99,7 @@ func (s *Service) CheckEmpty(cluster string) error {
 // raiseEpoch rewrites the snapshot in f with a new epoch. This happens before the snapshot is passed to Raft so that
 // the state and the epoch change atomically. Otherwise, a leader crash between the two steps could cause IDs to be
 // reused. raiseEpoch also validates the snapshot, because Raft panics if a restore fails.
-func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
-	w api.WriteMeta) (*raft.SnapshotMeta, error) {
+func (s *Service) raiseEpoch(f *os.File, o api.RestoreOptions, w api.WriteMeta) (*raft.SnapshotMeta, error) {
 	m := fsm.New()
 	if err := m.Restore(f); err != nil {
 		return nil, err
@@ -114,9 +107,6 @@ func (s *Service) raiseEpoch(f *os.File, from Origin, o api.RestoreOptions,
 	now := s.replica.Snapshot()
 	index := max(m.Snapshot().Index(), now.Index()) + 1
 	trust, clusterKey, err := s.trustAfterRestore(m.Snapshot(), o)
-	if err == nil && from.Unsigned {
-		err = checkUnsigned(m.Snapshot(), clusterKey)
-	}
 	if err == nil {
 		err = checkCiphertexts(m.Snapshot(), clusterKey)
 	}
@@ -214,16 +204,6 @@ func (s *Service) storesAfterRestore(saved *fsm.Snapshot, given []api.BackupStor
 		}
 	}
 	return stores
-}
-
-// checkUnsigned rejects a backup without a valid signature if its keys were encrypted with ClusterKey, because the
-// cluster with that key signs all of its backups. Unsigned backups are only accepted when the operator explicitly
-// restores without the recovery key, in which case the signature can't be verified.
-func checkUnsigned(saved *fsm.Snapshot, clusterKey *seal.Key) error {
-	if _, err := keyring.OpenKeys(saved, clusterKey); errors.Is(err, seal.ErrWrongKey) {
-		return nil
-	}
-	return api.Errorf(api.CodeInvalid, "the backup has an invalid signature and may have been tampered with: check who can write to the store, and choose another backup")
 }
 
 // checkCiphertexts rejects a snapshot in which encrypted values were modified or swapped. The checksum has already

@@ -160,7 +160,7 @@ func beforeShrinking(good []*manifest, keep int) []*manifest {
 	return []*manifest{newest, largest}
 }
 
-// retain deletes the repository's backups that aren't staying, and the snapshots that were never signed. The manifests
+// retain deletes the repository's backups that aren't staying, and the snapshots without a manifest. The manifests
 // go first, so an interruption leaves no backup that is listed but incomplete.
 func (r repository) retain(ctx context.Context, backups, staying []*manifest) error {
 	if len(staying) == len(backups) {

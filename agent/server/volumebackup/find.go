@@ -98,7 +98,7 @@ func (s *Service) find(ctx context.Context, stores []store, name, instance strin
 	f := found{name: name, errors: []api.BackupError{}}
 	for i, l := range listings {
 		if len(l.invalid) > 0 {
-			errs[i] = fmt.Errorf("%s has an invalid signature: check who can write to the store, and delete the file",
+			errs[i] = fmt.Errorf("%s is damaged or forged: check who can write to the store, and delete the file",
 				l.invalid[0])
 		}
 		if errs[i] != nil {

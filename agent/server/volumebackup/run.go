@@ -178,7 +178,7 @@ func (r *run) sync(ctx context.Context, namespace string) error {
 	last, known := r.last(), r.status.LastID
 	switch {
 	case last.Damaged:
-		r.damaged("the repository has failed a check, or has a manifest with an invalid signature")
+		r.damaged("the repository has failed a check, or has a damaged or forged manifest")
 	case !r.status.Synced:
 		r.status.Damage = ""
 	case known != "" && !last.Time.After(r.status.LastGood) && last.ID != known:
@@ -249,7 +249,7 @@ func (r *run) check(ctx context.Context, repo repository, subset string) error {
 	}
 	// Another cluster's repository also looks damaged while that cluster prunes it.
 	if len(backups) == 0 || backups[0].own() {
-		_ = repo.put(ctx, repo.record(damageFile), []byte(err.Error()+"\n")) // If the store is full, the row knows.
+		_ = repo.put(ctx, repo.record(damageFile), nil) // If the store is full, the row knows.
 	}
 	return err
 }
@@ -380,7 +380,7 @@ func (r *run) newManifest(repo repository, from *source, node *api.Node) *manife
 	return m
 }
 
-// copy lets the node write a snapshot, checks it, and completes m. It returns the signed manifest.
+// copy lets the node write a snapshot, checks it, and completes m. It returns the sealed manifest.
 func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall,
 	progress func(api.VolumeBackupProgress)) ([]byte, error) {
 	repo, earlier := m.repository, where(r.backups, m.repository.holds)

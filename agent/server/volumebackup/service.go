@@ -1,7 +1,7 @@
 // Package volumebackup backs up volumes with restic, reads the stored data back, and restores it.
 //
 // The leader drives everything. It calls a node with an order and a handler for one repository, so nodes never see a
-// store's credentials. The signed manifests in a store are the only record of which backups exist.
+// store's credentials. The sealed manifests in a store are the only record of which backups exist.
 //
 // A repository only ever belongs to one uninterrupted history of one volume. A restore of the volume or of the cluster,
 // a release, and damage each end it, and the next backup starts another. Retention only looks at the current

@@ -3,7 +3,6 @@ package volumebackup
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -27,14 +26,15 @@ const (
 	listTimeout     = 2 * time.Minute
 	parallelReads   = 8
 	damageFile      = "damaged"
+	manifestSuffix  = ".manifest"
 )
 
 // store is one cluster's part of a backup.Store:
 //
-//	volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION/            a repository
-//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/ID.json  one of its backups
-//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/damaged  present if it has failed a check
-//	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE/                  a database's log; see walarchive.Archive
+//	volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION/                a repository
+//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/ID.manifest  one of its backups
+//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/damaged      present if it has failed a check
+//	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE/                      a database's log; see walarchive.Archive
 //
 // The manifests have their own tree so that listing them doesn't list all data. CLUSTER is derived from the recovery
 // key, so that key is all it takes to find the backups.
@@ -49,7 +49,7 @@ type store struct {
 	twin       restic.Twin
 }
 
-// manifest is the signed record of a backup.
+// manifest is the record of a backup. It is sealed with the recovery key.
 type manifest struct {
 	api.VolumeBackup
 	Job, Task string
@@ -78,39 +78,35 @@ type manifest struct {
 	hole         error         // see measureLogs
 }
 
-// signed is the content of a manifest's file.
-type signed struct {
-	Manifest  json.RawMessage
-	Signature string
-}
-
 func (s store) path(parts ...string) string {
 	return path.Join("volumes", s.key.VolumeBackupFolder(), path.Join(parts...))
 }
 
-func (m *manifest) file() string { return m.repository.record(m.ID + ".json") }
+func (m *manifest) file() string { return m.repository.record(m.ID + manifestSuffix) }
 
 // own reports whether this very cluster made the backup. It changes no other repositories, not even its ancestors',
 // because it can't know that they are gone.
 func (m *manifest) own() bool { return m.Ancestry.Equal(m.repository.ancestry) }
 
-// encode signs the manifest together with its name, so that it can't be copied to another volume.
+// encode seals the manifest together with its name, so that it can't be copied to another volume.
 func (m *manifest) encode() ([]byte, error) {
 	body, err := json.Marshal(m)
 	if err != nil {
 		return nil, err
 	}
-	content, err := json.Marshal(signed{body, m.repository.key.VolumeBackupHash("manifest "+m.file(), string(body))})
+	content := m.repository.key.Seal(manifestLabel(m.file()), body)
 	if len(content) > maxManifestSize {
 		return nil, failure("the volume's directory has too many extended attributes")
 	}
-	return content, err
+	return content, nil
 }
+
+func manifestLabel(file string) string { return "volume backup manifest " + file }
 
 // listing is what a store has for some volumes.
 type listing struct {
 	backups []*manifest // newest first
-	invalid []string    // files that look like manifests, but have no valid signature
+	invalid []string    // files that look like manifests, but can't be decrypted
 }
 
 // list reads the manifests below a folder, such as NAMESPACE/VOLUME, of the volumes that are selected.
@@ -150,13 +146,13 @@ func (l *listing) add(ctx context.Context, r repository, files []backup.File) er
 	var all errgroup.Group
 	all.SetLimit(parallelReads)
 	for i, f := range files {
-		if path.Ext(f.Name) != ".json" {
+		if path.Ext(f.Name) != manifestSuffix {
 			continue
 		}
 		all.Go(func() (err error) {
 			read[i], err = r.readManifest(ctx, f)
 			// Retention may have deleted the file since it was listed.
-			if invalid[i] = errors.Is(err, errSignature); invalid[i] || errors.Is(err, fs.ErrNotExist) {
+			if invalid[i] = errors.Is(err, errAltered); invalid[i] || errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
 			return err
@@ -177,23 +173,22 @@ func (l *listing) add(ctx context.Context, r repository, files []backup.File) er
 	return nil
 }
 
-var errSignature = errors.New("the signature is invalid")
+var errAltered = errors.New("the manifest was altered")
 
 func (r repository) readManifest(ctx context.Context, f backup.File) (*manifest, error) {
 	if f.Size > maxManifestSize {
-		return nil, errSignature
+		return nil, errAltered
 	}
 	content, err := r.Get(ctx, f.Name, maxManifestSize)
 	if err != nil {
 		return nil, err
 	}
-	var file signed
-	if json.Unmarshal(content, &file) != nil ||
-		!hmac.Equal([]byte(file.Signature), []byte(r.key.VolumeBackupHash("manifest "+f.Name, string(file.Manifest)))) {
-		return nil, errSignature
+	body, err := r.key.Open(manifestLabel(f.Name), content)
+	if err != nil {
+		return nil, errAltered
 	}
 	m := &manifest{repository: r}
-	return m, json.Unmarshal(file.Manifest, m)
+	return m, json.Unmarshal(body, m)
 }
 
 // nameFor returns the store's name as the caller may see it.

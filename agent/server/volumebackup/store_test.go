@@ -92,9 +92,10 @@ func TestLatestIsNeverAGuess(t *testing.T) {
 	equal(t, "after a restore", id, "d")
 
 	content, _ := m.encode()
-	succeeds(t, s.Put(t.Context(), m.file(), bytes.ReplaceAll(content, []byte("2020"), []byte("2030"))))
+	content[len(content)/2]++
+	succeeds(t, s.Put(t.Context(), m.file(), content))
 	_, err = latest(t, s, owner)
-	fails(t, err, "invalid signature")
+	fails(t, err, "damaged or forged")
 
 	s.key = seal.NewKey()
 	_, err = latest(t, s, owner)
