@@ -55,24 +55,25 @@ const (
 	FilterDriver        FilterKind = "driver"     // name of the driver
 	FilterConstraint    FilterKind = "constraint" // the condition, such as attr.class = edge
 	FilterDistinctHosts FilterKind = "distinct_hosts"
-	FilterCPU           FilterKind = "cpu"              // in thousandths of a core
-	FilterMemory        FilterKind = "memory"           // in MiB
-	FilterDisk          FilterKind = "disk"             // in MiB
-	FilterDynamicPorts  FilterKind = "dynamic ports"    // number of free ports
-	FilterPort          FilterKind = "port"             // static port number
-	FilterDevice        FilterKind = "device"           // type of device that the node must have
-	FilterFreeDevice    FilterKind = "free device"      // type of device that must be free
-	FilterVolume        FilterKind = "volume"           // volume that the node must provide
-	FilterHostPath      FilterKind = "host path"        // the node must be that of the slot's HostBinding
-	FilterVolumeData    FilterKind = "volume data"      // the node must have the slot's data; see VolumeBinding
-	FilterShared        FilterKind = "shared directory" // shared directory that the node must have mounted
-	FilterWriteLock     FilterKind = "write lock"       // shared directory that must have no other single writer
-	FilterFreeVolume    FilterKind = "free volume"      // volume that must not be in use by other instances
-	FilterImage         FilterKind = "image"            // image that the node must allow the namespace to run
-	FilterAllow         FilterKind = "allow"            // the node must be able to enforce the allow lists of ports
-	FilterTogether      FilterKind = "together"         // the node must be that of the whole job
-	FilterQuota         FilterKind = "quota"            // namespace; rules out all nodes at once
-	FilterOther         FilterKind = "other"            // catch-all for unlisted filters
+	FilterCPU           FilterKind = "cpu"               // in thousandths of a core
+	FilterMemory        FilterKind = "memory"            // in MiB
+	FilterDisk          FilterKind = "disk"              // in MiB
+	FilterDynamicPorts  FilterKind = "dynamic ports"     // number of free ports
+	FilterPort          FilterKind = "port"              // static port number
+	FilterDevice        FilterKind = "device"            // type of device that the node must have
+	FilterFreeDevice    FilterKind = "free device"       // type of device that must be free
+	FilterVolume        FilterKind = "volume"            // volume that the node must provide
+	FilterHostPath      FilterKind = "host path"         // the node must be that of the slot's HostBinding
+	FilterVolumeData    FilterKind = "volume data"       // the node must have the slot's data; see VolumeBinding
+	FilterShared        FilterKind = "shared directory"  // shared directory that the node must have mounted
+	FilterWriteLock     FilterKind = "write lock"        // shared directory that must have no other single writer
+	FilterFreeVolume    FilterKind = "free volume"       // volume that must not be in use by other instances
+	FilterImage         FilterKind = "image"             // image that the node must allow the namespace to run
+	FilterAllow         FilterKind = "allow"             // the node must be able to enforce the allow lists of ports
+	FilterPreviewRoom   FilterKind = "room for previews" // see Node.HasRoomForPreviews
+	FilterTogether      FilterKind = "together"          // the node must be that of the whole job
+	FilterQuota         FilterKind = "quota"             // namespace; rules out all nodes at once
+	FilterOther         FilterKind = "other"             // catch-all for unlisted filters
 )
 
 // Numeric reports whether the filter compares a resource request against the amount available on a node.

@@ -23,6 +23,9 @@ type Preview struct {
 	Namespace string
 	Expires   time.Time
 	Deleting  bool `json:",omitempty"` // it has expired, and can no longer be renewed
+	// FullNode is the name of the node whose almost full disk made Cube delete the preview's jobs and volumes early.
+	// The preview then stays empty until it expires, or until the next submission.
+	FullNode string `json:",omitempty"`
 }
 
 // PreviewStatus is the API representation of a preview.

@@ -111,7 +111,7 @@ func (c *Client) startFeatures(ctx context.Context, running *sync.WaitGroup) {
 	running.Go(func() { c.metering.Record(ctx) })
 	running.Go(func() { c.logHistory.Sweep(ctx, c.link.purgedJobs) })
 	running.Go(func() { c.logHistory.Watch(ctx) })
-	previews := previewgc.Collector{Runner: c.runner, Log: c.log, Purged: c.link.purgedJobs}
+	previews := previewgc.Collector{Runner: c.runner, Node: c.node.Describe, Log: c.log, Purged: c.link.purgedJobs}
 	running.Go(func() { previews.Run(ctx) })
 }
 

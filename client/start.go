@@ -24,9 +24,6 @@ func (c *Client) prepareStart(ctx context.Context, r *launch.Request) (*driver.C
 	if err := c.checkEdgePorts(t, r.Instance.Ports); err != nil {
 		return nil, err
 	}
-	if err := c.disks.CheckShare(r.Job.RootNamespace()); err != nil {
-		return nil, err
-	}
 	if r.Job.IsConsole() {
 		if err := c.disks.MakeRoomForConsole(); err != nil {
 			return nil, err

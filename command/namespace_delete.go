@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cube/api"
+	"cube/api/wording"
 	"cube/internal/lib/signal"
 )
 
@@ -129,11 +130,17 @@ func awaitDeletion(ctx context.Context, s *session, cluster api.Cluster, name st
 
 // describePreview says when a preview ends.
 func describePreview(s *session, p *api.PreviewStatus) string {
+	why := ""
+	if p.FullNode != "" {
+		why = ", because " + wording.PreviewCrowdedOut(printable(p.FullNode))
+	}
 	switch {
 	case len(p.WaitsFor) > 0:
-		return "being deleted; waits for " + someNames(p.WaitsFor)
+		return "being deleted" + why + "; waits for " + someNames(p.WaitsFor)
 	case p.Deleting:
-		return "being deleted"
+		return "being deleted" + why
+	case why != "":
+		return "deleted" + why + "; run it again to bring it back"
 	}
 	return "expires in " + duration(max(0, p.Expires.Sub(s.Now())))
 }

@@ -291,3 +291,57 @@ func TestDeletedPreviewLosesItsEphemeralDisk(t *testing.T) {
 		seedDir{u, dir}.sh(`test -z "$(find . -name rows)"`)
 	})
 }
+
+func TestOnlyPreviewsLeaveAFullDisk(t *testing.T) {
+	const source = `
+task "app" {
+  driver = "fake"
+  ephemeral_disk {}
+  volume "data" { destination = "/data" }
+}`
+	withCluster(t, 1, func(u user) {
+		node := u.c.Clients[0]
+		u.allowsPreviews(1)
+		u.previews(0, "1", source)
+		volume := u.onlyVolume()
+		dir := filepath.Join(node.DataDir(), "client", "alloc")
+		disk := launch.EphemeralDiskDir(filepath.Join(dir, u.job("review--1:app").Allocations[0].ID), 0)
+		seedDir{u, disk}.sh("touch rows")
+		u.runs(0, source, "-namespace", "staging")
+
+		node.Disk.Fill(95)
+		u.waits(15 * time.Second)
+		if _, err := os.Stat(volume.dir); err == nil || node.Instances() != 1 {
+			t.Fatalf("%d instances are left, and the volume's directory gives %v", node.Instances(), err)
+		}
+		seedDir{u, dir}.sh(`test -z "$(find . -name rows)"`)
+		why := "deleted, because a disk of node " + node.Name + " was almost full"
+		u.types(0, "namespace", "list")
+		u.shows(why)
+		u.types(1, "status", "review--1:app")
+		u.complains(why)
+
+		node.Disk.Fill(50)
+		u.waits(time.Minute)
+		if node.Instances() != 1 {
+			t.Fatal("the preview has come back by itself")
+		}
+
+		node.Disk.Fill(95)
+		u.waits(5 * time.Second)
+		u.previews(2, "1", source)
+		u.shows("too full for previews")
+		node.Disk.Fill(50)
+		u.waits(time.Minute)
+		u.types(0, "namespace", "list")
+		u.shows("expires in")
+		if node.Instances() != 2 {
+			t.Fatal("the preview doesn't run although there is room")
+		}
+
+		node.Disk.Fill(95)
+		u.comesToShow(why+"; run it again", "namespace", "status", "review--1")
+		u.types(0, "namespace", "delete", "review--1")
+		u.types(1, "namespace", "status", "review--1")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"cube/api"
 	"cube/api/brief"
@@ -211,6 +212,22 @@ func (s *Snapshot) StrayPreviews() (found []api.Preview, possible bool) {
 	return found, true
 }
 
+// PreviewsOn returns the sorted namespaces of the previews that have a volume or an allocation on the node. An
+// allocation that has ended counts, because the node keeps its files.
+func (s *Snapshot) PreviewsOn(n *api.Node) (namespaces []string) {
+	for row := range s.NodeAllRows(n.ID) {
+		namespaces = append(namespaces, api.NamespaceOf(row.Job))
+	}
+	for _, v := range n.Volumes {
+		if v.Made != nil && len(v.Namespaces) == 1 {
+			namespaces = append(namespaces, v.Namespaces[0])
+		}
+	}
+	namespaces = slices.DeleteFunc(namespaces, func(namespace string) bool { return !api.IsPreview(namespace) })
+	slices.Sort(namespaces)
+	return slices.Compact(namespaces)
+}
+
 func (t *tables) isStray(namespace string) bool {
 	parent, _ := t.quotas.get(api.RootNamespace(namespace))
 	return api.IsPreview(namespace) && parent.Quota.Previews != nil && t.Preview(namespace) == nil &&
@@ -228,6 +245,8 @@ func (t *tables) bindingsIn(namespace string) []api.VolumeBinding {
 type DeletePreview struct {
 	Namespace string
 	IfExpired bool `json:",omitempty"` // a submission may have renewed the preview in the meantime
+	// FullNode keeps the empty preview until it expires, so that it can say why it is empty. See api.Preview.
+	FullNode string `json:",omitempty"`
 }
 
 func (b *DeletePreview) apply(s *state, who string) Result {
@@ -236,14 +255,18 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 		p = &api.Preview{Namespace: b.Namespace}
 	}
 	switch {
-	case b.IfExpired && (p == nil || (!p.Deleting && p.Expires.After(s.time()))):
+	case p == nil && (b.IfExpired || b.FullNode != ""):
 		return s.done()
 	case p == nil && !s.isStray(b.Namespace):
 		return refused(s.index, api.Errorf(api.CodeInvalid, "%.80q is not a preview: see 'cube namespace list'", b.Namespace))
 	case p == nil:
 		return refused(s.index, api.Errorf(api.CodeNotFound, "preview %.80q not found", b.Namespace))
-	case !p.Deleting:
-		s.putPreview(api.Preview{Namespace: p.Namespace, Expires: s.time(), Deleting: true})
+	case b.IfExpired && !p.Deleting && p.Expires.After(s.time()):
+		return s.done()
+	}
+	if begun := b.begin(*p, s.time()); begun != *p {
+		s.putPreview(begun)
+		p = &begun
 	}
 	left := s.PreviewRemains(b.Namespace)
 	for _, name := range left.running {
@@ -254,10 +277,29 @@ func (b *DeletePreview) apply(s *state, who string) Result {
 			s.purgeJob(name)
 		}
 	}
-	if left.empty() {
-		s.forgetPreview(b.Namespace)
+	if !left.empty() {
+		return s.done()
+	}
+	s.forgetPreview(b.Namespace)
+	if p.FullNode != "" {
+		p.Deleting = false
+		s.putPreview(*p)
 	}
 	return s.done()
+}
+
+// begin returns the preview's row for the time of its deletion.
+func (b *DeletePreview) begin(p api.Preview, now time.Time) api.Preview {
+	byLeader := b.IfExpired || b.FullNode != ""
+	if p.Deleting && (byLeader || p.FullNode == "") {
+		return p
+	}
+	if b.FullNode == "" {
+		p.Expires = now
+	}
+	p.Deleting = true
+	p.FullNode = b.FullNode
+	return p
 }
 
 // forgetPreview deletes the rows that would otherwise outlive purged jobs.

@@ -112,6 +112,14 @@ func (r *request) requireAllow() {
 	}
 }
 
+// requireRoomForPreview keeps a preview off the nodes on which the leader would delete it at once.
+func (r *request) requireRoomForPreview() {
+	if r.job.IsPreview() {
+		r.addFixed("room for previews", filter{Filter: api.Filter{Kind: api.FilterPreviewRoom}},
+			(*api.Node).HasRoomForPreviews, func(*api.Node) api.Reason { return "" })
+	}
+}
+
 func (r *request) requireDistinctHosts() {
 	r.others = append(r.others, filter{
 		Filter: api.Filter{Kind: api.FilterDistinctHosts},

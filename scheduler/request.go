@@ -62,6 +62,7 @@ func newRequest(v *view, job *api.Job, t *api.Task) *request {
 	r.requireDriver()
 	r.requireImages()
 	r.requireAllow()
+	r.requireRoomForPreview()
 	for _, c := range t.Constraints {
 		if c.Operator == api.OpDistinctHosts {
 			r.distinct = true

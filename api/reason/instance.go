@@ -66,10 +66,9 @@ const (
 	StillAnswers    = Plain("still-answers")
 	Silent          = Plain("no-answer")
 	DiskStalled     = Plain("disk-stalled")
-	DiskShare       = Args2[string, int64]("disk-share") // namespace, MiB
-	EngineLost      = Args1[string]("engine-lost")       // node
-	NetworkReplaced = Args1[string]("network-replaced")  // task
-	AddressChanged  = Args1[string]("address-changed")   // new address
+	EngineLost      = Args1[string]("engine-lost")      // node
+	NetworkReplaced = Args1[string]("network-replaced") // task
+	AddressChanged  = Args1[string]("address-changed")  // new address
 
 	// Why a node doesn't start an instance before it has reached a server.
 	OfflineNew        = Plain("offline-new")

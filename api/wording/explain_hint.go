@@ -27,6 +27,8 @@ func remedy(d *api.NodeDiagnosis) string {
 			conditions = append(conditions, "its "+f.Name+" driver could run the task")
 		case api.FilterAllow:
 			conditions = append(conditions, `the node could enforce "allow"`)
+		case api.FilterPreviewRoom:
+			conditions = append(conditions, "its disk had more room")
 		case api.FilterDatacenter:
 			conditions = append(conditions, "the job allowed datacenter "+Seen(&f.FilterResult))
 		case api.FilterDynamicPorts:

@@ -62,6 +62,8 @@ func seen(kind api.FilterKind, values string, least, most int64) string {
 	switch {
 	case kind == api.FilterDistinctHosts:
 		return "has an instance"
+	case kind == api.FilterPreviewRoom:
+		return "an almost full disk"
 	case kind == api.FilterAllow:
 		return "not available"
 	case !kind.Numeric():

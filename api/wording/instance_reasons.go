@@ -80,11 +80,7 @@ var instancePhrases = map[reason.Kind]func(a arguments) string{
 	},
 	reason.Exit:        func(a arguments) string { return api.ExitText(a.number(1), a.number(2)) },
 	reason.OutOfMemory: func(a arguments) string { return "out of memory" + limit(a.number(1)) },
-	reason.DiskShare: func(a arguments) string {
-		return "the node's disk is almost full, and namespace " + a.text(1) + " uses " +
-			api.FormatMiB(int64(a.number(2))) + " of it, which is more than its share"
-	},
-	reason.SlowStart: func(a arguments) string { return "waiting for " + starter(a.text(1)) + " to start it" },
+	reason.SlowStart:   func(a arguments) string { return "waiting for " + starter(a.text(1)) + " to start it" },
 	reason.StartStuck: func(a arguments) string {
 		return starter(a.text(1)) + " has not started it after " + a.text(2) + ", and may need a restart"
 	},

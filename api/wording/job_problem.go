@@ -108,6 +108,8 @@ func whatWouldFit(nearest *api.NodeDiagnosis) string {
 		action = "Bring the node back: check the machine and its Cube agent."
 	case first == api.FilterReady || first == api.FilterDriver:
 		action = "To see what is wrong with the node, run 'cube node status " + nearest.Name + "'."
+	case first == api.FilterPreviewRoom:
+		action = "Free up space on the node. 'cube cluster status' says what uses the most."
 	case first == api.FilterQuota:
 		action = "To see the quota usage, run 'cube namespace status " + nearest.Failures[0].Name + "'."
 	case len(others.Failures) == 0:

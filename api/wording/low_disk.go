@@ -6,6 +6,8 @@ import (
 	"cube/api"
 )
 
+const tooFullForPreviews = "a disk that is too full for previews"
+
 // LowDisk describes a disk that is running out of room, such as "the disk at / is 93% full".
 func LowDisk(d api.LowDisk) string {
 	switch {
@@ -23,7 +25,7 @@ func LowDisk(d api.LowDisk) string {
 func LowDiskProblem(object api.ProblemObject, id, machine string, d api.LowDisk) api.Problem {
 	p := api.Problem{ID: "disk/" + id + d.Mount, Kind: api.KindDiskLow,
 		Object: object, Name: machine, Severity: api.SeverityError, Summary: "Disk is almost full",
-		Reason: "On " + machine + ", " + LowDisk(d) + ".", Hint: lowDiskHint(d)}
+		Reason: "On " + machine + ", " + LowDisk(d) + "." + diskUse(d.Use), Hint: lowDiskHint(d)}
 	switch d.Level {
 	case api.DiskLow:
 		p.Severity = api.SeverityWarning
@@ -33,6 +35,33 @@ func LowDiskProblem(object api.ProblemObject, id, machine string, d api.LowDisk)
 	}
 	return p
 }
+
+// diskUse returns a sentence with a leading space, or "" if the disk has not been measured.
+func diskUse(u api.DiskUse) string {
+	var largest string
+	switch u.Kind {
+	case api.DiskUseVolume:
+		largest = "volume " + u.Name
+	case api.DiskUseTrash:
+		largest = "the trash of volume " + u.Name
+	case api.DiskUseJob:
+		largest = "the files and logs of job " + u.Name
+	}
+	largest += " (" + api.FormatBytes(u.Size) + ")"
+	other := "images and files outside Cube (" + api.FormatBytes(u.Other) + ")"
+	switch {
+	case u.Size+u.Other == 0:
+		return ""
+	case u.Size == 0:
+		return " The most space goes to " + other + "."
+	case u.Size < u.Other:
+		return " The most space goes to " + other + ", and then to " + largest + "."
+	}
+	return " The most space goes to " + largest + "."
+}
+
+// PreviewCrowdedOut says why Cube has deleted a preview early. See api.Preview.FullNode.
+func PreviewCrowdedOut(node string) string { return "a disk of node " + node + " was almost full" }
 
 func lowDiskHint(d api.LowDisk) string {
 	if d.Inodes {

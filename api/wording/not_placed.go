@@ -96,6 +96,8 @@ func filterCount(e *api.Explanation, i int) string {
 		return fmt.Sprintf("%s%smeet constraint %s (found: %s)", nodes, do, f.Name, seen)
 	case api.FilterAllow:
 		return nodes + " " + cannotEnforceAllow
+	case api.FilterPreviewRoom:
+		return nodes + have + tooFullForPreviews
 	case api.FilterDistinctHosts:
 		return nodes + " already" + have + "an instance (distinct_hosts)"
 	case api.FilterPort:
@@ -165,6 +167,8 @@ func failure(f api.Filter, wanted, seen string) string {
 		return fmt.Sprintf("does not meet constraint %s (found: %s)", f.Name, seen)
 	case api.FilterAllow:
 		return cannotEnforceAllow
+	case api.FilterPreviewRoom:
+		return "has " + tooFullForPreviews
 	case api.FilterDistinctHosts:
 		return "already has an instance (distinct_hosts)"
 	case api.FilterPort:

@@ -7,7 +7,6 @@ import (
 
 	"cube/api"
 	"cube/client/driver"
-	"cube/client/fingerprint"
 	"cube/internal/lib/diskspace"
 )
 
@@ -73,11 +72,13 @@ func (w *Watcher) measure(d *disk) diskspace.Space {
 	return space
 }
 
-// lowDisks returns the disks that are short of room.
-func (w *Watcher) lowDisks() (low []fingerprint.LowDisk) {
+// lowDisks returns the disks that are short of room. What uses them is left out until a survey has found it.
+func (w *Watcher) lowDisks() (low []disk) {
 	for _, d := range w.disks {
 		if d.low.Level != "" {
-			low = append(low, fingerprint.LowDisk{LowDisk: d.low, Data: d.data, Engine: d.engine})
+			d.low.Data = d.data
+			d.low.Engine = d.engine
+			low = append(low, d)
 		}
 	}
 	return low

@@ -76,13 +76,15 @@ type ImageChecker interface {
 type DiskUser interface {
 	// DataDirs returns the directories on this machine that the engine writes to. The first one holds those files.
 	DataDirs(ctx context.Context) ([]string, error)
-	// DiskUse finds the files, which can take long. On error, it returns what it has found so far.
-	DiskUse(ctx context.Context) (DiskUse, error)
+	// DiskUse measures the containers, which can take long.
+	DiskUse(ctx context.Context) ([]DiskUse, error)
 }
 
-// DiskUse describes what allocations keep in a driver's data directory.
+// DiskUse describes what a container keeps in a driver's data directories.
 type DiskUse struct {
-	Layers map[api.ID]int64 // bytes in the containers' writable layers
+	Allocation api.ID
+	Layer      int64  // bytes in its writable layer
+	Dir        string // the directory with its log, and with files such as /etc/hosts
 }
 
 // Orphan is a container that this agent started under another node ID or in another cluster, usually before it lost its

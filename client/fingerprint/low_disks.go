@@ -7,15 +7,8 @@ import (
 	"cube/api/wording"
 )
 
-// LowDisk is a disk that is running out of room, and what is on it.
-type LowDisk struct {
-	api.LowDisk
-	Data   bool // the client's data directory, which every driver needs
-	Engine bool // the files of the default driver's engine
-}
-
 // SetLowDisks tells the servers which disks are running out of room. A full one is a fault of the drivers that need it.
-func (n *Node) SetLowDisks(disks []LowDisk) {
+func (n *Node) SetLowDisks(disks []api.LowDisk) {
 	n.mu.Lock()
 	same := slices.Equal(n.lowDisks, disks)
 	n.lowDisks = disks
@@ -27,13 +20,13 @@ func (n *Node) SetLowDisks(disks []LowDisk) {
 }
 
 // withFullDisks returns the status of a driver, given the disks.
-func withFullDisks(name string, info api.DriverInfo, disks []LowDisk) api.DriverInfo {
+func withFullDisks(name string, info api.DriverInfo, disks []api.LowDisk) api.DriverInfo {
 	for _, d := range disks {
 		needed := d.Data || (d.Engine && name == api.DefaultDriver)
 		if info.Healthy && needed && d.Level == api.DiskFull {
 			info.Healthy = false
 			info.Fault = api.FaultFull
-			info.Reason = wording.LowDisk(d.LowDisk)
+			info.Reason = wording.LowDisk(d)
 		}
 	}
 	return info

@@ -61,8 +61,8 @@ type Node struct {
 	devices      foundDevices
 	volumes      foundVolumes
 	orphans      foundOrphans
-	lowDisks     []LowDisk // replaced, never modified
-	specialFiles []string  // replaced, never modified
+	lowDisks     []api.LowDisk // replaced, never modified
+	specialFiles []string      // replaced, never modified
 }
 
 // New returns a Node.
@@ -236,10 +236,7 @@ func (n *Node) Update() {
 	node := &api.Node{
 		Attributes: attributes, Meta: settings.Meta, Resources: settings.available(n.total), Access: settings.Access,
 		Drivers: infos, Devices: devices.groups, Volumes: volumes.list, Trash: volumes.trash,
-		SharedDirectories: volumes.shared, SpecialFiles: specialFiles,
-	}
-	for _, d := range lowDisks {
-		node.LowDisks = append(node.LowDisks, d.LowDisk)
+		SharedDirectories: volumes.shared, SpecialFiles: specialFiles, LowDisks: lowDisks,
 	}
 	n.cfg.Complete(node)
 	if old := n.node.Load(); old == nil || !reflect.DeepEqual(old, node) {

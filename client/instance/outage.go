@@ -19,7 +19,7 @@ const (
 	OutageSilent                  // the instance doesn't answer, is not running, or should stop
 )
 
-// machineEvent is an event about the machine. Only Evicted counts against the restart policy.
+// machineEvent is an event about the machine. It doesn't count against the restart policy.
 type machineEvent interface {
 	apply(a *State, p *Policy, now time.Time)
 }

@@ -14,18 +14,26 @@ import (
 	"cube/internal/lib/signal"
 )
 
-const interval = 30 * time.Second
+const (
+	interval      = 30 * time.Second
+	shortInterval = 2 * time.Second // while a disk is almost full
+)
 
 // Collector asks the servers only while the node has ended instances of previews.
 type Collector struct {
 	Runner *runner.Handle
+	Node   func() *api.Node
 	Log    hclog.Logger
 	Purged func(ctx context.Context, jobs []string) (*rpc.PurgeAnswer, error)
 }
 
 // Run blocks until ctx is done.
 func (c Collector) Run(ctx context.Context) {
-	for signal.Pause(ctx, interval) {
+	for due := time.Now().Add(interval); signal.Pause(ctx, shortInterval); {
+		if time.Now().Before(due) && c.Node().HasRoomForPreviews() {
+			continue
+		}
+		due = time.Now().Add(interval)
 		if err := c.collect(ctx); err != nil {
 			c.Log.Debug("failed to remove the data of deleted previews, will retry", "error", err)
 		}

@@ -8,7 +8,6 @@ import (
 
 	"cube/api"
 	"cube/api/reason"
-	"cube/api/wording"
 	"cube/client/driver"
 	"cube/client/instance"
 )
@@ -77,12 +76,20 @@ func (r *Loop) remove(a *instance.Allocation, d *managedDriver) {
 	}, nil)
 }
 
+// previewGrace limits a preview's kill_timeout while a disk is almost full. It may be writing, and its data is lost
+// anyway.
+const previewGrace = time.Second
+
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
 func (r *Loop) killSettings(a *instance.Allocation) (signal string, timeout time.Duration) {
-	if t := r.Task(a); t != nil {
-		return t.KillSignal, t.KillTimeout
+	t := r.Task(a)
+	if t == nil {
+		return "", api.DefaultKillTimeout
 	}
-	return "", api.DefaultKillTimeout
+	if api.IsPreview(api.NamespaceOf(a.Job())) && !r.cfg.Node.Describe().HasRoomForPreviews() {
+		return t.KillSignal, min(t.KillTimeout, previewGrace)
+	}
+	return t.KillSignal, t.KillTimeout
 }
 
 // advanceDrain counts a draining instance's connections when the next count is due. Unlike other driver calls, this
@@ -106,33 +113,4 @@ func (r *Loop) advanceDrain(a *instance.Allocation, now time.Time) {
 		}
 		r.Post(func(r *Loop) { r.Send(ref, instance.Counted{Open: open, Err: err}) })
 	})
-}
-
-// evictionGrace replaces the task's kill_timeout, during which the instance could keep writing.
-const evictionGrace = time.Second
-
-// Evict stops all of an allocation's containers, including those that are already taking their time to stop.
-func (r *Loop) Evict(id api.ID, event instance.Evicted) {
-	a := r.allocs[id]
-	if a == nil || r.drivers[a.Driver()] == nil {
-		return
-	}
-	if a.Stage() == instance.StageRunning {
-		r.cfg.Log.Warn("stopping instance", "instance", api.InstanceName(a.Job(), a.Task(), a.Slot()),
-			"reason", wording.Reason(event.Reason))
-	}
-	var handles []driver.Handle
-	for _, m := range a.Containers() {
-		handles = append(handles, m.Old()...)
-		if m.HasInstance() {
-			handles = append(handles, m.Instance())
-		}
-	}
-	r.Step(a, event)
-	d := r.drivers[a.Driver()]
-	killSignal, _ := r.killSettings(a)
-	for _, h := range handles {
-		// The regular stop, which runs at the same time, reports errors and retries.
-		r.Go(func(r *Handle) { _, _ = d.Stop(r.calls, h, killSignal, evictionGrace) })
-	}
 }

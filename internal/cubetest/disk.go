@@ -44,6 +44,4 @@ func (d onDisk) Start(ctx context.Context, c *driver.Config, p driver.Progress) 
 
 func (onDisk) DataDirs(context.Context) ([]string, error) { return []string{"/"}, nil }
 
-func (onDisk) DiskUse(context.Context) (driver.DiskUse, error) {
-	return driver.DiskUse{}, nil
-}
+func (onDisk) DiskUse(context.Context) ([]driver.DiskUse, error) { return nil, nil }

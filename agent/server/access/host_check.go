@@ -206,7 +206,7 @@ func (c *HostCheck) Instance(row model.AllocationRow) error {
 	}
 	j := c.snapshot().JobVersion(row.Job, row.Version)
 	if j == nil || j.Task(row.Task) == nil {
-		return view.JobNotFound(row.Job)
+		return view.JobNotFound(c.snapshot(), row.Job)
 	}
 	t, n := j.Task(row.Task).ForSlot(row.Slot), c.snapshot().Node(row.Node)
 	for _, v := range t.Volumes {

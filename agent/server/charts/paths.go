@@ -25,7 +25,7 @@ func (s *Service) JobPaths(ctx context.Context, job string) (*api.Paths, error) 
 	}
 	snapshot := s.replica.Snapshot()
 	if snapshot.Job(job) == nil {
-		return nil, view.JobNotFound(job)
+		return nil, view.JobNotFound(snapshot, job)
 	}
 	who := api.PermissionsFrom(ctx).Who
 	if err := s.reads.Wait(ctx, who, share.Each(maxReadsPerCaller)); err != nil {

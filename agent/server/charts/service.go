@@ -56,7 +56,7 @@ func (s *Service) JobCharts(ctx context.Context, name string, last time.Duration
 	snapshot := s.replica.Snapshot()
 	job := snapshot.Job(name)
 	if job == nil {
-		return nil, view.JobNotFound(name)
+		return nil, view.JobNotFound(snapshot, name)
 	}
 	b := newBuilder(s.replica.Time(), last)
 	b.expectJob(job)

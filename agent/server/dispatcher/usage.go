@@ -35,7 +35,7 @@ func (s *Service) Usage(ctx context.Context, q api.UsageQuery) (*api.UsageReport
 			return nil, err
 		}
 		if snapshot.Job(job) == nil {
-			return nil, view.JobNotFound(job)
+			return nil, view.JobNotFound(snapshot, job)
 		}
 		req.add(snapshot.JobRows(job))
 	}

@@ -27,7 +27,7 @@ func (s *Service) AccessLog(ctx context.Context, job string, q api.AccessLogQuer
 	}
 	snapshot := s.replica.Snapshot()
 	if snapshot.Job(job) == nil {
-		return nil, view.JobNotFound(job)
+		return nil, view.JobNotFound(snapshot, job)
 	}
 	cursor, err := url.ParseQuery(q.Cursor)
 	if err != nil || q.Tail < 0 {

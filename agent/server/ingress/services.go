@@ -37,7 +37,7 @@ func (s *Service) JobServices(ctx context.Context, name string, q api.Query) ([]
 		Get: func(snapshot *fsm.Snapshot) ([]*api.ServiceView, error) {
 			j := snapshot.Job(name)
 			if j == nil {
-				return nil, view.JobNotFound(name)
+				return nil, view.JobNotFound(snapshot, name)
 			}
 			rows := map[string][]model.AllocationRow{}
 			for row := range snapshot.JobAllRows(name) {

@@ -145,7 +145,7 @@ func (s *Service) Job(ctx context.Context, name string, q api.Query) (*api.JobSt
 		Get: func(snapshot *fsm.Snapshot) (*api.JobStatus, error) {
 			job := snapshot.Job(name)
 			if job == nil {
-				return nil, view.JobNotFound(name)
+				return nil, view.JobNotFound(snapshot, name)
 			}
 			status := &api.JobStatus{Job: view.Job(job),
 				Deployment: deployments.View(snapshot, snapshot.Deployment(name)), Summary: snapshot.Summary(name),

@@ -23,7 +23,7 @@ func (s *Service) ExplainJob(ctx context.Context, name string) (*api.JobDiagnosi
 		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.JobDiagnosis, error) {
 			job := snapshot.Job(name)
 			if job == nil {
-				return nil, view.JobNotFound(name)
+				return nil, view.JobNotFound(snapshot, name)
 			}
 			d := &api.JobDiagnosis{Job: name, Summary: snapshot.Summary(name), MadeAt: job.SubmittedAt,
 				MadeBy: job.SubmittedBy, MadeFrom: wording.Reason(job.Provenance()),

@@ -24,7 +24,7 @@ func readJob[T any](ctx context.Context, s *Service, name string, q api.Query,
 		Get: func(snapshot *fsm.Snapshot) (none T, _ error) {
 			job := snapshot.Job(name)
 			if job == nil {
-				return none, view.JobNotFound(name)
+				return none, view.JobNotFound(snapshot, name)
 			}
 			return get(snapshot, job)
 		},

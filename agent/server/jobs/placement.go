@@ -42,7 +42,7 @@ func placement(snapshot *fsm.Snapshot, name string, f api.InstanceFilter,
 	job := snapshot.Job(name)
 	switch {
 	case job == nil:
-		return nil, view.JobNotFound(name)
+		return nil, view.JobNotFound(snapshot, name)
 	case job.Stopped:
 		return &api.PlacementReport{Summary: "The job is stopped"}, nil
 	}

@@ -23,7 +23,7 @@ func (s *Service) PurgeJob(_ context.Context, name string, w api.WriteMeta) erro
 	job := snapshot.Job(name)
 	switch {
 	case job == nil:
-		return view.JobNotFound(name)
+		return view.JobNotFound(snapshot, name)
 	case !job.Stopped:
 		return api.Errorf(api.CodeConflict, "job %.80q must be stopped before it can be purged", name)
 	}

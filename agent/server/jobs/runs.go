@@ -59,7 +59,7 @@ func launcherKeys(name string, keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.
 func checkLauncher(snapshot *fsm.Snapshot, name string) error {
 	switch j := snapshot.Job(name); {
 	case j == nil:
-		return view.JobNotFound(name)
+		return view.JobNotFound(snapshot, name)
 	case !j.Launches():
 		return api.Errorf(api.CodeInvalid, "job %q has no runs, because it is neither parameterized nor periodic. For its instances, run 'cube task status %[1]s'", name)
 	}

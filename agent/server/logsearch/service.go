@@ -49,7 +49,7 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 	snapshot := s.replica.Snapshot()
 	job := snapshot.Job(name)
 	if job == nil {
-		return nil, view.JobNotFound(name)
+		return nil, view.JobNotFound(snapshot, name)
 	}
 	if err := q.Check(); err != nil {
 		return nil, err

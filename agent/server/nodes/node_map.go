@@ -30,7 +30,7 @@ func (s *Service) NodeMap(ctx context.Context, job string, q api.Query) (*api.No
 // nodeMap summarizes all nodes. It contains only replicated data, so that a blocking query notices every change.
 func nodeMap(s *fsm.Snapshot, job string) (*api.NodeMap, error) {
 	if job != "" && s.Job(job) == nil {
-		return nil, view.JobNotFound(job)
+		return nil, view.JobNotFound(s, job)
 	}
 	var nodes []*api.Node
 	named := map[string]int{}

@@ -1,5 +1,5 @@
 // Package previews turns submitted jobs into a copy that can run beside production, and deletes such copies when they
-// expire. See api.Preview.
+// expire or a disk runs out of room. See api.Preview.
 package previews
 
 import (
@@ -18,6 +18,10 @@ const (
 	pollInterval   = time.Second // while a preview is being deleted
 	strayInterval  = time.Minute // Polling is cheaper than watching every node of a large cluster.
 	discardTimeout = time.Minute // A node that hangs must not hold up the other previews for good.
+
+	diskPause = time.Second / 2 // lets one pass over the nodes handle a burst of changes
+	// recheckInterval catches an instance that the scheduler placed just as its node ran out of room.
+	recheckInterval = 10 * time.Second
 )
 
 // Service implements api.Previews. It is safe for concurrent use.
@@ -49,9 +53,12 @@ func (s *Service) DeletePreview(ctx context.Context, namespace string, w api.Wri
 	return err
 }
 
-// Lead deletes the previews that have expired.
+// Lead deletes the previews that have expired, and those on a disk that is almost full.
 func (s *Service) Lead(l *replica.Leadership) {
 	state := s.replica.LoopState("previews")
+	l.Go(func(ctx context.Context) error {
+		return loop.Run(ctx, state.Now, func(time.Time) (loop.Wakeup, error) { return relieveDisks(&state) })
+	})
 	l.Go(func(ctx context.Context) error {
 		return loop.Run(ctx, state.Now, func(now time.Time) (loop.Wakeup, error) {
 			next := loop.Wakeup{Changes: [4]<-chan struct{}{state.Watch(fsm.TableQuotas)}}
@@ -73,6 +80,33 @@ func (s *Service) Lead(l *replica.Leadership) {
 			return next, nil
 		})
 	})
+}
+
+// relieveDisks begins to delete the previews on the nodes that have no room for them. It only watches the nodes while
+// there are previews.
+func relieveDisks(state *loop.State) (loop.Wakeup, error) {
+	next := loop.Wakeup{Changes: [4]<-chan struct{}{state.Watch(fsm.TableQuotas)}, Pause: diskPause}
+	if len(state.Machine.Snapshot().Previews()) == 0 {
+		return next, nil
+	}
+	next.Changes[1] = state.Watch(fsm.TableNodes)
+	snapshot := state.Machine.Snapshot()
+	for n := range snapshot.Nodes() {
+		if n.HasRoomForPreviews() || n.Status != api.NodeReady { // A node that is away can't give anything back.
+			continue
+		}
+		next.At = state.Now().Add(recheckInterval)
+		for _, namespace := range snapshot.PreviewsOn(n) {
+			if p := snapshot.Preview(namespace); p == nil || p.Deleting {
+				continue
+			}
+			state.Logger.Warn("deleting a preview, because a disk is almost full", "preview", namespace, "node", n.Name)
+			if err := state.Apply(&fsm.DeletePreview{Namespace: namespace, FullNode: n.Name}); err != nil {
+				return next, err
+			}
+		}
+	}
+	return next, nil
 }
 
 // advance takes one step in deleting a preview. It writes nothing while it waits.

@@ -25,7 +25,11 @@ func Job(j *api.Job) *api.Job {
 }
 
 // JobNotFound returns the error for a job that doesn't exist.
-func JobNotFound(name string) error {
+func JobNotFound(snapshot *fsm.Snapshot, name string) error {
+	if p := snapshot.Preview(api.NamespaceOf(name)); p != nil && p.FullNode != "" {
+		return api.Errorf(api.CodeNotFound, "job %.80q not found: its preview was deleted, because %s", name,
+			wording.PreviewCrowdedOut(p.FullNode))
+	}
 	return api.Errorf(api.CodeNotFound, "job %.80q not found", name)
 }
 
@@ -33,7 +37,7 @@ func JobNotFound(name string) error {
 func JobKeys(name string, tables ...fsm.Table) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
 	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) {
 		if snapshot.Job(name) == nil {
-			return nil, JobNotFound(name)
+			return nil, JobNotFound(snapshot, name)
 		}
 		keys := make([]fsm.WatchKey, len(tables))
 		for i, t := range tables {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/container"
 
-	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/diskspace"
 )
@@ -44,24 +44,26 @@ func (d *Driver) DataDirs(ctx context.Context) ([]string, error) {
 }
 
 // DiskUse implements driver.DiskUser.
-func (d *Driver) DiskUse(ctx context.Context) (driver.DiskUse, error) {
-	use := driver.DiskUse{Layers: map[api.ID]int64{}}
-	if err := d.negotiate(ctx); err != nil {
-		return use, err
+func (d *Driver) DiskUse(ctx context.Context) ([]driver.DiskUse, error) {
+	dirs, err := d.DataDirs(ctx)
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	list, err := d.engine().ContainerList(ctx, container.ListOptions{All: true, Size: true, Filters: d.ownFilters()})
 	if err != nil {
-		return use, fmt.Errorf("failed to list containers: %s", d.errorText(err))
+		return nil, fmt.Errorf("failed to list containers: %s", d.errorText(err))
 	}
+	dockerRoot := dirs[len(dirs)-1]
+	var uses []driver.DiskUse
 	for _, c := range list {
 		if h, ok := d.handle(c.ID, c.Labels); ok {
-			// Docker counts the holes of sparse files, so a size can be large enough to overflow a sum.
-			use.Layers[h.Key.Allocation] += min(max(0, c.SizeRw), 1<<46)
+			uses = append(uses, driver.DiskUse{Allocation: h.Key.Allocation, Layer: c.SizeRw,
+				Dir: filepath.Join(dockerRoot, "containers", c.ID)})
 		}
 	}
-	return use, nil
+	return uses, nil
 }
 
 // ImageDiskUsage implements driver.ImageStore.

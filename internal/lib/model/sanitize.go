@@ -71,6 +71,7 @@ func SanitizeNode(n *api.Node) {
 	n.LowDisks = n.LowDisks[:min(len(n.LowDisks), api.MaxLowDisks)]
 	for i, d := range n.LowDisks {
 		n.LowDisks[i].Mount = brief.Text(d.Mount, maxNodeLabel)
+		n.LowDisks[i].Use.Name = brief.Text(d.Use.Name, maxNodeLabel)
 	}
 	n.Trash = n.Trash[:min(len(n.Trash), api.MaxNodeVolumes)]
 	for i, v := range n.Volumes {
