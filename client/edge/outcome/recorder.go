@@ -23,6 +23,12 @@ type Request struct {
 	Outcome api.RequestOutcome
 	Version uint64 // of the instance that was tried last; 0 if there was none, and for connections
 	Fingerprint
+
+	// These fields help to tell a scanner's request from a real one.
+	Headers   uint32 // see HashHeaders
+	HasBody   bool
+	Odd       bool // its method is unusual, or the program says that it doesn't implement the request
+	FrontPage bool // it is a GET for the route's own path
 }
 
 // Recorder is safe for concurrent use. The zero value records nothing until SetIngress is called.
@@ -67,14 +73,23 @@ func (r *Recorder) Record(q Request, now time.Time) {
 		return
 	}
 	if state == nil {
-		state = &route{periodEnd: now.Add(period)}
+		state = &route{periodEnd: now.Add(period), usual: &usual{}}
 		r.routes[q.Route] = state
 	}
+	v := believed
+	if q.Outcome == api.OutcomeServed {
+		state.usual.noteServed(&q)
+	} else if q.Outcome.Failed() {
+		v = state.usual.noteFailed(&q, now)
+	}
 	was := state.failing
-	if state.add(q.Outcome, q.URL, now); state.failing && !was {
+	if v == believed {
+		state.add(&q, now)
+	}
+	if state.failing && !was {
 		r.began.Notify()
 	}
-	if q.Version == 0 || q.Outcome == api.OutcomeRejected {
+	if q.Version == 0 || q.Outcome == api.OutcomeRejected || v == provoked {
 		return
 	}
 	s := r.samples[q.Route.Service]

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"net/http"
 	"net/netip"
 	"testing"
 	"time"
@@ -71,6 +72,73 @@ func TestWhichRoutesFail(t *testing.T) {
 		}
 		if v.gets("2", time.Second, 30*time.Second); v.fails() {
 			t.Errorf("%s: no recovery", name)
+		}
+	}
+}
+
+func TestOnlyRealFailuresCount(t *testing.T) {
+	const customer, scanner = 1, 2
+	send := func(from int, method, path string, changes ...func(*Request)) Request {
+		q := Request{Route: shop, Outcome: api.OutcomeError, Version: 1, HasBody: method == "POST",
+			FrontPage:   method == "GET" && path == "/",
+			Fingerprint: FingerprintOf(netip.AddrFrom4([4]byte{10, 0, 0, byte(from)}), method, path)}
+		for _, change := range changes {
+			change(&q)
+		}
+		return q
+	}
+	odd := func(q *Request) { q.Odd = true }
+	header := func(q *Request) { q.Headers = HashHeaders(http.Header{"X-Odd": {"1"}}) }
+	gets := func(o api.RequestOutcome) func(*Request) { return func(q *Request) { q.Outcome = o } }
+	word := func(i int) string { return "/" + string(rune('a'+i)) }
+	site := []Request{send(customer, "GET", "/"), send(customer, "GET", "/item/1"), send(customer, "POST", "/orders")}
+	for name, c := range map[string]struct {
+		served        []Request
+		failing       func(i int) Request
+		alarm, sample bool
+	}{
+		"odd method":       {nil, func(int) Request { return send(scanner, "PROPFIND", "/", odd) }, false, false},
+		"from a botnet":    {site, func(i int) Request { return send(10+i, "HEAD", "/", odd) }, false, false},
+		"odd path":         {site, func(int) Request { return send(scanner, "GET", "/.env") }, false, true},
+		"odd ID":           {site, func(int) Request { return send(scanner, "GET", "/item/1'") }, false, false},
+		"odd body":         {site, func(int) Request { return send(scanner, "POST", "/orders") }, false, false},
+		"odd header":       {site, func(int) Request { return send(customer, "GET", "/", header) }, false, false},
+		"scan of new site": {nil, func(i int) Request { return send(scanner, "GET", word(i)) }, false, true},
+		"closed connection": {site, func(int) Request {
+			return send(scanner, "GET", "/%00", gets(api.OutcomeNoAnswer))
+		}, false, true},
+		"held connection": {site, func(int) Request {
+			return send(scanner, "GET", "/events", gets(api.OutcomeAbandoned))
+		}, false, true},
+
+		"page breaks":            {site, func(int) Request { return send(3, "GET", "/item/1") }, true, true},
+		"API breaks":             {site, func(int) Request { return send(customer, "POST", "/orders") }, true, true},
+		"for new customers":      {site, func(i int) Request { return send(10+i, "POST", "/orders") }, true, true},
+		"new page is broken":     {site, func(i int) Request { return send(10+i, "GET", word(i)) }, true, true},
+		"front page never ran":   {site[1:], func(int) Request { return send(3, "GET", "/") }, true, true},
+		"site broken from start": {nil, func(int) Request { return send(3, "GET", "/health") }, true, true},
+		"API broken from start":  {nil, func(int) Request { return send(3, "POST", "/orders") }, true, true},
+		"WebDAV breaks": {[]Request{send(customer, "PROPFIND", "/", odd)}, func(int) Request {
+			return send(customer, "PROPFIND", "/", odd)
+		}, true, true},
+		"no instance": {site, func(i int) Request {
+			return send(scanner, "PROPFIND", word(i), odd, gets(api.OutcomeNoInstance))
+		}, true, true},
+	} {
+		v := newVisitor()
+		for _, q := range c.served {
+			q.Outcome = api.OutcomeServed
+			v.Record(q, v.now)
+		}
+		alarm := false
+		for i := range 8 {
+			v.now = v.now.Add(7 * time.Second)
+			v.Record(c.failing(i), v.now)
+			alarm = alarm || v.fails()
+		}
+		samples, _ := v.RequestSamples(t.Context(), shop.Service)
+		if sample := len(samples) > len(c.served); alarm != c.alarm || sample != c.sample {
+			t.Errorf("%s: alarm = %t, sampled = %t", name, alarm, sample)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (c counts) percent() int { return 100 * c.failed / max(1, c.requests) }
 type route struct {
 	periods   [window]counts // newest first
 	periodEnd time.Time
-	served    [64]uint32 // some URLs that got an answer, each at its own remainder
+	usual     *usual
 
 	streak      int // failures since the last success
 	streakSince time.Time
@@ -45,31 +45,32 @@ type route struct {
 	failing     bool
 }
 
-func (r *route) add(o api.RequestOutcome, url uint32, now time.Time) {
+func (r *route) add(q *Request, now time.Time) {
 	r.advance(now)
-	served := &r.served[url%uint32(len(r.served))]
-	if r.answers++; r.down() || now.Sub(r.failedAt) >= minOutage {
+	r.answers++
+	if r.down() || now.Sub(r.failedAt) >= minOutage {
 		r.answers = goodAnswers
 	}
-	switch {
-	case o == api.OutcomeRejected:
+	switch q.Outcome {
+	case api.OutcomeRejected:
 		return
-	case o == api.OutcomeServed:
-		*served = url
+	case api.OutcomeServed:
 		r.periods[0].requests++
 		r.streak = 0
 		return
-	case o == api.OutcomeAbandoned && *served != url: // It may be a long poll, so it only counts if nobody is served.
-	default:
+	}
+	mayBeLongPoll := q.Outcome == api.OutcomeAbandoned && !r.usual.has(q.exactKey())
+	if !mayBeLongPoll { // That only counts if nobody is served.
 		r.periods[0].requests++
 		r.periods[0].failed++
 	}
-	if r.streak++; r.streak == 1 {
+	r.streak++
+	if r.streak == 1 {
 		r.streakSince = now
 	}
 	r.answers = 0
 	r.failedAt = now
-	r.cause = o
+	r.cause = q.Outcome
 	r.failing = r.failing || r.down() || r.oftenFails()
 }
 
@@ -105,7 +106,7 @@ func (r *route) advance(now time.Time) {
 	case calm >= forgetAfter, r.failing && !r.down() && recent.requests > 0 && recent.percent() < goodPercent,
 		calm >= window*period && ((r.failing && r.answers >= goodAnswers) ||
 			(!r.failing && r.streak > 0 && r.answers > 0)):
-		*r = route{periodEnd: r.periodEnd}
+		*r = route{periodEnd: r.periodEnd, usual: r.usual}
 	}
 }
 

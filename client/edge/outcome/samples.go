@@ -1,8 +1,10 @@
 package outcome
 
 import (
+	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"cube/internal/lib/model"
@@ -16,6 +18,8 @@ const (
 	perSecond = 10
 	// maxHashed limits the work for each part of a URL.
 	maxHashed = 200
+
+	offset, prime = 2166136261, 16777619 // of FNV-1a
 )
 
 // Fingerprint has the hashes of a model.RequestSample.
@@ -23,7 +27,6 @@ type Fingerprint struct{ URL, Page, Visitor uint32 }
 
 // FingerprintOf hashes a visitor's address and the parts of a request with FNV-1a.
 func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
-	const offset, prime = 2166136261, 16777619
 	f := Fingerprint{offset, offset, offset}
 	for _, b := range visitor.As16() {
 		f.Visitor = (f.Visitor ^ uint32(b)) * prime
@@ -43,6 +46,27 @@ func FingerprintOf(visitor netip.Addr, parts ...string) Fingerprint {
 		}
 	}
 	return f
+}
+
+// HashHeaders hashes the names of a request's headers, in any order, and the types that it sends and accepts. Other
+// values change from one real request to the next.
+func HashHeaders(header http.Header) (sum uint32) {
+	for name, values := range header {
+		hash := hashText(offset, name)
+		if (name == "Accept" || name == "Content-Type") && len(values) > 0 {
+			mediaTypes, _, _ := strings.Cut(values[0], ";") // A form's boundary is random.
+			hash = hashText(hash, mediaTypes)
+		}
+		sum += hash
+	}
+	return sum
+}
+
+func hashText(hash uint32, text string) uint32 {
+	for i := range min(len(text), maxHashed) {
+		hash = (hash ^ uint32(text[i])) * prime
+	}
+	return hash
 }
 
 // samples holds the latest requests to a service. Each version has its own, so that a new one can still be compared

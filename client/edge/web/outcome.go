@@ -17,12 +17,26 @@ const abandonedAfter = 1900 * time.Millisecond
 
 // recordOutcome records what the visitor gets. Redirects and the edge's own 4xx say nothing about the instances.
 func (x *exchange) recordOutcome(pattern string, status int, now time.Time) {
-	q := outcome.Request{Route: rpc.RouteKey{Service: x.route.Service, Pattern: pattern}, Version: x.version}
-	if q.Outcome = x.outcome(status, now); q.Outcome != "" {
-		q.Fingerprint = outcome.FingerprintOf(budget.Network(x.clientAddress()), x.in.Method, pattern, x.rest,
-			x.in.URL.RawQuery)
-		x.proxy.config.Table.Outcomes.Record(q, now)
+	result := x.outcome(status, now)
+	if result == "" {
+		return
 	}
+	x.proxy.config.Table.Outcomes.Record(outcome.Request{
+		Route: rpc.RouteKey{Service: x.route.Service, Pattern: pattern}, Outcome: result, Version: x.version,
+		Fingerprint: outcome.FingerprintOf(budget.Network(x.clientAddress()), x.in.Method, pattern, x.rest,
+			x.in.URL.RawQuery),
+		Headers: outcome.HashHeaders(x.in.Header), HasBody: x.in.ContentLength != 0, Odd: isOdd(x.in.Method, status),
+		FrontPage: x.in.Method == http.MethodGet && len(x.rest) <= len("/") && x.in.URL.RawQuery == "",
+	}, now)
+}
+
+// isOdd reports whether a request is of a kind that working programs fail too.
+func isOdd(method string, status int) bool {
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
+		return status == http.StatusNotImplemented || status == http.StatusHTTPVersionNotSupported
+	}
+	return true
 }
 
 func (x *exchange) outcome(status int, now time.Time) api.RequestOutcome {
@@ -43,7 +57,7 @@ func (x *exchange) outcome(status int, now time.Time) api.RequestOutcome {
 		return api.OutcomeEdgeRefused
 	case x.unreachable:
 		return api.OutcomeUnreachable
-	case errors.Is(x.failure, errUnavailable):
+	case errors.Is(x.failure, errUnavailable) && !errors.Is(x.failure, errNoResponse): // The latter has reached one.
 		return api.OutcomeNoInstance
 	case left:
 		return api.OutcomeAbandoned
