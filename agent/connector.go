@@ -98,7 +98,7 @@ func (c *Connector) verifyServer(p identity.Peer) error {
 		return errors.New("the server has no certificate yet")
 	case p.Cluster != own:
 		return api.Errorf(api.CodeForbidden,
-			"the server belongs to cluster %s, but this client belongs to cluster %s. If -join is correct, %s",
+			"the server belongs to cluster %.40q, but this client belongs to cluster %s. If -join is correct, %s",
 			p.Cluster, own, dispatcher.HowToJoin)
 	}
 	return api.Errorf(api.CodeUnauthenticated, "the server has an unknown root certificate. If the cluster was restored without its recovery key, this client must be accepted again")

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -81,9 +80,6 @@ func (r checkedRole) query(ctx context.Context, dial func(context.Context, strin
 		return ""
 	}
 	answer, err := generation.Query{Claim: r.Claim(), Waiting: waiting}.Ask(ctx, conn, r.credentials)
-	if errors.Is(err, generation.ErrNewRoot) && !r.OnOtherHardware() {
-		return generation.NoObjection // Only a running agent can ask to join again.
-	}
 	if err != nil {
 		return ""
 	}

@@ -15,7 +15,7 @@ func (r Role) Check() error {
 // WaitingMachine is a machine that has asked to join. Only its address has been verified.
 type WaitingMachine struct {
 	ID      string
-	Name    string
+	Name    string `json:",omitempty"` // only once it is accepted, because anybody can ask to join
 	Role    Role
 	Address string
 	Since   time.Time

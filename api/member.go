@@ -43,11 +43,8 @@ type Member struct {
 	Voter         bool   `json:",omitempty"` // filled in by the responding server
 }
 
-// RefusedClient describes a client that cannot join because it belongs to another cluster. Apart from the address, the
-// details are reported by the client and are not verified.
+// RefusedClient is a machine that says it is a client of another cluster. It may be anybody, so only its address is
+// kept.
 type RefusedClient struct {
-	NodeID    string
-	Name      string
-	Address   string // source IP address of the connection
-	ClusterID string
+	Address string // source IP address of the connection
 }

@@ -175,6 +175,7 @@ func TestAdviceWhileClientWaits(t *testing.T) {
 	withCluster(t, 0, func(u user) {
 		client := u.c.AddRemoteClient()
 		u.comesToShow("waiting to join", "node", "status")
+		u.neverShows(client.Name) // A stranger could choose it.
 		u.runs(2, fakeTask("web"))
 		u.shows("run 'cube node accept' with the code that its agent shows")
 		u.neverShows("Start a client")

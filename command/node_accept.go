@@ -82,7 +82,7 @@ func waitingText(waiting []api.WaitingMachine) string {
 			fmt.Fprintf(&b, "    and %d more\n", len(waiting)-i)
 			break
 		}
-		fmt.Fprintf(&b, "    %s (%s, from %s)\n", printable(m.Name), roleText(m.Role, m.Edge), m.Address)
+		fmt.Fprintf(&b, "    %s (%s)\n", m.Address, roleText(m.Role, m.Edge))
 	}
 	fmt.Fprintf(&b, "To add a machine, run 'cube %s accept' with the code that its agent shows.\n",
 		groupOf(waiting[0].Role))

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -26,21 +25,21 @@ func (s *session) refusedClients(ctx context.Context, cluster api.Cluster, q api
 	return refused
 }
 
-// refusedText lists the refused clients and explains how to add them. It returns "" if there are none.
+// refusedText lists the refused clients. Anybody can add to that list, so it advises nothing that changes the
+// cluster. It returns "" if there are none.
 func refusedText(f format, refused []api.RefusedClient) string {
 	if len(refused) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nRefused %s from another cluster:\n", countOf(len(refused), "client"))
+	fmt.Fprintf(&b, "\nRefused %s from outside this cluster:\n", countOf(len(refused), "machine"))
 	for i, c := range refused {
 		if i == shownRefused && !f.verbose {
 			fmt.Fprintf(&b, "    and %d more. To see them all, run 'cube node status -verbose'\n", len(refused)-i)
 			break
 		}
-		fmt.Fprintf(&b, "    %s (from %s, cluster %s)\n", printable(cmp.Or(c.Name, f.id(c.NodeID))), c.Address,
-			printable(f.id(c.ClusterID)))
+		fmt.Fprintf(&b, "    %s\n", c.Address)
 	}
-	b.WriteString("To replace this cluster with a backup of the other one, run 'cube operator backup restore -recovery-key FILE BACKUP'.\nTo move a client to this cluster instead, restart it once with -new-identity. This stops its instances and keeps its volumes.\n")
+	b.WriteString("If such a machine is yours, its agent's log says what to do. Otherwise, you can ignore it.\n")
 	return b.String()
 }

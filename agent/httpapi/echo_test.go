@@ -242,7 +242,7 @@ func (e *echo) SetNodeEligibility(_ context.Context, id string, r api.Eligibilit
 	return &api.NodeView{Node: api.Node{ID: id, Ineligible: !r.Eligible, EligibilityReason: r.Reason}}, e.err
 }
 func (e *echo) RefusedClients(_ context.Context, q api.Query) ([]api.RefusedClient, api.ReadMeta, error) {
-	return []api.RefusedClient{{Name: "n1"}}, e.meta(q), e.err
+	return []api.RefusedClient{{Address: "10.0.0.1"}}, e.meta(q), e.err
 }
 func (e *echo) DrainNode(_ context.Context, id string, r api.DrainRequest, w api.WriteMeta) (*api.NodeView, error) {
 	e.sent, e.write = r, w

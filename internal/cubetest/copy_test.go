@@ -1,6 +1,7 @@
 package cubetest
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -242,20 +243,29 @@ func TestCopiesOfAllServersWaitForAPerson(t *testing.T) {
 }
 
 func TestAnotherClusterConfirmsNoCopy(t *testing.T) {
-	withEachMachine(t, []string{"client"}, func(c *Cluster, a *Agent) {
-		foreign := c.agent(c.t.TempDir(), "foreign", "10.0.5.1")
-		foreign.cfg.Join = nil
-		foreign.cfg.Server.Enabled = true
-		foreign.Start()
-		defer foreign.Crash()
-		clone := c.Snapshot(a, "10.0.4.1")
-		clone.cfg.HardwareID = a.cfg.HardwareID
-		clone.cfg.Join = []string{foreign.IP}
-		c.Net.Partition([]string{clone.IP, foreign.IP})
-		clone.Start()
-		time.Sleep(time.Minute)
-		c.neverRan(clone)
-	})
+	for _, sameID := range []bool{false, true} {
+		withEachMachine(t, []string{"client"}, func(c *Cluster, a *Agent) {
+			foreign := c.agent(c.t.TempDir(), "foreign", "10.0.5.1")
+			foreign.cfg.Join = nil
+			foreign.cfg.Server.Enabled = true
+			foreign.Start()
+			defer foreign.Crash()
+			clone := c.Snapshot(a, "10.0.4.1")
+			clone.cfg.HardwareID = a.cfg.HardwareID
+			clone.cfg.Join = []string{foreign.IP}
+			saved := c.save()
+			c.Net.Partition([]string{clone.IP, foreign.IP})
+			if sameID { // Anybody can put the cluster's ID into a certificate.
+				time.Sleep(time.Minute)
+				foreign.check(foreign.API().RestoreSnapshot(c.t.Context(), bytes.NewReader(saved),
+					api.RestoreOptions{WithoutKey: true}, api.WriteMeta{}))
+				time.Sleep(time.Minute)
+			}
+			clone.Start()
+			time.Sleep(time.Minute)
+			c.neverRan(clone)
+		})
+	}
 }
 
 // The copy may well connect to another server than the original.

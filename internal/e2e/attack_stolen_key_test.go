@@ -173,15 +173,15 @@ func (c tokenCluster) copiedKey(t *testing.T) {
 func (c tokenCluster) falseIdentity(t *testing.T) {
 	stolen := stealKey(t, c.clients[0], api.RoleClient)
 	n1, n2 := stealKey(t, c.servers[0], api.RoleClient).Self().ID, stolen.Self().ID
-	mismatch := "the certificate belongs to client " + n2[:8] + ", not to "
+	const mismatch = "the certificate belongs to another machine"
 	for _, attack := range []struct {
 		with  *identity.Credentials
 		hello session.Hello
 		code  api.Code
 		text  string
 	}{
-		{stolen, session.Hello{Role: api.RoleServer, Sender: n2}, api.CodeForbidden, mismatch + "server " + n2[:8]},
-		{stolen, session.Hello{Role: api.RoleClient, Sender: n1}, api.CodeForbidden, mismatch + "client " + n1[:8]},
+		{stolen, session.Hello{Role: api.RoleServer, Sender: n2}, api.CodeForbidden, mismatch},
+		{stolen, session.Hello{Role: api.RoleClient, Sender: n1}, api.CodeForbidden, mismatch},
 		{stolen, session.Hello{Role: api.RoleClient, Sender: n2, Protocol: session.Raft}, api.CodeForbidden,
 			"clients cannot open Raft connections"},
 		{inOtherCluster(t, stealKey(t, c.clients[0], api.RoleClient)), session.Hello{Role: api.RoleClient, Sender: n2},

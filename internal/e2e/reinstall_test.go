@@ -105,12 +105,12 @@ func TestReinstalledServer(t *testing.T) {
 	f.does("volume", "create", "-node", "n1", "data")
 
 	server.reinstall(t)
-	const refused = "Refused 1 client from another cluster:\n    n1 ("
+	const refused = "Refused 1 machine from outside this cluster:\n    127."
 	f.comesToSay(generous, refused, "node", "status")
 	f.learnID()
 	f.says(0, refused, "cluster", "status")
 	f.says(2, refused, "task", "run", task)
-	f.agentLogs(server, "-new-identity")
+	f.agentLogs(server, "not a member of this cluster")
 	f.agentLogs(client, "-new-identity")
 	if left := old.running(); len(left) != 1 {
 		t.Fatalf("containers of the refused client: %v", left)

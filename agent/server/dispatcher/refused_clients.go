@@ -1,7 +1,6 @@
 package dispatcher
 
 import (
-	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -9,7 +8,7 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/model"
+	"cube/api/brief"
 	"cube/internal/lib/session"
 )
 
@@ -21,6 +20,7 @@ const (
 	// server could make the list grow indefinitely.
 	maxRefused         = 5000
 	maxRefusedWarnings = 10 // per refusedRetention
+	maxClusterID       = 64
 
 	// HowToJoin tells the operator what to do about a client that belongs to another cluster.
 	HowToJoin = "restore a snapshot of that cluster, or restart the client once with -new-identity, which stops its old instances"
@@ -31,63 +31,56 @@ const (
 // methods are safe for concurrent use.
 type refusedClients struct {
 	mu      sync.Mutex
-	clients map[clientKey]refusal
+	clients map[string]refusal // by address
 	pruned  time.Time
 	logged  int // warnings since the list was pruned
 }
 
-// clientKey identifies a client even after its node ID has changed.
-type clientKey struct{ name, address string }
-
 type refusal struct {
-	client api.RefusedClient
-	at     time.Time
+	cluster string // what the client claims; never shown
+	at      time.Time
 }
 
 // add records a rejected connection attempt and reports whether to log it.
-func (r *refusedClients) add(c api.RefusedClient, now time.Time) (log bool) {
+func (r *refusedClients) add(address, cluster string, now time.Time) (log bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.clients == nil {
-		r.clients = map[clientKey]refusal{}
+		r.clients = map[string]refusal{}
 	}
 	if now.Sub(r.pruned) > refusedRetention {
-		maps.DeleteFunc(r.clients, func(_ clientKey, old refusal) bool { return now.Sub(old.at) > refusedRetention })
+		maps.DeleteFunc(r.clients, func(_ string, old refusal) bool { return now.Sub(old.at) > refusedRetention })
 		r.pruned = now
 		r.logged = 0
 	}
-	key := clientKey{c.Name, c.Address}
-	_, known := r.clients[key]
+	_, known := r.clients[address]
 	if !known && len(r.clients) >= maxRefused {
 		return false
 	}
-	r.clients[key] = refusal{c, now}
+	r.clients[address] = refusal{brief.Text(cluster, maxClusterID), now}
 	if !known {
 		r.logged++
 	}
 	return !known && r.logged <= maxRefusedWarnings
 }
 
-func (r *refusedClients) remove(name, address string) {
+func (r *refusedClients) remove(address string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.clients, clientKey{name, address})
+	delete(r.clients, address)
 }
 
-// list returns the refused clients, sorted by name. Clients that belong to ownCluster are omitted. Such clients can be
+// list returns the refused clients, sorted by address. Clients that belong to ownCluster are omitted. Such clients can be
 // on the list if a snapshot restore changed the cluster ID after they were refused.
 func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedClient {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var out []api.RefusedClient
-	for _, last := range r.clients {
-		if now.Sub(last.at) <= refusedRetention && last.client.ClusterID != ownCluster {
-			out = append(out, last.client)
+	for _, address := range slices.Sorted(maps.Keys(r.clients)) {
+		if last := r.clients[address]; now.Sub(last.at) <= refusedRetention && last.cluster != ownCluster {
+			out = append(out, api.RefusedClient{Address: address})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b api.RefusedClient) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
-	})
 	return out
 }
 
@@ -97,19 +90,20 @@ func (s *Service) CheckClientCluster(h session.Hello, from net.Addr) error {
 	if h.Role != api.RoleClient {
 		return nil
 	}
-	address := HostOf(from)
 	err := h.Admit(s.replica.Snapshot().ClusterID(), "")
 	if err == nil {
-		s.refused.remove(h.Name, address)
+		s.refused.remove(HostOf(from))
 		return nil
 	}
-	client := api.RefusedClient{NodeID: h.Sender, Name: h.Name, Address: address, ClusterID: h.ClusterID}
-	model.Sanitize(&client)
-	if s.refused.add(client, time.Now()) {
-		s.logger.Warn("refused a client from another cluster: "+HowToJoin, "name", h.Name, "address", address,
-			"cluster", h.ClusterID)
-	}
+	s.NoteForeignClient(h.ClusterID, from)
 	return api.Errorf(api.CodeForbidden, "%w. If -join is correct, %s", err, HowToJoin)
+}
+
+// NoteForeignClient adds an address to the refused list. The peer need not have proved anything.
+func (s *Service) NoteForeignClient(cluster string, from net.Addr) {
+	if s.refused.add(HostOf(from), cluster, time.Now()) {
+		s.logger.Info("refused a machine that is not a member of this cluster", "address", HostOf(from))
+	}
 }
 
 // HostOf returns the address without its port.

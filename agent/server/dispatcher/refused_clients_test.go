@@ -4,15 +4,13 @@ import (
 	"strconv"
 	"testing"
 	"time"
-
-	"cube/api"
 )
 
 func TestRefusedClientsAreLimited(t *testing.T) {
 	var r refusedClients
 	now := time.Now()
 	for i := range maxRefused + 1 {
-		r.add(api.RefusedClient{Name: strconv.Itoa(i), ClusterID: "old"}, now)
+		r.add(strconv.Itoa(i), "old", now)
 	}
 	if got := len(r.list("new", now)); got != maxRefused {
 		t.Errorf("got %d clients, want %d", got, maxRefused)
@@ -24,8 +22,7 @@ func TestRefusedClientsAreLimited(t *testing.T) {
 	if got := len(r.list("new", now)); got != 0 {
 		t.Errorf("%d clients are listed long after their last attempt", got)
 	}
-	late := api.RefusedClient{Name: "late", ClusterID: "old"}
-	if first, second := r.add(late, now), r.add(late, now); !first || second {
+	if first, second := r.add("late", "old", now), r.add("late", "old", now); !first || second {
 		t.Errorf("add returned %t and %t, want true only for the first attempt", first, second)
 	}
 }

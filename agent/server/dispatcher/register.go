@@ -71,7 +71,7 @@ func (s *Service) Enroll(ctx context.Context, r *rpc.Registration) (*rpc.Registr
 	}
 	// Remove the client from the refused list. The handshake normally does this, but the client may have connected
 	// through another server.
-	s.refused.remove(r.Node.Name, r.Node.Address)
+	s.refused.remove(r.Node.Address)
 	resp := &rpc.RegistrationAnswer{
 		ClusterID: snapshot.ClusterID(), Epoch: snapshot.Epoch(), Index: snapshot.Index(), Directives: directives,
 		Servers: s.replica.ServerAddresses(),

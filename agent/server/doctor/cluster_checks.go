@@ -129,14 +129,6 @@ func checkNodeNames(f *Facts, found *findings) {
 	}
 }
 
-func checkForeignClients(f *Facts, found *findings) {
-	foreign := warning("Client belongs to another cluster", "The servers keep rejecting the client's connections.",
-		"Correct the client's -join address. To move the client to this cluster, restart it with -new-identity.")
-	for _, c := range f.Status.Refused {
-		found.add(foreign, c.Name, "address %s", c.Address)
-	}
-}
-
 // checkBackups only checks that backups are configured. The cluster status reports failed and overdue backups.
 func checkBackups(f *Facts, found *findings) {
 	if len(f.Status.Backups) == 0 {

@@ -114,7 +114,6 @@ func checks() []check {
 		{"image-copies", checkImageCopies, always},
 
 		{"node-name", checkNodeNames, always},
-		{"foreign-client", checkForeignClients, always},
 		{"backup", checkBackups, production},
 		{"node-loss", checkNodeLoss, production},
 		{"single-edge", checkSingleEdge, production},

@@ -244,9 +244,6 @@ func faults() []fault {
 		{"error image shop:2", "job web on n1: no luck", "'docker login'", func(c cluster) { c.pullFailure(true) }},
 		{"warning image shop:2", "no luck", "'docker pull'", func(c cluster) { c.pullFailure(false) }},
 		{"warning node-name n1 n1", "ID id-n1", "-name", func(c cluster) { c.n2.Name = "n1" }},
-		{"warning foreign-client n9", "10.0.0.9", "-new-identity", func(c cluster) {
-			c.Status.Refused = []api.RefusedClient{{Name: "n9", Address: "10.0.0.9"}}
-		}},
 		{"warning backup ", "", "backup { to =", func(c cluster) { c.Status.Backups = nil }},
 		{"error server s1", "disk full", "'cube operator backup now'", func(c cluster) {
 			p, _ := wording.BackupProblem("s1", api.BackupTarget{Every: time.Hour, Error: "disk full"}, now(), now())

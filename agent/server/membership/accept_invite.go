@@ -53,6 +53,7 @@ func (s *Service) AcceptMachine(ctx context.Context, r api.AcceptRequest,
 	s.learnAddress(m.Applicant) // The user's next command may already print the address.
 	s.waiting.Get(l).remove(m.Applicant)
 	view := m.view()
+	view.Name = m.Name
 	return &view, nil
 }
 

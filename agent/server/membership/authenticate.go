@@ -24,8 +24,7 @@ var errNotMember = api.Errorf(api.CodeUnauthenticated,
 // authenticateMember checks that the peer is a member of the cluster, and matches the identity in its hello message.
 func (s *Service) authenticateMember(ctx context.Context, p identity.Peer, h session.Hello) error {
 	if h.Role != p.Role || h.Sender != p.ID {
-		return api.Errorf(api.CodeForbidden, "the certificate belongs to %.6s %.8s, not to %s %.8s", p.Role, p.ID,
-			h.Role, h.Sender)
+		return api.Errorf(api.CodeForbidden, "the certificate belongs to another machine than the sender")
 	}
 	if p.Role == api.RoleServer {
 		return s.authenticateServer(p)
@@ -123,8 +122,12 @@ func notPeer(id string) error {
 // noteRefusal records that a machine was rejected. action is "connect" or "join".
 func (s *Service) noteRefusal(action string, from net.Addr, err error) {
 	s.logger.Debug("refused a machine", "action", action, "from", from, "error", err)
-	if !api.NothingWritten(err) || api.CodeOf(err) == api.CodeBusy { // don't audit failures caused by a missing leader
-		s.audit.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: dispatcher.HostOf(from),
-			Detail: err.Error()})
+	if api.NothingWritten(err) && api.CodeOf(err) != api.CodeBusy { // don't audit failures caused by a missing leader
+		return
 	}
+	detail := err.Error()
+	if api.CodeOf(err) == api.CodeInvalid { // Such an error quotes what a stranger has sent.
+		detail = "invalid request"
+	}
+	s.audit.RecordRefusal(api.AuditEntry{Action: "machine." + action, From: dispatcher.HostOf(from), Detail: detail})
 }

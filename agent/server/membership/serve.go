@@ -202,9 +202,11 @@ func (l *apiListener) Addr() net.Addr { return l.addr }
 // noteForeignClient adds the peer to the refused list if its certificate belongs to another cluster. Such a client
 // doesn't trust this server, so it disconnects without sending a hello.
 func (s *Service) noteForeignClient(conn *identity.Conn) {
-	if p := conn.Peer; p.RootPin() != "" && p.Cluster != "" && p.Cluster != s.credentials.Self().Cluster {
-		_ = s.dispatcher.CheckClientCluster(session.Hello{Role: p.Role, Sender: p.ID, Name: p.Name,
-			ClusterID: p.Cluster},
-			conn.RemoteAddr())
+	p := conn.Peer
+	if p.Role != api.RoleClient || p.RootPin() == "" {
+		return
+	}
+	if p.Cluster != "" && p.Cluster != s.credentials.Self().Cluster {
+		s.dispatcher.NoteForeignClient(p.Cluster, conn.RemoteAddr())
 	}
 }

@@ -46,7 +46,7 @@ type waitingMachine struct {
 }
 
 func (m *waitingMachine) view() api.WaitingMachine {
-	return api.WaitingMachine{ID: m.ID, Name: m.Name, Role: m.Role, Address: m.Address, Since: m.since, Edge: m.Edge}
+	return api.WaitingMachine{ID: m.ID, Role: m.Role, Address: m.Address, Since: m.since, Edge: m.Edge}
 }
 
 func (w *waitingMachines) prune(now time.Time) {

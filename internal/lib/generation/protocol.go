@@ -70,21 +70,13 @@ type Query struct {
 	Waiting bool `json:",omitempty"` // the sender knows that it is a copy, and waits for a person
 }
 
-// ErrNewRoot means that a server names the member's cluster, but can't prove it. That happens after a restore without
-// the recovery key.
-var ErrNewRoot = errors.New("the cluster has another root certificate")
-
 // VerifyServer checks that the peer is a server of the member's cluster. It accepts expired certificates, because
 // servers that have all been off for long can only renew theirs once they have found each other.
 func VerifyServer(c *identity.Credentials, p identity.Peer) error {
 	if p.RootPin() == "" {
 		return errors.New("the server has no certificate yet")
 	}
-	err := p.VerifyServer(c.Self().RootPin(), time.Time{})
-	if errors.Is(err, identity.ErrUnknownRoot) && p.Cluster == c.Self().Cluster {
-		return ErrNewRoot
-	}
-	return err
+	return p.VerifyServer(c.Self().RootPin(), time.Time{})
 }
 
 // Ask sends the query over a new connection, and closes that.

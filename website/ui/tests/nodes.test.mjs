@@ -230,7 +230,7 @@ test('the first node joins with the command and the code', async (t) => {
   for (const file of sockets.filter((s) => s.includes(`/${empty.server.address}:`))) await fs.rm(file, { force: true });
   const agent = await empty.addClient();
   const [, code] = await eventually('the agent shows a code', () => /cube node accept (\S+)/.exec(agent.log));
-  await page.getByText('n1 is waiting to join as').waitFor();
+  await page.getByText('is waiting to join as').waitFor();
   await button(page, 'Add a node').first().click();
   await page.getByRole('dialog').getByText('cube node accept CODE').waitFor();
   await checkPage(page, 'nodes-accept');

@@ -13,8 +13,8 @@
 
 {#each machines.slice(0, maxShown) as machine (machine.ID)}
   <Notice>
-    <strong>{machine.Name}</strong> is waiting to join as {machine.Edge ? 'an edge' : 'a'}
-    {machine.Role}, from {machine.Address}. Accept it with the code that its agent shows.
+    <strong>{machine.Address}</strong> is waiting to join as {machine.Edge ? 'an edge' : 'a'}
+    {machine.Role}. Accept it with the code that its agent shows.
     {#snippet actions()}<Command command="cube {machine.Role === 'client' ? 'node' : 'server'} accept CODE" />{/snippet}
   </Notice>
 {/each}
