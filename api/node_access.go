@@ -23,11 +23,6 @@ func (l NamespaceList) Allows(namespace string) bool {
 	return slices.Contains(l, namespace) || slices.Contains(l, "*")
 }
 
-// SameRoots reports whether two lists count toward the same share.
-func (l NamespaceList) SameRoots(other NamespaceList) bool {
-	return slices.EqualFunc(l, other, func(a, b string) bool { return RootNamespace(a) == RootNamespace(b) })
-}
-
 // Reaches reports whether the list includes the namespace or one of its previews.
 func (l NamespaceList) Reaches(root string) bool {
 	return l.Allows(root) || slices.ContainsFunc(l, func(n string) bool { return string(RootNamespace(n)) == root })

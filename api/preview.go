@@ -50,7 +50,7 @@ func SplitPreview(namespace string) (parent, name string) {
 // IsPreview reports whether the namespace has the name of a preview.
 func IsPreview(namespace string) bool { return strings.Contains(namespace, previewSeparator) }
 
-// Root is a namespace that is not a preview. Only a root has secrets, images, a quota and a share of each pool, so what
+// Root is a namespace that is not a preview. Only a root has secrets, images, a quota and shares of pools, so what
 // keeps those takes this type. Get one from RootNamespace, not by conversion.
 type Root string
 

@@ -7,10 +7,7 @@ import (
 )
 
 // Edges receive all maintenance pages in the same message as the routes.
-const (
-	maxPageBytes          = 4 << 20
-	maxNamespacePageBytes = 1 << 20
-)
+const maxPageBytes = 4 << 20
 
 // maintenance is kept in the job's row, so it outlasts versions and stops, and ends with a purge.
 type maintenance struct {
@@ -55,21 +52,18 @@ func (j *job) routesHost(host string) bool {
 }
 
 func (t *tables) checkPageSize(changed *job) error {
-	total, own := 0, 0
+	total := 0
 	t.jobs.rows.Scan(func(j *job) bool {
 		if j.name == changed.name {
 			j = changed
 		}
 		for _, m := range j.maintenance {
 			total += len(m.Page)
-			if api.RootNamespaceOf(j.name) == api.RootNamespaceOf(changed.name) {
-				own += len(m.Page)
-			}
 		}
 		return true
 	})
-	if total > maxPageBytes || own > maxNamespacePageBytes {
-		return api.Errorf(api.CodeTooLarge, "maintenance pages are limited to %d MiB per namespace and %d MiB in total. Use a smaller page, or the default one", maxNamespacePageBytes>>20, maxPageBytes>>20)
+	if total > maxPageBytes {
+		return api.Errorf(api.CodeTooLarge, "maintenance pages are limited to %d MiB in total. Use a smaller page, or the default one", maxPageBytes>>20)
 	}
 	return nil
 }

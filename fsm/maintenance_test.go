@@ -25,7 +25,7 @@ func TestMaintenanceOutlastsVersions(t *testing.T) {
 	c.ok(&SetMaintenance{"web", api.MaintenanceRequest{Host: "a.test"}})
 	equal(t, "afterwards", len(c.m.Snapshot().Ingress().Maintenance), 0)
 	c.refused(api.CodeTooLarge, &SetMaintenance{"web",
-		api.MaintenanceRequest{Host: "a.test", On: true, Page: strings.Repeat("x", maxNamespacePageBytes+1)}})
+		api.MaintenanceRequest{Host: "a.test", On: true, Page: strings.Repeat("x", maxPageBytes+1)}})
 }
 
 func TestRoutesWithoutInstances(t *testing.T) {

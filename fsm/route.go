@@ -194,11 +194,8 @@ func (t *tables) checkAllowedHosts(claims, held []api.RouteClaim) error {
 }
 
 // Edges receive all routes in one message. If the message became too large to send, they would stop receiving updates
-// altogether. The per-namespace limit keeps a single namespace from using up all the space.
-const (
-	maxRouteBytes          = 16 << 20
-	maxNamespaceRouteBytes = 4 << 20
-)
+// altogether.
+const maxRouteBytes = 16 << 20
 
 // routeBytes estimates how many bytes a job adds to the encoded model.Ingress.
 func routeBytes(j *api.Job) (n int) {
@@ -219,15 +216,12 @@ func routeBytes(j *api.Job) (n int) {
 
 func (t *tables) checkRouteSize(jobs []*api.Job) error {
 	var grown []*api.Job
-	total, byNamespace := 0, map[api.Root]int{}
-	add := func(job string, bytes int) {
-		total += bytes
-		byNamespace[api.RootNamespaceOf(job)] += bytes
-	}
+	total := 0
 	for _, j := range jobs {
 		held, _ := t.routes.Get(routeRow{job: j.Name})
 		more := routeBytes(j) - held.bytes
-		if add(j.Name, more); more > 0 {
+		total += more
+		if more > 0 {
 			grown = append(grown, j)
 		}
 	}
@@ -235,13 +229,11 @@ func (t *tables) checkRouteSize(jobs []*api.Job) error {
 		return nil
 	}
 	t.routes.Scan(func(row routeRow) bool {
-		add(row.job, row.bytes)
+		total += row.bytes
 		return true
 	})
-	for _, j := range grown {
-		if total > maxRouteBytes || byNamespace[api.RootNamespaceOf(j.Name)] > maxNamespaceRouteBytes {
-			return j.RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB per namespace, %d MiB in total). Remove unused routes or long headers", maxNamespaceRouteBytes>>20, maxRouteBytes>>20)
-		}
+	if total > maxRouteBytes {
+		return grown[0].RouteClaims()[0].Errorf("exceeds the size limit for routes (%d MiB in total). Remove unused routes or long headers", maxRouteBytes>>20)
 	}
 	return nil
 }

@@ -223,7 +223,7 @@ func (c *cluster) restrictions() string {
 func TestRestrictionOutlastsAStop(t *testing.T) {
 	c := newCluster(t)
 	admin := restricted(submitRouted("admin", "a.test/admin"), "a.test/admin")
-	for i := range 30 { // more than maxNamespaceStoppedRouteBytes
+	for i := range 90 { // more than maxStoppedRouteBytes
 		r := api.NewRoute(fmt.Sprintf("large.test/%d", i))
 		r.Headers = map[string]string{"Link": strings.Repeat("<", 4000)}
 		admin.Jobs[0].Tasks[0].Routes = append(admin.Jobs[0].Tasks[0].Routes, r)

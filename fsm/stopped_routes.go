@@ -8,12 +8,9 @@ import (
 	"cube/internal/lib/model"
 )
 
-// Stopping a job can't be refused, so the routes beyond these sizes are left out instead. Jobs with a restricted
+// Stopping a job can't be refused, so the routes beyond this size are left out instead. Jobs with a restricted
 // route are exempt, because they still count toward maxRouteBytes.
-const (
-	maxStoppedRouteBytes          = 2 << 20
-	maxNamespaceStoppedRouteBytes = 512 << 10
-)
+const maxStoppedRouteBytes = 2 << 20
 
 // StoppedRoutes returns the routes of stopped jobs, for which edges show an error page. A stopped job only keeps its
 // hosts for its namespace, so a route is left out if a running job, or one that was submitted later, has the same
@@ -33,14 +30,13 @@ func (s *Snapshot) StoppedRoutes() (out []model.JobRoute) {
 	for r := range s.Routes() {
 		_ = claim(r) // They were checked when they were submitted.
 	}
-	total, byNamespace := 0, map[api.Root]int{}
+	total := 0
 	for _, row := range stopped {
-		size, namespace := routeBytes(s.Job(row.job))-row.bytes, api.RootNamespaceOf(row.job)
-		if total+size > maxStoppedRouteBytes || byNamespace[namespace]+size > maxNamespaceStoppedRouteBytes {
+		size := routeBytes(s.Job(row.job)) - row.bytes
+		if total+size > maxStoppedRouteBytes {
 			continue
 		}
 		total += size
-		byNamespace[namespace] += size
 		for _, r := range row.stopped {
 			if r.Host != s.UIHost().Host && claim(r) == nil {
 				out = append(out, r)

@@ -11,12 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cube/api"
 	"cube/internal/lib/dirtree"
 	"cube/internal/lib/ociarchive"
-	"cube/internal/lib/share"
 )
 
 // maxSize limits a download, and separately what it unpacks to.
@@ -28,7 +25,6 @@ var errNoSpace = errors.New("the node does not have enough disk space")
 type fetch struct {
 	Request
 	cfg      *Config
-	held     int64 // the bytes that the namespace has in the cache, including this attempt's
 	reported time.Time
 }
 
@@ -42,12 +38,6 @@ func (c *Cache) fetch(ctx context.Context, r Request) error {
 	entry := c.Path(r.Job, r.Artifact)
 	parent := filepath.Dir(entry)
 	f := &fetch{Request: r, cfg: &c.cfg, reported: time.Now()}
-	var stat unix.Stat_t
-	if f.sharesDisk() && unix.Stat(parent, &stat) == nil {
-		if f.held, err = dirtree.Size(ctx, parent, uint64(stat.Dev)); err != nil {
-			return err
-		}
-	}
 	download := f.fromURL
 	if r.IsLocal() {
 		download = f.fromStore
@@ -122,26 +112,16 @@ func (f *fetch) fromStore(ctx context.Context, t *tree) error {
 	return cmp.Or(transferErr, err)
 }
 
-func (f *fetch) sharesDisk() bool { return api.NamespaceOf(f.Job) != api.DefaultNamespace }
-
-// fits checks that n more bytes leave room for the agent's state, for logs and for other namespaces.
+// fits checks that n more bytes leave room for the agent's state and for logs.
 func (f *fetch) fits(n int64) error {
 	size, free, err := f.cfg.Disk()
 	if err != nil {
 		return err
 	}
-	usable := free - min(size/10, 1<<30)
-	if n > usable || (f.sharesDisk() && !share.Hard(f.held+usable)(f.held, f.held, n)) {
+	if usable := free - min(size/10, 1<<30); n > usable {
 		return refuse("%w (%s free)", errNoSpace, api.FormatBytes(free))
 	}
 	return nil
-}
-
-// take accounts for n bytes that are about to be written.
-func (f *fetch) take(n int64) error {
-	err := f.fits(n)
-	f.held += n
-	return err
 }
 
 type readerFunc func([]byte) (int, error)

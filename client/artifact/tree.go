@@ -210,7 +210,7 @@ func (t *tree) count() error {
 	if t.entries++; t.entries > maxEntries || len(t.links) > maxLinks {
 		return refuse("the archive has more than %d entries or %d links", maxEntries, maxLinks)
 	}
-	return t.disk.take(entryCost)
+	return t.disk.fits(entryCost)
 }
 
 // addDir also creates and counts the parents that the archive doesn't list.
@@ -248,7 +248,7 @@ func (t *tree) addFile(name string, content io.Reader, announced int64) error {
 		if err := checkSize(t.size); err != nil {
 			return n, err
 		}
-		if err := t.disk.take(int64(n)); err != nil {
+		if err := t.disk.fits(int64(n)); err != nil {
 			return n, err
 		}
 		return n, err

@@ -129,8 +129,7 @@ func (s *source) openFiles(r *launch.Request, t *api.Task, p launch.Placement) (
 			return nil, launch.PermanentFailure(err)
 		}
 	}
-	owner := memfile.Owner{Allocation: r.Main.ID, Namespace: r.Job.RootNamespace(),
-		Memory: r.Job.Task(r.Main.Task).Reserved().Memory}
+	owner := memfile.Owner{Allocation: r.Main.ID, Memory: r.Job.Task(r.Main.Task).Reserved().Memory}
 	return s.cfg.Files.Open(owner, r.Instance.Part, reader)
 }
 

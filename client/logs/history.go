@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"cube/api"
 	"cube/api/logmerge"
 	"cube/client/driver"
@@ -39,11 +41,12 @@ var errCopyingLogs = errors.New("the instance's logs are still being copied")
 
 // History copies each container's log to the store, while it runs and before it is removed, and answers searches.
 type History struct {
-	cfg               Config
-	store             *logstore.Store
-	copiers, searches share.ByRoot
-	copies            map[driver.Handle]chan struct{} // closed when done; only the runner's goroutine uses the map
-	writing           driver.Locks                    // held during a copy
+	cfg      Config
+	store    *logstore.Store
+	copiers  share.ByRoot
+	searches *semaphore.Weighted
+	copies   map[driver.Handle]chan struct{} // closed when done; only the runner's goroutine uses the map
+	writing  driver.Locks                    // held during a copy
 
 	appenders share.ByRoot
 	watched   map[driver.Handle]*watchedLog // only the runner's goroutine uses the map
@@ -57,7 +60,7 @@ func NewHistory(cfg Config, limits logstore.Limits) *History {
 		dir = filepath.Join(cfg.Dir.Path(), "logs")
 	}
 	return &History{cfg: cfg, store: logstore.New(dir, limits), copies: map[driver.Handle]chan struct{}{},
-		watched: map[driver.Handle]*watchedLog{}}
+		watched: map[driver.Handle]*watchedLog{}, searches: semaphore.NewWeighted(maxSearches)}
 }
 
 // SetLimits changes how much is kept. It is safe for concurrent use.
@@ -160,12 +163,11 @@ func (h *History) copy(r *runner.Loop, old driver.Handle, c logstore.Container, 
 func (h *History) Search(ctx context.Context, q rpc.LogSearch) iter.Seq[api.LogEntry] {
 	return func(yield func(api.LogEntry) bool) {
 		// Searches don't queue, or two of them could wait for each other on different nodes.
-		namespace := api.RootNamespaceOf(q.Job)
-		if !h.searches.Take(namespace, 1, share.Soft(maxSearches)) {
+		if !h.searches.TryAcquire(1) {
 			yield(logmerge.NoticeFailed.Entry("its lines are missing, because too many searches are running: try again"))
 			return
 		}
-		defer h.searches.Release(namespace, 1)
+		defer h.searches.Release(1)
 		ctx, cancel := context.WithTimeout(ctx, api.MaxSearchTime)
 		defer cancel()
 		var live []logstore.Container

@@ -131,7 +131,7 @@ func (s *Store) Open(owner Owner, part string, reader int) (*Dir, error) {
 	}
 	id := owner.Allocation
 	if s.usage[id] == nil {
-		s.usage[id] = &usage{namespace: owner.Namespace, bytes: measure(allocationDir(root, id))}
+		s.usage[id] = &usage{bytes: measure(allocationDir(root, id))}
 	}
 	d := &Dir{store: s, path: filepath.Join(allocationDir(root, id), name), reader: reader, owner: owner,
 		usage: s.usage[id]}

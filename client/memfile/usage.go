@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cube/api"
-	"cube/internal/lib/share"
 )
 
 // ErrTooLarge means that an allocation's files exceed its own limit, so trying again won't help.
@@ -19,14 +18,12 @@ var ErrTooLarge = errors.New("templates and secret files can use at most half of
 // Owner is who a directory's files are charged to.
 type Owner struct {
 	Allocation api.ID
-	Namespace  api.Root
 	Memory     int64 // the MiB that the allocation has reserved
 }
 
 // usage is the memory that one allocation's files take.
 type usage struct {
-	namespace api.Root
-	bytes     int64
+	bytes int64
 }
 
 // pages rounds a size up to whole pages. Even an empty file costs one, because inodes are limited too.
@@ -68,16 +65,15 @@ func (d *Dir) checkRoom(n int64) error {
 	if limit := max(d.owner.Memory, api.MinMemory) << 20 / 2; d.usage.bytes+n > limit {
 		return fmt.Errorf("%w (%s): reserve more memory, or make them smaller", ErrTooLarge, api.FormatBytes(limit))
 	}
-	var own int64
+	used := n
 	for _, u := range d.store.usage {
-		if u.namespace == d.owner.Namespace {
-			own += u.bytes
-		}
+		used += u.bytes
 	}
 	free, err := d.store.free(d.path)
-	// Only a part of the free space is on offer, because Docker and systemd fail without room in /run.
-	if err == nil && !share.Hard(own+free/4)(own, own, n) {
-		return fmt.Errorf("namespace %s has used up its share of the node's space for templates and secret files (%s in use, %s free)", d.owner.Namespace, api.FormatBytes(own), api.FormatBytes(free))
+	// Only half of the space is on offer, because Docker and systemd fail without room in /run.
+	if err == nil && used > free-n {
+		return fmt.Errorf("the node has no room for more templates and secret files (%s in use, %s free)",
+			api.FormatBytes(used-n), api.FormatBytes(free))
 	}
 	return err
 }

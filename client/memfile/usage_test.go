@@ -17,7 +17,7 @@ func TestFilesAreLimited(t *testing.T) {
 		}
 		return d.Write("/secrets/file", make([]byte, mib<<20), 0o600)
 	}
-	small := Owner{1, "blog", 6}
+	small := Owner{1, 6}
 	if err := errors.Join(write(small, "a", 2), write(small, "a", 2)); err != nil {
 		t.Fatal(err)
 	}
@@ -26,10 +26,10 @@ func TestFilesAreLimited(t *testing.T) {
 		t.Errorf("more than half of the task's memory: %v", err)
 	}
 	s.free = func(string) (int64, error) { return 6 << 20, nil }
-	if err := write(Owner{2, "blog", 128}, "", 1); err == nil || errors.Is(err, ErrTooLarge) {
-		t.Errorf("more than the namespace's share: %v", err)
+	if err := write(Owner{2, 128}, "", 3); err == nil || errors.Is(err, ErrTooLarge) {
+		t.Errorf("more than half of the node's space: %v", err)
 	}
-	if err := write(Owner{3, "shop", 128}, "", 1); err != nil {
-		t.Errorf("another namespace: %v", err)
+	if err := write(Owner{3, 128}, "", 1); err != nil {
+		t.Errorf("less than half: %v", err)
 	}
 }

@@ -309,27 +309,16 @@ func (s *Store) create(c model.VolumeChange) (*model.VolumeDone, error) {
 	return done, nil
 }
 
-// checkLimits returns an error if a new volume would be invalid, or leave too few for the other namespaces.
+// checkLimits returns an error if a new volume would be invalid, or one too many.
 func (s *Store) checkLimits(c model.VolumeChange) error {
 	err := api.CheckVolumes([]api.NodeVolume{{Name: c.Name, Path: s.path(c.Name), Namespaces: c.Namespaces}})
 	if _, replaces := s.made[c.Name]; err != nil || replaces {
 		return err
 	}
-	all := len(s.made) + len(s.static)
-	if all >= api.MaxNodeVolumes {
+	if len(s.made)+len(s.static) >= api.MaxNodeVolumes {
 		return api.Errorf(api.CodeInvalid, "the node has reached its limit of %d volumes", api.MaxNodeVolumes)
 	}
-	own := 0
-	for _, r := range s.made {
-		if r.Namespaces.SameRoots(c.Namespaces) {
-			own++
-		}
-	}
-	singleTeam := own == len(s.made) && c.Namespaces.Allows(api.DefaultNamespace)
-	if singleTeam || share.Hard(api.MaxNodeVolumes)(int64(own), int64(all), 1) {
-		return nil
-	}
-	return api.Errorf(api.CodeInvalid, "the namespace has %d volumes on this node, and the rest are kept for other namespaces: delete a volume, or use another node", own)
+	return nil
 }
 
 // remove removes a created volume. Its data goes to the trash, unless c.NoUndo is set, which works on a full disk too.

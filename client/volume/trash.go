@@ -18,7 +18,6 @@ import (
 	"cube/internal/lib/atomicfile"
 	"cube/internal/lib/background"
 	"cube/internal/lib/dirtree"
-	"cube/internal/lib/share"
 )
 
 // The trash keeps data that was deleted or replaced, for api.TrashRetention:
@@ -81,14 +80,8 @@ func (s *Store) prepareTrash(name, move string) (api.TrashedCopy, error) {
 		Label: v.Label, Host: v.Made == nil, Move: move, At: now, Until: now.Add(api.TrashRetention)}
 	t.Path = s.trashPath(t.ID, trashData)
 	t.History = append([]string{s.record(name).ID}, s.record(name).Replaces...)
-	all, own := s.trash(), int64(0)
-	for _, o := range all {
-		if o.Namespaces.SameRoots(t.Namespaces) {
-			own++
-		}
-	}
-	if !share.Hard(api.MaxNodeVolumes)(own, int64(len(all)), 1) {
-		return t, noRoom(fmt.Errorf("it already has %d copies of this namespace", own))
+	if len(s.trash()) >= api.MaxNodeVolumes {
+		return t, noRoom(fmt.Errorf("it already has %d copies", api.MaxNodeVolumes))
 	}
 	if err := s.writeTrashEntry(t); err != nil {
 		return t, noRoom(err)

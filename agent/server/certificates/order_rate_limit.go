@@ -55,7 +55,7 @@ func (a *attempt) checkOrderLimit() error {
 		return &postponed{reason.OrderLimit.New(previewOrders), recent[len(recent)-previewOrders].At.Add(time.Hour)}
 	}
 	if a.row.Current == nil {
-		return a.loop.Machine.Snapshot().CheckRoomForAutomatic(a.namespace())
+		return a.loop.Machine.Snapshot().CheckRoomForAutomatic()
 	}
 	return nil
 }

@@ -9,13 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/view"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
 	"cube/internal/lib/model"
-	"cube/internal/lib/share"
 	"cube/jobspec"
 	"cube/scheduler"
 )
@@ -32,11 +33,13 @@ const (
 // Service checks submissions. It is safe for concurrent use.
 type Service struct {
 	dispatcher *dispatcher.Service
-	questions  share.ByRoot // the questions in flight, by namespace
+	questions  *semaphore.Weighted // the questions in flight
 }
 
 // New returns the service.
-func New(dispatcher *dispatcher.Service) *Service { return &Service{dispatcher: dispatcher} }
+func New(dispatcher *dispatcher.Service) *Service {
+	return &Service{dispatcher: dispatcher, questions: semaphore.NewWeighted(maxQuestions)}
+}
 
 // Check refuses a project that none of its nodes can take. A node that doesn't answer counts as able to. The warnings
 // name the nodes on which a project would fail, and the container names that a job won't get.
@@ -122,10 +125,10 @@ func (s *Service) ask(ctx context.Context, n *api.Node, c claims) []model.Confli
 	if c.empty() || !s.dispatcher.Reaches(n) {
 		return nil
 	}
-	if err := s.questions.Wait(ctx, c.job.RootNamespace(), share.Soft(maxQuestions)); err != nil {
+	if err := s.questions.Acquire(ctx, 1); err != nil {
 		return nil
 	}
-	defer s.questions.Release(c.job.RootNamespace(), 1)
+	defer s.questions.Release(1)
 	worker, err := s.dispatcher.WorkerOf(n.ID)
 	if err != nil {
 		return nil

@@ -123,10 +123,10 @@ func (s *Service) fetchBlob(ctx context.Context, namespace string, b api.Blob, f
 	}
 	defer s.copied.Notify()
 	defer s.copies.Release(key, 1)
-	if err := s.copiers.Wait(ctx, namespace, share.Soft(maxBlobCopies)); err != nil {
+	if err := s.copiers.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer s.copiers.Release(namespace, 1)
+	defer s.copiers.Release(1)
 	s.blobs.DiscardWrongSize(namespace, b)
 	var failure error
 	for _, p := range s.blobSources() {

@@ -5,6 +5,7 @@ package images
 
 import (
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/semaphore"
 
 	"cube/agent/server/dispatcher"
 	"cube/agent/server/imagestore"
@@ -25,7 +26,7 @@ type Service struct {
 	logger     hclog.Logger
 
 	transfers imagestore.Transfers // transfers to and from nodes and users
-	copiers   share.Pool           // the number of copies, by namespace
+	copiers   *semaphore.Weighted  // the number of copies
 	copies    share.Pool           // the blobs that are being copied from other servers
 	lookups   share.ByRoot         // the tags that nodes are being asked about, by namespace
 	copied    signal.Broadcast
@@ -38,7 +39,7 @@ type Service struct {
 func New(r *replica.Replica, peers *peers.Service, dispatcher *dispatcher.Service, roster *members.Roster,
 	blobs *imagestore.Store, logger hclog.Logger) *Service {
 	return &Service{replica: r, peers: peers, dispatcher: dispatcher, roster: roster, blobs: blobs, logger: logger,
-		index: newImageIndex()}
+		index: newImageIndex(), copiers: semaphore.NewWeighted(maxBlobCopies)}
 }
 
 // StoreSize returns the used and the maximum size of this server's image store in bytes.

@@ -6,7 +6,6 @@ import (
 
 	"cube/api"
 	"cube/fsm"
-	"cube/internal/lib/share"
 )
 
 // These limits keep the number of series in the low thousands, however many jobs there are.
@@ -135,13 +134,10 @@ func countSlots(s *fsm.Snapshot, j *api.Job, out []TaskMetrics) {
 }
 
 // limitJobs returns the jobs that p can see. Jobs over the limits are aggregated into a final, unnamed entry. They
-// are the newest jobs of the namespaces that have the most.
+// are the newest jobs.
 func limitJobs(p *api.Permissions, jobs []*JobMetrics) (out []*JobMetrics, summed int) {
 	var other JobMetrics
 	tasks := 0
-	jobs = share.Interleave(jobs, func(j *JobMetrics) (api.Root, int) {
-		return api.RootNamespaceOf(j.Name), max(len(j.Tasks), maxMetricTasks/maxMetricJobs)
-	})
 	for _, j := range jobs {
 		if !p.Sees(j.Name) {
 			continue

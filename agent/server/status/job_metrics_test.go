@@ -28,7 +28,7 @@ func TestJobsBeyondTheLimitAreSummed(t *testing.T) {
 		entries, summed int
 		last            string
 	}{
-		{"the largest namespace is summed", owner, mixed, maxMetricJobs + 1, 5, " [{ 15 10}]"},
+		{"the last jobs are summed", owner, mixed, maxMetricJobs + 1, 5, " [{ 30 20}]"},
 		{"many tasks", owner, jobs("big", 21, 250), 21, 1, " [{ 750 500}]"},
 		{"other namespaces don't count", shop, mixed, 5, 0, "shop:j4 [{t0 3 2} {t1 3 2}]"},
 	} {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"cube/api"
-	"cube/internal/lib/share"
 )
 
 // maxMetricVolumes limits the number of series, like maxMetricJobs.
@@ -20,8 +19,7 @@ type VolumeMetrics struct {
 func volumeMetrics(all []api.VolumeData) (out []*VolumeMetrics) {
 	type key struct{ namespace, name string }
 	byKey := map[key]*VolumeMetrics{}
-	holder := func(d api.VolumeData) (api.Root, int) { return api.RootNamespaceOf(d.Job), 1 }
-	for _, d := range share.Interleave(all, holder) {
+	for _, d := range all {
 		k := key{api.NamespaceOf(d.Job), d.Volume}
 		if byKey[k] == nil && len(out) >= maxMetricVolumes {
 			k.name = "other"

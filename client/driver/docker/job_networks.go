@@ -237,9 +237,6 @@ func (d *Driver) connectJobNetworks(ctx context.Context, e *endpoint, id string)
 	return nil
 }
 
-// maxNamespaceNetworks is a namespace's share of the subnets in defaultPools.
-const maxNamespaceNetworks = 128
-
 func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.JobNetworks, n api.JobNetwork,
 	b *driver.Bridge) error {
 	all, err := d.engine().NetworkList(ctx, network.ListOptions{})
@@ -247,7 +244,6 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 		return err
 	}
 	var kept []network.Summary
-	namespace, share := api.RootNamespaceOf(job.Owner), maxNamespaceNetworks
 	for _, other := range all {
 		if d.isInTheWay(other, job, n) {
 			if err := d.evictNetwork(ctx, other.ID); err != nil {
@@ -255,14 +251,7 @@ func (d *Driver) createJobNetwork(ctx context.Context, name string, job driver.J
 			}
 			continue
 		}
-		if owner := other.Labels[labelJob]; owner != "" && api.RootNamespaceOf(owner) == namespace {
-			share--
-		}
 		kept = append(kept, other)
-	}
-	if share <= 0 {
-		return fmt.Errorf("namespace %s has %d networks on this node, which is the limit", namespace,
-			maxNamespaceNetworks)
 	}
 	subnets, err := d.chooseSubnets(ctx, name, n, kept)
 	if err != nil {

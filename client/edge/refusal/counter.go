@@ -11,7 +11,6 @@ import (
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/rpc"
-	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )
 
@@ -111,7 +110,6 @@ func (c *Counter) take(now time.Time) (taken []model.Refusal, next time.Time) {
 		return nil, next
 	}
 	slices.SortFunc(pending, func(a, b *tally) int { return a.due.Compare(b.due) })
-	pending = share.Interleave(pending, func(t *tally) (api.Root, int) { return api.RootNamespaceOf(t.Caller.Job), 1 })
 	for _, t := range pending[:min(len(pending), rpc.MaxReportRefusals)] {
 		t.Age = now.Sub(t.last)
 		taken = append(taken, t.Refusal)

@@ -11,7 +11,6 @@ import (
 
 	"cube/api"
 	"cube/internal/lib/rpc"
-	"cube/internal/lib/share"
 )
 
 // Interval is how often nodes measure, and the finest step.
@@ -49,26 +48,23 @@ type Store struct {
 }
 
 // Add records the points that are newer than the last one of their series, and forgets what is too old at the given
-// time. The namespaces share limit series.
+// time. It keeps at most limit series, apart from the machine's own.
 func (s *Store) Add(now int64, batch []rpc.Series, limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.series == nil {
 		s.series = map[rpc.SeriesKey]*points{}
 	}
-	held := s.expire(now)
+	s.expire(now)
 	for _, in := range batch {
 		if s.series[in.SeriesKey] == nil {
-			namespace := api.ServiceNamespace(in.Service)
 			if len(in.Service)+len(in.Part)+len(in.Route) > maxKeyBytes {
 				continue
 			}
-			fits := share.Hard(int64(limit))(held[namespace], int64(len(s.series)), 1)
-			if !fits && in.SeriesKey != (rpc.SeriesKey{}) {
+			if len(s.series) >= limit && in.SeriesKey != (rpc.SeriesKey{}) {
 				s.refusedAt = now
 				continue
 			}
-			held[namespace]++
 			s.series[in.SeriesKey] = &points{}
 		}
 		for _, p := range in.Points {
@@ -92,21 +88,16 @@ func (all *points) add(p rpc.Point) {
 	}
 }
 
-// expire also drops points from the future, which a clock leaves behind when it is set back. It returns the number of
-// series that each namespace still has.
-func (s *Store) expire(now int64) map[api.Root]int64 {
-	held := map[api.Root]int64{}
+// expire also drops points from the future, which a clock leaves behind when it is set back.
+func (s *Store) expire(now int64) {
 	for key, all := range s.series {
 		for i, t := range tiers {
 			all[i] = all[i][search(all[i], now-seconds(t.length)):search(all[i], now+1)]
 		}
 		if len(all[len(tiers)-1]) == 0 {
 			delete(s.series, key)
-		} else {
-			held[api.ServiceNamespace(key.Service)]++
 		}
 	}
-	return held
 }
 
 // search returns the index of the first point that is not before the given time.
