@@ -25,7 +25,7 @@ func navigation() []group {
 			{"secrets", "Secrets", "Provide passwords and keys to tasks."},
 			{"scheduled-jobs", "Run a cron job", "Run batch jobs on a schedule, on demand or as an array."},
 			{"logs", "Logs", "Find what an instance printed last week, or send its output to a log service."},
-			{"ci", "Deploy from CI", "Copy a pipeline, and give each pull request a preview."},
+			{"ci", "Deploy from CI", "Copy a pipeline, and give each of your branches a preview."},
 			{"autoscaling", "Autoscaling", "Scale tasks by load or on a schedule."},
 			{"examples", "Run real applications", "Copy task files for Django, WordPress, etcd, Patroni and Redis."},
 			{"converting", "From Nomad or Traefik", "Convert the files that you already have."},
@@ -47,9 +47,9 @@ func navigation() []group {
 			{"monitor", "Notifications and monitoring", "Hear of problems by webhook, or set up Prometheus."},
 			{"ui", "Web UI", "View and manage the cluster in a browser."},
 		}},
-		{Title: "Guides: teams", folder: "guides", entries: []entry{
+		{Title: "Guides: your team", folder: "guides", entries: []entry{
 			{"access", "Access control", "Let people and programs in, give them roles, and see who changed what."},
-			{"namespaces", "Namespaces", "Share a cluster between teams."},
+			{"namespaces", "Namespaces", "Keep apps and environments apart."},
 			{"single-sign-on", "Single sign-on", "Sign in with your organization's accounts."},
 			{"security", "Security model", "What Cube does and doesn't protect against."},
 		}},
@@ -60,7 +60,7 @@ func navigation() []group {
 			{"settings", "Cluster settings", "Stores, webhooks, certificates, DNS, sign-on and scheduling."},
 			{"configuration", "Agent configuration", "The settings of one machine."},
 			{"api", "HTTP API", "Conventions, clients, streams, and the permission for each route."},
-			{"limits", "Limits and timeouts", "How much one team can use, and how long Cube waits."},
+			{"limits", "Limits and timeouts", "How much one namespace can use, and how long Cube waits."},
 		}},
 		{Title: "Internals", folder: "internals", entries: []entry{
 			{"architecture", "Architecture", "How the code is organized."},

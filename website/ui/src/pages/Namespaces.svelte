@@ -22,7 +22,7 @@
 </script>
 
 <Page title="Namespaces" command="cube namespace list">
-  {#snippet subtitle()}Namespaces keep teams and stages apart. Each can have a quota for what it reserves.{/snippet}
+  {#snippet subtitle()}Namespaces keep apps and stages apart. Each can have a quota for what it reserves.{/snippet}
   {#snippet actions()}
     <HowTo label="Set a quota" command="cube namespace set staging -cpu 4 -memory 8GiB">
       Run this in a terminal, as an administrator:
