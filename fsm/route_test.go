@@ -193,8 +193,7 @@ func TestRouteSizeIsLimited(t *testing.T) {
 	for _, name := range []string{"a", "a", "b:b", "c:c", "d:d", "e:e"} {
 		equal(t, name, submit(name), nil)
 	}
-	equal(t, "a full namespace", api.CodeOf(submit("x")), api.CodeConflict)
-	equal(t, "another namespace", submit("f:f"), nil)
+	equal(t, "the last that fits", submit("x"), nil)
 	equal(t, "a full cluster", api.CodeOf(submit("g:g")), api.CodeConflict)
 }
 

@@ -70,8 +70,8 @@ func (r *refusedClients) remove(address string) {
 	delete(r.clients, address)
 }
 
-// list returns the refused clients, sorted by address. Clients that belong to ownCluster are omitted. Such clients can be
-// on the list if a snapshot restore changed the cluster ID after they were refused.
+// list returns the refused clients, sorted by address. Clients that belong to ownCluster are omitted. Such clients can
+// be on the list if a snapshot restore changed the cluster ID after they were refused.
 func (r *refusedClients) list(ownCluster string, now time.Time) []api.RefusedClient {
 	r.mu.Lock()
 	defer r.mu.Unlock()
