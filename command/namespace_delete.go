@@ -144,3 +144,16 @@ func describePreview(s *session, p *api.PreviewStatus) string {
 	}
 	return "expires in " + duration(max(0, p.Expires.Sub(s.Now())))
 }
+
+// whyPreviewIsEmpty returns a line if the selected namespace is a preview that Cube has deleted early, or else "".
+func whyPreviewIsEmpty(ctx context.Context, s *session, cluster api.Cluster, q api.Query) string {
+	name := s.general.namespace
+	if !api.IsPreview(name) {
+		return ""
+	}
+	n, _, err := cluster.Namespace(ctx, name, q)
+	if err != nil || n.Preview == nil || n.Preview.FullNode == "" {
+		return ""
+	}
+	return fmt.Sprintf("No jobs: preview %s was %s\n", name, describePreview(s, n.Preview))
+}

@@ -295,7 +295,9 @@ func TestDeletedPreviewLosesItsEphemeralDisk(t *testing.T) {
 func TestOnlyPreviewsLeaveAFullDisk(t *testing.T) {
 	const source = `
 task "app" {
-  driver = "fake"
+  driver       = "fake"
+  kill_timeout = "5m"
+  config { ignore_signal = true }
   ephemeral_disk {}
   volume "data" { destination = "/data" }
 }`
@@ -320,6 +322,8 @@ task "app" {
 		u.shows(why)
 		u.types(1, "status", "review--1:app")
 		u.complains(why)
+		u.types(0, "status", "-namespace", "review--1")
+		u.shows(why)
 
 		node.Disk.Fill(50)
 		u.waits(time.Minute)

@@ -64,6 +64,12 @@ $ cube task status web`,
 			if !all {
 				shown = withoutEarlierRuns(jobs)
 			}
+			if len(jobs) == 0 {
+				if why := whyPreviewIsEmpty(ctx, s, cluster, answered); why != "" {
+					s.print(why)
+					return nil
+				}
+			}
 			printJobs(s, read.format(s), shown)
 			if n := len(jobs) - len(shown); n > 0 {
 				s.print("\n" + s.style.paint(faint, countOf(n, "earlier run")+" not shown. Use -all") + "\n")

@@ -105,6 +105,11 @@ func (h *History) beforeRemoval(r *runner.Loop, a *instance.Allocation) func(dri
 	if h.cfg.Dir == nil || !hasLogs(r, a) {
 		return nil
 	}
+	if r.MustMakeRoom(a) { // The log may be what fills the disk, and copying that would take minutes.
+		h.unwatch(a.Old()[0])
+		delete(h.copies, a.Old()[0])
+		return nil
+	}
 	ctx, c := r.Context(), containerOf(r, a, a.Old()[0].Key)
 	// In a crash loop, containers must not pile up.
 	urgent := a.Replacing() || r.Closing() || (len(a.Old()) > 1 && !a.Ended())

@@ -76,8 +76,13 @@ func (r *Loop) remove(a *instance.Allocation, d *managedDriver) {
 	}, nil)
 }
 
-// previewGrace limits a preview's kill_timeout while a disk is almost full. It may be writing, and its data is lost
-// anyway.
+// MustMakeRoom reports whether the allocation belongs to a preview, and a disk is almost full. The leader then deletes
+// the preview, so nothing of it is worth waiting for.
+func (r *Loop) MustMakeRoom(a *instance.Allocation) bool {
+	return api.IsPreview(api.NamespaceOf(a.Job())) && !r.cfg.Node.Describe().HasRoomForPreviews()
+}
+
+// previewGrace limits the kill_timeout of an instance that must make room, because it may still be writing.
 const previewGrace = time.Second
 
 // killSettings returns the task's kill signal and kill timeout. An empty signal selects the driver's default.
@@ -86,7 +91,7 @@ func (r *Loop) killSettings(a *instance.Allocation) (signal string, timeout time
 	if t == nil {
 		return "", api.DefaultKillTimeout
 	}
-	if api.IsPreview(api.NamespaceOf(a.Job())) && !r.cfg.Node.Describe().HasRoomForPreviews() {
+	if r.MustMakeRoom(a) {
 		return t.KillSignal, min(t.KillTimeout, previewGrace)
 	}
 	return t.KillSignal, t.KillTimeout

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -173,6 +174,48 @@ func TestConsoleRepairsAFullDisk(t *testing.T) {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	a.says("status", "1/1")
+}
+
+// TestPreviewGivesBackAFullDisk has a preview fill the disk that Cube and Docker share, in each place that it can.
+func TestPreviewGivesBackAFullDisk(t *testing.T) {
+	t.Parallel()
+	node, disk := bootMachine(t, "vm"), t.TempDir()
+	node.sh(t, "mkfs.ext4 -q -m 0 -b 4096 %s 300M; mount -o loop %[1]s %s", write(t, "disk", ""), disk)
+	node.disk = filepath.Join(disk, "docker")
+	awaitText(t, "Docker's log", "API listen on", node.startDocker(t).String)
+	node.sh(t, "cd %s; %s", t.TempDir(), importBusybox)
+	a := newSoloAgent(t, node, "127.0.0.1")
+	a.dir = filepath.Join(disk, "cube")
+	task := func(script string) string {
+		return write(t, "app.hcl", fmt.Sprintf(`task "app" {
+			image = "cube/busybox:1"
+			args  = ["sh", "-c", "trap : TERM; %s; sleep 999"]
+			kill_timeout = "5m"
+			config { log_max_size = "1000GiB" }
+			volume "data" { destination = "/data" }
+			ephemeral_disk { destination = "/scratch" }
+			update { min_healthy_time = "1s" }
+		}`, script))
+	}
+	a.boot().says("run "+task("true"), "1 of 1 instances running")
+	production := node.sh(t, "docker ps -q")
+	a.says("namespace set review -previews 10 -preview-domain pr.test", "up to 10")
+
+	for i, flood := range []string{"cat /dev/zero >/data/x", "cat /dev/zero >/scratch/x", "cat /dev/zero >>/etc/hosts",
+		"cat /dev/zero"} {
+		a.says(fmt.Sprint("run -detach -namespace review -preview ", i, " ", task(flood)), "review--")
+		a.says(fmt.Sprint("namespace status review--", i), "= deleted, because a disk")
+		waittest.Eventually(t, "the space is back after "+flood, generous, func() error {
+			free := node.sh(t, "df -m --output=avail %s | tail -n 1", disk)
+			if mib, _ := strconv.Atoi(strings.TrimSpace(free)); mib < 150 {
+				return errors.New(free + " MiB are free")
+			}
+			return nil
+		})
+	}
+	if got := node.sh(t, "docker ps -aq"); got != production {
+		t.Errorf("got the containers %q, want only production's %q", got, production)
+	}
 }
 
 // TestOnlyServerDiskFull repairs a full disk with Cube's own commands, while a program takes all room that is freed.
