@@ -200,14 +200,12 @@ func (c tokenCluster) joinFlood(t *testing.T) {
 	r := model.JoinRequest{ID: randomID(), Role: api.RoleClient, Name: "honest", Ticket: make([]byte, 32)}
 	wantCode(t, "a machine at another address", askToJoin(t.Context(), "127.0.131.5", r), "")
 	waiting, _, err := c.up().WaitingMachines(t.Context(), api.Query{})
-	honest := 0
+	byAddress := map[string]int{}
 	for _, m := range waiting {
-		if m.ID == r.ID {
-			honest++
-		}
+		byAddress[m.Address]++
 	}
-	if err != nil || len(waiting)-honest > kept || honest != 1 {
-		t.Errorf("these machines are waiting: %v, %v", waiting, err)
+	if err != nil || byAddress[from] > kept || byAddress["127.0.131.5"] != 1 {
+		t.Errorf("these machines are waiting: %v, %v", byAddress, err)
 	}
 	waittest.Eventually(c.t, "the server has kept less than 1 MB", 10*time.Second, func() error {
 		if grown := c.liveHeap(t) - before; grown > 1<<20 {
