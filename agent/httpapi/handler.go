@@ -14,6 +14,7 @@ import (
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/share"
+	"cube/internal/lib/sysmem"
 )
 
 // handler holds what all routes share.
@@ -22,6 +23,7 @@ type handler struct {
 	logger hclog.Logger
 	reads  sharedReads
 
+	memory     int64      // the machine's
 	encoders   share.Pool // see encode
 	logStreams logStreamCounter
 }
@@ -29,7 +31,9 @@ type handler struct {
 // NewHandler returns a handler that serves the HTTP API for s. It covers all routes under /v1 except the metrics and
 // the WebSockets, which the agent serves itself. Requests must carry an api.Caller in their context.
 func NewHandler(s *server.Server, logger hclog.Logger) http.Handler {
-	h := &handler{health: s.Membership.Health, logger: logger}
+	memory := sysmem.Limit()
+	h := &handler{health: s.Membership.Health, logger: logger, memory: memory,
+		logStreams: logStreamCounter{limit: min(maxLogStreams, memory/memoryPerLogStream)}}
 	return h.serve(h.routes(s), AuthorityOf(s))
 }
 

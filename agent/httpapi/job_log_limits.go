@@ -15,6 +15,7 @@ import (
 const (
 	// A single request for a job's logs opens a stream to each instance. If the reader is slow, each stream can buffer
 	// about 400 KiB.
+	memoryPerLogStream     = 8 << 20 // of the machine
 	maxLogStreams          = 8 * logmerge.MaxInstances
 	maxLogStreamsPerAdmin  = 4 * logmerge.MaxInstances
 	maxLogStreamsPerCaller = logmerge.MaxInstances + 32 // enough for the largest request and a few small ones
@@ -72,7 +73,10 @@ func (s countedLogStream) Close() error {
 }
 
 // logStreamCounter counts the log streams that a server has opened to nodes.
-type logStreamCounter struct{ byCaller share.Pool }
+type logStreamCounter struct {
+	limit    int64 // for all callers; see share.Soft
+	byCaller share.Pool
+}
 
 func (c *logStreamCounter) acquire(caller string, admin bool) (release func(), err error) {
 	limit := int64(maxLogStreamsPerCaller)
@@ -80,7 +84,7 @@ func (c *logStreamCounter) acquire(caller string, admin bool) (release func(), e
 		limit = maxLogStreamsPerAdmin
 	}
 	rule := func(own, total, n int64) bool {
-		return own < limit && share.Soft(maxLogStreams)(own, total, n)
+		return own < limit && share.Soft(c.limit)(own, total, n)
 	}
 	if !c.byCaller.Take(caller, 1, rule) {
 		return nil, api.Errorf(api.CodeBusy, "too many open log streams: close some, or select fewer instances")

@@ -7,7 +7,7 @@ import (
 )
 
 func TestLogStreamLimits(t *testing.T) {
-	var c logStreamCounter
+	c := logStreamCounter{limit: maxLogStreams}
 	var release func()
 	for _, caller := range []string{"alice", "bob"} {
 		for range maxLogStreamsPerAdmin {
@@ -36,7 +36,7 @@ func TestLogStreamLimits(t *testing.T) {
 }
 
 func TestTenantsGetFewerLogStreams(t *testing.T) {
-	var c logStreamCounter
+	c := logStreamCounter{limit: maxLogStreams}
 	for range maxLogStreamsPerAdmin {
 		_, _ = c.acquire("eve", false)
 	}

@@ -48,16 +48,17 @@ func read[T any](h *handler, key string, f readFunc[T]) typedHandler {
 	return typedHandler{serve, f, noBody}
 }
 
-// maxEncodersPerCaller bounds the memory of responses that are still being encoded, whose size isn't known yet.
-const maxEncodersPerCaller = 2
+// memoryPerEncoder is how much of the machine's memory it takes to encode one more response at a time. The size of a
+// response isn't known until it is encoded, so it can't be charged to the request before.
+const memoryPerEncoder = 512 << 20
 
 func (h *handler) encode(ctx context.Context, v any) ([]byte, error) {
-	if p := api.PermissionsFrom(ctx); !p.Allows(api.CapOperator, api.AllNamespaces) {
-		if err := h.encoders.Wait(ctx, p.Who, share.Each(maxEncodersPerCaller)); err != nil {
-			return nil, err
-		}
-		defer h.encoders.Release(p.Who, 1)
+	who := api.PermissionsFrom(ctx).Who
+	encoders := max(1, h.memory/memoryPerEncoder)
+	if err := h.encoders.Wait(ctx, who, share.Fixed(encoders, encoders)); err != nil {
+		return nil, err
 	}
+	defer h.encoders.Release(who, 1)
 	return httpio.EncodeJSON(v)
 }
 

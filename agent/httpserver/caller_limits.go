@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxRequestsPerCaller = 2048     // An idle request takes about 50 KiB.
-	maxBytesPerCaller    = 32 << 20 // in request bodies and responses
+	memoryPerRequest = 512 << 10 // of the machine, for each unfinished request. An idle one takes a tenth of that.
+	// memoryPerByte is the machine's memory for each byte that requests hold. The garbage collector needs a multiple.
+	memoryPerByte = 32
 	// scrapeBytes is charged for a server's metrics, which are held in memory but have no known length.
 	scrapeBytes = 2 << 20
 	// A caller must read responseChunk bytes within responseTimeout. Smaller responses fit in the socket's buffer.
@@ -23,35 +24,41 @@ const (
 	responseTimeout = time.Minute
 )
 
-var errResponseRefused = errors.New("the caller has too many unread responses")
+var errResponseRefused = errors.New("the server has too many unread responses")
 
-// callerLimits is middleware that bounds the memory that each caller's unfinished requests hold. Streams hold little,
-// so they only count as requests.
+// callerLimits bounds the memory that a server's unfinished requests hold. One caller can use all of it, and the others
+// still get a little on top. Streams hold little, so they only count as requests.
 type callerLimits struct {
-	permissions     func(api.Caller) *api.Permissions
-	next            http.Handler
+	memory          int64      // the machine's
 	requests, bytes share.Pool // by subject
 }
 
-func (l *callerLimits) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	caller, _ := api.CallerFrom(r.Context())
-	out := &limitedResponse{ResponseWriter: w, pool: &l.bytes, caller: caller, isRead: r.Method == http.MethodGet,
-		exempt: caller.Owner || l.permissions(caller).Allows(api.CapOperator, api.AllNamespaces)}
-	if out.exempt {
-		l.next.ServeHTTP(out, r)
-		return
-	}
-	if !l.requests.Take(caller.Subject, 1, share.Each(maxRequestsPerCaller)) {
-		out.refuse(api.CodeBusy)
-		return
-	}
-	defer l.requests.Release(caller.Subject, 1)
-	defer func() { l.bytes.Release(caller.Subject, out.charged) }()
-	if !out.charge(requestBytes(r)) {
-		out.refuse(api.CodeBusy)
-		return
-	}
-	l.next.ServeHTTP(out, r)
+// limit is middleware that gives each request a share.Account. Handlers charge it for what an input expands to.
+func (l *callerLimits) limit(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		caller, _ := api.CallerFrom(r.Context())
+		account := &share.Account{Pool: &l.bytes, Holder: caller.Subject, Limit: l.memory / memoryPerByte}
+		defer account.Close()
+		out := &limitedResponse{ResponseWriter: w, account: account, isRead: r.Method == http.MethodGet}
+		switch {
+		case caller.Method == api.AuthNone:
+			// Strangers can have any number of addresses, so they get one small allowance together. Their requests
+			// aren't counted, because each one needs a connection of its own, and those are limited.
+			account.Holder = "anonymous"
+			account.Limit /= 8
+		case l.requests.Take(caller.Subject, 1, share.Soft(l.memory/memoryPerRequest)):
+			defer l.requests.Release(caller.Subject, 1)
+		default:
+			out.refuse(api.Errorf(api.CodeBusy,
+				"%s has too many unfinished requests on this server: close some, then try again", caller.Name))
+			return
+		}
+		if err := account.Charge(requestBytes(r)); err != nil {
+			out.refuse(err)
+			return
+		}
+		next.ServeHTTP(out, r.WithContext(share.WithAccount(r.Context(), account)))
+	})
 }
 
 // requestBytes returns how much memory a request holds before it has a response.
@@ -69,46 +76,34 @@ func requestBytes(r *http.Request) int64 {
 	return min(r.ContentLength, maxPostBytes)
 }
 
-// limitedResponse charges a large response to its caller, and gives up on a caller who doesn't read it.
+// limitedResponse charges for a large response, and gives up on a caller who doesn't read it.
 type limitedResponse struct {
 	http.ResponseWriter
-	pool   *share.Pool
-	caller api.Caller
-	exempt bool // administrators only get the timeout
-	isRead bool
+	account *share.Account
+	isRead  bool
 
-	charged        int64
 	large, refused bool
 }
 
-func (w *limitedResponse) charge(n int64) bool {
-	if !w.pool.Take(w.caller.Subject, n, share.Each(maxBytesPerCaller)) {
-		return false
-	}
-	w.charged += n
-	return true
-}
-
-func (w *limitedResponse) refuse(code api.Code) {
+func (w *limitedResponse) refuse(err error) {
 	w.refused = true
 	w.Header().Del("Content-Length")
 	w.Header().Del("Content-Encoding")
 	w.Header().Set("Retry-After", "1")
-	httpio.WriteError(w.ResponseWriter, api.Errorf(code,
-		"%s has too many unfinished requests on this server: read their responses or close them, then try again",
-		w.caller.Name))
+	httpio.WriteError(w.ResponseWriter, err)
 }
 
 func (w *limitedResponse) WriteHeader(status int) {
 	length, _ := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64) // Streams have none.
 	w.large = length > responseChunk
+	err := w.account.Cover(length)
 	switch {
-	case !w.large || w.exempt || w.charge(length):
+	case err == nil:
 		w.ResponseWriter.WriteHeader(status)
 	case w.isRead:
-		w.refuse(api.CodeBusy)
+		w.refuse(err)
 	default:
-		w.refuse(api.CodeUnknown) // The request may have changed something.
+		w.refuse(api.Errorf(api.CodeUnknown, "%v", err)) // The request may have changed something.
 	}
 }
 

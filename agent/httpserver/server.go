@@ -16,6 +16,7 @@ import (
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/session"
+	"cube/internal/lib/sysmem"
 )
 
 // Server is the HTTP layer of an agent that runs a server.
@@ -24,11 +25,13 @@ type Server struct {
 	serverID  string
 	backend   *server.Server
 	authority httpapi.Authority
+	limits    callerLimits
 }
 
 // NewServer returns the HTTP layer for the server with the given ID.
 func NewServer(cfg Config, serverID string, b *server.Server) *Server {
-	return &Server{cfg: cfg, serverID: serverID, backend: b, authority: httpapi.AuthorityOf(b)}
+	return &Server{cfg: cfg, serverID: serverID, backend: b, authority: httpapi.AuthorityOf(b),
+		limits: callerLimits{memory: sysmem.Limit()}}
 }
 
 // Run serves the API on the HTTP address, the Unix sockets and the RPC port until ctx is done.
@@ -88,7 +91,7 @@ func (s *Server) routes() http.Handler {
 			routes.ServeHTTP(w, r)
 		}
 	})
-	return &callerLimits{permissions: s.authority.Permissions, next: all}
+	return s.limits.limit(all)
 }
 
 // forward sends requests to the leader unless they are local. The server that answers one passes it to next.

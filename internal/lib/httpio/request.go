@@ -17,12 +17,24 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"cube/api"
+	"cube/internal/lib/share"
 )
 
 // MaxJSONBody is large enough to hold 1 MiB of source text after JSON escaping.
 const MaxJSONBody = 2 << 20
 
+// A list item takes two bytes in the text, but the decoder makes a whole struct of it, even if its type is wrong. So
+// the size of a body says little about the memory that it needs. These numbers are measured.
+const (
+	maxListItems  = 20_000
+	maxKeys       = 100_000
+	memoryPerItem = 2 << 10
+	memoryPerKey  = 128
+	memoryPerByte = 8 // Each nested UnmarshalJSON method has its own copy of the text.
+)
+
 // ReadJSON decodes the request body into v. The body must be a single JSON value with no unknown or duplicate fields.
+// ReadJSON charges the request for the memory, and may return CodeBusy.
 func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	if r.ContentLength > MaxJSONBody {
 		return api.Errorf(api.CodeTooLarge, "the request body is %d bytes; the limit is %d", r.ContentLength,
@@ -30,7 +42,7 @@ func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	}
 	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxJSONBody))
 	if err == nil {
-		err = decodeJSON(b, v)
+		err = decodeJSON(r.Context(), b, v)
 	}
 	if err == nil {
 		return nil
@@ -38,6 +50,8 @@ func ReadJSON(w http.ResponseWriter, r *http.Request, v any) error {
 	var tooLarge *http.MaxBytesError
 	var wrongType *json.UnmarshalTypeError
 	switch {
+	case api.CodeOf(err) == api.CodeTooLarge, api.CodeOf(err) == api.CodeBusy:
+		return err
 	case errors.As(err, &tooLarge):
 		return api.Errorf(api.CodeTooLarge, "the request body must not exceed %d bytes", MaxJSONBody)
 	case errors.As(err, &wrongType):
@@ -71,46 +85,62 @@ func typeName(t reflect.Type) string {
 	return "an object"
 }
 
-func decodeJSON(b []byte, v any) error {
+func decodeJSON(ctx context.Context, b []byte, v any) error {
 	if !utf8.Valid(b) {
 		// Reject invalid UTF-8 here because the decoder would silently replace it.
 		return errors.New("the text is not valid UTF-8")
 	}
-	if err := api.DecodeJSON(b, v); err != nil {
+	if err := share.Charge(ctx, memoryPerByte*int64(len(b))); err != nil {
 		return err
 	}
-	return checkDuplicateKeys(b)
+	items, keys, err := countValues(b)
+	if err != nil {
+		return err
+	}
+	if err := share.Charge(ctx, items*memoryPerItem+keys*memoryPerKey); err != nil {
+		return err
+	}
+	return api.DecodeJSON(b, v)
 }
 
-// checkDuplicateKeys returns an error if any object in b has a duplicate key, which the decoder would silently accept.
-// b must be valid JSON.
-func checkDuplicateKeys(b []byte) error {
-	var open []map[string]bool // keys seen in each enclosing object; nil for arrays
-	isValue := false           // true if the next token is a value rather than a key
-	for d := json.NewDecoder(bytes.NewReader(b)); ; {
+// countValues counts the items of all lists in b, and the keys of all objects. It returns an error if there are too
+// many, or if an object has a duplicate key, which the decoder would silently accept.
+func countValues(b []byte) (items, keys int64, _ error) {
+	open := []map[string]bool{nil} // keys seen in each enclosing object; nil for lists, and for the text as a whole
+	isValue := false               // true if the next token is a value rather than a key
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.UseNumber() // Otherwise a number such as 1e999 would end the count early.
+	for items <= maxListItems && keys <= maxKeys {
 		token, err := d.Token()
 		if err != nil {
-			return nil // the input is valid, so this must be EOF
+			return items, keys, nil // The text has ended, or has a syntax error that the decoder reports.
 		}
-		inside := len(open) - 1
-		switch name, isText := token.(string); {
-		case token == json.Delim('{'):
-			open, isValue = append(open, map[string]bool{}), false
-			continue
-		case token == json.Delim('['):
-			open, isValue = append(open, nil), false
-			continue
+		inside := open[len(open)-1]
+		switch {
 		case token == json.Delim('}'), token == json.Delim(']'):
-			open = open[:inside]
-		case inside >= 0 && open[inside] != nil && isText && !isValue:
-			if open[inside][name] {
-				return fmt.Errorf("duplicate key %.80q", name)
+			open = open[:len(open)-1]
+		case inside == nil:
+			items++
+		case !isValue:
+			name, _ := token.(string)
+			if inside[name] {
+				return 0, 0, fmt.Errorf("duplicate key %.80q", name)
 			}
-			open[inside][name], isValue = true, true
+			inside[name] = true
+			keys++
+			isValue = true
 			continue
 		}
 		isValue = false
+		switch token {
+		case json.Delim('{'):
+			open = append(open, map[string]bool{})
+		case json.Delim('['):
+			open = append(open, nil)
+		}
 	}
+	return 0, 0, api.Errorf(api.CodeTooLarge,
+		"the request body can have %d list items and %d keys in all: split the request", maxListItems, maxKeys)
 }
 
 // Param returns the unescaped value of the named path parameter, or "" if key is empty. A name such as default:web is

@@ -94,7 +94,7 @@ func (s *WebSocket) ReadJSON(ctx context.Context, v any) error {
 	if kind != websocket.MessageText {
 		return api.Errorf(api.CodeInvalid, "expected a text message, got a binary one")
 	}
-	if err := decodeJSON(message, v); err != nil {
+	if err := decodeJSON(ctx, message, v); err != nil {
 		return api.Errorf(api.CodeInvalid, "invalid message: %.200s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
