@@ -19,6 +19,8 @@ const (
 	maxIndex     = 256     // length of an index key, in bytes
 	costPerValue = 16      // fixed overhead per value, in bytes
 	costPerCall  = 4 << 10 // fixed overhead per function call, in bytes
+	// costPerInputToken is for a list or map that is given for a variable. It is parsed like a file of its own.
+	costPerInputToken = 128
 )
 
 // withinLimits reports whether the expression is within the evaluation limits.

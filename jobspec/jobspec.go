@@ -35,16 +35,16 @@ func Parse(src []byte, fileName string, vars map[string]string) (*File, error) {
 func ParseSubmission(sub api.Submission) (*File, error) {
 	all := &File{}
 	origin := map[string]string{}
-	work := 0
+	var used usage
 	for _, f := range sub.TaskFiles() {
 		p := newParser([]byte(f.Source), f.FileName, f.Variables)
 		p.read = readFrom(f.Files)
-		p.work = work // The limit is for the whole request.
+		p.usage = used
 		file, err := p.parseFile(sub.Namespace)
 		if err != nil {
 			return nil, err
 		}
-		work = p.work
+		used = p.usage
 		for _, j := range file.Jobs {
 			if other, twice := origin[j.Name]; twice {
 				return nil, api.Errorf(api.CodeInvalid, "%s: job %q is also defined in %s: rename or remove one",

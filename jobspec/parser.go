@@ -15,16 +15,24 @@ import (
 
 const (
 	maxFileName = 1024 // in bytes; limited because the file name is stored with the job
-	// maxStoredSource limits the combined size of the source stored with a file's jobs, because they must all fit in
-	// one Raft log entry.
+	// maxStoredSource limits the combined size of the source stored with a request's jobs, because they must all fit
+	// in one Raft log entry.
 	maxStoredSource = 4 << 20
 	// maxFileJobBytes limits the combined size of the jobs themselves, for the same reason.
 	maxFileJobBytes = 4 * api.MaxJobBytes
 )
 
+// usage counts toward the limits that hold for all files of a request together.
+type usage struct {
+	work         int   // evaluation cost, see maxWork
+	storedSource int   // see maxStoredSource
+	jobBytes     int64 // see maxFileJobBytes
+}
+
 // parser holds the state for parsing a single file. It cannot be reused.
 type parser struct {
 	problems
+	usage
 	functions map[string]function.Function
 	namespace string            // for jobs that don't specify one
 	inputs    map[string]string // variable values provided by the user or by env files
@@ -36,7 +44,6 @@ type parser struct {
 	builds    map[*api.Job][]api.Build
 	envFiles  map[*api.Job][]api.EnvFile
 	claims    api.RouteClaimSet // routes and exposed ports of the jobs read so far
-	work      int               // evaluation cost so far, see maxWork
 	patterns  int               // total compiled size of regular expressions, see api.MaxPatternSize
 	// exhausted is set once a limit has been exceeded. No more expressions are evaluated after that.
 	exhausted    bool
@@ -131,9 +138,10 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 	for _, text := range source.Variables {
 		kept += len(text)
 	}
-	if kept*len(jobs) > maxStoredSource {
+	p.storedSource += kept * len(jobs)
+	if p.storedSource > maxStoredSource {
 		p.addf(hcl.Range{Start: hcl.InitialPos},
-			"the file is too large for %d jobs, because each job stores a full copy; split it into smaller files", len(jobs))
+			"the file is too large for %d jobs, because each job stores a full copy; submit smaller files, or fewer at once", len(jobs))
 	}
 	p.checkTotalSize(jobs)
 	for _, j := range jobs {
@@ -145,11 +153,11 @@ func (p *parser) readFile(root *hclsyntax.Body) []*api.Job {
 }
 
 func (p *parser) checkTotalSize(jobs []*api.Job) {
-	var size int64
 	for _, j := range jobs {
-		size += j.SpecSize() + api.StoredSize(p.envFiles[j])
+		p.jobBytes += j.SpecSize() + api.StoredSize(p.envFiles[j])
 	}
-	if size > maxFileJobBytes {
-		p.addf(hcl.Range{Start: hcl.InitialPos}, "the file's jobs take %s, but the limit is %s; split it into smaller files", api.FormatBytes(size), api.FormatBytes(maxFileJobBytes))
+	if p.jobBytes > maxFileJobBytes {
+		p.addf(hcl.Range{Start: hcl.InitialPos}, "the jobs take %s, but the limit is %s; submit fewer at once",
+			api.FormatBytes(p.jobBytes), api.FormatBytes(maxFileJobBytes))
 	}
 }

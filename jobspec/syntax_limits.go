@@ -3,6 +3,7 @@ package jobspec
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
@@ -20,7 +21,18 @@ const (
 	maxDigits  = 15 // maxDigits limits numbers to as many digits as a float64 can represent exactly.
 	// maxTokens bounds memory usage. The lexer needs about 100 bytes per token, and the parser several times that.
 	maxTokens = 150_000
+	// memoryPerToken is what the lexer, the parser and the evaluation need together.
+	memoryPerToken = 500
+	// The parser joins the pieces of a string one by one, and each time copies the text so far and the list of pieces.
+	// That is quadratic: 74,000 times "$a" took over 17 seconds. Copying this many bytes counts as one unit of maxWork.
+	copiedPerWork = 1 << 10
+	bytesPerPiece = 16
 )
+
+// Memory estimates how many bytes it takes to parse src.
+func Memory(src string) int64 {
+	return memoryPerToken * int64(min(estimateTokens([]byte(src)), maxTokens))
+}
 
 // checkLimits reports whether the text is safe to parse.
 func (p *parser) checkLimits() bool {
@@ -48,7 +60,28 @@ func (p *parser) checkLimits() bool {
 		return false
 	}
 	tokens, _ := hclsyntax.LexConfig(p.src, p.file, hcl.InitialPos) // ignore errors; the parser will report them
-	return p.checkNesting(tokens)
+	return p.checkNesting(tokens) && p.checkStrings(tokens)
+}
+
+// checkStrings charges for joining the pieces of strings. The lexer starts a new piece at each line, $ and %.
+func (p *parser) checkStrings(tokens hclsyntax.Tokens) bool {
+	sizes := []int{0} // what the parser copies for the next piece, at each level of nesting
+	for _, t := range tokens {
+		top := len(sizes) - 1
+		switch {
+		case opens(t.Type):
+			sizes = append(sizes, 0)
+		case closes(t.Type): // checkNesting has matched the brackets.
+			sizes = sizes[:top]
+		case t.Type == hclsyntax.TokenQuotedLit, t.Type == hclsyntax.TokenStringLit:
+			if p.spend(sizes[top]/copiedPerWork) != nil {
+				p.addf(t.Range, "the strings have too many lines, or too many $ and %% signs: read long ones with file()")
+				return false
+			}
+			sizes[top] += len(t.Bytes) + bytesPerPiece
+		}
+	}
+	return true
 }
 
 // firstInvalidByte returns the offset of the first NUL or invalid UTF-8 byte in src, or -1 if there is none.
@@ -67,15 +100,18 @@ func firstInvalidByte(src []byte) int {
 // included in the count.
 func estimateTokens(src []byte) int {
 	n := 0
-	inWord := false
-	for _, c := range src {
-		word := c == '_' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
-		switch {
-		case c == ' ' || c == '\t' || c == '\r' || (c >= 0x80 && c < 0xc0): // white space, or a UTF-8 continuation byte
-		case !word || !inWord:
+	inName, inNumber := false, false
+	for i, c := range src {
+		digit := c >= '0' && c <= '9'
+		letter := c == '_' || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+		space := c == ' ' || c == '\t' || bytes.HasPrefix(src[i:], []byte("\r\n"))
+		continues := (inName && (letter || digit)) || (inNumber && digit) || !utf8.RuneStart(c)
+		startsPiece := i > 0 && strings.IndexByte(`"$%`, src[i-1]) >= 0 // In a string, even a space does.
+		if startsPiece || (!space && !continues) {
 			n++
 		}
-		inWord = word
+		inName = letter || (inName && digit)
+		inNumber = digit && !inName
 	}
 	return n
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/agext/levenshtein"
 	"github.com/hashicorp/hcl/v2"
@@ -132,6 +133,9 @@ func didYouMean(word string, words []string) string {
 	}
 	best, bestDistance := "", min(maxDistance+1, len(word))
 	for _, w := range slices.Sorted(slices.Values(words)) {
+		if len(w) > len(word)+maxDistance*utf8.UTFMax { // It can't match, and a long one is slow to compare.
+			continue
+		}
 		if d := levenshtein.Distance(word, w, nil); d < bestDistance {
 			best, bestDistance = w, d
 		}

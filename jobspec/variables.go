@@ -3,6 +3,7 @@ package jobspec
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"math/big"
 	"slices"
@@ -98,10 +99,10 @@ func (p *parser) declareDefault(v *variable, name string, a *hclsyntax.Attribute
 // setVariables assigns each variable its value. Supplying a value for an undeclared variable is an error.
 func (p *parser) setVariables() {
 	for _, name := range slices.Sorted(maps.Keys(p.inputs)) {
-		if p.variables[name] == nil {
+		if p.variables[name] == nil && !p.full() {
 			p.addf(hcl.Range{Start: hcl.InitialPos},
 				"a value was given for variable %.80q, which the file does not declare%s", name,
-				didYouMean(name, slices.Collect(maps.Keys(p.variables))))
+				p.suggestName(name, maps.Keys(p.variables)))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.variables)) {
@@ -146,7 +147,7 @@ func (p *parser) lookup(root, name string, rng hcl.Range) (value cty.Value, runt
 		v := p.variables[name]
 		if v == nil {
 			p.addf(rng, "variable %q is not declared%s", name,
-				cmp.Or(didYouMean(name, slices.Collect(maps.Keys(p.variables))),
+				cmp.Or(p.suggestName(name, maps.Keys(p.variables)),
 					fmt.Sprintf("; add variable %q {}", name)))
 			return cty.NilVal, false, false
 		}
@@ -154,10 +155,20 @@ func (p *parser) lookup(root, name string, rng hcl.Range) (value cty.Value, runt
 	}
 	l := p.locals[name]
 	if l == nil {
-		p.addf(rng, "local %q is not defined%s", name, didYouMean(name, slices.Collect(maps.Keys(p.locals))))
+		p.addf(rng, "local %q is not defined%s", name, p.suggestName(name, maps.Keys(p.locals)))
 		return cty.NilVal, false, false
 	}
 	return p.local(l, rng)
+}
+
+// suggestName is didYouMean for the names that a file declares. There can be a thousand, so only the first errors get
+// a suggestion.
+func (p *parser) suggestName(name string, declared iter.Seq[string]) string {
+	const maxSuggestions = 30
+	if len(p.list) >= maxSuggestions {
+		return ""
+	}
+	return didYouMean(name, slices.Collect(declared))
 }
 
 // parseInput parses a user-provided variable value as the given type.
@@ -182,7 +193,10 @@ func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 		}
 		return withSourceText(n, text), nil
 	}
-	v, ok := literal(text)
+	if p.spend(estimateTokens([]byte(text))*costPerInputToken) != nil {
+		return cty.NilVal, fmt.Errorf("but %w", errTooMuchWork)
+	}
+	v, ok := p.literal(text)
 	if !ok {
 		return cty.NilVal, fmt.Errorf(`written in HCL syntax, such as ["a", "b"] or {a = "b"}`)
 	}
@@ -190,14 +204,16 @@ func (p *parser) parseInput(text string, kind cty.Type) (cty.Value, error) {
 }
 
 // literal parses text as a constant expression. References are not allowed.
-func literal(text string) (cty.Value, bool) {
+func (p *parser) literal(text string) (cty.Value, bool) {
 	const name = "value"
-	p := newParser([]byte(name+" = (\n"+text+"\n)"), name, nil)
-	body := p.parse()
+	inner := newParser([]byte(name+" = (\n"+text+"\n)"), name, nil)
+	inner.usage = p.usage
+	defer func() { p.usage = inner.usage }()
+	body := inner.parse()
 	if body == nil || len(body.Attributes) != 1 || len(body.Blocks) > 0 || body.Attributes[name] == nil {
 		return cty.NilVal, false
 	}
-	return p.value(body.Attributes[name].Expr, runtimeNames|keepMarks)
+	return inner.value(body.Attributes[name].Expr, runtimeNames|keepMarks)
 }
 
 func numberFromText(text string) (cty.Value, error) {
