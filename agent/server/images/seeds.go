@@ -10,6 +10,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/seed"
+	"cube/internal/lib/share"
 )
 
 // pinSeeds sets the digests of a task's seeds.
@@ -65,6 +66,10 @@ func (s *Service) SeedListing(ctx context.Context, namespace api.Root, digest st
 	image := seedImage(s.replica.Snapshot(), namespace, digest)
 	if image == nil {
 		return nil, nil
+	}
+	const copies = 4 // the text, its entries, and the response in base64
+	if err := share.Charge(ctx, copies*image.Layers[0].Size); err != nil {
+		return nil, err
 	}
 	content, err := s.OpenLayer(ctx, Layer{string(namespace), image.Layers[0]})
 	if api.CodeOf(err) == api.CodeNotFound {

@@ -77,11 +77,18 @@ func (s *Service) onlyHasSeed(ctx context.Context, snapshot *fsm.Snapshot, d *ap
 
 // DescribeSeeds returns the status of each volume that has a seed.
 func (s *Service) DescribeSeeds(ctx context.Context, store SeedStore, jobs []*api.Job) (all []api.SeedStatus, _ error) {
+	listed := 0
 	for _, j := range jobs {
 		for _, r := range j.SeededVolumes() {
 			status, err := s.describeSeed(ctx, store, j, r)
 			if err != nil {
 				return nil, err
+			}
+			listed += len(status.Listing)
+			if listed > seed.MaxListingBytes {
+				return nil, api.Errorf(api.CodeTooLarge,
+					"the lists of the seeds' files take more than %s in all: submit fewer jobs at once",
+					api.FormatBytes(seed.MaxListingBytes))
 			}
 			all = append(all, status)
 		}

@@ -3,6 +3,7 @@
 package seed
 
 import (
+	"bytes"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -79,9 +80,37 @@ func Sum(content io.Reader, salt string) (string, error) {
 
 // Listing describes the files of a seed. The zero value has none.
 type Listing struct {
-	Origin  string           `json:",omitempty"` // identifies the checkout that it was read from
-	File    string           `json:",omitempty"` // see api.Seed
-	Entries map[string]Entry // by relative path; "." is the volume's directory
+	Origin  string `json:",omitempty"` // identifies the checkout that it was read from
+	File    string `json:",omitempty"` // see api.Seed
+	Entries Entries
+}
+
+// Entries holds a listing's entries by relative path. "." is the volume's directory.
+type Entries map[string]Entry
+
+// UnmarshalJSON stops after MaxEntries. A listing of the largest size could have millions, which would fill the memory.
+func (m *Entries) UnmarshalJSON(b []byte) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	if start, err := d.Token(); err != nil || start != json.Delim('{') {
+		return err // Parse refuses a listing without entries.
+	}
+	*m = Entries{}
+	for n := 0; d.More(); n++ {
+		if n == MaxEntries {
+			return errors.New("too many entries")
+		}
+		key, err := d.Token()
+		if err != nil {
+			return err
+		}
+		var e Entry
+		if err := d.Decode(&e); err != nil {
+			return err
+		}
+		name, _ := key.(string) // All keys are strings.
+		(*m)[name] = e
+	}
+	return nil
 }
 
 // Parse decodes and validates a listing. Without any data, it returns the zero value.
@@ -89,7 +118,7 @@ func Parse(data []byte) (l Listing, err error) {
 	if len(data) == 0 {
 		return l, nil
 	}
-	if json.Unmarshal(data, &l) != nil || len(l.Entries) > MaxEntries || l.Entries["."].Kind != Dir {
+	if json.Unmarshal(data, &l) != nil || l.Entries["."].Kind != Dir {
 		return l, errors.New("the list of the seed's files is invalid")
 	}
 	secrets := 0
