@@ -14,6 +14,7 @@ const (
 	MaxSearchLine    = 256 << 10 // bytes; longer lines are split
 	MaxSearchTime    = 10 * time.Minute
 	maxSearchPattern = 1024 // bytes
+	maxSearchProgram = 5000 // see PatternSize; each byte of a log can visit every instruction
 )
 
 // LogSearcher reads the logs that nodes keep of a job's running and past instances.
@@ -39,6 +40,8 @@ func (q *LogSearch) Check() error {
 	switch {
 	case len(q.Grep) > maxSearchPattern:
 		return Errorf(CodeInvalid, "the pattern has %d bytes; the limit is %d", len(q.Grep), maxSearchPattern)
+	case PatternSize(q.Grep) > maxSearchProgram:
+		return Errorf(CodeInvalid, `the pattern is too complex: use fewer repetitions such as {100} and classes such as \pL`)
 	case q.Tail < 0 || q.Tail > MaxSearchTail:
 		return Errorf(CodeInvalid, "the tail of a search can have up to %d lines: omit it to get all", MaxSearchTail)
 	case q.Context < 0 || q.Context > MaxSearchContext:

@@ -5,6 +5,9 @@ import "cmp"
 // MaxAssumptions is the maximum number of assumptions in one simulation.
 const MaxAssumptions = 100
 
+// maxRunAssumptions is lower, because each one can cost as much as a whole submission.
+const maxRunAssumptions = 10
+
 // MaxDestinations is the maximum length of Simulation.Destinations.
 const MaxDestinations = 20
 
@@ -34,8 +37,12 @@ func (r *SimulationRequest) Check() error {
 	if n := len(r.Changes); n == 0 || n > MaxAssumptions {
 		return Errorf(CodeInvalid, "a simulation must have between 1 and %d assumptions, got %d", MaxAssumptions, n)
 	}
+	runs := 0
 	for i := range r.Changes {
 		s, parts := &r.Changes[i], 0
+		if s.Run != nil {
+			runs++
+		}
 		for _, set := range []bool{s.NodeDown != "", s.Drain != "", s.Scale != nil, s.Run != nil} {
 			if set {
 				parts++
@@ -45,6 +52,10 @@ func (r *SimulationRequest) Check() error {
 			return Errorf(CodeInvalid, "assumption %d must set exactly one of NodeDown, Drain, Scale or Run, got %d",
 				i+1, parts)
 		}
+	}
+	if runs > maxRunAssumptions {
+		return Errorf(CodeInvalid, "a simulation can run %d task files, got %d: put several jobs into one file",
+			maxRunAssumptions, runs)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	_ "embed"
-	"io"
 	"net/http"
 )
 
@@ -16,7 +15,7 @@ const (
 // openAPIDocument is written by 'make generate', because its descriptions come from comments in the source.
 //
 //go:embed openapi.json
-var openAPIDocument string
+var openAPIDocument []byte
 
 func (h *handler) openAPIRoutes() []Route {
 	return []Route{{
@@ -25,7 +24,7 @@ func (h *handler) openAPIRoutes() []Route {
 		signature: returns[map[string]any],
 		handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", mediaJSON)
-			io.WriteString(w, openAPIDocument) // an error only means that the client has disconnected
+			w.Write(openAPIDocument) // an error only means that the client has disconnected
 		}),
 	}}
 }

@@ -39,7 +39,7 @@ func CheckOpenAPIDocument(t *testing.T, messages map[string]Messages) {
 		if err := os.WriteFile("openapi.json", []byte(want.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	} else if want.String() != openAPIDocument {
+	} else if want.String() != string(openAPIDocument) {
 		t.Error("agent/httpapi/openapi.json is out of date. Run: make generate")
 	}
 }

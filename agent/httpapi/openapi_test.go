@@ -23,7 +23,7 @@ func parseJSON(t *testing.T, text string) any {
 
 func compileSchema(t *testing.T, name string) *jsonschema.Schema {
 	compiler := jsonschema.NewCompiler()
-	if err := compiler.AddResource("cube.json", parseJSON(t, openAPIDocument)); err != nil {
+	if err := compiler.AddResource("cube.json", parseJSON(t, string(openAPIDocument))); err != nil {
 		t.Fatal(err)
 	}
 	return compiler.MustCompile("cube.json#/components/schemas/" + name)

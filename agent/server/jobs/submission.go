@@ -17,14 +17,49 @@ import (
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"
+	"cube/internal/lib/share"
 	"cube/jobspec"
 )
 
 // unnamedFile stands in for a missing file name, since error messages start with the name.
 const unnamedFile = "<source>"
 
-// parseSubmission parses and validates sub and returns its jobs in canonical form.
+const (
+	// maxSubmittedInstances limits the counts in one request. The scheduler's work grows with them, also if nothing fits.
+	maxSubmittedInstances = 1_000_000
+	// memoryPerJobByte covers a job's structs, and its copies for the Raft log and the response.
+	memoryPerJobByte = 8
+)
+
+// parseSubmission parses and validates sub and returns its jobs in canonical form. It charges the request for them,
+// because a small file can describe large jobs, and the request holds those while it waits for nodes and registries.
 func (s *Service) parseSubmission(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
+	jobs, err := s.parseJobs(ctx, sub)
+	if err != nil {
+		return nil, err
+	}
+	if n := mostInstances(jobs); n > maxSubmittedInstances {
+		return nil, api.Errorf(api.CodeTooLarge,
+			"the jobs can have %d instances, but the limit for one request is %d: lower count or max, or submit fewer at once",
+			n, maxSubmittedInstances)
+	}
+	return jobs, share.Charge(ctx, memoryPerJobByte*api.StoredSize(jobs))
+}
+
+func mostInstances(jobs []*api.Job) (n int) {
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			most := t.Count
+			if t.Scale != nil {
+				_, most = t.Scale.Bounds()
+			}
+			n += most
+		}
+	}
+	return n
+}
+
+func (s *Service) parseJobs(ctx context.Context, sub api.Submission) ([]*api.Job, error) {
 	if (sub.Source == "") == (sub.Job == nil) {
 		return nil, api.Errorf(api.CodeInvalid, "the request must include either a non-empty source or a job")
 	}

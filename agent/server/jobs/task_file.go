@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"cube/api"
+	"cube/internal/lib/share"
 	"cube/jobspec"
 )
 
@@ -47,6 +48,10 @@ func (s *Service) beginParse(ctx context.Context, source, fileName string) (rele
 	if len(source) > api.MaxSourceBytes {
 		return nil, api.Errorf(api.CodeTooLarge, "%s must not exceed %d bytes, got %d", fileName, api.MaxSourceBytes,
 			len(source))
+	}
+	// The charge outlasts the parser, because the file is parsed again to find the position of an error or a warning.
+	if err := share.Charge(ctx, jobspec.Memory(source)); err != nil {
+		return nil, err
 	}
 	return s.scheduling.AcquireCPU(ctx)
 }

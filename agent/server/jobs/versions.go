@@ -38,6 +38,11 @@ func (s *Service) JobHistory(ctx context.Context, name string, q api.Query) ([]*
 	return replica.Read(ctx, s.replica, q, replica.Lookup[[]*api.Revision]{
 		Keys: historyKeys(name, fsm.TableJobs),
 		Get: func(snapshot *fsm.Snapshot) ([]*api.Revision, error) {
+			release, err := s.scheduling.AcquireCPU(ctx) // The diffs of large jobs are costly.
+			if err != nil {
+				return nil, err
+			}
+			defer release()
 			out := []*api.Revision{}
 			versions := snapshot.Versions(name)
 			for i, j := range versions {
@@ -57,6 +62,11 @@ func (s *Service) JobChanges(ctx context.Context, name string, q api.Query) (*ap
 	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.ChangePage]{
 		Keys: historyKeys(name, fsm.TableJobs, fsm.TableDeployments),
 		Get: func(snapshot *fsm.Snapshot) (*api.ChangePage, error) {
+			release, err := s.scheduling.AcquireCPU(ctx) // as in JobHistory
+			if err != nil {
+				return nil, err
+			}
+			defer release()
 			deployments := map[uint64]api.DeploymentStatus{}
 			snapshot.Deployments().Each(func(d *model.Deployment) bool {
 				if d.Job == name {

@@ -19,11 +19,13 @@ import (
 	"cube/fsm"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"
+	"cube/internal/lib/sysmem"
 )
 
 const (
 	maxNodes             = 100 // that one search asks
 	maxSearchesPerCaller = 4
+	memoryPerSearch      = 512 << 20        // of the machine. A tail takes up to 16 MiB, here and on each node.
 	maxNotices           = 20               // from one node
 	answerWait           = 15 * time.Second // until a node confirms that it is searching
 	lineWait             = 2 * time.Minute  // for a node's next line, during which the other nodes' lines wait too
@@ -34,11 +36,18 @@ type Service struct {
 	replica    *replica.Replica
 	dispatcher *dispatcher.Service
 	searches   share.Pool
+	rule       share.Rule // for searches
 }
 
 // New returns the service.
 func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
-	return &Service{replica: r, dispatcher: dispatcher}
+	return &Service{replica: r, dispatcher: dispatcher, rule: searchRule(sysmem.Limit())}
+}
+
+// searchRule limits the searches that run at once on a machine with the given memory. Each caller can always have one.
+func searchRule(memory int64) share.Rule {
+	all := share.Soft(memory / memoryPerSearch)
+	return func(own, total, n int64) bool { return own < maxSearchesPerCaller && all(own, total, n) }
 }
 
 // SearchLogs implements api.LogSearcher.
@@ -66,7 +75,7 @@ func (s *Service) SearchLogs(ctx context.Context, name string, q api.LogSearch) 
 		ctx, cancel := context.WithTimeout(ctx, api.MaxSearchTime)
 		defer cancel()
 		who := api.PermissionsFrom(ctx).Who
-		if err := s.searches.Wait(ctx, who, share.Each(maxSearchesPerCaller)); err != nil {
+		if err := s.searches.Wait(ctx, who, s.rule); err != nil {
 			yield(logmerge.NoticeFailed.Entry("nothing was searched, because your other searches are still running"))
 			return
 		}

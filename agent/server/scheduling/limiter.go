@@ -2,7 +2,6 @@ package scheduling
 
 import (
 	"context"
-	"runtime"
 
 	"cube/api"
 	"cube/internal/lib/share"
@@ -11,11 +10,14 @@ import (
 const (
 	// maxParses is the maximum number of submissions being parsed or queued. See share.Soft.
 	maxParses = 64
+	// memoryPerSlot is the machine's memory for each running request. The worst ones take a tenth of it.
+	memoryPerSlot = 768 << 20
 )
 
-// limiter limits the requests that parse task files or run the scheduler, which need the most CPU time.
+// limiter limits the requests that parse task files, compare versions or run the scheduler. They need the most CPU time
+// and memory.
 type limiter struct {
-	cpus     int64
+	slots    int64
 	admitted share.Pool // queued and running requests, by caller
 	running  share.Pool
 }
@@ -26,10 +28,10 @@ func (g *limiter) acquire(ctx context.Context) (release func(), err error) {
 	who := api.PermissionsFrom(ctx).Who
 	if !g.admitted.Take(who, 1, share.Soft(maxParses)) {
 		return nil, api.Errorf(api.CodeBusy,
-			"too many task files are waiting to be parsed (%d). Nothing was changed; try again",
+			"too many task files, plans and diffs are waiting for this server (%d). Nothing was changed; try again",
 			maxParses)
 	}
-	if err := g.running.Wait(ctx, who, share.Fixed(g.cpus, g.cpus)); err != nil {
+	if err := g.running.Wait(ctx, who, share.Fixed(g.slots, g.slots)); err != nil {
 		g.admitted.Release(who, 1)
 		return nil, err
 	}
@@ -39,4 +41,7 @@ func (g *limiter) acquire(ctx context.Context) (release func(), err error) {
 	}, nil
 }
 
-func newLimiter() *limiter { return &limiter{cpus: int64(runtime.GOMAXPROCS(0))} }
+// newLimiter returns a limiter for a machine with the given number of CPUs and bytes of memory.
+func newLimiter(cpus int, memory int64) *limiter {
+	return &limiter{slots: min(int64(cpus), max(1, memory/memoryPerSlot))}
+}

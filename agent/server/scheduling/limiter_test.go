@@ -12,7 +12,7 @@ import (
 
 func TestParseLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &limiter{cpus: 1}
+		g := newLimiter(8, 1<<30) // A small machine has one slot, however many CPUs it has.
 		greedy, cancel := context.WithCancel(api.WithCaller(t.Context(), api.Caller{Name: "greedy"}))
 		for range maxParses {
 			go func() {

@@ -4,6 +4,7 @@ package scheduling
 
 import (
 	"context"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"
+	"cube/internal/lib/sysmem"
 	"cube/scheduler"
 )
 
@@ -28,7 +30,7 @@ type Service struct {
 
 // New returns the service.
 func New(r *replica.Replica, dispatcher *dispatcher.Service) *Service {
-	return &Service{replica: r, dispatcher: dispatcher, limiter: newLimiter(),
+	return &Service{replica: r, dispatcher: dispatcher, limiter: newLimiter(runtime.GOMAXPROCS(0), sysmem.Limit()),
 		admission: newAdmission(r.Snapshot)}
 }
 

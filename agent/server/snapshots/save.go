@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"cube/internal/lib/share"
 )
 
 // SaveSnapshot implements api.Snapshots.
@@ -18,6 +20,11 @@ func (s *Service) SaveSnapshot(ctx context.Context) (io.ReadCloser, error) {
 	if err := s.replica.VerifyLeadership(ctx, t); err != nil {
 		return nil, err
 	}
+	// Encoding takes memory in proportion to the state, so requests take turns.
+	if err := s.saving.Wait(ctx, "", share.Each(1)); err != nil {
+		return nil, err
+	}
+	defer s.saving.Release("", 1)
 	// Write the snapshot to a file first so that a slow client doesn't block anything else.
 	f, err := s.createTempFile("save")
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"cube/agent/server/keyring"
 	"cube/agent/server/peers"
 	"cube/agent/server/replica"
+	"cube/internal/lib/share"
 )
 
 // Service saves and restores snapshots on the leader. It is safe for concurrent use.
@@ -22,6 +23,7 @@ type Service struct {
 	tempDir string
 	logger  hclog.Logger
 
+	saving       share.Pool
 	leadingSince replica.LeaderLocal[time.Time]
 }
 
