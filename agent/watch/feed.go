@@ -140,7 +140,7 @@ func (f *feed) read(ctx context.Context, index uint64, stale bool) (result, uint
 	}
 	index, _ = strconv.ParseUint(header.Get(rest.HeaderIndex), 10, 64) // Routes that don't block may omit the index.
 	b := f.hub.bodies.acquire(buffer.Bytes())
-	if !f.hub.bodyBytes.Take(f.caller.Subject, b.size(), share.Each(maxBodyBytesPerCaller)) {
+	if !f.hub.bodyBytes.Take(f.caller.Subject, b.size(), share.Soft(f.hub.memory/memoryPerBodyByte)) {
 		f.hub.bodies.release(b)
 		return result{code: api.CodeTooLarge, failure: "you are watching too much data: close some tabs"}, 0
 	}

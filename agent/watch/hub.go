@@ -19,12 +19,14 @@ import (
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/share"
+	"cube/internal/lib/sysmem"
 )
 
 const (
-	maxSockets            = 1024 // A socket with a few subscriptions takes about 100 kB.
-	maxSocketsPerCaller   = 256
-	maxBodyBytesPerCaller = 32 << 20 // after compression; a page needs less than 200 kB
+	maxSockets      = 1024    // A socket with a few subscriptions takes about 100 kB. One caller can have a quarter.
+	memoryPerSocket = 4 << 20 // of the machine
+	// memoryPerBodyByte is the machine's memory for each byte of compressed bodies. A page needs less than 200 kB.
+	memoryPerBodyByte = 64
 )
 
 // Leadership tells the hub whether a leader is available for consistent reads.
@@ -38,6 +40,7 @@ type Hub struct {
 	routes     http.Handler
 	leadership Leadership
 	watchable  func() httpapi.WatchableRoutes
+	memory     int64      // the machine's
 	sockets    share.Pool // by subject
 	bodyBytes  share.Pool // by subject
 	bodies     bodyStore
@@ -58,7 +61,7 @@ type feedKey struct {
 // New returns a hub that sends requests to the given handler. Each request's context carries an api.Caller.
 func New(routes http.Handler, l Leadership) *Hub {
 	return &Hub{routes: routes, leadership: l, watchable: sync.OnceValue(httpapi.NewWatchableRoutes),
-		feeds: map[feedKey]*feed{}}
+		memory: sysmem.Limit(), feeds: map[feedKey]*feed{}}
 }
 
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -68,7 +71,8 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	caller, _ := api.CallerFrom(r.Context())
-	if !h.sockets.Take(caller.Subject, 1, share.Fixed(maxSocketsPerCaller, maxSockets)) {
+	sockets := min(maxSockets, h.memory/memoryPerSocket)
+	if !h.sockets.Take(caller.Subject, 1, share.Fixed(sockets/4, sockets)) {
 		httpio.WriteError(w, api.Errorf(api.CodeBusy,
 			"too many browser tabs are connected to this server: close some tabs, or use another server"))
 		return
