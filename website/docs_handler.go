@@ -72,6 +72,11 @@ func (s *Site) serveSearch(w http.ResponseWriter, r *http.Request, d *documentat
 		http.Error(w, fmt.Sprintf("The query must be at most %d bytes long.", maxQueryBytes), http.StatusBadRequest)
 		return
 	}
+	if !s.searches.Allow() {
+		w.Header().Set("Retry-After", "1")
+		http.Error(w, "The server is busy with other searches. Try again in a moment.", http.StatusTooManyRequests)
+		return
+	}
 	results := d.index.search(query)
 	w.Header().Set("Vary", "Accept")
 	if strings.Contains(r.Header.Get("Accept"), "application/json") {

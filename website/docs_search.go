@@ -12,6 +12,10 @@ const (
 	maxResults    = 20
 	maxPerPage    = 3 // Without a per-page limit, one long page could fill all the results.
 	snippetWords  = 30
+
+	// A search takes up to 10 ms, so these keep all visitors together to a fifth of a CPU.
+	searchesPerSecond = 20
+	searchBurst       = 100
 )
 
 // searchResult is a section that matches a query. The UI's command palette receives the results as JSON.

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cube/internal/docstest"
 )
@@ -141,6 +143,27 @@ func TestSearch(t *testing.T) {
 	if body := request(s, "GET", `/docs/search?q="><img>`).Body.String(); strings.Contains(body, "<img>") {
 		t.Errorf("the query is not escaped: %s", body)
 	}
+}
+
+func TestVisitorsCostLittle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(true)
+		search := func() int { return request(s, "GET", "/docs/search?q=xyzzy").Code }
+		for range searchBurst {
+			search()
+		}
+		if code := search(); code != 429 {
+			t.Errorf("one search too many got %d", code)
+		}
+		time.Sleep(time.Second)
+		if code := search(); code != 200 {
+			t.Errorf("a later search got %d", code)
+		}
+		whole := request(s, "GET", "/docs").Body.Len()
+		if got := request(s, "GET", "/docs", "Range: bytes="+strings.Repeat("0-0,", 1000)).Body.Len(); got != whole {
+			t.Errorf("a request with many ranges got %d bytes, want the page's %d", got, whole)
+		}
+	})
 }
 
 func TestDocsPaths(t *testing.T) {

@@ -81,7 +81,10 @@ func (f *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body, tag = f.gzipped, f.hash+"-gzip"
 	}
 	h.Set("ETag", `"`+tag+`"`)
-	h.Set("Content-Length", strconv.Itoa(len(body))) // ServeContent omits this header for encoded content.
+	h.Set("Content-Length", strconv.Itoa(len(body)))  // ServeContent omits this header for encoded content.
+	if strings.Contains(r.Header.Get("Range"), ",") { // Each range would get headers forty times its size.
+		r.Header.Del("Range")
+	}
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 

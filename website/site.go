@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+
+	"golang.org/x/time/rate"
 )
 
 //go:embed docs screenshots layout dist ui/src/styles/tokens.css
@@ -23,12 +25,13 @@ type Site struct {
 	ui        bool
 	docs      func() (*documentation, error)
 	resources resourceCache
+	searches  *rate.Limiter
 }
 
 // New returns the site. If ui is false, it only serves the documentation.
 func New(ui bool) *Site {
 	docs := sync.OnceValues(func() (*documentation, error) { return loadDocumentation(embedded) })
-	return &Site{files: embedded, ui: ui, docs: docs}
+	return &Site{files: embedded, ui: ui, docs: docs, searches: rate.NewLimiter(searchesPerSecond, searchBurst)}
 }
 
 // Serves reports whether path belongs to the site rather than to the API.
