@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	maxSockets      = 1024    // A socket with a few subscriptions takes about 100 kB. One caller can have a quarter.
-	memoryPerSocket = 4 << 20 // of the machine
+	maxSockets          = 1024 // A socket with a few subscriptions takes about 100 kB.
+	maxSocketsPerCaller = 256
+	memoryPerSocket     = 2 << 20 // of the machine
 	// memoryPerBodyByte is the machine's memory for each byte of compressed bodies. A page needs less than 200 kB.
 	memoryPerBodyByte = 64
 )
@@ -72,7 +73,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	caller, _ := api.CallerFrom(r.Context())
 	sockets := min(maxSockets, h.memory/memoryPerSocket)
-	if !h.sockets.Take(caller.Subject, 1, share.Fixed(sockets/4, sockets)) {
+	if !h.sockets.Take(caller.Subject, 1, share.Fixed(min(maxSocketsPerCaller, sockets/2), sockets)) {
 		httpio.WriteError(w, api.Errorf(api.CodeBusy,
 			"too many browser tabs are connected to this server: close some tabs, or use another server"))
 		return
