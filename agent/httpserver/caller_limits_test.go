@@ -59,7 +59,8 @@ func TestUnreadResponsesAreLimited(t *testing.T) {
 		}
 		root := api.Caller{Subject: "root", Owner: true}
 		for range 20 {
-			go h.ServeHTTP(&unreadResponse{ResponseRecorder: httptest.NewRecorder()}, requestBy(t, root, http.MethodGet, ""))
+			w := &unreadResponse{ResponseRecorder: httptest.NewRecorder()}
+			go h.ServeHTTP(w, requestBy(t, root, http.MethodGet, ""))
 		}
 		time.Sleep(2 * time.Second)
 		if n := l.requests.Total(); n != 8 {

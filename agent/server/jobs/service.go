@@ -17,6 +17,7 @@ import (
 	"cube/agent/server/secrets"
 	"cube/agent/server/volumebackup"
 	"cube/agent/server/volumes"
+	"cube/internal/lib/sysmem"
 )
 
 // Service implements api.Jobs and the other interfaces about jobs, allocations and evaluations. It is safe for
@@ -36,6 +37,8 @@ type Service struct {
 	backups    *volumebackup.Service
 	images     *images.Service
 	conflicts  *conflicts.Service
+
+	memory int64 // the machine's
 }
 
 // New returns the service.
@@ -45,5 +48,5 @@ func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dis
 	backups *volumebackup.Service, images *images.Service) *Service {
 	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
 		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals,
-		backups: backups, images: images, conflicts: conflicts.New(dispatcher)}
+		backups: backups, images: images, conflicts: conflicts.New(dispatcher), memory: sysmem.Limit()}
 }

@@ -25,7 +25,7 @@ import (
 const unnamedFile = "<source>"
 
 const (
-	// maxSubmittedInstances limits the counts in one request. The scheduler's work grows with them, also if nothing fits.
+	// maxSubmittedInstances limits the counts in one request. The scheduler's work grows with them.
 	maxSubmittedInstances = 1_000_000
 	// memoryPerJobByte covers a job's structs, and its copies for the Raft log and the response.
 	memoryPerJobByte = 8
@@ -72,7 +72,7 @@ func (s *Service) parseJobs(ctx context.Context, sub api.Submission) ([]*api.Job
 		return nil, err
 	}
 	sub.FileName = cmp.Or(sub.FileName, unnamedFile)
-	release, err := s.beginParse(ctx, sub.Source, sub.FileName)
+	release, err := s.beginParse(ctx, sub.TaskFiles()...)
 	if err != nil {
 		return nil, err
 	}
