@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
 
 	"cube/api"
@@ -20,12 +21,14 @@ func Format(src []byte, fileName string) ([]byte, error) {
 	if p.parse() == nil {
 		return nil, p.err()
 	}
-	// Parse the file so that its formatted size can be measured without buffering the output. The parsed file is not
-	// used for the actual output, because parsing can move tokens.
-	file, diags := hclwrite.ParseConfig(src, fileName, hcl.InitialPos)
-	if diags.HasErrors() {
-		return nil, api.Errorf(api.CodeInvalid, "%w", diags)
+	// Only a File can write its tokens without buffering them. Parsing one would take far more memory than this.
+	lexed, _ := hclsyntax.LexConfig(src, fileName, hcl.InitialPos) // The parser has found no errors.
+	tokens := make(hclwrite.Tokens, len(lexed))
+	for i, t := range lexed {
+		tokens[i] = &hclwrite.Token{Type: t.Type, Bytes: t.Bytes}
 	}
+	file := hclwrite.NewEmptyFile()
+	file.Body().AppendUnstructuredTokens(tokens)
 	if _, err := file.WriteTo(&limitedDiscard{remaining: maxFormatted}); err != nil {
 		return nil, api.Errorf(api.CodeTooLarge, "%s would be larger than %d MiB after formatting: use shorter keys",
 			fileName, maxFormatted>>20)
