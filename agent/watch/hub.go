@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	maxSockets          = 1024 // A socket with a few subscriptions takes about 100 kB.
-	maxSocketsPerCaller = 256
-	memoryPerSocket     = 2 << 20 // of the machine
+	maxSockets            = 1024 // A socket with a few subscriptions takes about 100 kB.
+	maxSocketsPerCaller   = 256
+	memoryPerSocket       = 2 << 20 // of the machine
+	memoryPerSubscription = 2 << 20 // of the machine. One takes up to 50 kB, with its feed and its request.
 	// memoryPerBodyByte is the machine's memory for each byte of compressed bodies. A page needs less than 200 kB.
 	memoryPerBodyByte = 64
 )
@@ -38,13 +39,14 @@ type Leadership interface {
 
 // Hub is the handler for httpapi.RouteWatch. It must be wrapped in httpapi.Guard.
 type Hub struct {
-	routes     http.Handler
-	leadership Leadership
-	watchable  func() httpapi.WatchableRoutes
-	memory     int64      // the machine's
-	sockets    share.Pool // by subject
-	bodyBytes  share.Pool // by subject
-	bodies     bodyStore
+	routes        http.Handler
+	leadership    Leadership
+	watchable     func() httpapi.WatchableRoutes
+	memory        int64      // the machine's
+	sockets       share.Pool // by subject
+	subscriptions share.Pool // by subject
+	bodyBytes     share.Pool // by subject
+	bodies        bodyStore
 
 	mu    sync.Mutex // guards feeds and their subscriber counts
 	feeds map[feedKey]*feed
@@ -80,6 +82,14 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer h.sockets.Release(caller.Subject, 1)
 	newSocket(h, conn, caller, api.PermissionsFrom(r.Context())).serve(r.Context())
+}
+
+// admitSubscription counts a subscription, or returns CodeBusy. The caller must release it from h.subscriptions.
+func (h *Hub) admitSubscription(caller api.Caller) error {
+	if !h.subscriptions.Take(caller.Subject, 1, share.Soft(h.memory/memoryPerSubscription)) {
+		return api.Errorf(api.CodeBusy, "this server has too many subscriptions: close some tabs")
+	}
+	return nil
 }
 
 // join returns the feed for k and starts it if necessary. The caller must call leave.

@@ -33,3 +33,17 @@ func TestWatchedBodiesFitTheMachine(t *testing.T) {
 		t.Error("another caller can't watch anything")
 	}
 }
+
+func TestSubscriptionsFitTheMachine(t *testing.T) {
+	h := New(nil, nil)
+	h.memory = 1 << 30
+	for range 1000 {
+		h.admitSubscription(api.Caller{Subject: "eve"})
+	}
+	if n := h.subscriptions.Total(); n != 512 {
+		t.Errorf("one caller has %d subscriptions, want 512", n)
+	}
+	if err := h.admitSubscription(api.Caller{Subject: "ada"}); err != nil {
+		t.Errorf("another caller got %v", err)
+	}
+}

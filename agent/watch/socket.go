@@ -118,6 +118,9 @@ func (s *socket) handle(ctx context.Context, r SubscriptionRequest) {
 	if err == nil && len(s.subscriptions) >= maxSubscriptions {
 		err = api.Errorf(api.CodeBusy, "a socket can have at most %d subscriptions", maxSubscriptions)
 	}
+	if err == nil {
+		err = s.hub.admitSubscription(s.caller)
+	}
 	if err != nil {
 		s.send(ctx, SubscriptionMessage{Sub: r.Sub, Error: asError(err)})
 		return
@@ -125,6 +128,7 @@ func (s *socket) handle(ctx context.Context, r SubscriptionRequest) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.subscriptions[r.Sub] = subscription{ctx, cancel}
 	s.workers.Go(func() error {
+		defer s.hub.subscriptions.Release(s.caller.Subject, 1)
 		defer cancel()
 		if r.Stream {
 			s.stream(ctx, r.Sub, target)
