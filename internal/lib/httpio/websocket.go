@@ -94,7 +94,8 @@ func (s *WebSocket) ReadJSON(ctx context.Context, v any) error {
 	if kind != websocket.MessageText {
 		return api.Errorf(api.CodeInvalid, "expected a text message, got a binary one")
 	}
-	if err := decodeJSON(ctx, message, v); err != nil {
+	// Messages are small. Charges would add up, because the request's account lasts as long as the WebSocket.
+	if err := decodeJSON(context.Background(), message, v); err != nil {
 		return api.Errorf(api.CodeInvalid, "invalid message: %.200s", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
