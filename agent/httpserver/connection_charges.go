@@ -22,8 +22,8 @@ func chargedConn(ctx context.Context) *budget.Conn {
 	return budget.Of(conn)
 }
 
-// chargeSignedIn moves the connection of a request with a valid token out of the strangers' budget. It then pays for the
-// request's head until done is called, but not for the body, which callerLimits counts.
+// chargeSignedIn moves the connection of a request with a valid token out of the strangers' budget. It then pays for
+// the request's head until done is called, but not for the body, which callerLimits counts.
 func chargeSignedIn(r *http.Request, signedIn *budget.Budget) (done func()) {
 	conn := chargedConn(r.Context())
 	conn.Hold(budget.HeaderBytes(r), 0)

@@ -132,7 +132,8 @@ func assaults() (groups [][]assault) {
 		groups = append(groups, []assault{{a, "80", false}, {a, "443", true}})
 	}
 	handshake := attack.UnfinishedHandshake()
-	groups = append(groups, []assault{{handshake, "443", false}, {handshake, "5555", false}, {handshake, "5556", false}})
+	groups = append(groups,
+		[]assault{{handshake, "443", false}, {handshake, "5555", false}, {handshake, "5556", false}})
 	groups = append(groups, []assault{
 		{attack.Attack{Name: "other ports", Data: make([]byte, 400_000)}, "7001", false},
 		{attack.UnfinishedGossip(), "5557", false},
@@ -289,7 +290,7 @@ func meanwhile(t *testing.T, checks map[string]func() error) (stop func()) {
 
 // attack opens a bounded number of connections, sends junk to the UDP ports meanwhile, and holds them for a moment.
 func (s *siege) attack(t *testing.T, group []assault, addresses int) {
-	const connections, senders, hold = 6000, 16, time.Second
+	const connections, senders = 6000, 16
 	ctx, cancel := context.WithTimeout(t.Context(), generous)
 	defer cancel()
 	var next atomic.Int64
@@ -314,7 +315,11 @@ func (s *siege) attack(t *testing.T, group []assault, addresses int) {
 	if ctx.Err() != nil {
 		t.Errorf("the machine has only accepted %d connections", next.Load())
 	}
-	time.Sleep(hold)
+	for range 10 { // The edge accepts connections in order, so it holds all that it will.
+		if err := s.request("80", besiegedHost, "/work?delay=100ms", ""); err != nil {
+			t.Errorf("a visitor failed at the height of the attack: %v", err)
+		}
+	}
 }
 
 // send leaves the connection open until ctx is done. Cube may hang up at any point.

@@ -43,8 +43,8 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 
 // closeIfIdle closes a connection that has been idle for too long, or else checks again when that could be the case.
 //
-// http.Server.IdleTimeout doesn't serve. It is the same for all clients, and its timer keeps each HTTP/2 connection that
-// ends with open streams in memory until it fires.
+// http.Server.IdleTimeout doesn't serve. It is the same for all clients, and its timer keeps each HTTP/2 connection
+// that ends with open streams in memory until it fires.
 func (cs *clientConns) closeIfIdle(c *clientConn) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -58,8 +58,8 @@ func goAway(lastStream uint32) []byte {
 	return append(data, 0, 0, 0, 0)
 }
 
-// frameScanner finds the frames in bytes that pass by. http2.Framer doesn't serve, because it pulls its input, and would
-// need a goroutine and a copy of all data.
+// frameScanner finds the frames in bytes that pass by. http2.Framer doesn't serve, because it pulls its input, and
+// would need a goroutine and a copy of all data.
 type frameScanner struct {
 	keepHeaders bool // This needs no limit, because net/http reads none of a frame that is too large.
 
@@ -68,7 +68,8 @@ type frameScanner struct {
 	remaining int // of its payload
 }
 
-// next consumes data up to the end of the next frame. The frame is nil if data ends first, and valid until the next call.
+// next consumes data up to the end of the next frame. The frame is nil if data ends first. It is valid until the next
+// call.
 func (s *frameScanner) next(data []byte) (_ *frame, rest []byte) {
 	if missing := frameHeaderBytes - len(s.header); missing > 0 {
 		if len(data) < missing {

@@ -3,7 +3,9 @@ package web
 import (
 	"bufio"
 	"io"
+	"net"
 	"net/http"
+	"strings"
 	"testing"
 
 	"golang.org/x/net/websocket"
@@ -55,6 +57,26 @@ func TestWebsocketSurvivesChanges(t *testing.T) {
 		total, _ := e.clients.count()
 		return total == 0
 	})
+}
+
+func TestTunnelCarriesEverythingAndEndsByHalves(t *testing.T) {
+	e := newEdge(t)
+	e.setRoutes(to("web", api.Route{Host: "web.test", Sticky: true}))
+	e.serve(func(w http.ResponseWriter, _ *http.Request) {
+		conn, buffered, _ := w.(http.Hijacker).Hijack()
+		defer conn.Close()
+		io.WriteString(conn, "HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: echo\r\nSet-Cookie: a=b\r\n\r\n")
+		all, _ := io.ReadAll(buffered)
+		conn.Write(all)
+	})
+	large := strings.Repeat("x", 1<<20)
+	c := e.dial().send(getHead + "Connection: Upgrade\r\nUpgrade: echo\r\n\r\nearly ")
+	equal(t, "cookies", len(c.reply().Values("Set-Cookie")), 2)
+	c.send(large)
+	waittest.Until(t, "it is small again", patience, func() bool { return e.config.Budget.Held() == tunnelBytes })
+	check(t, c.send(" late").Conn.(*net.TCPConn).CloseWrite())
+	equal(t, "echo", c.line(), "early "+large+" late")
+	waittest.Until(t, "the tunnel has ended", patience, func() bool { return e.config.Budget.Held() == 0 })
 }
 
 func TestCloseWhenUnhealthy(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -67,7 +66,9 @@ func (x *exchange) startTunnel(res *http.Response, body *switchedBody) error {
 		return err
 	}
 	from := body.conn
-	maps.Copy(res.Header, x.w.Header())
+	for name, values := range x.w.Header() { // such as the sticky cookie
+		res.Header[name] = append(res.Header[name], values...)
+	}
 	res.Body = nil
 	_ = res.Write(buffered) // Flush has the error too.
 	res.Body = body

@@ -25,8 +25,8 @@ func (b *Budget) addDebt(bytes int64) {
 	b.paidAt.Store(int64(now + min(debt, freeDebt+maxPause)))
 }
 
-// Pace pauses during a flood, if the connection is large and has just become larger than ever. Call it before each read,
-// without any lock. ctx must be done once the connection is shed.
+// Pace pauses during a flood, if the connection is large and has just become larger than ever. Call it before each
+// read, without any lock. ctx must be done once the connection is shed.
 func (a *Account) Pace(ctx context.Context) {
 	a.mu.Lock()
 	growing := a.bytes > max(a.peak, smallBytes)

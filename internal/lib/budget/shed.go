@@ -30,7 +30,7 @@ type candidate struct {
 
 func (b *Budget) exceeded() bool { return b.held.Load() > b.config.Limit+b.spared.Load() }
 
-// shed frees an eighth of the budget, so that sorting the accounts is rare. Other charges over the limit wait meanwhile.
+// shed frees an eighth of the budget, so that sorting the accounts is rare. Other charges wait meanwhile.
 func (b *Budget) shed() {
 	b.mu.Lock()
 	var victims []candidate
