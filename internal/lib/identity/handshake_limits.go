@@ -9,6 +9,15 @@ import (
 	"time"
 )
 
+const (
+	// maxCertificateBytes limits what a peer sends after its hello. The chain after ten rotations takes less than half.
+	maxCertificateBytes = 16 << 10
+	// certificateExpansion is what a byte of a certificate can cost: two of them make a parsed URL.
+	certificateExpansion = 80
+)
+
+var errLargeCertificate = errors.New("the peer's certificates are too large")
+
 // Acceptor performs the server side of TLS handshakes. It is safe for concurrent use.
 //
 // When a server fails, thousands of nodes connect to the others at once. These handshakes must not starve Raft, so the
@@ -48,6 +57,9 @@ func (a *Acceptor) Accept(ctx context.Context, conn net.Conn) (*Conn, error) {
 				if protocol == ProtocolClient {
 					notANode.Stop()
 				}
+				if charged, ok := conn.(interface{ Expand(int64) }); ok && protocol != ProtocolHTTP {
+					charged.Expand(certificateExpansion) // see budget.Conn
+				}
 				return config, limited.throttle(hello.Context(), a.cpus[protocol])
 			}
 		}
@@ -62,6 +74,8 @@ type throttledConn struct {
 	net.Conn
 	cpus *handshakeQueue // nil unless the connection holds the semaphore
 	ctx  context.Context // canceled when the handshake ends; nil until the semaphore is first acquired
+
+	received int // bytes after the hello
 }
 
 // NetConn returns the underlying connection.
@@ -94,6 +108,10 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if err != nil {
 		return n, err
+	}
+	c.received += n
+	if c.received > maxCertificateBytes {
+		return 0, errLargeCertificate
 	}
 	return n, c.throttle(c.ctx, cpus)
 }

@@ -4,12 +4,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -158,6 +160,22 @@ func TestAttackIdleHandshakes(t *testing.T) {
 		time.Sleep(nodeHandshakeTimeout + time.Second)
 		if pending.Load() != 0 {
 			t.Errorf("%d handshakes did not time out", pending.Load())
+		}
+	})
+}
+
+func TestAttackLargeCertificates(t *testing.T) {
+	memnet.Bubble(t, func(t *testing.T) {
+		root, n := roots(1)[0], memnet.New(1)
+		defer n.Close()
+		acceptor, host := NewAcceptor(root.member(api.RoleServer)), n.Host("10.0.0.1")
+		listener, certificate := must(host.Listen(":5556")), *root.member(api.RoleClient).certificate()
+		certificate.Certificate = slices.Repeat(certificate.Certificate, 100)
+		config := baseTLS(ProtocolJoin)
+		config.Certificates = []tls.Certificate{certificate}
+		go tls.Client(must(host.Dial(t.Context(), "10.0.0.1:5556")), config).Handshake()
+		if _, err := acceptor.Accept(t.Context(), must(listener.Accept())); !errors.Is(err, errLargeCertificate) {
+			t.Errorf("got %v", err)
 		}
 	})
 }
