@@ -18,7 +18,9 @@ const maxPostBytes = 4 << 20 // upper limit for POST bodies; routes can set lowe
 func restrictAccess(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Disable keep-alive for unauthenticated clients. The header is removed once a token has been validated.
-		if _, isLocal := localPeerFrom(r.Context()); !isLocal {
+		_, isLocal := localPeerFrom(r.Context())
+		edgeCanReuse := cameThroughEdge(r) && r.ContentLength == 0
+		if !isLocal && !edgeCanReuse {
 			w.Header().Set("Connection", "close")
 			defer skipRefusedBody(w)
 		}

@@ -37,6 +37,7 @@ func acceptEdges(uiHostFor func(edgeKey string) string, next http.Handler) http.
 				"the request must come from an authorized edge over TLS and be addressed to the web UI's host"))
 			return
 		}
+		chargedConn(r.Context()).Exempt() // The edge's own budget counts its visitors, and tells them apart.
 		r = r.WithContext(context.WithValue(r.Context(), throughEdgeKey{}, true))
 		r.RemoteAddr = net.JoinHostPort(browser.String(), "0")
 		next.ServeHTTP(w, r)

@@ -18,6 +18,7 @@ import (
 
 	"cube/client/edge/table"
 	"cube/internal/lib/budget"
+	"cube/internal/lib/share"
 )
 
 // Config configures a Proxy. Only Table and Budget are required.
@@ -46,6 +47,7 @@ type Proxy struct {
 	routes       atomic.Pointer[routeIndex]
 	certificates atomic.Pointer[certificateIndex]
 	ui           atomic.Pointer[uiTransport]
+	uiRequests   share.Pool // that wait for a server's answer, by client
 	notReady     atomic.Bool
 
 	indexing    sync.Mutex // held while routes is rebuilt

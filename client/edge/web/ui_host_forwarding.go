@@ -6,12 +6,17 @@ import (
 
 	"cube/api"
 	"cube/api/rest"
+	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
+	"cube/internal/lib/share"
 )
 
 // strictTransport is the HSTS header value, which makes browsers use HTTPS for a year. It omits includeSubDomains
 // because routes on subdomains may not use TLS.
 const strictTransport = "max-age=31536000"
+
+// Limits for the requests that wait for a server's answer. Each may need a handshake, of which a server allows few.
+const maxUIRequestsPerClient, maxUIRequests = 8, 64
 
 // uiRoute returns the route for the web UI's host, which points to the servers instead of a service.
 func uiRoute(host string) *route {
@@ -35,6 +40,7 @@ func (p *Proxy) currentUITransport() *uiTransport {
 		return t
 	}
 	t := &uiTransport{backend, rest.NewServerTransport(backend.Pin, backend.Servers)}
+	t.MaxIdleConnsPerHost = maxUIRequests
 	t.ResponseHeaderTimeout = api.DefaultRouteTimeout
 	if old := p.ui.Swap(t); old != nil {
 		old.CloseIdleConnections()
@@ -52,6 +58,12 @@ func (x *exchange) sendToServers(out *http.Request) (res *http.Response, err err
 	case t == nil:
 		return nil, fmt.Errorf("%w: this edge is not allowed to serve the web UI", errUnavailable)
 	}
+	client := budget.Network(x.clientAddress()).String()
+	err = x.proxy.uiRequests.Wait(out.Context(), client, share.Fixed(maxUIRequestsPerClient, maxUIRequests))
+	if err != nil {
+		return nil, err
+	}
+	defer x.proxy.uiRequests.Release(client, 1)
 	if out.Body, err = x.body.open(); err != nil {
 		return nil, err
 	}
