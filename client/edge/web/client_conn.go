@@ -25,17 +25,18 @@ const http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 // clientConn is a visitor's connection. It ends TLS itself, and so sees each byte before net/http does. That is the
 // only place where a request can be charged before it has expanded, and also if no handler ever gets it.
 type clientConn struct {
-	net.Conn            // decrypted
-	socket    net.Conn  // the same, or what is below TLS
-	encrypted *tls.Conn // nil on the plain port
-	log       *limitedLog
-	account   *budget.Account
-	closed    context.Context // the parent of its requests' contexts
-	cancel    context.CancelFunc
-	frames    atomic.Pointer[frameMeter] // nil unless it speaks HTTP/2
-	keepAlive time.Duration
-	idleTimer *time.Timer
-	signedIn  atomic.Pointer[instanceConn] // idle, and only for this client; see signsIn
+	net.Conn                // decrypted
+	socket        net.Conn  // the same, or what is below TLS
+	encrypted     *tls.Conn // nil on the plain port
+	log           *limitedLog
+	account       *budget.Account
+	closed        context.Context // the parent of its requests' contexts
+	cancel        context.CancelFunc
+	frames        atomic.Pointer[frameMeter] // nil unless it speaks HTTP/2
+	keepAlive     time.Duration
+	idleTimer     *time.Timer
+	paidForSignIn sync.Once
+	signedIn      atomic.Pointer[instanceConn] // idle, and only for this client; see signsIn
 
 	// Only Read changes the fields below.
 	handshaken bool
@@ -217,6 +218,14 @@ func (c *clientConn) hangUp() {
 		_, _ = c.Conn.Write(goAway(frames.lastStream()))
 	}
 	_ = c.Close()
+}
+
+// shed is like abort, but also frees what the kernel has queued for a client that doesn't read.
+func (c *clientConn) shed() {
+	if tcp := tcpOf(c.socket); tcp != nil {
+		_ = tcp.SetLinger(0)
+	}
+	c.abort()
 }
 
 // abort closes the connection and cancels its requests. It sends no TLS alert, which could block.

@@ -32,7 +32,7 @@ func (cs *clientConns) add(ctx context.Context, conn net.Conn) context.Context {
 		c.keepAlive = trustedKeepAlive
 	}
 	c.closed, c.cancel = context.WithCancel(ctx)
-	c.account = cs.budget.Open(peer, c.abort)
+	c.account = cs.budget.Open(peer, c.shed)
 	c.account.Add(connBytes)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 	"weak"
@@ -193,6 +194,45 @@ func TestAttackersAreShedAndVisitorsStay(t *testing.T) {
 	equal(t, "the slow upload", upload.send("1\r\nb\r\n0\r\n\r\n").reply().body, "ab")
 	for _, socket := range sockets {
 		equal(t, "a WebSocket", socket.send("ping\n").line(), "ping\n")
+	}
+}
+
+func TestBroadcastLosesNoWebSocket(t *testing.T) {
+	e := newLimitedEdge(t, 4<<20)
+	e.serve(echoesUpgraded)
+	var sockets []*rawConn
+	for range 200 {
+		sockets = append(sockets, e.upgrade())
+	}
+	message := strings.Repeat("x", 5000) + "\n"
+	for _, socket := range sockets {
+		socket.send(message)
+	}
+	for _, socket := range sockets {
+		equal(t, "echo", socket.line(), message)
+		equal(t, "the next one", socket.send("ping\n").line(), "ping\n")
+	}
+}
+
+func TestIdleStreamsToAnH2CInstanceAreSmall(t *testing.T) {
+	const streams = 20
+	e := newEdge(t)
+	e.setRoutes(to("web", api.Route{Host: "web.test", Protocol: api.RouteH2C}))
+	var arrived atomic.Int64
+	e.serve(func(w http.ResponseWriter, r *http.Request) {
+		r.Body.Read(make([]byte, 1))
+		arrived.Add(1)
+		hangs(w, r)
+	})
+	f := e.dial().startHTTP2()
+	for i := range uint32(streams) {
+		block := []byte("\x83\x86\x84\x01\x08web.test") // POST http://web.test/
+		check(t, f.WriteHeaders(http2.HeadersFrameParam{StreamID: 2*i + 1, BlockFragment: block, EndHeaders: true}))
+		check(t, f.WriteData(2*i+1, false, []byte("x")))
+		waittest.Until(t, "the stream has arrived", patience, func() bool { return arrived.Load() > int64(i) })
+	}
+	if each := e.config.Budget.Held() / streams; each > 100<<10 {
+		t.Errorf("each stream holds %d bytes", each)
 	}
 }
 

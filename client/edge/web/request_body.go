@@ -75,7 +75,7 @@ type bodyStream struct {
 	mu      sync.Mutex
 	started bool
 	err     error
-	buffer  int // the largest that a reader has brought; a transport's can have 512 KiB
+	buffer  int // the largest that a reader has brought
 }
 
 func (s *bodyStream) Read(p []byte) (int, error) {

@@ -34,6 +34,10 @@ func (x *exchange) connFor(out *http.Request, p *pool) (*instanceConn, error) {
 		if !x.origin.trusted && x.in.Header["Via"] == nil && x.in.Header["X-Forwarded-For"] == nil &&
 			x.in.Header["Forwarded"] == nil {
 			c.owner = x.client
+			c.owner.paidForSignIn.Do(func() {
+				c.owner.account.AddSockets(1)
+				c.owner.account.Add(forwardBytes)
+			})
 		}
 	}
 	return c, err

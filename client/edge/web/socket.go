@@ -78,15 +78,23 @@ func (s *socket) quiet() bool { return s.raw.Control(s.read) == nil && s.empty }
 // limitUnsent makes writes to a client follow its progress. Otherwise, the kernel queues megabytes and blocks the next
 // write until a third of them is gone, which takes a slow reader longer than idleTimeout.
 func limitUnsent(conn net.Conn) {
-	switch conn := conn.(type) {
-	case interface{ Raw() net.Conn }: // begins with a PROXY header
-		limitUnsent(conn.Raw())
-	case *net.TCPConn:
-		raw, _ := conn.SyscallConn() // only fails for a nil connection
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
-		})
+	tcp := tcpOf(conn)
+	if tcp == nil {
+		return
 	}
+	raw, _ := tcp.SyscallConn() // only fails for a nil connection
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsentBytes)
+	})
+}
+
+// tcpOf returns the socket of a client's connection, or nil if the network is another one.
+func tcpOf(conn net.Conn) *net.TCPConn {
+	if proxied, ok := conn.(interface{ Raw() net.Conn }); ok { // begins with a PROXY header
+		conn = proxied.Raw()
+	}
+	tcp, _ := conn.(*net.TCPConn)
+	return tcp
 }
 
 func readWouldBlock(fd uintptr) bool {

@@ -20,7 +20,7 @@ const (
 	// idleReadBytes is the buffer with which a tunnel waits. It borrows a large one when more than that arrives.
 	idleReadBytes = 512
 	// burstPause is how long it keeps the large buffer without data.
-	burstPause = time.Second
+	burstPause = 10 * time.Millisecond
 )
 
 // errSwitched tells ReverseProxy to leave a response alone, because its connection has become a tunnel.
@@ -157,7 +157,8 @@ func (t *tunnel) copy(dst, src net.Conn) error {
 	}
 }
 
-// copyBurst copies with a large buffer, until src pauses.
+// copyBurst copies with a large buffer, while much data keeps coming. A message that is sent to all clients at
+// once must not make all tunnels hold one.
 func (t *tunnel) copyBurst(dst, src net.Conn) error {
 	large := t.proxy.buffers.Get()
 	defer t.proxy.buffers.Put(large)
@@ -165,12 +166,12 @@ func (t *tunnel) copyBurst(dst, src net.Conn) error {
 	defer t.client.account.Add(-copyBufferSize)
 	for {
 		_ = src.SetReadDeadline(time.Now().Add(burstPause))
-		_, err := copyOnce(dst, src, large)
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return src.SetReadDeadline(time.Time{})
-		}
-		if err != nil {
+		n, err := copyOnce(dst, src, large)
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
+		}
+		if n < len(large)/2 { // TLS returns one record at a time, which is half of the buffer.
+			return src.SetReadDeadline(time.Time{})
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (p *pool) newH2CTransport() *http.Transport {
 				_ = conn.SetLinger(0) // Queued requests must not arrive after they have failed.
 				_ = conn.Close()
 			})
-			return conn, nil
+			return &smallFrameConn{Conn: conn}, nil
 		},
 	}
 	t.Protocols.SetUnencryptedHTTP2(true)
