@@ -243,8 +243,9 @@ type recordMeter struct {
 }
 
 func (m *recordMeter) Read(p []byte) (int, error) {
-	if size := m.undelivered + len(p); size > m.largest {
-		m.client.account.Add(2 * int64(size-m.largest))
+	const recordBytes = 20 << 10 // Anything longer is a handshake message, which is copied to a second buffer.
+	if size := m.undelivered + len(p) + max(0, m.undelivered-recordBytes); size > m.largest {
+		m.client.account.Add(int64(size - m.largest))
 		m.largest = size
 	}
 	n, err := m.Conn.Read(p)

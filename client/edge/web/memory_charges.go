@@ -10,7 +10,7 @@ import (
 const (
 	connBytes      = 20 << 10 // a client's connection, with net/http's goroutine and buffers
 	handshakeBytes = 32 << 10 // on top of that, during the TLS handshake
-	tlsBytes       = 4 << 10  // and afterward, without its buffers
+	tlsBytes       = 6 << 10  // and afterward, without its buffers
 	http2Bytes     = 32 << 10 // more goroutines, the header tables, and a buffer for one frame
 	streamBytes    = 12 << 10 // an HTTP/2 request
 	bodyChunkBytes = 16 << 10 // what HTTP/2 allocates for the first byte of a body
