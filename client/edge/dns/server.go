@@ -49,11 +49,12 @@ func New(c Config) *Server {
 }
 
 // Serve answers queries until ctx is done or a socket fails. It then finishes the queries that it has already read, and
-// closes both sockets.
+// closes both sockets. udp must be a *net.UDPConn.
 func (s *Server) Serve(ctx context.Context, udp net.PacketConn, tcp net.Listener) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, server := range []*dns.Server{{PacketConn: udp, UDPSize: maxUDPSize}, {Listener: deadlineListener{tcp}}} {
-		server.Handler = dns.HandlerFunc(s.handle)
+	tcpServer := &dns.Server{Listener: deadlineListener{tcp}, Handler: dns.HandlerFunc(s.handle),
+		DecorateReader: newQueryReader}
+	for _, server := range []*dns.Server{newUDPServer(udp, s.handle, maxUDPQueries), tcpServer} {
 		server.NotifyStartedFunc = func() { // Calling Shutdown before this point would have no effect.
 			group.Go(func() error {
 				<-ctx.Done()
