@@ -22,6 +22,7 @@ import (
 	"cube/internal/lib/model"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/sysmem"
 )
 
 // Config is what a Cache needs from its node.
@@ -36,8 +37,9 @@ type Config struct {
 // Cache is a directory with one entry for each api.Artifact.CacheKey. An entry that exists is complete and never
 // changes. Cache implements driver.ImageStore, so that it is cleaned up like images. It is safe for concurrent use.
 type Cache struct {
-	cfg   Config
-	locks share.Pool // one unit for each key, held while the entry is created, linked or removed
+	cfg    Config
+	locks  share.Pool // one unit for each key, held while the entry is created, linked or removed
+	limits extractionLimits
 
 	mu       sync.Mutex
 	failures map[attempt]failure
@@ -72,7 +74,7 @@ const scratchDir = ".tmp"
 // Open returns the cache, and removes what a crash has left in it.
 func Open(cfg Config) *Cache {
 	_ = dirtree.Remove(filepath.Join(cfg.Dir, scratchDir)) // Leftovers only waste space.
-	return &Cache{cfg: cfg, failures: map[attempt]failure{}}
+	return &Cache{cfg: cfg, limits: newExtractionLimits(sysmem.Limit()), failures: map[attempt]failure{}}
 }
 
 // Path returns where Link puts a job's artifact.

@@ -25,6 +25,7 @@ var errNoSpace = errors.New("the node does not have enough disk space")
 type fetch struct {
 	Request
 	cfg      *Config
+	limits   extractionLimits
 	reported time.Time
 }
 
@@ -37,16 +38,14 @@ func (c *Cache) fetch(ctx context.Context, r Request) error {
 	defer dirtree.Remove(scratch)
 	entry := c.Path(r.Job, r.Artifact)
 	parent := filepath.Dir(entry)
-	f := &fetch{Request: r, cfg: &c.cfg, reported: time.Now()}
+	f := &fetch{Request: r, cfg: &c.cfg, limits: c.limits, reported: time.Now()}
 	download := f.fromURL
 	if r.IsLocal() {
 		download = f.fromStore
 	}
 	result, err := f.build(ctx, filepath.Join(scratch, "download"), download)
-	if archive := result; err == nil && r.Extract {
-		result, err = f.build(ctx, filepath.Join(scratch, "extract"), func(ctx context.Context, t *tree) error {
-			return f.extract(ctx, t, archive)
-		})
+	if err == nil && r.Extract {
+		result, err = f.extractInTurn(ctx, filepath.Join(scratch, "extract"), result)
 	}
 	if err != nil {
 		return err
@@ -67,6 +66,18 @@ func (c *Cache) fetch(ctx context.Context, r Request) error {
 		return err
 	}
 	return syncPath(filepath.Dir(c.cfg.Dir))
+}
+
+// extractInTurn waits for other extractions, and then builds a tree from an archive.
+func (f *fetch) extractInTurn(ctx context.Context, dir, archive string) (string, error) {
+	if !f.limits.turns.TryAcquire(1) {
+		f.Progress("waiting to extract artifact " + f.Name)
+		if err := f.limits.turns.Acquire(ctx, 1); err != nil {
+			return "", err
+		}
+	}
+	defer f.limits.turns.Release(1)
+	return f.build(ctx, dir, func(ctx context.Context, t *tree) error { return f.extract(ctx, t, archive) })
 }
 
 // build lets fill write a tree in a new directory, and returns the path of the tree's top.

@@ -3,16 +3,19 @@ package artifact
 import (
 	"archive/tar"
 	"archive/zip"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
 	"strings"
 
+	"cube/api"
 	"cube/internal/lib/ociarchive"
 )
 
@@ -23,8 +26,7 @@ const (
 	maxLinks   = 20_000  // they are kept in memory
 	maxPath    = 1024
 	maxDepth   = 64
-	entryCost  = 4096     // the disk space that even an empty entry may take
-	maxZipList = 32 << 20 // package zip keeps the whole table of contents in memory
+	entryCost  = 4096 // the disk space that even an empty entry may take
 )
 
 // tree writes a file or directory named top. Everyone can read and run its files, because the task's user is unknown
@@ -58,11 +60,16 @@ func (f *fetch) extract(ctx context.Context, t *tree, archive string) error {
 	if string(magic) == "PK\x03\x04" {
 		return badArchive(t.addZip(file, watch))
 	}
-	plain, err := ociarchive.Decompress(file)
+	plain, err := ociarchive.Decompress(file, f.limits.zstdWindow)
 	if err != nil {
 		return badArchive(err)
 	}
-	return t.addTar(watch(plain), top)
+	err = t.addTar(watch(plain), top)
+	if ociarchive.IsWindowTooLarge(err) {
+		return refuse("the archive's zstd window exceeds this node's limit of %s: compress it without --long",
+			api.FormatBytes(f.limits.zstdWindow))
+	}
+	return err
 }
 
 func badArchive(err error) error {
@@ -91,13 +98,19 @@ func (t *tree) addTar(r io.Reader, dir string) error {
 type zipFile struct {
 	io.ReaderAt
 	left int64
+	// headersLeft limits the entries in the table of contents. A short one takes five times its size in memory.
+	// The count misses the few that are split between two reads.
+	headersLeft int
 }
 
 func (z *zipFile) ReadAt(p []byte, offset int64) (int, error) {
-	if z.left -= int64(len(p)); z.left < 0 {
-		return 0, refuse("the archive has too many entries")
+	n, err := z.ReaderAt.ReadAt(p, offset)
+	z.left -= int64(len(p))
+	z.headersLeft -= bytes.Count(p[:n], []byte("PK\x01\x02"))
+	if z.left < 0 || z.headersLeft < 0 {
+		return 0, refuse("the zip archive has too many entries for this node: use a tar archive")
 	}
-	return z.ReaderAt.ReadAt(p, offset)
+	return n, err
 }
 
 func (t *tree) addZip(file *os.File, watch func(io.Reader) io.Reader) error {
@@ -105,12 +118,13 @@ func (t *tree) addZip(file *os.File, watch func(io.Reader) io.Reader) error {
 	if err != nil {
 		return err
 	}
-	limited := &zipFile{file, maxZipList}
+	limited := &zipFile{ReaderAt: file, left: t.disk.limits.zipList, headersLeft: maxEntries}
 	archive, err := zip.NewReader(limited, size)
 	if err != nil {
 		return err
 	}
 	limited.left = 2 * size
+	limited.headersLeft = math.MaxInt // The files may be zip archives themselves.
 	var current io.ReadCloser
 	content := watch(readerFunc(func(p []byte) (int, error) { return current.Read(p) }))
 	for _, entry := range archive.File {

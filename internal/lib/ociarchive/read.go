@@ -9,8 +9,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/klauspost/compress/zstd"
-
 	"cube/api"
 )
 
@@ -192,7 +190,7 @@ func damaged(err error) error {
 	if _, ok := errors.AsType[*fs.PathError](err); ok || code == api.CodeInvalid || code == api.CodeTooLarge {
 		return err
 	}
-	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+	if IsWindowTooLarge(err) {
 		return invalid("the archive is corrupt or needs a zstd window of more than %s: compress it without --long",
 			api.FormatBytes(maxZstdWindow))
 	}
