@@ -63,14 +63,28 @@ func uploadBlob(service api.Images) requestFunc[*api.BlobUpload] {
 		switch encoding := r.Header.Get("Content-Encoding"); encoding {
 		case "":
 		case "gzip":
-			var err error
-			if chunk, err = gzip.NewReader(chunk); err != nil {
-				return nil, api.Errorf(api.CodeInvalid, "the request body is not valid gzip: %w", err)
-			}
+			chunk = &lazyGzipReader{compressed: chunk}
 		default:
 			return nil, api.Errorf(api.CodeInvalid, "unsupported Content-Encoding %.20q: use gzip or none", encoding)
 		}
 		at := api.BlobUpload{Blob: api.Blob{Digest: httpio.Param(r, "digest"), Size: size}, Offset: offset}
 		return service.UploadBlob(ctx, query.Get("namespace"), at, chunk)
 	}
+}
+
+// lazyGzipReader allocates its decompressor on the first read, so that uploads that wait for their turn have none.
+type lazyGzipReader struct {
+	compressed io.Reader
+	plain      *gzip.Reader
+}
+
+func (r *lazyGzipReader) Read(p []byte) (int, error) {
+	if r.plain == nil {
+		plain, err := gzip.NewReader(r.compressed)
+		if err != nil {
+			return 0, api.Errorf(api.CodeInvalid, "the request body is not valid gzip: %w", err)
+		}
+		r.plain = plain
+	}
+	return r.plain.Read(p)
 }
