@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/semaphore"
 
 	"cube/api"
 	"cube/client/driverset"
@@ -39,11 +40,12 @@ type Config struct {
 type Manager struct {
 	cfg    Config
 	states map[api.ID]*inputState // only used by methods that take the runner.Loop
+	turn   *semaphore.Weighted    // see source.turn
 }
 
 // New returns a Manager.
 func New(cfg Config) *Manager {
-	return &Manager{cfg: cfg, states: map[api.ID]*inputState{}}
+	return &Manager{cfg: cfg, states: map[api.ID]*inputState{}, turn: semaphore.NewWeighted(1)}
 }
 
 // Feature gives instances their inputs, and keeps those up to date.
@@ -109,7 +111,7 @@ func (m *Manager) advanceInputs(r *runner.Loop, a *instance.Allocation, p *insta
 		if !needed || a.Ended() {
 			return
 		}
-		s = &inputState{source: &source{cfg: &m.cfg}}
+		s = &inputState{source: &source{cfg: &m.cfg, turn: m.turn}}
 		m.states[a.ID()] = s
 	}
 	s.noticeToken(a.TokenIndex(), now)
@@ -205,7 +207,7 @@ func (m *Manager) adoptFiles(r *runner.Loop, ids []api.ID) {
 		if a := r.Allocation(id); a == nil {
 			m.removeFiles(r, id)
 		} else if m.states[id] == nil {
-			m.states[id] = &inputState{source: &source{cfg: &m.cfg}}
+			m.states[id] = &inputState{source: &source{cfg: &m.cfg, turn: m.turn}}
 			r.MarkDirty(a)
 		}
 	}

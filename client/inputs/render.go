@@ -18,10 +18,9 @@ import (
 	"cube/client/memfile"
 )
 
-// rendered holds a container's rendered files and the data needed to render its environment.
+// rendered holds what is needed to render a container's files and environment.
 type rendered struct {
-	files  []api.Template // the Data field holds the rendered content
-	dir    *memfile.Dir   // nil if there are no files
+	dir    *memfile.Dir // nil if there are no files
 	mounts []driver.Volume
 	// substituted is set if the files may contain secret versions other than those that the job specifies.
 	substituted bool
@@ -35,16 +34,13 @@ type rendered struct {
 // Prepare implements launch.Inputs.
 func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, dir string,
 	configure func(launch.Placement) (*driver.Config, error)) (*driver.Config, error) {
-	out, err := s.renderFiles(ctx, r, t, dir)
+	out, err := s.gather(ctx, r, t, dir)
 	if err != nil {
 		return nil, err
 	}
 	p := out.placement
-	p.Env = make(map[string]string, len(out.inputs.Env))
-	for key, text := range out.inputs.Env {
-		if p.Env[key], err = out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key)); err != nil {
-			return nil, launch.PermanentFailure(err)
-		}
+	if p.Env, err = s.renderForStart(ctx, out); err != nil {
+		return nil, err
 	}
 	if out.servers != nil {
 		addAPIEnv(p.Env, out.servers, p.SecretsDir)
@@ -59,7 +55,7 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 		cfg.Options = values.Config(cfg.Options)
 	}
 	cfg.Volumes = append(cfg.Volumes, out.mounts...)
-	for _, f := range out.files {
+	for _, f := range out.inputs.Templates {
 		if f.Mode != "" || f.Owner != "" {
 			cfg.Files = append(cfg.Files,
 				driver.File{Path: out.dir.Path(f.Destination), Destination: f.Destination, Owner: f.Owner})
@@ -68,13 +64,37 @@ func (s *source) Prepare(ctx context.Context, r *launch.Request, t *api.Task, di
 	if err := s.mountSecretFiles(ctx, r, t, out, cfg); err != nil {
 		return nil, err
 	}
-	return cfg, out.writeForStart()
+	if out.dir == nil {
+		return cfg, nil
+	}
+	return cfg, out.dir.FlushSignals(func(string) error { return nil }) // drop signals for the previous instance
 }
 
-// renderFiles renders a container's files without writing them. It doesn't check whether the container could start,
-// because a container that is already running needs new secrets even if the node no longer offers its volumes or
-// devices.
-func (s *source) renderFiles(ctx context.Context, r *launch.Request, t *api.Task, dir string) (_ *rendered, err error) {
+// renderForStart writes the templates of a container that is about to start, and returns its environment.
+func (s *source) renderForStart(ctx context.Context, out *rendered) (map[string]string, error) {
+	if err := s.turn.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer s.turn.Release(1)
+	files, err := out.templates()
+	if err != nil {
+		return nil, err
+	}
+	env, err := out.environment()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		if err := out.writeForStart(f); err != nil {
+			return nil, err
+		}
+	}
+	return env, nil
+}
+
+// gather fetches what a container's files are made of. It doesn't check whether the container could start, because a
+// container that is already running needs new secrets even if the node no longer offers its volumes or devices.
+func (s *source) gather(ctx context.Context, r *launch.Request, t *api.Task, dir string) (_ *rendered, err error) {
 	if hook := t.Part(r.Instance.Part); hook != nil {
 		t = hook.AsTask(t)
 	}
@@ -104,13 +124,41 @@ func (s *source) renderFiles(ctx context.Context, r *launch.Request, t *api.Task
 	container.Ports = r.Main.Ports // see launch.ConfigureHook
 	env, _ := launch.RuntimeEnv(r.Job, &container, t, p)
 	out.values.variables = launch.VariablesOf(env, p.Node, launch.NodeAddress(p.Node, t.Driver))
+	return out, nil
+}
+
+// templates returns the templates with their rendered content in the Data field. The caller must hold source.turn.
+func (out *rendered) templates() (files []api.Template, err error) {
 	for _, f := range out.inputs.Templates {
 		if f.Data, err = out.values.render("template "+f.Destination, f.Data, f.Sensitive); err != nil {
 			return nil, launch.PermanentFailure(err)
 		}
-		out.files = append(out.files, f)
+		files = append(files, f)
 	}
-	return out, nil
+	return files, nil
+}
+
+// maxEnvironment limits a rendered environment, which stays in memory for the whole start. By default, Linux refuses
+// to run a program with more than twice as much.
+const maxEnvironment = 1 << 20
+
+// environment returns the rendered environment. The caller must hold source.turn.
+func (out *rendered) environment() (map[string]string, error) {
+	env := make(map[string]string, len(out.inputs.Env))
+	size := 0
+	for key, text := range out.inputs.Env {
+		value, err := out.values.renderEnv(key, text, slices.Contains(out.inputs.Sensitive, key))
+		if err != nil {
+			return nil, launch.PermanentFailure(err)
+		}
+		env[key] = value
+		size += len(value)
+	}
+	if size > maxEnvironment {
+		return nil, launch.PermanentFailure(fmt.Errorf("env exceeds %s after expanding variables: use a template",
+			api.FormatBytes(maxEnvironment)))
+	}
+	return env, nil
 }
 
 // openFiles returns the directory for a container's files.
@@ -153,20 +201,13 @@ func mountFiles(dir *memfile.Dir, files []api.Template, driverName string) (moun
 	return mounts, secrets
 }
 
-// writeForStart writes all files for an instance that is about to start.
-func (out *rendered) writeForStart() error {
-	if out.dir == nil {
-		return nil
+// writeForStart writes a file for an instance that is about to start.
+func (out *rendered) writeForStart(f api.Template) error {
+	err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode()))
+	if errors.Is(err, memfile.ErrTooLarge) {
+		return launch.PermanentFailure(err)
 	}
-	for _, f := range out.files {
-		err := out.dir.Write(f.Destination, []byte(f.Data), os.FileMode(f.FileMode()))
-		if errors.Is(err, memfile.ErrTooLarge) {
-			return launch.PermanentFailure(err)
-		} else if err != nil {
-			return err
-		}
-	}
-	return out.dir.FlushSignals(func(string) error { return nil }) // drop signals for the previous instance
+	return err
 }
 
 // renderer expands the secrets and runtime variables in a container's environment and templates. It does so in a
@@ -230,29 +271,42 @@ func (s *source) refreshFiles(ctx context.Context, r launch.Request, containers 
 		if r.Instance = &containers[i]; r.Instance.Stage != instance.StageRunning {
 			continue
 		}
-		out, err := s.renderFiles(ctx, &r, t, dir)
+		out, err := s.gather(ctx, &r, t, dir)
 		if err != nil {
 			return "", err
 		}
-		restart, err := out.update(func(signal string) error {
+		if out.dir == nil {
+			continue
+		}
+		restart, err := s.update(ctx, out)
+		if restart != "" || err != nil {
+			return restart, err
+		}
+		// Each signal is sent once, after all files have been written, so that a program sees a new certificate
+		// together with its key.
+		err = out.dir.FlushSignals(func(signal string) error {
 			s.cfg.Log.Info("signaling instance because a file has changed", "signal", signal, "instance",
 				api.InstanceName(r.Main.Job, r.Main.Task, r.Main.Slot))
 			return r.Driver.Signal(ctx, r.Instance.Instance, signal)
 		})
-		if restart != "" || err != nil {
-			return restart, err
+		if err != nil {
+			return "", err
 		}
 	}
 	return "", nil
 }
 
-// update applies the change modes to the files of a running container. Each signal is sent once, after all files have
-// been written, so that a program sees a new certificate together with its key.
-func (out *rendered) update(signal func(string) error) (restart string, err error) {
-	if out.dir == nil {
-		return "", nil
+// update applies the change modes to the files of a running container. It only queues the signals.
+func (s *source) update(ctx context.Context, out *rendered) (restart string, err error) {
+	if err := s.turn.Acquire(ctx, 1); err != nil {
+		return "", err
 	}
-	for _, f := range out.files {
+	defer s.turn.Release(1)
+	files, err := out.templates()
+	if err != nil {
+		return "", err
+	}
+	for _, f := range files {
 		switch changed := out.dir.Differs(f.Destination, []byte(f.Data)); {
 		case changed && f.ChangeMode == api.ChangeRestart && out.substituted:
 			continue // A rolling update delivers the new value. Don't restart all instances at once.
@@ -268,5 +322,5 @@ func (out *rendered) update(signal func(string) error) (restart string, err erro
 			return "", err
 		}
 	}
-	return "", out.dir.FlushSignals(signal)
+	return "", nil
 }

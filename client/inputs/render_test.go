@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"cube/api"
 	"cube/client/driver"
@@ -47,5 +48,38 @@ func TestAttackHugeTemplate(t *testing.T) {
 	_, err := r.render("template", strings.Repeat("${meta.rack}", 10_000), false)
 	if !errors.Is(err, launch.ErrRenderedTooLarge) || r.size > launch.MaxRendered+4096 {
 		t.Errorf("%v after %d bytes", err, r.size)
+	}
+}
+
+func TestRenderingsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(Config{})
+		rendering, finish := make(chan struct{}, 4), make(chan struct{})
+		defer close(finish)
+		newRendered := func() *rendered {
+			return &rendered{inputs: api.Inputs{Templates: []api.Template{{Data: "${node.name}"}}},
+				values: renderer{variables: func(string) (string, bool) {
+					rendering <- struct{}{}
+					<-finish
+					return "", false // Fail, so that no file is written.
+				}}}
+		}
+		for range 2 {
+			s := &source{turn: m.turn}
+			go s.renderForStart(t.Context(), newRendered())
+			go s.update(t.Context(), newRendered())
+		}
+		synctest.Wait()
+		if len(rendering) != 1 {
+			t.Errorf("%d renderings run at once", len(rendering))
+		}
+	})
+}
+
+func TestHugeEnvironment(t *testing.T) {
+	out := &rendered{inputs: api.Inputs{Env: map[string]string{"A": strings.Repeat(`${secret("a")}`, 20)}},
+		values: renderer{secrets: map[string][]byte{"a": []byte(strings.Repeat("x", 60_000))}}}
+	if _, err := out.environment(); err == nil || !strings.Contains(err.Error(), "exceeds 1 MiB") {
+		t.Errorf("got %v", err)
 	}
 }

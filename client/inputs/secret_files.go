@@ -46,7 +46,10 @@ func (s *source) mountSecretFiles(ctx context.Context, r *launch.Request, t *api
 			stored := "/proc/" + strconv.Itoa(i) // No template can have this destination.
 			mount := driver.Volume{Name: f.Name, Path: out.dir.Path(stored), Destination: path.Join(a.Path(), name),
 				ReadOnly: true}
-			out.files = append(out.files, api.Template{Destination: stored, Data: string(content), Mode: f.Mode})
+			file := api.Template{Destination: stored, Data: string(content), Mode: f.Mode}
+			if err := out.writeForStart(file); err != nil {
+				return err
+			}
 			cfg.Volumes = append(cfg.Volumes, mount)
 			if f.Owner != "" && os.Geteuid() == 0 { // like the artifact's other files
 				cfg.Files = append(cfg.Files,

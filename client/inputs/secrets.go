@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"cube/api"
 	"cube/api/reason"
 	"cube/client/driver"
@@ -20,6 +22,9 @@ import (
 // source fetches and renders the inputs of one allocation. It is safe for concurrent use.
 type source struct {
 	cfg *Config
+	// turn is held by the one allocation on the node that has rendered templates in memory, because they can take
+	// launch.MaxRendered bytes. Its holder must not wait for a server or a driver.
+	turn *semaphore.Weighted
 	// Secrets are cached so that the instance can restart while the servers are unreachable. They are only kept in
 	// memory.
 	secrets atomic.Pointer[cachedSecrets]
