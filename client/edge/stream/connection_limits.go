@@ -13,17 +13,22 @@ import (
 	"cube/client/edge/shortage"
 )
 
-// maxConnections caps the memory for connections between tasks at about 750 MB.
-const maxConnections = 1 << 16
+const (
+	// maxConnections caps the memory for connections between tasks at about 750 MB.
+	maxConnections = 1 << 16
+	// connectionCost is the memory that one of them takes, in bytes.
+	connectionCost = 12 << 10
+)
 
 var errTooManyConnections = errors.New("too many connections")
 
 // connectionLimit returns the maximum number of connections from this node's containers. The limit leaves most of the
-// process's file descriptors for visitors. A TCP connection needs two, and a UDP flow needs one.
-func connectionLimit() int {
+// process's file descriptors for visitors. A TCP connection needs two, and a UDP flow needs one. The
+// connections can take a quarter of the memory.
+func connectionLimit(memory int64) int {
 	files := unix.Rlimit{Cur: 1024}
 	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
-	return int(min(files.Cur/8, maxConnections))
+	return int(min(files.Cur/8, uint64(memory/4/connectionCost), maxConnections))
 }
 
 // limit caps the number of connections from containers. A single client may use at most a quarter of the limit.

@@ -19,3 +19,9 @@ func TestConnectionsAreShared(t *testing.T) {
 		t.Errorf("another container: %v", err)
 	}
 }
+
+func TestConnectionLimitFollowsTheMemory(t *testing.T) {
+	if got := connectionLimit(4 * 10 * connectionCost); got != 10 {
+		t.Errorf("got %d, want 10", got)
+	}
+}

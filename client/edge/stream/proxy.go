@@ -18,6 +18,7 @@ import (
 	"cube/internal/lib/budget"
 	"cube/internal/lib/model"
 	"cube/internal/lib/signal"
+	"cube/internal/lib/sysmem"
 )
 
 // errorPause keeps a loop from spinning while the process is out of file descriptors or memory.
@@ -69,7 +70,7 @@ type Proxy struct {
 
 // New returns a proxy. The caller must call Shutdown.
 func New(c Config) *Proxy {
-	n := connectionLimit()
+	n := connectionLimit(sysmem.Limit())
 	flows := min(n/2, flowLimit())
 	p := &Proxy{
 		config:      c,
