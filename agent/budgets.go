@@ -20,6 +20,9 @@ const (
 	signedInDivisor  = 32 // about 700 open requests for each GiB
 )
 
+// bytesPerStranger is enough for 300 machines that join from behind one address at once.
+const bytesPerStranger = 16 << 20
+
 // budgets bound what the connections to an agent's ports make it hold. Those of members that have proven who they are
 // don't count.
 type budgets struct {
@@ -30,7 +33,8 @@ type budgets struct {
 
 func newBudgets(logger hclog.Logger) *budgets {
 	b, memory := &budgets{}, sysmem.Limit()
-	b.strangers = budget.New(budget.Config{Limit: memory / strangersDivisor, FileShare: 0.5, Members: b.members,
+	b.strangers = budget.New(budget.Config{Limit: memory / strangersDivisor, PerSender: bytesPerStranger,
+		FileShare: 0.5, Members: b.members,
 		OnShed: logShedding(logger, "closed connections without credentials, because they held too much memory")})
 	b.signedIn = budget.New(budget.Config{Limit: memory / signedInDivisor,
 		OnShed: logShedding(logger, "closed connections of signed-in callers, because they held too much memory")})

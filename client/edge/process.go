@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	ossignal "os/signal"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,9 +33,6 @@ import (
 )
 
 const (
-	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
-	// usually tiny.
-	gcPercent = 300
 	// unusedSocketTimeout is how long an inherited socket is kept in case an exposed port still needs it.
 	unusedSocketTimeout = 10 * time.Second
 )
@@ -78,9 +74,6 @@ func Serve() int {
 	guard := newMemoryGuard(memory)
 	go guard.run(context.Background())
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // keep private keys out of core dumps
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
 	log := background.NewLog(boundedLog{os.Stderr})
 	defer log.Flush()
 	p := &process{

@@ -8,7 +8,7 @@ import (
 	"runtime/metrics"
 	"slices"
 	"strconv"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -22,9 +22,15 @@ import (
 const (
 	// budgetDivisor gives visitors 51 MiB of each GiB: 2,500 idle WebSockets with TLS, or 800 requests in flight.
 	budgetDivisor = 20
+	// An address can have 1,500 idle connections, or 1,000 HTTP/2 requests, and more on a very large machine.
+	minPerSender     = 48 << 20
+	perSenderDivisor = 512
 	// allowedDivisor gives the whole process twice that, for garbage, its tables and the Go runtime.
 	allowedDivisor = 10
 	minAllowed     = 64 << 20
+	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
+	// usually tiny. In a flood, it is not.
+	gcPercent, floodGCPercent = 300, 50
 	// floodMemory is how long after shedding the process takes its size for a flood's doing.
 	floodMemory = 10 * time.Second
 	// memoryInterval is the time between measurements.
@@ -37,10 +43,11 @@ func (p *process) newBudget(machineMemory int64, guard *memoryGuard) *budget.Bud
 	limit := machineMemory / budgetDivisor
 	return budget.New(budget.Config{
 		Limit:     limit,
+		PerSender: max(minPerSender, machineMemory/perSenderDivisor),
 		FileShare: 2.0 / 3, // The rest is for DNS and the connections between tasks.
 		Trusted:   p.isTrusted,
 		OnShed: func(r budget.Report) {
-			guard.shedAt.Store(new(time.Now()))
+			guard.noteFlood()
 			if r.Served > 0 { // Nobody misses the others, and any stranger can open them.
 				p.table.Shortages.Record(shortage.Memory)
 			}
@@ -55,7 +62,7 @@ func (p *process) newBudget(machineMemory int64, guard *memoryGuard) *budget.Bud
 // isTrusted reports whether an address is that of a trusted proxy, of this machine, or of the cluster's network.
 func (p *process) isTrusted(addr netip.Addr) bool {
 	network := p.network.Load()
-	if addr.IsLoopback() || addr == network.Machine || network.Prefix().Contains(addr) {
+	if addr == network.Machine || network.Prefix().Contains(addr) {
 		return true
 	}
 	if _, container := p.streams.Caller(addr); container {
@@ -71,39 +78,60 @@ type memoryGuard struct {
 	allowed   int64    // bytes, including garbage
 	scoreFile *os.File // nil if it can't be written
 	ownScore  int      // which the process has inherited
-	tuneGC    bool     // the user has not set GOMEMLIMIT
-	shedAt    atomic.Pointer[time.Time]
+	tuneGC    bool     // the user has set neither GOGC nor GOMEMLIMIT
 
-	gcLimit  int64
-	outgrown bool
+	outgrown bool // only run uses it
+
+	mu        sync.Mutex // guards the fields below
+	shedAt    time.Time
+	gcLimit   int64
+	gcPercent int
 }
 
 // newMemoryGuard must be called while the process is dumpable. After that, its files in /proc belong to root.
 func newMemoryGuard(machineMemory int64) *memoryGuard {
 	file, _ := os.OpenFile("/proc/self/oom_score_adj", os.O_WRONLY, 0)
 	return &memoryGuard{allowed: max(minAllowed, machineMemory/allowedDivisor), scoreFile: file,
-		ownScore: priority.Score(os.Getpid()), tuneGC: os.Getenv("GOMEMLIMIT") == ""}
+		ownScore: priority.Score(os.Getpid()), tuneGC: os.Getenv("GOGC")+os.Getenv("GOMEMLIMIT") == ""}
 }
 
 // run measures until ctx is done.
 func (g *memoryGuard) run(ctx context.Context) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
-	for g.adjust(0); signal.Pause(ctx, memoryInterval); {
+	g.adjust(0)
+	for signal.Pause(ctx, memoryInterval) {
 		metrics.Read(samples)
 		g.adjust(int64(samples[0].Value.Uint64() + samples[1].Value.Uint64()))
 	}
 }
 
+// noteFlood makes the collector work harder at once, because a flood can fill the heap before the next measurement.
+func (g *memoryGuard) noteFlood() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.shedAt = time.Now()
+	g.setGC(floodGCPercent, max(g.allowed, g.gcLimit))
+}
+
 // limitGarbage leaves the collector some room, or it would never rest: connections between tasks are not in the budget.
 // During a flood, much of what seems needed is garbage that came while the collector ran, and would grow with the room.
 func (g *memoryGuard) limitGarbage(needed int64) {
-	if at := g.shedAt.Load(); at != nil && time.Since(*at) < floodMemory {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.shedAt) > floodMemory {
+		g.setGC(gcPercent, max(g.allowed, needed+needed/4))
+	}
+}
+
+// setGC avoids needless calls, because they stop the world. g.mu must be held.
+func (g *memoryGuard) setGC(percent int, limit int64) {
+	if !g.tuneGC || (percent == g.gcPercent && limit == g.gcLimit) {
 		return
 	}
-	if limit := max(g.allowed, needed+needed/4); g.tuneGC && limit != g.gcLimit {
-		g.gcLimit = limit
-		debug.SetMemoryLimit(limit)
-	}
+	g.gcPercent = percent
+	g.gcLimit = limit
+	debug.SetGCPercent(percent)
+	debug.SetMemoryLimit(limit)
 }
 
 // adjust takes the bytes that the process needs, without garbage.

@@ -33,7 +33,7 @@ func (x *exchange) compress(res *http.Response) {
 	if x.in.Method == http.MethodHead || !acceptsGzip(x.in.Header) {
 		return
 	}
-	if b := x.proxy.config.Budget; b.Held() > b.Limit()/2 { // Nobody should lose a connection for this.
+	if !x.client.account.HasPlenty() { // Nobody should lose a connection for this.
 		return
 	}
 	x.charge.add(compressBytes)

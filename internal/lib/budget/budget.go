@@ -2,7 +2,7 @@
 //
 // Each connection has an Account, to which its owner charges an estimate of the bytes that it holds. Nobody is refused.
 // Once the accounts add up to more than the limit, the Budget closes the connections of the heaviest senders. One
-// address can therefore use all of it, as a CDN's or an office's may, but only while nobody else needs it.
+// address can therefore serve as many visitors as fit, as a CDN's or an office's may, while nobody else needs the room.
 package budget
 
 import (
@@ -31,6 +31,10 @@ var parts = [...]int64{Waiting: 1, Request: 2, WebSocket: 4, Exposed: 1}
 // Config configures a Budget. Its functions are optional, and must not use the Budget.
 type Config struct {
 	Limit int64 // in bytes
+	// PerSender limits the bytes that an address holds without being served, or beyond smallBytes for each connection.
+	// It keeps one sender from taking the whole budget of a large machine. It doesn't apply to trusted ones and
+	// members. With 0, there is no such limit.
+	PerSender int64
 	// FileShare is the part of the process's open file limit that the connections may use, between 0 and 1. If files
 	// are scarcer than memory, a socket is charged as that much of Limit. With 0, sockets are free.
 	FileShare float64
@@ -58,13 +62,13 @@ type Budget struct {
 	created time.Time
 	paidAt  atomic.Int64 // the time since created at which the debt ends; see addDebt
 
-	mu       sync.Mutex // comes before Account.mu
-	accounts map[*Account]bool
+	mu      sync.Mutex             // comes before Account.mu
+	senders map[netip.Addr]*sender // by Network
 }
 
 // New returns an empty Budget.
 func New(config Config) *Budget {
-	return &Budget{config: config, created: time.Now(), accounts: map[*Account]bool{}}
+	return &Budget{config: config, created: time.Now(), senders: map[netip.Addr]*sender{}}
 }
 
 // Limit returns Config.Limit.
@@ -76,7 +80,8 @@ func (b *Budget) Held() int64 { return b.held.Load() }
 // Account holds the charges of one connection. After Close, or once it has been shed, it ignores further ones.
 type Account struct {
 	budget      *Budget
-	sender      netip.Addr
+	address     netip.Addr
+	sender      *sender
 	abort       func()
 	socketBytes int64
 
@@ -93,12 +98,17 @@ type Account struct {
 //
 // To shed the connection, the Budget calls abort, which must make it release its memory soon. Any charge to any account
 // may do that, so abort must not block, nor take a lock that is held during a charge.
-func (b *Budget) Open(sender netip.Addr, abort func()) *Account {
-	a := &Account{budget: b, sender: sender.Unmap().WithZone(""), abort: abort, socketBytes: b.socketBytes(),
+func (b *Budget) Open(from netip.Addr, abort func()) *Account {
+	a := &Account{budget: b, address: from.Unmap().WithZone(""), abort: abort, socketBytes: b.socketBytes(),
 		sockets: 1, since: time.Now()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.accounts[a] = true
+	a.sender = b.senders[Network(a.address)]
+	if a.sender == nil {
+		a.sender = &sender{accounts: map[*Account]bool{}}
+		b.senders[Network(a.address)] = a.sender
+	}
+	a.sender.accounts[a] = true
 	b.held.Add(a.weight())
 	return a
 }
@@ -128,24 +138,31 @@ func (a *Account) Add(n int64) { a.change(n, 0) }
 func (a *Account) AddSockets(n int64) { a.change(0, n) }
 
 func (a *Account) change(bytes, sockets int64) {
-	a.mu.Lock()
-	before := a.weight()
-	a.bytes += bytes
-	a.sockets += sockets
-	growth := a.weight() - before
-	a.budget.held.Add(growth)
-	a.mu.Unlock()
-	if (bytes > 0 || sockets > 0) && a.budget.exceeded() {
-		a.budget.shed()
+	a.update(func() {
+		a.bytes += bytes
+		a.sockets += sockets
+	})
+	if bytes > 0 || sockets > 0 {
+		a.budget.enforce(a)
 	}
+}
+
+// update makes a change, and keeps the totals in step.
+func (a *Account) update(change func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	weight, unusual := a.weight(), a.unusual()
+	change()
+	a.budget.held.Add(a.weight() - weight)
+	a.sender.unusual.Add(a.unusual() - unusual)
 }
 
 // SetKind says what the connection is doing from now on.
 func (a *Account) SetKind(k Kind) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.kind = k
-	a.since = time.Now()
+	a.update(func() {
+		a.kind = k
+		a.since = time.Now()
+	})
 }
 
 // Close ends the account. It can be called more than once.
@@ -157,17 +174,12 @@ func (a *Account) Close() {
 
 // remove ends an account. b.mu must be held.
 func (b *Budget) remove(a *Account) {
-	delete(b.accounts, a)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	b.held.Add(-a.weight())
-	a.closed = true
-}
-
-// Network returns the address that stands for a sender in limits. Each IPv6 client has at least a /64.
-func Network(sender netip.Addr) netip.Addr {
-	if sender.Is6() {
-		return netip.PrefixFrom(sender, 64).Masked().Addr()
+	if !a.sender.accounts[a] {
+		return
 	}
-	return sender
+	delete(a.sender.accounts, a)
+	if len(a.sender.accounts) == 0 {
+		delete(b.senders, Network(a.address))
+	}
+	a.update(func() { a.closed = true })
 }

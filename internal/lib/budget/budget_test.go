@@ -57,6 +57,23 @@ func TestOneAddressMayUseWhatOthersDoNot(t *testing.T) {
 	})
 }
 
+func TestOneAddressCannotFillALargeBudgetUnlessItIsServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		proxy := netip.MustParseAddr("192.0.2.9")
+		c := newCrowd(Config{Limit: 1 << 40, PerSender: 8 * mib,
+			Trusted: func(a netip.Addr) bool { return a == proxy }})
+		c.connect("192.0.2.1", 1000, Waiting, 100*kib)
+		c.expect(t, "192.0.2.1", 70, 81)
+		c.connect("192.0.2.2", 1000, Request, smallBytes+mib)
+		c.expect(t, "192.0.2.2", 7, 8)
+		c.connect("192.0.2.3", 1000, Request, 100*kib)
+		c.connect("192.0.2.3", 1, Request, 20*mib)
+		c.expect(t, "192.0.2.3", 1000, 1000)
+		c.connect(proxy.String(), 1000, Request, mib)
+		c.expect(t, proxy.String(), 1000, 1000)
+	})
+}
+
 func TestAnIPv6NetworkIsOneSender(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrowd(Config{Limit: 8 * mib})

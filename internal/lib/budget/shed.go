@@ -23,6 +23,7 @@ type candidate struct {
 	kind    Kind
 	network netip.Addr
 	weight  int64
+	unusual int64
 	burden  int64 // weight times age
 	load    int64 // what its sender holds in this kind, without the accounts that would be shed before this one
 	trusted bool
@@ -30,11 +31,21 @@ type candidate struct {
 
 func (b *Budget) exceeded() bool { return b.held.Load() > b.config.Limit+b.spared.Load() }
 
-// shed frees an eighth of the budget, so that sorting the accounts is rare. Other charges wait meanwhile.
-func (b *Budget) shed() {
+// enforce is called after an account has grown.
+func (b *Budget) enforce(a *Account) {
+	if b.exceeds(a.sender, b.config.PerSender) || b.exceeded() {
+		b.shed(a)
+	}
+}
+
+// shed frees an eighth of the limit that is exceeded, so that sorting the accounts is rare.
+func (b *Budget) shed(grown *Account) {
 	b.mu.Lock()
 	var victims []candidate
-	if b.exceeded() {
+	if b.exceeds(grown.sender, b.config.PerSender) {
+		victims = b.excessOf(grown)
+	}
+	if len(victims) == 0 && b.exceeded() {
 		victims = choose(b.queues(), b.config.Limit-b.config.Limit/8)
 	}
 	for _, v := range victims {
@@ -50,23 +61,43 @@ func (b *Budget) shed() {
 	}
 }
 
-// queues returns the accounts of each kind in the order in which to shed them, and updates b.spared. b.mu must be held.
-func (b *Budget) queues() (queues [len(parts)][]candidate) {
-	now := time.Now()
-	for a := range b.accounts {
-		trusted := b.config.Trusted != nil && b.config.Trusted(a.sender)
-		a.mu.Lock()
-		age := min(now.Sub(a.since), maxAge).Milliseconds() + 1
-		queues[a.kind] = append(queues[a.kind], candidate{account: a, kind: a.kind, network: Network(a.sender),
-			weight: a.weight(), burden: a.weight() * age, trusted: trusted})
-		a.mu.Unlock()
-	}
+func (b *Budget) trusts(address netip.Addr) bool {
+	return b.config.Trusted != nil && b.config.Trusted(address)
+}
+
+func (b *Budget) members() map[netip.Addr]bool {
 	members := map[netip.Addr]bool{}
 	if b.config.Members != nil {
 		for _, member := range b.config.Members() {
 			members[member] = true
 		}
 	}
+	return members
+}
+
+// candidates returns a sender's accounts. b.mu must be held.
+func (b *Budget) candidates(s *sender) (all []candidate) {
+	for a := range s.accounts {
+		trusted := b.trusts(a.address)
+		a.mu.Lock()
+		age := min(time.Since(a.since), maxAge).Milliseconds() + 1
+		all = append(all, candidate{account: a, kind: a.kind, network: Network(a.address), weight: a.weight(),
+			unusual: a.unusual(), burden: a.weight() * age, trusted: trusted})
+		a.mu.Unlock()
+	}
+	return all
+}
+
+func byBurden(a, b candidate) int { return cmp.Compare(a.burden, b.burden) }
+
+// queues returns the accounts of each kind in the order in which to shed them, and updates b.spared. b.mu must be held.
+func (b *Budget) queues() (queues [len(parts)][]candidate) {
+	for _, s := range b.senders {
+		for _, c := range b.candidates(s) {
+			queues[c.kind] = append(queues[c.kind], c)
+		}
+	}
+	members := b.members()
 	var spared int64
 	for kind, queue := range queues {
 		queue, bytes := spare(queue, members)
@@ -79,13 +110,13 @@ func (b *Budget) queues() (queues [len(parts)][]candidate) {
 
 // spare takes the members' own accounts out of the queue, and returns their bytes. It sorts the queue by burden.
 func spare(queue []candidate, members map[netip.Addr]bool) (rest []candidate, bytes int64) {
-	slices.SortFunc(queue, func(a, b candidate) int { return cmp.Compare(a.burden, b.burden) })
+	slices.SortFunc(queue, byBurden)
 	spared := map[netip.Addr]int64{}
 	rest = queue[:0]
 	for _, c := range queue {
-		sender := c.account.sender
-		if members[sender] && spared[sender]+c.weight <= memberBytes {
-			spared[sender] += c.weight
+		from := c.account.address
+		if members[from] && spared[from]+c.weight <= memberBytes {
+			spared[from] += c.weight
 			bytes += c.weight
 		} else {
 			rest = append(rest, c)
