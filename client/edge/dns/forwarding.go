@@ -29,6 +29,10 @@ type question struct {
 }
 
 func (s *Server) forward(client netip.Addr, query, reply *dns.Msg) int {
+	// A hostile domain's HIP record can expand 500 times when it is unpacked. Many resolvers refuse ANY too (RFC 8482).
+	if kind := query.Question[0].Qtype; kind == dns.TypeHIP || kind == dns.TypeANY {
+		return dns.RcodeNotImplemented
+	}
 	edns := query.IsEdns0()
 	q := question{name: strings.ToLower(query.Question[0].Name), kind: query.Question[0].Qtype,
 		dnssec: edns != nil && edns.Do(), checkingDisabled: query.CheckingDisabled}

@@ -46,6 +46,16 @@ func TestCacheExpiry(t *testing.T) {
 	}
 }
 
+func TestAnswersThatCanExpandAreNotFetched(t *testing.T) {
+	s := newServer(t, "nameserver 127.0.0.1")
+	for _, kind := range []uint16{dns.TypeHIP, dns.TypeANY} {
+		query := new(dns.Msg).SetQuestion("a.example.", kind)
+		if code := s.answer(netip.MustParseAddr("10.0.0.2"), query, new(dns.Msg)); code != dns.RcodeNotImplemented {
+			t.Errorf("%s: got %s", dns.TypeToString[kind], dns.RcodeToString[code])
+		}
+	}
+}
+
 func TestNameServersOfAPlainContainerAreUsed(t *testing.T) {
 	write := func(content string) string {
 		path := filepath.Join(t.TempDir(), "file")
