@@ -81,7 +81,7 @@ func TestOrphansOfAnotherCluster(t *testing.T) {
 	}
 	agent.start(t)
 	f.comesToSay(generous, "", "operator", "backup", "restore", "-hold", "-without-recovery-key", snapshot)
-	f.comesToSay(generous, "Refused 1 client", "node", "status")
+	f.comesToSay(generous, "Refused 1 machine", "node", "status")
 
 	agent.end(t, syscall.SIGTERM)
 	if err := os.Remove(filepath.Join(agent.dir, "client", "state.db")); err != nil {
