@@ -41,10 +41,12 @@ func newBudgets(logger hclog.Logger) *budgets {
 	return b
 }
 
-func (b *budgets) members() (addresses []netip.Addr) {
+// members returns the addresses of the cluster's machines. This one also calls itself from 127.0.0.1.
+func (b *budgets) members() []netip.Addr {
+	addresses := []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	pool := b.pool.Load()
 	if pool == nil {
-		return nil
+		return addresses
 	}
 	for _, m := range pool.Members() {
 		addresses = append(addresses, address.Of(m.GossipAddr))
