@@ -25,7 +25,7 @@ const (
 	// An address can have 1,500 idle connections, or 1,000 HTTP/2 requests, and more on a very large machine.
 	minPerSender     = 48 << 20
 	perSenderDivisor = 512
-	// allowedDivisor gives the whole process twice that, for garbage, its tables and the Go runtime.
+	// allowedDivisor gives the whole process twice the budget, for garbage, its tables and the Go runtime.
 	allowedDivisor = 10
 	minAllowed     = 64 << 20
 	// gcPercent makes the GC run less often to save CPU time. This only costs a few megabytes, since the live heap is
