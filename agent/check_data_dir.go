@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"cube/agent/config"
-	"cube/agent/server/raftnode"
+	"cube/agent/server/core/raftnode"
 	"cube/api"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cube/agent/server/dispatcher"
+	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/client"
 	"cube/internal/lib/identity"

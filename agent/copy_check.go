@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
-	"cube/agent/server/raftnode"
+	"cube/agent/server/core/raftnode"
 	"cube/api"
 	"cube/api/wording"
 	"cube/client"

@@ -16,7 +16,7 @@ import (
 	"cube/agent/config"
 	"cube/agent/gossip"
 	"cube/agent/join"
-	"cube/agent/server/membership"
+	"cube/agent/server/machines/membership"
 	"cube/api"
 	"cube/api/rest"
 	"cube/api/wording"

@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
-	"cube/agent/server/backup"
-	"cube/agent/server/replica"
-	"cube/agent/server/volumebackup"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/storage/backup"
+	"cube/agent/server/storage/volumebackup"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/seal"

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/config"
-	"cube/agent/server/raftnode"
+	"cube/agent/server/core/raftnode"
 	"cube/client"
 	"cube/client/driver"
 	"cube/client/driver/docker"

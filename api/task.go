@@ -8,7 +8,7 @@ import (
 // Task is a unit of work within a job. Stored tasks are canonicalized, so all defaults are filled in. Keys omitted from
 // a task file or JSON take their values from DefaultTask.
 type Task struct {
-	// A new field needs a row in TestTaskFieldsAreClassified, in agent/server/previews.
+	// A new field needs a row in TestTaskFieldsAreClassified, in agent/server/workloads/previews.
 
 	Name        string            // required
 	Count       int               // number of instances; defaults to 1

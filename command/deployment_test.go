@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/readiness"
+	"cube/agent/server/workloads/readiness"
 	"cube/api"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/doctor"
+	"cube/agent/server/operations/doctor"
 	"cube/api"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"cube/agent/server/readiness"
+	"cube/agent/server/workloads/readiness"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/signal"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cube/agent/server"
-	"cube/agent/server/access"
+	"cube/agent/server/security/access"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"

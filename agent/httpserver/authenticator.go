@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/budget"

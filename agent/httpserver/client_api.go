@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/budget"

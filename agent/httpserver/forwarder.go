@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/signal"

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/httpio"

@@ -10,8 +10,8 @@ import (
 
 	"cube/agent/httpapi"
 	"cube/agent/server"
-	"cube/agent/server/access"
-	"cube/agent/server/events"
+	"cube/agent/server/security/access"
+	"cube/agent/server/workloads/events"
 	"cube/agent/watch"
 	"cube/api"
 	"cube/api/rest"

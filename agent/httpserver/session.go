@@ -8,7 +8,7 @@ import (
 
 	"cube/agent/metrics"
 	"cube/agent/server"
-	"cube/agent/server/dispatcher"
+	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/internal/lib/httpio"
 	"cube/internal/lib/rpc"

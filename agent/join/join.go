@@ -1,5 +1,5 @@
 // Package join gets a certificate for an agent, either when it first joins a cluster or when its certificate has
-// expired. The server side is in agent/server/membership.
+// expired. The server side is in agent/server/machines/membership.
 package join
 
 import (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/status"
+	"cube/agent/server/operations/status"
 )
 
 func scrapeOf(e *Exporter, encoding string, sources ...metricsSource) *httptest.ResponseRecorder {

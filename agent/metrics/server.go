@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"cube/agent/server/ingress"
-	"cube/agent/server/status"
+	"cube/agent/server/network/ingress"
+	"cube/agent/server/operations/status"
 	"cube/api"
 )
 

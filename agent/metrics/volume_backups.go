@@ -1,6 +1,6 @@
 package metrics
 
-import "cube/agent/server/status"
+import "cube/agent/server/operations/status"
 
 func volumeBackupMetrics(s *scrape, m *status.ClusterMetrics) {
 	good := s.gauges("cube_volume_backup_timestamp_seconds", "Time of the last good backup, or 0 if there is none.")

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/replica"
-	"cube/agent/server/view"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/deployment"

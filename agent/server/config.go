@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/agent/server/backup"
-	"cube/agent/server/certificates"
-	"cube/agent/server/raftnode"
+	"cube/agent/server/core/raftnode"
+	"cube/agent/server/network/certificates"
+	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/address"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/agent/server/members"
-	"cube/agent/server/peers"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/members"
+	"cube/agent/server/core/peers"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"

@@ -6,9 +6,9 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"cube/agent/server/periodic"
-	"cube/agent/server/replica"
-	"cube/agent/server/retention"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/workloads/periodic"
+	"cube/agent/server/workloads/retention"
 	"cube/fsm"
 )
 

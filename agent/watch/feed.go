@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/lib/share"

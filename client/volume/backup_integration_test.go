@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cube/agent/server/backup"
+	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/internal/lib/model"
 	"cube/internal/lib/restic"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/dispatcher"
+	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"

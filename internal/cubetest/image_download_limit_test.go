@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/imagestore"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/ociarchive"

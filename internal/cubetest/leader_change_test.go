@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/lib/signal"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/network/certificates/certtest"
 	"cube/api"
 	"cube/internal/memnet"
 )

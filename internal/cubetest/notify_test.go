@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/notify"
+	"cube/agent/server/operations/notify"
 	"cube/api"
 	"cube/internal/memnet"
 )

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/backup"
+	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/client/driver"
 	"cube/internal/tier"

@@ -16,7 +16,7 @@ import (
 	"cube/agent"
 	"cube/agent/join"
 	"cube/agent/server"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/identity"

@@ -1,8 +1,8 @@
 package cubetest
 
 import (
-	"cube/agent/server/keyring"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/keyring"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
 )

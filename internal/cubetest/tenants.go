@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/httpapi"
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/memnet"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/internal/lib/identity"
 	"cube/internal/memnet"

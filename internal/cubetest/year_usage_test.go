@@ -30,10 +30,10 @@ func yearLevel() cost.Level {
 			"bytes: b1/client/state.db":  1 << 20, // It doubles when its free pages are too scattered.
 			"bytes: b2/client/state.db":  1 << 20,
 
-			"heap: agent/server/events.(*journal).push": 8 << 20, // the latest 32,768 events
-			"heap: api.AuditHead.Append":                4 << 20, // fsm.AuditWindow
-			"heap: fsm.(*state).appendAudit":            1 << 20,
-			"heap: fsm.(*state).keepRequest":            1 << 20,
+			"heap: agent/server/workloads/events.(*journal).push": 8 << 20, // the latest 32,768 events
+			"heap: api.AuditHead.Append":                          4 << 20, // fsm.AuditWindow
+			"heap: fsm.(*state).appendAudit":                      1 << 20,
+			"heap: fsm.(*state).keepRequest":                      1 << 20,
 
 			// A day of charts. Their size has a cycle that one measurement a day would take for growth.
 			"heap: internal/lib/history.(*points).add": 2 << 20,

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup/s3test"
+	"cube/agent/server/storage/backup/s3test"
 	"cube/internal/hello/helloimage"
 	"cube/internal/waittest"
 )

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/certificates"
-	"cube/agent/server/keyring"
+	"cube/agent/server/core/keyring"
+	"cube/agent/server/network/certificates"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/network/certificates/certtest"
 	"cube/internal/hello/helloimage"
 	"cube/internal/lib/signal"
 	"cube/internal/waittest"

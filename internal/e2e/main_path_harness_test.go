@@ -18,7 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"cube/agent/server/backup/s3test"
+	"cube/agent/server/storage/backup/s3test"
 	"cube/internal/lib/httpio"
 	"cube/internal/waittest"
 )

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/network/certificates/certtest"
 	"cube/api"
 	"cube/internal/hello/helloimage"
 	"cube/internal/waittest"

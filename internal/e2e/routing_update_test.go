@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates/certtest"
+	"cube/agent/server/network/certificates/certtest"
 	"cube/api"
 	"cube/internal/tier"
 	"cube/internal/waittest"

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup/s3test"
+	"cube/agent/server/storage/backup/s3test"
 	"cube/api"
 	"cube/internal/waittest"
 )

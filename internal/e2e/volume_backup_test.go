@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/backup/s3test"
+	"cube/agent/server/storage/backup/s3test"
 	"cube/internal/waittest"
 )
 

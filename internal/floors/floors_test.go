@@ -79,8 +79,8 @@ func TestDependencies(t *testing.T) {
 		{"github.com/docker/docker/", "client/driver/docker", "only the docker driver knows Docker"},
 		{"github.com/compose-spec/", "command/compose jobspec/convert", "nothing behind the CLI knows about Compose"},
 		{"golang.zx2c4.com/", "client/tunnel", "only package tunnel knows WireGuard"},
-		{"github.com/jackc/", "agent/server/walarchive", "only package walarchive talks to PostgreSQL"},
-		{"github.com/minio/", "agent/server/backup", "backup.Store hides where backups are kept"},
+		{"github.com/jackc/", "agent/server/storage/walarchive", "only package walarchive talks to PostgreSQL"},
+		{"github.com/minio/", "agent/server/storage/backup", "backup.Store hides where backups are kept"},
 		{"github.com/prometheus/", "agent/metrics", "other packages return plain numbers, and this one names them"},
 	} {
 		for _, s := range tree(t) {

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"cube/agent/server/routing"
+	"cube/agent/server/network/routing"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/model"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cube/agent/server/deployments"
-	"cube/agent/server/nodes"
+	"cube/agent/server/machines/nodes"
+	"cube/agent/server/workloads/deployments"
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"cube/agent/server/periodic"
+	"cube/agent/server/workloads/periodic"
 	"cube/api"
 	"cube/fsm"
 	launches "cube/fsm/launch"

@@ -3,7 +3,7 @@ package lifecycle
 import (
 	"time"
 
-	"cube/agent/server/rebalance"
+	"cube/agent/server/workloads/rebalance"
 	"cube/api"
 	"cube/fsm"
 	"cube/fsm/balance"

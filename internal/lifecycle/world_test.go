@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"pgregory.net/rapid"
 
-	"cube/agent/server/deployments"
-	"cube/agent/server/loop"
-	"cube/agent/server/nodes"
+	"cube/agent/server/core/loop"
+	"cube/agent/server/machines/nodes"
+	"cube/agent/server/workloads/deployments"
 	"cube/api"
 	"cube/api/reason"
 	"cube/api/wording"

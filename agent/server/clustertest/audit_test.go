@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

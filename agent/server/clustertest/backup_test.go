@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"cube/agent/server"
-	"cube/agent/server/backup"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/storage/backup"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

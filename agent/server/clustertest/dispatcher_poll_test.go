@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/dispatcher"
+	"cube/agent/server/core/dispatcher"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/replica"
-	"cube/agent/server/sessions"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/core/sessions"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

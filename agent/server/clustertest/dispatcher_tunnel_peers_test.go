@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cube/agent/server/certificates"
-	"cube/agent/server/certificates/certtest"
-	"cube/agent/server/ingress"
+	"cube/agent/server/network/certificates"
+	"cube/agent/server/network/certificates/certtest"
+	"cube/agent/server/network/ingress"
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"cube/agent/server/jobs"
+	"cube/agent/server/workloads/jobs"
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/jobs"
+	"cube/agent/server/workloads/jobs"
 	"cube/api"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/keyring"
+	"cube/agent/server/core/keyring"
 	"cube/api"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"

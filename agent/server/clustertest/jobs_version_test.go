@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/keyring"
+	"cube/agent/server/core/keyring"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cube/agent/join"
-	"cube/agent/server/members"
-	"cube/agent/server/membership"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/members"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/machines/membership"
 	"cube/api"
 	"cube/api/rest"
 	"cube/fsm"

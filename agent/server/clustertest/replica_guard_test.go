@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/cubetest"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"cube/agent/server/replica"
+	"cube/agent/server/core/replica"
 	"cube/fsm"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"cube/agent/server/certificates/certtest"
-	"cube/agent/server/secrets"
+	"cube/agent/server/network/certificates/certtest"
+	"cube/agent/server/security/secrets"
 	"cube/api"
 	"cube/internal/cubetest"
 	"cube/internal/memnet"

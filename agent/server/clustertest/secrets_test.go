@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/reason"
 	"cube/fsm"

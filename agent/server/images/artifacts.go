@@ -3,7 +3,7 @@ package images
 import (
 	"fmt"
 
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"cube/agent/server/imagestore"
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"

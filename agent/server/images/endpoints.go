@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"cube/agent/server/auditlog"
-	"cube/agent/server/imagestore"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/auditlog"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/api/brief"
 	"cube/fsm"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"cube/agent/server/imagestore"
-	"cube/agent/server/peers"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/peers"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"cube/agent/server/imagestore"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"

@@ -6,9 +6,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cube/agent/server/imagestore"
-	"cube/agent/server/peers"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/peers"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/rpc"

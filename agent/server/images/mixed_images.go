@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cube/agent/server/loop"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/loop"
+	"cube/agent/server/core/replica"
 	"cube/api"
 	"cube/api/wording"
 	"cube/fsm"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cube/agent/server/imagestore"
-	"cube/agent/server/peers"
+	"cube/agent/server/core/peers"
+	"cube/agent/server/images/imagestore"
 	"cube/api"
 	"cube/internal/lib/rpc"
 	"cube/internal/lib/share"

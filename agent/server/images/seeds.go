@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/fsm"
 	"cube/internal/lib/seed"

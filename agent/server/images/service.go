@@ -7,11 +7,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/semaphore"
 
-	"cube/agent/server/dispatcher"
-	"cube/agent/server/imagestore"
-	"cube/agent/server/members"
-	"cube/agent/server/peers"
-	"cube/agent/server/replica"
+	"cube/agent/server/core/dispatcher"
+	"cube/agent/server/core/members"
+	"cube/agent/server/core/peers"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/images/imagestore"
 	"cube/internal/lib/share"
 	"cube/internal/lib/signal"
 )

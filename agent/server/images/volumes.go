@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"cube/agent/server/view"
+	"cube/agent/server/core/view"
 	"cube/api"
 	"cube/api/wording"
 )

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"cube/agent/server/sessions"
+	"cube/agent/server/core/sessions"
 	"cube/api"
 	"cube/api/rest"
 	"cube/internal/bench/cluster"

@@ -1,0 +1,200 @@
+package routehealth
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"cube/agent/server/core/loop"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/model"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/signal"
+)
+
+const (
+	// reportLifetime covers an election, or the restart of an edge's agent.
+	reportLifetime = 6 * rpc.RouteReportInterval
+	// refreshInterval limits the writes for a job whose failures only change in their details.
+	refreshInterval = time.Minute
+	// percentDrift is how far the stored share of failures may be off.
+	percentDrift = 15
+)
+
+// tracker combines the edges' reports during one leadership.
+type tracker struct {
+	loop.State
+	received signal.Broadcast
+	started  time.Time            // only used by run
+	written  map[string]time.Time // by job; only used by run
+
+	mu      sync.Mutex
+	reports map[string]report // by node ID
+}
+
+type report struct {
+	at      time.Time
+	failing []rpc.FailingRoute
+}
+
+// sighting is one edge's view of a failing route.
+type sighting struct {
+	rpc.FailingRoute
+	edge     string
+	failedAt time.Time
+}
+
+func (t *tracker) add(r *rpc.RouteReport) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.reports[r.Node] = report{t.Now(), r.Failing}
+	t.received.Notify()
+}
+
+func (t *tracker) run(ctx context.Context) error {
+	t.started = t.Now()
+	t.written = map[string]time.Time{}
+	return loop.Run(ctx, t.Now, t.pass)
+}
+
+func (t *tracker) pass(now time.Time) (loop.Wakeup, error) {
+	wake := loop.Wakeup{Changes: [4]<-chan struct{}{t.received.Wait(), t.Watch(fsm.TableNodes),
+		t.Watch(fsm.TableRoutes)}, Pause: time.Second}
+	s := t.Machine.Snapshot()
+	seen, edges := t.sightings(s, now), len(s.TrustedEdges())
+	// Silence only means recovery if some edge could have spoken.
+	informed := edges > 0 && now.Sub(t.started) >= reportLifetime
+	maps.DeleteFunc(t.written, func(_ string, at time.Time) bool { return now.Sub(at) >= refreshInterval })
+	down, anyUp := edgeStates(s)
+	for j := range s.RoutedJobs() {
+		stored, found := s.RouteFailures(j.Name), failuresOf(s, j, seen, edges)
+		if !anyUp && down != "" {
+			found = withoutEdge(s, j, down)
+		}
+		if len(stored)+len(found) == 0 {
+			continue
+		}
+		wake.At = now.Add(rpc.RouteReportInterval)
+		for _, f := range stored {
+			if over := f.Cause == api.OutcomeNoEdge && anyUp; !informed && !over {
+				found = append(found, f)
+			}
+		}
+		slices.SortStableFunc(found, func(a, b api.RouteFailure) int { return cmp.Compare(a.Route, b.Route) })
+		found = slices.CompactFunc(found, func(a, b api.RouteFailure) bool { return a.Route == b.Route })
+		if t.upToDate(j.Name, stored, found) {
+			continue
+		}
+		if err := t.Apply(&fsm.SetRouteFailures{Job: j.Name, Failures: found}); err != nil {
+			return wake, fmt.Errorf("failed to record the failing routes of job %q: %w", j.Name, err)
+		}
+		t.written[j.Name] = now
+	}
+	return wake, nil
+}
+
+// edgeStates returns the name of an edge node that is down, if any. It skips edges that only listen on loopback.
+func edgeStates(s *fsm.Snapshot) (down string, anyUp bool) {
+	for _, n := range s.Edges() {
+		switch {
+		case n.Edge.Local:
+		case n.Status == api.NodeDown:
+			down = cmp.Or(down, n.Name)
+		default:
+			anyUp = true
+		}
+	}
+	return down, anyUp
+}
+
+// withoutEdge returns the failures that no edge is left to report.
+func withoutEdge(s *fsm.Snapshot, j *api.Job, edge string) (found []api.RouteFailure) {
+	for _, c := range j.RouteClaims() {
+		if s.ShouldServe(j.Name, c.Name) {
+			found = append(found,
+				api.RouteFailure{Route: c.Name, Cause: api.OutcomeNoEdge, Percent: 100, Edge: edge, Down: true})
+		}
+	}
+	return found
+}
+
+func (t *tracker) upToDate(job string, stored, found []api.RouteFailure) bool {
+	_, fresh := t.written[job]
+	return slices.EqualFunc(stored, found, func(a, b api.RouteFailure) bool {
+		similar := a.Cause == b.Cause && a.Edge == b.Edge &&
+			max(a.Percent-b.Percent, b.Percent-a.Percent) < percentDrift
+		return a.Route == b.Route && a.Down == b.Down && (fresh || similar)
+	})
+}
+
+// sightings discards the reports that have expired, and indexes the others.
+func (t *tracker) sightings(s *fsm.Snapshot, now time.Time) map[rpc.RouteKey][]sighting {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.reports, func(_ string, r report) bool { return now.Sub(r.at) >= reportLifetime })
+	seen := map[rpc.RouteKey][]sighting{}
+	for node, r := range t.reports {
+		for _, f := range r.failing {
+			seen[f.RouteKey] = append(seen[f.RouteKey], sighting{f, s.NodeName(node), r.at.Add(-f.Age)})
+		}
+	}
+	return seen
+}
+
+func failuresOf(s *fsm.Snapshot, j *api.Job, seen map[rpc.RouteKey][]sighting, edges int) (found []api.RouteFailure) {
+	add := func(task, name string, key rpc.RouteKey) {
+		all := slices.DeleteFunc(slices.Clone(seen[key]), func(x sighting) bool {
+			return outdated(s, j, x) || instanceIsBack(s, j.Name, task, name, x)
+		})
+		if len(all) > 0 && s.ShouldServe(j.Name, name) {
+			found = append(found, combine(name, all, edges))
+		}
+	}
+	for _, t := range j.Tasks {
+		service := api.ServiceName(j.Name, t.Name)
+		for _, r := range t.Routes {
+			add(t.Name, r.Pattern(), rpc.RouteKey{Service: service, Pattern: r.Pattern()})
+		}
+		for _, e := range t.Exposes {
+			add(t.Name, e.Name(t), rpc.RouteKey{Service: service, Exposed: e.Port})
+		}
+	}
+	return found
+}
+
+// outdated reports whether a new version has been deployed since the last failure. An edge without visitors can't tell.
+func outdated(s *fsm.Snapshot, j *api.Job, x sighting) bool {
+	d := s.Deployment(j.Name)
+	return d != nil && d.Status == api.DeploymentSuccessful && d.ModifiedAt.After(x.failedAt) && x.Age >= reportLifetime
+}
+
+// instanceIsBack reports whether a route lacked an instance, and its task has got one since the last failure. A failure
+// that is already announced takes longer to end, because the instance may keep crashing.
+func instanceIsBack(s *fsm.Snapshot, job, task, route string, x sighting) bool {
+	announced := slices.ContainsFunc(s.RouteFailures(job), func(f api.RouteFailure) bool { return f.Route == route })
+	if x.Cause != api.OutcomeNoInstance || (announced && x.Age < reportLifetime) {
+		return false
+	}
+	for row := range s.JobRows(job) {
+		if state, listed := row.EndpointState(); row.Task == task && listed && state == model.EndpointHealthy {
+			if a, _ := s.Allocation(row.ID); a.ModifiedAt.After(x.failedAt) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func combine(route string, all []sighting, edges int) api.RouteFailure {
+	slices.SortFunc(all, func(a, b sighting) int { return cmp.Or(b.Percent-a.Percent, cmp.Compare(a.edge, b.edge)) })
+	worst := all[0]
+	// What instances do is the same behind every edge, but one edge's own trouble says nothing about the others.
+	local := worst.Cause == api.OutcomeUnreachable || worst.Cause == api.OutcomeEdgeRefused
+	return api.RouteFailure{Route: route, Cause: worst.Cause, Percent: worst.Percent, Edge: worst.edge,
+		Down: all[len(all)-1].Percent == 100 && (!local || len(all) >= edges)}
+}

@@ -1,0 +1,281 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"cube/agent/server/core/replica"
+	"cube/api"
+	"cube/api/rest"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// statusTimeout is the timeout for querying another server's health. It is short because the request is
+// interactive, and a server that slow is unhealthy anyway.
+const statusTimeout = time.Second
+
+// statusRefresh is the maximum time that a cluster status query can block. See api.StatusReader.
+const statusRefresh = 2 * time.Second
+
+// ClusterStatus implements api.StatusReader. It queries the health of every server.
+func (s *Service) ClusterStatus(ctx context.Context, q api.Query) (*api.ClusterStatus, api.ReadMeta, error) {
+	out, snapshot, meta, err := s.summary(ctx, q)
+	if err != nil {
+		return nil, meta, err
+	}
+	all, err := s.listProblems(ctx, snapshot, out, s.routineFindings(ctx))
+	if err != nil {
+		return nil, meta, err
+	}
+	out.Problems, out.MoreProblems = shorten(all)
+	return out, meta, nil
+}
+
+// summary returns the status without the problems, and the state that it describes.
+func (s *Service) summary(ctx context.Context, q api.Query) (*api.ClusterStatus, *fsm.Snapshot, api.ReadMeta, error) {
+	q.Wait = min(cmp.Or(q.Wait, statusRefresh), statusRefresh)
+	snapshot, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[*fsm.Snapshot]{
+		Keys: replica.StaticKeys(fsm.WatchKey{Table: fsm.TableAny}),
+		Get:  func(snapshot *fsm.Snapshot) (*fsm.Snapshot, error) { return snapshot, nil },
+	})
+	if err != nil {
+		return nil, nil, api.ReadMeta{}, err
+	}
+	var loads map[string]api.NodeLoad
+	if l := s.replica.Leadership(); l != nil {
+		loads = s.dispatcher.Directory(l).Loads(time.Now())
+	}
+	p := api.PermissionsFrom(ctx)
+	out := clusterStatus(p, snapshot, s.connected(), loads)
+	loss, err := s.checkNodeLoss(ctx, snapshot, isLarge(snapshot), s.scheduling.Options(loads))
+	if err != nil {
+		return nil, nil, api.ReadMeta{}, err
+	}
+	out.NodeLossCheck = filterNodeLoss(p, loss)
+	out.NodeLossCheck.Summary = wording.NodeLossCheck(out.NodeLossCheck)
+	out.Refused = s.dispatcher.ForeignClients(out.Cluster)
+	out.Backups = s.cfg.Backups(ctx)
+	s.addServers(ctx, out)
+	return out, snapshot, meta, nil
+}
+
+// connected returns a function that reports whether a node has a session. Only the leader knows of any that hasn't.
+func (s *Service) connected() func(node string) bool {
+	l := s.replica.Leadership()
+	if l == nil {
+		return func(string) bool { return true }
+	}
+	directory, now := s.dispatcher.Directory(l), time.Now()
+	return func(node string) bool { return directory.Contact(node, now).Connected }
+}
+
+// addServers fills in the leader, the servers and the counts of voters. out.Index must be set.
+func (s *Service) addServers(ctx context.Context, out *api.ClusterStatus) {
+	leader, _, _ := s.replica.LeaderInfo()
+	out.Leader = leader.Name
+	out.Servers = s.serverStatuses(ctx, leader.ID)
+	if l := s.replica.Leadership(); l != nil {
+		keepLowDisks(out.Servers, s.tracker.Get(l).servers.Load().Servers)
+	}
+	for i := range out.Servers {
+		status := &out.Servers[i]
+		if status.Index < out.Index && status.Index > 0 {
+			status.Behind = out.Index - status.Index
+		}
+		if status.Voter {
+			out.Voters++
+			if status.Healthy {
+				out.Healthy++
+			}
+		}
+	}
+	out.Spare = max(0, out.Healthy-out.Voters/2-1)
+}
+
+// keepLowDisks remembers the disks of the servers that no longer answer, perhaps because of those disks.
+func keepLowDisks(servers, before []api.ServerStatus) {
+	for i, s := range servers {
+		at := slices.IndexFunc(before, func(b api.ServerStatus) bool { return b.ID == s.ID })
+		if at >= 0 && !s.Healthy && s.LowDisk.Level == "" {
+			servers[i].LowDisk = before[at].LowDisk
+		}
+	}
+}
+
+// serverStatuses queries the health of all servers concurrently.
+func (s *Service) serverStatuses(ctx context.Context, leader string) []api.ServerStatus {
+	peers := s.replica.Servers()
+	out := make([]api.ServerStatus, len(peers))
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	for i, peer := range peers {
+		id := string(peer.ID)
+		status := &out[i]
+		*status = api.ServerStatus{ID: id, Name: s.replica.ServerName(id), Address: string(peer.Address),
+			Voter: peer.Suffrage == raft.Voter, Leader: id == leader}
+		all.Go(func() {
+			getHealth := s.membership.Health
+			if id != s.replica.ID() {
+				getHealth = rest.NewTransportClient(s.peers.Transport(id)).Health
+			}
+			h, err := getHealth(ctx)
+			switch {
+			case errors.Is(err, context.DeadlineExceeded):
+				status.Trouble = "no response within " + statusTimeout.String()
+			case api.CodeOf(err) == api.CodeNoLeader: // The server is reachable but unhealthy.
+			case api.CodeOf(err) == api.CodeUnavailable:
+				status.Trouble = "cannot connect to " + status.Address // The original error has CLI-specific hints.
+			case err != nil:
+				status.Trouble = err.Error()
+			default:
+				status.Healthy = h.Leader != ""
+				status.Index = h.Index
+				status.Version = h.Version
+				status.LowDisk = h.LowDisk
+			}
+			if id == s.replica.ID() { // Its full disk may be why there is no leader.
+				status.LowDisk = s.replica.LowDisk()
+			}
+		})
+	}
+	all.Wait()
+	slices.SortStableFunc(out, func(a, b api.ServerStatus) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	return out
+}
+
+// clusterStatus summarizes the cluster's nodes, capacity and jobs without looking at individual instances.
+func clusterStatus(p *api.Permissions, s *fsm.Snapshot, connected func(node string) bool,
+	loads map[string]api.NodeLoad) *api.ClusterStatus {
+	out := &api.ClusterStatus{Cluster: s.ClusterID(), Index: s.Index()}
+	devices := map[string]*api.DeviceFill{}
+	for n, held := range s.Nodes() {
+		countNode(&out.Nodes, n, connected)
+		if n.Ready() { // An unhealthy node counts, because it may be the one with the full disk.
+			addLoad(out, loads[n.ID])
+		}
+		if n.Ready() && !n.Unhealthy() {
+			out.Capacity.Held, out.Capacity.Total = out.Capacity.Held.Add(held), out.Capacity.Total.Add(n.Resources)
+			if len(n.Devices) > 0 {
+				addDevices(devices, s.NodeDevices(n.ID))
+			}
+		}
+	}
+	for _, d := range devices {
+		out.Devices = append(out.Devices, *d)
+	}
+	slices.SortStableFunc(out.Devices, func(a, b api.DeviceFill) int { return cmp.Compare(a.Type, b.Type) })
+	for j := range s.Jobs() {
+		if !p.Sees(j.Name) || j.OneOff != nil { // A failed release step counts as its parent's failure.
+			continue
+		}
+		summary := s.Summary(j.Name)
+		if parent := s.Job(j.Parent); summary.Finished() && parent != nil && parent.Periodic != nil {
+			continue // It is history. The parent's status says whether the latest run has failed.
+		}
+		countJob(&out.Jobs, &summary)
+		addPhases(&out.Phases, &summary.Counts)
+	}
+	return out
+}
+
+func addLoad(out *api.ClusterStatus, load api.NodeLoad) {
+	if load.MemoryTotal == 0 {
+		return // not measured yet
+	}
+	if out.Used == nil {
+		out.Used, out.UsedOf = &api.MachineLoad{}, &api.MachineLoad{}
+	}
+	out.Used.CPU += load.CPU
+	out.Used.Memory += load.Memory
+	out.Used.Disk += load.Disk
+	out.UsedOf.Disk += load.DiskTotal
+	out.UsedOf.CPU += load.CPUTotal
+	out.UsedOf.Memory += load.MemoryTotal
+}
+
+func countNode(c *api.NodeCounts, n *api.Node, connected func(string) bool) {
+	c.Total++
+	if n.Status == api.NodeDown {
+		c.Down++
+		return
+	}
+	switch {
+	case n.Unhealthy():
+		c.Unhealthy++
+		return
+	case n.Status == api.NodeInitializing:
+		c.Initializing++
+		return
+	case n.Ready():
+		c.Ready++
+	default:
+		c.Ineligible++
+	}
+	if !connected(n.ID) {
+		c.Disconnected++
+	}
+}
+
+func addDevices(to map[string]*api.DeviceFill, uses []api.DeviceUse) {
+	for _, u := range uses {
+		if u.Gone {
+			continue
+		}
+		if to[u.Type] == nil {
+			to[u.Type] = &api.DeviceFill{Type: u.Type}
+		}
+		to[u.Type].Held += u.Held
+		to[u.Type].Total += api.WholeDevice
+	}
+}
+
+func countJob(c *api.JobCounts, j *api.JobSummary) {
+	c.Total++
+	switch j.Status {
+	case api.JobRunning:
+		c.Running++
+	case api.JobUpdating, api.JobUpdatePaused:
+		c.Updating++
+	case api.JobUpdateStuck:
+		c.UpdateStuck++
+	case api.JobUpdateFailed:
+		c.UpdateFailed++
+	case api.JobDegraded:
+		c.Degraded++
+	case api.JobStarting:
+		c.Starting++
+	case api.JobUnhealthy:
+		c.Unhealthy++
+	case api.JobFailed, api.JobLastRunFailed, api.JobBlocked:
+		c.Failed++
+	case api.JobComplete:
+		c.Complete++
+	case api.JobStopping, api.JobDead:
+		c.Stopped++
+	case api.JobWaiting:
+		c.Waiting++
+	default:
+		c.Pending++
+	}
+}
+
+func addPhases(to, from *api.PhaseCounts) {
+	to.Queued += from.Queued
+	to.Pending += from.Pending
+	to.Preparing += from.Preparing
+	to.Running += from.Running
+	to.Complete += from.Complete
+	to.Failed += from.Failed
+	to.Lost += from.Lost
+	to.Unknown += from.Unknown
+}

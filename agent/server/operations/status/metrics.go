@@ -1,0 +1,163 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"cube/agent/server/core/view"
+	"cube/api"
+)
+
+// Metrics is a snapshot of a server's metrics. Counters reset when the server restarts.
+type Metrics struct {
+	AppliedIndex, CommitIndex, LastIndex, Term uint64
+
+	Leading     bool
+	LeaderKnown bool
+	Servers     int // number of servers in the Raft configuration
+	Sessions    int // number of nodes connected to this server
+
+	Plans      uint64
+	PlanTime   time.Duration // total time spent creating and committing plans
+	Placements uint64
+	Rejections uint64
+
+	Reads uint64 // state reads for API requests; coalesced reads count once
+
+	Reports       uint64
+	ReportEntries uint64 // log entries that contained reports
+
+	Snapshots    uint64
+	SnapshotTime time.Duration // total time spent writing snapshots
+
+	ImageBytes, ImageLimit int64 // used and maximum size of the image store
+}
+
+// Metrics returns the current metrics.
+func (s *Service) Metrics() Metrics {
+	_, self, known := s.replica.LeaderInfo()
+	raft := s.replica.Raft()
+	state := s.replica.Stats()
+	plans := s.scheduling.Stats()
+	reports, reportEntries := s.dispatcher.ReportCounts()
+	imageBytes, imageLimit := s.images.StoreSize()
+	return Metrics{
+		AppliedIndex: raft.AppliedIndex(), CommitIndex: raft.CommitIndex(), LastIndex: raft.LastIndex(),
+		Term: raft.CurrentTerm(), Leading: self, LeaderKnown: known,
+		Servers: len(s.replica.Servers()), Sessions: s.dispatcher.Registry().Len(),
+		Plans: plans.Plans, PlanTime: plans.PlanTime, Placements: plans.Placements, Rejections: plans.Rejections,
+		Reads: state.Reads, Reports: reports, ReportEntries: reportEntries,
+		Snapshots: state.Snapshots, SnapshotTime: state.SnapshotTime,
+		ImageBytes: imageBytes, ImageLimit: imageLimit,
+	}
+}
+
+// nodeLossMetricAge is how long the result of the node-loss check is cached for metrics in a large cluster. The check
+// has to scan every instance.
+const nodeLossMetricAge = time.Minute
+
+// maxMetricProblems limits the number of series, like maxMetricJobs.
+const maxMetricProblems = 1000
+
+// ClusterMetrics describes the whole cluster rather than one server.
+type ClusterMetrics struct {
+	Nodes    map[api.NodeState]int
+	Capacity map[string]api.Fill // keyed by datacenter; only includes ready nodes
+	// NodeLossTolerated is one of the values of api.NodeLossCheck.Tolerated.
+	NodeLossTolerated string
+	Jobs              []*JobMetrics // shared; must not be modified
+	SummedJobs        int           // number of jobs over the limit, which are summed in the last entry of Jobs
+	Volumes           []*VolumeMetrics
+	Problems          []api.Problem // at most maxMetricProblems
+}
+
+// ClusterMetrics returns nil unless this server is the leader, so that nothing is reported twice. The result only
+// includes jobs that the caller in ctx can see. In a large cluster, the result may be slightly stale. ClusterMetrics
+// only fails if ctx is done.
+func (s *Service) ClusterMetrics(ctx context.Context) (*ClusterMetrics, error) {
+	l := s.replica.Leadership()
+	if l == nil {
+		return nil, nil
+	}
+	snapshot := s.replica.Snapshot()
+	m := &ClusterMetrics{Nodes: map[api.NodeState]int{}, Capacity: map[string]api.Fill{}}
+	for n, held := range snapshot.Nodes() {
+		m.Nodes[n.State()]++
+		fill := m.Capacity[n.Datacenter]
+		if n.Ready() {
+			fill.Held = fill.Held.Add(held)
+			fill.Total = fill.Total.Add(n.Resources)
+		}
+		m.Capacity[n.Datacenter] = fill
+	}
+	backedUp := view.BackedUpData(api.PermissionsFrom(ctx), snapshot, snapshot.AllVolumeBindings())
+	m.Volumes = volumeMetrics(backedUp)
+	problems, err := s.listProblems(ctx, snapshot, s.tracker.Get(l).servers.Load(), s.routineFindings(ctx))
+	if err != nil {
+		return nil, err
+	}
+	m.Problems = mostVaried(problems, maxMetricProblems)
+	mayLag := isLarge(snapshot)
+	jobs, err := s.cache.jobs.get(ctx, snapshot.Index(), mayLag, func() []*JobMetrics { return jobMetrics(snapshot) })
+	if err != nil {
+		return nil, err
+	}
+	m.Jobs, m.SummedJobs = limitJobs(api.PermissionsFrom(ctx), jobs)
+	if r := s.cache.nodeLoss.latest.Load(); mayLag && r != nil && time.Since(r.at) < nodeLossMetricAge {
+		m.NodeLossTolerated = r.value.Tolerated
+		return m, nil
+	}
+	o := s.scheduling.Options(s.dispatcher.Directory(l).Loads(time.Now()))
+	loss, err := s.checkNodeLoss(ctx, snapshot, mayLag, o)
+	if err != nil {
+		return nil, err
+	}
+	m.NodeLossTolerated = loss.Tolerated
+	return m, nil
+}
+
+// MetricsTarget is a server or node whose metrics can be scraped.
+type MetricsTarget struct {
+	Role       api.Role
+	ID         string
+	Name       string // unique among the targets with the same role
+	Datacenter string // only set for nodes
+}
+
+// MetricsTargets lists the servers, and then the nodes. It includes targets that are down, so that Prometheus reports
+// them. It omits nodes that were replaced when their machine was reinstalled. The list comes from this server's copy of
+// the state, so it is also available without a leader.
+func (s *Service) MetricsTargets() (out []MetricsTarget) {
+	// Two targets with the same labels would write to the same series.
+	add := func(t MetricsTarget, nameTaken bool) {
+		if nameTaken {
+			t.Name += "/" + t.ID
+		}
+		out = append(out, t)
+	}
+	taken := map[string]bool{}
+	for _, peer := range s.replica.Servers() {
+		name := s.replica.ServerName(string(peer.ID))
+		add(MetricsTarget{Role: api.RoleServer, ID: string(peer.ID), Name: name}, taken[name])
+		taken[name] = true
+	}
+	var names []string
+	byName := map[string][]*api.Node{}
+	for n := range s.replica.Snapshot().Nodes() {
+		if byName[n.Name] == nil {
+			names = append(names, n.Name)
+		}
+		byName[n.Name] = append(byName[n.Name], n)
+	}
+	for _, name := range names {
+		nodes := s.dispatcher.CurrentNodes(byName[name])
+		// The oldest node keeps the name, so that a new node can't take over its series.
+		slices.SortStableFunc(nodes, func(a, b *api.Node) int { return cmp.Compare(a.CreateIndex, b.CreateIndex) })
+		for i, n := range nodes {
+			add(MetricsTarget{Role: api.RoleClient, ID: n.ID, Name: name, Datacenter: n.Datacenter}, i > 0)
+		}
+	}
+	return out
+}

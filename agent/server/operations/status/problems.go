@@ -1,0 +1,285 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/view"
+	"cube/agent/server/machines/nodes"
+	"cube/agent/server/workloads/jobs"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/share"
+	"cube/scheduler"
+)
+
+// listProblems returns the cluster's list of problems, as the caller in ctx may see it. Every screen, the webhooks and
+// the metric show this list. servers has what addServers sets, and findings come from the doctor's checks.
+func (s *Service) listProblems(ctx context.Context, snapshot *fsm.Snapshot, servers *api.ClusterStatus,
+	findings []api.Problem) ([]api.Problem, error) {
+	ofJobs, err := s.jobProblems(ctx, snapshot, isLarge(snapshot))
+	if err != nil {
+		return nil, err
+	}
+	return s.arrange(ctx, snapshot, s.collect(ctx, snapshot, servers, slices.Concat(ofJobs, findings))), nil
+}
+
+// collect adds the problems that are cheap to find to the known ones, and gives each a unique ID.
+func (s *Service) collect(ctx context.Context, snapshot *fsm.Snapshot, servers *api.ClusterStatus,
+	known []api.Problem) []api.Problem {
+	p, now, connected := api.PermissionsFrom(ctx), s.replica.Time(), s.connected()
+	bindings := snapshot.AllVolumeBindings()
+	all := slices.Concat(s.serverProblems(snapshot, servers), nodeProblems(snapshot, connected, now),
+		tunnelProblems(liveNodes(snapshot, connected)), known,
+		view.CopyProblems(p, snapshot, func(*api.NodeVolume) bool { return true }),
+		view.StartedEmptyProblems(p, snapshot, now), view.OutageProblems(p, snapshot, bindings),
+		view.WriteLockProblems(p, snapshot), view.BackupProblems(p, snapshot, bindings, now))
+	all = slices.DeleteFunc(all, func(x api.Problem) bool {
+		return x.Namespace() != "" && !p.Allows(api.CapRead, x.Namespace())
+	})
+	for _, r := range s.cfg.Reporters {
+		all = r.AddProblems(ctx, all)
+	}
+	seen := map[string]int{}
+	for i := range all {
+		x := &all[i]
+		x.ID = cmp.Or(x.ID, strings.TrimRight(x.Kind+"/"+x.Name+"/"+cmp.Or(x.Task, x.NodeID), "/"))
+		seen[x.ID]++
+		if n := seen[x.ID]; n > 1 {
+			x.ID += fmt.Sprint("/", n)
+		}
+	}
+	return all
+}
+
+// arrange dates the problems, puts consequences beneath their causes, and sorts the result. It modifies all.
+func (s *Service) arrange(ctx context.Context, snapshot *fsm.Snapshot, all []api.Problem) []api.Problem {
+	now, l := s.replica.Time(), s.replica.Leadership()
+	for i := range all {
+		p := &all[i]
+		if l != nil {
+			p.Since = cmp.Or(s.tracker.Get(l).since(p.ID), now.UTC())
+		} else if r := snapshot.ProblemRecord("", p.ID); r != nil {
+			p.Since = r.Since
+		}
+		p.Planned = isPlanned(snapshot, p, now)
+		isAway := p.Kind == api.KindNodeDown || p.Kind == api.KindNodeDisconnected
+		if isAway && p.Planned && snapshot.Node(p.NodeID).AwaitsReboot() {
+			p.Hint = wording.AwaitReboot
+		}
+	}
+	list := groupByCause(api.PermissionsFrom(ctx), snapshot, all)
+	objects := []api.ProblemObject{api.ProblemServer, api.ProblemNode, api.ProblemVolume, api.ProblemJob,
+		api.ProblemRoute, api.ProblemNamespace, api.ProblemToken}
+	slices.SortStableFunc(list, func(a, b api.Problem) int {
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity),
+			slices.Index(objects, a.Object)-slices.Index(objects, b.Object),
+			min(1, len(b.Sites))-min(1, len(a.Sites)))
+	})
+	return list
+}
+
+// shorten cuts a list of problems down to what a screen shows. It modifies all.
+func shorten(all []api.Problem) (shown []api.Problem, more int) {
+	shown = append([]api.Problem{}, mostVaried(all, api.MaxProblems)...)
+	for i, p := range shown {
+		shown[i].Consequences = mostVaried(p.Consequences, api.MaxProblems)
+		shown[i].MoreConsequences = len(p.Consequences) - len(shown[i].Consequences)
+	}
+	return shown, len(all) - len(shown)
+}
+
+// mostVaried keeps at most limit problems, in their order. It drops those of the kinds and namespaces that have the
+// most, so that a storm doesn't push out an unrelated failure. It modifies all.
+func mostVaried(all []api.Problem, limit int) []api.Problem {
+	if len(all) <= limit {
+		return all
+	}
+	kept := map[string]bool{}
+	holder := func(p api.Problem) (string, int) { return p.Kind + "/" + string(api.RootNamespace(p.Namespace())), 1 }
+	for _, p := range share.Interleave(all, holder)[:limit] {
+		kept[p.ID] = true
+	}
+	return slices.DeleteFunc(all, func(p api.Problem) bool { return !kept[p.ID] })
+}
+
+func (s *Service) serverProblems(snapshot *fsm.Snapshot, c *api.ClusterStatus) (found []api.Problem) {
+	if c.Leader == "" {
+		p := wording.NoLeaderProblem(c)
+		p.Since = s.replica.LeaderChangedAt().UTC()
+		found = append(found, p)
+	}
+	if snapshot.Held() {
+		found = append(found, wording.HoldProblem())
+	}
+	for _, server := range c.Servers {
+		member, _ := s.roster.Server(server.ID)
+		nodeID := s.nodeOf(snapshot, &server)
+		n, disk := snapshot.Node(nodeID), server.LowDisk
+		isSame := func(d api.LowDisk) bool { return d.Mount == disk.Mount }
+		if disk.Level != "" && (n == nil || !slices.ContainsFunc(n.LowDisks, isSame)) {
+			machine := cmp.Or(nodeID, server.ID) // Its node may report the same disk a moment later.
+			found = append(found, wording.LowDiskProblem(api.ProblemServer, machine, server.Name, disk))
+		}
+		if !server.Healthy && c.Leader != "" {
+			p := wording.ServerDownProblem(c, &server)
+			p.NodeID = nodeID
+			p.Planned = member.Status == api.MemberLeft
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// nodeOf returns the ID of the node that runs in a server's agent, or "".
+func (s *Service) nodeOf(snapshot *fsm.Snapshot, server *api.ServerStatus) string {
+	if member, known := s.roster.Server(server.ID); known {
+		return member.NodeID
+	}
+	// Gossip doesn't know a server that has been down since before this one started.
+	host, _, _ := net.SplitHostPort(server.Address)
+	for n := range snapshot.Nodes() {
+		if n.Name == server.Name && (n.Address == host || n.ExternalAddress() == host) {
+			return n.ID
+		}
+	}
+	return ""
+}
+
+func nodeProblems(s *fsm.Snapshot, connected func(node string) bool, now time.Time) (found []api.Problem) {
+	down := map[string]int{} // by name
+	hasEdge := false
+	for n := range s.Nodes() {
+		if n.Status == api.NodeDown {
+			down[n.Name]++
+		} else if n.PublicEdge() {
+			hasEdge = true
+		}
+	}
+	for n := range s.Nodes() {
+		switch unhealthy, hasFault := faultOf(n); {
+		case n.Status == api.NodeDown:
+			p := wording.NodeDownProblem(n, down[n.Name] > 1, s.NeedsRecovery(n.ID))
+			if hasEdge && n.PublicEdge() { // The alarm goes out before Cube has looked the records up.
+				p.Hint += " " + wording.LeaveDNS
+			}
+			found = append(found, p)
+		case hasFault:
+			found = append(found, unhealthy)
+		case n.Status == api.NodeReady && !connected(n.ID):
+			found = append(found, wording.NodeDisconnectedProblem(n))
+		case n.AwaitsReboot() || hasJustRebooted(n, now):
+			found = append(found, wording.RebootProblem(n))
+		}
+		found = append(found, wording.NodeDiskProblems(n)...) // A disk doesn't get better when its node goes down.
+	}
+	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Name, b.Name) })
+	return found
+}
+
+func faultOf(n *api.Node) (_ api.Problem, ok bool) {
+	works, why := false, ""
+	for _, d := range n.Drivers {
+		if d.Fault != "" {
+			return wording.NodeUnhealthyProblem(n)
+		}
+		works = works || d.Healthy
+		why = max(why, d.Reason) // The order of the map must not matter.
+	}
+	if works || why == "" || n.Ineligible {
+		return api.Problem{}, false
+	}
+	// An agent reports no fault if its engine has been down since it started. But the node can't run anything.
+	p, _ := wording.NodeUnhealthyProblem(n)
+	p.Severity = api.SeverityWarning // The engine may still be starting.
+	p.Reason = cmp.Or(n.Drivers[api.DefaultDriver].Reason, why) + "."
+	p.Hint = "If the node isn't meant to run tasks, run 'cube node eligibility -disable " + n.Name + "'."
+	return p, true
+}
+
+// jobProblems returns the problems that take a look at each job, for all namespaces. The result is shared.
+func (s *Service) jobProblems(ctx context.Context, snapshot *fsm.Snapshot, mayLag bool) ([]api.Problem, error) {
+	return s.cache.problems.get(ctx, snapshot.Index(), mayLag, func() []api.Problem {
+		o := s.scheduling.Options(nil)
+		found, fine := jobs.Problems(snapshot, o, s.replica.Time(), s.cache.fineJobs)
+		s.cache.fineJobs = fine
+		for _, c := range scheduler.Crowded(snapshot, o) {
+			found = append(found, wording.CrowdedProblem(c.Job, c.Task, c.Instances, c.Node, c.Other))
+		}
+		return slices.Concat(found, drainProblems(snapshot), s.routeProblems(snapshot),
+			namespaceProblems(snapshot, s.replica.Time()))
+	})
+}
+
+func drainProblems(s *fsm.Snapshot) (found []api.Problem) {
+	for n := range s.Nodes() {
+		if !n.Drain.Active() || n.Status == api.NodeDown {
+			continue
+		}
+		left := nodes.DrainStatus(s, n).Left
+		at := slices.IndexFunc(left, func(i api.DrainingInstance) bool { return i.Stuck })
+		if at < 0 {
+			continue
+		}
+		for row := range s.NodeRows(n.ID) {
+			if s.Text().Format(row.ID) == left[at].Allocation {
+				p := wording.StuckDrainProblem(n, &left[at])
+				p.Job = row.Job
+				found = append(found, p)
+			}
+		}
+	}
+	return found
+}
+
+func namespaceProblems(s *fsm.Snapshot, now time.Time) (found []api.Problem) {
+	for _, u := range s.RefusedUploads(now) {
+		found = append(found, wording.RefusedUploadProblem(u))
+	}
+	for _, n := range s.AlmostFullNamespaces() {
+		found = append(found, wording.StoredDataProblem(n))
+	}
+	return found
+}
+
+// routeProblems returns the problems with routes. Those whose requests fail are a problem of their job.
+func (s *Service) routeProblems(snapshot *fsm.Snapshot) (found []api.Problem) {
+	edges := s.ingress.EdgeViews(snapshot)
+	served := slices.ContainsFunc(edges, func(e api.EdgeView) bool {
+		return e.Status == api.EdgeReady || e.Status == api.EdgeUpdating || e.Status == api.EdgeUnknown
+	})
+	for j := range snapshot.RoutedJobs() {
+		add := func(p api.Problem) {
+			p.ID = p.Kind + "/" + j.Name + "/" + p.Name
+			p.Job = j.Name
+			found = append(found, p)
+		}
+		for _, m := range snapshot.Maintenance(j.Name) {
+			add(wording.MaintenanceProblem(j.Name, m))
+		}
+		if !served && len(snapshot.RouteFailures(j.Name)) == 0 { // Otherwise, the job's problem says so.
+			for _, c := range j.RouteClaims() {
+				add(wording.NoEdgeProblem(c.Name, j.Name, edges))
+			}
+		}
+		for _, t := range j.Tasks {
+			for _, r := range t.Routes {
+				if r.TLS == api.RouteTLSOff {
+					continue
+				}
+				c := s.ingress.CertificateStatus(snapshot, fsm.TLSHostOf(j.Name, &r), edges)
+				p, ok := wording.CertificateProblem(r.Pattern(), c, s.replica.Time())
+				if ok && (served || !c.NotAfter.IsZero()) { // A first certificate needs an edge.
+					add(p)
+				}
+			}
+		}
+	}
+	return found
+}

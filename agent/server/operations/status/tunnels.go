@@ -1,0 +1,87 @@
+package status
+
+import (
+	"math/rand/v2"
+	"net/netip"
+
+	"cube/agent/server/operations/doctor"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// liveNodes returns the ready nodes that have a session. The others are already reported, and needn't respond.
+func liveNodes(s *fsm.Snapshot, connected func(node string) bool) (live []*api.Node) {
+	for n := range s.Nodes() {
+		if n.Status == api.NodeReady && connected(n.ID) {
+			live = append(live, n)
+		}
+	}
+	return live
+}
+
+// tunnelProblems returns at most one problem for each of the live nodes.
+func tunnelProblems(live []*api.Node) (problems []api.Problem) {
+	callers := map[netip.Addr][]*api.Node{}
+	machines := map[string]bool{} // the addresses of up to two machines with a tunnel
+	for _, n := range live {
+		if !n.Network.Address.IsValid() {
+			continue
+		}
+		if len(machines) < 2 {
+			machines[n.Address] = true
+		}
+		for _, peer := range n.SilentPeers() {
+			callers[peer] = append(callers[peer], n)
+		}
+	}
+	for _, n := range live {
+		switch from := callers[n.Network.Address]; {
+		case n.Attributes[api.AttributeTunnelTrouble] != "":
+			problems = append(problems, wording.TunnelDownProblem(n))
+		case len(from) > 0:
+			problems = append(problems, wording.BlockedTunnelProblem(n, from))
+		case n.Tunnel == api.NodeTunnel{} && (len(machines) > 1 || (len(machines) == 1 && !machines[n.Address])):
+			problems = append(problems, wording.NoTunnelProblem(n))
+		}
+	}
+	return problems
+}
+
+// maxProbers is the number of nodes that probe their tunnel for the doctor. It is below maxConcurrentFacts, so that
+// blocked probes don't hold up the other nodes.
+const maxProbers = 64
+
+// assignProbes chooses the peers that each node probes. Up to maxProbers nodes, that covers all pairs. In a larger
+// cluster, random nodes share the work, and every node is still probed.
+//
+// A probe opens its sender's stateful firewall for a few minutes, so a probe in the other direction would miss a closed
+// port. A small cluster therefore probes each pair in one direction, and always in the same.
+func assignProbes(nodes []doctor.Machine, reachable func(node string) bool) {
+	var ends []*doctor.Machine
+	for i := range nodes {
+		if m := &nodes[i]; m.Node.Network.Address.IsValid() && m.Node.Status == api.NodeReady && reachable(m.ID) {
+			ends = append(ends, m)
+		}
+	}
+	if len(ends) <= maxProbers {
+		for i, a := range ends {
+			for j, b := range ends[i+1:] {
+				from, to := a, b
+				if j >= len(ends)/2 { // With three or more nodes, each is then the target of a probe.
+					from, to = b, a
+				}
+				from.Probes = append(from.Probes, to.Node.Network.Address)
+			}
+		}
+		return
+	}
+	rand.Shuffle(len(ends), func(i, j int) { ends[i], ends[j] = ends[j], ends[i] })
+	for i, m := range ends[:maxProbers] {
+		for j := range min(len(ends), api.MaxProbedPeers) {
+			if peer := ends[(1+i*api.MaxProbedPeers+j)%len(ends)]; peer != m {
+				m.Probes = append(m.Probes, peer.Node.Network.Address)
+			}
+		}
+	}
+}

@@ -1,0 +1,254 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"crypto/subtle"
+	"encoding/binary"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/keyring"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/identity"
+	"cube/internal/lib/model"
+	"cube/internal/lib/rpc"
+)
+
+// A task's token is derived from the cluster's keys and the allocation, so it needs no row. Each use looks up whether
+// the instance should still run, whether the token was replaced, and whether its submitter still has the role. Its ID
+// is "task:ALLOCATION.INDEX"; see model.AllocationRow.TokenIndex.
+
+// taskSecret depends on the root key, so that a removed server can't derive tokens once that has been rotated.
+func taskSecret(keys *keyring.Keys, allocation api.ID, index uint64) [32]byte {
+	return keys.ClusterKey.TaskToken(uint64(allocation), index, keys.Trust.RootKey)
+}
+
+// APIAccess returns the credentials of an instance whose task has an api block.
+func (s *Service) APIAccess(row *model.AllocationRow) (*rpc.APIAccess, error) {
+	keys, err := s.keyring.Keys()
+	if err != nil {
+		return nil, err
+	}
+	return &rpc.APIAccess{
+		Token:           identity.FormatToken(s.keyring.RootPin(), taskSecret(keys, row.ID, row.TokenIndex)),
+		RootCertificate: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: keys.Trust.Root})),
+		Servers:         append(s.replica.ServerAddresses(), s.replica.PublicAddress()),
+	}, nil
+}
+
+// taskToken returns the token with the given text, if it is that of an instance.
+func (s *Service) taskToken(text string) (api.Token, error) {
+	secret, wellFormed := identity.TokenSecret(text)
+	snapshot := s.replica.Snapshot()
+	allocation := api.ID(binary.BigEndian.Uint64(secret[:]))
+	index := binary.BigEndian.Uint64(secret[8:])
+	keys, err := s.keyring.Keys()
+	if !wellFormed || err != nil {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	if want := taskSecret(keys, allocation, index); subtle.ConstantTimeCompare(want[:], secret[:]) != 1 {
+		return api.Token{}, api.AuthenticationRequired()
+	}
+	id := taskTokenID(snapshot, allocation, index)
+	if err := checkTaskToken(snapshot, id); err != nil {
+		return api.Token{}, err
+	}
+	j, _ := tokenHolder(snapshot, id)
+	return api.Token{ID: id, Kind: api.TokenTask, Name: api.TaskTokenPrefix + cmp.Or(j.Parent, j.Name),
+		ActsAs: api.TaskTokenPrefix + string(j.RootNamespace())}, nil
+}
+
+func taskTokenID(snapshot *fsm.Snapshot, allocation api.ID, index uint64) string {
+	return fmt.Sprintf("%s%s.%d", api.TaskTokenPrefix, snapshot.Text().Format(allocation), index)
+}
+
+func rowOfToken(snapshot *fsm.Snapshot, tokenID string) (model.AllocationRow, bool) {
+	allocation, _, _ := strings.Cut(strings.TrimPrefix(tokenID, api.TaskTokenPrefix), ".")
+	id, _ := snapshot.Text().Parse(allocation)
+	return snapshot.Row(id)
+}
+
+// checkTaskToken says why a genuine token no longer works.
+func checkTaskToken(snapshot *fsm.Snapshot, tokenID string) error {
+	if _, block := tokenHolder(snapshot, tokenID); block == nil {
+		return api.Errorf(api.CodeUnauthenticated,
+			"this token has ended with its instance or its api block: each instance finds its own in CUBE_TOKEN_FILE")
+	}
+	if row, _ := rowOfToken(snapshot, tokenID); tokenID != taskTokenID(snapshot, row.ID, row.TokenIndex) {
+		return api.Errorf(api.CodeTokenReplaced,
+			"this task's token was replaced when somebody lost their access: read CUBE_TOKEN_FILE again")
+	}
+	return nil
+}
+
+// tokenHolder returns the job version and the api block behind the ID of a task's token. The block is nil unless the
+// instance should be running. Taking the role out of the task file counts at once, because the token could delay
+// the update.
+func tokenHolder(snapshot *fsm.Snapshot, tokenID string) (*api.Job, *api.TaskAPI) {
+	row, ok := rowOfToken(snapshot, tokenID)
+	if !ok || !row.Wanted() {
+		return nil, nil
+	}
+	j := snapshot.JobVersion(row.Job, row.Version) // A version is kept while it has live allocations.
+	block, current := j.Task(row.Task).API, snapshot.Job(row.Job).Task(row.Task)
+	if block == nil || current == nil || current.API == nil || current.API.Role != block.Role {
+		return nil, nil
+	}
+	return j, block
+}
+
+// taskGrants doesn't ask whether the token was replaced. Its requests then lose their connection instead of their role,
+// so that the task's client repeats them.
+func (s *Service) taskGrants(c api.Caller) []api.Grant {
+	snapshot := s.replica.Snapshot()
+	j, block := tokenHolder(snapshot, c.TokenID)
+	if block == nil {
+		return nil
+	}
+	g := block.Grant(j)
+	g.Subject, g.Who = c.Subject, c.Name
+	g.By, g.At = j.SubmittedBy, j.SubmittedAt
+	for _, by := range submittersOf(j, block) {
+		rights := rightsOf(snapshot, by, s.replica.Time())
+		if !rights.Includes([]api.Grant{block.Grant(j)}) {
+			return nil
+		}
+		if end := rights.NextExpiry(); !end.IsZero() && !g.Expired(end) {
+			g.Expires = end
+		}
+	}
+	return []api.Grant{g}
+}
+
+// submittersOf returns those who must have the role of one of j's api blocks.
+func submittersOf(j *api.Job, block *api.TaskAPI) []api.Submitter {
+	if j.Dispatched != nil {
+		return []api.Submitter{block.GrantedBy, j.Dispatched.By}
+	}
+	return []api.Submitter{block.GrantedBy}
+}
+
+// rightsOf returns what a submitter may do now. One who has lost all access never gets it back, whoever gets the name.
+func rightsOf(snapshot *fsm.Snapshot, by api.Submitter, now time.Time) *api.Permissions {
+	p := &api.Permissions{Owner: len(by.Subjects) == 0}
+	for _, subject := range by.Subjects {
+		if isEndedToken(snapshot, subject, now) {
+			continue
+		}
+		for _, g := range snapshot.GrantsOf(subject, now) {
+			if g.Since <= by.Since {
+				p.Grants = append(p.Grants, g)
+			}
+		}
+	}
+	return p
+}
+
+// isEndedToken reports whether the subject is a service token that is no longer valid. Its grants may expire later.
+func isEndedToken(snapshot *fsm.Snapshot, subject string, now time.Time) bool {
+	if !strings.HasPrefix(subject, api.ServiceTokenPrefix) {
+		return false
+	}
+	return !slices.ContainsFunc(snapshot.Tokens(now), func(t fsm.StoredToken) bool { return t.Subject() == subject })
+}
+
+// TokenProblem says why the token of one of j's tasks no longer works. It is nil if they all do.
+func TokenProblem(snapshot *fsm.Snapshot, j *api.Job, now time.Time) *api.Problem {
+	for _, t := range j.Tasks {
+		if t.API == nil {
+			continue
+		}
+		for _, by := range submittersOf(j, t.API) {
+			if !rightsOf(snapshot, by, now).Includes([]api.Grant{t.API.Grant(j)}) {
+				return new(wording.LapsedTokenProblem(j, t, by))
+			}
+		}
+		for row := range snapshot.JobRows(j.Name) {
+			if row.Task == t.Name && row.Wanted() && time.Unix(0, row.CreatedAt).Before(snapshot.Trust().RootCreated) {
+				return new(wording.RotatedTokenProblem(j, t))
+			}
+		}
+	}
+	return nil
+}
+
+// CheckJobTokens applies checkTokens to a job's current version, and to the one that a failed update would bring back.
+func CheckJobTokens(p *api.Permissions, snapshot *fsm.Snapshot, name string) error {
+	versions := snapshot.Versions(name)
+	stable := slices.IndexFunc(versions, func(v *api.Job) bool { return v.Stable })
+	for i, v := range versions {
+		if err := checkTokens(p, v, v.Tasks...); err != nil && (i == 0 || i == stable) {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkTokens returns CodeForbidden unless the caller may control the tokens that the given tasks of j get.
+func checkTokens(p *api.Permissions, j *api.Job, tasks ...*api.Task) error {
+	for _, t := range tasks {
+		if t.API == nil {
+			continue
+		}
+		if p.Task { // It could otherwise outlast its own instance.
+			return api.Errorf(api.CodeForbidden, "job %q has an api block, so a task's token cannot run or change it: use a login, or a token from 'cube token create'", j.Name)
+		}
+		for _, c := range api.Capabilities() {
+			if err := p.RequireFor(c, j.Name); err != nil && t.API.Role.Has(c) {
+				return fmt.Errorf("job %q gives task %q the role %s: %w", j.Name, t.Name, t.API.Role, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Submitter describes the caller in ctx.
+func Submitter(ctx context.Context) (by api.Submitter) {
+	for _, g := range api.PermissionsFrom(ctx).Grants {
+		by.Subjects = append(by.Subjects, g.Subject)
+		by.Since = max(by.Since, g.Since)
+	}
+	slices.Sort(by.Subjects)
+	by.Subjects = slices.Compact(by.Subjects)
+	return by
+}
+
+// SetGrantors sets api.TaskAPI.GrantedBy in submitted jobs, whose sensitive values must be sealed. A task that has not
+// changed keeps its submitter, so that it isn't replaced whenever somebody else runs its file.
+func (s *Service) SetGrantors(ctx context.Context, snapshot *fsm.Snapshot, jobs []*api.Job) {
+	by := Submitter(ctx)
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			if t.API != nil {
+				t.API = cmp.Or(s.unchangedAPI(snapshot, j, t), &api.TaskAPI{Role: t.API.Role, GrantedBy: by})
+			}
+		}
+	}
+}
+
+// unchangedAPI returns the current api block of a submitted task if it can stay, or nil.
+func (s *Service) unchangedAPI(snapshot *fsm.Snapshot, j *api.Job, t *api.Task) *api.TaskAPI {
+	current := snapshot.Job(j.Name)
+	pinned, err := snapshot.PinSecrets(j) // If this fails, so does the submission.
+	if err != nil || current == nil || current.Stopped || current.Task(t.Name) == nil {
+		return nil
+	}
+	old, next := current.Task(t.Name), *pinned.Task(t.Name)
+	if old.API == nil || old.API.Role != t.API.Role {
+		return nil
+	}
+	submitter := rightsOf(snapshot, old.API.GrantedBy, s.replica.Time())
+	next.API = old.API
+	next.Count, next.Parallel = old.Count, old.Parallel
+	if !api.SameTask(old, &next) || !maps.Equal(current.Meta, j.Meta) || checkTokens(submitter, current, old) != nil {
+		return nil
+	}
+	return old.API
+}

@@ -1,0 +1,522 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cube/agent/server/core/replica"
+	"cube/agent/server/storage/walarchive"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/backoff"
+	"cube/internal/lib/model"
+	"cube/internal/lib/pgwal"
+	"cube/internal/lib/share"
+	"cube/internal/lib/signal"
+	"cube/internal/lib/stall"
+)
+
+const (
+	// logInterval is the time between two copies of a log. It leaves half of api.MaxLogLag for the copy itself.
+	logInterval = api.MaxLogLag / 2
+	// logPatience is how long a database may be silent, and how long its log may be behind before that is a problem.
+	logPatience   = time.Minute
+	refusalRetry  = 30 * time.Second // each attempt runs a shell in the instance, and adds a line to its log
+	mergeInterval = 15 * time.Minute
+	maxLogCopies  = 8 // at a time, to each store; each takes up to 50 MiB
+)
+
+var errNotRunning = errors.New("the database is not running")
+
+// logKey names the log of some data in a store. A move keeps it, and a restore changes it.
+type logKey struct{ volume, lineage, restore, to string }
+
+func logKeyOf(v fsm.BackedUpVolume, to string) logKey {
+	return logKey{v.Volume, v.Lineage, v.Restore, to}
+}
+
+// followLogs starts a follower for each log that has work to do.
+func (s *Service) followLogs(ctx context.Context, running *sync.WaitGroup, v fsm.BackedUpVolume, from *source) {
+	for _, store := range v.Stores {
+		key, on := logKeyOf(v, store.To), from != nil && from.policy.Continuous != ""
+		if s.follower(key) != nil || (on && !from.active && !store.Log.Until.IsZero()) ||
+			(!on && store.Log == (fsm.VolumeLog{System: store.Log.System})) {
+			continue
+		}
+		f := &follower{service: s, key: key, log: store.Log, began: s.replica.Time(), wake: make(chan struct{}, 1)}
+		s.followers.Store(key, f)
+		running.Go(func() {
+			defer s.followers.Delete(key)
+			f.run(ctx)
+		})
+	}
+}
+
+func (s *Service) follower(key logKey) *follower {
+	found, _ := s.followers.Load(key)
+	f, _ := found.(*follower)
+	return f
+}
+
+// follower copies a database's log to one store, wherever the database runs, and records how that goes.
+type follower struct {
+	service    *Service
+	key        logKey
+	wake       chan struct{} // asks for a round before its time
+	rounds     signal.Broadcast
+	checkAsked atomic.Bool // a backup wants the next round to check the settings
+
+	// Only run uses these.
+	database *walarchive.Database
+	slots    []string // of all stores, when database was connected
+	checkDue time.Time
+	writer   *walarchive.Writer
+
+	// recording keeps the changes to the row in order. Unlike mu, it is held while Raft commits.
+	recording share.Pool
+	reported  time.Time // when the row was last written; guarded by recording
+
+	mu       sync.Mutex    // guards the fields below
+	log      fsm.VolumeLog // health derives Until and Error
+	stored   time.Time     // the store has all commits up to this moment
+	began    time.Time     // lag before this time is not the log's problem
+	last     round
+	gap      string // why the latest archive ended
+	bases    int    // backups that the log has asked for in quick succession
+	lastBase time.Time
+}
+
+// round is the outcome of one attempt to copy the log.
+type round struct {
+	started time.Time
+	err     error
+	behind  bool
+	base    logBase // what a backup at this moment would start from; only set without err
+}
+
+// find returns the data's row, and its source if that asks for continuous backups. ok is false if the data is gone.
+func (f *follower) find() (v fsm.BackedUpVolume, from *source, ok bool) {
+	state := f.service.replica.Snapshot()
+	for _, v := range state.BackedUpVolumes() {
+		if _, ok := v.Store(f.key.to); ok && logKeyOf(v, f.key.to) == f.key {
+			found := sources{}
+			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
+				found.addJob(state, state.Job(b.Job))
+			}
+			if from = found[v.VolumeKey]; from == nil || from.policy.Continuous == "" {
+				return v, nil, true
+			}
+			from.row = runningWriter(state, from.NodeID, v.Volume, from.task.Name)
+			return v, from, true
+		}
+	}
+	return v, nil, false
+}
+
+// runningWriter returns an instance of a task that runs on a volume, even if it is about to stop, or else a zero row.
+func runningWriter(state *fsm.Snapshot, node, volume, task string) model.AllocationRow {
+	for _, b := range state.VolumeBindingsOn(node, volume) {
+		for row := range state.JobRows(b.Job) {
+			if !b.Borrowed && row.Node == node && row.Task == task && row.Phase == api.PhaseRunning &&
+				mounts(state, row, volume) {
+				return row
+			}
+		}
+	}
+	return model.AllocationRow{}
+}
+
+// run returns when the job has stopped, the data is gone, or no slot is left after the backups were turned off.
+func (f *follower) run(ctx context.Context) {
+	if v, from, ok := f.find(); ok && from == nil {
+		f.turnOff(ctx, v)
+		return
+	}
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer f.disconnect()
+	helpers.Go(func() { // A round may hang, so it can't report its own lag.
+		defer cancel()
+		for signal.Pause(ctx, time.Second) && f.report() {
+		}
+	})
+	helpers.Go(func() {
+		for signal.Pause(ctx, mergeInterval) {
+			f.merge(ctx)
+		}
+	})
+	for failures := 0; ctx.Err() == nil; failures++ {
+		start := time.Now()
+		r, delay := f.copyOnce(ctx), logInterval
+		switch {
+		case walarchive.IsRefusal(r.err):
+			delay = refusalRetry
+		case errors.Is(r.err, errNotRunning):
+			failures, delay = -1, time.Second
+		case r.err != nil:
+			delay = backoff.Delay(time.Second, logInterval, failures/3)
+		case r.behind:
+			failures, delay = -1, 0
+		default:
+			failures = -1
+		}
+		signal.Wait(ctx, f.wake, start.Add(delay))
+	}
+}
+
+func (f *follower) copyOnce(ctx context.Context) round {
+	r := round{started: f.service.replica.Time()}
+	if r.err = f.copy(ctx, &r); walarchive.EndsArchive(r.err) {
+		f.endArchive(f.archive(), r.err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer f.rounds.Notify()
+	switch f.last = r; {
+	case errors.Is(r.err, errNotRunning), errors.Is(r.err, walarchive.ErrStarting): // It accepts no writes.
+		f.began = r.started
+	case r.err == nil && !r.behind:
+		f.stored = r.base.Complete
+	}
+	return r
+}
+
+func (f *follower) copy(ctx context.Context, r *round) error {
+	ctx, to, end, err := f.service.beginIn(ctx, f.key.to)
+	if err != nil {
+		return err
+	}
+	defer end()
+	v, from, _ := f.find()
+	if from == nil {
+		return public{errNotRunning}
+	}
+	if err := f.resume(ctx, to); err != nil {
+		return err
+	}
+	ctx, cancel := stall.WithTimeout(ctx, logPatience+from.policy.MaxPause, failure("the database does not respond"))
+	defer cancel()
+	if err := f.connect(ctx, to, from); err != nil {
+		return f.lost(err)
+	}
+	d := f.database
+	r.base = logBase{Layout: d.Layout, System: d.System, Complete: f.service.replica.Time().Truncate(time.Millisecond)}
+	if r.base.End, err = d.Flushed(ctx); err != nil {
+		return f.lost(err)
+	}
+	pool := f.service.logPool(to.to)
+	if err := pool.Wait(ctx, from.job.RootNamespace(), share.Soft(maxLogCopies)); err != nil {
+		return failure("the store is busy with the logs of other databases")
+	}
+	defer pool.Release(from.job.RootNamespace(), 1)
+	return f.store(ctx, to, to.archivePrefix(from.job.Namespace(), v), r)
+}
+
+// store extends the archive, or starts one.
+func (f *follower) store(ctx context.Context, to store, prefix string, r *round) error {
+	b := &r.base
+	read := func(ctx context.Context, from, to pgwal.LSN) ([]byte, error) {
+		data, err := f.database.Read(ctx, from, to)
+		return data, f.lost(err)
+	}
+	if b.Archive = f.archive(); f.writer != nil && strings.HasPrefix(b.Archive, prefix) {
+		if !strings.HasPrefix(b.Archive, prefix+b.identity()) {
+			return public{walarchive.ErrOtherHistory}
+		}
+		done, err := f.writer.Copy(ctx, read, b.End, b.Complete)
+		r.behind = !done
+		return err
+	}
+	b.Archive = prefix + b.identity() + newRepositoryName("", "", b.Complete)
+	w, err := to.archive(b.Archive).Create(ctx, read, b.End, b.Complete)
+	if err != nil {
+		return err
+	}
+	f.writer = w
+	return f.change(func(l *fsm.VolumeLog) { l.Archive = b.Archive })
+}
+
+// resume finds the end of the archive. It comes first, so that a new leader knows that even if the database is gone.
+func (f *follower) resume(ctx context.Context, to store) error {
+	name := f.archive()
+	if a := to.archive(name); f.writer != nil && f.writer.Archive.Folder == a.Folder {
+		f.writer.Archive = a // The store's settings may have changed.
+		return nil
+	}
+	if f.writer = nil; name == "" {
+		return nil
+	}
+	x, err := to.archive(name).List(ctx)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	f.stored = x.Until()
+	f.mu.Unlock()
+	f.writer, err = x.Resume(ctx)
+	return err
+}
+
+func (f *follower) connect(ctx context.Context, to store, from *source) (err error) {
+	var slots []string
+	for _, address := range f.service.addresses() {
+		slots = append(slots, to.slotFor(address))
+	}
+	switch {
+	case from.row.ID == 0 || !f.service.dispatcher.Reaches(f.service.replica.Snapshot().Node(from.NodeID)):
+		return errNotRunning
+	case f.database != nil && slices.Equal(slots, f.slots):
+		return f.checkAgain(ctx)
+	}
+	f.disconnect()
+	f.slots = slots
+	f.checkDue = time.Now().Add(logPatience)
+	f.database, err = walarchive.Connect(ctx, walarchive.Config{Instance: f.service.instance(from.row),
+		Locate: locator(f.service.replica.Snapshot(), from), Slot: to.slotFor(to.to), AllSlots: slots,
+		Accepted: func(ctx context.Context) error {
+			if err := to.leads(ctx); err != nil {
+				return err
+			}
+			return f.change(func(l *fsm.VolumeLog) { l.Slot, l.Starting = true, false })
+		}})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err == nil {
+		f.log.System = f.database.System
+	}
+	if err == walarchive.ErrNotPostgreSQL && f.log.Slot { // It has answered before, so it is probably crashing.
+		return fmt.Errorf("PostgreSQL does not answer: see 'cube task logs %s'", from.job.Name)
+	}
+	return err
+}
+
+// checkAgain only returns a refusal. A database that has no connection to spare must keep its log going.
+func (f *follower) checkAgain(ctx context.Context) error {
+	if asked := f.checkAsked.Swap(false); !asked && time.Now().Before(f.checkDue) {
+		return nil
+	}
+	f.checkDue = time.Now().Add(logPatience)
+	if err := f.database.Prepare(ctx); walarchive.IsRefusal(err) {
+		return err
+	}
+	return nil
+}
+
+// triggerRound starts the next round at once.
+func (f *follower) triggerRound() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Service) instance(row model.AllocationRow) walarchive.Instance {
+	return func(ctx context.Context, r api.ExecRequest) (io.ReadWriteCloser, error) {
+		worker, err := s.dispatcher.WorkerOf(row.Node)
+		if err != nil {
+			return nil, err
+		}
+		return worker.Exec(ctx, row.ID, r)
+	}
+}
+
+// locator returns the function that walarchive.Connect needs.
+func locator(state *fsm.Snapshot, from *source) func(string) string {
+	task := from.task
+	if j := state.JobVersion(from.row.Job, from.row.Version); j != nil {
+		task = j.Task(from.row.Task)
+	}
+	return func(directory string) (inVolume string) {
+		directory, longest := path.Clean(directory)+"/", 0
+		for _, r := range task.ForSlot(from.slot).Volumes {
+			mount, part := path.Clean(r.Destination)+"/", r.MountedPath()
+			n := state.Node(from.NodeID)
+			if api.TraitsOf(task.Driver).HostFiles && n != nil && n.Volume(r.Source) != nil {
+				mount, part = n.Volume(r.Source).Path+"/", ""
+			}
+			switch rest, inside := strings.CutPrefix(directory, mount); {
+			case inside && len(mount) > longest && r.Source == from.Volume:
+				inVolume, longest = path.Join(".", part, rest), len(mount)
+			case inside && len(mount) > longest:
+				inVolume, longest = "", len(mount)
+			case !inside && strings.HasPrefix(mount, directory) && !r.Reads() && r.Seed == nil:
+				return ""
+			}
+		}
+		return inVolume
+	}
+}
+
+// lost closes the connection after an error of the database.
+func (f *follower) lost(err error) error {
+	if err == nil {
+		return nil
+	}
+	f.disconnect()
+	return public{err}
+}
+
+func (f *follower) disconnect() {
+	if f.database != nil {
+		f.database.Close()
+		f.database = nil
+	}
+}
+
+func (f *follower) archive() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.log.Archive
+}
+
+// endArchive records a gap. The next round starts another archive, which then needs a backup.
+func (f *follower) endArchive(name string, why error) {
+	v, _, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	_ = f.change(func(l *fsm.VolumeLog) { // The next report tries again.
+		if name == "" || l.Archive != name {
+			return
+		}
+		if l.Archive = ""; !l.Gap.IsZero() && row.Bases.Archive != name {
+			return // The previous gap is still open.
+		}
+		l.Gap = cmp.Or(f.stored, f.began)
+		if broken, ok := errors.AsType[*walarchive.BrokenError](why); ok && !broken.Until.IsZero() {
+			l.Gap = broken.Until
+		}
+		f.gap = ": " + why.Error()
+	})
+}
+
+func (f *follower) merge(ctx context.Context) {
+	ctx, to, end, err := f.service.beginIn(ctx, f.key.to)
+	if err != nil {
+		return
+	}
+	defer end()
+	name := f.archive()
+	if v, from, _ := f.find(); from != nil && strings.HasPrefix(name, to.archivePrefix(from.job.Namespace(), v)) {
+		err = f.service.exclusively(ctx, from.job.Namespace(), v.Volume, v.Lineage, func() error {
+			x, err := to.archive(name).List(ctx)
+			if err != nil {
+				return err
+			}
+			return x.Merge(ctx)
+		})
+	}
+	if walarchive.EndsArchive(err) {
+		f.endArchive(name, err)
+	} else if err != nil && ctx.Err() == nil {
+		f.service.logger.Warn("failed to merge the pieces of a log", "volume", f.key.volume, "error", err)
+	}
+}
+
+// turnOff drops the slots of a database whose backups are no longer continuous. The row keeps System, because a purged
+// job still gets its last backup.
+func (f *follower) turnOff(ctx context.Context, v fsm.BackedUpVolume) {
+	if f.record(v, fsm.VolumeLog{Slot: f.log.Slot, System: f.log.System}) != nil || !f.log.Slot {
+		return
+	}
+	state := f.service.replica.Snapshot()
+	for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
+		if row := runningWriter(state, v.NodeID, v.Volume, b.Task); row.ID != 0 {
+			attempt, cancel := context.WithTimeout(ctx, logPatience)
+			err := walarchive.DropSlots(attempt, f.service.instance(row))
+			if cancel(); err == nil {
+				_ = f.record(v, fsm.VolumeLog{System: f.log.System}) // The next follower tries again.
+				return
+			}
+			signal.Wait(ctx, f.wake, time.Now().Add(refusalRetry))
+		}
+	}
+}
+
+// report records the log's health, and tells whether there is more to follow.
+func (f *follower) report() bool {
+	_ = f.change(func(*fsm.VolumeLog) {}) // The next call tries again.
+	v, from, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	if from != nil && from.row.ID != 0 && !from.row.Wanted() { // These are the last chances before it stops.
+		f.triggerRound()
+	}
+	return from != nil && (from.active || from.row.ID != 0 || row.Log.Until.IsZero())
+}
+
+// change edits the log, and brings the row up to date.
+func (f *follower) change(edit func(*fsm.VolumeLog)) error {
+	_ = f.recording.Wait(context.Background(), "", share.Each(1)) // Only the context could fail it.
+	defer f.recording.Release("", 1)
+	v, from, _ := f.find()
+	row, _ := v.Store(f.key.to)
+	f.mu.Lock()
+	edit(&f.log)
+	l := f.health(row, f.service.replica.Time())
+	f.mu.Unlock()
+	if from == nil {
+		return errVolumeChanged()
+	}
+	return f.record(v, l)
+}
+
+func (f *follower) record(v fsm.BackedUpVolume, l fsm.VolumeLog) error {
+	l.Until, l.Gap = l.Until.UTC(), l.Gap.UTC()
+	if row, _ := v.Store(f.key.to); row.Log == l {
+		return nil
+	}
+	f.reported = f.service.replica.Time()
+	_, err := f.service.replica.Apply(&fsm.RecordVolumeLog{VolumeCopy: v.VolumeCopy, Lineage: v.Lineage,
+		Restore: v.Restore, To: f.key.to, Log: l}, replica.LoopOrigin("volume-backup"))
+	return err
+}
+
+// health returns what the row should say. f.mu must be held.
+func (f *follower) health(row fsm.VolumeStore, now time.Time) fsm.VolumeLog {
+	l := f.log
+	l.On = true
+	l.Starting = l.Starting || !l.Slot
+	switch {
+	case f.stored.IsZero() && f.last.started.IsZero() && now.Sub(f.began) <= api.MaxLogLag: // The leader is new.
+		l.Until = row.Log.Until
+	case now.Sub(f.stored) > api.MaxLogLag:
+		l.Until = cmp.Or(f.stored, row.Log.Until, row.LastGood, row.Since, now)
+	default:
+		l.Until = time.Time{}
+	}
+	l.Error = f.problem(row, now)
+	return l
+}
+
+func (f *follower) problem(row fsm.VolumeStore, now time.Time) string {
+	err, behind := f.last.err, now.Sub(f.stored) > api.MaxLogLag
+	stalled := now.Sub(api.Latest(f.stored, f.began)) > logPatience
+	gap := "the log has a gap from " + moment(f.log.Gap) + " until the next backup" + f.gap
+	row.Log.System = f.log.System
+	switch {
+	case row.StartedOver():
+		return startedOver + ": see 'cube status'"
+	case !f.log.Gap.Equal(row.Log.Gap): // The notification gets this text.
+		return gap
+	case walarchive.IsRefusal(err):
+		return oneLine(err)
+	case stalled && (row.Log.Error == "" || now.Sub(f.reported) > logPatience):
+		return oneLine(cmp.Or(err, errors.New("the log is more than a minute behind: the store or the database is slow")))
+	case stalled: // The text of an error may differ with each attempt.
+		return row.Log.Error
+	case !f.log.Gap.IsZero() && (f.log.Archive == "" || row.Bases.Archive != f.log.Archive):
+		return gap
+	case behind && !errors.Is(err, errNotRunning): // A new leader must not notify again.
+		return row.Log.Error
+	}
+	return ""
+}

@@ -1,0 +1,304 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"cube/agent/server/storage/walarchive"
+	"cube/api"
+	"cube/internal/lib/background"
+	"cube/internal/lib/pgwal"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/stall"
+)
+
+// moment formats a time so that -at takes it.
+func moment(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.999Z") }
+
+// findData is like findFor for a caller who wants the data. The result's replay and Time say how much log goes with it.
+func (s *Service) findData(ctx context.Context, stores []store, name string,
+	of api.VolumeBackupSelector) (*manifest, error) {
+	f, err := s.find(ctx, stores, name, of.Instance)
+	if err != nil {
+		return nil, err
+	}
+	return f.data(ctx, of)
+}
+
+func (f found) data(ctx context.Context, of api.VolumeBackupSelector) (m *manifest, _ error) {
+	p, id := api.PermissionsFrom(ctx), cmp.Or(of.Backup, "latest")
+	if id == "latest" && !of.At.IsZero() {
+		id = ""
+	}
+	selected, err := f.selected(id)
+	if err != nil && id == "latest" { // The refusal offers backups, and must say how far their logs reach.
+		_ = measureLogs(ctx, f.backups)
+		selected, err = f.selected(id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := authorize(p, api.CapExec, selected); err != nil {
+		return nil, err
+	}
+	switch {
+	case id == "latest":
+		m, err = f.withAllLog(ctx, selected[0])
+	case id == "":
+		m, err = f.at(ctx, where(selected, func(m *manifest) bool {
+			return !m.Foreign && m.repository.ancestry.Includes(m.Ancestry, of.At)
+		}), of.At)
+	case !of.At.IsZero():
+		m, err = f.at(ctx, selected, of.At)
+	default:
+		m = selected[0]
+	}
+	if err != nil {
+		return nil, errorFor(p, err)
+	}
+	return m, authorize(p, api.CapExec, []*manifest{m})
+}
+
+// measureLogs sets LogSince, LogUntil and hole.
+func measureLogs(ctx context.Context, backups []*manifest) (err error) {
+	indexes := map[[2]string]walarchive.Index{}
+	for _, m := range where(backups, func(m *manifest) bool { return m.Log != nil }) {
+		key := [2]string{m.repository.to, m.Log.Archive}
+		if _, ok := indexes[key]; !ok {
+			if indexes[key], err = m.repository.archive(m.Log.Archive).List(ctx); err != nil {
+				return err
+			}
+		}
+		if _, m.LogUntil, m.hole = indexes[key].Reach(m.Log.Start); m.LogUntil.Before(m.Log.Complete) {
+			m.LogUntil = time.Time{}
+		} else {
+			m.LogSince = m.Log.Complete
+		}
+	}
+	return nil
+}
+
+// basesFor returns each store's newest base with the history of a backup.
+func (f found) basesFor(newest *manifest) []*manifest {
+	seen := map[string]bool{}
+	return where(f.backups, func(m *manifest) bool {
+		use := m.Log != nil && !seen[m.To] && m.fullName() == newest.fullName() && m.Foreign == newest.Foreign &&
+			m.Lineage == newest.Lineage && m.Restore == newest.Restore && m.Ancestry.Equal(newest.Ancestry) &&
+			(!m.Damaged || m == newest)
+		seen[m.To] = seen[m.To] || use
+		return use
+	})
+}
+
+// furthest returns the backup whose measured log reaches furthest. That can be an older one: the newest may be from a
+// stop after which the database has run again, or be in a store whose log is behind.
+func (f found) furthest(newest *manifest) *manifest {
+	best := newest
+	for _, m := range f.basesFor(newest) {
+		if m.LogUntil.After(api.Latest(best.Time, best.LogUntil)) {
+			best = m
+		}
+	}
+	return best
+}
+
+// offer names a backup in advice. An ID alone would leave out the log.
+func (f found) offer(newest *manifest) string {
+	m := f.furthest(newest)
+	until := m.LogUntil
+	if cluster := m.repository.ancestry; !m.Foreign && !cluster.Includes(m.Ancestry, until) {
+		until = cluster.ForkedAt(m.Ancestry)
+	}
+	if m.LogUntil.IsZero() || until.Before(m.LogSince) {
+		return newest.String()
+	}
+	return fmt.Sprintf("%s with -at %s", m, moment(until))
+}
+
+// withAllLog returns the data that reaches furthest.
+func (f found) withAllLog(ctx context.Context, newest *manifest) (*manifest, error) {
+	if err := measureLogs(ctx, f.basesFor(newest)); err != nil {
+		return nil, err
+	}
+	best := f.furthest(newest)
+	switch cluster := best.repository.ancestry; {
+	case best.Log == nil:
+		return best, nil
+	case best.hole != nil:
+		return nil, best.explainBreak(best.hole)
+	case f.onlyPast && !cluster.Includes(best.Ancestry, best.LogUntil):
+		return best.replayed(api.ReplayToTime, api.Latest(best.LogSince, cluster.ForkedAt(best.Ancestry))), nil
+	case !cluster.Includes(best.Ancestry, best.LogUntil):
+		return nil, public{api.Errorf(api.CodeAmbiguous, "other servers have continued the log of volume %s since this cluster was restored: use -at %s for this cluster's past, or -at %s with backup %.8s for their data",
+			f.name, moment(cluster.ForkedAt(best.Ancestry)), moment(best.LogUntil), best.ID)}
+	}
+	return best.replayed(api.ReplayAll, api.Latest(best.Time, best.LogUntil)), nil
+}
+
+// at returns the newest of the backups whose log has a moment.
+func (f found) at(ctx context.Context, backups []*manifest, at time.Time) (*manifest, error) {
+	if err := measureLogs(ctx, backups); err != nil {
+		return nil, err
+	}
+	var best, before, after *manifest
+	for _, m := range where(backups, func(m *manifest) bool { return !m.LogUntil.IsZero() }) {
+		switch {
+		case m.Instance != backups[0].Instance:
+			return nil, public{f.severalInstances(backups[0], m)}
+		case m.LogSince.After(at):
+			after = m
+		case !m.LogUntil.Before(at):
+			if best == nil || (best.Damaged && !m.Damaged) {
+				best = m
+			}
+		case before == nil || m.LogUntil.After(before.LogUntil):
+			before = m
+		}
+	}
+	if best != nil {
+		return best.replayed(api.ReplayToTime, at), nil
+	}
+	if err := f.storeError(); err != nil {
+		return nil, failure("%v. Without that store, %v", err, outOfRange(at, before, after))
+	}
+	return nil, public{outOfRange(at, before, after)}
+}
+
+func outOfRange(at time.Time, before, after *manifest) error {
+	advice := `no backup has a log for it. That takes continuous = "postgres" in the backup block`
+	switch {
+	case before != nil && after != nil:
+		advice = fmt.Sprintf("the log has a gap. Use -at %s or -at %s", moment(before.LogUntil), moment(after.LogSince))
+	case before != nil && before.hole != nil:
+		advice = before.explainBreak(before.hole).Error()
+	case before != nil:
+		advice = "the log ends earlier. For its last moment, use -at " + moment(before.LogUntil)
+	case after != nil:
+		advice = "the log starts later. For its first moment, use -at " + moment(after.LogSince)
+	}
+	return api.Errorf(api.CodeInvalid, "cannot restore to %s: %s", moment(at), advice)
+}
+
+// explainBreak adds to a *walarchive.BrokenError what can still be restored.
+func (m *manifest) explainBreak(err error) error {
+	broken, ok := errors.AsType[*walarchive.BrokenError](err)
+	switch {
+	case !ok:
+		return err
+	case broken.Until.Before(m.Log.Complete):
+		return failure("%w. For the data before it, restore backup %s by its ID", broken, m)
+	}
+	return failure("%w. For the last moment before it, restore with -at %s", broken, moment(broken.Until))
+}
+
+// replayed returns a copy of the manifest that stands for its data at a later moment.
+func (m *manifest) replayed(extent api.LogReplay, at time.Time) *manifest {
+	c := *m
+	if extent != "" {
+		c.replay, c.Time = extent, at
+	}
+	return &c
+}
+
+// replayLog is the log that goes with a backup.
+type replayLog struct {
+	pgwal.Span
+	base  *manifest
+	index walarchive.Index
+
+	mu  sync.Mutex
+	err error // of the first read that failed
+}
+
+// openLog returns nil if the backup is not a base. Without a replay, the span is empty, and only removes the slots.
+func (m *manifest) openLog(ctx context.Context) (_ *replayLog, err error) {
+	b := m.Log
+	if b == nil {
+		return nil, nil
+	}
+	l := &replayLog{Span: pgwal.Span{Layout: b.Layout, Start: b.Start, End: b.Start}, base: m}
+	if m.replay == "" {
+		return l, nil
+	}
+	if l.index, err = m.repository.archive(b.Archive).List(ctx); err != nil {
+		return nil, err
+	}
+	end, until, err := l.index.Reach(b.Start)
+	switch {
+	case until.Before(m.Time) && !m.Time.Before(b.Complete): // The store had more when the user agreed to the loss.
+		err = &walarchive.BrokenError{At: end, Until: until}
+	case m.replay == api.ReplayToTime:
+		end, err = pgwal.Find(l.index.Open(ctx, b.End.Page()), b.End.Page(), m.Time)
+		end = max(end, b.End)
+		if broken, ok := errors.AsType[*walarchive.BrokenError](err); ok && !broken.Until.Before(m.Time) {
+			err = nil
+		} else if errors.Is(err, pgwal.ErrFormat) {
+			err = failure("%w", err)
+		}
+	}
+	l.End = end
+	return l, m.explainBreak(err)
+}
+
+func (l *replayLog) open(ctx context.Context) io.Reader {
+	return stall.Reader(ctx, io.LimitReader(l.index.Open(ctx, l.Start), int64(l.End-l.Start)))
+}
+
+// send lets a node restore a backup with its log, if it has one.
+func (l *replayLog) send(ctx context.Context, to rpc.Worker, order rpc.RestoreOrder, repository http.Handler) error {
+	if l != nil {
+		order.Log = &l.Span
+		repository = rpc.WithLog(repository, l.writeTo)
+	}
+	err := to.RestoreVolume(ctx, order, repository)
+	if err == nil {
+		return nil
+	}
+	return cmp.Or[error](l.failure(), public{err})
+}
+
+func (l *replayLog) writeTo(ctx context.Context, w io.Writer) {
+	if !l.mu.TryLock() { // Each reader holds a piece in memory, and a node only needs one.
+		return
+	}
+	defer l.mu.Unlock()
+	if _, err := io.Copy(w, l.open(ctx)); walarchive.EndsArchive(err) { // After other errors, the restore retries.
+		l.err = l.base.explainBreak(err)
+	}
+}
+
+func (l *replayLog) failure() error {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
+// addTo writes the tar archive that dump produces, with the log.
+func (l *replayLog) addTo(ctx context.Context, w io.Writer, dump func(io.Writer) error) error {
+	if l == nil {
+		return dump(w)
+	}
+	volume := background.Pipe(ctx, func(_ context.Context, out *io.PipeWriter) error { return dump(out) })
+	defer volume.Close()
+	return l.base.explainBreak(l.AddToArchive(w, volume, hidingStore{l.open(ctx)}))
+}
+
+// hidingStore reads a log for a caller who may not learn anything about the store.
+type hidingStore struct{ log io.Reader }
+
+func (r hidingStore) Read(p []byte) (int, error) {
+	n, err := r.log.Read(p)
+	if err != nil && err != io.EOF && !walarchive.EndsArchive(err) {
+		err = errors.New("the store failed to return the database's log")
+	}
+	return n, err
+}

@@ -1,0 +1,341 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"cube/agent/server/core/auditlog"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/core/view"
+	"cube/agent/server/security/access"
+	"cube/agent/server/storage/backup"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/model"
+	"cube/internal/lib/rpc"
+)
+
+// RestoreVolume implements api.VolumeBackups. It only starts the move, which package volumes carries out.
+func (s *Service) RestoreVolume(ctx context.Context, name string, r api.VolumeRestoreRequest,
+	w api.WriteMeta) (*api.VolumeMove, error) {
+	ctx, stores, end, err := s.beginFor(ctx, api.CapExec, name)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	r.Backup = cmp.Or(r.Backup, "latest")
+	m, err := s.findForRestore(ctx, stores, name, r)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.replica.CheckWrite(w); err != nil {
+		return nil, err
+	}
+	s.dispatcher.AwaitNodes(ctx, func(*api.Node) bool { return true })
+	state := s.replica.Snapshot()
+	m = forPresentOwner(state, m)
+	if move := latestRestore(state, m); move != nil && move.Undecided() && move.Backup.NoUndo == r.NoUndo &&
+		(api.VolumeLocation{Node: r.To}).Matches(move.To, move.ToName) {
+		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+	}
+	c, err := s.planRestore(state, m, r)
+	if err == nil {
+		err = authorizeRestore(api.PermissionsFrom(ctx), state, c)
+	}
+	if err == nil {
+		err = checkStillLost(c, r.LostNode)
+	}
+	if err == nil && r.Backup == "latest" && !c.Backup.Off {
+		err = checkChangesData(state, m, c.From)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w = auditlog.About(w, m.fullName(),
+		auditlog.Fields("backup", m.ID[:8], "to", state.NodeName(c.To), "no-undo", r.NoUndo))
+	c.Backup.Replace = w.Consent.CoversVolume(m.Volume) && r.LostNode == ""
+	if _, err := s.replica.Apply(c, replica.UserOrigin(w)); err != nil {
+		return nil, err
+	}
+	if move := latestRestore(s.replica.Snapshot(), m); move != nil {
+		return view.FilterMove(api.PermissionsFrom(ctx), move), nil
+	}
+	return nil, api.Errorf(api.CodeConflict, "the request ID was already used for another request")
+}
+
+// findForRestore is findData with the rules of NotBefore.
+func (s *Service) findForRestore(ctx context.Context, stores []store, name string,
+	r api.VolumeRestoreRequest) (*manifest, error) {
+	f, err := s.find(ctx, stores, name, r.Instance)
+	if err != nil {
+		return nil, err
+	}
+	if !r.NotBefore.IsZero() && len(f.backups) > 0 {
+		f.errors = nil
+	}
+	m, err := f.data(ctx, r.VolumeBackupSelector) // Anyone who can restore a backup can run a job that reads it.
+	if err == nil && m.Time.Before(r.NotBefore) {
+		return nil, api.Errorf(api.CodeConflict, "backup %s is older than planned, so more would be lost: check the stores, and run the command again", m)
+	}
+	return m, err
+}
+
+// forPresentOwner returns the manifest with the job that has got the volume since the backup, if one has.
+func forPresentOwner(state *fsm.Snapshot, m *manifest) *manifest {
+	present := *m
+	present.Source.Label.Owner = m.Job
+	present.Source.Label = state.OwnLabel(m.Volume, present.Source.Label)
+	present.Job = cmp.Or(homeOf(state, m).Job, present.Source.Label.Owner)
+	return &present
+}
+
+// checkChangesData refuses the last backup of a stopped job while the node still has the files that it was made from.
+// Whoever stops a job and then restores it wants the data from before some accident.
+func checkChangesData(state *fsm.Snapshot, m *manifest, node string) error {
+	n := state.Node(node)
+	if !m.AfterStop || m.whileRunning == nil || n == nil || state.NodeVolumes(node)[m.Volume].Writers > 0 {
+		return nil
+	}
+	row, _ := state.BackedUpVolumeAt(node, m.Volume)
+	otherData := row.Lineage != m.Lineage || row.Restore != m.Restore || row.StartedOver()
+	if v := n.Volume(m.Volume); v == nil || v.Empty || v.Emptied || otherData {
+		return nil
+	}
+	if m.whileRunning.Log != nil {
+		return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped: instead of latest, give -at with a moment before the accident, or the ID %.8s for that data", m.Job, m.ID)
+	}
+	return api.Errorf(api.CodeAmbiguous, "the latest backup has the data that job %q left when it stopped, so give an ID instead of latest: %s is from before the stop, and %s from after it", m.Job, m.whileRunning, m)
+}
+
+func latestRestore(state *fsm.Snapshot, m *manifest) *api.VolumeMove {
+	for _, move := range slices.Backward(state.VolumeMoves()) {
+		if move.Backup != nil && move.Backup.ID == m.ID && move.Backup.Replay == m.replay &&
+			(m.replay != api.ReplayToTime || move.Backup.Time.Equal(m.Time)) {
+			answer := *move
+			answer.Warnings = view.RestoredPasswords(state, m.namespace(), m.Volume, move.Backup.Time)
+			answer.Warnings = append(answer.Warnings, view.RestoredUnused(state, move)...)
+			return &answer
+		}
+	}
+	return nil
+}
+
+func (s *Service) planRestore(state *fsm.Snapshot, m *manifest,
+	r api.VolumeRestoreRequest) (*fsm.RestoreVolume, error) {
+	home := homeOf(state, m)
+	if m.Dump {
+		n := state.Node(home.NodeID)
+		homeWorks := s.dispatcher.Reaches(n) && n.Volume(m.Volume) != nil && home.Allows(n)
+		return nil, dumpAdvice(state, m, home, homeWorks)
+	}
+	to, err := s.destination(state, r.To, home.NodeID)
+	if err != nil {
+		return nil, err
+	}
+	c := &fsm.RestoreVolume{Volume: m.Source, From: home.NodeID, To: to.ID, Backup: api.VolumeRestore{ID: m.ID,
+		Time: m.Time, Lineage: m.Lineage, Job: m.Job, AfterStop: m.AfterStop, NoUndo: r.NoUndo, Replay: m.replay}}
+	c.Volume.Made = &api.VolumeOrigin{}
+	switch {
+	case !s.dispatcher.Reaches(to):
+		return nil, api.Errorf(api.CodeConflict, "node %s is not ready: use -to to select another node", to.Name)
+	case !hasRestic(to):
+		return nil, api.Errorf(api.CodeInvalid, "node %s has no restic: %s", to.Name, installRestic)
+	}
+	c.Backup.Off = c.From != "" && !s.dispatcher.Reaches(state.Node(c.From))
+	return c, nil
+}
+
+// homeOf returns where the volume is whose place the backup would take. Job is empty if no slot is bound to that
+// volume, and NodeID is empty too if there is no such volume.
+func homeOf(state *fsm.Snapshot, m *manifest) (home api.VolumeBinding) {
+	if m.Source.Label.Kind == api.VolumeOwn {
+		for b := range state.VolumeBindings(state.OwnLabel(m.Volume, m.Source.Label).Owner, m.Volume) {
+			b.Task = cmp.Or(b.Task, m.Task)
+			return b
+		}
+		return home
+	}
+	for _, v := range state.BackedUpVolumes() {
+		if v.Volume == m.Volume && v.Lineage == m.Lineage {
+			home = api.VolumeBinding{NodeID: v.NodeID, Volume: v.Volume, Copy: v.ID}
+			for _, b := range state.VolumeBindingsOn(v.NodeID, v.Volume) {
+				if !b.Borrowed && api.NamespaceOf(b.Job) == m.namespace() {
+					return b
+				}
+			}
+		}
+	}
+	for b := range state.VolumeBindings(m.Job, m.Volume) {
+		if b.Slot == m.Slot && home.Task != m.Task {
+			home = b
+		}
+	}
+	return home
+}
+
+func (s *Service) destination(state *fsm.Snapshot, name, home string) (*api.Node, error) {
+	if name != "" {
+		return s.dispatcher.FindNode(state, name)
+	}
+	if n := state.Node(home); s.dispatcher.Reaches(n) {
+		return n, nil
+	}
+	ready := slices.DeleteFunc(state.FindNodes(""), func(n *api.Node) bool {
+		return !n.Ready() || !s.dispatcher.Reaches(n)
+	})
+	switch len(ready) {
+	case 0: // After a cluster restore, the nodes take a moment to register again, so callers should retry.
+		return nil, api.Errorf(api.CodeBusy, "no node is ready to take the volume: see 'cube node status'")
+	case 1:
+		return ready[0], nil
+	}
+	return nil, api.Errorf(api.CodeInvalid, "%d nodes are ready: select one, for example with -to %s", len(ready),
+		ready[0].Name)
+}
+
+// authorizeRestore checks that the caller may change the volumes on both nodes, and the jobs that have data in them.
+func authorizeRestore(p *api.Permissions, state *fsm.Snapshot, c *fsm.RestoreVolume) error {
+	name := c.Volume.Name
+	for _, id := range []string{c.From, c.To} {
+		n := state.Node(id)
+		foreign := n != nil && n.Volume(name) != nil && n.Volume(name).Made == nil
+		for _, b := range state.VolumeBindingsOn(id, name) {
+			foreign = foreign || api.NamespaceOf(b.Job) != api.NamespaceOf(c.Backup.Job)
+		}
+		if denied := p.Require(api.CapNode, api.AllNamespaces); foreign && denied != nil {
+			return fmt.Errorf("volume %s is a host volume or is used by another namespace: %w", name, denied)
+		}
+	}
+	if err := p.RequireFor(api.CapRun, c.Backup.Job); err != nil {
+		return err
+	}
+	return access.CheckFilesIn(p, state, api.NamespaceOf(c.Backup.Job), name)
+}
+
+// dumpAdvice returns the refusal to restore a dump, with the commands that load it.
+func dumpAdvice(state *fsm.Snapshot, m *manifest, home api.VolumeBinding, homeWorks bool) error {
+	first := ""
+	switch {
+	case home.Job == "":
+		first = fmt.Sprintf("Run job %s, and wait until it is healthy. ", m.Job)
+		home = api.VolumeBinding{Job: m.Job, Task: m.Task, Slot: m.Slot}
+	case !homeWorks:
+		first = fmt.Sprintf("To give %s an empty volume, %srun 'cube volume release -node %.8s %s', and wait until it is healthy. ", home.Instance(), beforeRelease(state, home), home.NodeID, m.fullName())
+	default:
+		first = fmt.Sprintf("That database must be empty, or rows end up in it twice. If it isn't, run 'cube stop %s' and 'cube volume delete -node %s %s', which can be undone, and run the job again. ", home.Job,
+			home.NodeName, m.fullName())
+	}
+	return api.Errorf(api.CodeInvalid, "backup %.8[1]s is a dump, which only its database can load. %[2]sTo load it, run: cube volume backup get %[3]s %.8[1]s > dump && cube task exec -i -instance %[4]d %[5]s/%[6]s -- %[7]s < dump",
+		m.ID, first, m.fullName(), home.Slot, home.Job, home.Task, m.Loader)
+}
+
+// beforeRelease returns the steps that end the instances which a lost node still seems to run.
+func beforeRelease(state *fsm.Snapshot, home api.VolumeBinding) (steps string) {
+	for row := range state.JobRows(home.Job) {
+		if row.Node == home.NodeID && row.Wanted() && mounts(state, row, home.Volume) &&
+			state.JobVersion(row.Job, row.Version).Task(row.Task).Disconnect.Tolerated() {
+			steps += fmt.Sprintf("run 'cube alloc stop %.8s', ", state.Text().Format(row.ID))
+		}
+	}
+	if n := state.Node(home.NodeID); n != nil && n.Status != api.NodeDown &&
+		state.NodeVolumes(n.ID)[home.Volume].Writers > 0 {
+		return "wait until node " + n.Name + " is down, " + steps
+	}
+	return steps
+}
+
+// loaderFor returns the command that loads the output of a backup command. It only copies the arguments that it knows,
+// because others may hold a password.
+func loaderFor(command []string) string {
+	const unknown = "YOUR-LOAD-COMMAND"
+	program, load := path.Base(command[0]), []string{"psql"}
+	if program != "pg_dump" && program != "pg_dumpall" {
+		return unknown
+	}
+	if program == "pg_dumpall" {
+		load = append(load, "-d", "postgres")
+	}
+	plain := func(word string) bool { return api.CheckName(strings.ReplaceAll(word, "_", "-")) == nil }
+	for args := command[1:]; len(args) > 0; args = args[1:] {
+		switch word := args[0]; {
+		case (word == "-U" || word == "-d") && len(args) > 1 && plain(args[1]):
+			load = append(load, word, args[1])
+			args = args[1:]
+		case word == "-Fc" || word == "--format=custom":
+			load[0] = "pg_restore"
+		case word == "--clean" || word == "-c" || word == "--if-exists":
+		case plain(word):
+			load = append(load, "-d", word)
+		default:
+			return unknown
+		}
+	}
+	if load[0] == "pg_restore" && !slices.Contains(load, "-d") {
+		return unknown
+	}
+	return strings.Join(load, " ")
+}
+
+// SendBackup makes one attempt to copy the backup of a restore to its node. Errors with CodeConflict are final.
+func (s *Service) SendBackup(ctx context.Context, move *api.VolumeMove, to rpc.Worker, c model.VolumeChange) error {
+	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+		order := rpc.RestoreOrder{Change: c, Password: m.repository.password(),
+			Snapshot: m.ID, Size: m.Size, Root: m.Root}
+		log, err := m.openLog(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = m.repository.serve(ctx, backup.ReadOnly, func(ctx context.Context, h http.Handler) error {
+			return log.send(ctx, to, order, h)
+		})
+		return err
+	})
+}
+
+// CheckBackup reads the whole backup of a restore.
+func (s *Service) CheckBackup(ctx context.Context, move *api.VolumeMove) error {
+	return s.readForRestore(ctx, move, func(ctx context.Context, m *manifest) error {
+		return m.dump(ctx, "/", func(context.Context) io.Writer { return io.Discard })
+	})
+}
+
+func (s *Service) readForRestore(ctx context.Context, move *api.VolumeMove,
+	read func(context.Context, *manifest) error) error {
+	ctx, stores, end, err := s.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	namespace := api.NamespaceOf(move.Backup.Job)
+	err = inPool(ctx, s.poolFor(move), api.RootNamespace(namespace), func() error {
+		m, err := findByID(ctx, stores, path.Join(namespace, move.Volume.Name), move.Backup.ID)
+		if err != nil {
+			return err
+		}
+		return s.read(ctx, m, func() error { return read(ctx, m.replayed(move.Backup.Replay, move.Backup.Time)) })
+	})
+	if _, shown := errors.AsType[public](err); err == nil || shown || ctx.Err() != nil {
+		return err
+	}
+	// Everybody who sees the volume sees why its move failed.
+	s.logger.Error("failed to restore a volume", "volume", move.Volume.Name, "error", err)
+	return failure("the store failed: see the log of server %s", s.replica.Name())
+}
+
+func findByID(ctx context.Context, stores []store, folder, id string) (_ *manifest, failed error) {
+	for _, store := range stores {
+		l, err := store.list(ctx, folder, func(_, _ string) bool { return true })
+		if i := slices.IndexFunc(l.backups, func(m *manifest) bool { return m.ID == id }); i >= 0 {
+			return l.backups[i], nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, cmp.Or(failed, failure("backup %.8s no longer exists", id))
+}

@@ -1,0 +1,465 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/replica"
+	"cube/agent/server/storage/backup"
+	"cube/api"
+	"cube/api/brief"
+	"cube/fsm"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/stall"
+)
+
+// run is one turn of work on a volume in a store. Nothing else writes to its repositories meanwhile.
+type run struct {
+	store   store
+	volume  fsm.BackedUpVolume
+	status  fsm.VolumeStore // changed as the work goes on, and stored by save
+	backups []*manifest     // of all volumes with this name, newest first; set by sync
+	lastFor time.Time       // see fsm.RecordVolumeBackup
+
+	readers *readers
+	now     func() time.Time
+	apply   func(fsm.Body) error
+
+	follower func() *follower // of the volume's log in this store, or nil
+	logError error            // why the latest backup is not a base for that log
+
+	acceptsLoss bool // the user wants a backup even if the database has started over
+}
+
+// withRun calls work when it is the volume's turn, and stores the results.
+func (s *Service) withRun(ctx context.Context, v fsm.BackedUpVolume, namespace string, to store,
+	work func(*run) error) error {
+	return s.exclusively(ctx, namespace, v.Volume, v.Lineage, func() error {
+		current, _ := s.replica.Snapshot().BackedUpVolume(v.VolumeCopy)
+		before, ok := current.Store(to.to)
+		if !ok || current.Lineage != v.Lineage {
+			return errVolumeChanged()
+		}
+		r := s.newRun(current, to)
+		err := work(r)
+		if ctx.Err() != nil {
+			return public{context.Cause(ctx)}
+		}
+		if was, is := before.Status(), r.status.Status(); was.Error+was.Damage != is.Error+is.Damage {
+			if problem := cmp.Or(is.Damage, is.Error); problem != "" {
+				s.logger.Error("volume backup failed", "volume", v.Volume, "to", to.to, "error", problem)
+			}
+		}
+		saveErr := r.save(ctx)
+		return cmp.Or(err, saveErr)
+	})
+}
+
+func errVolumeChanged() error { return failure("the volume or its job has changed: try again") }
+
+func (s *Service) newRun(v fsm.BackedUpVolume, to store) *run {
+	status, _ := v.Store(to.to)
+	return &run{store: to, volume: v, status: status, readers: &s.readers, now: s.replica.Time,
+		follower: func() *follower { return s.follower(logKeyOf(v, to.to)) },
+		apply: func(c fsm.Body) error {
+			_, err := s.replica.Apply(c, replica.LoopOrigin("volume-backup"))
+			return err
+		}}
+}
+
+// runDue does the work that is due. It only returns the errors for which the row has no time to try again.
+func (s *Service) runDue(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error {
+	ctx, store, end, err := s.beginIn(ctx, to)
+	if err != nil {
+		return err
+	}
+	defer end()
+	namespace := ""
+	if from != nil {
+		namespace = from.job.Namespace()
+	}
+	return s.withRun(ctx, v, namespace, store, func(r *run) error {
+		if err := r.sync(ctx, namespace); err != nil {
+			return err
+		}
+		if readBackDue(r.status, r.now()) {
+			err = r.readBack(ctx)
+		}
+		if s.baseDue(r.volume, from, r.status) {
+			s.countBase(r.volume, r.status)
+		} else if !backupDue(s.replica.Snapshot(), from, r.status, r.now()) {
+			return err
+		}
+		s.dispatcher.AwaitNode(ctx, from.NodeID)
+		if _, away := s.dispatcher.WorkerOf(from.NodeID); away != nil && r.now().Before(nextBackup(r.status, false)) {
+			return away // The node may be restarting.
+		}
+		if refused := r.checkLimit(from); refused != nil {
+			_ = r.failed(refused)
+			return err
+		}
+		quiet := r.status.LastGood.IsZero() && r.status.Error == "" && r.status.Failures < quietFailures
+		if m, _ := s.backUp(ctx, r, from, func(api.VolumeBackupProgress) {}); m == nil && quiet {
+			r.status.Error = ""
+		}
+		return err
+	})
+}
+
+// backUp makes one attempt and notes its outcome. If only the deletion of old backups fails, it returns both results.
+func (s *Service) backUp(ctx context.Context, r *run, from *source,
+	progress func(api.VolumeBackupProgress)) (*manifest, error) {
+	// The instance may have been replaced while this backup waited for its turn.
+	state, found := s.replica.Snapshot(), sources{}
+	found.addJob(state, state.Job(from.job.Name))
+	found.addOrphan(state, r.volume)
+	if from = found[from.VolumeKey]; from == nil || from.VolumeCopy != r.volume.VolumeCopy {
+		return nil, errVolumeChanged()
+	}
+	if err := from.check(state); err != nil {
+		return nil, r.blocked(err)
+	}
+	node := state.Node(from.NodeID)
+	s.dispatcher.AwaitNode(ctx, node.ID)
+	worker, err := s.dispatcher.WorkerOf(node.ID)
+	if err != nil {
+		return nil, r.blocked(failure("node %s is not connected", node.Name))
+	}
+	m, err := r.backUp(ctx, from, node, worker.BackUpVolume, progress)
+	if from.stopped(state) && (m != nil || from.empty(s.replica.Snapshot())) {
+		r.lastFor = r.status.Stopped
+	}
+	if m != nil {
+		s.logger.Info("backed up a volume", "volume", m.Volume, "to", r.store.to, "id", m.ID[:8], "bytes", m.Size)
+	}
+	if err == nil && r.logError != nil {
+		err = fmt.Errorf("backup %.8s is good, but not continuous: %w", m.ID, r.logError)
+		if r.status.Log.Archive != "" && r.status.Log.Until.IsZero() { // Otherwise, the log reports its own problem.
+			r.status.Error = err.Error()
+		}
+	}
+	return m, err
+}
+
+func (r *run) save(ctx context.Context) error {
+	if err := r.store.leads(ctx); err != nil {
+		return public{err}
+	}
+	err := r.apply(&fsm.RecordVolumeBackup{VolumeCopy: r.volume.VolumeCopy, Lineage: r.volume.Lineage,
+		Restore: r.volume.Restore, To: r.store.to, Results: r.status.VolumeBackupResults, LastFor: r.lastFor})
+	if err != nil {
+		return public{err}
+	}
+	return nil
+}
+
+// sync reads the manifests, and corrects the status by them. The namespace is empty if it is unknown.
+func (r *run) sync(ctx context.Context, namespace string) error {
+	folder := ""
+	if namespace != "" {
+		folder = path.Join(namespace, r.volume.Volume)
+	}
+	l, err := r.store.list(ctx, folder, func(_, volume string) bool { return volume == r.volume.Volume })
+	if err != nil {
+		r.status.CheckError = err.Error()
+		return err
+	}
+	r.backups = l.backups
+	if r.status.Repository != "" && folder != "" && path.Dir(r.status.Repository) != folder {
+		r.status.VolumeBackupResults = fsm.VolumeBackupResults{} // Another namespace has taken over a host volume.
+	}
+	last, known := r.last(), r.status.LastID
+	switch {
+	case last.Damaged:
+		r.damaged("the repository has failed a check, or has a damaged or forged manifest")
+	case !r.status.Synced:
+		r.status.Damage = ""
+	case known != "" && !last.Time.After(r.status.LastGood) && last.ID != known:
+		r.damaged(fmt.Sprintf("backup %.8s has disappeared from the store", known))
+	}
+	r.status.Synced = true
+	r.status.CheckError = ""
+	r.setLast(last)
+	return nil
+}
+
+// last returns the latest backup of the volume's present data, or an empty manifest.
+func (r *run) last() *manifest {
+	for _, m := range r.backups {
+		present := !m.Foreign && m.Lineage == r.volume.Lineage && m.Restore == r.volume.Restore
+		if present || m.ID == r.volume.RestoredFrom {
+			return m
+		}
+	}
+	return &manifest{}
+}
+
+func (r *run) setLast(m *manifest) {
+	r.status.Bases = r.logBases()
+	r.status.System = m.System
+	if m.ID == r.status.LastID {
+		return
+	}
+	r.status.LastID = m.ID
+	r.status.Size = m.Size
+	r.status.Dump = m.Dump
+	if r.status.LastGood = m.Time; m.Time.After(r.now()) { // A wrong clock must not put off the next backup.
+		r.status.LastGood = r.now()
+	}
+}
+
+func (r *run) failed(err error) error {
+	r.status.Failures++
+	r.status.FailedAt = r.now()
+	r.status.Error = err.Error()
+	return err
+}
+
+// blocked is like failed for an attempt that couldn't begin. That has paused nothing, so the delay doesn't grow.
+func (r *run) blocked(err error) error {
+	r.status.Failures = max(r.status.Failures, quietFailures) - 1
+	return r.failed(err)
+}
+
+// damaged ends the current repository. A new backup there might refer to the damaged data.
+func (r *run) damaged(finding string) {
+	if r.status.Damage == "" {
+		r.status.Damage = finding
+		r.status.FailedAt = r.now()
+		r.status.Repository = ""
+	}
+}
+
+// check checks a repository, and records damage in the store, where it outlives the cluster's state.
+func (r *run) check(ctx context.Context, repo repository, subset string) error {
+	backups := where(r.backups, repo.holds)
+	err := repo.check(ctx, backups, subset)
+	if !isDamage(err) {
+		return err
+	}
+	if repo.holds(r.last()) {
+		r.damaged(err.Error())
+	}
+	// Another cluster's repository also looks damaged while that cluster prunes it.
+	if len(backups) == 0 || backups[0].own() {
+		_ = repo.put(ctx, repo.record(damageFile), nil) // If the store is full, the row knows.
+	}
+	return err
+}
+
+// readBack reads the next part of the repository that has the latest backup.
+func (r *run) readBack(ctx context.Context) error {
+	part := r.status.PartsRead%readBackParts + 1
+	err := r.check(ctx, r.last().repository, fmt.Sprintf("%d/%d", part, readBackParts))
+	if err == nil {
+		err = r.checkLog(ctx, r.currentArchive(), part, readBackParts)
+	}
+	switch {
+	case err == nil:
+		r.status.PartsRead++
+		r.status.ReadBack = r.now()
+	case !isDamage(err):
+		r.status.CheckError = "failed to read back the stored data: " + err.Error()
+	}
+	return err
+}
+
+// verify reads all data of a repository. If it is intact, the operator has repaired any damage that was found earlier.
+func (r *run) verify(ctx context.Context, repo repository) error {
+	if err := r.check(ctx, repo, "1/1"); err != nil {
+		return err
+	}
+	if repo.holds(r.last()) {
+		r.status.ReadBack = r.now()
+		r.status.Damage = ""
+	}
+	if slices.ContainsFunc(r.backups, func(m *manifest) bool { return repo.holds(m) && m.Damaged }) {
+		if err := repo.delete(ctx, repo.record(damageFile)); err != nil {
+			return err
+		}
+	}
+	for _, name := range archivesOf(where(r.backups, repo.holds)) {
+		if err := r.checkLog(ctx, name, 1, 1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nodeCall is rpc.Worker.BackUpVolume.
+type nodeCall func(context.Context, rpc.BackupOrder, http.Handler,
+	func(api.VolumeBackupProgress)) (*rpc.BackupResult, error)
+
+func (r *run) backUp(ctx context.Context, from *source, node *api.Node, call nodeCall,
+	progress func(api.VolumeBackupProgress)) (*manifest, error) {
+	repo, before, err := r.open(ctx, from.job.Namespace())
+	if err != nil {
+		return nil, r.failed(err)
+	}
+	m := r.newManifest(repo, from, node)
+	content, err := r.copy(ctx, m, from, call, progress)
+	if err != nil {
+		return nil, r.failed(r.undo(ctx, repo, before, err))
+	}
+	// A write that fails may have arrived, so from here on the data stays.
+	if err := repo.put(ctx, m.file(), content); err != nil {
+		return nil, r.failed(err)
+	}
+	r.backups = slices.Insert(r.backups, 0, m)
+	r.setLast(m)
+	r.status.Failures, r.status.Error = 0, ""
+	r.status.Damage = ""
+	if err := r.save(ctx); err != nil || r.status.CheckError != "" {
+		return m, err
+	}
+	err = r.deleteExpired(ctx, repo)
+	if err != nil { // This is no reason for an early retry, which would only add more data.
+		err = fmt.Errorf("created backup %.8s, but failed to delete old ones: %w", m.ID, err)
+		r.status.Error = err.Error()
+	}
+	return m, err
+}
+
+// open returns the repository for the next backup, and its files.
+func (r *run) open(ctx context.Context, namespace string) (repository, []string, error) {
+	repo := repository{r.store, r.status.Repository}
+	if repo.name != "" {
+		own := where(r.backups, repo.holds)
+		if len(own) > 0 && !own[0].Damaged {
+			files, err := repo.files(ctx, "")
+			if err != nil {
+				return repo, nil, err
+			}
+			if len(files) == 0 { // A rollback to this listing would delete everything.
+				return repo, nil, failure("the repository has disappeared from the store")
+			}
+			return repo, files, repo.tidy(ctx)
+		}
+		// An interrupted first backup can go. Snapshots stay, in case somebody has only deleted their manifests.
+		if snapshots, err := repo.files(ctx, "snapshots"); err != nil {
+			return repo, nil, err
+		} else if len(snapshots)+len(own) == 0 {
+			return repo, nil, repo.rollBack(ctx, nil)
+		}
+	}
+	repo.name = newRepositoryName(namespace, r.volume.Volume, r.now())
+	r.status.Repository = repo.name
+	return repo, nil, r.save(ctx)
+}
+
+func (r *run) newManifest(repo repository, from *source, node *api.Node) *manifest {
+	v := node.Volume(from.Volume)
+	m := &manifest{
+		VolumeBackup: api.VolumeBackup{Volume: v.Name, Instance: from.instance(), NodeName: node.Name,
+			Time: r.now().UTC(), Dump: from.dump(),
+			AfterStop: !from.active && !r.status.Stopped.IsZero()},
+		Source: api.NodeVolume{Name: v.Name, Namespaces: api.NamespaceList{from.job.Namespace()}},
+		Job:    from.job.Name, Task: from.task.Name, Slot: from.slot,
+		Host: from.onHost(), Lineage: r.volume.Lineage, Restore: r.volume.Restore, NodeID: node.ID, repository: repo,
+		Ancestry: r.store.ancestry, Keep: from.policy.Keep, Unscheduled: r.unscheduled(from.policy),
+	}
+	m.Source.Label = from.label
+	if m.Dump {
+		m.Loader = loaderFor(from.policy.Command)
+	}
+	m.Expires = m.Time.Add(lifetime(from.policy))
+	m.Since = m.Time
+	for _, o := range r.backups {
+		m.Sequence = max(m.Sequence, o.Sequence+1)
+		if o.Lineage == m.Lineage {
+			m.Since = o.Since
+		}
+	}
+	return m
+}
+
+// copy lets the node write a snapshot, checks it, and completes m. It returns the sealed manifest.
+func (r *run) copy(ctx context.Context, m *manifest, from *source, call nodeCall,
+	progress func(api.VolumeBackupProgress)) ([]byte, error) {
+	repo, earlier := m.repository, where(r.backups, m.repository.holds)
+	order := rpc.BackupOrder{Volume: from.Volume, Copy: from.ID, Password: repo.password(), Policy: from.policy,
+		Allocation: from.row.ID}
+	if len(earlier) == 0 {
+		if err := repo.run(ctx, backup.FullAccess, restic.Repository.Init); err != nil {
+			return nil, err
+		}
+	} else if parent := earlier[0]; parent.NodeID == m.NodeID && parent.Dump == m.Dump {
+		order.Parent = parent.ID
+		order.ParentFlushed, order.ParentFinished = parent.Flushed, parent.Finished
+	}
+	system, finishBase := r.beginBase(ctx, from)
+	if err := r.settleSystem(m, from, system); err != nil {
+		return nil, err
+	}
+	var result *rpc.BackupResult
+	h, err := repo.serve(ctx, backup.AppendOnly, func(ctx context.Context, h http.Handler) (err error) {
+		var last api.VolumeBackupProgress
+		result, err = call(ctx, order, h, func(p api.VolumeBackupProgress) {
+			if p != last {
+				last = p
+				stall.Progress(ctx)
+				progress(p)
+			}
+		})
+		if err != nil {
+			return failure("%s", oneLine(err))
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case result == nil || !slices.Contains(h.Stored("snapshots"), result.Snapshot):
+		return nil, failure("node %s reported a backup that it has not stored", m.NodeName)
+	}
+	m.ID = result.Snapshot
+	m.Files, m.Size = result.Files, result.Size
+	m.Added = h.Added()
+	m.Paused = result.Paused
+	m.Flushed, m.Finished = result.Flushed, result.Finished
+	m.Root = result.Root
+	progress(api.VolumeBackupProgress{Stage: api.BackupChecking})
+	if err := repo.accept(ctx, h, m); err != nil {
+		return nil, err
+	}
+	if err := r.checkNew(ctx, m, earlier); err != nil {
+		return nil, err
+	}
+	finishBase(m)
+	if err := r.checkSystem(ctx, m); err != nil {
+		return nil, err
+	}
+	return m.encode()
+}
+
+func (r *run) checkNew(ctx context.Context, m *manifest, earlier []*manifest) error {
+	// Each run of restic spends half a second on its key, so these two run side by side.
+	empty := make(chan error, 1)
+	go func() { empty <- m.repository.checkNotEmpty(ctx, m) }()
+	err := m.repository.check(ctx, append(earlier, m), "")
+	emptyErr := <-empty
+	return cmp.Or(err, emptyErr)
+}
+
+// undo deletes what a failed attempt has added, so that failures don't fill the store. It returns the error to report.
+func (r *run) undo(ctx context.Context, repo repository, before []string, cause error) error {
+	if err := repo.rollBack(repo.leadership, before); err != nil || len(before) == 0 {
+		return cause // Anything that is left goes with the next prune.
+	}
+	if err := r.check(ctx, repo, ""); isDamage(err) {
+		return err
+	}
+	return cause
+}
+
+// oneLine makes a node's error fit for the state and the screen.
+func oneLine(err error) string {
+	return brief.Text(strings.Join(strings.Fields(err.Error()), " "), 500)
+}

@@ -1,0 +1,176 @@
+package volumebackup
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"cube/agent/server/core/loop"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/backoff"
+	"cube/internal/lib/signal"
+)
+
+const (
+	passInterval = 2 * time.Second
+	// firstRetry doubles with each failure, up to the backup's interval. Each attempt may pause a database.
+	firstRetry = time.Minute
+	// A new database may refuse connections while it looks healthy. The first quietFailures of a volume's first backup
+	// are therefore retried after quietRetry, and not reported.
+	quietFailures = 3
+	quietRetry    = 15 * time.Second
+	// patience is how long a backup that is due waits for a node or an instance that is restarting.
+	patience = 5 * time.Minute
+	// damageDelay limits how often a store that keeps losing data gets another full copy.
+	damageDelay = time.Hour
+	// One of readBackParts of the stored data is read every readBackInterval.
+	readBackInterval = 24 * time.Hour
+	readBackParts    = 7
+)
+
+// nextBackup returns when a backup should start. If the volume isn't ready, the attempt will probably only tell why.
+func nextBackup(s fsm.VolumeStore, ready bool) time.Time {
+	due := api.Latest(s.LastGood.Add(s.Every), s.Since)
+	switch last := !s.Stopped.IsZero() && (s.Failures == 0 || s.FailedAt.Before(s.Stopped)); {
+	case last && ready:
+		return s.Stopped
+	case last:
+		return s.Stopped.Add(patience)
+	case s.Failures > 0 && s.Error == "":
+		return s.FailedAt.Add(quietRetry)
+	case s.Failures > 0 && s.LastGood.IsZero():
+		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Failures-1-quietFailures))
+	case s.Failures > 0:
+		return s.FailedAt.Add(backoff.Delay(firstRetry, s.Every, s.Failures-1))
+	case s.Damage != "":
+		return s.FailedAt.Add(min(s.Every, damageDelay))
+	case ready:
+		return due
+	case s.LastGood.IsZero():
+		return due.Add(s.Every)
+	}
+	return due.Add(min(s.Every, patience))
+}
+
+func backupDue(state *fsm.Snapshot, v *source, s fsm.VolumeStore, now time.Time) bool {
+	switch {
+	case v == nil || s.Every == 0 || s.StartedOver() || now.Before(nextBackup(s, true)):
+		return false
+	case !s.Stopped.IsZero():
+		return v.stopped(state) && !now.Before(nextBackup(s, v.check(state) == nil))
+	}
+	return !now.Before(nextBackup(s, v.ready(state)))
+}
+
+func readBackDue(s fsm.VolumeStore, now time.Time) bool {
+	last := s.ReadBack
+	if last.IsZero() {
+		last = s.Since
+	}
+	return s.LastID != "" && s.Damage == "" && now.Sub(last) >= readBackInterval
+}
+
+// scheduleLoop keeps the rows of the volumes in line with the jobs, and starts the work that is due.
+type scheduleLoop struct {
+	loop.State
+	stores func() []string
+	// work does what is due for a volume in a store. The source is nil if no job asks for backups anymore.
+	work       func(ctx context.Context, v fsm.BackedUpVolume, from *source, to string) error
+	followLogs func(context.Context, *sync.WaitGroup, fsm.BackedUpVolume, *source)
+	baseDue    func(fsm.BackedUpVolume, *source, fsm.VolumeStore) bool
+
+	running sync.WaitGroup
+	busy    sync.Map // by workKey
+}
+
+type workKey struct {
+	fsm.VolumeKey
+	restore string // Restored data must not wait for the retry of a backup that the restore has spoiled.
+	to      string
+}
+
+// Run blocks until ctx is done and all work has ended.
+func (l *scheduleLoop) Run(ctx context.Context) error {
+	defer l.running.Wait()
+	return loop.Run(ctx, l.Now, func(time.Time) (loop.Wakeup, error) {
+		next := loop.Wakeup{Changes: [4]<-chan struct{}{l.Watch(fsm.TableJobs), l.Watch(fsm.TableSettings)},
+			Pause: passInterval}
+		state := l.Machine.Snapshot()
+		if state.Held() { // The stores refuse to write.
+			return next, nil
+		}
+		found, asked := findSources(state)
+		for _, c := range scheduleChanges(state, found, l.stores()) {
+			_ = l.Apply(c) // The next pass tries again.
+		}
+		state = l.Machine.Snapshot()
+		volumes := state.BackedUpVolumes()
+		for _, v := range volumes {
+			l.followLogs(ctx, &l.running, v, found[v.VolumeKey])
+			for _, s := range v.Stores {
+				l.advance(ctx, state, v, found[v.VolumeKey], s)
+			}
+		}
+		if asked || len(volumes) > 0 {
+			next = loop.Wakeup{At: l.Now().Add(passInterval)}
+		}
+		return next, nil
+	})
+}
+
+func (l *scheduleLoop) advance(ctx context.Context, state *fsm.Snapshot, v fsm.BackedUpVolume, from *source,
+	s fsm.VolumeStore) {
+	now := l.Now()
+	if s.Synced && s.CheckError == "" && !readBackDue(s, now) && !backupDue(state, from, s, now) &&
+		!l.baseDue(v, from, s) {
+		return
+	}
+	key := workKey{v.VolumeKey, v.Restore, s.To}
+	if _, busy := l.busy.LoadOrStore(key, true); busy {
+		return
+	}
+	l.running.Go(func() {
+		defer l.busy.Delete(key)
+		newSettings := l.Watch(fsm.TableSettings)
+		if err := l.work(ctx, v, from, s.To); err != nil {
+			delay := firstRetry + min(l.Now().Sub(now), time.Hour) // A long attempt has cost the store more.
+			signal.Wait(ctx, newSettings, time.Now().Add(delay))
+		}
+	})
+}
+
+// scheduleChanges returns the commands that make the rows match the jobs and the stores.
+func scheduleChanges(state *fsm.Snapshot, found sources, stores []string) (changes []*fsm.ScheduleVolumeBackups) {
+	set := func(v fsm.BackedUpVolume, c fsm.ScheduleVolumeBackups) {
+		c.VolumeCopy = v.VolumeCopy
+		c.Stores = stores
+		// Removing the last store must not hide that the backups have stopped, so the old entries become overdue.
+		if len(stores) == 0 {
+			for _, s := range v.Stores {
+				c.Stores = append(c.Stores, s.To)
+			}
+		}
+		if c.Changes(v) {
+			changes = append(changes, &c)
+		}
+	}
+	for _, v := range state.BackedUpVolumes() {
+		switch {
+		case found[v.VolumeKey] != nil:
+		case state.HasVolumeCopy(v.VolumeCopy):
+			set(v, fsm.ScheduleVolumeBackups{})
+		default:
+			changes = append(changes, &fsm.ScheduleVolumeBackups{VolumeCopy: v.VolumeCopy, Forget: true})
+		}
+	}
+	for _, from := range found {
+		v, _ := state.BackedUpVolume(from.VolumeCopy)
+		if from.active {
+			set(v, fsm.ScheduleVolumeBackups{Every: from.policy.Every, Writer: from.writer()})
+		} else {
+			set(v, fsm.ScheduleVolumeBackups{Last: true, Writer: v.Writer})
+		}
+	}
+	return changes
+}

@@ -1,0 +1,214 @@
+package volumebackup
+
+import (
+	"slices"
+	"time"
+
+	"cube/agent/server/core/view"
+	"cube/api"
+	"cube/fsm"
+	"cube/internal/lib/model"
+)
+
+// source is a volume that a task wants to have backed up.
+type source struct {
+	fsm.VolumeCopy
+	job    *api.Job
+	task   *api.Task
+	slot   uint32
+	label  api.VolumeLabel
+	policy api.VolumeBackupPolicy
+	row    model.AllocationRow // the slot's running instance; zero if it has none
+	host   bool                // the volume comes from the node's configuration, or fsm.VolumeWriter.Host is set
+	active bool                // the job may still change the data
+	lent   bool                // the job has stopped, but another one may change the data; implies active
+}
+
+func (v *source) instance() string { return api.InstanceName(v.job.Name, v.task.Name, v.slot) }
+
+// rank decides which of the slots that write to one volume backs it up.
+func (v *source) rank() (n int) {
+	for _, good := range []bool{v.active, v.row.ID != 0, v.row.Health == api.HealthHealthy} {
+		if good {
+			n++
+		}
+	}
+	return n
+}
+
+// sources is a set of volumes with a backup block.
+type sources map[fsm.VolumeKey]*source
+
+// findSources also reports whether any job has a backup block, even if its volume doesn't exist yet.
+func findSources(s *fsm.Snapshot) (found sources, asked bool) {
+	found = sources{}
+	for j := range s.Jobs() {
+		asked = found.addJob(s, j) || asked
+	}
+	for _, v := range s.BackedUpVolumes() {
+		found.addOrphan(s, v)
+	}
+	return found, asked
+}
+
+// addOrphan adds a volume whose job or task is gone, until it has had its last backup. Of both, the source only has the
+// names.
+func (found sources) addOrphan(s *fsm.Snapshot, v fsm.BackedUpVolume) {
+	w, every := v.Writer, time.Duration(0)
+	for _, store := range v.Stores {
+		every = max(every, store.Every)
+	}
+	if found[v.VolumeKey] != nil || w.Job == "" || every == 0 || !s.HasVolumeCopy(v.VolumeCopy) ||
+		declines(s.Job(w.Job).ForSlot(w.Slot), v.Volume) {
+		return
+	}
+	found[v.VolumeKey] = &source{VolumeCopy: v.VolumeCopy, job: &api.Job{Name: w.Job}, task: &api.Task{Name: w.Task},
+		slot: w.Slot, policy: atRest(every, w.Keep), host: w.Host, label: s.VolumeAt(v.NodeID, v.Volume).VolumeLabel}
+	found[v.VolumeKey].noteBorrowers(s)
+}
+
+// noteBorrowers keeps up the schedule of a stopped job for as long as another job writes to its volume.
+func (v *source) noteBorrowers(s *fsm.Snapshot) {
+	v.lent = !v.active && slices.ContainsFunc(s.VolumeBindingsOn(v.NodeID, v.Volume), func(b api.VolumeBinding) bool {
+		j := s.Job(b.Job)
+		return b.Borrowed && !b.Use.Unused && j != nil && !j.Stopped
+	})
+	v.active = v.active || v.lent
+}
+
+// declines reports whether a job still has a volume, but no backup block for it.
+func declines(j *api.Job, volume string) bool {
+	return j != nil && j.Uses(volume) && !j.BacksUp(volume)
+}
+
+// atRest is the policy for a program that has stopped. It can't run a command, but its files are consistent. The pause
+// keeps them so if it starts again.
+func atRest(every time.Duration, keep int) api.VolumeBackupPolicy {
+	return api.VolumeBackupPolicy{Every: every, Keep: keep, MaxPause: api.DefaultMaxPause}
+}
+
+func (v *source) writer() fsm.VolumeWriter {
+	return fsm.VolumeWriter{Job: v.job.Name, Task: v.task.Name, Slot: v.slot, Host: v.onHost(), Keep: v.policy.Keep}
+}
+
+// stopped reports whether the job has made its last write.
+func (v *source) stopped(s *fsm.Snapshot) bool {
+	for row := range s.JobRows(v.job.Name) {
+		if row.Live() && row.Task == v.task.Name && row.Node == v.NodeID && mounts(s, row, v.Volume) {
+			return false
+		}
+	}
+	return !v.active
+}
+
+// empty reports whether the node has found no files in the volume.
+func (v *source) empty(s *fsm.Snapshot) bool {
+	n := s.Node(v.NodeID)
+	return n != nil && n.Volume(v.Volume) != nil && n.Volume(v.Volume).Empty
+}
+
+func (found sources) addJob(s *fsm.Snapshot, j *api.Job) (asked bool) {
+	if j == nil || j.Parent != "" {
+		return false
+	}
+	for _, t := range j.Tasks {
+		for i, r := range t.Volumes {
+			if r.Backup != nil {
+				asked = true
+				found.addSlots(s, source{job: j, task: t, policy: *r.Backup}, i)
+			}
+		}
+	}
+	return asked
+}
+
+// addSlots adds the volumes that a task's instances use, and those that its slots are bound to.
+func (found sources) addSlots(s *fsm.Snapshot, task source, request int) {
+	j := task.job
+	nameFor := func(slot uint32) string { return task.task.ForSlot(slot).Volumes[request].Source }
+	for row := range s.JobRows(j.Name) {
+		if row.Task == task.task.Name && row.Wanted() && mounts(s, row, nameFor(row.Slot)) {
+			v := task
+			v.slot, v.NodeID = row.Slot, row.Node
+			v.active = !j.Stopped
+			if row.Phase == api.PhaseRunning {
+				v.row = row
+			}
+			found.add(s, v, nameFor(row.Slot))
+		}
+	}
+	bySlot := map[uint32][]api.VolumeBinding{}
+	for b := range s.VolumeBindings(j.Name, "") {
+		if b.Volume == nameFor(b.Slot) {
+			bySlot[b.Slot] = append(bySlot[b.Slot], b)
+		}
+	}
+	for slot, candidates := range bySlot {
+		b, ok := j.BindingOf(task.task.Name, candidates)
+		if c, _ := s.VolumeCopy(b.NodeID, b.Volume); ok && c.ID == b.Copy {
+			v := task
+			v.slot, v.NodeID = slot, b.NodeID
+			v.active = !j.Stopped && int64(slot) < int64(v.task.Count)
+			found.add(s, v, b.Volume)
+		}
+	}
+}
+
+// mounts reports whether an instance uses the volume. During an update, the node's volume of that name may be a
+// stranger's.
+func mounts(s *fsm.Snapshot, row model.AllocationRow, volume string) bool {
+	return view.TaskOf(s, &row).Uses(volume)
+}
+
+func (found sources) add(s *fsm.Snapshot, v source, volume string) {
+	var exists bool
+	if v.VolumeCopy, exists = s.VolumeCopy(v.NodeID, volume); !exists {
+		return
+	}
+	if n := s.Node(v.NodeID); n != nil && n.Volume(volume) != nil {
+		v.host = n.Volume(volume).Made == nil
+	}
+	v.label = s.VolumeAt(v.NodeID, volume).VolumeLabel
+	if !v.active && v.dump() {
+		v.policy = atRest(v.policy.Every, v.policy.Keep)
+	}
+	v.noteBorrowers(s)
+	o := found[v.VolumeKey]
+	if o == nil || v.rank() > o.rank() || (v.rank() == o.rank() && v.task == o.task && v.slot < o.slot) {
+		found[v.VolumeKey] = &v
+	}
+}
+
+// check returns the reason why the volume can't be backed up right now.
+func (v *source) check(s *fsm.Snapshot) error {
+	switch n := s.Node(v.NodeID); {
+	case n == nil:
+		return failure("the volume's node was removed")
+	case n.Status != api.NodeReady:
+		return failure("node %s is %s", n.Name, n.Status)
+	case n.Volume(v.Volume) == nil:
+		return failure("the volume is missing from node %s", n.Name)
+	case !n.Volume(v.Volume).Namespaces.Allows(v.job.Namespace()),
+		n.Volume(v.Volume).Made == nil && v.job.NoHost:
+		return failure("the job may not use the volume on node %s", n.Name)
+	case slices.Contains(n.SpareCopies, v.Volume):
+		return failure("the volume on node %s is not the current copy", n.Name)
+	case slices.Contains(n.MovingVolumes, v.Volume):
+		return failure("the volume is being moved or restored")
+	case v.dump() && v.row.ID == 0:
+		return failure("%s is not running, so it cannot run the backup command", v.instance())
+	}
+	return nil
+}
+
+func (v *source) dump() bool { return len(v.policy.Command) > 0 }
+
+// ready reports whether a backup is likely to succeed.
+func (v *source) ready(s *fsm.Snapshot) bool {
+	return v.check(s) == nil && (v.dump() || !v.empty(s)) &&
+		(v.lent || v.job.Type.Completes() || v.row.Health == api.HealthHealthy ||
+			s.Completed(v.job.Name, v.task.Name, v.job.Version, v.slot))
+}
+
+// onHost reports whether the backups are reserved for users with api.CapHost. They outlive a namespace's host access.
+func (v *source) onHost() bool { return v.host || v.task.ReachesHost() }

@@ -1,0 +1,224 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"cube/agent/server/storage/backup"
+	"cube/api"
+	"cube/internal/lib/restic"
+	"cube/internal/lib/rpc"
+	"cube/internal/lib/seal"
+)
+
+const (
+	maxManifestSize = 256 << 10 // bytes; most of it is for the extended attributes of the volume's directory
+	listTimeout     = 2 * time.Minute
+	parallelReads   = 8
+	damageFile      = "damaged"
+	manifestSuffix  = ".manifest"
+)
+
+// store is one cluster's part of a backup.Store:
+//
+//	volumes/CLUSTER/restic/NAMESPACE/VOLUME/GENERATION/                a repository
+//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/ID.manifest  one of its backups
+//	volumes/CLUSTER/manifests/NAMESPACE/VOLUME/GENERATION/damaged      present if it has failed a check
+//	volumes/CLUSTER/log/NAMESPACE/VOLUME/ARCHIVE/                      a database's log; see walarchive.Archive
+//
+// The manifests have their own tree so that listing them doesn't list all data. CLUSTER is derived from the recovery
+// key, so that key is all it takes to find the backups.
+type store struct {
+	backup.Store
+	to         string
+	alias      string // stands in for the address if the caller may not see it
+	key        *seal.Key
+	ancestry   api.Ancestry                // of this cluster
+	leads      func(context.Context) error // fails once another server may be writing to the store
+	leadership context.Context             // for cleaning up after a caller who has left
+	twin       restic.Twin
+}
+
+// manifest is the record of a backup. It is sealed with the recovery key.
+type manifest struct {
+	api.VolumeBackup
+	Job, Task string
+	Slot      uint32
+	// Host means that the volume or its task has access to the node's own files, which takes api.CapHost.
+	Host             bool           `json:",omitempty"`
+	Source           api.NodeVolume // how to create the volume again
+	Loader           string         `json:",omitempty"` // the command that loads a dump
+	Lineage, Restore string         // see fsm.BackedUpVolume
+	Since            time.Time      // the Time of the lineage's first backup
+	Sequence         int            // orders the backups of a volume's name in a store, whatever the clocks did
+	Ancestry         api.Ancestry   `json:",omitempty"` // of the cluster that made the backup
+	Keep             int            // see api.VolumeBackupPolicy
+	Unscheduled      bool           `json:",omitempty"` // see maxUnscheduled
+	NodeID           string
+	Flushed          time.Time `json:",omitzero"`
+	Finished         time.Time `json:",omitzero"`
+	Root             rpc.VolumeRoot
+	Log              *logBase `json:",omitempty"`
+	System           uint64   `json:",omitempty"` // see fsm.VolumeBackupResults
+
+	repository repository
+	// whileRunning is only set in the result for "latest". It is the newest backup without AfterStop, if there is one.
+	whileRunning *manifest
+	replay       api.LogReplay // see replayed
+	hole         error         // see measureLogs
+}
+
+func (s store) path(parts ...string) string {
+	return path.Join("volumes", s.key.VolumeBackupFolder(), path.Join(parts...))
+}
+
+func (m *manifest) file() string { return m.repository.record(m.ID + manifestSuffix) }
+
+// own reports whether this very cluster made the backup. It changes no other repositories, not even its ancestors',
+// because it can't know that they are gone.
+func (m *manifest) own() bool { return m.Ancestry.Equal(m.repository.ancestry) }
+
+// encode seals the manifest together with its name, so that it can't be copied to another volume.
+func (m *manifest) encode() ([]byte, error) {
+	body, err := json.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	content := m.repository.key.Seal(manifestLabel(m.file()), body)
+	if len(content) > maxManifestSize {
+		return nil, failure("the volume's directory has too many extended attributes")
+	}
+	return content, nil
+}
+
+func manifestLabel(file string) string { return "volume backup manifest " + file }
+
+// listing is what a store has for some volumes.
+type listing struct {
+	backups []*manifest // newest first
+	invalid []string    // files that look like manifests, but can't be decrypted
+}
+
+// list reads the manifests below a folder, such as NAMESPACE/VOLUME, of the volumes that are selected.
+func (s store) list(ctx context.Context, folder string, selects func(namespace, volume string) bool) (listing, error) {
+	ctx, cancel := untilStalled(ctx, listTimeout)
+	defer cancel()
+	files, err := s.Files(ctx, s.path("manifests", folder))
+	if err != nil {
+		return listing{}, err
+	}
+	byRepository := map[string][]backup.File{}
+	for _, f := range files {
+		name := path.Dir(strings.TrimPrefix(f.Name, s.path("manifests")+"/"))
+		if parts := strings.Split(name, "/"); len(parts) == 3 && selects(parts[0], parts[1]) {
+			byRepository[name] = append(byRepository[name], f)
+		}
+	}
+	var out listing
+	for _, name := range slices.Sorted(maps.Keys(byRepository)) {
+		if err := out.add(ctx, repository{s, name}, byRepository[name]); err != nil {
+			return listing{}, err
+		}
+	}
+	slices.SortStableFunc(out.backups, func(a, b *manifest) int {
+		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), b.Time.Compare(a.Time))
+	})
+	return out, nil
+}
+
+// add reads a repository's manifests, unless the operator has deleted the repository.
+func (l *listing) add(ctx context.Context, r repository, files []backup.File) error {
+	if gone, err := r.gone(ctx); gone || err != nil {
+		return err
+	}
+	damaged := slices.ContainsFunc(files, func(f backup.File) bool { return f.Name == r.record(damageFile) })
+	read, invalid := make([]*manifest, len(files)), make([]bool, len(files))
+	var all errgroup.Group
+	all.SetLimit(parallelReads)
+	for i, f := range files {
+		if path.Ext(f.Name) != manifestSuffix {
+			continue
+		}
+		all.Go(func() (err error) {
+			read[i], err = r.readManifest(ctx, f)
+			// Retention may have deleted the file since it was listed.
+			if invalid[i] = errors.Is(err, errAltered); invalid[i] || errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			return err
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return err
+	}
+	for i, m := range read {
+		if invalid[i] {
+			l.invalid = append(l.invalid, files[i].Name)
+		} else if m != nil {
+			m.Damaged = damaged || slices.Contains(invalid, true)
+			m.Foreign = !r.ancestry.Includes(m.Ancestry, m.Time)
+			l.backups = append(l.backups, m)
+		}
+	}
+	return nil
+}
+
+var errAltered = errors.New("the manifest was altered")
+
+func (r repository) readManifest(ctx context.Context, f backup.File) (*manifest, error) {
+	if f.Size > maxManifestSize {
+		return nil, errAltered
+	}
+	content, err := r.Get(ctx, f.Name, maxManifestSize)
+	if err != nil {
+		return nil, err
+	}
+	body, err := r.key.Open(manifestLabel(f.Name), content)
+	if err != nil {
+		return nil, errAltered
+	}
+	m := &manifest{repository: r}
+	return m, json.Unmarshal(body, m)
+}
+
+// nameFor returns the store's name as the caller may see it.
+func (s store) nameFor(p *api.Permissions) string {
+	if p.SeesAll() {
+		return s.to
+	}
+	return s.alias
+}
+
+// failure returns an error that says nothing about the store, so that a volume's users may see it.
+func failure(format string, args ...any) error {
+	return public{api.Errorf(api.CodeConflict, format, args...)}
+}
+
+type public struct{ error }
+
+func (p public) Unwrap() error { return p.error }
+
+// errorFor hides what an error may say about the operator's infrastructure, unless the caller sees all namespaces.
+func errorFor(p *api.Permissions, err error) error {
+	if shown, ok := errors.AsType[public](err); err == nil || p.SeesAll() {
+		return err
+	} else if ok {
+		return shown
+	}
+	return failure("the store failed: ask an operator for details")
+}
+
+// where returns the backups for which keep is true.
+func where(backups []*manifest, keep func(*manifest) bool) []*manifest {
+	return slices.DeleteFunc(slices.Clone(backups), func(m *manifest) bool { return !keep(m) })
+}

@@ -1,0 +1,326 @@
+package jobs
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"cube/agent/server/workloads/deployments"
+	"cube/api"
+	"cube/api/reason"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/model"
+	"cube/scheduler"
+)
+
+const (
+	// normalWait is how long an instance can be waiting or starting before that counts as a problem.
+	normalWait = time.Minute
+	// failedBatchMemory is how long a failed batch job counts as a problem, unless a later scheduled run can end it.
+	failedBatchMemory = 24 * time.Hour
+	// maxDiagnoses limits how many jobs get a full diagnosis, which checks every node. The remaining jobs use the
+	// reason recorded by the scheduler, which names only the first filter that rejected the closest matching node.
+	maxDiagnoses = 2 * api.MaxProblems
+	// minRemembered is the minimum job size for which a "no problems" result is worth caching.
+	minRemembered = 64
+)
+
+// Problems returns the problems of all jobs, highest priority first. To skip the jobs that were fine and haven't
+// changed, pass the fine result of one call as wasFine to the next.
+func Problems(s *fsm.Snapshot, o scheduler.Options, now time.Time,
+	wasFine map[string]uint64) (found []api.Problem, fine map[string]uint64) {
+	in := &inspector{Snapshot: s, options: o, now: now, wasFine: wasFine, fine: map[string]uint64{}}
+	return in.problems(), in.fine
+}
+
+// inspector finds the problems of jobs in one snapshot.
+type inspector struct {
+	*fsm.Snapshot
+	options   scheduler.Options
+	now       time.Time
+	diagnoses int
+	// For each job without instance problems, these maps record the index of its last change so that unchanged jobs
+	// aren't rescanned. wasFine holds the results of the previous inspection.
+	wasFine, fine map[string]uint64
+}
+
+func (in *inspector) problems() (found []api.Problem) {
+	index := map[string]int{} // by ID
+	for j := range in.Jobs() {
+		summary := in.Summary(j.Name)
+		for _, p := range slices.Concat(in.taskProblems(j, &summary), workProblems(in.Snapshot, j, &summary, in.now)) {
+			// A broken periodic job launches many runs that fail in the same way. Their names sort by time.
+			if at, seen := index[p.ID]; !seen || p.ID == "" {
+				index[p.ID] = len(found)
+				found = append(found, p)
+			} else if p.Severity == api.SeverityError || found[at].Severity != api.SeverityError {
+				found[at] = p
+			}
+		}
+	}
+	slices.SortStableFunc(found, func(a, b api.Problem) int {
+		return in.Job(b.Name).Priority - in.Job(a.Name).Priority
+	})
+	return found
+}
+
+// problem returns the most important of the job's problems. For example, a crashing database takes precedence over a
+// task that waits for it.
+func (in *inspector) problem(j *api.Job) (p api.Problem, found bool) {
+	summary := in.Summary(j.Name)
+	if all := in.taskProblems(j, &summary); len(all) > 0 {
+		p, found = all[0], true
+	}
+	if work := workProblem(in.Snapshot, j, &summary, in.now); work != nil &&
+		(p.Severity != api.SeverityError || in.ReleaseWait(j).Failed) {
+		return *work, true
+	}
+	return wording.WithRouteFailures(p, summary.RouteFailures), found
+}
+
+// taskProblems returns the worst problem of each task, and that of the deployment. Errors come first.
+func (in *inspector) taskProblems(j *api.Job, summary *api.JobSummary) (found []api.Problem) {
+	// If a release step fails, the problem is its parent's deployment.
+	if j.Stopped || j.Launches() || j.OneOff != nil || summary.Status == api.JobComplete ||
+		(summary.Status == api.JobFailed && in.laterRunCompleted(j)) {
+		return nil
+	}
+	add := func(task string, p api.Problem) {
+		p.Job = cmp.Or(j.Parent, j.Name)
+		p.Task = task
+		p.ID = "task/" + p.Job + "/" + task
+		found = append(found, in.withWayBack(p, summary))
+	}
+	instances := in.scanInstances(j, summary)
+	var waiting []*api.Explanation
+	for _, t := range j.Tasks {
+		unplaced := in.unplaced(j, t.Name)
+		if p, ok := in.instanceProblem(j, t, instances[t.Name], unplaced); ok {
+			add(t.Name, wording.DuringUpdate(p, summary))
+		} else if unplaced != nil {
+			waiting = append(waiting, unplaced)
+		}
+	}
+	if in.deploymentNeedsUser(j, summary) {
+		add("", wording.DeploymentProblem(in.Deployment(j.Name)))
+		waiting = nil // They wait for the deployment.
+	}
+	for _, e := range waiting {
+		add(e.Task, wording.DuringUpdate(wording.NotPlacedProblem(j, e, nil), summary))
+	}
+	if len(found) == 0 && summary.Counts.Queued > 0 && in.awaitsScheduler(j) {
+		add("", wording.UnexplainedProblem(j, summary.Counts.Queued))
+	}
+	slices.SortStableFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
+	return found
+}
+
+// instanceProblem leaves out instances that only wait for their turn. s and unplaced may be nil.
+func (in *inspector) instanceProblem(j *api.Job, t *api.Task, s *sickInstances,
+	unplaced *api.Explanation) (_ api.Problem, ok bool) {
+	var found []api.Problem
+	if s != nil && s.failing.Count > 0 {
+		found = append(found, wording.FailureProblem(&s.failing, t))
+	}
+	if unplaced != nil && unplaced.NoNodeFits() {
+		nearest := in.nearestNode(j, unplaced)
+		p := wording.NotPlacedProblem(j, unplaced, nearest)
+		if nearest != nil && len(nearest.Failures) == 1 && nearest.Failures[0].Kind == api.FilterReady {
+			p.NodeID = nearest.ID
+		}
+		found = append(found, p)
+	}
+	switch {
+	case s == nil:
+	case s.unhealthy.Count > 0:
+		found = append(found, wording.UnhealthyProblem(&s.unhealthy, t))
+	case s.slow.Count > 0:
+		found = append(found, wording.SlowStartProblem(&s.slow))
+	case s.unreachable.Count > 0:
+		found = append(found, wording.UnreachableProblem(&s.unreachable))
+	}
+	if len(found) == 0 {
+		return api.Problem{}, false
+	}
+	return slices.MinFunc(found, func(a, b api.Problem) int { return cmp.Compare(a.Severity, b.Severity) }), true
+}
+
+// awaitsScheduler reports whether the job's latest evaluation has failed, or has not had its turn for long.
+func (in *inspector) awaitsScheduler(j *api.Job) bool {
+	all := in.JobEvaluations(j.Name)
+	if len(all) == 0 {
+		return false
+	}
+	e := slices.MaxFunc(all, func(a, b *api.Evaluation) int { return a.At.Compare(b.At) })
+	return e.Status == api.EvalFailed || (e.Status == api.EvalPending && in.now.Sub(e.At) >= normalWait)
+}
+
+// withWayBack suggests a revert if an update has gone wrong, and there is a version to go back to.
+func (in *inspector) withWayBack(p api.Problem, s *api.JobSummary) api.Problem {
+	if s.Status != api.JobUpdateFailed && s.Status != api.JobUpdateStuck {
+		return p
+	}
+	if target := in.RevertTarget(s.Name, ""); target != nil {
+		return wording.WithRevertHint(p, target.Version)
+	}
+	return p
+}
+
+// laterRunCompleted reports whether j is a run of a periodic job that has succeeded since.
+func (in *inspector) laterRunCompleted(j *api.Job) (found bool) {
+	if parent := in.Job(j.Parent); parent == nil || parent.Periodic == nil {
+		return false
+	}
+	in.Launches().Each(j.Parent, func(name string) bool { // newest first
+		found = in.Summary(name).Status == api.JobComplete
+		return !found && name != j.Name
+	})
+	return found
+}
+
+// sickInstances sorts the instances of one task that are not well.
+type sickInstances struct{ failing, unhealthy, slow, unreachable wording.FailingInstances }
+
+// scanInstances returns an entry for each task that has instances that are not ready.
+func (in *inspector) scanInstances(j *api.Job, summary *api.JobSummary) (byTask map[string]*sickInstances) {
+	index := in.TableIndex(fsm.WatchKey{Table: fsm.TableJobAllocations, Key: j.Name})
+	if in.wasFine[j.Name] == index && summary.Counts.Unknown == 0 {
+		in.fine[j.Name] = index
+		return nil
+	}
+	byTask = map[string]*sickInstances{}
+	for row := range in.JobRows(j.Name) {
+		if !matters(j, summary, &row) {
+			continue
+		}
+		ready := row.Phase == api.PhaseRunning && (row.Health == api.HealthHealthy || j.Type.Completes())
+		if (ready || !row.Live()) && !isUnreachable(&row) && !in.hasCrashed(j, &row) {
+			continue
+		}
+		if byTask[row.Task] == nil {
+			byTask[row.Task] = &sickInstances{}
+		}
+		in.sortInstance(byTask[row.Task], j, &row, summary.Desired)
+	}
+	if len(byTask) == 0 && summary.Desired >= minRemembered {
+		in.fine[j.Name] = index
+	}
+	return byTask
+}
+
+func isUnreachable(row *model.AllocationRow) bool {
+	return row.Disconnected || row.Failure == model.FailureEngine
+}
+
+// sortInstance counts an instance in its group, unless it is just starting. The worst one is the group's example.
+func (in *inspector) sortInstance(s *sickInstances, j *api.Job, row *model.AllocationRow, desired int) {
+	status, _ := in.AllocationStatusOf(row.ID)
+	group := &s.slow
+	switch {
+	case isUnreachable(row):
+		group = &s.unreachable
+	case in.hasCrashed(j, row):
+		group = &s.failing
+	case row.Health == api.HealthUnhealthy:
+		group = &s.unhealthy
+	case in.now.Sub(time.Unix(0, max(row.CreatedAt, status.StartedAt*int64(time.Millisecond)))) < normalWait:
+		return
+	}
+	group.Count++
+	isWorse := (group.Row.CrashedOnce() && !row.CrashedOnce()) || (group.Row.Live() && !row.Live())
+	if group.Count > 1 && !isWorse {
+		return
+	}
+	if len(j.Tasks) > 1 && !j.Type.EveryNode() {
+		desired = j.Task(row.Task).Count
+	}
+	*group = wording.FailingInstances{Count: group.Count, Desired: desired, Row: *row, Status: status,
+		Node: in.NodeName(row.Node), Label: wording.TaskLabel(j, row.Task), Batch: j.Type.Completes()}
+}
+
+// matters reports whether the instance should be running. Lost instances don't, but their replacements do.
+func matters(j *api.Job, summary *api.JobSummary, row *model.AllocationRow) bool {
+	t := j.Task(row.Task)
+	if t == nil || row.Desired != api.DesiredRun || (!j.Type.EveryNode() && int(row.Slot) >= t.Count) {
+		return false
+	}
+	if isUnreachable(row) {
+		return row.Live()
+	}
+	if j.Type == api.JobBatch && row.Version != j.Version {
+		return row.Live() // Otherwise, the slot waits for its turn with the new version.
+	}
+	return row.Live() ||
+		(row.FailedPermanently() && (summary.Counts.Failed > 0 || summary.Status == api.JobUpdateFailed))
+}
+
+// hasCrashed is api.Allocation.Crashing, except that a batch job's failure is forgotten after a while.
+func (in *inspector) hasCrashed(j *api.Job, row *model.AllocationRow) bool {
+	if row.Failure == model.FailureNone && row.Phase != api.PhaseFailed {
+		return false // Building an allocation is too slow for a large job that is starting.
+	}
+	a, _ := in.Allocation(row.ID)
+	parent := in.Job(j.Parent)
+	scheduled := parent != nil && parent.Periodic != nil && !parent.Stopped
+	forgotten := j.Type.Completes() && !scheduled && a.Phase == api.PhaseFailed && !a.FinishedAt.IsZero() &&
+		in.now.Sub(a.FinishedAt) >= failedBatchMemory
+	return a.Crashing(in.now) && !forgotten
+}
+
+// unplaced returns why the scheduler can't place all of a task's instances. It returns nil if they can be placed or
+// haven't been waiting unusually long.
+func (in *inspector) unplaced(j *api.Job, task string) *api.Explanation {
+	e := in.Open(j.Name)
+	if e == nil || e.JobVersion != j.Version {
+		return nil
+	}
+	for i := range e.Explanations {
+		x := &e.Explanations[i]
+		hopeless := x.NoNodeFits() || x.GaveUp || reason.Has(x.Note, reason.NoNodes)
+		late := (x.Note != "" || x.Retry != nil) && in.now.Sub(e.At) >= normalWait
+		if x.Task == task && (hopeless || late) {
+			return x
+		}
+	}
+	return nil
+}
+
+// awaitedNode returns a node that would fit if it weren't down, unless another one only lacks room.
+func (in *inspector) awaitedNode(d *api.TaskDiagnosis) *api.NodeDiagnosis {
+	if !slices.ContainsFunc(d.Nodes[d.Nearest].Failures, func(f api.FilterFailure) bool { return !f.Kind.Numeric() }) {
+		return nil
+	}
+	for i, n := range d.Nodes {
+		if len(n.Failures) == 1 && in.Node(n.ID).Status == api.NodeDown {
+			return &d.Nodes[i]
+		}
+	}
+	return nil
+}
+
+func (in *inspector) nearestNode(j *api.Job, e *api.Explanation) *api.NodeDiagnosis {
+	if in.diagnoses++; in.diagnoses <= maxDiagnoses && j.Task(e.Task) != nil {
+		if d := scheduler.Diagnose(in.Snapshot, j, e.Task, in.options); d.Nearest >= 0 {
+			return cmp.Or(in.awaitedNode(&d), &d.Nodes[d.Nearest])
+		}
+	}
+	if e.Nearest == nil {
+		return nil
+	}
+	return &api.NodeDiagnosis{Name: e.Nearest.Node,
+		Failures: []api.FilterFailure{{FilterResult: e.Nearest.FilterResult}}}
+}
+
+func (in *inspector) deploymentNeedsUser(j *api.Job, summary *api.JobSummary) bool {
+	d := in.Deployment(j.Name)
+	switch {
+	case d == nil:
+		return false
+	case summary.Status == api.JobUpdateFailed || d.Status == api.DeploymentPaused:
+		return true
+	}
+	hasCanaries := slices.ContainsFunc(j.Tasks, func(t *api.Task) bool { return d.Unpromoted(t.Name) })
+	return hasCanaries && d.Status.Active() && reason.Has(
+		deployments.Assess(in.Snapshot, d, in.now).Reason, reason.AwaitPromotion)
+}

@@ -1,0 +1,186 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	"cube/agent/server/core/view"
+	"cube/agent/server/images"
+	"cube/agent/server/storage/volumes"
+	"cube/agent/server/workloads/scheduling"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/scheduler"
+	"cube/scheduler/whatif"
+)
+
+// PlanJobs implements api.DryRuns.
+func (s *Service) PlanJobs(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	if sub.OnlySeeds {
+		return s.planSeeds(ctx, sub)
+	}
+	if _, err := s.replica.CurrentLeadership(); err != nil {
+		return nil, err
+	}
+	a := &admission{sub: &sub, purpose: images.ForPlan}
+	if err := s.admitSubmission(ctx, a); err != nil {
+		return nil, err
+	}
+	jobs := a.jobs
+	f, err := scheduling.OnLeader(ctx, s.scheduling,
+		func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Forecast, error) {
+			f := whatif.Plan(snapshot, jobs, o)
+			forecastReleases(f, snapshot, jobs)
+			wording.PlainForecast(f)
+			warnAboutMaximums(f, snapshot, jobs, o)
+			for i, j := range jobs {
+				f.Jobs[i].NewVolumes = volumes.ToCreate(snapshot, j)
+			}
+			f.Warnings = a.warnings
+			f.Orphans = a.orphans
+			f.PreviewChanges = a.previewChanges
+			return f, nil
+		})
+	if err == nil { // Waiting for nodes must not count toward OnLeader's concurrency limit.
+		s.volumes.WarnAboutLosses(ctx, f, &fsm.RegisterJobs{Jobs: jobs, Set: setOf(ctx, sub)})
+	}
+	return f, err
+}
+
+func (s *Service) planSeeds(ctx context.Context, sub api.Submission) (*api.Forecast, error) {
+	a := &admission{sub: &sub, purpose: images.ForSimulate, onlySeeds: true}
+	if err := s.admitSubmission(ctx, a); err != nil {
+		return nil, err
+	}
+	// A stale answer could take a volume with data for a new one.
+	f, err := scheduling.OnLeader(ctx, s.scheduling, func(*fsm.Snapshot, scheduler.Options) (*api.Forecast, error) {
+		return &api.Forecast{Jobs: []api.JobForecast{}}, nil
+	})
+	if err == nil {
+		f.Seeds, err = s.volumes.DescribeSeeds(ctx, s.images, a.jobs)
+	}
+	return f, err
+}
+
+// Simulate implements api.DryRuns. Any server can serve a stale query from its local state, but only the leader takes
+// node load into account.
+func (s *Service) Simulate(ctx context.Context, r api.SimulationRequest,
+	q api.Query) (out *api.Simulation, meta api.ReadMeta, err error) {
+	if err := r.Check(); err != nil {
+		return nil, meta, err
+	}
+	steps := make([]whatif.Step, len(r.Changes))
+	for i := range r.Changes {
+		if run := r.Changes[i].Run; run != nil {
+			a := &admission{sub: run, purpose: images.ForSimulate, whatIf: true}
+			if err := s.admitSubmission(ctx, a); err != nil {
+				return nil, meta, err
+			}
+			steps[i].Run = a.jobs
+		}
+	}
+	compute := func(snapshot *fsm.Snapshot, o scheduler.Options) (*api.Simulation, error) {
+		for i := range r.Changes {
+			if err := s.resolveStep(snapshot, &r.Changes[i], &steps[i]); err != nil {
+				return nil, err
+			}
+		}
+		found, err := whatif.Simulate(snapshot, steps, o)
+		if err != nil {
+			return nil, err
+		}
+		wording.PlainSimulation(found)
+		found.Data = s.lostData(api.PermissionsFrom(ctx), snapshot, steps)
+		return found, nil
+	}
+	if q.Stale {
+		out, err = scheduling.OnServer(ctx, s.scheduling, nil, compute)
+	} else {
+		out, err = scheduling.OnLeader(ctx, s.scheduling, compute)
+	}
+	if err != nil {
+		return nil, meta, err
+	}
+	return out, api.ReadMeta{Index: max(1, out.Index), Stale: q.Stale}, nil
+}
+
+// lostData describes the volumes of the nodes that fail in the given steps.
+func (s *Service) lostData(p *api.Permissions, snapshot *fsm.Snapshot, steps []whatif.Step) (out []api.VolumeData) {
+	seen := map[string]bool{}
+	for _, step := range steps {
+		n := snapshot.Node(step.Down)
+		if n == nil || seen[n.ID] {
+			continue
+		}
+		seen[n.ID] = true
+		for _, d := range snapshot.DataOnNode(n) {
+			d.Backups = view.FilterVolumeBackups(p, d.Backups)
+			d.Summary = wording.DataLoss(&d, s.replica.Time())
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// resolveStep replaces node names with IDs, and submitted jobs with their stored form.
+func (s *Service) resolveStep(snapshot *fsm.Snapshot, from *api.Assumption, to *whatif.Step) error {
+	if from.Scale != nil {
+		scale := *from.Scale
+		scale.Job = api.CanonicalName(scale.Job)
+		to.Scale = &scale
+	}
+	for _, node := range []struct {
+		name string
+		id   *string
+	}{{from.NodeDown, &to.Down}, {from.Drain, &to.Drain}} {
+		if node.name == "" {
+			continue
+		}
+		n, err := s.dispatcher.FindNode(snapshot, node.name)
+		if err != nil {
+			return err
+		}
+		*node.id = n.ID
+	}
+	for i, j := range to.Run {
+		pinned, err := snapshot.PinSecrets(j)
+		if err != nil {
+			return err
+		}
+		to.Run[i] = pinned
+	}
+	return nil
+}
+
+// warnAboutMaximums adds a warning to the forecast for each task that would not fit if all autoscaled tasks in the
+// submission were at their maximum.
+func warnAboutMaximums(f *api.Forecast, snapshot *fsm.Snapshot, jobs []*api.Job, o scheduler.Options) {
+	largest := make([]*api.Job, len(jobs))
+	autoscaled := false
+	for i, j := range jobs {
+		largest[i] = new(*j)
+		largest[i].Tasks = slices.Clone(j.Tasks)
+		for k, t := range j.Tasks {
+			if t.Scale != nil {
+				fixed := *t
+				_, fixed.Count = t.Scale.Bounds()
+				fixed.Scale = nil
+				largest[i].Tasks[k] = &fixed
+				autoscaled = true
+			}
+		}
+	}
+	if !autoscaled || !f.Changes() {
+		return
+	}
+	for i, job := range whatif.Plan(snapshot, largest, o).Jobs {
+		for _, atMax := range job.Tasks {
+			k := slices.IndexFunc(f.Jobs[i].Tasks, func(t api.TaskForecast) bool { return t.Task == atMax.Task })
+			if warning := wording.MaximumWarning(&atMax); warning != "" && k >= 0 &&
+				f.Jobs[i].Tasks[k].Wanted < atMax.Wanted {
+				f.Jobs[i].Tasks[k].Obstacles = append(f.Jobs[i].Tasks[k].Obstacles, warning)
+			}
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/replica"
+	"cube/agent/server/core/view"
+	"cube/api"
+	"cube/api/reason"
+	"cube/api/wording"
+	"cube/fsm"
+	"cube/internal/lib/model"
+)
+
+// JobRuns implements api.Runs.
+func (s *Service) JobRuns(ctx context.Context, name string, q api.Query) ([]api.Run, api.ReadMeta, error) {
+	return replica.Read(ctx, s.replica, q, replica.Lookup[[]api.Run]{
+		Keys: launcherKeys(name, view.AnyJobKeys()...),
+		Get: func(snapshot *fsm.Snapshot) (runs []api.Run, _ error) {
+			names := snapshot.Launches().Children(name)
+			q.Limit = cmp.Or(q.Limit, len(names))
+			for _, run := range view.PageOf(names, q) {
+				runs = append(runs, runView(snapshot, snapshot.Job(run)))
+			}
+			return runs, nil
+		},
+	})
+}
+
+// JobResults implements api.Runs.
+func (s *Service) JobResults(ctx context.Context, name string, q api.Query) ([]api.Run, api.ReadMeta, error) {
+	key, seen := fsm.WatchKey{Table: fsm.TableResults, Key: name}, q.Index
+	runs, meta, err := replica.Read(ctx, s.replica, q, replica.Lookup[[]api.Run]{
+		Keys: launcherKeys(name, key),
+		Get: func(snapshot *fsm.Snapshot) ([]api.Run, error) {
+			if j := snapshot.Job(name); j != nil && q.Index != 0 && q.Index < j.DeletedResults {
+				return nil, api.Errorf(api.CodeTooOld, "job %q has deleted results that you have not read. Read the rest without an index, and raise keep in its parameterized block", name)
+			}
+			seen = max(seen, snapshot.TableIndex(key))
+			runs := []api.Run{}
+			for run := range snapshot.Launches().FinishedAfter(name, q.Index) {
+				runs = append(runs, runView(snapshot, snapshot.Job(run)))
+			}
+			return runs, nil
+		},
+	})
+	meta.Index = max(meta.Index, seen) // The next call must not repeat what finished during this one.
+	return runs, meta, err
+}
+
+// launcherKeys is like replica.StaticKeys, but also applies checkLauncher.
+func launcherKeys(name string, keys ...fsm.WatchKey) func(*fsm.Snapshot) ([]fsm.WatchKey, error) {
+	return func(snapshot *fsm.Snapshot) ([]fsm.WatchKey, error) { return keys, checkLauncher(snapshot, name) }
+}
+
+func checkLauncher(snapshot *fsm.Snapshot, name string) error {
+	switch j := snapshot.Job(name); {
+	case j == nil:
+		return view.JobNotFound(snapshot, name)
+	case !j.Launches():
+		return api.Errorf(api.CodeInvalid, "job %q has no runs, because it is neither parameterized nor periodic. For its instances, run 'cube task status %[1]s'", name)
+	}
+	return nil
+}
+
+func runView(snapshot *fsm.Snapshot, j *api.Job) api.Run {
+	r := api.Run{Name: j.Name, Status: cmp.Or(j.Run.Result, snapshot.Summary(j.Name).Status),
+		SubmittedAt: j.SubmittedAt}
+	if d := j.Dispatched; d != nil {
+		r.ID, r.Meta = d.ID, d.Meta
+	}
+	if j.Run.Queued {
+		r.Message = wording.QueuedRun(snapshot.Job(j.Parent))
+		return r
+	}
+	if a, ok := view.Allocation(snapshot, tellingInstance(snapshot, j.Name)); ok {
+		r.Node = a.NodeName
+		r.ExitCode = a.ExitCode
+		r.StartedAt, r.FinishedAt = a.StartedAt, a.FinishedAt
+		if a.Phase != api.PhaseComplete {
+			r.Message = a.Message
+		}
+	}
+	if all := snapshot.JobEvaluations(j.Name); len(all) > 0 && !j.Stopped {
+		for _, e := range newest(all).Explanations {
+			if e.GaveUp || e.NoNodeFits() || r.Message == "" {
+				r.Message = strings.Join(wording.Explanation(&e, time.Time{}), "; ")
+				r.NotPlaced = r.NotPlaced || reason.Has(e.Note, reason.RunGaveUp, reason.RunNodeRemoved)
+			}
+		}
+	}
+	return r
+}
+
+// tellingInstance returns an instance of the job that has failed, or else the latest. It is 0 if there is none.
+func tellingInstance(snapshot *fsm.Snapshot, job string) api.ID {
+	var latest model.AllocationRow
+	for row := range snapshot.JobRows(job) {
+		if row.Phase == api.PhaseFailed {
+			return row.ID
+		}
+		if row.ID > latest.ID {
+			latest = row
+		}
+	}
+	return latest.ID
+}

@@ -1,0 +1,52 @@
+// Package jobs takes task files and changes to jobs, and answers questions about jobs, their versions and their
+// instances.
+package jobs
+
+import (
+	"cube/agent/server/core/audit"
+	"cube/agent/server/core/dispatcher"
+	"cube/agent/server/core/keyring"
+	"cube/agent/server/core/replica"
+	"cube/agent/server/images"
+	"cube/agent/server/network/ingress"
+	"cube/agent/server/network/refusals"
+	"cube/agent/server/security/access"
+	"cube/agent/server/security/secrets"
+	"cube/agent/server/storage/volumebackup"
+	"cube/agent/server/storage/volumes"
+	"cube/agent/server/workloads/autoscale"
+	"cube/agent/server/workloads/conflicts"
+	"cube/agent/server/workloads/scheduling"
+	"cube/internal/lib/sysmem"
+)
+
+// Service implements api.Jobs and the other interfaces about jobs, allocations and evaluations. It is safe for
+// concurrent use.
+type Service struct {
+	replica    *replica.Replica
+	keyring    *keyring.Service
+	audit      *audit.Service
+	dispatcher *dispatcher.Service
+	scheduling *scheduling.Service
+	ingress    *ingress.Service
+	access     *access.Service
+	volumes    *volumes.Service
+	secrets    *secrets.Service
+	autoscale  *autoscale.Service
+	refusals   *refusals.Service
+	backups    *volumebackup.Service
+	images     *images.Service
+	conflicts  *conflicts.Service
+
+	memory int64 // the machine's
+}
+
+// New returns the service.
+func New(r *replica.Replica, keyring *keyring.Service, audit *audit.Service, dispatcher *dispatcher.Service,
+	scheduling *scheduling.Service, ingress *ingress.Service, access *access.Service, volumes *volumes.Service,
+	secrets *secrets.Service, autoscale *autoscale.Service, refusals *refusals.Service,
+	backups *volumebackup.Service, images *images.Service) *Service {
+	return &Service{replica: r, keyring: keyring, audit: audit, dispatcher: dispatcher, scheduling: scheduling,
+		ingress: ingress, access: access, volumes: volumes, secrets: secrets, autoscale: autoscale, refusals: refusals,
+		backups: backups, images: images, conflicts: conflicts.New(dispatcher), memory: sysmem.Limit()}
+}

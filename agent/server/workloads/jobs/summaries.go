@@ -1,0 +1,170 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cube/agent/server/core/replica"
+	"cube/agent/server/core/view"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// ProblemRefresh is the maximum time that a query for a job's problem can block. Some problems are time-based, so they
+// can appear or clear without a state change.
+const ProblemRefresh = 30 * time.Second
+
+// listedJob holds the fields needed to filter and sort a job.
+type listedJob struct {
+	job     *api.Job
+	status  string
+	problem *api.Problem
+}
+
+// JobSummaries implements api.JobBrowser.
+func (s *Service) JobSummaries(ctx context.Context, f api.JobFilter, q api.Query) (*api.JobPage, api.ReadMeta, error) {
+	p := api.PermissionsFrom(ctx)
+	q.Wait = min(cmp.Or(q.Wait, ProblemRefresh), ProblemRefresh)
+	return replica.Read(ctx, s.replica, q, replica.Lookup[*api.JobPage]{
+		Keys: replica.StaticKeys(view.AnyJobKeys()...),
+		Get: func(snapshot *fsm.Snapshot) (*api.JobPage, error) {
+			page := &api.JobPage{Jobs: []api.JobRow{}, Statuses: map[string]int{}}
+			search := strings.ToLower(f.Search) // Job names are lowercase.
+			inspector := s.newJobInspector(snapshot)
+			inspector.diagnoses = maxDiagnoses // Diagnoses are only needed for hints.
+			refusals := s.refusals.Explainer(ctx, snapshot)
+			unconfirmed := s.allUnconfirmed(snapshot)
+			var matches []listedJob
+			namespaces := map[string]bool{}
+			for j := range snapshot.Jobs() {
+				if !p.Sees(j.Name) || listedUnder(snapshot, j) != f.Parent {
+					continue
+				}
+				namespaces[j.Namespace()] = true
+				if !strings.Contains(j.Name, search) || (f.Namespace != "" && f.Namespace != j.Namespace()) {
+					continue
+				}
+				l := listJob(inspector, j)
+				l.problem = cmp.Or(refusals.Problem(j.Name, l.problem), s.worstDataProblem(ctx, snapshot, j),
+					wording.UnconfirmedProblem(j.Name, unconfirmed[j.Name]), s.images.MixedImages(j.Name))
+				page.Statuses[l.status]++
+				if l.problem != nil {
+					page.Problems++
+				}
+				if f.Status == "" || f.Status == l.status || (f.Status == api.FilterProblems && l.problem != nil) {
+					matches = append(matches, l)
+				}
+			}
+			sortJobs(matches, f.Sort)
+			page.Total = len(matches)
+			page.Namespaces = slices.Sorted(maps.Keys(namespaces))
+			edges := s.ingress.EdgeViews(snapshot)
+			for _, l := range view.PageOf(matches, q) {
+				row := jobRow(snapshot, l.job, l.problem)
+				if !l.job.Stopped && len(l.job.RouteClaims()) > 0 {
+					row.Addresses = mainAddress(s.ingress.RouteViews(snapshot, l.job, edges))
+				}
+				page.Jobs = append(page.Jobs, row)
+			}
+			return page, nil
+		},
+	})
+}
+
+// mainAddress returns the first of the routes that has a URL, if there is one.
+func mainAddress(routes []*api.RouteView) []api.JobAddress {
+	for _, v := range routes {
+		if v.URL != "" {
+			return []api.JobAddress{{Name: v.Name, URL: v.URL, Problem: v.Problem}}
+		}
+	}
+	return nil
+}
+
+// listedUnder returns the job's parent. If the parent was purged, the job moves to the main list so that it can still
+// be found.
+func listedUnder(snapshot *fsm.Snapshot, j *api.Job) string {
+	if j.Parent == "" || snapshot.Job(j.Parent) == nil {
+		return ""
+	}
+	return j.Parent
+}
+
+func listJob(in *inspector, j *api.Job) listedJob {
+	summary := in.Summary(j.Name)
+	l := listedJob{job: j, status: summary.Status}
+	// Most jobs are fully healthy, so check the counters first to avoid scanning their instances.
+	if summary.Status != api.JobRunning || summary.Healthy < summary.Desired || j.GetsTokens() {
+		if l.problem = problemOf(in, j); l.problem != nil {
+			l.problem.Hint = ""
+		}
+	}
+	return l
+}
+
+func (s *Service) newJobInspector(snapshot *fsm.Snapshot) *inspector {
+	return &inspector{Snapshot: snapshot, options: s.scheduling.Options(nil),
+		now: s.replica.Time(), fine: map[string]uint64{}}
+}
+
+// problemOf returns the job's problem, or nil if there is none. For a job that launches child jobs, it checks the most
+// recent child.
+func problemOf(in *inspector, j *api.Job) *api.Problem {
+	if last := lastRun(in.Snapshot, j); last != nil && !j.Stopped &&
+		workProblem(in.Snapshot, j, new(in.Summary(j.Name)), in.now) == nil {
+		j = in.Job(last.Name)
+	}
+	if p, ok := in.problem(j); ok {
+		return &p
+	}
+	return nil
+}
+
+// sortJobs puts jobs in the requested order. The input must be sorted by name.
+func sortJobs(jobs []listedJob, order string) {
+	statuses := api.JobStatuses()
+	switch order {
+	case api.SortName:
+	case api.SortSubmitted:
+		slices.SortStableFunc(jobs, func(a, b listedJob) int { return b.job.SubmittedAt.Compare(a.job.SubmittedAt) })
+	default:
+		slices.SortStableFunc(jobs, func(a, b listedJob) int {
+			return cmp.Or(b.urgency()-a.urgency(), slices.Index(statuses, a.status)-slices.Index(statuses, b.status))
+		})
+	}
+}
+
+func (l listedJob) urgency() int {
+	switch {
+	case l.problem == nil:
+		return 0
+	case l.problem.Severity == api.SeverityWarning:
+		return 1
+	}
+	return 2
+}
+
+// lastRun returns the job that j launched most recently, or nil if there is none.
+func lastRun(snapshot *fsm.Snapshot, j *api.Job) (last *api.JobSummary) {
+	if j.Launches() {
+		snapshot.Launches().Each(j.Name, func(child string) bool {
+			summary := snapshot.Summary(child)
+			last = &summary
+			return false
+		})
+	}
+	return last
+}
+
+func jobRow(snapshot *fsm.Snapshot, j *api.Job, problem *api.Problem) api.JobRow {
+	row := api.JobRow{JobSummary: snapshot.Summary(j.Name), Problem: problem, LastRun: lastRun(snapshot, j)}
+	if j.Periodic != nil && !j.Stopped {
+		row.NextRun, _ = j.Periodic.Next(time.Now()) // NextRun stays unset if the time zone is unknown.
+	}
+	return row
+}

@@ -1,0 +1,107 @@
+package jobs
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"cube/agent/server/images"
+	"cube/agent/server/storage/volumes"
+	"cube/api"
+	"cube/api/wording"
+	"cube/fsm"
+)
+
+// warnings finds what is valid in a submission, but probably a mistake. It only looks at the state before the write, so
+// a plan and the submission itself get the same answer. A rule that needs no cluster goes into wording.FileWarnings.
+func warnings(before *fsm.Snapshot, jobs []*api.Job, pins images.TagPins) []api.Problem {
+	found := slices.Concat(wording.FileWarnings(jobs), allowWarnings(before, jobs), pins.Warnings)
+	for _, j := range jobs {
+		current := before.Job(j.Name)
+		found = append(found, slices.Concat(
+			wording.LostRestrictions(current, j),
+			wording.ScaleWarnings(current, j),
+			wording.StartsOver(current, j),
+			wording.LabelWarnings(current, j),
+			wording.MovedPasswords(current, j),
+			envFileWarnings(current, j),
+			lostSecretFiles(current, j),
+			outdatedSecrets(before, j),
+			volumes.Namesakes(before, j),
+			volumes.OtherWriters(before, j),
+		)...)
+	}
+	return withoutRepeats(found)
+}
+
+func withoutRepeats(found []api.Problem) []api.Problem {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(found, func(p api.Problem) bool {
+		repeated := seen[p.Summary]
+		seen[p.Summary] = true
+		return repeated
+	})
+}
+
+// allowWarnings finds the entries of allow lists that name nothing. It skips other namespaces, whose jobs the submitter
+// may not see.
+func allowWarnings(before *fsm.Snapshot, jobs []*api.Job) (found []api.Problem) {
+	const maxWarnings = 10
+	submitted := map[string]*api.Job{}
+	for _, j := range jobs {
+		submitted[j.Name] = j
+	}
+	namesNothing := func(owner *api.Job, entry string) bool {
+		name, task := api.ResolveAllowEntry(owner.Name, entry)
+		if api.NamespaceOf(name) != owner.Namespace() || api.ShortName(name) == "*" {
+			return false
+		}
+		job := cmp.Or(submitted[name], before.Job(name))
+		return job == nil || (task != "" && job.Task(task) == nil)
+	}
+	for _, j := range jobs {
+		for _, t := range j.Tasks {
+			for _, p := range t.Ports {
+				for _, entry := range p.Allow {
+					if len(found) < maxWarnings && namesNothing(j, entry) {
+						found = append(found, wording.UnknownAllowEntry(j.Name, p.Label, entry))
+					}
+				}
+			}
+		}
+	}
+	return found
+}
+
+// envFileWarnings says where values came from, if the submitter may expect otherwise.
+func envFileWarnings(current, j *api.Job) (found []api.Problem) {
+	for _, f := range envFiles(j) {
+		switch {
+		case f.Missing && len(f.Keys) > 0:
+			found = append(found, wording.JobWarning(j.Name,
+				fmt.Sprintf("%s not found, so job %q keeps its current values", f.Path, j.Name), ""))
+		case f.Missing && f.Optional && current == nil:
+			found = append(found, wording.JobWarning(j.Name, fmt.Sprintf("job %q uses the values in .env", j.Name),
+				"To override some, such as its database, put them in "+f.Path+"."))
+		}
+	}
+	return found
+}
+
+// outdatedSecrets finds the secrets that stay at an older value, because the job was rolled back from the latest one.
+func outdatedSecrets(before *fsm.Snapshot, j *api.Job) (found []api.Problem) {
+	pinned, err := before.PinSecrets(j)
+	if err != nil {
+		return nil // The submission fails with this error.
+	}
+	versions := pinned.SecretVersions()
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		if c, err := before.Secret(name); err == nil && versions[name] != c.Last {
+			found = append(found, wording.JobWarning(j.Name,
+				fmt.Sprintf("using an earlier value of secret %q, because the current value was rolled back", name),
+				"To try again, run 'cube secret set "+name+"'."))
+		}
+	}
+	return found
+}

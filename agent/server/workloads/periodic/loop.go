@@ -1,0 +1,89 @@
+// Package periodic launches the runs of periodic jobs when they are due, and reports past and coming runs.
+package periodic
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cube/agent/server/core/loop"
+	"cube/api"
+	"cube/fsm"
+	"cube/fsm/launch"
+)
+
+// Loop is the loop that starts periodic jobs when they are due. Each job's last launch is recorded in the state, so
+// a new leader picks up where the previous one left off.
+type Loop struct{ loop.State }
+
+// Run runs the loop until ctx is canceled or a Raft write fails.
+func (l *Loop) Run(ctx context.Context) error { return loop.Run(ctx, l.Now, l.pass) }
+
+func (l *Loop) pass(now time.Time) (loop.Wakeup, error) {
+	wake := loop.Wakeup{Changes: [4]<-chan struct{}{l.Machine.Watch(fsm.LaunchesKey())}}
+	snapshot := l.Machine.Snapshot()
+	for _, name := range snapshot.Launches().Periodic() {
+		entry, at, err := DueLaunch(snapshot.Job(name), now)
+		if err != nil {
+			l.Logger.Error("failed to launch periodic job", "job", name, "error", err)
+			continue
+		}
+		if entry != nil {
+			if err := l.Apply(entry); isRejected(err) {
+				l.Logger.Warn("launch rejected", "job", name, "error", err)
+			} else if err != nil {
+				return wake, fmt.Errorf("failed to launch job %q: %w", name, err)
+			}
+		}
+		wake.At = api.Earliest(wake.At, at)
+	}
+	return wake, nil
+}
+
+// isRejected reports whether the state machine rejected an entry. This happens if the job has changed in the meantime.
+func isRejected(err error) bool {
+	switch api.CodeOf(err) {
+	case api.CodeNotFound, api.CodeConflict, api.CodeInvalid:
+		return err != nil
+	}
+	return false
+}
+
+// launchGrace is how late a launch can be before it counts as missed. It is long enough to cover an election and a
+// restart, and no longer than the shortest cron interval.
+const launchGrace = time.Minute
+
+// DueLaunch returns the log entry that launches periodic job j, or nil if no launch is due, along with the next launch
+// time. If several launches are due, all but the most recent are skipped.
+func DueLaunch(j *api.Job, now time.Time) (entry *fsm.LaunchJob, next time.Time, err error) {
+	since := now
+	if j.Launched != nil {
+		since = j.Launched.Time
+	}
+	var latest time.Time
+	// Search the last hour first, then the last month, to avoid iterating over every missed launch. After a year of
+	// downtime, a job that runs every minute would have half a million of them.
+	for _, span := range []time.Duration{time.Hour, 32 * 24 * time.Hour, 0} {
+		from := since
+		if at := now.Add(-span); span > 0 && at.After(since) {
+			from = at
+		}
+		for next = from; !next.After(now); {
+			if next, err = j.Periodic.Next(next); err != nil || next.IsZero() {
+				return nil, time.Time{}, err
+			}
+			if !next.After(now) {
+				latest = next
+			}
+		}
+		if !latest.IsZero() || from.Equal(since) {
+			break
+		}
+	}
+	if latest.IsZero() {
+		return nil, next, nil
+	}
+	entry = &fsm.LaunchJob{Request: launch.Request{Name: j.Name, Time: latest.Unix()}}
+	entry.Missed = now.Sub(latest) > launchGrace && j.Periodic.OnMissed != api.MissedRun
+	return entry, next, nil
+}
